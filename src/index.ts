@@ -63,6 +63,7 @@ export type {
 // Work
 export { defineHandlers, isHandlers } from './worker/handlers.ts'
 export type {
+  AbortMode,
   Handler,
   HandlerOptions,
   HandlerReturn,
@@ -80,7 +81,13 @@ export type { WorkerOptions } from './worker/options.ts'
 export type { JobAtWork } from './worker/run/active-run.ts'
 export type { Worker } from './worker/api.ts'
 export { claimingWorkers } from './worker/inspect/claiming-workers.ts'
-export type { WorkerJob, WorkerLimit, WorkerRecord, Workers } from './worker/inspect/workers.ts'
+export type {
+  WorkerJob,
+  WorkerLimit,
+  WorkerRecord,
+  Workers,
+  WorkerStall,
+} from './worker/inspect/workers.ts'
 export type { ClaimOptions } from './worker/handles/claim-options.ts'
 export type { Handle, JobHandle } from './worker/handles/handle.ts'
 

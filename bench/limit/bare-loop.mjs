@@ -32,6 +32,8 @@ const ALIKE = {
   expires_at: null,
 }
 const USUAL = {
+  claim: 1,
+  idle: 0,
   usual_kind: KIND,
   usual_queue: QUEUE,
   usual_priority: LEVEL,

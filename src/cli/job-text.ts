@@ -31,6 +31,7 @@ export function jobFacts(job: JobRecord, waitsFor?: string): string {
     ['priority', job.priority],
     ['runs', job.run],
     ['failures', `${job.failures} of ${job.failureLimit}`],
+    ['crash limit', job.crashLimit],
     ['created', job.createdAt],
     ...stateFacts(job),
     ['dedup key', job.dedupKey],
@@ -131,7 +132,8 @@ function endFacts(job: Extract<JobRecord, { readonly finishedAt: Date }>): reado
 function detailsText(entry: JournalEntry): string | null {
   const error = 'error' in entry ? entry.error?.message : undefined
   const by = 'by' in entry && entry.by !== null ? `by ${entry.by}` : undefined
-  const parts = [error, by, 'why' in entry ? entry.why : undefined, entry.note]
+  const interruption = 'interruption' in entry ? entry.interruption?.message : undefined
+  const parts = [error, interruption, by, 'why' in entry ? entry.why : undefined, entry.note]
   const details = parts.filter((part) => part !== undefined && part !== null)
   return details.length === 0 ? null : details.join('; ')
 }

@@ -13,6 +13,8 @@ const OUR_NAMES: ReadonlyMap<string, readonly string[]> = new Map(
     maxRetries: ['retry.failures', 'failures'],
     retries: ['retry.failures', 'failures'],
     retryLimit: ['retry.failures', 'failures'],
+    maxStalledCount: ['retry.crashes', 'crashes'],
+    crashes: ['retry.crashes'],
     limit: ['failures'],
     backoff: ['retry.backoff'],
     retryBackoff: ['retry.backoff', 'backoff'],

@@ -41,6 +41,7 @@ export type DoctorCode =
   | 'expired-leases'
   | 'queue-unserved'
   | 'kind-unknown'
+  | 'older-workers'
 
 /** What `mill.health.diagnose()` found. */
 export interface Diagnosis {

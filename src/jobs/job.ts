@@ -59,7 +59,11 @@ export interface RunEntry extends Entry {
  * }
  */
 export type JournalEntry =
-  | (RunEntry & { readonly outcome: 'completed' | 'released' })
+  | (RunEntry & {
+      readonly outcome: 'completed' | 'released'
+      /** What the handler threw when a shutdown aborted it. Not named `error`, which marks a failure. */
+      readonly interruption?: RecordedError
+    })
   | (RunEntry & { readonly outcome: 'paused'; readonly dueAt: Date })
   | (RunEntry & {
       readonly outcome: 'retried'

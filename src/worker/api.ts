@@ -61,9 +61,9 @@ export interface Worker<Names extends string = never> extends AsyncDisposable {
   /** Starts to take jobs. A second call changes nothing. */
   start(): Promise<void>
   /**
-   * Takes no more jobs, aborts the signals of running handlers with `ShutdownError`, and waits for them for
-   * `grace` (25 s). What still runs then goes to other workers, without a failure. A second call ends the
-   * waiting at once.
+   * Takes no more jobs, and waits up to `grace` (25 s) for running handlers. Their signals abort with
+   * `ShutdownError`, at once or as the option `abort` says. What still runs then goes to other workers,
+   * without a failure. A second call ends the grace period.
    */
   stop(options?: { grace?: Duration | undefined }): Promise<void>
   /** Calls `start`, and `stop` when the signal aborts. Resolves when all jobs have ended. */

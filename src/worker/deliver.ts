@@ -61,9 +61,20 @@ function isDeliver(deliver: unknown): deliver is AnyDeliver {
 }
 
 function deliveryOf(run: Run): Delivery {
-  const { id, number, failures, signal, deadline } = run
+  const { id, number, failures, deadline } = run
   const key = stampedKey(stampedOn(run))
-  return { id, key, number, failures, signal, deadline, note: (text) => run.note(text) }
+  return {
+    id,
+    key,
+    number,
+    failures,
+    // Lazy, because a shutdown treats errors differently once the signal was read.
+    get signal() {
+      return run.signal
+    },
+    deadline,
+    note: (text) => run.note(text),
+  }
 }
 
 function stampedKey(options: string | null): string | null {

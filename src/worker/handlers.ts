@@ -19,7 +19,15 @@ export type Handler<K extends JobKind> = (
   run: Run<K>,
 ) => HandlerReturn<ResultOf<K>>
 
+/**
+ * When a shutdown aborts `run.signal`: at once (`'at-stop'`), so that a long job can stop at a checkpoint,
+ * or when the grace period ends (`'after-grace'`), so that a short request can finish.
+ */
+export type AbortMode = 'at-stop' | 'after-grace'
+
 export interface HandlerOptions {
+  /** When a shutdown aborts `run.signal`. Default: the worker's `abort`. */
+  abort?: AbortMode | undefined
   /** How many jobs of this kind may run at once in a worker. Default: as many as the worker's `concurrency`. */
   concurrency?: number | undefined
   /** Runs around this handler, inside the middleware of its list and its worker. The first is outermost. */
@@ -69,6 +77,8 @@ export interface HandledKind {
   /** What `handler` was made of, if there is middleware. */
   readonly chain?: Chain
   readonly concurrency: number | null
+  /** Undefined: that of the worker. */
+  readonly abort?: AbortMode | undefined
 }
 
 /** Begins a list of handlers. `handle` and `deliver` return a new list and leave the old one as it is. */
@@ -119,13 +129,23 @@ export function handledKind(
   if (!isHandler(handler)) {
     throw new InvalidOptionError('handler', handler, `pass a function for kind "${kind.name}"`)
   }
-  checkOptions('handle()', options, ['concurrency', 'middleware'])
+  checkOptions('handle()', options, ['concurrency', 'middleware', 'abort'])
   const { concurrency } = options
   if (concurrency !== undefined && !(Number.isInteger(concurrency) && concurrency > 0)) {
     throw new InvalidOptionError('concurrency', concurrency, 'pass a whole number from 1 up')
   }
-  const handled = { kind, handler, concurrency: concurrency ?? null }
+  const handled = {
+    kind,
+    handler,
+    concurrency: concurrency ?? null,
+    abort: checkAbortMode(options.abort),
+  }
   return withMiddleware(handled, checkMiddleware(options.middleware))
+}
+
+export function checkAbortMode(value: unknown): AbortMode | undefined {
+  if (value === undefined || value === 'at-stop' || value === 'after-grace') return value
+  throw new InvalidOptionError('abort', value, "pass 'at-stop' or 'after-grace'")
 }
 
 /** Puts middleware around what the handler has already. Without any, the handler stays as it is. */

@@ -6,7 +6,8 @@ import { InvalidOptionError } from '../errors.ts'
 import { definitionOf } from '../jobs/define/definition.ts'
 import type { JobKind } from '../jobs/define/kind.ts'
 import { DEFAULT_QUEUE } from '../jobs/define/options.ts'
-import type { HandledKind } from './handlers.ts'
+import { checkAbortMode } from './handlers.ts'
+import type { AbortMode, HandledKind } from './handlers.ts'
 import { checkMiddleware } from './middleware.ts'
 import type { Middleware } from './middleware.ts'
 import { textFor } from './claim/queues/queue-patterns.ts'
@@ -39,9 +40,14 @@ export interface WorkerOptions {
   /** How long `stop` waits for handlers before their jobs go to other workers. Default 25 s; 0: not at all. */
   grace?: Duration | undefined
   /**
+   * When `stop` aborts `run.signal`: `'at-stop'` (default) or `'after-grace'`. A handler's own `abort` wins.
+   * Jobs with `retry.crashes: 1` always get the grace period.
+   */
+  abort?: AbortMode | undefined
+  /**
    * How many jobs to claim before there is a slot for them. The worker does so only while jobs are so
    * short that these start within 50 ms. Default 2 000; 0 claims only for free slots. If the process is
-   * killed, that counts as a failure of these jobs, too.
+   * killed, that counts for these jobs too. So a job that one crash would end is never prefetched.
    */
   ahead?: number | undefined
   /**
@@ -66,6 +72,7 @@ export interface WorkerSetup {
   /** Null: the limit of each job. */
   readonly failures: number | null
   readonly ahead: number
+  readonly abort: AbortMode
   readonly pollMs: number
   /** The poll interval while no notifications arrive. */
   readonly blindPollMs: number
@@ -80,6 +87,7 @@ export interface CheckedWorkerOptions {
   readonly ratio: number | null
   readonly failures: number | null
   readonly ahead: number
+  readonly abort: AbortMode
   readonly graceMs: number
   readonly pollMs: number | null
   readonly middleware: readonly Middleware[]
@@ -102,6 +110,7 @@ const OPTIONS = [
   'grace',
   'poll',
   'middleware',
+  'abort',
 ]
 
 export function checkWorkerOptions(options: WorkerOptions): CheckedWorkerOptions {
@@ -116,6 +125,7 @@ export function checkWorkerOptions(options: WorkerOptions): CheckedWorkerOptions
     failures: failures === undefined ? null : count('failures', failures),
     ahead: ahead === undefined || ahead === 0 ? (ahead ?? AHEAD) : count('ahead', ahead),
     graceMs: grace === undefined ? GRACE : milliseconds('grace', grace, { zero: true }),
+    abort: checkAbortMode(options.abort) ?? 'at-stop',
     pollMs: poll === undefined ? null : milliseconds('poll', poll, { max: LISTENING_POLL }),
     middleware: checkMiddleware(options.middleware),
   }
@@ -135,6 +145,7 @@ export function setupOf(
     ratio: options.ratio,
     failures: options.failures,
     ahead: options.ahead,
+    abort: options.abort,
     pollMs: options.pollMs ?? LISTENING_POLL,
     blindPollMs: Math.min(options.pollMs ?? BLIND_POLL, BLIND_POLL),
   }

@@ -15,6 +15,7 @@ import { createLeaseRenewal } from './lease/lease-renewal.ts'
 import { createTrackedRuns } from './lease/tracked-runs.ts'
 import { createLostClaims } from './maintenance/lost-claims.ts'
 import { createMaintenance } from './maintenance/maintenance.ts'
+import { createStallReports } from './maintenance/stall-reports.ts'
 import { createSuccessors } from './maintenance/successors.ts'
 import type { WorkerSetup } from './options.ts'
 import type { JobAtWork } from './run/active-run.ts'
@@ -76,7 +77,7 @@ export function startWorker(id: string, setup: WorkerSetup, context: WorkerConte
   const wakeup = createWakeup({ clock, slots, hasCaps })
 
   // What becomes of runs.
-  const lostClaims = createLostClaims({ ...shared, lane, tracked, seekMs: SEEK_LOST_CLAIMS })
+  const lostClaims = createLostClaims({ ...shared, lane, seekMs: SEEK_LOST_CLAIMS })
   const successors = createSuccessors({ ...shared, notifier, kinds, pollMs, wakeup, warn: warn.of })
   const batchSettler = createBatchSettler({
     ...shared,
@@ -135,6 +136,10 @@ export function startWorker(id: string, setup: WorkerSetup, context: WorkerConte
     checkLeases: leases.check,
     onFailure: warn.of('cancels could not be looked for'),
   })
+  const stallReports = createStallReports({
+    ...shared,
+    onFailure: warn.of('a blocked event loop could not be recorded'),
+  })
   const runs = createRuns({
     worker: id,
     executor,
@@ -161,6 +166,7 @@ export function startWorker(id: string, setup: WorkerSetup, context: WorkerConte
       if (context.isStepped !== true) workflows.settled(run)
     },
     successors,
+    stallReports,
     isPaused: queueSettings.isPaused,
     tracing: context.tracing,
   })
@@ -219,6 +225,7 @@ export function startWorker(id: string, setup: WorkerSetup, context: WorkerConte
     tracked,
     lostClaims,
     slots,
+    stallReports,
     warn: warn.of,
   })
 

@@ -28,7 +28,7 @@ function facts(
     lateSchedules: [],
     haltedKeys: [],
     idleConsumers: [],
-    lostRuns: { lost: 0, since: null, example: null },
+    lostRuns: { lost: 0, since: null, example: null, stalled: null },
     ...rest,
   }
 }
@@ -187,8 +187,12 @@ test.each<readonly [what: string, facts: Facts, expected: readonly string[]]>([
     facts({ idleConsumers: [{ stream: 'orders', consumer: 'c', lag: 10_001, unread_since: 0 }] }),
     ['consumer-stopped orders'],
   ],
-  ['5 lost runs', facts({ lostRuns: { lost: 5, since: NOW, example: 'a' } }), []],
-  ['6 lost runs', facts({ lostRuns: { lost: 6, since: NOW, example: 'a' } }), ['runs-lost']],
+  ['5 lost runs', facts({ lostRuns: { lost: 5, since: NOW, example: 'a', stalled: null } }), []],
+  [
+    '6 lost runs',
+    facts({ lostRuns: { lost: 6, since: NOW, example: 'a', stalled: null } }),
+    ['runs-lost'],
+  ],
 ])('attention: %s', (_what, given, expected) => {
   expect(found(given)).toEqual(expected)
 })
@@ -202,7 +206,7 @@ test('a queue can have a target of its own', () => {
 test('findings have the order of the rules, and within a rule the oldest come first', () => {
   const given = facts({
     due: [due('a', 'x', MINUTE), due('b', 'x', HOUR), due('mail', 'letter', HOUR)],
-    lostRuns: { lost: 6, since: 0, example: 'a' },
+    lostRuns: { lost: 6, since: 0, example: 'a', stalled: null },
   })
   expect(found(given)).toEqual(['no-worker b', 'no-worker a', 'waits-too-long mail', 'runs-lost'])
 })

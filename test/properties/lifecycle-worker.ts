@@ -70,7 +70,6 @@ export async function workerParts(statements: Executor): Promise<WorkerParts> {
       worker,
       clock,
       lane,
-      tracked: { has: () => false },
       seekMs: 60_000,
       hintUntil,
     })

@@ -13,6 +13,7 @@ export const CLAIMED: ClaimedRow = {
   lease_ms: 60_000,
   lease_ends_at: NOON + 60_000,
   payload: '{"page":1}',
+  claim: 1,
   options: null,
   carry: null,
 }

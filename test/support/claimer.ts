@@ -3,7 +3,6 @@ import { createClaimer } from '../../src/worker/claim/claimer.ts'
 import type { Claimer, ClaimerOptions } from '../../src/worker/claim/claimer.ts'
 import { createScanPositions } from '../../src/worker/claim/scan-positions.ts'
 import { lanesOf } from '../../src/worker/claim/probes.ts'
-import { createTrackedRuns } from '../../src/worker/lease/tracked-runs.ts'
 import { createSlots } from '../../src/worker/claim/slots.ts'
 import { createLostClaims } from '../../src/worker/maintenance/lost-claims.ts'
 
@@ -30,7 +29,6 @@ export function claimerOn(
       worker: 'ada',
       clock,
       lane: lookLane,
-      tracked: createTrackedRuns(),
       seekMs: 60_000,
       hintUntil: () => '-infinity',
     }),

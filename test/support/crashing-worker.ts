@@ -1,5 +1,5 @@
 import { DEFAULT_POLICY } from '../../src/jobs/define/policy.ts'
-import { afterLapse } from '../../src/worker/settle/outcome.ts'
+import { afterLapse } from '../../src/worker/settle/interruptions.ts'
 import { judgeLapse, lossesOf } from '../../src/worker/maintenance/expired-leases.ts'
 import { between, seededRandom } from '../torture/random.ts'
 
@@ -73,7 +73,11 @@ export function simulateCrashes(crashes: Crashes): CrashesEnded {
     for (const job of lost) {
       const { id, run, failures } = job
       const row = { job_id: id, run, worker, kind: 'job', failures, started_at: job.at }
-      const lapse = judgeLapse({ ...row, lease_ends_at, options: null }, crashes.limit, losses)
+      const lapse = judgeLapse(
+        { ...row, lease_ends_at, claim: 1, options: null },
+        crashes.limit,
+        losses,
+      )
       const update = afterLapse({ id, run, failures, policy, remarks: {} }, lapse)
       job.failures = update.failures ?? failures
       job.lapses += 1

@@ -19,7 +19,8 @@ export async function recovery(
     lane: here.lane('maintenance'),
     tracked: createTrackedRuns(),
     lostClaims: {
-      begin: () => undefined,
+      begin: () => 1,
+      has: () => false,
       answered: () => undefined,
       lost: () => undefined,
       isUnderWay: () => false,

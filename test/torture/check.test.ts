@@ -205,13 +205,6 @@ test('a release that was never executed needs an interruption that lost its clai
   expect(violationsOf(sound({ records, executions, interruptions: [cut] }))).toEqual([])
 })
 
-test('a release that was never executed is correct where the run had waited for a slot in vain', () => {
-  const released = record({ outcome: 'released', at: 1_500 })
-  const records = [released, record({ run: 2, startedAt: 1_600 })]
-  const executions = [execution({ run: 2, beganAt: 1_610 })]
-  expect(violationsOf(sound({ records, executions }))).toEqual([])
-})
-
 test('a run taken from a healthy worker is found', () => {
   expect(violationsOf(recovered({ interruptions: [] }))).toContainEqual(
     expect.stringContaining('which was well'),

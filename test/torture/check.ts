@@ -35,9 +35,6 @@ const SKEW = 500
 // What keeps a worker from its leases for so long that others may take its runs.
 const STALLS: ReadonlySet<Interruption['what']> = new Set(['kill', 'freeze', 'crash'])
 
-// The least that a claimed run waits for a slot before it goes back.
-const WAITS_IN_LINE = 500
-
 interface Index {
   /** The records of a job, in the order of their runs. */
   readonly ofJob: ReadonlyMap<string, readonly RunRecord[]>
@@ -132,8 +129,7 @@ function executionFaults(
 ): readonly string[] {
   const found = executions.get(runKey(record)) ?? []
   const wentBack = record.outcome === 'released' || isRecovered(record)
-  const mayBeMissing =
-    waitedInVain(record) || (wentBack && interruptions.some((each) => concerns(each, record)))
+  const mayBeMissing = wentBack && interruptions.some((each) => concerns(each, record))
   if (found.length === 0 && !mayBeMissing) return [`${nameOf(record)} was never executed`]
   if (found.length > 1) return [`${nameOf(record)} was executed ${found.length} times`]
   const faults: string[] = []
@@ -146,11 +142,6 @@ function executionFaults(
     }
   }
   return faults
-}
-
-/** What a worker claims ahead of its slots it hands back when no slot becomes free as soon as foreseen. */
-function waitedInVain({ outcome, startedAt, at }: RunRecord): boolean {
-  return outcome === 'released' && at - startedAt >= WAITS_IN_LINE
 }
 
 function unrecordedFaults(execution: Execution, { ofRun }: Index): readonly string[] {

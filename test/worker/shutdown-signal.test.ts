@@ -188,7 +188,7 @@ test('a worker claims nothing after its stop, and jobs of a claim in progress go
 
   expect(started).toEqual([])
   expect(await places(sql, schema)).toMatchObject({ ready: 2, leases: 0 })
-  expect(await collect(mill.jobs.journal(id))).toMatchObject([{ outcome: 'released', run: 1 }])
+  expect(await collect(mill.jobs.journal(id))).toEqual([])
   await assertOnePlace(sql, schema)
 })
 

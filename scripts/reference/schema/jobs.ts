@@ -60,7 +60,7 @@ export const JOB_TABLES: RelationTexts = {
       due_at: 'As in `ready`. A job that is handed back at a shutdown keeps its place.',
       expires_at: 'As in `ready`.',
       lease_ms: 'By how much a renewal extends the lease, in milliseconds.',
-      run: 'The number of this run. It is never used again for this job.',
+      run: 'The number of this run. It is used again only if the job is returned unstarted.',
       failures: 'Failures before this run.',
       priority: 'As in `ready`.',
       dedup_key: 'As in `ready`.',
@@ -68,6 +68,8 @@ export const JOB_TABLES: RelationTexts = {
       cancel_why: 'The option `why` of the cancel.',
       progress_done: 'The last progress that the handler reported.',
       progress_total: 'The total that goes with it. Null: not known.',
+      claim:
+        'Which claim of the worker created this lease. It fences the return of an unstarted job. Null: an enqueue or an older release did.',
     },
     indexes: {
       leases_end: 'Finds leases that have run out.',

@@ -30,6 +30,8 @@ export interface JobAnswer {
   readonly run: number
   readonly failures: number
   readonly failureLimit: number
+  /** Absent if crashes count as failures. */
+  readonly crashLimit?: number | undefined
   readonly worker: string | null
   /** Why it is dead. */
   readonly reason: string | null

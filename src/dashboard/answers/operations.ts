@@ -39,6 +39,12 @@ export interface WorkerAnswer {
   readonly busy: number
   /** Oldest first, at most 100. */
   readonly running: readonly RunningAnswer[]
+  /** The last time its event loop was blocked, and the jobs that were running. Absent: never. */
+  readonly lastStall?: {
+    readonly at: Time
+    readonly durationMs: number
+    readonly jobs: readonly { readonly id: string; readonly kind: string; readonly run: number }[]
+  }
 }
 
 export interface RunningAnswer extends JobAnswer {

@@ -14,7 +14,8 @@ export function entryAnswer(
   entry: JournalEntry,
   { kind, seesPayloads, redaction }: EntryContext,
 ): EntryAnswer {
-  const error = 'error' in entry ? entry.error : null
+  const interruption = 'interruption' in entry ? entry.interruption : undefined
+  const error = 'error' in entry ? entry.error : (interruption ?? null)
   return {
     outcome: entry.outcome,
     at: entry.at.toISOString(),

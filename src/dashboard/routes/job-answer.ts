@@ -19,6 +19,7 @@ export function jobAnswer(job: JobSummary, redaction: Redaction): JobAnswer {
     run: job.run,
     failures: job.failures,
     failureLimit: job.failureLimit,
+    crashLimit: job.crashLimit,
     worker: job.state === 'pending' ? null : job.worker,
     reason: job.state === 'dead' ? job.reason : null,
     error: errorOf(job, redaction),

@@ -19,6 +19,7 @@ export const workersRoutes: Routes = {
 
 function workerAnswer(worker: WorkerRecord, redaction: Redaction): WorkerAnswer {
   const { id, startedAt, seenAt, isAlive, concurrency, busy, queues, kinds, running } = worker
+  const { lastStall } = worker
   return {
     worker: id,
     startedAt: startedAt.toISOString(),
@@ -28,6 +29,7 @@ function workerAnswer(worker: WorkerRecord, redaction: Redaction): WorkerAnswer 
     busy,
     queues,
     kinds,
+    ...(lastStall && { lastStall: { ...lastStall, at: lastStall.at.toISOString() } }),
     running: running.map((job) => ({
       ...jobAnswer(job, redaction),
       leaseEndsAt: job.leaseEndsAt.toISOString(),

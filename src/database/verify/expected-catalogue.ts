@@ -189,4 +189,11 @@ export const EXPECTED_CATALOGUE: Readonly<Record<number, Readonly<Record<string,
   21: {
     'index children_list': 'index on children using btree (((parent_id || child_id)))',
   },
+  22: {
+    'column leases.claim': 'integer',
+  },
+  23: {
+    'column workers.schema_version': 'integer',
+    'column workers.stall': 'json',
+  },
 }

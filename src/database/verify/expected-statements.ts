@@ -18,11 +18,11 @@ export const EXPECTED_STATEMENTS: Readonly<Record<string, string>> = {
   cancel_jobs: 'text, text, text, text, text → text, text, text, integer, text',
   cancelled_runs: 'text → text, integer, text',
   claim_handles:
-    'text, text, integer, text, text, double precision → text, integer, text, text, integer, integer, double precision, double precision, double precision, text, text, text',
+    'text, text, integer, text, text, double precision, integer → text, integer, integer, text, text, integer, integer, double precision, double precision, double precision, text, text, text',
   claim_jobs:
-    'text, text, integer, text, text, text, text, integer, double precision, text → text, text, text, text, text, text',
+    'text, text, integer, integer, text, text, integer, text, text, integer, double precision, text → text, text, text, text, text, text, boolean',
   claim_jobs_within_caps:
-    'text, text, integer, text, text, text, text, integer, double precision, text → text, text, text, text, text, text',
+    'text, text, integer, integer, text, text, integer, text, text, integer, double precision, text → text, text, text, text, text, text, boolean',
   claimed_texts: 'text → text, text',
   clean_up_finished: 'text, integer, text, text, text → integer, integer, text',
   complete_alike_runs: 'text[], integer, text, text, double precision → integer, text, text',
@@ -89,7 +89,7 @@ export const EXPECTED_STATEMENTS: Readonly<Record<string, string>> = {
     'text, text, double precision, double precision, text, double precision → double precision',
   label_first: 'text, timestamp with time zone →',
   lapsed_leases:
-    'text, text, integer → text, integer, text, text, integer, double precision, double precision, text',
+    'text, text, integer → text, integer, text, integer, text, integer, double precision, double precision, text',
   last_fired_jobs:
     'text, text → text, text, text, integer, text, text, text, text, double precision, text, double precision, text, text, integer, integer, text, double precision, boolean, double precision, text, double precision, double precision, double precision, double precision, double precision, double precision, double precision, text, text, text, text, text, text',
   late_schedules: 'text, integer → text, text, boolean, double precision',
@@ -130,7 +130,7 @@ export const EXPECTED_STATEMENTS: Readonly<Record<string, string>> = {
     'text, integer, integer, integer → integer, text, text, text, integer, double precision, double precision, double precision, text, text, integer, integer, boolean',
   list_streams: '→ text, double precision, double precision, integer',
   list_workers:
-    'text, text, text → text, double precision, double precision, boolean, integer, integer, text, text, text, text, text, integer, text, text, text, text, double precision, text, double precision, text, text, integer, integer, text, double precision, boolean, double precision, text, double precision, double precision, double precision, double precision, double precision, double precision, double precision, text, text, text, text, text, text',
+    'text, text, text → text, double precision, double precision, boolean, integer, integer, text, text, text, text, text, text, integer, text, text, text, text, double precision, text, double precision, text, text, integer, integer, text, double precision, boolean, double precision, text, double precision, double precision, double precision, double precision, double precision, double precision, double precision, text, text, text, text, text, text',
   live_catalogue: 'text, json, text → text, text, text, boolean',
   lock_environments: 'text → text',
   lock_indexes: 'bigint → boolean',
@@ -146,7 +146,7 @@ export const EXPECTED_STATEMENTS: Readonly<Record<string, string>> = {
     'text, text → text, integer, integer, double precision, text, double precision',
   look_beside_workflows:
     'text, text → text, text, double precision, text, text, double precision, text, text, text, text, integer, integer, text, text',
-  lost_runs: 'text, integer, text → integer, double precision, text',
+  lost_runs: 'text, integer, text → integer, double precision, text, text',
   lost_together: 'text → text, text, boolean, double precision, integer, integer',
   make_consumer: 'text, text → text',
   mark_fire: 'text, text, text, text, text, text, text, boolean → text',
@@ -166,10 +166,12 @@ export const EXPECTED_STATEMENTS: Readonly<Record<string, string>> = {
   next_due_by_queue: 'text, text → text, double precision',
   next_jobs:
     'text, text, integer → text, text, text, integer, text, text, text, text, double precision, text, double precision, text, text, integer, integer, text, double precision, boolean, double precision, text, double precision, double precision, double precision, double precision, double precision, double precision, double precision, text, text, text, text, text, text',
+  note_stall: 'text, text, integer, text →',
   notify_channel: 'text, text → integer',
   notify_events: 'text → integer',
   notify_parents: 'text, text, text → integer',
   old_snapshots: '→ text, text, text, text, text, double precision, double precision',
+  older_workers: 'text, integer → text',
   open_transaction: 'integer, text → integer',
   pause_queue: 'text, text, text, text → text',
   pause_schedule: 'text, text, text, text → text',
@@ -240,14 +242,14 @@ export const EXPECTED_STATEMENTS: Readonly<Record<string, string>> = {
   soonest_schedules:
     'text, boolean, integer → text, text, text, text, text, text, text, text, double precision, integer, boolean, integer, double precision, double precision, text, double precision',
   stray_leases:
-    'text, text → text, integer, text, text, integer, double precision, double precision, text',
+    'text, text → text, integer, text, integer, text, integer, double precision, double precision, text',
   stream_ends: 'text → double precision, double precision',
   sum_rollups: 'text, integer → integer',
   take_consumer: 'text, text, text, text, double precision → double precision',
   take_lock:
     'text, text, text, text, double precision, text, text, text → double precision, double precision, double precision, integer',
   take_turns: 'integer, text, text, text → integer, integer, boolean, boolean',
-  tell_worker: 'text, text, text, text, integer, integer, text, text → text',
+  tell_worker: 'text, text, text, text, integer, integer, text, text, integer, text → text',
   throttle_ask: 'text, text, text, double precision, text → text, boolean, double precision',
   trim_events:
     'text, double precision, double precision, integer, text → integer, double precision',

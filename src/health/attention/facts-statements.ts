@@ -1,5 +1,6 @@
 import { statement } from '../../database/statement.ts'
 import type { Statement } from '../../database/statement.ts'
+import { STALL_NOTE } from '../../worker/maintenance/heartbeat-statements.ts'
 
 /** What a worker reported last. */
 export interface WorkerRow {
@@ -150,22 +151,24 @@ export interface LostRunsRow {
   readonly since: number | null
   /** One of the jobs. */
   readonly example: string | null
+  /** One whose worker has reported a blocked event loop as the cause. */
+  readonly stalled: string | null
 }
 
 export const lostRuns: Statement<{ since: string; most: number }, LostRunsRow> = statement(
   'lost_runs',
   `
 with recovered as (
-  select j.at, j.job_id
+  select j.at, j.job_id, j.note
   from millrace.journal j
   where j.outcome = 'stale-recovered' and j.at > $since::text::timestamptz
   order by j.at desc
   limit $most::int
 ),
 dead as (
-  select f.finished_at as at, f.job_id
+  select f.finished_at as at, f.job_id, f.note
   from (
-    select f.finished_at, f.job_id, f.recovered_by
+    select f.finished_at, f.job_id, f.recovered_by, f.note
     from millrace.finished f
     where f.state = 'dead' and f.finished_at > $since::text::timestamptz
     order by f.finished_at desc
@@ -174,14 +177,15 @@ dead as (
   where f.recovered_by is not null
 ),
 open as (
-  select l.lease_ends_at as at, l.job_id
+  select l.lease_ends_at as at, l.job_id, null::text as note
   from millrace.leases l
   where l.lease_ends_at <= $now::text::timestamptz
   order by l.lease_ends_at desc
   limit $most::int
 )
 select
-  count(*)::int4 as lost, (extract(epoch from min(x.at)) * 1000)::float8 as since, max(x.job_id) as example
+  count(*)::int4 as lost, (extract(epoch from min(x.at)) * 1000)::float8 as since, max(x.job_id) as example,
+  max(x.job_id) filter (where starts_with(x.note, '${STALL_NOTE}')) as stalled
 from (select * from recovered union all select * from dead union all select * from open) x
 where x.at > $since::text::timestamptz`,
 )

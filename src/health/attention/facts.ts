@@ -82,6 +82,6 @@ export async function readFacts(
     lateSchedules: late,
     haltedKeys: halted,
     idleConsumers: idle,
-    lostRuns: lost ?? { lost: 0, since: null, example: null },
+    lostRuns: lost ?? { lost: 0, since: null, example: null, stalled: null },
   }
 }

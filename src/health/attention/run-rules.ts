@@ -81,16 +81,26 @@ export function stoppedConsumers({ now, command, idleConsumers }: Facts): readon
 
 export function lostRuns({
   command,
-  lostRuns: { lost, since, example },
+  lostRuns: { lost, since, example, stalled },
 }: Facts): readonly Finding[] {
-  if (lost <= MOST_LOST) return []
+  // A blocked event loop repeats work each time, so one such run is enough.
+  if (lost <= MOST_LOST && stalled === null) return []
+  const text =
+    stalled === null
+      ? {
+          message: `${counted(lost, 'run')} lost their worker within 10 minutes: its process was killed, hung or was cut off, and their leases expired.`,
+          cure: `Look for processes that ran out of memory, or were killed before their grace period was over. This names the worker of one of the jobs: ${command(`jobs journal ${example ?? '<id>'}`)}`,
+        }
+      : {
+          message: `the lease of ${counted(lost, 'run')} expired within 10 minutes. A worker reports that its event loop was blocked, or its process suspended.`,
+          cure: `Move CPU-heavy work to a worker thread, or raise the lease. This shows for how long, and what was running: ${command(`jobs journal ${stalled}`)}`,
+        }
   return [
     {
       code: 'runs-lost',
       level: 'warning',
       subject: null,
-      message: `${counted(lost, 'run')} lost their worker within 10 minutes: its process was killed, hung or was cut off, and their leases expired.`,
-      cure: `Look for processes that ran out of memory, or were killed before their grace period was over. This names the worker of one of the jobs: ${command(`jobs journal ${example ?? '<id>'}`)}`,
+      ...text,
       since: since === null ? null : new Date(since),
     },
   ]

@@ -13,7 +13,7 @@ import { serverFacts } from './server-statements.ts'
 import { checkSlots, checkSnapshots } from './snapshot-check.ts'
 import { checkTables } from './table-check.ts'
 import { unreachable } from './unreachable.ts'
-import { checkDeadRows, checkFuture, checkLeases } from './work-check.ts'
+import { checkDeadRows, checkFuture, checkLeases, checkReleases } from './work-check.ts'
 
 export interface ExamineOptions {
   readonly targetOf: (queue: string) => number
@@ -82,6 +82,7 @@ async function runChecks(
     const jobs = await check('the jobs', (patient) => checkAttention(patient, targetOf))
     workers = jobs?.facts.claimers.alive ?? 0
     await check('expired leases', checkLeases)
+    await check('the releases of workers', checkReleases)
     if (jobs !== undefined) {
       await check('jobs that are due later', (patient) => checkFuture(patient, jobs.facts))
     }

@@ -7,6 +7,9 @@ import { laterJobs } from '../attention/facts-statements.ts'
 import type { LaterRow } from '../attention/facts-statements.ts'
 import type { Outcome, Patient } from './check.ts'
 import { deadRows, expiredLeases } from './table-statements.ts'
+import { releasedMigrations } from '../../database/migration-files.ts'
+import { ALIVE_FOR } from '../../jobs/inspect/stats.ts'
+import { olderWorkers } from '../../worker/maintenance/heartbeat-statements.ts'
 
 const MOST_LEASES = 10_000
 
@@ -26,6 +29,27 @@ export async function checkLeases({ runner, executor, limits }: Patient): Promis
   }
   return { findings: [finding] }
 }
+
+/** Workers of an older release run beside this one, but ignore options that they do not know. */
+export async function checkReleases({ runner, executor }: Patient): Promise<Outcome> {
+  const rows = await runner.run(olderWorkers, {
+    alive_after: instantText(executor.clock.now() - ALIVE_FOR),
+    schema_version: (await releasedMigrations()).length,
+  })
+  if (rows.length === 0) return { passed: ['no live worker runs an older release'] }
+  const names = rows.slice(0, MAX_NAMES).map(({ worker }) => worker)
+  const finding: Finding = {
+    code: 'older-workers',
+    level: 'warning',
+    subject: null,
+    message: `an older release of Millrace runs in ${counted(rows.length, 'live worker')}: ${names.join(', ')}${rows.length > MAX_NAMES ? ', …' : ''}. It ignores newer options such as retry.crashes.`,
+    cure: `Finish the deploy before you use those options. This lists all workers: ${millraceCommand(executor.namespace, 'workers')}`,
+    since: null,
+  }
+  return { findings: [finding] }
+}
+
+const MAX_NAMES = 5
 
 // For each queue and priority.
 const MOST_LATER = 100

@@ -95,7 +95,11 @@ function featuresOf(queue: QueueRow | undefined): OldWork['features'] {
 
 function optionsOf(given: JobOptions, failed: number): StampedOptions {
   return {
-    retry: remainingRetry({ runs: given.attempts ?? 1, failed, curve: curveOf(given) }),
+    retry: {
+      ...remainingRetry({ runs: given.attempts ?? 1, failed, curve: curveOf(given) }),
+      // By default BullMQ restarts a stalled job once, without using an attempt.
+      crashes: 2,
+    },
     keep: { completed: keepOf(given.removeOnComplete), dead: keepOf(given.removeOnFail) },
   }
 }

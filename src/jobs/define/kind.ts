@@ -75,6 +75,8 @@ export interface JobFacts<K extends JobKind = JobKind> {
   readonly failures: number
   /** At this number of failures the job is dead. */
   readonly failureLimit: number
+  /** Its `retry.crashes`. Absent if crashes count as failures. */
+  readonly crashLimit?: number
   readonly createdAt: Date
   /** The schedule that enqueued the job, and for which time. */
   readonly schedule: { readonly name: string; readonly boundary: Date } | null

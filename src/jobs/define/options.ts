@@ -148,6 +148,7 @@ function policyFrom(settings: Settings): Policy {
   const { keep } = DEFAULT_POLICY
   return {
     failures: settings.failures ?? DEFAULT_POLICY.failures,
+    crashes: settings.crashes ?? DEFAULT_POLICY.crashes,
     backoff: settings.backoff ?? DEFAULT_POLICY.backoff,
     leaseMs: settings.leaseMs ?? DEFAULT_POLICY.leaseMs,
     timeoutMs: settings.timeoutMs ?? DEFAULT_POLICY.timeoutMs,

@@ -7,6 +7,8 @@ import { decodeJson } from '../../core/json.ts'
 export interface Policy {
   /** The job is dead at this failure. */
   readonly failures: number
+  /** The job is dead when its lease has expired this many times. Null: that counts as a failure. */
+  readonly crashes: number | null
   readonly backoff: Curve
   /** How long a worker may hold the job without renewing its lease. */
   readonly leaseMs: number
@@ -30,6 +32,7 @@ const DAY = 86_400_000
  */
 export const DEFAULT_POLICY: Policy = Object.freeze({
   failures: 10,
+  crashes: null,
   backoff: DEFAULT_CURVE,
   leaseMs: 60_000,
   timeoutMs: null,
@@ -38,10 +41,11 @@ export const DEFAULT_POLICY: Policy = Object.freeze({
 
 /** The text to store: what differs from the defaults, as JSON. Null if nothing does. */
 export function encodePolicy(policy: Policy): string | null {
-  const { failures, backoff, leaseMs, timeoutMs, keep } = policy
+  const { failures, crashes, backoff, leaseMs, timeoutMs, keep } = policy
   // JSON leaves out members that are undefined.
   const text = JSON.stringify({
     failures: unlessDefault(failures, DEFAULT_POLICY.failures),
+    crashes: unlessDefault(crashes, DEFAULT_POLICY.crashes),
     leaseMs: unlessDefault(leaseMs, DEFAULT_POLICY.leaseMs),
     timeoutMs: unlessDefault(timeoutMs, DEFAULT_POLICY.timeoutMs),
     backoff: backoff === DEFAULT_CURVE ? undefined : unlessEmpty(ofCurve(backoff)),
@@ -71,6 +75,7 @@ function policyFrom(text: string): Policy {
   const keep = membersOf(stored['keep'])
   return {
     failures: numberOr(stored['failures'], DEFAULT_POLICY.failures),
+    crashes: orForever(stored['crashes'], DEFAULT_POLICY.crashes),
     backoff: curveFrom(stored['backoff']),
     leaseMs: numberOr(stored['leaseMs'], DEFAULT_POLICY.leaseMs),
     timeoutMs: orForever(stored['timeoutMs'], DEFAULT_POLICY.timeoutMs),
@@ -85,6 +90,11 @@ function policyFrom(text: string): Policy {
 /** The policy of a job in a worker that has a limit of failures of its own: the lower one counts. */
 export function stricter(policy: Policy, failures: number | null): Policy {
   return failures === null || failures >= policy.failures ? policy : { ...policy, failures }
+}
+
+/** Whether a run that was interrupted, by a crash or a shutdown, must not be repeated. */
+export function diesIfInterrupted({ crashes }: Policy): boolean {
+  return crashes === 1
 }
 
 type Members = Readonly<Record<string, unknown>>

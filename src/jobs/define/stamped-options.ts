@@ -17,8 +17,17 @@ export type Priority = 'high' | 'normal' | 'low' | 0 | 1 | 2 | 3 | 4 | 5 | 6 | 7
  * defineJob('charge', { retry: { failures: 5, backoff: { type: 'fixed', base: '10s' } } })
  */
 export interface Retry {
-  /** The job is dead at this failure. 1: it is never retried. Default 10. */
+  /** The job is dead at this failure. 1: an error is never retried. Default 10. */
   failures?: number | undefined
+  /**
+   * The job is dead at this crash, that is, when its lease has expired this many times: 1 to 1 000.
+   * Crashes then do not count as failures. By default they do.
+   *
+   * - `{ failures: 1, crashes: 2 }`: no retry after an error, but the job survives one crash.
+   * - `{ failures: 1, crashes: 1 }`: at most once. A shutdown lets the run use the grace period, and a
+   *   run that is interrupted makes the job dead.
+   */
+  crashes?: number | undefined
   /** Default: exponential from 1 s, at most 1 h. */
   backoff?: Backoff | undefined
 }
@@ -72,6 +81,7 @@ export interface Settings {
   readonly expiresAfterMs?: number | null
   readonly expiresAt?: number | null
   readonly failures?: number
+  readonly crashes?: number
   readonly backoff?: Curve
   readonly timeoutMs?: number
   /** How long the record stays, in milliseconds. Null: forever. */
@@ -140,23 +150,32 @@ function readPriority(value: unknown): number {
 }
 
 function readRetry(value: unknown): Settings {
-  const { failures, backoff } = checkOptions('retry', value, ['failures', 'backoff'])
+  const { failures, crashes, backoff } = checkOptions('retry', value, [
+    'failures',
+    'crashes',
+    'backoff',
+  ])
   return {
-    ...(failures === undefined ? {} : { failures: readFailures(failures) }),
+    ...(failures === undefined ? {} : { failures: readLimit('failures', failures) }),
+    ...(crashes === undefined ? {} : { crashes: readLimit('crashes', crashes) }),
     ...(backoff === undefined ? {} : { backoff: resolveBackoff(backoff) }),
   }
 }
 
-const MAX_FAILURES = 1_000_000
+const LIMITS = {
+  failures: { max: 1_000_000, event: 'failure', one: 'no retry' },
+  // Crashes are counted in the journal, which keeps 1 000 entries of a job.
+  crashes: { max: 1_000, event: 'crash', one: 'an interrupted run is not repeated' },
+} as const
 
-function readFailures(value: unknown): number {
-  if (typeof value === 'number' && Number.isInteger(value) && value >= 1 && value <= MAX_FAILURES) {
+function readLimit(name: keyof typeof LIMITS, value: unknown): number {
+  const { max, event, one } = LIMITS[name]
+  if (typeof value === 'number' && Number.isInteger(value) && value >= 1 && value <= max)
     return value
-  }
   throw new InvalidOptionError(
-    'retry.failures',
+    `retry.${name}`,
     value,
-    `the job is dead at this failure. Give a whole number from 1 (a single run) to ${MAX_FAILURES}.`,
+    `the job is dead at this ${event}. Give a whole number from 1 (${one}) to ${max}.`,
   )
 }
 

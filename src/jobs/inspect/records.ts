@@ -102,6 +102,7 @@ export function dateOf(milliseconds: number | null): Date {
 }
 
 function factsOf<K extends JobKind>(row: JobRow): JobFacts<K> {
+  const { failures: failureLimit, crashes: crashLimit } = decodePolicy(row.options)
   return {
     id: row.id,
     kind: row.kind,
@@ -112,7 +113,8 @@ function factsOf<K extends JobKind>(row: JobRow): JobFacts<K> {
     carry: row.carry === null ? null : documentOf<CarryOf<K>>(row.carry),
     run: row.run,
     failures: row.failures,
-    failureLimit: decodePolicy(row.options).failures,
+    failureLimit,
+    ...(crashLimit !== null && { crashLimit }),
     createdAt: dateOf(row.created_at),
     schedule: row.schedule === null ? null : { name: row.schedule, boundary: dateOf(row.boundary) },
     parent: row.parent,
@@ -153,8 +155,14 @@ function waitingOf(row: JobRow): PendingJob['waiting'] {
 export function entryOf(row: JournalRow): JournalEntry | null {
   switch (row.outcome) {
     case 'completed':
-    case 'released':
-      return { ...runEntry(row), outcome: row.outcome }
+    case 'released': {
+      const error = errorOf(row.error)
+      return {
+        ...runEntry(row),
+        outcome: row.outcome,
+        ...(error !== null && { interruption: error }),
+      }
+    }
     case 'paused':
       return { ...runEntry(row), outcome: 'paused', dueAt: dateOf(row.due_at) }
     case 'retried':

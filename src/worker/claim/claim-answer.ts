@@ -62,12 +62,16 @@ export function defaultParams(defaults: ClaimDefaults): ClaimDefaultParams {
 /** The jobs of a claim, each complete, in any order. `now` is the time of the claim. */
 export function claimedRows(
   answer: ClaimAnswer | undefined,
-  { defaults, now }: { readonly defaults: ClaimDefaults; readonly now: number },
+  {
+    defaults,
+    now,
+    claim,
+  }: { readonly defaults: ClaimDefaults; readonly now: number; readonly claim: number },
 ): readonly ClaimedRow[] {
   if (answer === undefined || answer.ids === null) return []
   const due = listIn<number>(inBrackets(answer.due))
   const payloads = payloadsIn(answer)
-  const ofClaim = { now, meanLength: (answer.payloads?.length ?? 0) / due.length }
+  const ofClaim = { now, claim, meanLength: (answer.payloads?.length ?? 0) / due.length }
   const unusual = new Map(
     listIn<Unusual>(answer.unusual).map((row) => [row[0], sharedFrom(row, ofClaim)]),
   )
@@ -108,6 +112,10 @@ class Claimed implements ClaimedRow {
 
   get run(): number {
     return this.#shared.run
+  }
+
+  get claim(): number {
+    return this.#shared.claim
   }
 
   get kind(): string {
@@ -151,6 +159,7 @@ type Shared = Omit<ClaimDefaults, 'options'> &
   OfClaim
 
 interface OfClaim {
+  readonly claim: number
   readonly now: number
   readonly meanLength: number
 }
@@ -159,16 +168,27 @@ interface OfClaim {
 // shapes, and reading thousands of them would be slower.
 function sharedOf(
   { kind, queue, priority, lease_ms }: ClaimDefaults,
-  { now, meanLength }: OfClaim,
+  { now, claim, meanLength }: OfClaim,
 ): Shared {
-  return { kind, queue, priority, lease_ms, now, meanLength, run: 1, failures: 0, carry: null }
+  return {
+    kind,
+    queue,
+    priority,
+    lease_ms,
+    now,
+    claim,
+    meanLength,
+    run: 1,
+    failures: 0,
+    carry: null,
+  }
 }
 
 function sharedFrom(
   [, kind, queue, priority, leaseMs, run, failures, carry]: Unusual,
-  { now, meanLength }: OfClaim,
+  { now, claim, meanLength }: OfClaim,
 ): Shared {
-  return { kind, queue, priority, lease_ms: leaseMs, now, meanLength, run, failures, carry }
+  return { kind, queue, priority, lease_ms: leaseMs, now, claim, meanLength, run, failures, carry }
 }
 
 /** Either the texts of the payloads, or all of them decoded. */

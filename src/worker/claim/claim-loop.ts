@@ -35,7 +35,7 @@ export interface ClaimLoopOptions {
   /** Whether too many outcomes wait to be written. Then no jobs are claimed. */
   readonly isBehind: () => boolean
   /** Called before the next claim, whose size depends on these jobs. */
-  readonly onClaimed: (rows: readonly ClaimedRow[]) => void
+  readonly onClaimed: (rows: readonly ClaimedRow[], truncatedAfter?: number) => void
   /** Runs the jobs, whose slots are taken already. After `stop` it returns them to their queues. */
   readonly take: (rows: readonly ClaimedRow[]) => void
   readonly onFailure: (error: unknown) => void
@@ -105,10 +105,10 @@ export function createClaimLoop(options: ClaimLoopOptions): ClaimLoop {
    * Takes the slots of the jobs and starts them. If another claim follows at once, the jobs start only after
    * it was sent, in a `setImmediate`. So the server is working while the runs are made.
    */
-  function take({ jobs, hasMore }: Claim): void {
+  function take({ jobs, hasMore, truncatedAfter }: Claim): void {
     startJobs()
     for (const { kind, queue } of jobs) slots.take(kind, queue)
-    options.onClaimed(jobs)
+    options.onClaimed(jobs, truncatedAfter)
     notStarted = jobs
     if (hasMore) setImmediate(startJobs)
     else startJobs()

@@ -2,10 +2,16 @@ import { LARGEST_INTEGER, NOW, statement } from '../../database/statement.ts'
 import type { Statement } from '../../database/statement.ts'
 import { FIRST_DUE, PROBES, WITHIN_CAPS } from './due-rows.ts'
 import type { ProbeParams } from './due-rows.ts'
+import { CUTOFF } from './last-chance.ts'
+
+/** The claim number of a lease that was created by an enqueue. The column is null then. */
+export const NO_CLAIM = 0
 
 export interface ClaimedRow {
   readonly job_id: string
   readonly run: number
+  /** Which claim of the worker created the lease. */
+  readonly claim: number
   readonly kind: string
   readonly queue: string
   readonly priority: number
@@ -45,6 +51,8 @@ export interface ClaimAnswer {
   readonly payloads: string | null
   /** A JSON list of `Stamp`: the jobs whose options differ from the defaults. */
   readonly stamps: string | null
+  /** The claim ended before a job that must not be prefetched. */
+  readonly is_truncated: boolean
 }
 
 /** A long carry is `APART`. */
@@ -72,7 +80,11 @@ export type ClaimDefaultParams = {
   readonly usual_options: string | null
 }
 
-export type ClaimParams = ProbeParams & ClaimDefaultParams
+export type ClaimParams = ProbeParams &
+  ClaimDefaultParams & {
+    /** How many jobs can start at once. Any further ones are prefetched. */
+    readonly idle: number
+  }
 
 // Exact to the microsecond. All of it is computed in float8, because `extract` returns numeric, which is
 // slow.
@@ -93,21 +105,23 @@ const LEASE = 'greatest(lease_ms, 500)'
 // No value of one row can fail the claim of the others. The length of a lease that was written by hand is
 // limited, and after the largest number of a run the next one is 2. No write of the earlier run 2 can still
 // be under way then.
-const take = (leaseMs: string): string => `
+const take = (leaseMs: string, limit = 'all'): string => `
 gone as (
   delete from millrace.ready
-  where ctid = any (array(select tid from chosen))
+  where ctid = any (array(select tid from chosen limit ${limit}))
   returning
     job_id, queue, kind, priority, due_at, expires_at, least(lease_ms, ${LARGEST_INTEGER}) as lease_ms, run, failures,
     dedup_key
 ),
 leased as (
   insert into millrace.leases (
-    job_id, worker, queue, kind, priority, started_at, lease_ends_at, due_at, expires_at, lease_ms, run, failures, dedup_key
+    job_id, worker, queue, kind, priority, started_at, lease_ends_at, due_at, expires_at, lease_ms, run, failures, dedup_key,
+    claim
   )
   select
     job_id, $worker::text, queue, kind, priority, ${NOW}, ${NOW} + ${leaseMs} * interval '1 millisecond',
-    due_at, expires_at, ${LEASE}, case when run < ${LARGEST_INTEGER} then run + 1 else 2 end, failures, dedup_key
+    due_at, expires_at, ${LEASE}, case when run < ${LARGEST_INTEGER} then run + 1 else 2 end, failures, dedup_key,
+    $claim::int
   from gone
   where (job_id = any (array(
     select l.job_id from millrace.leases l where l.job_id = any (array(select g.job_id from gone g))
@@ -136,7 +150,12 @@ const unlessLong = (json: string): string => `
 
 // Payloads are read in the order of their ids and not joined. The client puts them together.
 const TOGETHER = `
-select places.*, bodies.*
+bodies as materialized (
+  select j.id, j.payload, j.options::text as options
+  from millrace.jobs j
+  where j.id = any (array(select job_id from chosen))
+),${CUTOFF},${take(LEASE, '(select size from cutoff)')}
+select places.*, texts.*, exists (select from cutoff) as is_truncated
 from (
   select
     string_agg(l.job_id, ',') as ids,
@@ -158,15 +177,15 @@ cross join (
   select
     string_agg(j.id, ',') as body_ids,
     string_agg(${unlessLong('j.payload')}, E'\\x1E') as payloads,
-    json_agg(json_build_array(j.id, j.options::text))
-      filter (where j.options::text is distinct from $usual_options::text)::text as stamps
-  from millrace.jobs j
-  where j.id = any (array(select job_id from leased))
-) bodies`
+    json_agg(json_build_array(j.id, j.options))
+      filter (where j.options is distinct from $usual_options::text)::text as stamps
+  from bodies j
+  where not exists (select from cutoff) or j.id in (select job_id from leased)
+) texts`
 
 const ALL = `
 select
-  l.job_id, l.run, l.kind, l.queue, l.priority::int4 as priority, l.failures,
+  l.job_id, l.run, $claim::int as claim, l.kind, l.queue, l.priority::int4 as priority, l.failures,
   ${milliseconds('l.due_at')} as due_at,
   l.lease_ms::float8 as lease_ms,
   ${milliseconds('l.lease_ends_at')} as lease_ends_at,
@@ -175,12 +194,12 @@ select
 
 export const claimJobs: Statement<ClaimParams, ClaimAnswer> = statement(
   'claim_jobs',
-  `with ${PROBES}, ${FIRST_DUE}, ${take(LEASE)}${TOGETHER}`,
+  `with ${PROBES}, ${FIRST_DUE}, ${TOGETHER}`,
 )
 
 export const claimJobsWithinCaps: Statement<ClaimParams, ClaimAnswer> = statement(
   'claim_jobs_within_caps',
-  `with ${PROBES}, ${WITHIN_CAPS}, ${take(LEASE)}${TOGETHER}`,
+  `with ${PROBES}, ${WITHIN_CAPS}, ${TOGETHER}`,
 )
 
 /** The texts that were too long for the claim. */

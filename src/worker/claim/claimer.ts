@@ -1,11 +1,9 @@
 import type { Clock } from '../../core/clock.ts'
 import { instantText } from '../../core/instant-text.ts'
 import type { Lane } from '../../database/connections/executor.ts'
-import { DatabaseError } from '../../errors.ts'
 import type { QueueSettings } from '../../queues/queue-settings.ts'
 import type { LostClaims } from '../maintenance/lost-claims.ts'
-import { claimedRows, defaultParams, defaultsFrom, firstDefaults } from './claim-answer.ts'
-import { claimJobs, claimJobsWithinCaps } from './claim-statements.ts'
+import { createClaimSender } from './claim-sender.ts'
 import type { ClaimedRow } from './claim-statements.ts'
 import type { ProbeRow } from './due-rows.ts'
 import { createPriorities, forgetEmpty, withRotation } from './fairness.ts'
@@ -13,7 +11,7 @@ import { latestDueTime } from './latest-due-time.ts'
 import { lookBeforeMarks, nextDue, waitingLevels } from './peek-statements.ts'
 import { planClaim } from './probes.ts'
 import type { ClaimPlan, ProbeSpace, Room } from './probes.ts'
-import { alternating, inOrder, isCut, shareOfFound, shareOfQueue } from './queue-turns.ts'
+import { alternating, isCut, queuesServed, shareOfFound, shareOfQueue } from './queue-turns.ts'
 import type { QueueFinder, ScanResult } from './queues/queue-finder.ts'
 import type { ScanPositions } from './scan-positions.ts'
 import { lowerPositions, recordPeek, recordScan } from './scan-progress.ts'
@@ -51,6 +49,8 @@ export interface Claim {
   readonly jobs: readonly ClaimedRow[]
   /** There may be more due jobs: the claim was full, or did not ask for all of them. */
   readonly hasMore: boolean
+  /** Only if the claim ended before a job that needs a free slot: how many jobs it had prefetched. */
+  readonly truncatedAfter?: number
 }
 
 export interface ClaimerOptions {
@@ -90,17 +90,10 @@ const FAST_RESCAN = 10
 // A rescan also finds jobs for which there is no free slot at the moment.
 const ROOM_FOR_ALL: Room = { freeOfKind: () => LARGEST_CLAIM, freeOfQueue: () => LARGEST_CLAIM }
 
-interface ClaimLimits {
-  readonly most: number
-  readonly now: number
-  /** Jobs that are due by this time are claimed. */
-  readonly dueBefore: number
-}
-
 export function createClaimer(options: ClaimerOptions): Claimer {
-  const { worker, clock, space, queueFinder = null, slots, positions, lostClaims, ratio } = options
+  const { clock, space, queueFinder = null, slots, positions, lostClaims, ratio } = options
   const priorities = createPriorities()
-  let defaults = firstDefaults(space)
+  const send = createClaimSender(options)
   let turn = 0
   let hadMore = true
   let claimedAt = Number.NEGATIVE_INFINITY
@@ -136,10 +129,20 @@ export function createClaimer(options: ClaimerOptions): Claimer {
     const now = clock.now()
     claimedAt = now
     const dueBefore = latestDueTime(now, options.aheadMs())
-    const jobs = inOrder(await take(plan, { most, now, dueBefore }), plan)
+    const idle = Math.min(most, slots.idle)
+    const { jobs, isTruncated } = await send(plan, { max: most, idle, now, dueBefore })
+    // A truncated claim is like a smaller one that was full.
+    const size = isTruncated ? jobs.length : most
     const left: ProbeRow[] | null = queueFinder === null ? null : []
-    recordScan(plan, jobs, { space, positions, now: dueBefore, most, left })
+    recordScan(plan, jobs, { space, positions, now: dueBefore, most: size, left })
     if (left !== null) queueFinder?.scanned(plan, jobs, left)
+    if (isTruncated) {
+      priorities.count(jobs)
+      // Queues that it did not reach keep their turn.
+      turn += queuesServed(plan, jobs)
+      hadMore = true
+      return { jobs: alternating(jobs), hasMore: true, truncatedAfter: Math.max(0, size - idle) }
+    }
     record(plan, jobs, most)
     hadMore ||= queueFinder?.hasNext(open(slots)) ?? false
     if (share === most) return { jobs, hasMore: hadMore }
@@ -183,36 +186,6 @@ export function createClaimer(options: ClaimerOptions): Claimer {
     })
     recordPeek(plan, found, { space, positions, now })
     priorities.learn(found)
-  }
-
-  async function take(
-    plan: ClaimPlan,
-    { most, now, dueBefore }: ClaimLimits,
-  ): Promise<readonly ClaimedRow[]> {
-    const statement = plan.mustCount ? claimJobsWithinCaps : claimJobs
-    const sent = defaults
-    let isCommitted = false
-    lostClaims.begin(now)
-    try {
-      const [answer] = await options.claimLane.run(statement, {
-        probes: JSON.stringify(plan.rows),
-        most,
-        worker,
-        due_before: instantText(dueBefore),
-        now: instantText(now),
-        ...defaultParams(sent),
-      })
-      isCommitted = true
-      const jobs = claimedRows(answer, { defaults: sent, now })
-      lostClaims.answered(now)
-      defaults = defaultsFrom(jobs, sent)
-      return jobs
-    } catch (error) {
-      const isUncertain = error instanceof DatabaseError && error.outcomeUnknown
-      if (isCommitted || isUncertain) lostClaims.lost(now)
-      else lostClaims.answered(now)
-      throw error
-    }
   }
 
   /** The same, but without room for paused queues. */

@@ -1,6 +1,7 @@
 import { setImmediate } from 'node:timers'
 import type { NewJob } from '../../jobs/enqueue/new-job.ts'
 import type { OfferDirectStart, DirectStart } from '../../jobs/enqueue/direct-start.ts'
+import { NO_CLAIM } from './claim-statements.ts'
 import type { ClaimedRow } from './claim-statements.ts'
 import type { ServedQueues } from './queues/served-queues.ts'
 import type { Slots } from './slots.ts'
@@ -69,7 +70,7 @@ export function createDirectStarts(options: DirectStartsOptions): DirectStarts {
       begun: () => void setImmediate(begin),
       failed(isUncertain) {
         slots.give(kind, queue)
-        if (isUncertain) lostClaims.lost(sentAt)
+        if (isUncertain) lostClaims.lost(sentAt, job.id)
         else lostClaims.answered(sentAt)
         if (isUncertain) wakeup.wake()
         else wakeup.slotFreed()
@@ -122,6 +123,7 @@ export function rowOf(job: NewJob, startedAt: number): ClaimedRow {
   return {
     job_id: job.id,
     run: 1,
+    claim: NO_CLAIM,
     kind: job.kind,
     queue: stamp.queue,
     priority: stamp.priority,

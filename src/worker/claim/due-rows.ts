@@ -28,6 +28,8 @@ export interface ProbeParams extends Readonly<Record<string, string | number | n
   readonly probes: string
   readonly most: number
   readonly worker: string
+  /** Differs for each claim of this worker. */
+  readonly claim: number
   /**
    * Jobs that are due by this time are claimed. It may be earlier than `now`, which is the start of the
    * leases.
@@ -70,7 +72,7 @@ const UNTOUCHED = `
 const DUE_ROWS = `
   from p
   cross join lateral (
-    select r.ctid as tid, r.due_at, r.job_id
+    select r.ctid as tid, r.due_at, r.job_id, r.run, r.failures
     from millrace.ready r
     where r.queue = p.queue
       and r.priority = p.level
@@ -86,7 +88,7 @@ const DUE_ROWS = `
 // The probes are in the order of their turns, and only rows that the limit lets through are locked.
 export const FIRST_DUE: string = `
 chosen as materialized (
-  select d.tid
+  select d.tid, d.job_id, d.run, d.failures
   ${DUE_ROWS}
   limit $most::int
 )`
@@ -98,7 +100,7 @@ chosen as materialized (
 export const WITHIN_CAPS: string = `
 found as materialized (
   select
-    d.tid, d.due_at, d.job_id, p.turn, p.level, p.lane, p.lane_most, p.queue_most, p.places,
+    d.tid, d.due_at, d.job_id, d.run, d.failures, p.turn, p.level, p.lane, p.lane_most, p.queue_most, p.places,
     row_number() over (partition by p.turn, p.level order by d.due_at, d.job_id) as place_in_level
   ${DUE_ROWS}
 ),
@@ -120,7 +122,7 @@ in_queues as (
   where l.place_in_lane <= l.lane_most
 ),
 chosen as materialized (
-  select q.tid
+  select q.tid, q.job_id, q.run, q.failures
   from in_queues q
   where q.place_in_queue <= q.queue_most
   order by q.turn, q.place, q.level, q.due_at, q.job_id

@@ -1,6 +1,6 @@
 import type { Clock } from '../../core/clock.ts'
-import { decodePolicy } from '../../jobs/define/policy.ts'
 import type { ClaimedRow } from './claim-statements.ts'
+import { isLastChance } from './last-chance.ts'
 
 /**
  * How many jobs to claim before there are slots for them (the option `ahead`). A claim takes the server
@@ -12,10 +12,10 @@ import type { ClaimedRow } from './claim-statements.ts'
  * slow, it claims none.
  */
 export interface Prefetch {
-  /** How many jobs may wait for a slot at the moment. */
-  most(): number
-  /** These jobs were claimed. */
-  claimed(rows: readonly ClaimedRow[]): void
+  /** How many jobs may wait for a slot at the moment. `isFull`: no slot is free. */
+  most(isFull?: boolean): number
+  /** These jobs were claimed. `truncatedAfter`: see `Claim`. */
+  claimed(rows: readonly ClaimedRow[], truncatedAfter?: number): void
   /** A run began at this time. */
   began(at: number): void
   /** A run has ended that began at this time. */
@@ -38,8 +38,7 @@ const RUNS_REMEMBERED = 32
 const ROWS_REMEMBERED = 200
 // In milliseconds. The clock counts whole ones, so the duration of a short run is mostly 0.
 const SHORTEST_RUN = 0.02
-// If a worker dies, that may count as a failure of each job it holds, also of those that have not begun. If
-// for a larger share of the jobs it would be the last failure allowed, none are claimed ahead.
+// A claim ends before a job that one crash would end. With a larger share of those, prefetching gains nothing.
 const LAST_CHANCES = 0.05
 
 export function createPrefetch({ clock, concurrency, limit }: PrefetchOptions): Prefetch {
@@ -50,6 +49,9 @@ export function createPrefetch({ clock, concurrency, limit }: PrefetchOptions): 
   const bytes = new Average(ROWS_REMEMBERED)
   const lastChances = new Average(ROWS_REMEMBERED)
   const running = { count: 0, sumOfBegins: 0 }
+  // A truncated claim has locked rows for nothing. So the next one is smaller, and later ones double.
+  let window = limit
+  let nextNeedsSlot = false
 
   /**
    * The expected duration of a run: that of the last runs, or the age of the current ones if they are
@@ -62,12 +64,15 @@ export function createPrefetch({ clock, concurrency, limit }: PrefetchOptions): 
   }
 
   return {
-    most() {
+    most(isFull = false) {
+      if (isFull && nextNeedsSlot) return 0
       if (limit === 0 || duration.count < concurrency || lastChances.value > LAST_CHANCES) return 0
       const begun = Math.floor((HORIZON * concurrent.value) / runMs())
-      return Math.min(limit, begun, Math.floor(MOST_BYTES / Math.max(1, bytes.value)))
+      return Math.min(window, begun, Math.floor(MOST_BYTES / Math.max(1, bytes.value)))
     },
-    claimed(rows) {
+    claimed(rows, truncatedAfter) {
+      nextNeedsSlot = truncatedAfter !== undefined
+      window = Math.min(limit, 2 * (truncatedAfter ?? window + 1))
       for (const row of rows) {
         bytes.add(row.payload?.length ?? row.meanLength ?? 0)
         lastChances.add(isLastChance(row) ? 1 : 0)
@@ -84,11 +89,6 @@ export function createPrefetch({ clock, concurrency, limit }: PrefetchOptions): 
       duration.add(now - beganAt)
     },
   }
-}
-
-/** Whether the next failure of the job would be its last, even one that it did not cause. */
-export function isLastChance(row: ClaimedRow): boolean {
-  return row.failures + 1 >= decodePolicy(row.options).failures
 }
 
 /**

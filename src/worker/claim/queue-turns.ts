@@ -69,3 +69,9 @@ export function isCut({ rows, mustCount }: ClaimPlan, claimed: readonly ClaimedR
       (mustCount && (ofQueue.get(queue) ?? 0) >= queue_most),
   )
 }
+
+/** How many queues a claim has passed, up to that of its last job. `claimed` must be in order. */
+export function queuesServed({ rows }: ClaimPlan, claimed: readonly ClaimedRow[]): number {
+  const last = claimed.at(-1)
+  return (rows.find(({ queue }) => queue === last?.queue)?.turn ?? -1) + 1
+}

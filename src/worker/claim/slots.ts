@@ -31,7 +31,7 @@ export interface SlotOptions {
   /** The limits of the queues that have one. */
   readonly queueCaps: QueueCaps
   /** How many jobs may be claimed to wait for a slot. */
-  readonly ahead?: (() => number) | undefined
+  readonly ahead?: ((isFull: boolean) => number) | undefined
 }
 
 export function createSlots(options: SlotOptions): Slots {
@@ -61,7 +61,7 @@ export function createSlots(options: SlotOptions): Slots {
 
   return {
     free() {
-      mostWaiting = ahead()
+      mostWaiting = ahead(taken >= concurrency)
       const waiting = taken - concurrency
       // Claims again when half of the waiting jobs have begun, not after each one.
       return waiting > 0 && waiting * 2 > mostWaiting ? 0 : room()

@@ -62,8 +62,6 @@ export function createHandleClaimer(options: HandleClaimerOptions): HandleClaime
     worker,
     clock,
     lane: executor.lane('maintenance'),
-    // Here each claim has a time of its own, so no lease belongs to another one.
-    tracked: { has: () => false },
     seekMs: SEARCH_FOR,
     hintUntil,
     events: executor.events,
@@ -113,12 +111,13 @@ export function createHandleClaimer(options: HandleClaimerOptions): HandleClaime
     const instant = Math.max(clock.now(), lastInstant + 1)
     lastInstant = instant
     const dueBefore = latestDueTime(instant, executor.aheadMs())
-    lostClaims.begin(instant)
+    const claim = lostClaims.begin(instant)
     try {
       const rows = await executor.lane('claim').run(claimHandles, {
         probes: JSON.stringify(plan.rows),
         most: limit,
         worker,
+        claim,
         lease_ms: leaseMs,
         due_before: instantText(dueBefore),
         now: instantText(instant),
@@ -127,14 +126,14 @@ export function createHandleClaimer(options: HandleClaimerOptions): HandleClaime
       emitStarted(executor.events, rows, { worker, now: instant })
       return { rows: inOrder(rows, plan), dueBefore }
     } catch (error) {
-      if (error instanceof DatabaseError && error.outcomeUnknown) searchFor(instant)
+      if (error instanceof DatabaseError && error.outcomeUnknown) searchFor(instant, claim)
       else lostClaims.answered(instant)
       throw error
     }
   }
 
-  function searchFor(instant: number): void {
-    lostClaims.lost(instant)
+  function searchFor(instant: number, claim: number): void {
+    lostClaims.lost(instant, claim)
     searching ??= runDetached(searchLoop).finally(() => {
       searching = undefined
     })

@@ -19,6 +19,7 @@ import { dueTimeOf } from '../run/run.ts'
 import type { PauseUntil } from '../run/run.ts'
 import type { RunState } from '../run/run-state.ts'
 import type { JobUpdate } from '../settle/settle-statements.ts'
+import { afterInterruption } from '../settle/interruptions.ts'
 
 /**
  * A job that you claimed with `mill.claim`, to run it yourself. End it with one of the methods. The
@@ -70,7 +71,7 @@ export interface Handle<K extends JobKind> extends AsyncDisposable {
   pause(until: PauseUntil): Promise<boolean>
   /**
    * Puts the job back to its place in line. That is not a failure. The end of an `await using`
-   * block does this too.
+   * block does this too, except with `retry.crashes: 1`: that job is dead.
    */
   release(): Promise<boolean>
   /**
@@ -185,7 +186,7 @@ export function createHandle(parts: HandleParts, services: HandleServices): Hand
       return true
     },
     async [Symbol.asyncDispose]() {
-      await handle.release()
+      await decide(() => afterInterruption(job, 'its handle was disposed of without an outcome'))
     },
   }
   return handle

@@ -192,7 +192,7 @@ export function createManualClaims(options: ManualClaimsOptions): ManualClaims {
       closing.abort()
       // A claim may still be running. Its jobs are put back too.
       await claims.idle()
-      const released = [...undecided].map((handle) => handle.release())
+      const released = [...undecided].map(async (handle) => handle[Symbol.asyncDispose]())
       await Promise.allSettled(released)
       await freedKeys.idle()
       await claimer.close()

@@ -15,6 +15,8 @@ export interface WorkerRow extends Omit<JobRow, 'id'> {
   /** JSON objects of limits by name. */
   readonly queues: string
   readonly kinds: string
+  /** JSON of a `StoredStall`. */
+  readonly stall: string | null
 }
 
 export type WorkersParams = {
@@ -68,11 +70,12 @@ known as (
     coalesce(s.concurrency, 0) as concurrency,
     coalesce(b.jobs, 0)::int4 as busy,
     coalesce(s.queues::text, '{}') as queues,
-    coalesce(s.kinds::text, '{}') as kinds
+    coalesce(s.kinds::text, '{}') as kinds,
+    s.stall::text as stall
   from seen s
   full join busy b on b.worker = s.worker
 )
-select k.holder, k.began_at, k.seen_at, k.is_alive, k.concurrency, k.busy, k.queues, k.kinds, m.*
+select k.holder, k.began_at, k.seen_at, k.is_alive, k.concurrency, k.busy, k.queues, k.kinds, k.stall, m.*
 from known k
 left join (
   select ${LIVING_COLUMNS}

@@ -8,6 +8,8 @@ import { ALIVE_FOR } from '../../jobs/inspect/stats.ts'
 import { FORGET_AFTER } from '../maintenance/heartbeat.ts'
 import { listWorkers } from './worker-statements.ts'
 import type { WorkerRow } from './worker-statements.ts'
+import type { StoredStall } from '../maintenance/stall-reports.ts'
+import type { JobAtWork } from '../run/active-run.ts'
 
 /** Looks at workers, in whatever process they run: `mill.workers`. */
 export interface Workers {
@@ -47,6 +49,17 @@ export interface WorkerRecord {
   readonly kinds: readonly WorkerLimit[]
   /** Its jobs, the oldest run first: at most 100 a worker, and 1 000 in all. */
   readonly running: readonly WorkerJob[]
+  /** The last time its event loop was blocked for a third of a lease or longer. Absent: never. */
+  readonly lastStall?: WorkerStall
+}
+
+/** A time in which the event loop of a worker was blocked, or its process suspended. */
+export interface WorkerStall {
+  /** When it ended. */
+  readonly at: Date
+  readonly durationMs: number
+  /** Up to 20 of the jobs that were running. */
+  readonly jobs: readonly JobAtWork[]
 }
 
 /** A queue or kind, and how many of its jobs the worker runs at once. Null: no limit of its own. */
@@ -98,8 +111,14 @@ function recordOf(rows: readonly WorkerRow[]): readonly WorkerRecord[] {
       queues: limitsOf(first.queues),
       kinds: limitsOf(first.kinds),
       running: rows.filter(hasJob).map(summaryOf).filter(isRunning),
+      ...(first.stall !== null && { lastStall: stallOf(first.stall) }),
     },
   ]
+}
+
+function stallOf(json: string): WorkerStall {
+  const { at, durationMs, jobs }: StoredStall = JSON.parse(json)
+  return { at: dateFrom(at), durationMs, jobs }
 }
 
 function hasJob(row: WorkerRow): row is WorkerRow & JobRow {

@@ -1,9 +1,10 @@
+import { arrayText } from '../../core/array-text.ts'
 import type { Clock } from '../../core/clock.ts'
 import { createSleeper } from '../../core/wait.ts'
 import type { Lane } from '../../database/connections/executor.ts'
 import type { WakeHint } from '../../database/notifier/hint.ts'
 import { CancelledError } from '../../errors.ts'
-import { cancelledRuns } from './cancel-statements.ts'
+import { cancelledRuns, forcedCancels } from './cancel-statements.ts'
 import type { TrackedRun, TrackedRuns } from './tracked-runs.ts'
 
 /**
@@ -83,6 +84,28 @@ export function createCancelWatcher(options: CancelWatcherOptions): CancelWatche
     )
     for (const each of tracked.all()) abortIfCancelled(each)
     if (tracked.size > 0) await options.checkLeases()
+    await freeSlots()
+  }
+
+  /**
+   * A handler that ignores its signal would keep its slot for ever, and without a lease nothing shows it.
+   * A forced cancel frees the slot at once. After any other loss the handler gets one more lease to end.
+   */
+  async function freeSlots(): Promise<void> {
+    const orphans = [...tracked.all()].filter(
+      (each) => each.leaseGoneAt !== undefined && !each.isEnded,
+    )
+    if (orphans.length === 0) return
+    const rows = await lane.run(forcedCancels, {
+      ids: arrayText(orphans.map(({ id }) => id)),
+      worker,
+    })
+    const forced = new Set(rows.map((row) => keyOf(row.job_id, row.run)))
+    const now = clock.elapsed()
+    for (const each of orphans) {
+      const isOverdue = now - (each.leaseGoneAt ?? now) >= each.leaseMs
+      if (isOverdue || forced.has(keyOf(each.id, each.run))) each.abandon()
+    }
   }
 
   function abortIfCancelled(each: TrackedRun): void {

@@ -101,7 +101,7 @@ export function createLeaseRenewal(options: LeaseRenewalOptions): LeaseRenewal {
   }
 
   async function check(): Promise<void> {
-    const living = [...tracked.all()].filter((each) => !each.isLeaseLost && !each.isEnded)
+    const living = [...tracked.all()].filter((each) => !each.isEnded)
     if (living.length > 0) abortLost(living, await lane.run(heldLeases, parametersOf(living)))
   }
 
@@ -135,7 +135,15 @@ export function createLeaseRenewal(options: LeaseRenewalOptions): LeaseRenewal {
   /** Aborts the runs whose leases are gone. Those that were only locked are renewed soon. */
   function abortLost(runs: readonly TrackedRun[], rows: readonly HeldRow[]): void {
     const held = new Set(rows.map((row) => tracked.get(row.job_id, row.run)))
-    for (const each of runs) if (!held.has(each)) abort(each)
+    for (const each of runs) {
+      if (!held.has(each)) {
+        each.leaseGoneAt ??= clock.elapsed()
+        abort(each)
+      } else if (each.leaseGoneAt !== undefined) {
+        // A failover lost the claim, and this worker has claimed the job again.
+        each.leaseGoneAt = undefined
+      }
+    }
   }
 
   function parametersOf(runs: readonly TrackedRun[]): { runs: string; worker: string } {

@@ -52,6 +52,7 @@ export interface LapsedRow {
   readonly job_id: string
   readonly run: number
   readonly worker: string
+  readonly claim: number
   readonly kind: string
   /** 0 if the run has recorded a step: the failures before that count no more. */
   readonly failures: number
@@ -61,7 +62,7 @@ export interface LapsedRow {
 }
 
 const DECISION_COLUMNS = `
-  l.job_id, l.run, l.worker, l.kind,
+  l.job_id, l.run, l.worker, coalesce(l.claim, 0) as claim, l.kind,
   case
     when l.failures > 0
       and (select true from millrace.steps s where s.job_id = l.job_id and s.run = l.run and s.outcome <> 'waiting' limit 1)

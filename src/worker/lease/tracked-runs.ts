@@ -16,7 +16,11 @@ export interface TrackedRun {
   isEnded: boolean
   /** The run was aborted because its lease is lost. */
   isLeaseLost: boolean
+  /** Since when the database is known not to have its lease, in `Clock.elapsed`. */
+  leaseGoneAt?: number | undefined
   abort(reason: Error): void
+  /** Ends a run whose lease is gone and frees its slot, even if the handler has not ended. */
+  abandon(): void
 }
 
 export interface TrackedRuns {

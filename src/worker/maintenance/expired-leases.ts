@@ -17,10 +17,12 @@ export interface Lapse {
   readonly beside: number
   /** A further delay before its next run, in milliseconds. */
   readonly apartMs: number
+  /** How often its lease has expired, this time included. */
+  readonly crashes: number
 }
 
 /** The job was lost alone, or its worker is still alive. */
-export const ALONE: Lapse = { isFailure: true, beside: 0, apartMs: 0 }
+export const ALONE: Lapse = { isFailure: true, beside: 0, apartMs: 0, crashes: 1 }
 
 /** What each dead worker had, by the worker's name. */
 export type Losses = ReadonlyMap<string, Loss>
@@ -62,15 +64,17 @@ function lossOf(rows: readonly LostRow[]): Loss {
 export function judgeLapse(row: LapsedRow, limit: number, losses: Losses): Lapse {
   const loss = losses.get(row.worker)
   const own = loss?.jobs.get(row.job_id)
-  if (loss === undefined || own === undefined || loss.jobs.size === 1) return ALONE
-  // Another lease was claimed or renewed after this one ended: the worker lived on.
-  if (loss.seenAt > row.lease_ends_at) return ALONE
+  if (loss === undefined || own === undefined) return ALONE
   const { lapses, spared } = own
+  const crashes = lapses + 1
+  // If another lease was claimed or renewed after this one ended, the worker lived on.
+  if (loss.jobs.size === 1 || loss.seenAt > row.lease_ends_at) return { ...ALONE, crashes }
   const isLostMostOften = lapses > 0 && lapses === loss.most && loss.withMost === 1
   return {
     // Whether its handler had begun is not known, and a job that may fail only once must not begin twice.
     isFailure:
       limit === 1 || isLostMostOften || spared >= MOST_SPARED || isFirstOfTen(row, limit, own),
+    crashes,
     beside: loss.jobs.size - 1,
     apartMs: lapses === 0 ? 0 : apart(row, lapses, loss.seenAt),
   }

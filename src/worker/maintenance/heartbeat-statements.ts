@@ -9,6 +9,9 @@ export type TellParams = {
   /** JSON objects of caps by name; null: none. */
   readonly queues: string
   readonly kinds: string
+  readonly schema_version: number
+  /** JSON of a `StoredStall`. */
+  readonly stall: string | null
   /** Workers not seen since then are removed with it. */
   readonly gone_before: string
 }
@@ -27,12 +30,12 @@ removed as (
   delete from millrace.workers
   where ctid = any (array(select tid from gone))
 )
-insert into millrace.workers as w (worker, started_at, seen_at, concurrency, busy, queues, kinds)
+insert into millrace.workers as w (worker, started_at, seen_at, concurrency, busy, queues, kinds, schema_version, stall)
 values (
   $worker::text, $started_at::text::timestamptz, $now::text::timestamptz, $concurrency::int, $busy::int,
-  $queues::text::json, $kinds::text::json
+  $queues::text::json, $kinds::text::json, $schema_version::int, $stall::text::json
 )
-on conflict (worker) do update set seen_at = excluded.seen_at, busy = excluded.busy
+on conflict (worker) do update set seen_at = excluded.seen_at, busy = excluded.busy, stall = excluded.stall
 returning w.worker`,
 )
 
@@ -42,4 +45,44 @@ export const forgetWorker: Statement<{ worker: string }, { worker: string }> = s
 delete from millrace.workers
 where worker = $worker::text
 returning worker`,
+)
+
+/** How the note of `note_stall` begins. */
+export const STALL_NOTE = 'the event loop of its worker was blocked'
+
+const addNote = (table: string): string => `
+  update millrace.${table}
+  set note = concat_ws('; ', $note::text, note)
+  where ctid = any (array(
+    select ctid
+    from millrace.${table}
+    where job_id = $id::text and run = $run::int and worker = $worker::text
+      and recovered_by <> 'forced'
+      and starts_with(note, $note::text) is not true
+    for update skip locked
+  ))`
+
+// Recovery records a lost worker. Only that worker knows the cause, and adds it afterwards. Idempotent.
+export const noteStall: Statement<
+  { id: string; run: number; worker: string; note: string },
+  never
+> = statement(
+  'note_stall',
+  `
+with entry as (${addNote('journal')}
+)${addNote('finished')}`,
+)
+
+// Live workers whose release knows fewer migrations.
+export const olderWorkers: Statement<
+  { alive_after: string; schema_version: number },
+  { worker: string }
+> = statement(
+  'older_workers',
+  `
+select worker
+from millrace.workers
+where seen_at > $alive_after::text::timestamptz
+  and coalesce(schema_version, 0) < $schema_version::int
+order by worker`,
 )

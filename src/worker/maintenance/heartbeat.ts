@@ -7,6 +7,8 @@ import type { WorkerSetup } from '../options.ts'
 import { forgetWorker, tellWorker } from './heartbeat-statements.ts'
 import { queueNamed } from '../claim/queues/queue-patterns.ts'
 import type { Slots } from '../claim/slots.ts'
+import { releasedMigrations } from '../../database/migration-files.ts'
+import type { StallReports } from './stall-reports.ts'
 
 /**
  * Reports that the worker is alive, once a minute, and deletes its row when it stops. People and
@@ -25,6 +27,7 @@ export interface HeartbeatOptions {
   readonly lane: Lane
   readonly setup: WorkerSetup
   readonly slots: Slots
+  readonly stallReports: Pick<StallReports, 'latest' | 'onChange'>
   readonly onFailure: (error: unknown) => void
 }
 
@@ -34,11 +37,12 @@ export const HEARTBEAT_EVERY = 60_000
 export const FORGET_AFTER = 86_400_000
 
 export function createHeartbeat(options: HeartbeatOptions): Heartbeat {
-  const { worker, clock, lane, setup, slots } = options
+  const { worker, clock, lane, setup, slots, stallReports } = options
   const loop = createBackgroundLoop(clock, async () => {
     await report().catch(options.onFailure)
     return HEARTBEAT_EVERY
   })
+  stallReports.onChange = loop.wake
   const startedAt = instantText(clock.now())
 
   async function run(): Promise<void> {
@@ -46,7 +50,8 @@ export function createHeartbeat(options: HeartbeatOptions): Heartbeat {
     await lane.run(forgetWorker, { worker }).catch(options.onFailure)
   }
 
-  function report(): Promise<unknown> {
+  async function report(): Promise<unknown> {
+    const { latest } = stallReports
     return lane.run(tellWorker, {
       worker,
       started_at: startedAt,
@@ -58,6 +63,8 @@ export function createHeartbeat(options: HeartbeatOptions): Heartbeat {
       kinds: JSON.stringify(
         capsByName(setup.kinds.keys(), (kind) => setup.kinds.get(kind)?.concurrency),
       ),
+      schema_version: (await releasedMigrations()).length,
+      stall: latest === null ? null : JSON.stringify(latest),
       gone_before: instantText(clock.now() - FORGET_AFTER),
     })
   }

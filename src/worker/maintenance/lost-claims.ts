@@ -2,26 +2,28 @@ import { instantText } from '../../core/instant-text.ts'
 import type { Clock } from '../../core/clock.ts'
 import type { JobEvents } from '../../core/job-events.ts'
 import type { Lane } from '../../database/connections/executor.ts'
-import { decodePolicy } from '../../jobs/define/policy.ts'
-import { afterRelease } from '../settle/outcome.ts'
+import { LARGEST_INTEGER } from '../../database/statement.ts'
+import { afterUnstarted } from '../settle/outcome.ts'
 import { strayLeases } from '../lease/lease-statements.ts'
 import type { LapsedRow } from '../lease/lease-statements.ts'
-import type { TrackedRuns } from '../lease/tracked-runs.ts'
 import { recoverRuns } from '../settle/settle-statements.ts'
 import type { JobUpdateRow } from '../settle/settle-statements.ts'
 import { emitSettled } from '../settle/run-events.ts'
+import { NO_CLAIM } from '../claim/claim-statements.ts'
 
 /**
  * Claims whose response was lost with the connection. Such a claim may have committed, or may still do
  * so, and then this worker holds leases it does not know of. It finds them by the time of the claim, before
- * each new claim until a lease has run out, and puts the jobs back. That is not a failure.
+ * each new claim until a lease has run out, and returns the jobs unstarted.
  */
 export interface LostClaims {
-  /** A claim was sent. Its time names it. */
-  begin(instant: number): void
+  /** A claim is sent at this time. Returns a new claim number for it. */
+  begin(instant: number): number
   answered(instant: number): void
-  /** No response came, and none will. */
-  lost(instant: number): void
+  /** No response came, and none will. `key`: the claim number, or the job id of a direct start. */
+  lost(instant: number, key: number | string): void
+  /** Whether a lost claim created this lease. The time alone does not tell: two claims may share it. */
+  has(lease: LapsedRow): boolean
   /** Whether a claim of this time still waits for its response. */
   isUnderWay(startedAt: number): boolean
   /** Finds the leases of lost claims and puts their jobs back. */
@@ -34,8 +36,6 @@ export interface LostClaimsOptions {
   readonly worker: string
   readonly clock: Clock
   readonly lane: Lane
-  /** Runs in this worker are not lost, even if their claim had the same time. */
-  readonly tracked: Pick<TrackedRuns, 'has'>
   /** For how long to look for a lost claim: one lease. */
   readonly seekMs: number
   readonly hintUntil: () => string
@@ -43,32 +43,39 @@ export interface LostClaimsOptions {
 }
 
 export function createLostClaims(options: LostClaimsOptions): LostClaims {
-  const { worker, clock, lane, tracked } = options
+  const { worker, clock, lane } = options
   // How many claims were sent at a time: two may leave in the same millisecond.
   const underWay = new Map<number, number>()
-  const lost = new Map<number, number>()
+  const lost = new Map<number | string, { readonly instant: number; readonly until: number }>()
+  let lastClaim = 0
 
   async function returnAll(): Promise<void> {
     if (lost.size === 0) return
     const leases = await leasesOfLost()
     if (leases.length > 0) {
+      const updates = new Map(leases.map((lease) => [lease.job_id, released(lease)]))
       const rows = await lane.run(recoverRuns, {
-        fates: JSON.stringify(leases.map(released)),
+        fates: JSON.stringify([...updates.values()]),
         recovered_by: null,
         lapsed_before: 'infinity',
         hint_until: options.hintUntil(),
       })
-      emitSettled(options.events, rows)
+      emitSettled(
+        options.events,
+        rows.map((row) => ({ ...row, update: updates.get(row.id) })),
+      )
     }
-    for (const [instant, until] of lost) if (clock.elapsed() > until) lost.delete(instant)
+    for (const [key, { until }] of lost) if (clock.elapsed() > until) lost.delete(key)
   }
 
   async function leasesOfLost(): Promise<readonly LapsedRow[]> {
-    // A statement of the same time may be making leases now: the next call looks for those.
-    const instants = [...lost.keys()].filter((each) => !underWay.has(each)).map(quoted)
-    if (instants.length === 0) return []
+    const instants = [...lost.values()].map(({ instant }) => quoted(instant))
     const rows = await lane.run(strayLeases, { worker, instants: `{${instants.join(',')}}` })
-    return rows.filter((row) => !tracked.has(row.job_id, row.run))
+    return rows.filter(has)
+  }
+
+  function has({ claim, job_id: id, started_at }: LapsedRow): boolean {
+    return lost.get(claim === NO_CLAIM ? id : claim)?.instant === started_at
   }
 
   function over(instant: number): void {
@@ -78,11 +85,16 @@ export function createLostClaims(options: LostClaimsOptions): LostClaims {
   }
 
   return {
-    begin: (instant) => void underWay.set(instant, (underWay.get(instant) ?? 0) + 1),
+    begin(instant) {
+      underWay.set(instant, (underWay.get(instant) ?? 0) + 1)
+      lastClaim = (lastClaim % LARGEST_INTEGER) + 1
+      return lastClaim
+    },
+    has,
     answered: over,
-    lost(instant) {
+    lost(instant, key) {
       over(instant)
-      lost.set(instant, clock.elapsed() + options.seekMs)
+      lost.set(key, { instant, until: clock.elapsed() + options.seekMs })
     },
     isUnderWay: (startedAt) => underWay.has(startedAt),
     returnAll,
@@ -97,7 +109,6 @@ function quoted(instant: number): string {
 }
 
 function released(lease: LapsedRow): JobUpdateRow {
-  const policy = decodePolicy(lease.options)
   const { job_id: id, run, worker } = lease
-  return { id, run, worker, ...afterRelease({ policy }) }
+  return { id, run, worker, ...afterUnstarted(lease) }
 }

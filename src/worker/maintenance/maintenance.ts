@@ -10,6 +10,7 @@ import { createCleaner } from './cleaner.ts'
 import { createHeartbeat } from './heartbeat.ts'
 import type { LostClaims } from './lost-claims.ts'
 import { createRecovery, RECOVER_EVERY, recoverEvery, shortestLease } from './recovery.ts'
+import type { StallReports } from './stall-reports.ts'
 
 /**
  * Work that any worker does for all of them: it recovers the jobs of dead workers, expires and deletes
@@ -29,6 +30,7 @@ export interface MaintenanceOptions {
   readonly tracked: TrackedRuns
   readonly lostClaims: LostClaims
   readonly slots: Slots
+  readonly stallReports: StallReports
   readonly warn: (message: string) => (error: unknown) => void
 }
 
@@ -77,6 +79,7 @@ export function createMaintenance(options: MaintenanceOptions): Maintenance {
     ...shared,
     setup,
     slots,
+    stallReports: options.stallReports,
     onFailure: warn('the worker could not report that it is alive'),
   })
 

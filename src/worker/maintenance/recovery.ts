@@ -8,8 +8,9 @@ import { bisectBatch } from '../../database/connections/bisect-batch.ts'
 import { definitionOf } from '../../jobs/define/definition.ts'
 import type { JobKind } from '../../jobs/define/kind.ts'
 import { DEFAULT_POLICY, decodePolicy } from '../../jobs/define/policy.ts'
-import { afterLapse, afterRelease } from '../settle/outcome.ts'
-import { judgeLapse, lossesOf } from './expired-leases.ts'
+import { afterInterruption, afterLapse } from '../settle/interruptions.ts'
+import { afterUnstarted } from '../settle/outcome.ts'
+import { ALONE, judgeLapse, lossesOf } from './expired-leases.ts'
 import type { Losses } from './expired-leases.ts'
 import { GRACE } from '../lease/lease-renewal.ts'
 import { lapsedLeases, lostTogether } from '../lease/lease-statements.ts'
@@ -27,7 +28,8 @@ import { emitSettled } from '../settle/run-events.ts'
  * checks again that the lease is still expired and has the same owner.
  *
  * Jobs that run in this worker are left alone. A lease of this worker without a run comes from a claim
- * whose response was lost: its job goes back without a failure. A run that was given up counts as one.
+ * whose response was lost, or from a run that could not be recorded. Neither is a failure. A run that was
+ * given up counts as one.
  */
 export interface Recovery {
   run(): Promise<void>
@@ -154,24 +156,27 @@ export function createRecovery(options: RecoveryOptions): Recovery {
 
   /** The other jobs that the dead workers had: they decide whose fault the crash was. */
   async function lossesWith(lapsed: readonly LapsedRow[]): Promise<Losses> {
-    const others = new Set(lapsed.map((row) => row.worker))
-    others.delete(worker)
-    if (others.size === 0) return NO_LOSSES
-    return lossesOf(await lane.run(lostTogether, { workers: arrayText([...others]) }))
+    const lost = lapsed.filter(
+      (row) => row.worker !== worker || tracked.wasLeft(row.job_id, row.run),
+    )
+    if (lost.length === 0) return NO_LOSSES
+    const workers = arrayText([...new Set(lost.map((row) => row.worker))])
+    return lossesOf(await lane.run(lostTogether, { workers }))
   }
 
   function updateOf(row: LapsedRow, losses: Losses): readonly JobUpdateRow[] {
     const { job_id: id, run, failures } = row
     const lease = { id, run, worker: row.worker }
     const policy = decodePolicy(row.options)
-    if (row.worker === worker) {
-      if (tracked.has(id, run) || lostClaims.isUnderWay(row.started_at)) return []
-      if (!tracked.wasLeft(id, run)) return [{ ...lease, ...afterRelease({ policy }) }]
-    }
+    const job = { id, run, failures, policy, remarks: {} }
     const lapse = judgeLapse(row, policy.failures, losses)
-    return [
-      { ...lease, failures, ...afterLapse({ id, run, failures, policy, remarks: {} }, lapse) },
-    ]
+    if (row.worker !== worker) return [{ ...lease, failures, ...afterLapse(job, lapse) }]
+    if (tracked.has(id, run) || lostClaims.isUnderWay(row.started_at)) return []
+    if (lostClaims.has(row)) return [{ ...lease, ...afterUnstarted(row) }]
+    if (tracked.wasLeft(id, run)) {
+      return [{ ...lease, failures, ...afterLapse(job, { ...ALONE, crashes: lapse.crashes }) }]
+    }
+    return [{ ...lease, ...afterInterruption(job, 'its worker could not record an outcome') }]
   }
 
   return {

@@ -12,6 +12,9 @@ import { NO_FOLLOW_UPS } from './handler-end.ts'
 import type { HandlerEnd, RunServices } from './run-parts.ts'
 import type { WaitingRun } from './waiting-runs.ts'
 import type { WorkflowFacts } from '../steps/workflow-host.ts'
+import type { AbortMode } from '../handlers.ts'
+import { LeaseLostError } from '../../errors.ts'
+import { LazyAbortController } from './lazy-abort-controller.ts'
 
 /** A job whose handler is running. */
 export interface JobAtWork {
@@ -41,7 +44,9 @@ export interface ActiveRun extends WaitingRun, EndedRun {
   readonly abortReason: Error | undefined
   /** Calls the handler. */
   begin(now: number): void
-  /** Puts the job back at once, even if the handler has not ended. */
+  /** The worker stops. `mode` is its option `abort`. */
+  shutDown(reason: Error, mode: AbortMode): void
+  /** The grace period is over: ends the run, even if the handler has not ended. */
   release(): void
 }
 
@@ -61,7 +66,7 @@ export interface ExecuteContext {
   readonly onRefused: (run: ActiveRun, error: unknown) => void
 }
 
-/** The data of a run: its job, its lease and, once it has ended, its settlement. */
+/** The data of a run: its job, its lease, its signal and, once it has ended, its settlement. */
 export abstract class RunData implements ActiveRun {
   readonly row: ClaimedRow
   readonly policy: Policy
@@ -79,6 +84,7 @@ export abstract class RunData implements ActiveRun {
   update!: JobUpdate
   followUps: readonly NewJob[] = NO_FOLLOW_UPS
   protected readonly context: ExecuteContext
+  #stop: LazyAbortController | undefined
 
   constructor(row: ClaimedRow, context: ExecuteContext) {
     this.row = row
@@ -88,9 +94,9 @@ export abstract class RunData implements ActiveRun {
     this.context = context
   }
 
-  abstract get abortReason(): Error | undefined
   abstract begin(now: number): void
-  abstract abort(reason: Error): void
+  abstract shutDown(reason: Error, mode: AbortMode): void
+  abstract abandon(): void
   abstract release(): void
 
   get id(): string {
@@ -140,6 +146,31 @@ export abstract class RunData implements ActiveRun {
 
   get item(): Settlement {
     return this
+  }
+
+  get abortReason(): Error | undefined {
+    return this.#stop?.reason
+  }
+
+  get stop(): LazyAbortController {
+    this.#stop ??= new LazyAbortController()
+    return this.#stop
+  }
+
+  abort(reason: Error): void {
+    if (this.isWaiting) this.context.onAborted(this, reason)
+    else this.stop.abort(reason)
+  }
+
+  // The settlement removes the lease. From here on that does not mean that the lease is lost.
+  settling(): void {
+    this.isEnded = true
+  }
+
+  settlementUndone(): void {
+    this.isEnded = false
+    // The lease ended while the transaction was open.
+    if (this.isLeaseLost) this.stop.abort(new LeaseLostError(this.id, this.run))
   }
 
   resolve(isApplied: boolean): void {

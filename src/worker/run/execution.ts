@@ -1,11 +1,13 @@
 import { LeaseLostError, RunTimeoutError, ShutdownError } from '../../errors.ts'
 import { definitionOf } from '../../jobs/define/definition.ts'
+import { diesIfInterrupted } from '../../jobs/define/policy.ts'
 import { RunData } from './active-run.ts'
 import type { ActiveRun, ExecuteContext } from './active-run.ts'
 import type { ClaimedRow } from '../claim/claim-statements.ts'
 import { isCutShort } from '../claim/claim-answer.ts'
-import { afterRelease, afterUndecodable } from '../settle/outcome.ts'
-import type { HandledKind } from '../handlers.ts'
+import { afterShutdown } from '../settle/interruptions.ts'
+import { afterUndecodable, afterUnstarted } from '../settle/outcome.ts'
+import type { AbortMode, HandledKind } from '../handlers.ts'
 import {
   afterFailure,
   endOfReturnAfterWork,
@@ -22,7 +24,6 @@ import { callHandler } from './handler-run.ts'
 import { createRunState } from './run-state.ts'
 import type { RunState } from './run-state.ts'
 import { inputOf, isOne, isThenable } from './run-values.ts'
-import { LazyAbortController } from './lazy-abort-controller.ts'
 import { closeRun } from './run-workflow.ts'
 
 export function makeRun(row: ClaimedRow, handled: HandledKind, context: ExecuteContext): ActiveRun {
@@ -42,7 +43,6 @@ class Execution extends RunData implements RunParts {
   readonly handled: HandledKind
   #cancelTimeout: (() => void) | undefined
   #state: RunState | undefined
-  #stop: LazyAbortController | undefined
   #settlement: SelfSettlement | undefined
   #isDecided = false
   // How long it took to read large inputs. That does not count for the timeout.
@@ -60,15 +60,6 @@ class Execution extends RunData implements RunParts {
   get deadline(): number | null {
     const { timeoutMs } = this.policy
     return timeoutMs === null ? null : this.beganAt + this.#readingMs + timeoutMs
-  }
-
-  get abortReason(): Error | undefined {
-    return this.#stop?.reason
-  }
-
-  get stop(): LazyAbortController {
-    this.#stop ??= new LazyAbortController()
-    return this.#stop
   }
 
   get settlement(): SelfSettlement {
@@ -96,7 +87,7 @@ class Execution extends RunData implements RunParts {
     if (this.#isDecided) return
     this.#readingMs = this.context.clock.now() - this.beganAt
     if (isWhole) this.#read()
-    else this.decide(ended(afterRelease(this)))
+    else this.decide(ended(afterUnstarted(this.row)))
   }
 
   #read(): void {
@@ -122,25 +113,24 @@ class Execution extends RunData implements RunParts {
     this.#call(input)
   }
 
-  abort(reason: Error): void {
-    if (this.isWaiting) this.context.onAborted(this, reason)
+  shutDown(reason: Error, mode: AbortMode): void {
+    const isCalled = this.#state !== undefined
+    // Such a workflow must not stop between two steps either.
+    if (isCalled && diesIfInterrupted(this.policy)) return
+    if (isCalled && (this.handled.abort ?? mode) === 'after-grace')
+      this.stop.deferredReason = reason
     else this.stop.abort(reason)
   }
 
   release(): void {
-    const reason = this.stop.reason ?? new ShutdownError()
-    this.#endAnyway(reason, ended(afterRelease(this)), RELEASE_PATIENCE)
+    const reason = this.stop.reason ?? this.stop.deferredReason ?? new ShutdownError()
+    this.stop.abort(reason)
+    const update = this.#state === undefined ? afterUnstarted(this.row) : afterShutdown(this)
+    this.#endAnyway(reason, ended(update), RELEASE_PATIENCE)
   }
 
-  // The settlement removes the lease. From here on that does not mean that the lease is lost.
-  settling(): void {
-    this.isEnded = true
-  }
-
-  settlementUndone(): void {
-    this.isEnded = false
-    // The lease ended while the transaction was open.
-    if (this.isLeaseLost) this.stop.abort(new LeaseLostError(this.id, this.run))
+  abandon(): void {
+    this.#endAnyway(new LeaseLostError(this.id, this.run), LOST, RELEASE_PATIENCE)
   }
 
   async #callOnceRead(reading: PromiseLike<unknown>): Promise<void> {
@@ -214,11 +204,11 @@ class Execution extends RunData implements RunParts {
   #readState(input: unknown): RunState | undefined {
     // Reading the input may have taken long, and by now another worker may run the job.
     if (this.#isDecided) return undefined
-    const reason = this.#stop?.reason
+    const reason = this.abortReason
     // Reading the input took all the time of the run, and `#refuse` was called.
     if (reason instanceof RunTimeoutError) return undefined
     if (reason !== undefined) {
-      this.decide(reason instanceof LeaseLostError ? LOST : ended(afterRelease(this)))
+      this.decide(reason instanceof LeaseLostError ? LOST : ended(afterUnstarted(this.row)))
       return undefined
     }
     const { carry } = this.row

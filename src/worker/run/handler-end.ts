@@ -1,15 +1,13 @@
-import { LeaseLostError } from '../../errors.ts'
+import { LeaseLostError, ShutdownError } from '../../errors.ts'
 import { definitionOf } from '../../jobs/define/definition.ts'
 import type { NewJob } from '../../jobs/enqueue/new-job.ts'
 import {
   afterGiveUp,
   afterPause,
   afterRecordedFailure,
-  afterRelease,
   afterReturn,
   afterThrow,
   afterThrowWithoutCarry,
-  isShutdown,
   leavesNothing,
 } from '../settle/outcome.ts'
 import type { JobUpdate } from '../settle/settle-statements.ts'
@@ -20,6 +18,7 @@ import type { RunState } from './run-state.ts'
 import { isOne, neverSettled } from './run-values.ts'
 import { isRecorded } from '../steps/step-errors.ts'
 import { overError } from '../transaction/self-settlement.ts'
+import { afterShutdown, isShutdown } from '../settle/interruptions.ts'
 
 export const NO_FOLLOW_UPS: readonly NewJob[] = []
 export const SETTLED: HandlerEnd = { type: 'settled' }
@@ -120,7 +119,9 @@ async function afterRunningWork(
   await settlement.end(() => new Error(LEFT_OPEN, { cause: error }))
   // The transaction has committed, so the run is completed, whatever the handler threw afterwards.
   if (settlement.phase === 'settled') return SETTLED
-  if (isShutdown(error, stop.reason)) return ended(afterRelease(run))
+  if (isShutdown(error, stop)) {
+    return ended(afterShutdown(run, isOne(error, ShutdownError) ? undefined : error))
+  }
   // The lease has ended or is about to end. Recovery counts the failure.
   if (stop.reason instanceof LeaseLostError || isOne(error, LeaseLostError)) return LOST
   if (state !== undefined) await allSaved(state)

@@ -3,11 +3,17 @@
  * the first reason counts.
  */
 export class LazyAbortController {
+  /** The reason of an abort that will follow unless the work ends first. */
+  deferredReason: Error | undefined
   #controller: AbortController | undefined
   #reason: Error | undefined
 
   get reason(): Error | undefined {
     return this.#reason
+  }
+
+  get isSignalRead(): boolean {
+    return this.#controller !== undefined
   }
 
   get signal(): AbortSignal {

@@ -1,10 +1,9 @@
-import { AsyncResource } from 'node:async_hooks'
 import { runDetached } from '../../core/run-detached.ts'
 import { isTraced, runChannel } from '../../core/telemetry.ts'
 import type { JobTracing } from '../../core/tracing.ts'
 import type { Executor } from '../../database/connections/executor.ts'
 import { LeaseLostError, ShutdownError } from '../../errors.ts'
-import { isLastChance } from '../claim/prefetch.ts'
+import { isLastChance } from '../claim/last-chance.ts'
 import type { Prefetch } from '../claim/prefetch.ts'
 import type { ClaimedRow } from '../claim/claim-statements.ts'
 import type { Settler } from '../settle/settler.ts'
@@ -21,7 +20,9 @@ import type { WorkerSetup } from '../options.ts'
 import type { TrackedRuns } from '../lease/tracked-runs.ts'
 import { createRunSet } from './run-set.ts'
 import type { Slots } from '../claim/slots.ts'
-import { tracedEnd, traceRun } from './traced-run.ts'
+import { createRunStarter } from './run-starter.ts'
+import { createStallMonitor } from './stall-monitor.ts'
+import type { StallReports } from '../maintenance/stall-reports.ts'
 import { createTickBudget } from './tick-budget.ts'
 
 /**
@@ -42,8 +43,7 @@ export interface Runs {
    */
   sendBack(concerns: (run: { readonly queue: string }) => boolean): void
   /**
-   * To be called when the worker stops. Puts back waiting jobs, and aborts the signals
-   * of running ones.
+   * To be called when the worker stops. Puts back waiting jobs, and tells the running ones.
    */
   windDown(): void
   /** Puts back the running jobs, even if their handlers do not end. */
@@ -69,20 +69,21 @@ export interface RunsOptions {
   /** Called for each run whose outcome is stored. */
   readonly onRecorded: (run: ActiveRun) => void
   readonly successors: Pick<Successors, 'completed'>
+  readonly stallReports: Pick<StallReports, 'report' | 'lost'>
   readonly isPaused: (queue: string) => boolean
   readonly tracing: JobTracing | undefined
 }
 
 export function createRuns(options: RunsOptions): Runs {
   const { worker, executor, setup, services, slots, wakeup, tracked, leases, settler } = options
-  const { tracing } = options
   const { clock, events } = executor
   const { kinds, concurrency, failures } = setup
   const onRefused = settler.refused
   const context = { worker, clock, services, failures, onAborted, onEnd, onWritten, onRefused }
   const unrecordedRuns = createUnrecordedRuns(worker, executor)
   const active = createRunSet()
-  const observers = new WeakMap<ActiveRun, (end: HandlerEnd) => void>()
+  const starter = createRunStarter(executor.origin, options.tracing)
+  const stalls = createStallMonitor({ clock, active, onStall: options.stallReports.report })
   const tickBudget = createTickBudget({ concurrency, onNextTick: beginWaiting })
   let isBeginning = false
   // When the last run ended. The next one can begin at that time, without another
@@ -141,16 +142,16 @@ export function createRuns(options: RunsOptions): Runs {
   }
 
   /**
-   * If the process dies, that counts as a failure of waiting jobs too. So jobs for which it would
-   * be the last failure go first, and wait for the shortest time. Jobs that have a slot already
-   * keep their order.
+   * A job that one crash would end must not wait for a slot. It was claimed for a free one, but the turns
+   * of queues may have moved it back. If another job has taken that slot meanwhile, it is returned.
    */
   function putInLine(claimed: readonly ActiveRun[]): void {
-    const withSlot = Math.max(0, concurrency - active.size - waiting.size)
-    const withoutSlot = claimed.slice(withSlot)
-    for (const run of claimed.slice(0, withSlot)) waiting.hold(run)
-    for (const run of withoutSlot) if (isLastChance(run.row)) waiting.hold(run)
-    for (const run of withoutSlot) if (!isLastChance(run.row)) waiting.hold(run)
+    const idle = Math.max(0, concurrency - active.size - waiting.size)
+    const isInOrder = claimed.every((run, index) => index < idle || !isLastChance(run.row))
+    const first = isInOrder ? [] : claimed.filter((run) => isLastChance(run.row))
+    for (const run of first) waiting.hold(run)
+    for (const run of claimed) if (!run.isWaiting) waiting.hold(run)
+    for (const run of first.slice(idle)) waiting.drop(run, false)
   }
 
   function onAborted(run: ActiveRun, reason: Error): void {
@@ -195,11 +196,8 @@ export function createRuns(options: RunsOptions): Runs {
     tickBudget.began(now)
     unwritten += 1
     options.prefetch.began(now)
-    // `AsyncLocalStorage.enterWith` changes the current async resource. So each run gets its own.
-    const apart = new AsyncResource('millrace.run')
-    if (tracing !== undefined) apart.runInAsyncScope(beginTraced, undefined, run, now)
-    else if (isObserved) apart.runInAsyncScope(beginObserved, undefined, run, now)
-    else apart.runInAsyncScope(run.begin, run, now)
+    stalls.started()
+    starter.start(run, isObserved)
   }
 
   function onEnd(run: ActiveRun, end: HandlerEnd): void {
@@ -208,7 +206,8 @@ export function createRuns(options: RunsOptions): Runs {
     run.isEnded = true
     run.ranMs = Math.round(endedAt - run.beganAt)
     active.remove(run)
-    observers.get(run)?.(end)
+    stalls.ended(run, endedAt)
+    starter.ended(run, end)
     slots.give(run.kind, run.queue)
     beginWaiting()
     wakeup.slotFreed()
@@ -224,43 +223,17 @@ export function createRuns(options: RunsOptions): Runs {
   function onWritten(run: ActiveRun, isApplied: boolean): void {
     tracked.remove(run)
     if (isApplied) options.onRecorded(run)
-    else unrecordedRuns.report(run)
+    else reportLost(run)
     settler.written()
     written()
   }
 
-  function observe(run: ActiveRun, observer: (end: HandlerEnd) => void): void {
-    const other = observers.get(run)
-    observers.set(run, (end) => {
-      observer(end)
-      other?.(end)
-    })
-  }
-
-  /** Publishes the run as one operation on the diagnostics channel. */
-  function beginObserved(run: ActiveRun, now: number): void {
-    const { id: job, run: number, kind, queue } = run
-    const facts = { origin: executor.origin, id: job, run: number, kind, queue, worker }
-    const decided = new Promise<HandlerEnd>((resolve) => {
-      observe(run, resolve)
-    })
-    void runChannel.tracePromise(() => {
-      run.begin(now)
-      return decided
-    }, facts)
-  }
-
-  /** Calls the handler in a span. */
-  function beginTraced(run: ActiveRun, now: number): void {
-    if (tracing === undefined) return
-    const span = traceRun(tracing, run)
-    observe(run, (end) => {
-      span.end(tracedEnd(run, end))
-    })
-    span.within(() => {
-      if (isTraced(runChannel)) beginObserved(run, now)
-      else run.begin(now)
-    })
+  function reportLost(run: ActiveRun): void {
+    // The timer may not have noticed the stall yet.
+    stalls.check()
+    unrecordedRuns.report(run)
+    unwritten += 1
+    void options.stallReports.lost(run).then(written)
   }
 
   function handBack(row: ClaimedRow): void {
@@ -281,10 +254,11 @@ export function createRuns(options: RunsOptions): Runs {
       unrecordedRuns.close()
       waiting.sendBack(() => true)
       const reason = new ShutdownError()
-      for (const run of active.all()) run.abort(reason)
+      for (const run of active.all()) run.shutDown(reason, setup.abort)
     },
     releaseAll() {
       for (const run of active.all()) run.release()
+      stalls.stop()
     },
     get active() {
       return active.all()

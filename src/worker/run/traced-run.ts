@@ -31,7 +31,7 @@ export function tracedEnd(run: ActiveRun, end: HandlerEnd): TracedEnd {
     return { outcome: 'cancelled', error: null }
   }
   if (outcome === 'stale-recovered') return { outcome: 'lost', error: null }
-  return { outcome, error: error === undefined ? null : recorded(error) }
+  return { outcome, error: error === undefined || outcome === 'released' ? null : recorded(error) }
 }
 
 function recorded(error: string): RecordedError {

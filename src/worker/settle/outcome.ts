@@ -2,14 +2,13 @@ import { DEFAULT_CURVE, retryDelay } from '../../core/backoff.ts'
 import { encodeJson } from '../../core/json.ts'
 import { recordError } from '../../core/recorded-error.ts'
 import { LARGEST_INTEGER } from '../../database/statement.ts'
-import { LeaseLostError, ShutdownError } from '../../errors.ts'
 import { storableText } from '../../core/text.ts'
+import { decodePolicy } from '../../jobs/define/policy.ts'
 import type { Policy } from '../../jobs/define/policy.ts'
-import { ALONE } from '../maintenance/expired-leases.ts'
-import type { Lapse } from '../maintenance/expired-leases.ts'
 import { MOST_REFUSALS, NOT_CALLED } from '../unreadable/unreadable-statements.ts'
 import type { JobUpdate } from './settle-statements.ts'
 import { controlErrorOf, GiveUp, RetryIn } from './control-errors.ts'
+import type { ClaimedRow } from '../claim/claim-statements.ts'
 
 /**
  * Decides what becomes of a job after a run. Each function is pure, and returns the update that a
@@ -162,7 +161,7 @@ export function afterRefusedRecord(
 const UNSTORABLE = 'the data of this run could not be stored'
 const WHY_BYTES = 1_000
 
-/** The worker stops, or will not run this job: it goes back to its place in line, without a failure. */
+/** The run ends early. The job goes back to its place in line, without a failure. */
 export function afterRelease(
   job: Pick<RunOfJob, 'policy'> & { readonly remarks?: Remarks },
 ): JobUpdate {
@@ -174,65 +173,12 @@ export function afterRelease(
   }
 }
 
-/**
- * The lease ended without a settlement: the worker was lost. That is a failure, or a job that kills
- * its process would do so for ever. If other jobs were lost with it, the cause may be one of them,
- * and `isFailure` can be false.
- */
-export function afterLapse(
-  job: RunOfJob,
-  { isFailure, beside, apartMs }: Lapse = ALONE,
-): JobUpdate {
-  const failures = oneMore(job)
-  const delay_ms = backoff(job, failures) + apartMs
-  const others = `${beside} other ${beside === 1 ? 'job' : 'jobs'}`
-  if (!isFailure) {
-    const note = `its worker was lost with it and ${others}; that is not counted as a failure`
-    return {
-      outcome: 'stale-recovered',
-      reason: 'recover',
-      delay_ms,
-      ...ifCancelled(job.policy),
-      note,
-    }
-  }
-  const withOthers = beside === 0 ? '' : `, with it and ${others}`
-  const text = `run ${job.run} of job ${job.id} did not end: its worker was lost${withOthers}, or could not renew the lease.`
-  const error = encodedError(new LeaseLostError(job.id, job.run, { text }))
-  if (failures >= job.policy.failures) {
-    const keep = { ...kept(job.policy.keep.dead), ...ifCancelled(job.policy) }
-    return { outcome: 'dead', reason: 'failed', failures, ...keep, error }
-  }
-  return {
-    outcome: 'stale-recovered',
-    reason: 'recover',
-    failures,
-    delay_ms,
-    ...ifCancelled(job.policy),
-    error,
-  }
-}
-
-/**
- * Whether the handler threw because the worker stops: the error, or one of its causes, is the
- * reason of the signal or an `AbortError`.
- */
-export function isShutdown(error: unknown, reason: unknown): boolean {
-  try {
-    return reason instanceof ShutdownError && comesFrom(error, reason)
-  } catch {
-    // A getter or a proxy threw, so it is not an error of Millrace.
-    return false
-  }
-}
-
-function comesFrom(error: unknown, reason: ShutdownError): boolean {
-  let current = error
-  for (let depth = 0; depth < 10 && current instanceof Error; depth += 1) {
-    if (current === reason || current.name === 'AbortError') return true
-    current = current.cause
-  }
-  return false
+/** The handler was not called. The claim is undone: the job keeps its run number, and gets no journal entry. */
+export function afterUnstarted({
+  options,
+  claim,
+}: Pick<ClaimedRow, 'options' | 'claim'>): JobUpdate {
+  return { ...afterRelease({ policy: decodePolicy(options) }), unstarted_claim: claim }
 }
 
 /** How long the record of a finished job is kept. Without `keep_ms`: for ever. */
@@ -246,12 +192,12 @@ export function encodedError(error: unknown): string {
 }
 
 /** Times are whole milliseconds everywhere. */
-function backoff(job: RunOfJob, failures: number): number {
+export function backoff(job: RunOfJob, failures: number): number {
   return Math.floor(retryDelay(job.policy.backoff, job.id, failures))
 }
 
 /** Stops at the largest value of the column: with a larger one the run could never be settled. */
-function oneMore({ failures }: RunOfJob): number {
+export function oneMore({ failures }: RunOfJob): number {
   return Math.min(failures + 1, LARGEST_INTEGER)
 }
 
@@ -280,7 +226,7 @@ function carried(carry: string | undefined): { carry?: string } {
   return carry === undefined ? {} : { carry }
 }
 
-function ifCancelled({ keep }: Policy): { cancelled_keep_ms?: number } {
+export function ifCancelled({ keep }: Policy): { cancelled_keep_ms?: number } {
   const { keep_ms } = kept(keep.cancelled)
   return keep_ms === undefined ? {} : { cancelled_keep_ms: keep_ms }
 }

@@ -1,7 +1,7 @@
-import type { JobEventName, JobEvents, EventOutcome } from '../../core/job-events.ts'
+import type { JobEventName, JobEvents } from '../../core/job-events.ts'
 import type { NewJob } from '../../jobs/enqueue/new-job.ts'
 import type { ClaimedRow } from '../claim/claim-statements.ts'
-import type { SettledRow } from './settle-statements.ts'
+import type { JobUpdate, SettledRow } from './settle-statements.ts'
 
 /** Emits an event for each run that started. */
 export function emitStarted(
@@ -17,7 +17,12 @@ export function emitStarted(
 /** Emits what became of runs. To be called after the commit. */
 export function emitSettled(events: JobEvents | undefined, rows: readonly SettledEventRow[]): void {
   if (events === undefined) return
-  for (const row of rows) events.emit(EVENTS[row.outcome], row)
+  for (const row of rows) {
+    // A job that is returned unstarted had no `started` event either.
+    const hadRun = row.ranMs !== undefined || row.update?.unstarted_claim === undefined
+    if (hadRun) events.emit(EVENTS[row.outcome], row)
+    else if (row.outcome === 'cancelled') events.emit('cancelled', { ...row, run: row.run - 1 })
+  }
 }
 
 /** Emits the jobs that runs enqueued. They exist only if the run ended as its settlement says. */
@@ -39,7 +44,7 @@ export function emitFollowUps(
 
 /** A settled run. With its update, if this client wrote it. */
 export interface SettledEventRow extends SettledRow {
-  readonly update?: EventOutcome | undefined
+  readonly update?: JobUpdate | undefined
   readonly ranMs?: number | undefined
   readonly isLost?: boolean | undefined
 }

@@ -2,10 +2,9 @@ import type { Executor } from '../../database/connections/executor.ts'
 import type { Waiting } from '../../database/connections/batcher.ts'
 import { createLanePool } from '../../database/connections/lane-pool.ts'
 import { isKeyed } from '../../jobs/dedup/keyed-job.ts'
-import { decodePolicy } from '../../jobs/define/policy.ts'
 import type { ClaimedRow } from '../claim/claim-statements.ts'
 import type { Wakeup } from '../claim/wakeup.ts'
-import { afterRelease } from './outcome.ts'
+import { afterUnstarted } from './outcome.ts'
 import { settleKeyed } from './keyed-settlement.ts'
 import type { KeyedSettlementOptions } from './keyed-settlement.ts'
 import { isRecordRefused } from './batch-settler.ts'
@@ -95,7 +94,7 @@ export function createSettler(options: SettlerOptions): Settler {
   }
 
   function handBack(row: ClaimedRow): Promise<void> {
-    const update = afterRelease({ policy: decodePolicy(row.options) })
+    const update = afterUnstarted(row)
     const settled = settler.settle(settlementOf(row, { update, worker }))
     return settled.then(() => undefined, notHandedBack)
   }

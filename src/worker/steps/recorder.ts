@@ -83,7 +83,7 @@ export class Recorder implements WorkflowFacts {
 
   /** Throws if the run was told to stop, or is over. Then no further work may begin. */
   mustGoOn(): void {
-    const { reason } = this.host.stop
+    const reason = this.host.stop.reason ?? this.host.stop.deferredReason
     if (reason !== undefined) throw reason
     if (this.isOver) throw new Error('the run is over')
   }

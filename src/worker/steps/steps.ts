@@ -4,7 +4,8 @@ import { InvalidOptionError, LeaseLostError, shown, ShutdownError } from '../../
 import { isFinal } from '../run/final-errors.ts'
 import { isOne } from '../run/run-values.ts'
 import { controlErrorOf, GiveUp } from '../settle/control-errors.ts'
-import { encodedError, isShutdown } from '../settle/outcome.ts'
+import { isShutdown } from '../settle/interruptions.ts'
+import { encodedError } from '../settle/outcome.ts'
 import type { Slot } from './outcome-queue.ts'
 import type { Outcome, Step, StepRequest } from './recorder.ts'
 import { StepFailedError } from './step-errors.ts'
@@ -137,7 +138,7 @@ function completed({ host }: Workflow, { name }: Step, result: unknown): Outcome
 function failedForGood({ host }: Workflow, error: unknown): Outcome {
   const { reason } = host.stop
   const isStopped =
-    reason instanceof ShutdownError ? isShutdown(error, reason) : reason !== undefined
+    reason instanceof ShutdownError ? isShutdown(error, host.stop) : reason !== undefined
   if (isStopped || isOne(error, LeaseLostError)) throw error
   const isLast = host.failures + 1 >= host.policy.failures
   if (!isLast && !isFinal(error) && !(controlErrorOf(error) instanceof GiveUp)) throw error

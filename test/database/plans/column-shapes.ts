@@ -222,10 +222,12 @@ export const CLAIM_ANSWER = {
   body_ids: 'text',
   payloads: 'text',
   stamps: 'text',
+  is_truncated: 'bool',
 } as const
 export const CLAIMED = {
   job_id: 'text',
   run: 'int4',
+  claim: 'int4',
   kind: 'text',
   queue: 'text',
   priority: 'int4',

@@ -140,7 +140,7 @@ const usual = {
   usual_lease_ms: 60_000,
   usual_options: null,
 }
-const claim = { probes, most: 500, worker, now, due_before: now, ...usual }
+const claim = { probes, most: 500, idle: 10, claim: 1, worker, now, due_before: now, ...usual }
 const settle = { follow_ups: '[]', fates, worker, hint_until: now, now }
 const list = {
   ...filterParams({}),

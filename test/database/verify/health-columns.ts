@@ -31,7 +31,12 @@ export const healthColumns: readonly Described[] = [
   columnsOf(attention.recentRuns, { kind: 'text', runs: 'float8', failed: 'float8' }),
   columnsOf(attention.lateSchedules, LATE),
   columnsOf(attention.idleConsumers, IDLE),
-  columnsOf(attention.lostRuns, { lost: 'int4', since: 'float8', example: 'text' }),
+  columnsOf(attention.lostRuns, {
+    lost: 'int4',
+    since: 'float8',
+    example: 'text',
+    stalled: 'text',
+  }),
   columnsOf(attention.dueJobs, {
     queue: 'text',
     kind: 'text',

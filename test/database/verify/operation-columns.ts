@@ -18,6 +18,7 @@ const WORKER = {
   busy: 'int4',
   queues: 'text',
   kinds: 'text',
+  stall: 'text',
 } as const
 
 /** The columns of the statements for people who operate workers. */
@@ -26,6 +27,8 @@ export const operationColumns: readonly Described[] = [
   columnsOf(lastFiredJobs, JOB),
   columnsOf(listWorkers, WORKER),
   columnsOf(present.tellWorker, { worker: 'text' }),
+  columnsOf(present.noteStall, {}),
+  columnsOf(present.olderWorkers, { worker: 'text' }),
   columnsOf(present.forgetWorker, { worker: 'text' }),
   columnsOf(queueing.readQueues, { queue: 'text', paused_at: 'float8', defaults: 'text' }),
   columnsOf(queueing.listQueues, {

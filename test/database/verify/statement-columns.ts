@@ -99,6 +99,7 @@ const HELD = { ...MOVED, lease_ends_at: 'float8' } as const
 const LAPSED = {
   ...HELD,
   worker: 'text',
+  claim: 'int4',
   kind: 'text',
   failures: 'int4',
   started_at: 'float8',

@@ -5,6 +5,7 @@ import type { Policy } from '../../../src/jobs/define/policy.ts'
 import { decodePolicy, DEFAULT_POLICY, encodePolicy } from '../../../src/jobs/define/policy.ts'
 
 const policies: fc.Arbitrary<Policy> = fc.record({
+  crashes: fc.constantFrom(null, 1, 1_000),
   failures: fc.constantFrom(10, 1, 25),
   backoff: fc.record({
     type: fc.constantFrom(...BACKOFF_TYPES),

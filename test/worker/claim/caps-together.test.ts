@@ -45,10 +45,12 @@ async function claims(
       most,
       worker: 'me',
       now: instantText(LATER),
+      claim: 1,
+      idle: 0,
       due_before: instantText(LATER),
       ...defaultParams(defaults),
     })
-    const jobs = inOrder(claimedRows(answer, { defaults, now: LATER }), plan)
+    const jobs = inOrder(claimedRows(answer, { claim: 1, defaults, now: LATER }), plan)
     recordScan(plan, jobs, { space, positions: known, now: LATER, most })
     return jobs.map(({ decoded }) => String(decoded))
   }

@@ -34,9 +34,10 @@ test('a claimed job is complete, whatever columns the response left out', () => 
     unusual: JSON.stringify([['B', 'call', 'calls', 0, 5_000, 2, 1, '{"page":2}']]),
     body_ids: 'A,B',
     payloads: ['1', '{"of":"B"}'].join(SEPARATOR),
+    is_truncated: false,
     stamps: JSON.stringify([['B', null]]),
   }
-  expect(claimedRows(answer, { defaults: DEFAULTS, now: NOON }).map(factsOf)).toEqual([
+  expect(claimedRows(answer, { claim: 1, defaults: DEFAULTS, now: NOON }).map(factsOf)).toEqual([
     row({ job_id: 'A', decoded: 1 }),
     row({ job_id: 'C' }),
     row({
@@ -66,9 +67,10 @@ test.each([
     unusual: null,
     body_ids: 'A,B',
     payloads: payloads.join(SEPARATOR),
+    is_truncated: false,
     stamps: null,
   }
-  const rows = claimedRows(answer, { defaults: DEFAULTS, now: NOON })
+  const rows = claimedRows(answer, { claim: 1, defaults: DEFAULTS, now: NOON })
   expect(rows.map(({ payload, decoded }) => [payload, decoded])).toEqual(
     payloads.map((text) => [text, undefined]),
   )
@@ -91,9 +93,12 @@ test('the next claim takes its defaults from the last job, and an empty claim ch
     unusual: null,
     body_ids: null,
     payloads: null,
+    is_truncated: false,
     stamps: null,
   }
-  expect(defaultsFrom(claimedRows(nothing, { defaults: DEFAULTS, now: NOON }), first)).toBe(first)
+  expect(
+    defaultsFrom(claimedRows(nothing, { claim: 1, defaults: DEFAULTS, now: NOON }), first),
+  ).toBe(first)
 })
 
 test('the response of a claim leaves out values that equal the defaults, and has all others', async () => {
@@ -112,6 +117,8 @@ test('the response of a claim leaves out values that equal the defaults, and has
       most: 9,
       worker: 'w',
       now: '2100-01-01T00:00:00Z',
+      claim: 1,
+      idle: 0,
       due_before: '2100-01-01T00:00:00Z',
       ...defaultParams(firstDefaults(space)),
     })
@@ -137,14 +144,15 @@ function listIn(text: string | null | undefined): unknown[] {
 /** A claimed row reads what it shares with others through getters. */
 function factsOf(claimed: ClaimedRow): ClaimedRow {
   const { job_id, run, kind, queue, priority, failures, due_at, lease_ms, lease_ends_at } = claimed
-  const { payload, decoded, options, carry } = claimed
+  const { payload, decoded, options, carry, claim } = claimed
   const place = { run, kind, queue, priority, failures, due_at, lease_ms, lease_ends_at }
-  return { job_id, ...place, payload, decoded, options, carry }
+  return { job_id, ...place, payload, decoded, options, carry, claim }
 }
 
 function row(own: Partial<ClaimedRow>): ClaimedRow {
   return {
     job_id: 'A',
+    claim: 1,
     run: 1,
     failures: 0,
     due_at: NOON,

@@ -53,6 +53,8 @@ const params = {
   most: MOST,
   worker: 'worker 1',
   now: SEEDED_AT,
+  claim: 1,
+  idle: 0,
   due_before: SEEDED_AT,
   ...usual,
 }

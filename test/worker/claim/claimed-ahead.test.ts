@@ -65,7 +65,7 @@ test('with ahead: 0 a worker claims only as many jobs as it has free slots', asy
   expect({ leases, ready }).toEqual({ leases: SLOTS, ready: JOBS - QUICK - SLOTS })
 })
 
-test('jobs claimed ahead go back to their place without a failure when the worker stops', async () => {
+test('jobs claimed ahead go back to their place without a run when the worker stops', async () => {
   await using bench = await manualSetup()
   const { sql, schema } = bench
   using runs = gate()
@@ -76,7 +76,8 @@ test('jobs claimed ahead go back to their place without a failure when the worke
   await stopped
   expect(await places(sql, schema)).toEqual({ jobs: JOBS, ready: 14, leases: 0, finished: 6 })
   const { rows } = await sql.query('select distinct reason, failures, run from ready')
-  expect(rows).toEqual([{ reason: 'release', failures: 0, run: 1 }])
+  expect(rows).toEqual([{ reason: 'release', failures: 0, run: 0 }])
+  expect((await sql.query('select from journal')).rows).toEqual([])
   await assertOnePlace(sql, schema)
   await assertRunsRecordedOnce(sql, schema)
 })

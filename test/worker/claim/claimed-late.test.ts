@@ -33,6 +33,8 @@ test('a job whose claim arrives when its lease is nearly over goes back, and the
     clock.advance(100)
     return (await places(sql, schema)).finished === 2
   })
-  expect(runs.toSorted()).toEqual([`${first.id} 2`, `${second.id} 1`])
+  expect(runs.toSorted()).toEqual([`${first.id} 1`, `${second.id} 1`])
+  const { rows } = await sql.query('select min(started_at) as at from finished')
+  expect(rows[0].at.getTime()).toBeGreaterThanOrEqual(freedAt)
   await worker.stop()
 })

@@ -118,11 +118,8 @@ test('a job whose direct start got no response goes back to its place, and runs 
   const { id, outcome } = await enqueued
   expect(outcome).toBe('inserted')
   await until(async () => (await places(sql, schema)).finished === 1)
-  expect(await mill.jobs.get(id)).toMatchObject({ state: 'completed', run: 2, failures: 0 })
-  expect(await collect(mill.jobs.journal(id))).toMatchObject([
-    { outcome: 'released', run: 1 },
-    { outcome: 'completed', run: 2 },
-  ])
+  expect(await mill.jobs.get(id)).toMatchObject({ state: 'completed', run: 1, failures: 0 })
+  expect(await collect(mill.jobs.journal(id))).toMatchObject([{ outcome: 'completed', run: 1 }])
   await assertOnePlace(sql, schema)
   await assertRunsRecordedOnce(sql, schema)
 })
@@ -170,8 +167,10 @@ test('a direct start whose response arrives after its lease is over runs nothing
   proxy.delay(0)
   const { id } = await enqueued
   await until(async () => (await places(sql, t.schema)).finished === 1)
-  expect(await direct.mill.jobs.get(id)).toMatchObject({ state: 'completed', run: 2 })
-  expect(began).toEqual([2])
+  expect(await direct.mill.jobs.get(id)).toMatchObject({ state: 'completed', run: 1 })
+  expect(began).toEqual([1])
+  const claimedLater = `select from all_jobs where started_at > created_at + interval '0.9 seconds'`
+  expect((await sql.query(claimedLater)).rows).toHaveLength(1)
 })
 
 test('a direct start whose response arrives after the stop puts the job back without a run', async () => {

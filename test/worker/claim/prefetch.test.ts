@@ -1,12 +1,13 @@
 import { expect, test } from 'vitest'
 import { createManualClock } from '../../../src/core/manual-clock.ts'
 import type { ManualClock } from '../../../src/core/manual-clock.ts'
-import { createPrefetch, isLastChance } from '../../../src/worker/claim/prefetch.ts'
+import { createPrefetch } from '../../../src/worker/claim/prefetch.ts'
 import type { Prefetch } from '../../../src/worker/claim/prefetch.ts'
 import { SEPARATOR } from '../../../src/core/json.ts'
 import { claimedRows } from '../../../src/worker/claim/claim-answer.ts'
 import { CLAIMED } from '../../support/claimed-row.ts'
 import { NOON } from '../../support/mill.ts'
+import { isLastChance } from '../../../src/worker/claim/last-chance.ts'
 
 test('a worker claims nothing ahead until as many runs have ended as it has slots', () => {
   const { prefetch, clock } = make(10)
@@ -72,11 +73,11 @@ test('large payloads that were decoded with their claim count by the length of t
   runs(prefetch, clock, 50, 0)
   const ids = Array.from({ length: 10 }, (_, index) => `${index}`).join(',')
   const payloads = ids.replaceAll(/\d/g, `"${'x'.repeat(20_000)}"`).replaceAll(',', SEPARATOR)
-  const nothingElse = { unusual: null, stamps: null }
+  const nothingElse = { unusual: null, is_truncated: false, stamps: null }
   const answer = { ids, due: ids, body_ids: ids, payloads, ...nothingElse }
   const { kind, queue, priority, lease_ms } = CLAIMED
   const usual = { kind, queue, priority, lease_ms, options: null }
-  const rows = claimedRows(answer, { defaults: usual, now: NOON })
+  const rows = claimedRows(answer, { claim: 1, defaults: usual, now: NOON })
   expect(rows[0]?.payload).toBeNull()
   prefetch.claimed(rows)
   expect(prefetch.most()).toBe(209)

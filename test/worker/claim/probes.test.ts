@@ -57,6 +57,7 @@ function row(change: Partial<ClaimedRow> = {}): ClaimedRow {
     lease_ms: 60_000,
     lease_ends_at: NOW + 60_000,
     payload: null,
+    claim: 1,
     options: null,
     carry: null,
     ...change,

@@ -49,10 +49,10 @@ test('jobs of a claim by hand whose response was lost go back without a failure'
   const claimed = mill.claim({ kinds: [ping] })
   await lost
   const [handle] = await claimed
-  expect(handle).toMatchObject({ id, run: 2, failures: 0 })
+  expect(handle).toMatchObject({ id, run: 1, failures: 0 })
   expect(await handle?.complete()).toBe(true)
   const journal = await collect(mill.jobs.journal(id))
-  expect(journal.map(({ outcome }) => outcome)).toEqual(['released', 'completed'])
+  expect(journal.map(({ outcome }) => outcome)).toEqual(['completed'])
   await assertOnePlace(sql, schema)
   await assertRunsRecordedOnce(sql, schema)
 })

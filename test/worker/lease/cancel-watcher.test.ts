@@ -67,6 +67,7 @@ function liveRun(id: string, reasons: Error[] = []): TrackedRun {
     renewAt: NOON + 20_000,
     isEnded: false,
     isLeaseLost: false,
+    abandon: () => undefined,
     abort: (reason) => reasons.push(reason),
   }
 }

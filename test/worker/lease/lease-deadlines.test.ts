@@ -85,6 +85,7 @@ function setup(): Bench {
         renewAt: clock.now() + LEASE / 3,
         isEnded: false,
         isLeaseLost: false,
+        abandon: () => undefined,
         abort: (reason) => void reasons.push(reason),
         ...change,
       }

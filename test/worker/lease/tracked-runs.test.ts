@@ -5,7 +5,15 @@ import { NOON } from '../../support/mill.ts'
 
 function run(id: string, number = 1): TrackedRun {
   const lease = { leaseMs: 60_000, leaseEndsAt: NOON + 60_000, renewAt: NOON + 20_000 }
-  return { id, run: number, ...lease, isEnded: false, isLeaseLost: false, abort: () => undefined }
+  return {
+    id,
+    run: number,
+    ...lease,
+    isEnded: false,
+    isLeaseLost: false,
+    abandon: () => undefined,
+    abort: () => undefined,
+  }
 }
 
 test('every run that is still alive is tracked, however many began and ended meanwhile', () => {

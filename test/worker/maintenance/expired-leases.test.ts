@@ -50,6 +50,7 @@ const row: LapsedRow = {
   failures: 0,
   started_at: 0,
   lease_ends_at: 60_000,
+  claim: 1,
   options: null,
 }
 const own: LostRow = {

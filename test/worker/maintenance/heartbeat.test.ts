@@ -23,6 +23,8 @@ test('a worker sends a heartbeat at its start and every minute, and none after i
   expect(await told()).toEqual([
     {
       worker: worker.id,
+      schema_version: expect.any(Number),
+      stall: null,
       started_at: begun,
       seen_at: begun,
       concurrency: 12,

@@ -1,7 +1,6 @@
 import { expect, test } from 'vitest'
 import { makeId } from '../../../src/core/id.ts'
 import { defineJob, typed } from '../../../src/index.ts'
-import { createTrackedRuns } from '../../../src/worker/lease/tracked-runs.ts'
 import { createLostClaims } from '../../../src/worker/maintenance/lost-claims.ts'
 import { collect } from '../../support/collect.ts'
 import { executorOn } from '../../support/executor.ts'
@@ -40,10 +39,7 @@ test('jobs of a claim whose response was lost go back in a moment, without a fai
 
   expect(started.toSorted()).toEqual(['a', 'b', 'c'])
   const journal = await collect(mill.jobs.journal(ids[0]?.id ?? ''))
-  expect(journal).toMatchObject([
-    { outcome: 'released', run: 1, worker: worker.id },
-    { outcome: 'completed', run: 2, worker: worker.id },
-  ])
+  expect(journal).toMatchObject([{ outcome: 'completed', run: 1, worker: worker.id }])
   expect(await mill.jobs.get(ids[1]?.id ?? '')).toMatchObject({ state: 'completed', failures: 0 })
   await assertOnePlace(sql, schema)
   await assertRunsRecordedOnce(sql, schema)
@@ -87,9 +83,8 @@ test('jobs of a lost claim that commits after the first search for it go back so
 
   // Whichever of the two jobs the lost claim took, and whether it came first: it is pending again.
   await until(() => runs.now === 1)
-  const journal = 'select outcome, run from journal'
-  await until(async () => (await sql.query(journal)).rows.length > 0)
-  expect((await sql.query(journal)).rows).toEqual([{ outcome: 'released', run: 1 }])
+  const returned = "select run from ready where reason = 'release'"
+  await expect.poll(async () => (await sql.query(returned)).rows).toEqual([{ run: 0 }])
   expect((await sql.query('select from ready')).rows).toHaveLength(1)
   expect(runs.names).toHaveLength(1)
   runs.open()
@@ -104,26 +99,14 @@ test('a job that runs is not put back, though a lost claim was made in the same 
   const { mill, sql } = bench
   const living = await insertLease(sql, { kind: 'visit', worker: 'me' })
   const leftover = await insertLease(sql, { kind: 'visit', worker: 'me' })
-  const tracked = createTrackedRuns()
-  tracked.add({
-    id: living,
-    run: 1,
-    leaseMs: 60_000,
-    leaseEndsAt: NOON,
-    renewAt: NOON,
-    isEnded: false,
-    isLeaseLost: false,
-    abort: () => undefined,
-  })
   const lostClaims = createLostClaims({
     worker: 'me',
     clock: here.clock,
     lane: here.lane('maintenance'),
-    tracked,
     seekMs: 60_000,
     hintUntil: () => '-infinity',
   })
-  lostClaims.lost(NOON - 60_000)
+  lostClaims.lost(NOON - 60_000, leftover)
   await lostClaims.returnAll()
   expect(await mill.jobs.get(living)).toMatchObject({ state: 'running' })
   expect(await mill.jobs.get(leftover)).toMatchObject({ state: 'pending', failures: 0 })

@@ -1,7 +1,6 @@
 import { expect, test } from 'vitest'
 import { createManualClock } from '../../../src/core/manual-clock.ts'
 import type { Lane } from '../../../src/database/connections/executor.ts'
-import { createTrackedRuns } from '../../../src/worker/lease/tracked-runs.ts'
 import { createLostClaims } from '../../../src/worker/maintenance/lost-claims.ts'
 import type { LostClaims } from '../../../src/worker/maintenance/lost-claims.ts'
 
@@ -21,7 +20,6 @@ function noStrays(): LostClaims {
     worker: 'host:1:a',
     clock,
     lane: nothingFound,
-    tracked: createTrackedRuns(),
     seekMs: SEEK_MS,
     hintUntil: () => 'infinity',
   })
@@ -38,8 +36,7 @@ test('a claim is in progress until its response arrives, and leaves nothing behi
 
 test('jobs of a claim whose response was lost are searched for until one lease has passed', async () => {
   const sought = noStrays()
-  sought.begin(2)
-  sought.lost(2)
+  sought.lost(2, sought.begin(2))
   expect(sought.isUnderWay(2)).toBe(false)
   await sought.returnAll()
   expect(sought.areSought).toBe(true)

@@ -190,6 +190,7 @@ test('a worker does not recover its own running jobs, and puts back other expire
     renewAt: NOON,
     isEnded: false,
     isLeaseLost: false,
+    abandon: () => undefined,
     abort: () => undefined,
   })
   await using recovering = await recovery(bench, () => ({ tracked }))

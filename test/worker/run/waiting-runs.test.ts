@@ -131,6 +131,7 @@ function run(id: string, waiting: WaitingRuns<WaitingRun>): WaitingRun {
     isWaiting: false,
     isEnded: false,
     isLeaseLost: false,
+    abandon: () => undefined,
     abort(reason) {
       waiting.drop(this, reason instanceof LeaseLostError)
     },

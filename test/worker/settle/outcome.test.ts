@@ -5,15 +5,14 @@ import { GiveUp, LeaseLostError, RetryIn, ShutdownError } from '../../../src/ind
 import { DEFAULT_POLICY } from '../../../src/jobs/define/policy.ts'
 import type { Policy } from '../../../src/jobs/define/policy.ts'
 import {
-  afterLapse,
   afterRelease,
   afterReturn,
   afterThrow,
   afterUndecodable,
   encodedError,
-  isShutdown,
 } from '../../../src/worker/settle/outcome.ts'
 import type { RunOfJob } from '../../../src/worker/settle/outcome.ts'
+import { afterLapse, isShutdown } from '../../../src/worker/settle/interruptions.ts'
 
 const DAY = 86_400_000
 const policy: Policy = {
@@ -130,16 +129,16 @@ test('a rejection with the shutdown reason, in its causes, or an AbortError afte
     new Error('x', { cause: abort }),
   ]
   const no = [new Error('x'), new ShutdownError(), 'AbortError', undefined, { name: 'AbortError' }]
-  expect(yes.map((error) => isShutdown(error, reason))).toEqual(yes.map(() => true))
-  expect(no.map((error) => isShutdown(error, reason))).toEqual(no.map(() => false))
+  expect(yes.map((error) => isShutdown(error, aborted(reason)))).toEqual(yes.map(() => true))
+  expect(no.map((error) => isShutdown(error, aborted(reason)))).toEqual(no.map(() => false))
   const other = [undefined, new LeaseLostError(id, 1)]
-  expect(other.map((why) => isShutdown(abort, why))).toEqual([false, false])
+  expect(other.map((why) => isShutdown(abort, aborted(why)))).toEqual([false, false])
 })
 
 test('an error whose causes form a circle is no shutdown, and the search ends', () => {
   const circle = new Error('x')
   circle.cause = circle
-  expect(isShutdown(circle, new ShutdownError())).toBe(false)
+  expect(isShutdown(circle, aborted(new ShutdownError()))).toBe(false)
 })
 
 test('whatever a handler throws, its outcome can be stored', () => {
@@ -162,7 +161,7 @@ test('whatever a handler throws, its outcome can be stored', () => {
     }),
   )
   expect(afterThrow(run(), hostile)).toMatchObject({ outcome: 'retried', failures: 1 })
-  expect(isShutdown(hostile, new ShutdownError())).toBe(false)
+  expect(isShutdown(hostile, aborted(new ShutdownError()))).toBe(false)
 })
 
 test('delays are whole milliseconds, failures never decrease, and the last failure always ends the job', () => {
@@ -186,3 +185,7 @@ test('delays are whole milliseconds, failures never decrease, and the last failu
     ),
   )
 })
+
+function aborted(reason: Error | undefined) {
+  return { reason, deferredReason: undefined, isSignalRead: false }
+}

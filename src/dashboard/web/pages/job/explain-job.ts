@@ -64,8 +64,11 @@ function tookText({ startedAt, finishedAt, run }: Job): string {
 }
 
 function deadText(job: Job): string {
-  const { reason, finishedAt, failures, failureLimit, expiresAt } = job
+  const { reason, finishedAt, failures, failureLimit, crashLimit, expiresAt } = job
   const since = `It has been dead since ${finishedAt}.`
+  if (reason === 'failed' && crashLimit !== undefined && failures < failureLimit) {
+    return `${since} Its run was interrupted; the crash limit is ${crashLimit}.`
+  }
   if (reason === 'failed') {
     return `${since} It failed ${failures === 1 ? 'once' : `${failures} times`}; the limit is ${failureLimit}.`
   }

@@ -48,6 +48,7 @@ export function Facts({ job, parent }: Pick<JobPageAnswer, 'job' | 'parent'>): V
         <Fact name="Failures">
           {job.failures} of {job.failureLimit}
         </Fact>
+        <Fact name="Crash limit">{job.crashLimit ?? null}</Fact>
         <Fact name="Worker">{job.state === 'running' ? job.worker : null}</Fact>
         <Fact name="Lease">
           {job.leaseEndsAt === null ? null : (

@@ -6,6 +6,7 @@ import { Distance, Moment, Since } from '../../parts/time.tsx'
 import { Name, To } from '../../parts/words.tsx'
 import { useMayOperate } from '../../store/session.ts'
 import { cancel } from '../job/job-actions.ts'
+import { durationText } from '../../text/duration.ts'
 
 interface WorkerRowProps {
   readonly worker: WorkerAnswer
@@ -59,6 +60,7 @@ export function WorkerRow({ worker, isOpen, toggle }: WorkerRowProps): VNode {
           ) : null}
         </td>
       </tr>
+      {worker.lastStall === undefined ? null : <StallRow {...worker.lastStall} />}
       {isOpen ? (
         <tr class="detail">
           <td colSpan={7}>
@@ -76,6 +78,31 @@ export function WorkerRow({ worker, isOpen, toggle }: WorkerRowProps): VNode {
         </tr>
       ) : null}
     </>
+  )
+}
+
+function StallRow({ at, durationMs, jobs }: NonNullable<WorkerAnswer['lastStall']>): VNode {
+  return (
+    <tr class="detail">
+      <td colSpan={7}>
+        <p>
+          <Glyph name="warn" tone="retrying" /> <Since at={at} /> ago its event loop was blocked for{' '}
+          {durationText(durationMs)}, or the process suspended. Move CPU-heavy work to a worker
+          thread, or raise the lease.
+        </p>
+        <p>
+          Running then:
+          {jobs.map(({ id, kind }, index) => (
+            <span key={id}>
+              {index === 0 ? ' ' : ', '}
+              <To page="jobs" of={id}>
+                <Name>{kind}</Name>
+              </To>
+            </span>
+          ))}
+        </p>
+      </td>
+    </tr>
   )
 }
 

@@ -1,0 +1,51 @@
+import { DEFAULT_POLICY, decodePolicy } from '../../jobs/define/policy.ts'
+
+/**
+ * Whether one crash could make the job dead. Recovery cannot tell whether a handler had started, so
+ * such a job is claimed only for a free slot. A claim does not read the journal, and takes each earlier
+ * run for a possible crash.
+ */
+export function isLastChance(row: {
+  readonly run: number
+  readonly failures: number
+  readonly options: string | null
+}): boolean {
+  const { failures, crashes } = decodePolicy(row.options)
+  return crashes === null ? row.failures + 1 >= failures : row.run >= crashes
+}
+
+// Read from the text: a JSON operator fails on U+0000 anywhere in the options, and so would the claim.
+const limitOf = (name: string): string =>
+  `substring(j.options::text from '"${name}": ?([0-9]{1,9})')::int`
+
+const isOne = (name: string): string =>
+  `(b.options like '%"${name}":1,%' or b.options like '%"${name}":1}%')`
+
+/**
+ * The same rule in the claim. `cutoff` has a row if such a job is among the `chosen` beyond the `$idle`
+ * slots. The claim ends before that job, so that no other one overtakes it.
+ *
+ * The outer condition only saves the lookup for most jobs: a first run is at risk only with a limit of 1.
+ */
+export const CUTOFF: string = `
+cutoff as materialized (
+  select c.place - 1 as size
+  from (select job_id, run, failures, row_number() over () as place from chosen) c
+  where case
+    when c.place > $idle::int and (c.run > 0 or c.failures > 0 or c.job_id in (
+      select b.id
+      from bodies b
+      where ${isOne('crashes')}
+        or ${isOne('failures')} and b.options not like '%"crashes":%'
+    ))
+    then (
+      select coalesce(
+        c.run >= ${limitOf('crashes')} - 1,
+        c.failures >= coalesce(${limitOf('failures')}, ${DEFAULT_POLICY.failures}) - 1
+      )
+      from millrace.jobs j
+      where j.id = c.job_id
+    )
+  end
+  limit 1
+)`

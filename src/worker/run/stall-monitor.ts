@@ -1,0 +1,70 @@
+import type { Clock } from '../../core/clock.ts'
+import type { ActiveRun } from './active-run.ts'
+import type { RunSet } from './run-set.ts'
+
+/**
+ * Notices a stall: a blocked event loop, or a suspended process. No lease is renewed meanwhile, so other
+ * workers take this one for dead. While handlers run, a timer measures how late it fires.
+ */
+export interface StallMonitor {
+  /** To be called before the handler, which may block at once. */
+  started(): void
+  ended(run: ActiveRun, now: number): void
+  /** Does the work of the timer now. */
+  check(): void
+  stop(): void
+}
+
+export interface StallMonitorOptions {
+  readonly clock: Clock
+  readonly active: Pick<RunSet, 'all' | 'size'>
+  /** Called if a stall took a third of the lease of one of these runs. */
+  readonly onStall: (durationMs: number, runs: readonly ActiveRun[]) => void
+}
+
+// In milliseconds. A stall is measured too short by up to this much.
+const INTERVAL = 100
+
+export function createStallMonitor({ clock, active, onStall }: StallMonitorOptions): StallMonitor {
+  let cancelTimer: (() => void) | undefined
+  // When the timer is due. `now` is the time that runs have, `elapsed` is immune to clock changes.
+  let due = { now: 0, elapsed: 0 }
+  // A handler that blocks often returns before the timer can fire.
+  let endedLate: ActiveRun[] = []
+
+  function schedule(): void {
+    due = { now: clock.now() + INTERVAL, elapsed: clock.elapsed() + INTERVAL }
+    cancelTimer = clock.after(INTERVAL, check)
+  }
+
+  function stop(): void {
+    if (cancelTimer === undefined) return
+    cancelTimer()
+    cancelTimer = undefined
+    const lateMs = Math.round(clock.elapsed() - due.elapsed)
+    const ended = endedLate
+    endedLate = []
+    if (lateMs < INTERVAL) return
+    // Runs that started after the stall have nothing to do with it.
+    const latestStart = clock.now() - INTERVAL / 2
+    const runs = [...ended, ...active.all()].filter(({ beganAt }) => beganAt < latestStart)
+    if (runs.some(({ leaseMs }) => lateMs + INTERVAL >= leaseMs / 3)) onStall(lateMs, runs)
+  }
+
+  function check(): void {
+    if (cancelTimer === undefined) return
+    stop()
+    if (active.size > 0) schedule()
+  }
+
+  return {
+    started() {
+      if (cancelTimer === undefined) schedule()
+    },
+    ended(run, now) {
+      if (now > due.now) endedLate.push(run)
+    },
+    check,
+    stop,
+  }
+}

@@ -1,0 +1,105 @@
+import { LeaseLostError, ShutdownError } from '../../errors.ts'
+import { diesIfInterrupted } from '../../jobs/define/policy.ts'
+import { ALONE } from '../maintenance/expired-leases.ts'
+import type { Lapse } from '../maintenance/expired-leases.ts'
+import { controlErrorOf } from './control-errors.ts'
+import { afterRelease, backoff, encodedError, ifCancelled, kept, oneMore } from './outcome.ts'
+import type { RunOfJob } from './outcome.ts'
+import type { JobUpdate } from './settle-statements.ts'
+
+/** What a run knows about being stopped. */
+export interface StopState {
+  readonly reason: Error | undefined
+  /** The reason of an abort that waits for the end of the grace period. */
+  readonly deferredReason: Error | undefined
+  readonly isSignalRead: boolean
+}
+
+/**
+ * Whether the handler threw because the worker stops. Libraries report an abort with errors of their
+ * own, so any error counts once the handler has read its signal, except `GiveUp` and `RetryIn`.
+ */
+export function isShutdown(
+  error: unknown,
+  { reason, deferredReason, isSignalRead }: StopState,
+): boolean {
+  if (reason === undefined) return deferredReason !== undefined && error === deferredReason
+  if (!(reason instanceof ShutdownError)) return false
+  return (isSignalRead && controlErrorOf(error) === undefined) || isCausedBy(error, reason)
+}
+
+function isCausedBy(error: unknown, reason: ShutdownError): boolean {
+  try {
+    let current = error
+    for (let depth = 0; depth < 10 && current instanceof Error; depth += 1) {
+      if (current === reason || current.name === 'AbortError') return true
+      current = current.cause
+    }
+  } catch {
+    // A getter or a proxy threw, so it is not an error of Millrace.
+  }
+  return false
+}
+
+/**
+ * A run that had started ends without an outcome, and its worker is alive. The job is released, unless it
+ * must not be repeated. `why` completes "the run was interrupted: …".
+ */
+export function afterInterruption(job: RunOfJob, why: string, thrown?: unknown): JobUpdate {
+  if (diesIfInterrupted(job.policy)) {
+    const message = `run ${job.run} of job ${job.id} was interrupted: ${why}. ${limitText(1)}`
+    return dead(
+      job,
+      encodedError(new Error(message, thrown === undefined ? {} : { cause: thrown })),
+    )
+  }
+  return { ...afterRelease(job), ...(thrown !== undefined && { error: encodedError(thrown) }) }
+}
+
+/** The worker stops before the run has ended. `thrown`: the handler's own error, if any. */
+export function afterShutdown(job: RunOfJob, thrown?: unknown): JobUpdate {
+  return afterInterruption(job, 'its worker stopped, and the grace period ended first', thrown)
+}
+
+/**
+ * The lease expired without a settlement: the worker was lost. That has to count, or a job that kills
+ * its process would do so for ever. It counts as a crash if the job has a limit for those, and otherwise
+ * as a failure, unless another job was the likely cause (`isFailure`).
+ */
+export function afterLapse(
+  job: RunOfJob,
+  { isFailure, beside, apartMs, crashes }: Lapse = ALONE,
+): JobUpdate {
+  const { policy } = job
+  const others = `${beside} other ${beside === 1 ? 'job' : 'jobs'}`
+  const lost = `run ${job.run} of job ${job.id} did not end: its worker was lost${beside === 0 ? '' : `, with it and ${others}`}, or could not renew the lease.`
+  const errorWith = (text: string): string =>
+    encodedError(new LeaseLostError(job.id, job.run, { text }))
+  const failures = oneMore(job)
+  const recovered: JobUpdate = {
+    outcome: 'stale-recovered',
+    reason: 'recover',
+    delay_ms: backoff(job, policy.crashes === null ? failures : crashes) + apartMs,
+    ...ifCancelled(policy),
+  }
+  if (policy.crashes !== null) {
+    return crashes >= policy.crashes
+      ? dead(job, errorWith(`${lost} ${limitText(policy.crashes)}`))
+      : { ...recovered, error: errorWith(lost), note: `crash ${crashes} of ${policy.crashes}` }
+  }
+  if (!isFailure) {
+    const note = `its worker was lost with it and ${others}; that is not counted as a failure`
+    return { ...recovered, note }
+  }
+  const error = errorWith(lost)
+  return { ...(failures >= policy.failures ? dead(job, error) : recovered), failures, error }
+}
+
+function limitText(crashes: number): string {
+  return `The job has retry.crashes: ${crashes}, so it is not repeated. Check whether its work was done before you retry it.`
+}
+
+function dead({ policy, remarks }: RunOfJob, error: string): JobUpdate {
+  const keep = { ...kept(policy.keep.dead), ...ifCancelled(policy) }
+  return { outcome: 'dead', reason: 'failed', ...keep, ...remarks, error }
+}

@@ -1,0 +1,58 @@
+import { spawn } from 'node:child_process'
+import { once } from 'node:events'
+import { mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
+import { join } from 'node:path'
+import { fileURLToPath } from 'node:url'
+import { transformSync } from 'esbuild'
+import { expect, onTestFinished, test } from 'vitest'
+import { defineJob, typed } from '../../src/index.ts'
+import { setup } from '../support/mill.ts'
+import { notices } from '../support/notices.ts'
+import { until } from '../support/until.ts'
+
+const root = fileURLToPath(new URL('../../', import.meta.url))
+const page = readFileSync(join(root, 'docs/guide/cpu-heavy-work.md'), 'utf8')
+const block = (language: string) => page.split(`\`\`\`${language}\n`)[1]?.split('```')[0] ?? ''
+const primes = defineJob('primes', {
+  input: typed<{ below: number }>(),
+  result: typed<number>(),
+  lease: '5s',
+})
+
+test('the recipe computes for longer than the lease in one run, and a shutdown ends the thread', async () => {
+  await using bench = await setup({ schema: 'millrace' })
+  const { mill, sql } = bench
+  mkdirSync(join(root, 'build'), { recursive: true })
+  const cwd = mkdtempSync(join(root, 'build', 'threads-'))
+  onTestFinished(() => rmSync(cwd, { recursive: true }))
+  writeFileSync(join(cwd, 'count-primes.mjs'), block('js'))
+  writeFileSync(join(cwd, 'worker.mjs'), transformSync(block('ts'), { loader: 'ts' }).code)
+  const env = { ...process.env, DATABASE_URL: bench.url }
+  const child = spawn(process.execPath, ['worker.mjs'], { cwd, env, stdio: 'inherit' })
+  onTestFinished(() => void child.kill('SIGKILL'))
+
+  const small = await mill.enqueue(primes, { below: 100 })
+  expect(await mill.jobs.wait(primes, small.id)).toMatchObject({ result: 25 })
+  const { id } = await mill.enqueue(primes, { below: 1e12 })
+  const renewed = "select from leases where lease_ends_at > started_at + interval '11 seconds'"
+  await until(async () => (await sql.query(renewed)).rowCount, { every: 200 })
+  child.kill('SIGTERM')
+  expect(await once(child, 'exit')).toEqual([0, null])
+  expect(await mill.jobs.get(id)).toMatchObject({ state: 'pending', run: 1, failures: 0 })
+})
+
+test('a handler that blocks and returns before any timer fires is named in the log', async () => {
+  await using bench = await setup()
+  const { mill } = bench
+  using log = notices(bench.schema)
+  const { id } = await mill.enqueue(primes, { below: 0 })
+  await mill
+    .worker()
+    .handle(primes, () => {
+      Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, 2_000)
+      return 0
+    })
+    .start()
+  await mill.jobs.wait(id)
+  expect(log.facts).toContainEqual(expect.objectContaining({ running: `primes ${id}` }))
+})
