@@ -69,8 +69,8 @@ describe('verify', () => {
       expect.arrayContaining(['claim_jobs', 'enqueue_jobs', 'settle_runs', 'get_job']),
     )
     const claim = broken.find(({ statement }) => statement === 'claim_jobs')
-    expect(claim?.what).toBe('column "failures" does not exist (SQLSTATE 42703)')
-    expect(textAt(t, claim)).toMatch(/^failures\b/)
+    expect(claim?.what).toBe('column r.failures does not exist (SQLSTATE 42703)')
+    expect(textAt(t, claim)).toMatch(/^r\.failures\b/)
     expect(found).toContainEqual(
       expect.objectContaining({
         statement: null,

@@ -40,6 +40,7 @@ test('the defaults are stored as nothing', () => {
 test('the defaults are part of the stored format and do not change', () => {
   expect(DEFAULT_POLICY).toEqual({
     failures: 10,
+    crashes: null,
     backoff: { type: 'exponential', baseMs: 1_000, factor: 2, capMs: 3_600_000, jitter: 0.5 },
     leaseMs: 60_000,
     timeoutMs: null,

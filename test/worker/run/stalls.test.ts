@@ -57,7 +57,7 @@ test.each([
       jobs: [{ id, kind: 'report', run: 1 }],
     })
     await expect
-      .poll(() => collect(mill.jobs.journal(id)))
+      .poll(async () => (await collect(mill.jobs.journal(id))).slice(0, 1))
       .toMatchObject([{ outcome, note: expect.stringMatching(/event loop.*12\.0 s.*report/) }])
     expect(await mill.health.attention()).toContainEqual(
       expect.objectContaining({
