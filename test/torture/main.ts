@@ -7,7 +7,7 @@ import { backlogScenario, scaleScenario, snapshotScenario } from './gates.ts'
 import { failover, failoverText } from './failover.ts'
 import { faultsOf } from './history/faults.ts'
 import { countsText, lifecycle } from './lifecycle.ts'
-import { migrationsUnderFire } from './migrations/scenario.ts'
+import { migrationsUnderFire, rollouts } from './migrations/scenario.ts'
 import { tortureWords, USAGE } from './options.ts'
 import type { TortureWords } from './options.ts'
 import { outboxText } from './outbox-evidence.ts'
@@ -34,6 +34,7 @@ const SCENARIOS: ReadonlyMap<string, Scenario> = new Map([
   ['outbox', outboxScenario],
   ['workflows', workflowsScenario],
   ['migrations', migrationsScenario],
+  ['rollout', rolloutScenario],
   ['failover', failoverScenario],
   ['chaos', chaosScenario],
   ['backlog', backlogScenario],
@@ -138,6 +139,12 @@ async function migrationsScenario(words: TortureWords): Promise<boolean> {
   }
   say(`torture: migrations, seed ${options.seed}, ${options.workers} workers of each version`)
   return migrationsUnderFire(options, say)
+}
+
+async function rolloutScenario(words: TortureWords): Promise<boolean> {
+  const options = { seed: seedOf(words), jobs: words.number('jobs', 300) }
+  say(`torture: rollout, seed ${options.seed}`)
+  return rollouts(options, say)
 }
 
 async function failoverScenario(words: TortureWords): Promise<boolean> {

@@ -53,6 +53,11 @@ migrations: from each earlier version of the tables, while workers of that versi
   --lease <ms>      how long a lease lasts (3000)
   --seed <n>        which jobs are enqueued (of the clock)
 
+rollout: from the last release to this version and back, under load
+
+  --jobs <n>        finished by each version in each phase (300)
+  --seed <n>        which jobs and workflows (of the clock)
+
 failover: a primary and a synchronous standby under one URL, killed and promoted in turn, under load
 
   --kills <n>       how many (5)

@@ -28,7 +28,8 @@ export interface Crew {
   readonly arrivals: readonly Strike[]
   /** How many were begun. */
   readonly begun: number
-  start(role: Role, shiftMs: number): Promise<void>
+  /** `folder`: another version of the package, see `startProcess`. */
+  start(role: Role, shiftMs: number, folder?: string): Promise<void>
   /** SIGKILL, in the midst of whatever it does. */
   kill(member: Member): Promise<void>
   /** SIGTERM: it must end by itself. */
@@ -72,14 +73,14 @@ export function makeCrew(url: string, options: CrewOptions): Crew {
   const arrivals: Strike[] = []
   let begun = 0
 
-  async function start(role: Role, shiftMs: number): Promise<void> {
-    const starting = startNext(role, shiftMs).catch((error: unknown) => {
+  async function start(role: Role, shiftMs: number, folder?: string): Promise<void> {
+    const starting = startNext(role, shiftMs, folder).catch((error: unknown) => {
       violations.push(`a ${role} ended before it was at work: ${String(error)}`)
     })
     arrivals.push(await struck('start', null, () => starting))
   }
 
-  async function startNext(role: Role, shiftMs: number): Promise<void> {
+  async function startNext(role: Role, shiftMs: number, folder?: string): Promise<void> {
     // Before anything is waited for: several may begin at the same time.
     const index = begun
     begun += 1
@@ -91,7 +92,7 @@ export function makeCrew(url: string, options: CrewOptions): Crew {
     const production = { first: index * RANGE, everyMs: options.everyMs }
     const settings: ChaosWorkerSettings | ChaosProducerSettings =
       role === 'worker' ? own : { ...own, ...production }
-    const process = await startProcess(PROGRAMS[role], settings, { shiftMs })
+    const process = await startProcess(PROGRAMS[role], settings, { shiftMs, folder })
     const refuse = (answer: Buffer | undefined): void => void (refusal = answer)
     const member = { role, process, proxy, refuse }
     members.add(member)

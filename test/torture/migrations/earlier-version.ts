@@ -41,6 +41,14 @@ export function earlierVersions(): readonly EarlierVersion[] {
 // locks two tables that are in use, which no later one does (test/database/migration-locks.test.ts).
 const FIRST = 2
 
+const LAST_RELEASE = '501e3d8d810a0940b5dfae4d7eb4bc41e0b1bdaa'
+
+/** Undefined if the history does not have it, as in a shallow clone. */
+export function lastRelease(): EarlierVersion | undefined {
+  const newest = migrationsOf(LAST_RELEASE).length
+  return newest === 0 ? undefined : { newest, commit: LAST_RELEASE }
+}
+
 /** This version. */
 export function thisVersion(): { readonly folder: string; readonly newest: number } {
   return { folder: root, newest: migrationsOfToday().length }

@@ -1,5 +1,6 @@
 import { summaryText } from '../summary.ts'
 import type { EarlierVersion } from './earlier-version.ts'
+import type { RolloutReport } from './rollout.ts'
 import type { FireReport } from './under-fire.ts'
 
 /** Nothing lost or doubled, nothing to tell, and every step was struck. */
@@ -20,6 +21,16 @@ export function fireText({ newest, commit }: EarlierVersion, report: FireReport)
     `said            ${said.length} warnings and errors of workers and producers`,
     ...said.slice(0, MOST_SHOWN).map((line) => `  ${line}`),
     summaryText(report.evidence, report.violations),
+  ].join('\n')
+}
+
+export function rolloutText(workload: string, { outcomes, violations }: RolloutReport): string {
+  const runs = Object.entries(outcomes).map(([outcome, count]) => `${count} ${outcome}`)
+  return [
+    `workload        ${workload}`,
+    `runs            ${runs.join(', ')}`,
+    `violations      ${violations.length}`,
+    ...violations.slice(0, MOST_SHOWN).map((line) => `  ${line}`),
   ].join('\n')
 }
 

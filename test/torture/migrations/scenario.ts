@@ -1,6 +1,9 @@
 import { startServer } from '../../support/postgres-server.ts'
-import { earlierVersions, NO_HISTORY, thisVersion } from './earlier-version.ts'
-import { fireText, isUnharmed } from './report.ts'
+import type { TestServer } from '../../support/postgres-server.ts'
+import { earlierVersions, lastRelease, NO_HISTORY, thisVersion } from './earlier-version.ts'
+import { fireText, isUnharmed, rolloutText } from './report.ts'
+import { rollOutAndBack, WORKLOADS } from './rollout.ts'
+import type { RolloutOptions } from './rollout.ts'
 import { isSound, underFire } from './under-fire.ts'
 import type { FireOptions } from './under-fire.ts'
 
@@ -11,8 +14,7 @@ export async function migrationsUnderFire(
 ): Promise<boolean> {
   const versions = earlierVersions()
   if (versions.length === 0) throw new Error(NO_HISTORY)
-  // Durable, as a server is that one migrates.
-  const server = await startServer({ settings: { fsync: 'on', max_connections: '200' } })
+  const server = await startDurableServer()
   try {
     let areUnharmed = true
     for (const from of versions) {
@@ -31,4 +33,31 @@ export async function migrationsUnderFire(
   } finally {
     await server.close()
   }
+}
+
+/** From the last release to this version and back, with each workload. Returns whether all passed. */
+export async function rollouts(
+  options: Pick<RolloutOptions, 'seed' | 'jobs'>,
+  say: (line: string) => void,
+): Promise<boolean> {
+  const from = lastRelease()
+  if (from === undefined) throw new Error(NO_HISTORY)
+  const server = await startDurableServer()
+  try {
+    let hasPassed = true
+    for (const [name, createWorkload] of WORKLOADS) {
+      const url = await server.createDatabase(name)
+      const report = await rollOutAndBack(url, { ...options, from, createWorkload })
+      say(rolloutText(name, report))
+      hasPassed &&= report.violations.length === 0
+    }
+    return hasPassed
+  } finally {
+    await server.close()
+  }
+}
+
+/** With fsync, as in production, and with enough connections for the processes of two versions. */
+export function startDurableServer(): Promise<TestServer> {
+  return startServer({ settings: { fsync: 'on', max_connections: '200' } })
 }

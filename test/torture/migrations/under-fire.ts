@@ -84,12 +84,12 @@ export async function isSound(url: string, version: EarlierVersion): Promise<boo
 
 const CONCURRENCY = 20
 /** Seconds that each command of a step takes longer. */
-const STALL = 0.05
+export const STALL = 0.05
 const DRAIN_WITHIN = 180_000
 /** The first number of the producers that come later. */
 const FAR = 1_000_000_000
 
-async function migrateFirst(url: string, folder: string, newest: number): Promise<void> {
+export async function migrateFirst(url: string, folder: string, newest: number): Promise<void> {
   const { code, printed } = await migrateProcess(folder, url).ended
   if (code !== 0 || (await versionOf(url)) !== newest) {
     throw new Error(`the earlier version did not make its tables: ${printed}`)
@@ -146,16 +146,19 @@ async function besideEachOther(
   }
 }
 
-async function untilEnded(
+export async function untilEnded(
   url: string,
-  workers: readonly TortureProcess[],
+  workers: readonly Pick<TortureProcess, 'name'>[],
   jobs: number,
 ): Promise<void> {
   await until(async () => (await endedBy(url, workers)) >= jobs, { ms: 120_000, every: 50 })
 }
 
 /** Jobs that these workers ended; without any, all of them. */
-async function endedBy(url: string, workers?: readonly TortureProcess[]): Promise<number> {
+export async function endedBy(
+  url: string,
+  workers?: readonly Pick<TortureProcess, 'name'>[],
+): Promise<number> {
   const names = workers?.map(({ name }) => name) ?? null
   const [row] = await runSql(
     url,
@@ -166,7 +169,7 @@ async function endedBy(url: string, workers?: readonly TortureProcess[]): Promis
   return Number(row?.['ended'])
 }
 
-async function deadlocksOf(url: string): Promise<number> {
+export async function deadlocksOf(url: string): Promise<number> {
   const [row] = await runSql(
     url,
     'select deadlocks from pg_stat_database where datname = current_database()',

@@ -23,11 +23,13 @@ subscribe('tracing:millrace:statement:error', (context) => {
 const signal = shutdownSignal()
 const mill = await open(url, { logger: false })
 const pool = createPool(url)
-process.send?.(role)
-if (role === 'sender') await send({ mill, pool, random: seededRandom(seed) }, signal)
-else {
+if (role === 'sender') {
+  process.send?.(role)
+  await send({ mill, pool, random: seededRandom(seed) }, signal)
+} else {
   // The grace is shorter than some steps.
   const worker = mill.worker({ concurrency: 20, grace: 20 })
+  process.send?.(worker.id)
   await worker.handle(planned, createHandler(pool)).run({ signal })
 }
 await mill.close()
