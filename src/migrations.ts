@@ -58,6 +58,9 @@ export interface Migrations extends AsyncDisposable {
    * one waits for it. Throws `MigrationError` if a migration fails; then this one and all later ones
    * are not applied. Throws `NotMigratedError` if the history of migrations does not fit this
    * release.
+   *
+   * Roles that got `grants` get the same rights on new objects. Sequences that are behind their
+   * tables are advanced, and lost rows of the history are restored.
    */
   up(options?: UpOptions): Promise<Migrated>
   /** Returns the version, and every problem with the command that solves it. Changes nothing. */

@@ -134,11 +134,10 @@ test('every table and view of the migrations is granted to the role, and nothing
   )
   expect(rights.filter(({ is_public: isPublic }) => isPublic === true)).toEqual([])
   for (const { name, kind, granted } of rights) {
-    const isRead = kind === 'v' || name === 'migrations'
+    const isRead = kind !== 'r' || name === 'migrations'
     const written = name === 'environments' ? 'INSERT SELECT' : 'DELETE INSERT SELECT UPDATE'
     const expected = isRead ? 'SELECT' : written
-    // Identity columns own their sequences, so the right to insert is enough.
-    expect([name, granted]).toEqual([name, kind === 'S' ? null : expected])
+    expect([name, granted]).toEqual([name, expected])
   }
   expect(rights.length).toBeGreaterThan(20)
 })

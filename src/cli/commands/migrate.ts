@@ -82,9 +82,16 @@ async function up(
   return DONE
 }
 
-function upText({ applied, restored }: Migrated): string {
-  const lines = applied.map((name) => `applied ${name}`)
-  if (restored !== undefined) lines.unshift(`restored the history of ${restored} migrations`)
+function upText({ applied, restored, granted = [], advanced = [] }: Migrated): string {
+  const lines = [
+    ...applied.map((name) => `applied ${name}`),
+    ...granted.map((role) => `granted rights on new objects to ${role}`),
+    ...advanced.map((name) => `advanced the sequence ${name}`),
+  ]
+  if (restored !== undefined)
+    lines.unshift(
+      `restored the history of ${restored} ${restored === 1 ? 'migration' : 'migrations'}`,
+    )
   return lines.length === 0 ? 'nothing to do' : lines.join('\n')
 }
 

@@ -1,32 +1,58 @@
 import { DatabaseError, InvalidNameError } from '../../errors.ts'
-import { ENVIRONMENTS, expectedCatalogue, HISTORY } from '../verify/catalogue.ts'
+import { ENVIRONMENTS, expectedCatalogue, HISTORY, sequencesOf } from '../verify/catalogue.ts'
+import type { ExpectedObject } from '../verify/catalogue.ts'
 import type { Session } from '../database.ts'
 import { quoted } from '../namespace.ts'
 import type { Namespace } from '../namespace.ts'
 
+/** The privileges of the application's role on one object. */
+export interface Grant extends Omit<ExpectedObject, 'what'> {
+  readonly what: 'table' | 'function' | 'sequence'
+  readonly privileges: readonly string[]
+}
+
 /**
  * The privileges that a role needs to work with a namespace that another role owns and migrates: to
- * use the schema, to read and write the tables, to read the views and the history. It may not
- * create, alter or drop anything. Run it again after each migration that adds a table. Granting
- * twice changes nothing.
+ * read and write the tables, to read the views and the history. It may not create, alter or drop
+ * anything. It reads the sequences only for the start check.
  */
+export function expectedGrants(): readonly Grant[] {
+  const expected = expectedCatalogue()
+  return [
+    ...expected.flatMap((object): readonly Grant[] => {
+      const { what, name } = object
+      if (what === 'column' || what === 'index') return []
+      if (what === 'function') return [{ ...object, what, privileges: ['execute'] }]
+      if (what === 'view' || name === HISTORY)
+        return [{ ...object, what: 'table', privileges: ['select'] }]
+      return [
+        {
+          ...object,
+          what,
+          privileges: name === ENVIRONMENTS ? LABEL_PRIVILEGES : TABLE_PRIVILEGES,
+        },
+      ]
+    }),
+    ...sequencesOf(expected).map((sequence): Grant => ({
+      ...sequence,
+      what: 'sequence',
+      definition: '',
+      privileges: ['select'],
+    })),
+  ]
+}
+
+/** The statements of `migrate grants`. They are idempotent. */
 export function grantStatements(namespace: Namespace, role: string): readonly string[] {
   const grantee = quoted(role)
   const schema = quoted(namespace.schema)
   const named = (name: string): string => `${schema}.${quoted(namespace.prefix + name)}`
   return [
     `grant usage on schema ${schema} to ${grantee}`,
-    `grant select on table ${named(HISTORY)} to ${grantee}`,
-    ...expectedCatalogue().flatMap(({ what, name }) => {
-      if (name === HISTORY) return []
-      if (name === ENVIRONMENTS && what === 'table')
-        return [`grant ${LABEL_PRIVILEGES} on table ${named(name)} to ${grantee}`]
-      if (what === 'table')
-        return [`grant ${TABLE_PRIVILEGES} on table ${named(name)} to ${grantee}`]
-      if (what === 'view') return [`grant select on table ${named(name)} to ${grantee}`]
-      if (what === 'function') return [`grant execute on function ${named(name)} to ${grantee}`]
-      return []
-    }),
+    ...expectedGrants().map(
+      ({ what, name, privileges }) =>
+        `grant ${privileges.join(', ')} on ${what} ${named(name)} to ${grantee}`,
+    ),
   ]
 }
 
@@ -52,5 +78,5 @@ export async function grantRole(
 
 const UNDEFINED_ROLE = '42704'
 /** Clients write the first label. Only the owner may replace it, with `migrate label`. */
-const LABEL_PRIVILEGES = 'select, insert'
-const TABLE_PRIVILEGES = 'select, insert, update, delete'
+const LABEL_PRIVILEGES = ['select', 'insert']
+const TABLE_PRIVILEGES = ['select', 'insert', 'update', 'delete']

@@ -1,4 +1,4 @@
-import { expectedCatalogue, HISTORY } from '../verify/catalogue.ts'
+import { expectedCatalogue, HISTORY, textOf } from '../verify/catalogue.ts'
 import type { CatalogueObject, LiveCatalogue } from '../verify/catalogue.ts'
 import { findDrift } from '../verify/drift.ts'
 import { migrationCommand } from './migration-command.ts'
@@ -58,8 +58,4 @@ function lostHistoryProblem(version: number, namespace: Namespace): DatabaseProb
 function isOutsideHistory({ name, definition }: CatalogueObject): boolean {
   const isOfIt = name === HISTORY || name.startsWith(`${HISTORY}.`)
   return !isOfIt && !definition.includes(` on ${HISTORY} using `)
-}
-
-function textOf({ what, name, definition }: CatalogueObject): string {
-  return `${what} ${name} ${definition}`
 }

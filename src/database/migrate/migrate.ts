@@ -1,12 +1,11 @@
-import { createHash } from 'node:crypto'
-import { createDatabaseClock } from '../../core/clock.ts'
 import type { Clock } from '../../core/clock.ts'
-import { wait } from '../../core/wait.ts'
 import { DatabaseError, MigrationError, NotMigratedError } from '../../errors.ts'
 import { timeOf } from '../connections/clock-sample.ts'
 import type { Session, TransactionSession } from '../database.ts'
 import { expectedCatalogue, HISTORY, lookupNames, readCatalogue } from '../verify/catalogue.ts'
 import { encodingProblem } from '../encoding.ts'
+import { extendGrants, findGrantees } from './extend-grants.ts'
+import { findLostRows } from './lost-rows.ts'
 import { inferHistory } from './lost-history.ts'
 import { historySql, releasedMigrations } from '../migration-files.ts'
 import type { Migration } from '../migration-files.ts'
@@ -15,14 +14,12 @@ import {
   lateMigrations,
   pendingMigrations,
   readHistory,
+  versionOf,
 } from './migration-history.ts'
 import type { AppliedMigration, DatabaseProblem } from './migration-history.ts'
-import {
-  dateMigrations,
-  limitMigration,
-  lockMigrations,
-  recordMigration,
-} from './migration-statements.ts'
+import { pause, withMigrationLock } from './migration-lock.ts'
+import { dateMigrations, recordMigration } from './migration-statements.ts'
+import { advanceSequences } from './sequences.ts'
 import { buildIndexes, dropInvalid, indexesToBuild } from './new-indexes.ts'
 import type { NewIndex } from './new-indexes.ts'
 import { quoted } from '../namespace.ts'
@@ -33,9 +30,9 @@ import { bind } from '../statement.ts'
 /**
  * Brings a namespace to the version of this release. Several processes may call this at the same
  * time, on an empty database too; they take turns. Each migration is one transaction: it waits for
- * the other processes, reads which migration is next, applies it and records it. So the process may
- * be killed at any point. Its lock ends with its connection, the migration is applied completely or
- * not at all, and the next process continues from there.
+ * the other processes, reads which migration is next, applies it, grants its objects and records it.
+ * So the process may be killed at any point. Its lock ends with its connection, the migration is
+ * applied completely or not at all, and the next process continues from there.
  */
 export interface MigrateOptions {
   /** Gives the time for the history. Default: the database's clock. */
@@ -57,6 +54,10 @@ export interface Migrated {
    * there.
    */
   readonly restored?: number | undefined
+  /** The roles that got privileges on new objects. Missing if there were none. */
+  readonly granted?: readonly string[] | undefined
+  /** The sequences that were behind their tables and were advanced. Missing if there were none. */
+  readonly advanced?: readonly string[] | undefined
 }
 
 /**
@@ -77,13 +78,30 @@ export async function migrateUp(
   const released = options.migrations ?? (await releasedMigrations())
   const now = await timeOf(session, namespace, options.clock)
   const late = options.late === true
-  const context: Context = { namespace, released, now, late, restored: 0, prepared: new Set() }
+  const context: Context = { namespace, released, now, late, prepared: new Set() }
+  const locked = <T>(
+    work: (transaction: TransactionSession, context: Context) => Promise<T>,
+  ): Promise<T> =>
+    withMigrationLock(session, namespace, (transaction) => work(transaction, context))
+  const restored = await locked(restoreHistory)
   const applied: string[] = []
+  const granted = new Set<string>()
   for (;;) {
-    const name = await nextStep(session, context)
-    if (name === undefined)
-      return context.restored === 0 ? { applied } : { applied, restored: context.restored }
-    applied.push(name)
+    const taken = await locked(step)
+    if ('build' in taken) {
+      await prepareIndexes(session, context, taken)
+      continue
+    }
+    for (const role of taken.granted) granted.add(role)
+    if (taken.name === undefined) break
+    applied.push(taken.name)
+  }
+  const advanced = await advanceSequences(session, namespace)
+  return {
+    applied,
+    ...(restored === 0 ? {} : { restored }),
+    ...(granted.size === 0 ? {} : { granted: [...granted].toSorted() }),
+    ...(advanced.length === 0 ? {} : { advanced }),
   }
 }
 
@@ -101,30 +119,14 @@ interface Context {
   readonly released: readonly Migration[]
   readonly now: string
   readonly late: boolean
-  restored: number
   /** Migrations whose large indexes were built beforehand, as far as possible. */
   readonly prepared: Set<string>
 }
 
-// A migration that waits for a lock on a table blocks all statements that want the table after it.
-// So it gives up after a second, lets others work for a second, and tries again, for two minutes in
-// all.
-const LOCK_TIMEOUT = '1s'
-const PAUSE = 1_000
-const ATTEMPTS = 60
-const BLOCKED = new Set(['55P03', '40P01'])
-
-async function nextStep(session: Session, context: Context): Promise<string | undefined> {
-  for (let attempt = 1; ; attempt += 1) {
-    try {
-      const taken = await session.transaction((transaction) => step(transaction, context))
-      if (typeof taken !== 'object') return taken
-      await prepareIndexes(session, context, taken)
-      attempt = 0
-    } catch (error) {
-      if (attempt === ATTEMPTS || !isBlocked(error)) throw error
-    }
-  }
+interface AppliedStep {
+  /** Undefined: no migration was left. */
+  readonly name: string | undefined
+  readonly granted: readonly string[]
 }
 
 /** Indexes to build, outside of a transaction, before the migration of that name. */
@@ -147,77 +149,51 @@ async function prepareIndexes(
 async function step(
   transaction: TransactionSession,
   context: Context,
-): Promise<string | IndexStep | undefined> {
+): Promise<AppliedStep | IndexStep> {
   const { namespace } = context
-  await limitWaits(transaction, namespace, '0')
-  await transaction.query(bind(lockMigrations, { key: lockKey(namespace) }, namespace))
-  await limitWaits(transaction, namespace, LOCK_TIMEOUT)
-  let found = await readState(transaction, namespace)
+  const found = await readState(transaction, namespace)
   refuseProblems(context, found)
-  if (found.applied.length === 0 && (await restoreHistory(transaction, context, found)))
-    found = await readState(transaction, namespace)
   const next = nextMigration(context, found.applied)
-  if (next === undefined) return undefined
-  if (!context.prepared.has(next.name)) {
+  if (next !== undefined && !context.prepared.has(next.name)) {
     const build = await indexesToBuild(transaction, namespace, next)
     if (build === null || build.length > 0) return { name: next.name, build }
   }
-  await transaction.execute('savepoint step')
+  const before = versionOf(found.applied)
+  const grantees = await findGrantees(transaction, namespace, before)
+  const grant = (version: number): Promise<readonly string[]> =>
+    extendGrants(transaction, namespace, { grantees, version })
+  // Another tool or an older release may have applied migrations without their grants.
+  if (next === undefined) return { name: undefined, granted: await grant(before) }
   try {
     if (!found.hasHistory) await createHistory(transaction, namespace, found.hasSchema)
     await apply(transaction, context, next)
+    return { name: next.name, granted: await grant(Math.max(before, next.id)) }
   } catch (error) {
-    if (isBlocked(error)) await releaseLocksAndPause(transaction)
     throw new MigrationError(next.name, reason(error, namespace), { cause: error })
   }
-  return next.name
 }
 
-/** Writes the history of tables that have lost it. Returns whether there were any. */
-async function restoreHistory(
+/** Writes the rows that the history has lost. Returns their number. */
+async function restoreHistory(transaction: TransactionSession, context: Context): Promise<number> {
+  const { namespace, now } = context
+  const found = await readState(transaction, namespace)
+  refuseProblems({ ...context, late: true }, found)
+  const lost = await findUnrecorded(transaction, context, found)
+  if (lost.length > 0 && !found.hasHistory) await createHistory(transaction, namespace, true)
+  for (const each of lost) await record(transaction, namespace, { ...each, now, release: null })
+  return lost.length
+}
+
+async function findUnrecorded(
   transaction: TransactionSession,
-  context: Context,
-  { hasHistory }: Found,
-): Promise<boolean> {
-  const { namespace, now, released } = context
+  { namespace, released }: Context,
+  { applied, hasHistory }: Found,
+): Promise<readonly Migration[]> {
   const live = await readCatalogue(transaction, namespace, lookupNames(expectedCatalogue()))
+  if (applied.length > 0) return findLostRows(live, released, applied)
   const { version, problems } = inferHistory(live, namespace)
   if (version === undefined && hasHistory) throw new NotMigratedError(namespace.schema, problems)
-  if (version === undefined || version === 0) return false
-  if (!hasHistory) await createHistory(transaction, namespace, true)
-  for (const each of released.filter(({ id }) => id <= version))
-    await record(transaction, namespace, { ...each, now, release: null })
-  context.restored = version
-  return true
-}
-
-// Releases the migration's locks on tables, but keeps its turn among the processes: the next one
-// would only block the same tables. The pause is real time, whatever clock dates the history.
-async function releaseLocksAndPause(transaction: TransactionSession): Promise<void> {
-  await transaction.execute('rollback to savepoint step')
-  await pause()
-}
-
-async function pause(): Promise<void> {
-  const clock = createDatabaseClock()
-  await wait(clock, PAUSE)
-  clock.close()
-}
-
-// A statement_timeout of the role is meant for queries of the application, not for building an
-// index.
-async function limitWaits(
-  transaction: TransactionSession,
-  namespace: Namespace,
-  lockTimeout: string,
-): Promise<void> {
-  await transaction.query(bind(limitMigration, { lock_timeout: lockTimeout }, namespace))
-}
-
-// One number for schema and prefix. Neither can contain NUL, so it separates them.
-function lockKey({ schema, prefix }: Namespace): string {
-  const digest = createHash('sha256').update(`migrations\0${schema}\0${prefix}`).digest()
-  return digest.readBigInt64BE().toString()
+  return released.filter(({ id }) => id <= (version ?? 0))
 }
 
 interface Found {
@@ -288,9 +264,4 @@ function reason(error: unknown, namespace: Namespace): string {
   if (sqlstate !== '42501') return `${message} The database is as it was before it.`
   const owner = `create schema ${quoted(namespace.schema)} authorization the_role`
   return `${message} Or let a superuser run: ${owner}. The database is as it was before it.`
-}
-
-function isBlocked(error: unknown): boolean {
-  const origin = error instanceof MigrationError ? error.cause : error
-  return origin instanceof DatabaseError && BLOCKED.has(origin.sqlstate ?? '')
 }

@@ -13,6 +13,8 @@ import { bind } from '../statement.ts'
  */
 export interface DatabaseProblem extends MigrationProblem {
   readonly code: ProblemCode
+  /** With the code `behind`: the sequences that are behind their tables. Missing if the version is behind. */
+  readonly sequences?: readonly string[] | undefined
 }
 
 export type ProblemCode =
@@ -152,7 +154,7 @@ function lateProblem(
 ): DatabaseProblem {
   return {
     code: 'late',
-    what: `migration ${file.name} was never applied, though the history goes on to ${versionOf(applied)}`,
+    what: `migration ${file.name} was never applied, or its row was deleted: the history goes on to ${versionOf(applied)}`,
     command: migrationCommand(namespace, 'up --late'),
   }
 }

@@ -102,6 +102,12 @@ select
   has_table_privilege(relation.oid, 'select')
 from relation
 union all
+select 'sequence', wanted.name, '', has_sequence_privilege(c.oid, 'select')
+from json_array_elements_text($names::json) wanted(name)
+cross join place
+join pg_catalog.pg_class c on c.relnamespace = place.oid and c.relname = ($prefix::text || wanted.name)::name
+where c.relkind = 'S'
+union all
 select
   'column',
   relation.name || '.' || a.attname,

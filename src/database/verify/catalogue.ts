@@ -36,6 +36,7 @@ export interface LiveCatalogue {
   readonly canReadHistory: boolean
   /** What the role may not use, for messages: the schema, tables, functions. */
   readonly unreadable: readonly string[]
+  readonly readableSequences: readonly string[]
   readonly objects: readonly CatalogueObject[]
 }
 
@@ -60,7 +61,8 @@ export async function readCatalogue(
 ): Promise<LiveCatalogue> {
   const { schema, prefix } = namespace
   const params = { schema, prefix, names: JSON.stringify(names) }
-  const rows = (await queryable.query(bind(liveCatalogue, params, namespace))).map(liveRow)
+  const all = await queryable.query(bind(liveCatalogue, params, namespace))
+  const rows = all.filter(({ what }) => what !== 'sequence').map(liveRow)
   const place = rows.find(({ what }) => what === 'schema')
   const history = rows.find(({ what, name }) => what === 'table' && name === HISTORY)
   const encoding = rows.find(({ what }) => what === 'encoding')
@@ -77,14 +79,31 @@ export async function readCatalogue(
       .map(({ what, name }) =>
         what === 'schema' ? `schema "${schema}"` : `${what} "${prefix}${name}"`,
       ),
+    readableSequences: all
+      .filter(({ what, readable }) => what === 'sequence' && readable === true)
+      .map(({ name }) => String(name)),
     objects: rows.filter(isObject),
   }
 }
 
 /** The names to look up. Columns and indexes are found through their tables. */
-export function lookupNames(expected: readonly CatalogueObject[]): readonly string[] {
+export function lookupNames(expected: readonly ExpectedObject[]): readonly string[] {
   const named = expected.filter(({ what }) => what !== 'column' && what !== 'index')
-  return [...new Set([HISTORY, ...named.map(({ name }) => name)])]
+  return [...new Set([HISTORY, ...[...named, ...sequencesOf(expected)].map(({ name }) => name)])]
+}
+
+/** The sequences of the identity columns, under the names that PostgreSQL gives them. */
+export function sequencesOf(
+  expected: readonly ExpectedObject[],
+): readonly Pick<ExpectedObject, 'name' | 'since'>[] {
+  return expected
+    .filter(({ what, definition }) => what === 'column' && definition.includes(' as identity'))
+    .map(({ name, since }) => ({ name: `${name.replace('.', '_')}_seq`, since }))
+}
+
+/** Equal for two objects with the same name and definition. */
+export function textOf({ what, name, definition }: CatalogueObject): string {
+  return `${what} ${name} ${definition}`
 }
 
 // `'table jobs': 'id text not null; kind text not null'` is a table and the columns that came with it.

@@ -4,6 +4,8 @@ import type { Queryable } from '../database.ts'
 import { findDrift } from './drift.ts'
 import { encodingProblem } from '../encoding.ts'
 import { inferHistory } from '../migrate/lost-history.ts'
+import { findLostRows, lostRowProblem } from '../migrate/lost-rows.ts'
+import { sequenceProblems } from '../migrate/sequences.ts'
 import { flag, migrationCommand } from '../migrate/migration-command.ts'
 import { releasedMigrations } from '../migration-files.ts'
 import type { Migration } from '../migration-files.ts'
@@ -26,11 +28,13 @@ export interface Inspection {
    * tables.
    */
   readonly warning?: DatabaseProblem | undefined
+  /** True if the sequences were compared with their tables. */
+  readonly areSequencesChecked?: boolean | undefined
 }
 
 /**
  * Lists all problems that keep this release from working with this database, each with the command
- * that solves it. Empty if there are none. This takes two quick queries and creates nothing. A
+ * that solves it. Empty if there are none. This takes three quick queries and creates nothing. A
  * missing or unreadable schema is a problem in the list, not an error.
  */
 export async function checkDatabase(
@@ -80,7 +84,9 @@ async function inspectOnce(
     const { problems } = inferHistory(live, namespace)
     if (problems.length > 0) return { released, applied, problems: [...closed, ...problems] }
   }
-  const version = versionOf(applied)
+  const lost = findLostRows(live, released, applied)
+  const history = [...applied, ...lost.map((each) => ({ ...each, appliedAt: 0, release: null }))]
+  const version = versionOf(history)
   // This release does not know what later migrations changed.
   const isKnownVersion = version <= versionOf(released)
   const drifted = isKnownVersion
@@ -90,11 +96,20 @@ async function inspectOnce(
         namespace,
       )
     : []
+  const problems = [
+    ...closed,
+    ...historyProblems(released, history, namespace),
+    ...lost.map((each) => lostRowProblem(each, namespace)),
+    ...drifted,
+  ]
+  if (problems.length > 0) return { released, applied, problems, warning }
+  const lagging = await sequenceProblems(queryable, namespace, live)
   return {
     released,
     applied,
-    problems: [...closed, ...historyProblems(released, applied, namespace), ...drifted],
+    problems: lagging ?? [],
     warning,
+    areSequencesChecked: lagging !== null,
   }
 }
 

@@ -69,6 +69,7 @@ export const EXPECTED_STATEMENTS: Readonly<Record<string, string>> = {
     'text, text → text, text, text, integer, text, text, text, text, double precision, text, double precision, text, text, integer, integer, text, double precision, boolean, double precision, text, double precision, double precision, double precision, double precision, double precision, double precision, double precision, text, text, text, text, text, text',
   get_schedule:
     'text → text, text, text, text, text, text, text, text, double precision, integer, boolean, integer, double precision, double precision, text, double precision',
+  granted_privileges: 'text, text, text → text, text, boolean, text, text',
   halted_keys: 'text, integer → text, text, text, double precision, integer',
   held_leases: 'text, text → text, integer, double precision',
   held_locks: 'text, text → text, text, double precision',
@@ -88,6 +89,7 @@ export const EXPECTED_STATEMENTS: Readonly<Record<string, string>> = {
   keep_consumer:
     'text, text, double precision, double precision, text, double precision → double precision',
   label_first: 'text, timestamp with time zone →',
+  lagging_sequences: 'boolean → text, text',
   lapsed_leases:
     'text, text, integer → text, integer, text, text, integer, double precision, double precision, text',
   last_fired_jobs:

@@ -15,7 +15,11 @@ export interface TablesOutcome extends Outcome {
 export async function checkTables(patient: Patient): Promise<TablesOutcome> {
   const { session, executor, server } = patient
   const { namespace } = executor
-  const { problems, warning } = await inspectDatabase(session, namespace)
+  const {
+    problems,
+    warning,
+    areSequencesChecked = false,
+  } = await inspectDatabase(session, namespace)
   const found = [...problems, ...(warning === undefined ? [] : [warning])]
   const findings = found.map((problem): Finding => ({
     code: CODES[problem.code] ?? 'schema-differs',
@@ -25,7 +29,8 @@ export async function checkTables(patient: Patient): Promise<TablesOutcome> {
     cure: problem.command,
     since: null,
   }))
-  if (problems.length > 0) return { findings, areReadable: false }
+  if (problems.some(({ sequences }) => sequences === undefined))
+    return { findings, areReadable: false }
 
   const { schema, prefix } = namespace
   const written = expectedCatalogue()
@@ -49,7 +54,11 @@ export async function checkTables(patient: Patient): Promise<TablesOutcome> {
     passed: [
       'the tables are at the version of this release, and nothing was changed by hand',
       ...(closed.length === 0 ? [`role ${server.role} has the rights that it needs`] : []),
+      ...(areSequencesChecked && problems.length === 0 ? ['no sequence is behind its table'] : []),
     ],
+    skipped: areSequencesChecked
+      ? []
+      : [`the sequences: role ${server.role} may not read them, or one of their tables is locked`],
   }
 }
 

@@ -1,3 +1,4 @@
+import * as repairs from '../../../src/database/migrate/repair-statements.ts'
 import * as attention from '../../../src/health/attention/facts-statements.ts'
 import * as server from '../../../src/health/doctor/server-statements.ts'
 import * as tables from '../../../src/health/doctor/table-statements.ts'
@@ -83,6 +84,14 @@ export const healthColumns: readonly Described[] = [
     dead: 'float8',
     vacuumed_at: 'float8',
     is_vacuumed: 'bool',
+  }),
+  columnsOf(repairs.laggingSequences, { name: 'text', max_used: 'text' }),
+  columnsOf(repairs.grantedPrivileges, {
+    name: 'text',
+    target: 'text',
+    can_grant: 'bool',
+    role: 'text',
+    privilege: 'text',
   }),
   columnsOf(tables.missingRights, { name: 'text' }),
   columnsOf(tables.expiredLeases, { leases: 'int4', since: 'float8' }),

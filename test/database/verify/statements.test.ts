@@ -6,6 +6,7 @@ import { createNodePostgresEngine } from '../../../src/database/drivers/node-pos
 import { createNamespace } from '../../../src/database/namespace.ts'
 import { bind, render, WORKED } from '../../../src/database/statement.ts'
 import type { Parameters } from '../../../src/database/statement.ts'
+import { expectedCatalogue, sequencesOf } from '../../../src/database/verify/catalogue.ts'
 import { databaseOfFile } from '../../support/file-database.ts'
 import { setup } from '../../support/mill.ts'
 import { allStatements } from '../../support/all-statements.ts'
@@ -76,6 +77,7 @@ describe.each(statements.map((each) => [each.name, each] as const))('%s', (name,
       'steps',
       'signals',
       'children',
+      ...sequencesOf(expectedCatalogue()).map((sequence) => sequence.name),
     ])
     expect(tables.map(([, table = '']) => table).filter((table) => !known.has(table))).toEqual([])
   })

@@ -66,6 +66,7 @@ insert into streams (stream, created_at) values ('${FILLED.stream}', ${NOW});
 insert into events (stream, event_offset, place, published_at, id, data)
 select '${FILLED.stream}', i, i, ${NOW}, 'event-' || i, json_build_object('number', i)
 from generate_series(1, ${EVENTS}) i;
+alter sequence event_inbox_place_seq restart ${EVENTS + 1};
 insert into event_inbox (stream, published_at, id, data)
 select '${FILLED.stream}', ${NOW}, 'new-' || i, json_build_object('number', i)
 from generate_series(1, ${EVENTS}) i;

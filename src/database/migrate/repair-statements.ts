@@ -1,0 +1,113 @@
+import { statement } from '../statement.ts'
+import type { Statement } from '../statement.ts'
+
+export interface PrivilegeRow {
+  readonly name: string
+  /** The object as GRANT names it. */
+  readonly target: string
+  readonly can_grant: boolean
+  /** Null: no other role has a privilege on the object. */
+  readonly role: string | null
+  readonly privilege: string | null
+}
+
+// Lists direct privileges only: a member of a group must lose its access when it leaves the group.
+// PUBLIC, the current role and roles that may not use the schema are left out.
+export const grantedPrivileges: Statement<
+  { schema: string; prefix: string; objects: string },
+  PrivilegeRow
+> = statement(
+  'granted_privileges',
+  `
+with wanted as (
+  select w.what, w.name, w.definition, n.oid as schema
+  from json_to_recordset($objects::text::json) w(what text, name text, definition text)
+  join pg_catalog.pg_namespace n on n.nspname = $schema::text
+),
+object as (
+  select w.name, w.schema, c.oid::regclass::text as target, c.relowner as owner,
+    coalesce(c.relacl, acldefault('r', c.relowner)) as acl
+  from wanted w
+  join pg_catalog.pg_class c on c.relnamespace = w.schema and c.relname = ($prefix::text || w.name)::name
+  where w.what <> 'function'
+  union all
+  select w.name, w.schema, 'function ' || p.oid::regprocedure::text, p.proowner,
+    coalesce(p.proacl, acldefault('f', p.proowner))
+  from wanted w
+  join pg_catalog.pg_proc p on p.pronamespace = w.schema and p.proname = ($prefix::text || w.name)::name
+  where starts_with(w.definition, pg_get_function_identity_arguments(p.oid) || ' returns ')
+)
+select o.name, o.target, pg_has_role(o.owner, 'usage') as can_grant, held.role, held.privilege
+from object o
+left join lateral (
+  select pg_get_userbyid(a.grantee)::text as role, lower(a.privilege_type) as privilege
+  from unnest(o.acl) item, aclexplode(array[item]) a
+  where a.grantee <> 0
+    and pg_get_userbyid(a.grantee) <> current_user
+    and has_schema_privilege(a.grantee, o.schema, 'usage')
+) held on true
+`,
+)
+
+// Finds sequences whose next value is not above all values in use. Rows come from the statement's
+// snapshot and sequences are read after it was taken, so concurrent inserts cause no false alarm.
+//
+// Where no index gives the maximum, only the last 10 000 rows of the primary key are read, unless
+// is_exact is set. The newest event of a stream keeps its place, and sequencing continues from it.
+export const laggingSequences: Statement<
+  { is_exact: boolean },
+  { name: string; max_used: string }
+> = statement(
+  'lagging_sequences',
+  `
+with sequence (name, last_value, is_called, max_used) as materialized (
+  select 'journal_id_seq', last_value, is_called, (select max(id) from millrace.journal)
+  from millrace.journal_id_seq
+  union all
+  select 'rollups_id_seq', last_value, is_called, (select max(id) from millrace.rollups)
+  from millrace.rollups_id_seq
+  union all
+  select 'decisions_id_seq', last_value, is_called, (select max(id) from millrace.decisions)
+  from millrace.decisions_id_seq
+  union all
+  select 'outbox_inbox_arrival_seq', last_value, is_called, (select max(arrival) from millrace.outbox_inbox)
+  from millrace.outbox_inbox_arrival_seq
+  union all
+  select 'totals_id_seq', last_value, is_called, case
+    when $is_exact::boolean then (select max(id) from millrace.totals)
+    else (select max(id) from (select id from millrace.totals order by queue desc, kind desc limit 10000) t)
+  end
+  from millrace.totals_id_seq
+  union all
+  select 'signals_id_seq', last_value, is_called, case
+    when $is_exact::boolean then (select max(id) from millrace.signals)
+    else (select max(id) from (select id from millrace.signals order by job_id desc, name desc, id desc limit 10000) s)
+  end
+  from millrace.signals_id_seq
+  union all
+  select 'outbox_line_position_seq', last_value, is_called, case
+    when $is_exact::boolean then (select max(position) from millrace.outbox_line)
+    else (select max(position) from (select position from millrace.outbox_line order by job_id desc limit 10000) l)
+  end
+  from millrace.outbox_line_position_seq
+  union all
+  select 'event_inbox_place_seq', last_value, is_called, greatest(
+    case
+      when $is_exact::boolean then (select max(place) from millrace.event_inbox)
+      else (select max(place) from (select place from millrace.event_inbox order by stream desc, place desc limit 10000) i)
+    end,
+    (
+      select max((select e.place from millrace.events e where e.stream = s.stream order by e.event_offset desc limit 1))
+      from (
+        select stream from millrace.streams order by stream desc limit case when not $is_exact::boolean then 10000 end
+      ) s
+    )
+  )
+  from millrace.event_inbox_place_seq
+)
+select name, max_used::text as max_used
+from sequence
+where last_value - (not is_called)::integer < max_used
+order by name
+`,
+)
