@@ -1,7 +1,6 @@
 import type { Clock } from '../../core/clock.ts'
 import type { JobEvents } from '../../core/job-events.ts'
 import type { JobTracing } from '../../core/tracing.ts'
-import { isCausedByOneRow } from '../../database/connections/bisect-batch.ts'
 import { createBatcher } from '../../database/connections/batcher.ts'
 import type { Batcher, Waiting } from '../../database/connections/batcher.ts'
 import { LARGE } from '../../database/connections/large-lane.ts'
@@ -21,6 +20,7 @@ import {
 } from './settlement.ts'
 import type { Settlement } from './settlement.ts'
 import { settledRows } from './settled-rows.ts'
+import { isAmbiguousError, mayBeDataError } from './table-errors.ts'
 import { emitFollowUps, emitSettled } from './run-events.ts'
 
 /**
@@ -169,7 +169,14 @@ export function createTransientCheck(): (error: DatabaseError) => boolean {
  */
 export function isRecordRefused(error: unknown): boolean {
   if (!(error instanceof DatabaseError)) return error instanceof RangeError
-  return isCausedByOneRow(error) && !isAlreadyFinished(error)
+  return mayBeDataError(error)
+}
+
+/** Whether the record may be written once an operator has repaired the tables. */
+export function needsRepair(error: unknown): boolean {
+  if (!(error instanceof DatabaseError) || isTransient(error) || isAlreadyFinished(error))
+    return false
+  return !mayBeDataError(error) || isAmbiguousError(error)
 }
 
 /**

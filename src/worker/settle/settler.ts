@@ -1,3 +1,4 @@
+import { wait } from '../../core/wait.ts'
 import type { Executor } from '../../database/connections/executor.ts'
 import type { Waiting } from '../../database/connections/batcher.ts'
 import { createLanePool } from '../../database/connections/lane-pool.ts'
@@ -8,8 +9,9 @@ import type { Wakeup } from '../claim/wakeup.ts'
 import { afterRelease } from './outcome.ts'
 import { settleKeyed } from './keyed-settlement.ts'
 import type { KeyedSettlementOptions } from './keyed-settlement.ts'
-import { isRecordRefused } from './batch-settler.ts'
+import { isRecordRefused, needsRepair } from './batch-settler.ts'
 import type { BatchSettler } from './batch-settler.ts'
+import type { JobUpdate } from './settle-statements.ts'
 import { settlementOf } from './settlement.ts'
 import type { Settlement } from './settlement.ts'
 
@@ -19,12 +21,13 @@ import type { Settlement } from './settlement.ts'
  * and worker, so a worker that has lost its lease writes nothing.
  *
  * If the database refuses a record, for example because of a text that it cannot store, the run is
- * recorded without its note, attachment and result, and a new note says why.
+ * recorded without its note, attachment and result, and a new note says why. If the tables
+ * are at fault, the worker keeps the outcome, renews the lease and retries until they are repaired.
  */
 export interface Settler {
   /** Writes the outcome, then calls `resolve` or `reject` of the run. */
   write(run: EndedRun): void
-  /** To be called after `reject`: writes a smaller record, or leaves the job to recovery. */
+  /** To be called after `reject`: writes a smaller record, retries later, or leaves the job to recovery. */
   refused(run: EndedRun, error: unknown): void
   /** Puts back a claimed job that will not run here. That is not a failure. */
   handBack(row: ClaimedRow): Promise<void>
@@ -36,6 +39,8 @@ export interface Settler {
 
 /** A run whose handler has ended. It is its own settlement, and gets the answer itself. */
 export interface EndedRun extends Settlement, Waiting<Settlement, boolean> {
+  update: JobUpdate
+  followUps: Settlement['followUps']
   /** Takes a smaller update, after the database refused the last one. False: there is none. */
   recordAnew(error: unknown): boolean
 }
@@ -51,14 +56,26 @@ export interface SettlerOptions extends Omit<KeyedSettlementOptions, 'lanes'> {
 const MOST_TOGETHER = 500
 // With so many ended runs waiting to be recorded, more would only take memory.
 const MOST_UNSETTLED = 2_000
+const FIRST_RETRY_MS = 250
+const MAX_RETRY_MS = 10_000
+
+/** The outcome of a run as it was before the database refused it. */
+interface RefusedOutcome extends Pick<EndedRun, 'update' | 'followUps'> {
+  retryMs: number
+}
 
 export function createSettler(options: SettlerOptions): Settler {
-  const { worker, settler, wakeup, warn } = options
+  const { worker, settler, wakeup, warn, signal } = options
+  const { clock } = options.executor
   const keyed = { ...options, lanes: createLanePool(options.executor, 'settle keyed') }
   const notSettled = warn('a run could not be settled; its job comes back when the lease ends')
+  const notSettledYet = warn(
+    'the tables of Millrace reject the outcome of a run; the worker retries until they are repaired. Run: npx --no-install millrace doctor',
+  )
   const notHandedBack = warn('a claimed job could not be handed back')
 
-  // How many settlements are being written outside of the batches.
+  const refusedOutcomes = new WeakMap<EndedRun, RefusedOutcome>()
+  // How many settlements are being written outside of the batches, or wait for a retry.
   let alone = 0
   let wasBehind = false
 
@@ -84,8 +101,30 @@ export function createSettler(options: SettlerOptions): Settler {
   }
 
   function refused(run: EndedRun, error: unknown): void {
-    if (isRecordRefused(error) && run.recordAnew(error)) write(run)
-    else leaveToRecovery(run, error)
+    const { update, followUps } = run
+    const original = refusedOutcomes.get(run) ?? { update, followUps, retryMs: FIRST_RETRY_MS }
+    refusedOutcomes.set(run, original)
+    const isRepairable = needsRepair(error)
+    // The smallest record makes the job dead. That is right only if its own data is the cause, which
+    // includes the jobs that it enqueues.
+    const mayEndJob = !isRepairable || (followUps?.length ?? 0) > 0
+    const isSmaller = isRecordRefused(error) && run.recordAnew(error)
+    if (isSmaller && (mayEndJob || run.update.outcome === update.outcome)) write(run)
+    else if (isRepairable && !signal.aborted && clock.now() < run.leaseEndsAt) {
+      notSettledYet(error)
+      void retryLater(run, original)
+    } else leaveToRecovery(run, error)
+  }
+
+  /** Waits outside of the batches, so that other runs are recorded meanwhile. */
+  async function retryLater(run: EndedRun, original: RefusedOutcome): Promise<void> {
+    run.update = original.update
+    run.followUps = original.followUps
+    alone += 1
+    await wait(clock, original.retryMs, signal)
+    alone -= 1
+    original.retryMs = Math.min(MAX_RETRY_MS, original.retryMs * 2)
+    write(run)
   }
 
   function leaveToRecovery(run: EndedRun, error: unknown): void {

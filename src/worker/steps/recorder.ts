@@ -97,7 +97,9 @@ export class Recorder implements WorkflowFacts {
   }
 
   save(row: StepRow): Promise<void> {
-    return this.applied(this.host.services.steps.save(this.host, row))
+    const { host } = this
+    const deadline = host.beganAt + (host.policy.timeoutMs ?? Number.POSITIVE_INFINITY)
+    return this.applied(host.services.steps.save(host, row, deadline))
   }
 
   /** Records an outcome. It takes its place in the order now, even if it is not known yet. */

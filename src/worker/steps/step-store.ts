@@ -7,6 +7,8 @@ import { bytesOf } from '../../jobs/enqueue/insert.ts'
 import { newJobRow } from '../../jobs/enqueue/new-job.ts'
 import type { NewJob } from '../../jobs/enqueue/new-job.ts'
 import { createTransientCheck } from '../settle/batch-settler.ts'
+import { isTableError } from '../settle/table-errors.ts'
+import { createWarnings } from '../warnings.ts'
 import { retryChildren } from './retry-children.ts'
 import type { RetriedCall, RetriedChildren } from './retry-children.ts'
 import { callJobs, latestSignal, readSteps, saveStep, saveSteps } from './step-statements.ts'
@@ -18,7 +20,8 @@ import type { ReadStepRow, SavedRow, StepRow, WrittenStep } from './step-stateme
  */
 export interface StepStore {
   read(run: StepOwner, what: 'whole' | 'waits'): Promise<readonly ReadStepRow[]>
-  save(run: StepOwner, row: StepRow): Promise<boolean>
+  /** Also retries after a table error, until shortly before the run's deadline, so that the step does not run twice. */
+  save(run: StepOwner, row: StepRow, deadline: number): Promise<boolean>
   /** Saves the row of a call, and starts those of the children that were not started before. */
   call(run: StepOwner, row: StepRow, children: readonly Child[]): Promise<boolean>
   /** Saves a row in an open transaction. */
@@ -68,11 +71,16 @@ interface Call extends Write {
 const ROW_BYTES = 300
 // The size of a log is not known before it is read. This puts 100 of them into a statement.
 const LOG_BYTES = 80_000
+// The run must end with the table error and not with its timeout, which would count as a failure.
+const DEADLINE_MARGIN_MS = 1_000
 
 export function createStepStore(options: StepStoreOptions): StepStore {
   const { worker, executor, hintUntil, signal } = options
   const { clock, events } = executor
   const lane = executor.lane('steps')
+  const onFailure = createWarnings({ worker, origin: executor.origin, clock }).of(
+    'the tables of Millrace reject a step; the worker retries until they are repaired. Run: npx --no-install millrace doctor',
+  )
 
   function persisting<T>(items: readonly Pick<Write, 'run'>[], work: () => Promise<T>): Promise<T> {
     const until = (): number => Math.max(...items.map(({ run }) => run.leaseEndsAt))
@@ -123,7 +131,12 @@ export function createStepStore(options: StepStoreOptions): StepStore {
 
   return {
     read: (run, what) => reads.add({ run, what }),
-    save: (run, row) => writes.add({ run, row }),
+    save(run, row, deadline) {
+      const until = (): number => Math.min(run.leaseEndsAt, deadline - DEADLINE_MARGIN_MS)
+      return withRetries({ clock, until, isTransient: isTableError, signal, onFailure }, () =>
+        writes.add({ run, row }),
+      )
+    },
     call: (run, row, children) => calls.add({ run, row, children }),
     saveOn: async (runner, run, row) => (await save(runner, [{ run, row }])).includes(true),
     async isCommitted(run, row) {

@@ -5,6 +5,7 @@ import { isFinal } from '../run/final-errors.ts'
 import { isOne } from '../run/run-values.ts'
 import { controlErrorOf, GiveUp } from '../settle/control-errors.ts'
 import { encodedError, isShutdown } from '../settle/outcome.ts'
+import { isTableError } from '../settle/table-errors.ts'
 import type { Slot } from './outcome-queue.ts'
 import type { Outcome, Step, StepRequest } from './recorder.ts'
 import { StepFailedError } from './step-errors.ts'
@@ -138,7 +139,7 @@ function failedForGood({ host }: Workflow, error: unknown): Outcome {
   const { reason } = host.stop
   const isStopped =
     reason instanceof ShutdownError ? isShutdown(error, reason) : reason !== undefined
-  if (isStopped || isOne(error, LeaseLostError)) throw error
+  if (isStopped || isOne(error, LeaseLostError) || isTableError(error)) throw error
   const isLast = host.failures + 1 >= host.policy.failures
   if (!isLast && !isFinal(error) && !(controlErrorOf(error) instanceof GiveUp)) throw error
   return { outcome: 'failed', value: encodedError(error) }

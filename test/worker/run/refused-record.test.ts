@@ -43,10 +43,12 @@ test('when one of 500 results cannot be stored, 499 jobs settle, and the one is 
   await assertRunsRecordedOnce(sql, schema)
 })
 
-test('a job whose record the server refuses also without a result ends at once, and its work is done once', async () => {
+test('a job whose record causes a data exception also without a result ends at once, and its work is done once', async () => {
   await using bench = await setup()
   const { mill, sql } = bench
-  await sql.query(`alter table finished add constraint refused check (state <> 'completed')`)
+  await sql.query(
+    `alter table finished add constraint refused check (1 / (state <> 'completed')::int = 1)`,
+  )
   let runs = 0
   const worker = mill.worker().handle(visit, (number) => {
     runs += 1

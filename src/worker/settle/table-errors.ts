@@ -1,0 +1,82 @@
+import { DEFAULT_CURVE, retryDelay } from '../../core/backoff.ts'
+import { isCausedByOneRow } from '../../database/connections/bisect-batch.ts'
+import { definedStatements } from '../../database/statement.ts'
+import { DatabaseError } from '../../errors.ts'
+import { controlErrorOf } from './control-errors.ts'
+import { afterRelease, encodedError } from './outcome.ts'
+import type { RunOfJob } from './outcome.ts'
+import type { JobUpdate } from './settle-statements.ts'
+
+// A table error is a defect of Millrace's own tables. An operator has to repair it, and it says
+// nothing about the job, so it never counts as a failure.
+const TABLE_ERRORS: readonly string[] = [
+  '2200H', // a sequence is exhausted
+  '23502', // a required column was added
+  '23503', // a foreign key was added
+  '23505', // duplicate key: a sequence is behind
+  '3F', // the schema is missing
+  '42', // a privilege, table, column or function is missing
+  '53100', // the disk is full
+  '55000', // a published table has no replica identity
+  '58', // I/O error
+  'XX001', // corrupt data
+  'XX002', // corrupt index
+]
+
+// Check constraints, triggers and internal errors may depend on the values of the row.
+const AMBIGUOUS_ERRORS: readonly string[] = ['23514', 'P0', 'XX000']
+// These record a run's progress. If a constraint rejects a new job instead, its input is at fault.
+const RECORDING = new Set(['settle_run', 'save_step', 'save_steps', 'save_carry'])
+const MAX_CAUSES = 10
+const RETRY_CURVE = { ...DEFAULT_CURVE, capMs: 300_000, jitter: 0.2 }
+
+/** Whether a write may have failed because of its values, so that a smaller record may succeed. */
+export function mayBeDataError(error: DatabaseError): boolean {
+  return isCausedByOneRow(error) && !hasSqlstate(error, TABLE_ERRORS)
+}
+
+/** Whether the cause may be the values of the row as well as the table. */
+export function isAmbiguousError(error: unknown): boolean {
+  return error instanceof DatabaseError && hasSqlstate(error, AMBIGUOUS_ERRORS)
+}
+
+/** Whether the error, or one of its causes, is a table error. Errors of the handler's own SQL are not. */
+export function isTableError(error: unknown, depth = 0): boolean {
+  try {
+    if (!(error instanceof Error) || depth === MAX_CAUSES) return false
+    // GiveUp and RetryIn are decisions of the handler.
+    if (controlErrorOf(error) !== undefined) return false
+    if (!(error instanceof DatabaseError)) return isTableError(error.cause, depth + 1)
+    if (isAmbiguousError(error)) return RECORDING.has(error.statement ?? '')
+    return hasSqlstate(error, TABLE_ERRORS) && isOwnStatement(error)
+  } catch {
+    // A getter or a proxy threw, so it is not an error of Millrace.
+    return false
+  }
+}
+
+/** A table error ended the run. The job runs again later, without a failure. `carry`: only if it changed. */
+export function afterTableError(
+  job: RunOfJob,
+  error: unknown,
+  carry: string | undefined,
+): JobUpdate {
+  return {
+    ...afterRelease(job),
+    outcome: 'retried',
+    reason: 'retry',
+    delay_ms: Math.floor(retryDelay(RETRY_CURVE, job.id, job.run)),
+    ...(carry === undefined ? {} : { carry }),
+    error: encodedError(error),
+  }
+}
+
+function isOwnStatement({ statement, message }: DatabaseError): boolean {
+  // A deferred trigger writes outbox_line. The message names the table or its index in every language.
+  if (statement === 'commit') return message.includes('outbox_line')
+  return definedStatements().some(({ name }) => name === statement)
+}
+
+function hasSqlstate({ sqlstate }: DatabaseError, prefixes: readonly string[]): boolean {
+  return sqlstate !== null && prefixes.some((prefix) => sqlstate.startsWith(prefix))
+}
