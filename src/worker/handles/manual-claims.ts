@@ -21,7 +21,7 @@ import type { Handle, Settled } from './handle.ts'
 import { createStoredValues } from '../run/stored-values.ts'
 import { createUnreadableJobs } from '../unreadable/unreadable-jobs.ts'
 import { createRunState } from '../run/run-state.ts'
-import { createBatchSettler, isRecordRefused } from '../settle/batch-settler.ts'
+import { createBatchSettler, isRecordRefused, needsRepair } from '../settle/batch-settler.ts'
 import { settlementOf } from '../settle/settlement.ts'
 import { settleStrictly } from './strict-settlement.ts'
 import { createWarnings } from '../warnings.ts'
@@ -211,6 +211,7 @@ async function settleAnyway(
   } catch (error) {
     const update = isRecordRefused(error) ? afterRefusedRecord(job, settled.update, error) : null
     if (update === null) throw error
+    if (update.outcome !== settled.update.outcome && needsRepair(error)) throw error
     return settleAnyway(job, { ...settled, update }, settle)
   }
 }

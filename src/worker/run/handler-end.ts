@@ -11,6 +11,7 @@ import {
   leavesNothing,
 } from '../settle/outcome.ts'
 import type { JobUpdate } from '../settle/settle-statements.ts'
+import { afterTableError, isTableError } from '../settle/table-errors.ts'
 import { isFinal } from './final-errors.ts'
 import type { EndWithUpdate, HandlerEnd, RunParts } from './run-parts.ts'
 import { allSaved, checkedFollowUps, UnstorableCarryError } from './run-state.ts'
@@ -19,6 +20,7 @@ import { isOne, neverSettled } from './run-values.ts'
 import { isRecorded } from '../steps/step-errors.ts'
 import { overError } from '../transaction/self-settlement.ts'
 import { afterShutdown, isShutdown } from '../settle/interruptions.ts'
+import { diesIfInterrupted } from '../../jobs/define/policy.ts'
 
 export const NO_FOLLOW_UPS: readonly NewJob[] = []
 export const SETTLED: HandlerEnd = { type: 'settled' }
@@ -142,6 +144,7 @@ export function afterFailure(
     return { ...afterRecordedFailure(run, error), failures: run.row.failures + 1 }
   }
   try {
+    if (isTableError(error) && !diesIfInterrupted(run.policy)) return afterTableError(run, error, state?.changedCarry())
     return afterThrow(run, error, state?.changedCarry())
   } catch (unstorableCarry) {
     if (!(unstorableCarry instanceof UnstorableCarryError)) throw unstorableCarry

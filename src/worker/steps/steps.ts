@@ -12,6 +12,7 @@ import { StepFailedError } from './step-errors.ts'
 import type { StepRow } from './step-statements.ts'
 import { decodeValue, encodeResult } from './step-values.ts'
 import type { Request, Workflow } from './workflow.ts'
+import { isTableError } from '../settle/table-errors.ts'
 
 /** `run.step(name, fn, options)`. */
 export function stepRequest(workflow: Workflow, [name, fn, options]: readonly unknown[]): Request {
@@ -139,7 +140,7 @@ function failedForGood({ host }: Workflow, error: unknown): Outcome {
   const { reason } = host.stop
   const isStopped =
     reason instanceof ShutdownError ? isShutdown(error, host.stop) : reason !== undefined
-  if (isStopped || isOne(error, LeaseLostError)) throw error
+  if (isStopped || isOne(error, LeaseLostError) || isTableError(error)) throw error
   const isLast = host.failures + 1 >= host.policy.failures
   if (!isLast && !isFinal(error) && !(controlErrorOf(error) instanceof GiveUp)) throw error
   return { outcome: 'failed', value: encodedError(error) }
