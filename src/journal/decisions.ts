@@ -25,10 +25,19 @@ export type DecisionWhat =
 
 export type DecisionParams = { readonly by: string | null; readonly why: string | null }
 
-/** Throws `InvalidOptionError`. `call` is for its message. */
-export function decisionParams(call: string, options: DecisionOptions): DecisionParams {
-  checkOptions(call, options, ['by', 'why'])
-  return { by: saidText('by', options.by), why: saidText('why', options.why) }
+/**
+ * Reads `DecisionOptions` from the trailing arguments of a method. Throws `InvalidOptionError`; `call`
+ * is for its message.
+ *
+ * The methods also serve as callbacks, as in `names.map(mill.queues.pause)`. Then they get an index, or
+ * a key and its collection, in place of options. For that, each has an overload without options.
+ */
+export function decisionParams(call: string, rest: readonly unknown[]): DecisionParams {
+  const [options = {}, collection] = rest
+  const isCallback =
+    typeof options === 'number' || collection instanceof Set || collection instanceof Map
+  const { by, why } = checkOptions(call, isCallback ? {} : options, ['by', 'why'])
+  return { by: saidText('by', by), why: saidText('why', why) }
 }
 
 /**

@@ -40,6 +40,8 @@ export interface Locks {
    * @example
    * await mill.locks.release('nightly report')
    */
+  release(name: string): Promise<boolean>
+  /** The same, and records who does it and why: see `mill.decisions`. */
   release(name: string, options?: DecisionOptions): Promise<boolean>
 }
 
@@ -65,8 +67,8 @@ export function createLocks(context: {
         waiting: row.waiting,
       }))
     },
-    async release(name, options = {}) {
-      const decision = decisionParams('release()', options)
+    async release(name: string, ...rest: unknown[]) {
+      const decision = decisionParams('release()', rest)
       const { announce } = context
       const rows = await context
         .runner()

@@ -69,6 +69,8 @@ export interface Outboxes {
    * @example
    * await mill.outboxes.skip(webhooks, 'order-7')
    */
+  skip(outbox: OutboxDefinition | string, key: string): Promise<{ readonly id: string } | null>
+  /** The same, and records who does it and why: see `mill.decisions`. */
   skip(
     outbox: OutboxDefinition | string,
     key: string,
@@ -96,8 +98,8 @@ export function createOutboxes({ runner, hintUntil }: OutboxesOptions): Outboxes
       const rows = await runner().run(haltedKeys, { outbox: name, most: MOST_HALTED })
       return rows.map(({ dead_since: since, ...row }) => ({ ...row, deadSince: dateFrom(since) }))
     },
-    async skip(outbox, key, options = {}) {
-      const decision = decisionParams('skip()', options)
+    async skip(outbox: OutboxDefinition | string, key: string, ...rest: unknown[]) {
+      const decision = decisionParams('skip()', rest)
       const place = { outbox: nameOf(outbox), key: checkKey('key', key) }
       const [row] = await runner().run(skipHalted, {
         ...place,

@@ -56,8 +56,12 @@ export interface Queues {
    * @example
    * await mill.queues.pause('mail', { by: 'ada', why: 'the provider is down' })
    */
+  pause(queue: string): Promise<void>
+  /** The same, and records who does it and why: see `mill.decisions`. */
   pause(queue: string, options?: DecisionOptions): Promise<void>
   /** Ends a pause. Within a second workers take jobs from the queue again. */
+  resume(queue: string): Promise<void>
+  /** The same, and records who does it and why: see `mill.decisions`. */
   resume(queue: string, options?: DecisionOptions): Promise<void>
   /**
    * Sets defaults for new jobs of a queue. They apply where neither `enqueue` nor the kind sets an
@@ -69,6 +73,8 @@ export interface Queues {
    * @example
    * await mill.queues.set('mail', { priority: 'low', retry: { failures: 3 } })
    */
+  set(queue: string, defaults: QueueDefaults): Promise<void>
+  /** The same, and records who does it and why: see `mill.decisions`. */
   set(queue: string, defaults: QueueDefaults, options?: DecisionOptions): Promise<void>
 }
 
@@ -96,18 +102,18 @@ export function createQueues({ runner, queueSettings }: QueuesOptions): Queues {
       const rows = await runner().run(nextJobs, { queue: checkName('queue', queue), most })
       return rows.map(summaryOf).filter(isPending)
     },
-    async pause(queue, options = {}) {
-      const decision = decisionParams('pause()', options)
+    async pause(queue: string, ...rest: unknown[]) {
+      const decision = decisionParams('pause()', rest)
       await runner().run(pauseQueue, { queue: checkName('queue', queue), ...decision })
       await queueSettings.readChange(runner())
     },
-    async resume(queue, options = {}) {
-      const decision = decisionParams('resume()', options)
+    async resume(queue: string, ...rest: unknown[]) {
+      const decision = decisionParams('resume()', rest)
       await runner().run(resumeQueue, { queue: checkName('queue', queue), ...decision })
       await queueSettings.readChange(runner())
     },
-    async set(queue, defaults, options = {}) {
-      const decision = decisionParams('queues.set()', options)
+    async set(queue: string, defaults: QueueDefaults, ...rest: unknown[]) {
+      const decision = decisionParams('queues.set()', rest)
       const text = encodeDefaults(defaults)
       const name = checkName('queue', queue)
       await runner().run(setQueueDefaults, { queue: name, defaults: text, ...decision })

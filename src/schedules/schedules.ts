@@ -47,13 +47,19 @@ export interface Schedules {
    * Stops the schedule until `resume`. Registering it again does not resume it. Throws
    * `UnknownScheduleError`.
    */
+  pause(name: string): Promise<void>
+  /** The same, and records who does it and why: see `mill.decisions`. */
   pause(name: string, options?: DecisionOptions): Promise<void>
   /**
    * Ends a pause. The schedule fires at its next time from now on; what it missed is not made up
    * for. Throws `UnknownScheduleError`.
    */
+  resume(name: string): Promise<void>
+  /** The same, and records who does it and why: see `mill.decisions`. */
   resume(name: string, options?: DecisionOptions): Promise<void>
   /** Removes the schedule. Jobs that it has enqueued stay. Returns false if there was none. */
+  remove(name: string): Promise<boolean>
+  /** The same, and records who does it and why: see `mill.decisions`. */
   remove(name: string, options?: DecisionOptions): Promise<boolean>
   /**
    * Enqueues the schedule's job now, even if the schedule is paused. Its next regular time does not
@@ -63,6 +69,8 @@ export interface Schedules {
    * @example
    * const { id } = await mill.schedules.runNow('totals')
    */
+  runNow(name: string): Promise<EnqueueResult>
+  /** The same, and records who does it and why: see `mill.decisions`. */
   runNow(name: string, options?: DecisionOptions): Promise<EnqueueResult>
   /**
    * Removes all schedules whose names are not in `declared`, so that schedules that you delete from
@@ -146,23 +154,23 @@ export function createSchedules(options: SchedulesOptions): SchedulesParts {
         const most = readCount(count)
         return nextBoundaries(await rowOf(checkName('schedule', name)), most, executor.clock.now())
       },
-      async pause(name, given = {}) {
+      async pause(name: string, ...rest: unknown[]) {
         const schedule = checkName('schedule', name)
-        const decision = decisionParams('pause()', given)
+        const decision = decisionParams('pause()', rest)
         const paused = await runner().run(pauseSchedule, { schedule, ...decision })
         if (paused.length === 0) throw new UnknownScheduleError(schedule)
       },
-      async resume(name, given = {}) {
-        const decision = decisionParams('resume()', given)
+      async resume(name: string, ...rest: unknown[]) {
+        const decision = decisionParams('resume()', rest)
         await resume(() => rowOf(checkName('schedule', name)), decision, options)
       },
-      async remove(name, given = {}) {
+      async remove(name: string, ...rest: unknown[]) {
         const schedule = checkName('schedule', name)
-        const decision = decisionParams('remove()', given)
+        const decision = decisionParams('remove()', rest)
         return (await runner().run(removeSchedule, { schedule, ...decision })).length > 0
       },
-      async runNow(name, given = {}) {
-        const decision = decisionParams('runNow()', given)
+      async runNow(name: string, ...rest: unknown[]) {
+        const decision = decisionParams('runNow()', rest)
         return runNow(() => rowOf(checkName('schedule', name)), decision, { ...options, kinds })
       },
       async prune(declared, given = {}) {
