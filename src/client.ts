@@ -3,6 +3,7 @@ import type { ClientContext } from './core/client-context.ts'
 import { closeInOrder } from './core/closing.ts'
 import { makeId } from './core/id.ts'
 import { rejectClosed, throwClosed } from './core/closed.ts'
+import { createWarn } from './core/warn.ts'
 import type { Engine } from './database/database.ts'
 import type { Executor, Lane, Runner } from './database/connections/executor.ts'
 import { hintUntil } from './database/notifier/hint.ts'
@@ -140,7 +141,9 @@ export class Client implements Mill {
     Object.defineProperty(this, CLIENT_CONTEXT, { value: context })
     const runner = (): Runner => lane('read')
     const longRunner = (): Runner => lane('look')
+    const warn = createWarn(statements)
     this.#jobs = createJobs({
+      warn,
       runner,
       longRunner,
       clock,

@@ -2,6 +2,7 @@ import type { Clock } from '../core/clock.ts'
 import type { Documents } from '../core/json-text.ts'
 import type { JobEvents } from '../core/job-events.ts'
 import { checkOptions } from '../core/names.ts'
+import type { Warn } from '../core/warn.ts'
 import type { Runner } from '../database/connections/executor.ts'
 import type { Notifier } from '../database/notifier/notifier.ts'
 import { InvalidOptionError } from '../errors.ts'
@@ -38,6 +39,7 @@ export interface JobsOptions {
   readonly longRunner: () => Runner
   readonly clock: Clock
   readonly events: JobEvents
+  readonly warn: Warn
   readonly notifier: () => Notifier
   readonly hintUntil: () => string
   readonly documents: Documents

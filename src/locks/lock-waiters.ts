@@ -1,8 +1,10 @@
 import type { Clock } from '../core/clock.ts'
 import { runDetached } from '../core/run-detached.ts'
 import { createSleeper } from '../core/wait.ts'
+import type { Warn } from '../core/warn.ts'
 import { ClosedError, DatabaseError } from '../errors.ts'
 import type { TakeRow } from './lock-statements.ts'
+import { isOutage } from '../database/connections/with-retries.ts'
 
 /**
  * The callers of this client that wait for one lock, in the order of their calls. Each has a row in
@@ -39,6 +41,7 @@ export interface TakenRow {
 
 export interface LockWaitersOptions {
   readonly clock: Clock
+  readonly warn: Warn
   /** Tries to take the lock for this waiter, and renews the places of all `holders`. */
   readonly take: (waiter: Waiter, holders: readonly string[]) => Promise<TakeRow>
   readonly release: (waiter: Waiter) => Promise<unknown>
@@ -74,6 +77,7 @@ export function createLockWaiters(options: LockWaitersOptions): LockWaiters {
   // Waiters that may have the lock already, because the response of a try was lost.
   const uncertain = new Set<Waiter>()
   const sleeper = createSleeper(clock)
+  let hasConnected = false
   let running: Promise<void> | undefined
 
   async function run(): Promise<void> {
@@ -96,6 +100,7 @@ export function createLockWaiters(options: LockWaitersOptions): LockWaiters {
         first,
         waiters.map(({ holder }) => holder),
       )
+      hasConnected = true
       uncertain.delete(first)
       if (!isTaken(row)) return pauseAfter(row)
       if (remove(first)) first.resolve(row)
@@ -103,7 +108,13 @@ export function createLockWaiters(options: LockWaitersOptions): LockWaiters {
       return 0
     } catch (error) {
       onLostResponse(first, error)
-      if (isTransient(error)) return AFTER_FAILURE
+      // A login that is refused at the first try is reported at once, as for any other call.
+      if (isTransient(error) || (hasConnected && isOutage(error))) {
+        options.warn('a lock could not be requested. Millrace tries again.', {
+          error: String(error),
+        })
+        return AFTER_FAILURE
+      }
       rejectAll(error)
       return 0
     }
@@ -165,7 +176,7 @@ function isTaken(row: TakeRow): row is TakeRow & TakenRow {
   return row.token !== null && row.expires_at !== null
 }
 
-// Another try follows these errors. Any other rejects all waiters.
+// Another try follows these errors.
 function isTransient(error: unknown): boolean {
   return error instanceof DatabaseError && (error.retryable || error.sqlstate === null)
 }

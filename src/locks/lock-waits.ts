@@ -1,4 +1,5 @@
 import type { Clock } from '../core/clock.ts'
+import type { Warn } from '../core/warn.ts'
 import type { Notifier } from '../database/notifier/notifier.ts'
 import { LockWaitError } from './lock-errors.ts'
 import { createLockWaiters } from './lock-waiters.ts'
@@ -23,6 +24,7 @@ export interface LockWaits {
 export interface LockWaitsOptions {
   readonly clock: Clock
   readonly table: LockTable
+  readonly warn: Warn
   /** How far the clock may be ahead, in milliseconds. */
   readonly aheadMs: () => number
   readonly notifier: () => Notifier
@@ -42,6 +44,7 @@ export function createLockWaits(options: LockWaitsOptions): LockWaits {
     if (existing !== undefined) return existing
     const created = createLockWaiters({
       clock,
+      warn: options.warn,
       aheadMs: options.aheadMs,
       take: ({ holder, ttlMs }, holders) => table.take({ name, holder, ttlMs }, holders),
       release: ({ holder }) => table.release([{ name, holder }]),

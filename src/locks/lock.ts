@@ -2,7 +2,8 @@ import type { Clock } from '../core/clock.ts'
 import { dateFrom } from '../core/instant-text.ts'
 import type { Duration } from '../core/duration.ts'
 import { leaseMilliseconds } from '../core/duration.ts'
-import { withRetries } from '../database/connections/with-retries.ts'
+import { isOutage, withRetries } from '../database/connections/with-retries.ts'
+import type { RetryOptions } from '../database/connections/with-retries.ts'
 import { LockLostError } from './lock-errors.ts'
 import type { KeptLock, LockRenewal } from './lock-renewal.ts'
 
@@ -78,6 +79,9 @@ export interface HeldLock extends Lock, KeptLock {
   abandon(cause: unknown): void
 }
 
+// A refused login may be permanent, and the caller must not wait for the end of a long lock.
+const RETRY_LOGIN_MS = 10_000
+
 export function createLock(acquired: Acquired, context: LockContext): HeldLock {
   const lock = new OwnLock(acquired, context)
   context.renewal.add(lock)
@@ -120,8 +124,8 @@ class OwnLock implements HeldLock {
     const ttlMs = ttl === undefined ? this.ttlMs : leaseMilliseconds('ttl', ttl)
     if (this.#hasEnded) return false
     this.ttlMs = ttlMs
-    const { clock, renewal } = this.#context
-    return withRetries({ clock, until: () => this.endsAt }, () => renewal.renew(this, ttlMs))
+    const { renewal } = this.#context
+    return withRetries(this.#retryOptions(), () => renewal.renew(this, ttlMs))
   }
 
   release(): Promise<boolean> {
@@ -148,11 +152,21 @@ class OwnLock implements HeldLock {
     if (isLost) this.#lost.abort(new LockLostError(this.name, this.token, options))
   }
 
+  #retryOptions(): RetryOptions {
+    const { clock } = this.#context
+    const refusedUntil = clock.now() + RETRY_LOGIN_MS
+    return {
+      clock,
+      isTransient: isOutage,
+      until: ({ retryable }) => (retryable ? this.endsAt : Math.min(this.endsAt, refusedUntil)),
+    }
+  }
+
   async #release(): Promise<boolean> {
     if (this.#hasEnded) return false
     const { clock, release } = this.#context
     this.#end(false)
-    return withRetries({ clock, until: () => this.endsAt }, async (isUncertain) => {
+    return withRetries(this.#retryOptions(), async (isUncertain) => {
       const released = await release([this])
       // No other client can take the lock before it ends. So if this try releases nothing, an
       // earlier one did, and its response was lost.

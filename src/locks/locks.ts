@@ -17,6 +17,7 @@ import type { LockOptions, LockSettings, LockWaitOptions } from './lock-options.
 import { createLockTable } from './lock-table.ts'
 import { createLockWaits } from './lock-waits.ts'
 import { inSection, LOCK_SECTION, registerLock } from '../core/run-scope.ts'
+import { createWarn } from '../core/warn.ts'
 
 /**
  * Locks: one process at a time. A lock is a row in the table `locks`. One statement takes it,
@@ -115,7 +116,14 @@ export function createLocking(options: LockingOptions): Locking {
     release: (locks) => track(table.release(locks)),
     onEnd,
   }
-  const waiting = createLockWaits({ clock, table, aheadMs, notifier, onUnlocked: renewal.check })
+  const waiting = createLockWaits({
+    clock,
+    table,
+    warn: createWarn(executor),
+    aheadMs,
+    notifier,
+    onUnlocked: renewal.check,
+  })
 
   async function tryLock(name: string, options: LockOptions): Promise<Lock | null> {
     const settings = lockSettings('tryLock()', name, options)

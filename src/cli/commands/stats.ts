@@ -8,6 +8,7 @@ import { findingsText } from '../findings-text.ts'
 import type { Output } from '../output.ts'
 import { runReading } from '../run-command.ts'
 import { statsText } from '../stats-text.ts'
+import { withReconnects } from '../reconnect.ts'
 
 export function addStatsCommand(program: Command): void {
   program
@@ -48,7 +49,7 @@ async function showAttention(mill: Mill, output: Output): Promise<ExitCode> {
 async function watch(mill: Mill, output: Output, everyMs: number): Promise<ExitCode> {
   const signal = shutdownSignal()
   while (!signal.aborted) {
-    print(await mill.jobs.stats(), output)
+    print(await withReconnects(signal, mill.jobs.stats), output)
     // Ctrl-C ends the pause, and then the loop.
     await pause(everyMs, undefined, { signal }).catch(() => undefined)
   }

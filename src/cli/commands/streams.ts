@@ -10,6 +10,7 @@ import { printable, table } from '../output.ts'
 import type { Output } from '../output.ts'
 import { runReading, runWithMill } from '../run-command.ts'
 import { beforeOption, countOption } from '../values.ts'
+import { withReconnects } from '../reconnect.ts'
 
 export function addStreamsCommands(program: Command): void {
   const group = program
@@ -143,7 +144,7 @@ async function follow(
   let left = limit === undefined ? Number.POSITIVE_INFINITY : countOption('--limit', limit, 1)
   while (!signal.aborted && left > 0) {
     const options = { after, limit: Math.min(left, 1_000), sequence: false }
-    const events = await mill.streams.read(anyStream(stream), options)
+    const events = await withReconnects(signal, () => mill.streams.read(anyStream(stream), options))
     for (const each of events) {
       if (output.isJson) output.record(each)
       else output.text(eventLine(each))
@@ -152,7 +153,7 @@ async function follow(
     after = events.at(-1)?.offset ?? after
     if (events.length > 0) continue
     if (!isRemarkPrinted) {
-      const waiting = await waitingIn(mill, stream)
+      const waiting = await withReconnects(signal, () => waitingIn(mill, stream))
       // Only if events were waiting twice in a row: a new event may get its offset at any moment.
       isRemarkPrinted = waited > 0 && waiting > 0
       if (isRemarkPrinted) remarkOn(waiting, output)

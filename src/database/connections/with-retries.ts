@@ -27,6 +27,18 @@ export function forever(): number {
   return Number.POSITIVE_INFINITY
 }
 
+/**
+ * For `isTransient` of long-lived work. A refused login counts too, because it may last only a moment,
+ * as while a password is rotated. A single call reports it at once instead.
+ */
+export function isOutage(error: unknown): boolean {
+  if (!(error instanceof DatabaseError)) return false
+  if (error.retryable) return true
+  // Without a cause the client itself refused: it is closed, or its only connection is in use.
+  if (error.sqlstate === null) return error.unsent && error.cause !== undefined
+  return error.unsent || error.outcomeUnknown
+}
+
 const FIRST_PAUSE = 50
 const LONGEST_PAUSE = 1_000
 

@@ -6,7 +6,9 @@ import { isId } from '../../core/id.ts'
 import { checkOptions } from '../../core/names.ts'
 import { runDetached } from '../../core/run-detached.ts'
 import { createSleeper } from '../../core/wait.ts'
+import type { Warn } from '../../core/warn.ts'
 import type { Runner } from '../../database/connections/executor.ts'
+import { isOutage } from '../../database/connections/with-retries.ts'
 import type { Notifier } from '../../database/notifier/notifier.ts'
 import {
   InvalidOptionError,
@@ -82,6 +84,7 @@ export interface EndWatchOptions {
   readonly runner: () => Runner
   readonly notifier: () => Notifier
   readonly hintUntil: () => string
+  readonly warn: Warn
 }
 
 interface Waiter {
@@ -90,6 +93,7 @@ interface Waiter {
   readonly reject: (error: unknown) => void
 }
 
+const POLL_FAILED = 'jobs.wait() could not check its jobs. Millrace tries again.'
 const FIRST_PAUSE = 20
 const LONGEST_PAUSE = 1_000
 
@@ -110,7 +114,8 @@ export function createEndWatch(options: EndWatchOptions): EndWatch {
       try {
         await lookOnce()
       } catch (error) {
-        if (!passes(error)) rejectAll(error)
+        if (passes(error)) options.warn(POLL_FAILED, { error: String(error) })
+        else rejectAll(error)
       }
       if (waiters.size > 0) await sleeper.sleep(pause)
       pause = Math.min(LONGEST_PAUSE, pause * 2)
@@ -197,7 +202,7 @@ function newWaiter(
 
 // The next poll comes anyway. An error that will not pass rejects all waiting calls.
 function passes(error: unknown): boolean {
-  return error instanceof DatabaseError && (error.retryable || error.sqlstate === null)
+  return error instanceof DatabaseError && (isOutage(error) || error.sqlstate === null)
 }
 
 function arrayOf(ids: readonly string[]): string {

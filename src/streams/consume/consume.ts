@@ -1,16 +1,17 @@
 import type { Runner } from '../../database/connections/executor.ts'
-import { forever, withRetries } from '../../database/connections/with-retries.ts'
+import { forever, isOutage, withRetries } from '../../database/connections/with-retries.ts'
 import { DatabaseError, InvalidOptionError, LeaseLostError } from '../../errors.ts'
 import { moveConsumer } from './consumer-statements.ts'
 import type { ConsumerPlace, MoveParams } from './consumer-statements.ts'
 import type { StreamEvent } from '../event.ts'
-import { isUnreachable, openConsumerReader, readOrSkip } from './consumer-reader.ts'
+import { openConsumerReader, readOrSkip } from './consumer-reader.ts'
 import type {
   ConsumerReader,
   ConsumerReaderOptions,
   ConsumerReaderParts,
 } from './consumer-reader.ts'
 import { InvalidEventError } from '../stream-errors.ts'
+import { translateError } from '../../database/drivers/translate-error.ts'
 
 /**
  * Consumes events in batches, each in a transaction, so that their effects are there exactly once.
@@ -57,7 +58,7 @@ export async function consumeEvents(
   try {
     while (!setup.signal.aborted) await consumeWhileHeld({ setup, fn, parts })
   } catch (error) {
-    if (!setup.cutOff.aborted && !(setup.signal.aborted && isUnreachable(error))) throw error
+    if (!setup.cutOff.aborted && !(setup.signal.aborted && isOutage(error))) throw error
     parts.onFailure(setup.stream.name, error)
   }
 }
@@ -146,7 +147,7 @@ async function processBatch(batch: Batch, work: BatchWork): Promise<number> {
   const onFailure = (error: unknown): void => parts.onFailure(setup.stream.name, error)
   let timesLong = 0
   return withRetries(
-    { clock, until: forever, signal: setup.signal, onFailure },
+    { clock, until: forever, isTransient: isOutage, signal: setup.signal, onFailure },
     async (isUncertain) => {
       if (reader.lease.isLapsed) await reader.lease.confirm()
       const savedOffset = isUncertain ? await reader.lease.readSavedOffset() : batch.beganAt
@@ -167,11 +168,13 @@ async function tryBatch(batch: Batch, work: BatchWork): Promise<number> {
   const { reader, setup, fn, doom } = work
   const { lease } = reader
   const place = { stream: setup.stream.name, consumer: setup.as }
+  let hasBegun = false
   let isMoved = false
   let isMissed = false
   try {
     const bounds = { leaseMs: setup.leaseMs, rollbackSignal: doom, stop: setup.signal }
     await setup.transactions.run(bounds, async (tx, runner) => {
+      hasBegun = true
       if (batch.events.length > 0) await fn(batch.events, tx)
       lease.lost.throwIfAborted()
       const move = { ...place, token: lease.token, began_at: batch.beganAt, offset: batch.offset }
@@ -180,6 +183,7 @@ async function tryBatch(batch: Batch, work: BatchWork): Promise<number> {
       if (isMissed) throw new LeaseLostError(setup.as, lease.token, { text: movedElsewhere(place) })
     })
   } catch (error) {
+    if (!hasBegun) throw beginError(error)
     if (isMissed) return offsetAfterMiss(batch, work, error)
     if (!isMoved || !mayHaveCommitted(error, setup.transactions)) throw error
     const savedOffset = await lease.readSavedOffset()
@@ -189,6 +193,13 @@ async function tryBatch(batch: Batch, work: BatchWork): Promise<number> {
   // The caller's library has resolved although its function rejected.
   if (!isMoved) throw notMoved()
   return batch.offset
+}
+
+/** The caller's library reports a failed connection in its own form, which would not be retried. */
+function beginError(error: unknown): unknown {
+  const circumstances = { statement: 'begin', mayHaveApplied: false, isUnsent: true } as const
+  const translated = translateError(error, circumstances)
+  return isOutage(translated) ? translated : error
 }
 
 /** Moves the offset. Returns false if the row does not match, or does not exist. */
@@ -214,8 +225,10 @@ function mayHaveCommitted(error: unknown, { isForeign }: ConsumeTransactions): b
 
 function isConnectionLost(error: unknown): boolean {
   if (!(error instanceof DatabaseError) || !error.retryable) return false
-  // Without a statement, connecting has failed, and there was no transaction yet.
-  return error.statement !== null && (error.sqlstate ?? IDLED) === IDLED
+  // If connecting or `begin` has failed, there was no transaction yet.
+  return (
+    error.statement !== null && error.statement !== 'begin' && (error.sqlstate ?? IDLED) === IDLED
+  )
 }
 
 // The server ends a transaction that is idle for as long as the lease. Usually the client sees only

@@ -3,7 +3,7 @@ import { runDetached } from '../../core/run-detached.ts'
 import { createSleeper, wait } from '../../core/wait.ts'
 import type { Lane } from '../../database/connections/executor.ts'
 import { withShortLocks } from '../../database/connections/lock-wait.ts'
-import { forever, withRetries } from '../../database/connections/with-retries.ts'
+import { forever, isOutage, withRetries } from '../../database/connections/with-retries.ts'
 import { LeaseLostError } from '../../errors.ts'
 import type { StreamWakeups } from './stream-wakeups.ts'
 import {
@@ -88,7 +88,7 @@ export async function takeWhenFree(
   try {
     while (!signal.aborted) {
       const { taken, row } = await withRetries(
-        { clock, until: forever, signal, onFailure },
+        { clock, until: forever, isTransient: isOutage, signal, onFailure },
         async () => {
           const [taken] = await lane().run(takeConsumer, { ...place, holder, lease_ms: leaseMs })
           const [row] = await lane().run(lookAtConsumer, place)
@@ -197,7 +197,7 @@ function createLease(
       // A save that is already running may not have the latest offset.
       await saving?.catch(() => undefined)
       const end = leaseEndsAt
-      await withRetries({ clock, until: () => end, signal, onFailure }, save)
+      await withRetries({ clock, until: () => end, isTransient: isOutage, signal, onFailure }, save)
       lost.signal.throwIfAborted()
       if (acknowledged !== saved) await wait(clock, SHORTEST_WAIT)
     }
@@ -226,7 +226,7 @@ function createLease(
     },
     async confirm() {
       for (let pause = SHORTEST_WAIT; isLapsed() && !signal.aborted; pause = SHORTEST_WAIT * 4) {
-        await withRetries({ clock, until: forever, signal, onFailure }, save)
+        await withRetries({ clock, until: forever, isTransient: isOutage, signal, onFailure }, save)
         lost.signal.throwIfAborted()
         if (isLapsed()) await wait(clock, pause, AbortSignal.any([signal, lost.signal]))
       }
@@ -234,8 +234,9 @@ function createLease(
     },
     flush,
     async readSavedOffset() {
-      const [now] = await withRetries({ clock, until: forever, signal, onFailure }, () =>
-        lane().run(lookAtConsumer, place),
+      const [now] = await withRetries(
+        { clock, until: forever, isTransient: isOutage, signal, onFailure },
+        () => lane().run(lookAtConsumer, place),
       )
       if (now?.token !== token) lose()
       lost.signal.throwIfAborted()
@@ -247,7 +248,7 @@ function createLease(
       await keeping
       if (lost.signal.aborted) return
       const end = clock.now() + RELEASE_WITHIN
-      await withRetries({ clock, until: () => end }, async () => {
+      await withRetries({ clock, until: () => end, isTransient: isOutage }, async () => {
         while (!(await isFreed()) && clock.now() < end) await wait(clock, SHORTEST_WAIT)
       }).catch(onFailure)
     },

@@ -1,7 +1,6 @@
 import type { StreamDefinition } from '../../core/event-producer.ts'
 import type { Executor } from '../../database/connections/executor.ts'
-import { forever, withRetries } from '../../database/connections/with-retries.ts'
-import { DatabaseError } from '../../errors.ts'
+import { forever, isOutage, withRetries } from '../../database/connections/with-retries.ts'
 import type { StreamWakeups } from './stream-wakeups.ts'
 import { takeWhenFree } from './consumer-lease.ts'
 import type { ConsumerLease } from './consumer-lease.ts'
@@ -81,7 +80,13 @@ export async function openConsumerReader(
   const either = AbortSignal.any([signal, lease.lost])
   const runner = (): ReturnType<Executor['lane']> => executor.lane('read events')
   try {
-    const repeated = { clock: executor.clock, until: forever, signal, onFailure }
+    const repeated = {
+      clock: executor.clock,
+      until: forever,
+      isTransient: isOutage,
+      signal,
+      onFailure,
+    }
     const position = await startPosition(lease, () =>
       withRetries(repeated, () =>
         positionOf(options.from, { stream, runner: runner(), sequencer }),
@@ -98,14 +103,6 @@ export async function openConsumerReader(
     await lease.release()
     throw error
   }
-}
-
-/**
- * Whether the database cannot be reached. A reader that is stopped then ends without an error: what
- * it has not saved is read again.
- */
-export function isUnreachable(error: unknown): boolean {
-  return error instanceof DatabaseError && error.retryable
 }
 
 /**

@@ -1,7 +1,7 @@
 import type { Clock } from '../../core/clock.ts'
 import type { Runner } from '../../database/connections/executor.ts'
 import type { WakeHint } from '../../database/notifier/hint.ts'
-import { forever, withRetries } from '../../database/connections/with-retries.ts'
+import { forever, isOutage, withRetries } from '../../database/connections/with-retries.ts'
 import type { StreamWakeups } from './stream-wakeups.ts'
 import { readEvents } from '../inspect/read-statements.ts'
 import type { StoredEvent } from '../inspect/read-statements.ts'
@@ -45,6 +45,7 @@ export function createFeed(options: FeedOptions): Feed {
   const retryOptions = {
     clock,
     until: forever,
+    isTransient: isOutage,
     signal,
     onFailure: options.onFailure,
   }

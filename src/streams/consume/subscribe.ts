@@ -2,13 +2,14 @@ import { pauseBriefly } from '../../core/closed.ts'
 import { createBatchSize } from './batch-size.ts'
 import { readEvent } from '../event.ts'
 import type { StreamEvent } from '../event.ts'
-import { isUnreachable, openConsumerReader, readOrSkip } from './consumer-reader.ts'
+import { openConsumerReader, readOrSkip } from './consumer-reader.ts'
 import type {
   ConsumerReader,
   ConsumerReaderOptions,
   ConsumerReaderParts,
 } from './consumer-reader.ts'
 import type { StoredEvent } from '../inspect/read-statements.ts'
+import { isOutage } from '../../database/connections/with-retries.ts'
 
 /**
  * The events of a stream, one by one, in the order of their offsets. Use it in a `for await` loop.
@@ -116,7 +117,7 @@ class OpenSubscription implements Subscription<unknown>, AsyncIterator<StreamEve
       const isStopped = this.#stop.signal.aborted
       // A `for await` loop does not call `return` when `next` rejects.
       await this.close()
-      if (!isStopped || !isUnreachable(error)) throw error
+      if (!isStopped || !isOutage(error)) throw error
     }
     await this.close()
     return DONE

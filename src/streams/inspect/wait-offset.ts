@@ -1,7 +1,7 @@
 import type { Clock } from '../../core/clock.ts'
 import { rejectClosed } from '../../core/closed.ts'
 import type { Executor } from '../../database/connections/executor.ts'
-import { withRetries } from '../../database/connections/with-retries.ts'
+import { isOutage, withRetries } from '../../database/connections/with-retries.ts'
 import type { StreamWakeups } from '../consume/stream-wakeups.ts'
 import { eventOffsetOf } from '../consume/position-statements.ts'
 import type { Sequencers } from '../publish/sequence.ts'
@@ -43,7 +43,7 @@ export async function waitForOffset(
   }
 
   async function findOffset(): Promise<number | undefined> {
-    return withRetries({ clock, until: outlasting(clock) }, async () => {
+    return withRetries({ clock, until: outlasting(clock), isTransient: isOutage }, async () => {
       await sequencer.look(true)
       await sequencer.catchUp()
       const [row] = await executor.lane('read').run(eventOffsetOf, event)

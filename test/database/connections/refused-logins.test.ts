@@ -1,0 +1,155 @@
+import { Pool } from 'pg'
+import { expect, test } from 'vitest'
+import { defineJob } from '../../../src/index.ts'
+import { millrace } from '../../support/command-line.ts'
+import { setup } from '../../support/mill.ts'
+import { proxyTo } from '../../support/proxy.ts'
+import { refusal } from '../../support/refusal.ts'
+import { orders, savedOffset, takeUntil } from '../../support/streams.ts'
+import { until } from '../../support/until.ts'
+
+/** Two clients of one schema: `mill` behind a proxy that can refuse logins, and `direct`. */
+async function refusingSetup(code = '28000') {
+  const direct = await setup()
+  const left = new Map<string, number>()
+  const proxy = await proxyTo(direct.url, {
+    refuse(startup) {
+      for (const [name, count] of left) {
+        if (count === 0 || !startup.includes(`${name}\0`)) continue
+        left.set(name, count - 1)
+        return refusal('authentication failed', code)
+      }
+      return undefined
+    },
+  })
+  const behind = await setup({ database: proxy.url, schema: direct.schema })
+  return {
+    ...behind,
+    direct: direct.mill,
+    url: proxy.url,
+    /** Resets all connections. Resolves when so many logins with this application name were refused. */
+    async refuse(name: string, count = 2): Promise<void> {
+      left.set(name, count)
+      proxy.reset()
+      await until(() => left.get(name) === 0)
+    },
+    async [Symbol.asyncDispose]() {
+      await behind.close()
+      await proxy.close()
+      await direct.close()
+    },
+  }
+}
+
+test.each([
+  ['read events', '28000'],
+  ['sequence', '28P01'],
+  ['transaction', '08P01'],
+])('a consumer continues after logins for "%s" were refused with %s', async (purpose, code) => {
+  await using t = await refusingSetup(code)
+  const seen: number[] = []
+  const consuming = t.mill.consume(orders, { as: 'a' }, async (events) => {
+    seen.push(...events.map(({ data }) => data.n))
+  })
+  const untilSaved = (offset: number): Promise<unknown> =>
+    Promise.race([consuming, until(async () => (await savedOffset(t.direct, 'a')) === offset)])
+  await t.direct.publish(orders, { n: 1 })
+  await untilSaved(1)
+  await Promise.all([
+    t.refuse(`millrace ${purpose}`),
+    t.direct.publish(orders, { n: 2 }),
+    untilSaved(2),
+  ])
+  expect(seen).toEqual([1, 2])
+})
+
+test("a consumer continues after logins of the application's pool were refused", async () => {
+  await using t = await refusingSetup()
+  const pool = new Pool({ connectionString: t.url, application_name: 'shop' })
+  pool.on('error', () => undefined)
+  const stop = new AbortController()
+  await t.direct.publish(orders, { n: 1 })
+  const options = { as: 'a', transaction: pool, signal: stop.signal }
+  await Promise.all([t.refuse('shop'), t.mill.consume(orders, options, async () => stop.abort())])
+  await pool.end()
+  expect(await savedOffset(t.direct, 'a')).toBe(1)
+})
+
+test('a subscription takes its name after refused logins', async () => {
+  await using t = await refusingSetup()
+  await t.direct.publish(orders, { n: 1 })
+  const refused = t.refuse('millrace consumers')
+  expect(await takeUntil(t.mill.subscribe(orders, { as: 'a' }), 1)).toHaveLength(1)
+  await refused
+})
+
+test('the wait for an offset continues after refused logins', async () => {
+  await using t = await refusingSetup()
+  const published = await t.direct.publish(orders, { n: 1 })
+  const refused = t.refuse('millrace read')
+  expect(await t.mill.streams.offset(orders, published)).toBe(1)
+  await refused
+})
+
+test('a listener listens again after a refused login', async () => {
+  await using t = await refusingSetup()
+  await using listener = t.mill.listen('news')
+  await listener.ready()
+  await t.refuse('millrace listen', 1)
+  expect((await listener[Symbol.asyncIterator]().next()).value).toEqual({ type: 'resync' })
+})
+
+test('the wait for a lock continues after a refused login', async () => {
+  await using t = await refusingSetup()
+  const held = await t.direct.lock('report', { ttl: '1h' })
+  const waiting = t.mill.lock('report', { ttl: '1h' })
+  // After a second try the client certainly has the response to its first.
+  const tries = new Set<unknown>()
+  await until(async () => {
+    const { rows } = await t.sql.query('select seen_at::text from lock_waiters')
+    for (const row of rows) tries.add(row.seen_at)
+    return tries.size > 1
+  })
+  const [lock] = await Promise.all([
+    waiting,
+    t.refuse('millrace lock', 1).then(() => held.release()),
+  ])
+  expect(lock.token).toBeGreaterThan(held.token)
+})
+
+test('lock() rejects at once if its first login is refused', async () => {
+  await using t = await refusingSetup()
+  const refused = t.refuse('millrace lock', 1)
+  await expect(t.mill.lock('report', { ttl: '1h' })).rejects.toMatchObject({ sqlstate: '28000' })
+  await refused
+})
+
+test('a lock is renewed and released after refused logins', async () => {
+  await using t = await refusingSetup()
+  const lock = await t.mill.lock('report', { ttl: '1h' })
+  expect(await Promise.all([t.refuse('millrace renew'), lock.renew()])).toContain(true)
+  expect(await Promise.all([t.refuse('millrace lock'), lock.release()])).toContain(true)
+  expect(await t.direct.locks.list()).toEqual([])
+})
+
+test('the wait for a job continues after refused logins', async () => {
+  await using t = await refusingSetup()
+  const { id } = await t.direct.enqueue(defineJob('report'))
+  const waiting = t.mill.jobs.wait(id)
+  // On the same connection, so the first read of the wait has ended afterwards.
+  await t.mill.jobs.get(id)
+  const [job] = await Promise.all([
+    waiting,
+    t.refuse('millrace read').then(() => t.direct.jobs.cancel(id)),
+  ])
+  expect(job.state).toBe('cancelled')
+})
+
+test('streams follow continues after a refused login', async () => {
+  await using t = await refusingSetup()
+  await t.direct.streams.offset(orders, await t.direct.publish(orders, { n: 1 }))
+  const refused = t.refuse('millrace read', 1)
+  const words = ['streams', 'follow', 'orders', '--after', '0', '--limit', '1']
+  expect(await millrace([...words, '-d', t.url, '-s', t.schema])).toMatchObject({ code: 0 })
+  await refused
+})
