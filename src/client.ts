@@ -147,6 +147,7 @@ export class Client implements Mill {
       runner,
       longRunner,
       clock,
+      aheadMs: statements.aheadMs,
       events,
       notifier,
       hintUntil,

@@ -34,6 +34,14 @@ export const FOLLOWED_AFTER = 30_000
 // probably a mistake.
 const FAR = 600_000
 
+/**
+ * The time without a jump that awaits confirmation, for deleting by age. The usual small error of the
+ * clock is not subtracted, so that an age of 0 includes what has just ended.
+ */
+export function confirmedTime(now: number, aheadMs: number): number {
+  return aheadMs > SMALLEST_JUMP ? now - Math.ceil(aheadMs) : now
+}
+
 /** What the machine's own clock shows. */
 export interface Witness {
   /** The machine's time at the zero of monotonic time, read when the process started. */

@@ -38,6 +38,8 @@ export interface JobsOptions {
   /** For reads that may take long. Short ones do not wait for them. */
   readonly longRunner: () => Runner
   readonly clock: Clock
+  /** How far the clock may be ahead, in milliseconds. */
+  readonly aheadMs: () => number
   readonly events: JobEvents
   readonly warn: Warn
   readonly notifier: () => Notifier

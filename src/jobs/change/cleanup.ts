@@ -4,6 +4,7 @@ import { milliseconds } from '../../core/duration.ts'
 import { instantText } from '../../core/instant-text.ts'
 import { instant } from '../../core/instant.ts'
 import { checkOptions } from '../../core/names.ts'
+import { confirmedTime } from '../../core/clock-jumps.ts'
 import { InvalidOptionError } from '../../errors.ts'
 import { BULK_OPTIONS } from './bulk.ts'
 import type { Bulk, BulkContext, Changed } from './bulk.ts'
@@ -34,10 +35,10 @@ const COUNTED = 20_000
 export async function cleanUp(
   filter: CleanupFilter,
   options: Bulk,
-  context: BulkContext,
+  context: Pick<BulkContext, 'runner' | 'clock'> & { readonly aheadMs: () => number },
 ): Promise<Changed> {
   checkOptions('cleanup()', options, BULK_OPTIONS)
-  const params = cleanupParams(filter, context.clock.now())
+  const params = cleanupParams(filter, confirmedTime(context.clock.now(), context.aheadMs()))
   const { dryRun = false, onProgress, signal } = options
   const statement = dryRun ? countFinished : cleanUpFinished
   const bound = dryRun ? COUNTED : BATCH

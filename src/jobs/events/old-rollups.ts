@@ -10,14 +10,22 @@ const MINUTES_KEPT_FOR = 24 * 60 * MINUTE
 const HOURS_KEPT_FOR = 90 * 24 * 60 * MINUTE
 
 /** Adds the counts of whole minutes to the sums by minute, by hour and in total. Returns how many rows there were. */
-export async function addUpRollups(lane: Lane, clock: Clock, most: number): Promise<number> {
+export async function addUpRollups(
+  lane: Lane,
+  clock: Pick<Clock, 'now'>,
+  most: number,
+): Promise<number> {
   const ended = Math.floor((clock.now() - SUMMED_AFTER) / MINUTE) * MINUTE
   const [row] = await lane.run(sumRollups, { before: instantText(ended), most })
   return row?.summed ?? 0
 }
 
 /** Deletes sums by minute after a day and a bit, and by hour after 90 days. Returns how many. */
-export async function forgetRollups(lane: Lane, clock: Clock, most: number): Promise<number> {
+export async function forgetRollups(
+  lane: Lane,
+  clock: Pick<Clock, 'now'>,
+  most: number,
+): Promise<number> {
   const older = (age: number): string => instantText(clock.now() - age)
   const [minutes] = await lane.run(pruneRollupMinutes, { before: older(MINUTES_KEPT_FOR), most })
   const [hours] = await lane.run(pruneRollupHours, { before: older(HOURS_KEPT_FOR), most })

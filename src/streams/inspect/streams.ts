@@ -3,6 +3,7 @@ import { isId } from '../../core/id.ts'
 import type { Documents } from '../../core/json-text.ts'
 import { checkKey, checkName, checkOptions } from '../../core/names.ts'
 import type { PendingWork } from '../../core/pending-work.ts'
+import { confirmedTime } from '../../core/clock-jumps.ts'
 import type { Executor, Runner } from '../../database/connections/executor.ts'
 import { InvalidOptionError } from '../../errors.ts'
 import { listConsumers, listStreams } from './admin-statements.ts'
@@ -140,7 +141,8 @@ export function createStreams(parts: StreamsOptions): Streams {
     async trim(stream, options) {
       const { name } = sourceOf(stream)
       const lane = executor.lane('maintenance')
-      return trimStream(name, options, { runner: lane, now: executor.clock.now() })
+      const now = confirmedTime(executor.clock.now(), executor.aheadMs())
+      return trimStream(name, options, { runner: lane, now })
     },
     async list() {
       const rows = await runner().run(listStreams, {})

@@ -51,15 +51,23 @@ const PASSES_TO_RECORDS = 5
 const PASSES_TO_WINDOWS = 10
 
 export function createCleaner(options: CleanerOptions): Cleaner {
-  const { clock, lane, everyMs } = options
+  const { clock, everyMs } = options
+  // The clock may be ahead, by days if the worker started during a jump of the server's. So every
+  // statement gets a time that has certainly come.
+  const certain = { now: (): number => clock.now() - Math.ceil(options.aheadMs()) }
+  const lane: Lane = {
+    ...options.lane,
+    run: (statement, params) =>
+      options.lane.run(statement, { now: instantText(certain.now()), ...params }),
+  }
   const loop = createBackgroundLoop(clock, async () => {
     await pass().catch(options.onFailure)
     return everyMs
   })
   const trim = journalTrim(lane)
   const pruneLocks: Duty = (size) => forgetLocks(lane, size)
-  const sumRollups: Duty = (size) => addUpRollups(lane, clock, size)
-  const pruneRollups: Duty = (size) => forgetRollups(lane, clock, size)
+  const sumRollups: Duty = (size) => addUpRollups(lane, certain, size)
+  const pruneRollups: Duty = (size) => forgetRollups(lane, certain, size)
   const pruneLeftovers: Duty = createLeftoverPruning(lane)
   let passes = 0
   let hadRecords = false
@@ -115,8 +123,7 @@ export function createCleaner(options: CleanerOptions): Cleaner {
   }
 
   async function expire(size: number): Promise<number> {
-    // This clock may be ahead, and by the database's the job may still be claimed.
-    const now = instantText(clock.now() - Math.ceil(options.aheadMs()))
+    const now = instantText(certain.now())
     const expired = await lane.run(expiredJobs, { most: size, now })
     if (expired.length === 0) return 0
     const jobs = expired.map(({ job_id, options: stamped }) => ({

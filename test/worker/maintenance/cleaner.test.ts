@@ -5,6 +5,7 @@ import { executorOn } from '../../support/executor.ts'
 import { untilBlocked } from '../../support/blocked.ts'
 import { manualSetup, places } from '../../support/mill.ts'
 import { until } from '../../support/until.ts'
+import { cleanUp } from '../../../src/jobs/change/cleanup.ts'
 
 test('a cleaning step that fails stops no other, and is tried again with fewer rows', async () => {
   await using t = await manualSetup()
@@ -57,4 +58,38 @@ test('a worker claims while its cleaner waits for a lock of another session', as
   await until(() => runs === 2)
   await other.query('rollback')
   await until(async () => (await places(sql, schema)).finished === 2)
+})
+
+test('nothing is deleted by age until a jump of the clock is confirmed', async () => {
+  await using t = await manualSetup()
+  const { mill, sql, clock } = t
+  await mill.lock('report', { ttl: '5m' })
+  await mill.jobs.cancel((await mill.enqueue(defineJob('ended'))).id)
+  await mill.enqueue(defineJob('digest', { dedup: { key: 'k', throttle: '1h' } }))
+  await mill.queues.set('mail', { priority: 1 })
+  await sql.query(`insert into lock_waiters (name, holder, seen_at) values ('report', 'a', $1)`, [
+    new Date(clock.now()),
+  ])
+  const other = await manualSetup({ schema: t.schema })
+  await other.mill.enqueue(defineJob('counted'))
+  // Writes its counts.
+  await other.close()
+
+  const jumpMs = 100 * 86_400_000
+  other.clock.advance(jumpMs)
+  await using executor = await executorOn(t, other.clock)
+  const lane = executor.lane('maintenance')
+  const tables = ['locks', 'lock_waiters', 'finished', 'throttles', 'decisions', 'rollups']
+  async function tablesLeft(aheadMs: () => number): Promise<readonly string[]> {
+    const context = { clock: other.clock, aheadMs }
+    await createCleaner({ ...context, lane, everyMs: 0, onFailure: () => undefined }).sweep()
+    await cleanUp({ finishedBefore: '30d' }, {}, { ...context, runner: () => lane })
+    const left: string[] = []
+    for (const table of tables) {
+      if ((await sql.query(`select from ${table}`)).rows.length > 0) left.push(table)
+    }
+    return left
+  }
+  expect(await tablesLeft(() => jumpMs)).toEqual(tables)
+  expect(await tablesLeft(() => 0)).toEqual([])
 })
