@@ -1,25 +1,27 @@
+import { once } from 'node:events'
 import { Pool } from 'pg'
 import { expect, test } from 'vitest'
 import { defineJob } from '../../../src/index.ts'
-import { millrace } from '../../support/command-line.ts'
+import { startMillrace } from '../../support/command-line.ts'
 import { setup } from '../../support/mill.ts'
 import { proxyTo } from '../../support/proxy.ts'
 import { refusal } from '../../support/refusal.ts'
 import { orders, savedOffset, takeUntil } from '../../support/streams.ts'
 import { until } from '../../support/until.ts'
 
+// Other purposes would share any open connection, so for them all logins are refused.
+const UNSHARED = new Set(['millrace transaction', 'millrace listen', 'shop'])
+
 /** Two clients of one schema: `mill` behind a proxy that can refuse logins, and `direct`. */
 async function refusingSetup(code = '28000') {
   const direct = await setup()
-  const left = new Map<string, number>()
+  let outage = { name: '', left: 0 }
   const proxy = await proxyTo(direct.url, {
     refuse(startup) {
-      for (const [name, count] of left) {
-        if (count === 0 || !startup.includes(`${name}\0`)) continue
-        left.set(name, count - 1)
-        return refusal('authentication failed', code)
-      }
-      return undefined
+      if (outage.left === 0) return undefined
+      if (startup.includes(`${outage.name}\0`)) outage.left -= 1
+      else if (UNSHARED.has(outage.name)) return undefined
+      return refusal('authentication failed', code)
     },
   })
   const behind = await setup({ database: proxy.url, schema: direct.schema })
@@ -29,9 +31,9 @@ async function refusingSetup(code = '28000') {
     url: proxy.url,
     /** Resets all connections. Resolves when so many logins with this application name were refused. */
     async refuse(name: string, count = 2): Promise<void> {
-      left.set(name, count)
+      outage = { name, left: count }
       proxy.reset()
-      await until(() => left.get(name) === 0)
+      await until(() => outage.left === 0)
     },
     async [Symbol.asyncDispose]() {
       await behind.close()
@@ -42,9 +44,9 @@ async function refusingSetup(code = '28000') {
 }
 
 test.each([
-  ['read events', '28000'],
-  ['sequence', '28P01'],
-  ['transaction', '08P01'],
+  ['sequence', '28000'],
+  ['sequence', '08P01'],
+  ['transaction', '28P01'],
 ])('a consumer continues after logins for "%s" were refused with %s', async (purpose, code) => {
   await using t = await refusingSetup(code)
   const seen: number[] = []
@@ -86,7 +88,7 @@ test('a subscription takes its name after refused logins', async () => {
 test('the wait for an offset continues after refused logins', async () => {
   await using t = await refusingSetup()
   const published = await t.direct.publish(orders, { n: 1 })
-  const refused = t.refuse('millrace read')
+  const refused = t.refuse('millrace maintenance')
   expect(await t.mill.streams.offset(orders, published)).toBe(1)
   await refused
 })
@@ -120,6 +122,12 @@ test('the wait for a lock continues after a refused login', async () => {
 test('lock() rejects at once if its first login is refused', async () => {
   await using t = await refusingSetup()
   const refused = t.refuse('millrace lock', 1)
+  // Lets the client find out that its connections are gone.
+  await until(() =>
+    expect(t.mill.locks.list())
+      .rejects.toThrow('28000')
+      .then(() => true),
+  )
   await expect(t.mill.lock('report', { ttl: '1h' })).rejects.toMatchObject({ sqlstate: '28000' })
   await refused
 })
@@ -148,8 +156,11 @@ test('the wait for a job continues after refused logins', async () => {
 test('streams follow continues after a refused login', async () => {
   await using t = await refusingSetup()
   await t.direct.streams.offset(orders, await t.direct.publish(orders, { n: 1 }))
-  const refused = t.refuse('millrace read', 1)
-  const words = ['streams', 'follow', 'orders', '--after', '0', '--limit', '1']
-  expect(await millrace([...words, '-d', t.url, '-s', t.schema])).toMatchObject({ code: 0 })
-  await refused
+  const words = ['streams', 'follow', 'orders', '--after', '0', '--limit', '2']
+  const child = startMillrace([...words, '-d', t.url, '-s', t.schema])
+  const exited = once(child, 'exit')
+  await once(child.stdout, 'data')
+  await t.refuse('millrace read', 1)
+  await t.direct.streams.offset(orders, await t.direct.publish(orders, { n: 2 }))
+  expect(await exited).toEqual([0, null])
 })
