@@ -159,7 +159,7 @@ export class Client implements Mill {
     const beside = (): Lane => lane(this.#notifier.isMade ? 'maintenance' : 'enqueue')
     this.#outlets = createEventOutlets({ clock, events, lane: beside, ...settings })
     this.outboxes = createOutboxes({ runner, hintUntil })
-    this.queues = createQueues({ runner, queueSettings })
+    this.queues = createQueues({ runner, queueSettings, warn })
     this.workers = createWorkers({ runner, clock })
     this.decisions = createDecisions({ runner })
     this.health = createHealth({ executor: statements, runner: longRunner })

@@ -6,6 +6,7 @@ import { createNotify } from './channels/notify.ts'
 import type { MessageProducer } from './core/message-producer.ts'
 import { createPendingWork } from './core/pending-work.ts'
 import type { JobTracing } from './core/tracing.ts'
+import { createWarn } from './core/warn.ts'
 import { prepareJob } from './jobs/enqueue/new-job.ts'
 import type { NewJob } from './jobs/enqueue/new-job.ts'
 import type { Enqueuer } from './jobs/enqueue/enqueuer.ts'
@@ -58,8 +59,9 @@ export interface ProducersOptions {
 export function createProducers(options: ProducersOptions): Producers {
   const { executor, enqueuer, queueSettings: queues, maxPayload, tracing } = options
   const { now } = executor.clock
+  const warn = createWarn(executor)
   const preparing = createPendingWork()
-  const sender = createSender({ ...options, queues, preparing: preparing.track })
+  const sender = createSender({ ...options, queues, warn, preparing: preparing.track })
   const signalling = { clock: executor.clock, maxPayload, hintUntil: options.hintUntil }
   const signal = createSendSignal({
     ...signalling,
@@ -69,7 +71,7 @@ export function createProducers(options: ProducersOptions): Producers {
 
   function jobsTo(one: Destination['one'], many: Destination['many']): JobProducer {
     const writes = tracing === undefined ? { one, many } : traceWrites(tracing, { one, many })
-    return createProducer({ now, maxPayload, queues, preparing: preparing.track, ...writes })
+    return createProducer({ now, maxPayload, queues, warn, preparing: preparing.track, ...writes })
   }
 
   function producerOn(
@@ -110,7 +112,7 @@ export function createProducers(options: ProducersOptions): Producers {
       ),
     forRuns: {
       prepareJob: (kind, input, given) =>
-        prepareJob(kind, input, { options: given, now: now(), maxPayload, queues }),
+        prepareJob(kind, input, { options: given, now: now(), maxPayload, queues, warn }),
       tracing,
       starters: enqueuer.starters,
       writeJob: enqueuer.enqueueOn,

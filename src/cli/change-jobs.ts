@@ -74,7 +74,7 @@ function exitCodeFor(
 
 function chosenJobs(ids: readonly string[], given: ChangeGiven): Ids | JobFilter {
   const filter = filterOf(given)
-  const isFiltered = Object.values(filter).some((value) => value !== undefined)
+  const isFiltered = Object.keys(filter).length > 0
   if (ids.length > 0 && isFiltered) {
     throw new InvalidOptionError('ids', ids, 'give either ids, or options like --kind, not both.')
   }

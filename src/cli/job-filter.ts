@@ -2,6 +2,7 @@ import type { Command } from 'commander'
 import type { ErrorKey, JobFilter, JobState, Waiting } from '../index.ts'
 import { InvalidOptionError } from '../errors.ts'
 import { collectValues, instantOption } from './values.ts'
+import { warnOfRepeats } from './option-warnings.ts'
 
 /** The options that choose jobs. All commands that take a filter have them. */
 export interface FilterGiven {
@@ -21,7 +22,7 @@ export interface FilterGiven {
 }
 
 export function addFilterOptions(command: Command): Command {
-  return command
+  command
     .option('-k, --kind <name>', 'only this kind; repeat it for several', collectValues)
     .option('-q, --queue <name>', 'only this queue; repeat it for several', collectValues)
     .option(
@@ -43,10 +44,11 @@ export function addFilterOptions(command: Command): Command {
     .option('--parent <id>', 'only the child jobs of this workflow')
     .option('--text <text>', 'only jobs with this text in their input')
     .option('--error <error>', ERROR_HELP)
+  return warnOfRepeats(command)
 }
 
 export function filterOf(given: FilterGiven): JobFilter {
-  return {
+  const filter: JobFilter = {
     kind: given.kind,
     queue: given.queue,
     state: given.state?.map(stateOf),
@@ -61,6 +63,7 @@ export function filterOf(given: FilterGiven): JobFilter {
     text: given.text,
     error: errorOf(given.error),
   }
+  return Object.fromEntries(Object.entries(filter).filter(([, value]) => value !== undefined))
 }
 
 export const ERROR_HELP: string =

@@ -5,11 +5,26 @@ import { InvalidOptionError } from '../errors.ts'
 /** Reads a time. A date alone means its beginning in UTC. */
 export function instantOption(option: string, text: string): Date {
   const instant = new Date(text)
-  if (ISO.test(text) && !Number.isNaN(instant.getTime())) return instant
+  if (ISO.test(text) && !Number.isNaN(instant.getTime())) {
+    // `Date` reads February 31 as a day in March.
+    const day = text.slice(0, 10)
+    if (new Date(day).toISOString().startsWith(day)) return instant
+    throw new InvalidOptionError(option, text, 'the month has no such day. Correct the date.')
+  }
   throw new InvalidOptionError(
     option,
     text,
     'give a time with its zone, like 2030-01-31T12:00:00Z.',
+  )
+}
+
+/** Reads where to listen. Node would take an empty address for all interfaces. */
+export function hostOption(text: string): string {
+  if (text !== '') return text
+  throw new InvalidOptionError(
+    '--host',
+    text,
+    'give an address: 127.0.0.1, or 0.0.0.0 for all interfaces.',
   )
 }
 

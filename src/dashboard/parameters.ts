@@ -105,8 +105,13 @@ function createParameters(values: ReadonlyMap<string, unknown>): Parameters {
       const value = text(name)
       if (value === undefined) return undefined
       const time = new Date(value)
-      if (TIME.test(value) && !Number.isNaN(time.getTime())) return time
-      throw new InvalidOptionError(name, value, 'give a time as 2030-01-31T12:00:00Z.')
+      if (!TIME.test(value) || Number.isNaN(time.getTime())) {
+        throw new InvalidOptionError(name, value, 'give a time as 2030-01-31T12:00:00Z.')
+      }
+      // `Date` reads February 31 as a day in March.
+      const day = value.slice(0, 10)
+      if (new Date(day).toISOString().startsWith(day)) return time
+      throw new InvalidOptionError(name, value, 'the month has no such day. Correct the date.')
     },
     oneOf(name, known) {
       const value = text(name)

@@ -1,6 +1,7 @@
 import { milliseconds } from '../core/duration.ts'
 import type { Duration } from '../core/duration.ts'
 import { InvalidOptionError } from '../errors.ts'
+import { queueCapsOf } from '../worker/claim/queues/served-queues.ts'
 
 const DEFAULT_TARGET = 300_000
 
@@ -21,5 +22,7 @@ export function readTargets(
       milliseconds(`targets.${queue}`, target),
     ]),
   )
-  return (queue) => known.get(queue) ?? DEFAULT_TARGET
+  // Names and patterns apply as in the limits of a worker.
+  const byPattern = queueCapsOf(known)
+  return (queue) => known.get(queue) ?? byPattern.get(queue) ?? DEFAULT_TARGET
 }

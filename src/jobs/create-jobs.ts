@@ -31,6 +31,7 @@ import { readStats } from './inspect/stats.ts'
 import { listOfSteps } from './inspect/steps.ts'
 import type { JobTexts } from './inspect/text-records.ts'
 import type { WaitOptions } from './inspect/wait.ts'
+import { warnOfFilter } from './inspect/filter.ts'
 import type { Jobs } from './jobs.ts'
 
 export interface JobsOptions {
@@ -88,9 +89,12 @@ export function createJobs(options: JobsOptions): JobsParts {
     filter: JobFilter<K> = {},
     settings: JobListOptions | SummaryListOptions = {},
   ): SearchListing<JobSummary<K>> {
-    return settings.bodies === false
-      ? searcher.summaries(filter, settings)
-      : searcher.list(filter, settings)
+    const listing =
+      settings.bodies === false
+        ? searcher.summaries(filter, settings)
+        : searcher.list(filter, settings)
+    warnOfFilter(filter, options.warn)
+    return listing
   }
 
   function wait(id: string, settings?: WaitOptions): Promise<FinishedJob>
@@ -116,8 +120,11 @@ export function createJobs(options: JobsOptions): JobsParts {
     wait,
     list,
     signal: options.sendSignal,
-    dead: (filter = {}, settings = {}) =>
-      listOfDead(filter, settings, { clock, runner: longRunner }),
+    dead(filter = {}, settings = {}) {
+      const listing = listOfDead(filter, settings, { clock, runner: longRunner })
+      warnOfFilter(filter, options.warn)
+      return listing
+    },
     failures: async (settings = {}) => readFailures(settings, longRunner(), clock),
     journal: (id, settings = {}) => inspector.journal(id, settings),
     steps: (id, settings = {}) => listOfSteps(id, settings, options),

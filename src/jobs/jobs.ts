@@ -114,8 +114,8 @@ export interface Jobs extends SignalSender<Ids | Omit<JobFilter, 'kind'>> {
    * ended or were asked to.
    *
    * Jobs are changed 500 at a time. With `within` the call ends after that time, and `next` is the
-   * `cursor` to go on from. An empty filter is an error. Throws `DatabaseError` if another
-   * transaction has held one of the jobs for five seconds.
+   * `cursor` to go on from. An empty filter or a blank `text` is an error. Throws `DatabaseError` if
+   * another transaction has held one of the jobs for five seconds.
    *
    * @example
    * await mill.jobs.cancel(id, { by: 'ada', why: 'the order was withdrawn' })

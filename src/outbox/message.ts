@@ -1,9 +1,11 @@
 import type { OutboxDefinition, SendOptions } from '../core/message-producer.ts'
 import { checkKey, checkOptions } from '../core/names.ts'
+import type { Warn } from '../core/warn.ts'
 import type { NewJob } from '../jobs/enqueue/new-job.ts'
 import { prepareJob, newJobRow } from '../jobs/enqueue/new-job.ts'
 import type { KnownDefaults } from '../jobs/define/queue-defaults.ts'
 import { joinOptions } from '../jobs/define/trace-context.ts'
+import { definitionOf } from '../jobs/define/definition.ts'
 import { outboxSource } from './outbox.ts'
 import type { MessageRow } from './send-statements.ts'
 
@@ -19,6 +21,7 @@ export interface MessageContext {
   readonly now: number
   readonly maxPayload: number
   readonly queues: KnownDefaults
+  readonly warn: Warn
 }
 
 /**
@@ -34,6 +37,11 @@ export function prepareMessage(
   checkOptions('send()', given.options, ['key', 'delay'])
   const { key, delay } = given.options
   if (key !== undefined) checkKey('key', key)
+  else if (halts && definitionOf(kind).dedup === null) {
+    context.warn(
+      `onDead: 'halt' of outbox "${kind.name}" has no effect on a message without a key. Pass a key to defineOutbox() or send().`,
+    )
+  }
   const job = prepareJob(kind, given.message, { ...context, options: { dedup: key, delay } })
   return job instanceof Promise ? job.then(message) : message(job)
 

@@ -1,6 +1,7 @@
 import type { MessageProducer, OutboxDefinition, Sent } from '../core/message-producer.ts'
 import type { PendingWork } from '../core/pending-work.ts'
 import type { JobTracing } from '../core/tracing.ts'
+import type { Warn } from '../core/warn.ts'
 import { createBatcher } from '../database/connections/batcher.ts'
 import type { Executor, Runner } from '../database/connections/executor.ts'
 import { withRetries } from '../database/connections/with-retries.ts'
@@ -37,6 +38,7 @@ export interface SenderOptions {
   readonly executor: Executor
   readonly enqueuer: Enqueuer
   readonly queues: KnownDefaults
+  readonly warn: Warn
   readonly maxPayload: number
   readonly hintUntil: () => string
   /** Tracks messages that are still being checked, or wait for the settings of their queue. */
@@ -91,7 +93,7 @@ export function createSender(options: SenderOptions): Sender {
             writeTraced(tracing, message.job, (job) => send({ ...message, job }))
     return {
       async send(outbox: OutboxDefinition, message, given = {}) {
-        const context = { now: clock.now(), maxPayload, queues }
+        const context = { now: clock.now(), maxPayload, queues, warn: options.warn }
         const prepared = prepareMessage(outbox, { message, options: given }, context)
         // Awaited only if it is a promise, so that calls of the same tick stay in order and go
         // together.

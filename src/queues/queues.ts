@@ -1,4 +1,5 @@
 import { checkName, checkOptions } from '../core/names.ts'
+import type { Warn } from '../core/warn.ts'
 import type { Runner } from '../database/connections/executor.ts'
 import { decisionParams } from '../journal/decisions.ts'
 import type { DecisionOptions } from '../journal/decisions.ts'
@@ -9,6 +10,7 @@ import { summaryOf } from '../jobs/inspect/records.ts'
 import { InvalidOptionError } from '../errors.ts'
 import type { QueueSettings } from './queue-settings.ts'
 import { listQueues, nextJobs, pauseQueue, resumeQueue, setQueueDefaults } from './statements.ts'
+import { looksLikePattern, refusePausePattern } from './wildcards.ts'
 
 /** A queue, and whether it is paused. */
 export interface QueueRecord {
@@ -51,7 +53,8 @@ export interface Queues {
   next(queue: string, options?: NextOptions): Promise<readonly NextJob[]>
   /**
    * Pauses a queue. Within a second no worker takes jobs from it any more. Running jobs continue, and
-   * you can still enqueue. Pausing a paused queue changes nothing.
+   * you can still enqueue. Pausing a paused queue changes nothing. Throws `InvalidOptionError` for a
+   * pattern such as `'*'`.
    *
    * @example
    * await mill.queues.pause('mail', { by: 'ada', why: 'the provider is down' })
@@ -81,9 +84,18 @@ export interface Queues {
 export interface QueuesOptions {
   readonly runner: () => Runner
   readonly queueSettings: QueueSettings
+  readonly warn: Warn
 }
 
-export function createQueues({ runner, queueSettings }: QueuesOptions): Queues {
+export function createQueues({ runner, queueSettings, warn }: QueuesOptions): Queues {
+  async function checkWildcard(method: keyof Queues, queue: string): Promise<void> {
+    if (!(await looksLikePattern(runner(), queue))) return
+    if (method === 'pause') await refusePausePattern(runner(), queue)
+    warn(
+      `* is not a wildcard in queues.${method}(): it applies only to a queue named "${queue}". Pass each queue by its name.`,
+    )
+  }
+
   return {
     async list() {
       const rows = await runner().run(listQueues, {})
@@ -99,24 +111,27 @@ export function createQueues({ runner, queueSettings }: QueuesOptions): Queues {
     async next(queue, options = {}) {
       checkOptions('next()', options, ['limit'])
       const most = limitOf(options.limit)
-      const rows = await runner().run(nextJobs, { queue: checkName('queue', queue), most })
+      await checkWildcard('next', checkName('queue', queue))
+      const rows = await runner().run(nextJobs, { queue, most })
       return rows.map(summaryOf).filter(isPending)
     },
     async pause(queue: string, ...rest: unknown[]) {
       const decision = decisionParams('pause()', rest)
-      await runner().run(pauseQueue, { queue: checkName('queue', queue), ...decision })
+      await checkWildcard('pause', checkName('queue', queue))
+      await runner().run(pauseQueue, { queue, ...decision })
       await queueSettings.readChange(runner())
     },
     async resume(queue: string, ...rest: unknown[]) {
       const decision = decisionParams('resume()', rest)
-      await runner().run(resumeQueue, { queue: checkName('queue', queue), ...decision })
+      await checkWildcard('resume', checkName('queue', queue))
+      await runner().run(resumeQueue, { queue, ...decision })
       await queueSettings.readChange(runner())
     },
     async set(queue: string, defaults: QueueDefaults, ...rest: unknown[]) {
       const decision = decisionParams('queues.set()', rest)
       const text = encodeDefaults(defaults)
-      const name = checkName('queue', queue)
-      await runner().run(setQueueDefaults, { queue: name, defaults: text, ...decision })
+      await checkWildcard('set', checkName('queue', queue))
+      await runner().run(setQueueDefaults, { queue, defaults: text, ...decision })
       await queueSettings.readChange(runner())
     },
   }

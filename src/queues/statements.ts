@@ -150,3 +150,15 @@ with changed as (
 ${decided('set-queue', { name: 'queue', changed: 'changed' })},
 ${ANNOUNCED}`,
 )
+
+// Settings do not count: earlier releases stored them for patterns too.
+export const queueInUse: Statement<Named, { readonly is_used: boolean }> = statement(
+  'queue_in_use',
+  `
+select coalesce(
+  (select true from millrace.ready r where r.queue = $queue::text limit 1),
+  (select true from millrace.leases l where l.queue = $queue::text limit 1),
+  (select true from millrace.workers w where w.queues -> replace($queue::text, '*', '[*]') is not null limit 1),
+  false
+) as is_used`,
+)

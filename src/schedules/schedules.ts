@@ -1,5 +1,6 @@
 import { arrayText } from '../core/array-text.ts'
 import { checkName, checkOptions } from '../core/names.ts'
+import { createWarn } from '../core/warn.ts'
 import { decisionParams } from '../journal/decisions.ts'
 import type { DecisionOptions } from '../journal/decisions.ts'
 import { InvalidOptionError } from '../errors.ts'
@@ -20,6 +21,7 @@ import type { ScheduleRow } from './statements.ts'
 import { boundaryAfter } from './time/timing.ts'
 import type { JobSummary } from '../jobs/inspect/list-options.ts'
 import { summaryOf } from '../jobs/inspect/records.ts'
+import { warnOfUndefined } from '../jobs/inspect/filter.ts'
 import { lastFiredJobs } from './overview-statements.ts'
 
 // A schedule enqueues a job again and again. It is a row that says when it is due next. Any worker
@@ -100,7 +102,7 @@ export interface ScheduleOverview extends ScheduleRecord {
 
 /** Options of `mill.schedules.prune`. */
 export interface PruneOptions {
-  /** Only schedules whose names begin with this text. Default: all. */
+  /** Only schedules whose names begin with this text, which must not be empty. Default: all. */
   prefix?: string | undefined
   /** Removes nothing, and returns the names only. Default false. */
   dryRun?: boolean | undefined
@@ -116,6 +118,7 @@ export type SchedulesOptions = Registering & Omit<Firing, 'kinds'>
 
 export function createSchedules(options: SchedulesOptions): SchedulesParts {
   const { executor, runner } = options
+  const warn = createWarn(executor)
   // Kinds that this client has registered schedules for. `runNow` needs their merge functions.
   const kinds = new Map<string, JobKind>()
 
@@ -142,6 +145,12 @@ export function createSchedules(options: SchedulesOptions): SchedulesParts {
   return {
     async schedule(name, given) {
       const registration = await prepareSchedule(name, given, options)
+      const { skipsOverlap, catchUp } = registration.settings
+      if (skipsOverlap && catchUp > 1) {
+        warn(
+          `catchUp of schedule "${name}" has no effect: with overlap: 'skip' only the latest missed time gets a job.`,
+        )
+      }
       kinds.set(given.kind.name, given.kind)
       return recordOf(await register(registration, options))
     },
@@ -175,6 +184,9 @@ export function createSchedules(options: SchedulesOptions): SchedulesParts {
       },
       async prune(declared, given = {}) {
         const { dryRun, ...which } = readPrune(declared, given)
+        if ('prefix' in given) warnOfUndefined({ prefix: given.prefix }, warn)
+        if (which.prefix.endsWith('*'))
+          warn('* is not a wildcard in the prefix of prune(). Leave it out.')
         const removed = dryRun
           ? await runner().run(undeclaredSchedules, which)
           : await runner().run(pruneSchedules, which)
@@ -215,6 +227,13 @@ function readPrune(
   const { prefix = '', dryRun = false } = options
   if (typeof prefix !== 'string' || prefix.includes('\u0000')) {
     throw new InvalidOptionError('prefix', prefix, 'give the text that the names begin with.')
+  }
+  if (options.prefix === '') {
+    throw new InvalidOptionError(
+      'prefix',
+      prefix,
+      'it is empty, so it matches the schedules of every application. Pass a prefix, or leave it out for all.',
+    )
   }
   // A string is iterable too: its letters would count as names, and all schedules would be removed.
   if (typeof declared === 'string') {

@@ -7,9 +7,10 @@ import { printChanged, progressOn } from '../change-jobs.ts'
 import { DONE } from '../exit-code.ts'
 import { runWithMill } from '../run-command.ts'
 import { instantOption } from '../values.ts'
+import { warnOfRepeats } from '../option-warnings.ts'
 
 export function addCleanupCommand(program: Command): void {
-  program
+  const cleanup = program
     .command('cleanup')
     .description('delete the records of ended jobs, even if their option keep says otherwise')
     .addOption(
@@ -32,6 +33,7 @@ export function addCleanupCommand(program: Command): void {
         return DONE
       })
     })
+  warnOfRepeats(cleanup)
 }
 
 const SEARCH = `
@@ -48,9 +50,13 @@ interface CleanupGiven {
 }
 
 function filterOf({ olderThan, finishedBefore, kind, state }: CleanupGiven): CleanupFilter {
-  if (olderThan !== undefined) return { finishedBefore: duration(olderThan), kind, state }
+  const only = {
+    ...(kind === undefined ? {} : { kind }),
+    ...(state === undefined ? {} : { state }),
+  }
+  if (olderThan !== undefined) return { finishedBefore: duration(olderThan), ...only }
   if (finishedBefore !== undefined) {
-    return { finishedBefore: instantOption('--finished-before', finishedBefore), kind, state }
+    return { finishedBefore: instantOption('--finished-before', finishedBefore), ...only }
   }
   throw new InvalidOptionError('--older-than', olderThan, 'say which records: --older-than 30d.')
 }

@@ -2,7 +2,8 @@ import type { Command } from 'commander'
 import { open } from '../../index.ts'
 import { requireExistingDatabase } from '../config.ts'
 import { runCommand } from '../run-command.ts'
-import { countOption } from '../values.ts'
+import { countOption, hostOption } from '../values.ts'
+import { warnIfGiven } from '../option-warnings.ts'
 
 export function addDashboardCommand(program: Command): void {
   program
@@ -23,10 +24,12 @@ export function addDashboardCommand(program: Command): void {
         const { servePage, serveSettings } = await import('../dashboard/serve.ts')
         const settings = serveSettings({
           ...given,
+          host: hostOption(given.host),
           port: given.port === undefined ? undefined : countOption('--port', given.port, 0),
           password: process.env['MILLRACE_DASHBOARD_PASSWORD'],
         })
         if (given.demo === true) {
+          warnIfGiven(command, 'database', 'with --demo')
           const { openShop } = await import('../shop/open-shop.ts')
           output.remark('Inventing a shop. This takes some seconds.')
           await using shop = await openShop()

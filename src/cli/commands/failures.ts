@@ -14,9 +14,10 @@ import { table } from '../output.ts'
 import type { Output } from '../output.ts'
 import { runReading } from '../run-command.ts'
 import { collectValues, countOption } from '../values.ts'
+import { warnOfRepeats } from '../option-warnings.ts'
 
 export function addFailureCommands(group: Command): void {
-  group
+  const failuresCommand = group
     .command('failures')
     .description('group the failures of the last hour by kind and error')
     .option('--last <duration>', 'how far back to look', '1h')
@@ -25,6 +26,7 @@ export function addFailureCommands(group: Command): void {
       const options = { last: duration(given.last), kind: given.kind }
       return runReading(command, (mill, { output }) => failures(mill, output, options))
     })
+  warnOfRepeats(failuresCommand)
   group
     .command('dead')
     .description('list dead jobs, the newest death first')

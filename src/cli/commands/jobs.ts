@@ -11,6 +11,7 @@ import type { Output } from '../output.ts'
 import { runReading } from '../run-command.ts'
 import { openStepsText } from '../step-text.ts'
 import { countOption } from '../values.ts'
+import { warnIfGiven } from '../option-warnings.ts'
 import { addCancelCommand } from './cancel.ts'
 import { addCopyCommand } from './copy.ts'
 import { addExplainCommand } from './explain.ts'
@@ -38,6 +39,10 @@ export function addJobsCommands(program: Command): void {
     .addHelpText('after', SEARCHES)
     .action((given: ListGiven, command: Command) => {
       const query = queryOf(given)
+      if (query.isAll) {
+        warnIfGiven(command, 'limit', 'with --all')
+        warnIfGiven(command, 'within', 'with --all')
+      }
       return runReading(command, (mill, { output }) => list(mill, output, query))
     })
   group

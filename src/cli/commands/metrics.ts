@@ -7,7 +7,8 @@ import { DONE } from '../exit-code.ts'
 import type { ExitCode } from '../exit-code.ts'
 import type { Output } from '../output.ts'
 import { runReading } from '../run-command.ts'
-import { countOption } from '../values.ts'
+import { countOption, hostOption } from '../values.ts'
+import { warnIfGiven } from '../option-warnings.ts'
 
 export function addMetricsCommand(program: Command): void {
   program
@@ -16,7 +17,8 @@ export function addMetricsCommand(program: Command): void {
     .option('--port <number>', 'serve them on this port, for example 9464')
     .option('--host <address>', 'where to listen', '127.0.0.1')
     .action((given: MetricsGiven, command: Command) => {
-      const { host } = given
+      if (given.port === undefined) warnIfGiven(command, 'host', 'without --port')
+      const host = given.port === undefined ? given.host : hostOption(given.host)
       const port = given.port === undefined ? undefined : countOption('--port', given.port, 0)
       return runReading(command, (mill, { output }) =>
         port === undefined ? print(mill, output) : serve(mill, { host, port }, output),

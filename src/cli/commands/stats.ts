@@ -9,6 +9,7 @@ import type { Output } from '../output.ts'
 import { runReading } from '../run-command.ts'
 import { statsText } from '../stats-text.ts'
 import { withReconnects } from '../reconnect.ts'
+import { warnIfGiven } from '../option-warnings.ts'
 
 export function addStatsCommand(program: Command): void {
   program
@@ -19,6 +20,8 @@ export function addStatsCommand(program: Command): void {
     .option('--attention', 'list only what needs attention; exits with 1 if there is anything')
     .action((given: StatsGiven, command: Command) => {
       const everyMs = duration(given.every)
+      if (given.attention === true) warnIfGiven(command, 'watch', 'with --attention')
+      if (given.watch !== true) warnIfGiven(command, 'every', 'without --watch')
       return runReading(command, (mill, { output }) => {
         if (given.attention === true) return showAttention(mill, output)
         return given.watch === true ? watch(mill, output, everyMs) : show(mill, output)

@@ -9,6 +9,7 @@ import type { Output } from '../output.ts'
 import { runWithMill } from '../run-command.ts'
 import { collectValues, countOption } from '../values.ts'
 import { importWork } from '../work-module.ts'
+import { warnIfGiven } from '../option-warnings.ts'
 
 export function addWorkCommand(program: Command): void {
   program
@@ -30,6 +31,9 @@ export function addWorkCommand(program: Command): void {
       ).env('MILLRACE_ENVIRONMENT'),
     )
     .action((path: string, given: WorkGiven, command: Command) => {
+      for (const option of ['concurrency', 'grace', 'poll', 'environment'] as const) {
+        if (given[option] === '') warnIfGiven(command, option, 'with an empty value')
+      }
       const job = { path, options: workerOptions(given) }
       // `MILLRACE_ENVIRONMENT=` sets an empty text, which means none.
       const environment = given.environment || undefined

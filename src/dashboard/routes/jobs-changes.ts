@@ -86,7 +86,16 @@ async function which(call: Call, board: Board): Promise<readonly string[] | JobF
   }
   if (members === undefined) return ids ?? []
   members.only(...FILTER_MEMBERS, ...BODY_MEMBERS)
-  return jobsWanted({ ...call, parameters: members }, board)
+  for (const [name, value] of Object.entries(parameters.object('filter') ?? {})) {
+    if (value !== null) continue
+    throw new InvalidOptionError(
+      name,
+      value,
+      'it would match every job. Pass a value, or leave it out.',
+    )
+  }
+  const filter = await jobsWanted({ ...call, parameters: members }, board)
+  return Object.fromEntries(Object.entries(filter).filter(([, value]) => value !== undefined))
 }
 
 function priorityOf(parameters: Parameters): Priority | undefined {

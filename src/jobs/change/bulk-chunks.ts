@@ -1,17 +1,9 @@
 import type { Clock } from '../../core/clock.ts'
 import { isId } from '../../core/id.ts'
-import { checkOptions } from '../../core/names.ts'
 import type { Runner } from '../../database/connections/executor.ts'
 import { InvalidOptionError } from '../../errors.ts'
 import { matchingChildren, matchingJobs, matchingKeyed } from './bulk-statements.ts'
-import {
-  ALL_IDS,
-  boundOf,
-  filterParams,
-  FILTER_OPTIONS,
-  isKeyed,
-  statesOf,
-} from '../inspect/filter.ts'
+import { ALL_IDS, boundOf, filterParams, isKeyed, statesOf } from '../inspect/filter.ts'
 import type { JobFilter } from '../inspect/list-options.ts'
 import { keyOf } from '../inspect/listing.ts'
 import type { JobState } from '../job.ts'
@@ -131,9 +123,17 @@ export function idsText(ids: Iterable<string>): string {
   return `{${[...ids].join(',')}}`
 }
 
-/** Refuses a filter without any restriction, which would match every job. It may come from variables that are undefined. */
+/** Refuses a filter that matches more than the caller meant, as when it comes from variables that are not set. */
 export function restricted(filter: JobFilter): JobFilter {
-  checkOptions('filter', filter, FILTER_OPTIONS)
+  // Checks the caller's own values, before defaults replace a null.
+  const { text } = filterParams(filter)
+  if (text?.trim() === '') {
+    throw new InvalidOptionError(
+      'text',
+      text,
+      'it is blank, so it could match every job. Pass a part of the input, or leave it out.',
+    )
+  }
   if (Object.values(filter).some((value) => value !== undefined)) return filter
   throw new InvalidOptionError(
     'filter',

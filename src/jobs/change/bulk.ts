@@ -5,13 +5,23 @@ import type { Duration } from '../../core/duration.ts'
 import { saidText } from '../../core/said-text.ts'
 import { createStepTime } from '../../core/step-time.ts'
 import { wait } from '../../core/wait.ts'
+import type { Warn } from '../../core/warn.ts'
 import type { Runner } from '../../database/connections/executor.ts'
 import { DatabaseError } from '../../errors.ts'
-import { CHUNK, idChunks, idsText, matchingChunks, startKey, startOf } from './bulk-chunks.ts'
+import {
+  CHUNK,
+  idChunks,
+  idsText,
+  matchingChunks,
+  restricted,
+  startKey,
+  startOf,
+} from './bulk-chunks.ts'
 import type { Chunk } from './bulk-chunks.ts'
 import { placesOfJobs } from './bulk-statements.ts'
 import type { Cursor, JobFilter } from '../inspect/list-options.ts'
 import { cursorOf } from '../inspect/listing.ts'
+import { warnOfFilter, warnOfUndefined } from '../inspect/filter.ts'
 import type { JobState } from '../job.ts'
 
 /** An id, or several. */
@@ -75,6 +85,7 @@ export interface ChangedStep extends Changed {
 export interface BulkContext {
   readonly runner: () => Runner
   readonly clock: Clock
+  readonly warn: Warn
   readonly events?: JobEvents | undefined
   /** Jobs due until then are announced by a notification; `-infinity`: none are. */
   readonly hintUntil: () => string
@@ -108,6 +119,10 @@ export async function changeJobs(
     within === undefined ? Infinity : milliseconds('within', within),
   )
   const start = startOf(options.cursor, clock)
+  if (!isIds(which)) {
+    warnOfFilter(restricted(which), context.warn)
+    warnOfUndefined(which, context.warn)
+  }
   const chunks = isIds(which)
     ? idChunks(which, states, start)
     : matchingChunks(which, states, {

@@ -11,6 +11,7 @@ import type { Bulk, BulkContext, Changed } from './bulk.ts'
 import { cleanUpFinished, countFinished } from './cleanup-statements.ts'
 import type { CleanupParams, CleanupRow } from './cleanup-statements.ts'
 import type { JobKind } from '../define/kind.ts'
+import { kindOption, warnOfFilter, warnOfUndefined } from '../inspect/filter.ts'
 
 /** Which records of ended jobs to delete. */
 export interface CleanupFilter {
@@ -35,10 +36,12 @@ const COUNTED = 20_000
 export async function cleanUp(
   filter: CleanupFilter,
   options: Bulk,
-  context: Pick<BulkContext, 'runner' | 'clock'> & { readonly aheadMs: () => number },
+  context: Pick<BulkContext, 'runner' | 'clock' | 'warn'> & { readonly aheadMs: () => number },
 ): Promise<Changed> {
   checkOptions('cleanup()', options, BULK_OPTIONS)
   const params = cleanupParams(filter, confirmedTime(context.clock.now(), context.aheadMs()))
+  warnOfFilter({ kind: filter.kind }, context.warn)
+  warnOfUndefined(filter, context.warn)
   const { dryRun = false, onProgress, signal } = options
   const statement = dryRun ? countFinished : cleanUpFinished
   const bound = dryRun ? COUNTED : BATCH
@@ -84,6 +87,6 @@ function cleanupParams(
   return {
     states: arrayText(state === undefined ? ENDS : [state]),
     before: instantText(before),
-    kind: kind === undefined ? null : typeof kind === 'string' ? kind : kind.name,
+    kind: kind === undefined ? null : kindOption(kind),
   }
 }

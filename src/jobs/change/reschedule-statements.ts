@@ -15,11 +15,17 @@ export type RescheduleParams = {
   readonly hint_until: string
 }
 
+interface RescheduledRow {
+  readonly job_id: string
+  readonly reason: string | null
+  readonly expires_first: boolean | null
+}
+
 // Changes pending jobs only. A claim that began earlier skips the changed row and takes it next time. The priority in `jobs`
 // changes as well, so that a later retry keeps it. A job that waits for the end of a run of its key no longer waits when
 // it gets a time. A message that waits behind another of its key keeps its place; the new time counts when it is next.
 // A suspended workflow keeps its time, which is that of its steps.
-export const rescheduleJobs: Statement<RescheduleParams, { job_id: string }> = statement(
+export const rescheduleJobs: Statement<RescheduleParams, RescheduledRow> = statement(
   'reschedule_jobs',
   `
 with waiting as materialized (
@@ -44,7 +50,7 @@ changed as (
     reason = case when reason = 'rerun' and exists (select from moment) then null else reason end,
     priority = coalesce($priority::int, priority)
   where job_id = any (array(select job_id from waiting))
-  returning job_id, queue, due_at, run, failures, priority, reason
+  returning job_id, queue, due_at, run, failures, priority, reason, expires_at
 ),
 lined as (
   update millrace.outbox_line
@@ -63,7 +69,7 @@ logged as (
   from changed
 ),
 ${hintsOf('changed')}
-select changed.job_id
+select changed.job_id, changed.reason, changed.expires_at <= (select due_at from moment) as expires_first
 from changed
 where (select sent from hints) is not null`,
 )

@@ -31,15 +31,25 @@ export function reschedule(
 ): Promise<ChangedStep> {
   checkOptions('reschedule()', options, STEP_OPTIONS)
   const place = { ...placeOf(to), ...saidBy(options) }
+  const hasTime = place.due_at !== null || place.delay_ms !== null
 
   async function apply(ids: string, states: string): Promise<readonly string[]> {
     const hint_until = context.hintUntil()
     const rows = await context.runner().run(rescheduleJobs, { ids, states, ...place, hint_until })
+    for (const { job_id: id, reason, expires_first } of hasTime ? rows : []) {
+      if (reason === 'suspend') context.warn(SUSPENDED, { id })
+      else if (expires_first === true) context.warn(EXPIRES_FIRST, { id })
+    }
     return rows.map(({ job_id }) => job_id)
   }
 
   return changeJobs(which, { states: ['pending'], apply }, { options, context })
 }
+
+const SUSPENDED =
+  'a new time has no effect on a suspended workflow. It continues when its sleep or wait ends.'
+const EXPIRES_FIRST =
+  'a rescheduled job expires before it is due, so it will not run. Pass an earlier time.'
 
 function placeOf(to: Reschedule): Pick<RescheduleParams, 'due_at' | 'delay_ms' | 'priority'> {
   const { at, delay, priority } = checkOptions('reschedule()', to, ['at', 'delay', 'priority'])

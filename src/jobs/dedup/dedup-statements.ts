@@ -109,6 +109,9 @@ export interface MergedRow {
   readonly asked: string
   readonly job_id: string
   readonly decision: MergeRow['decision']
+  readonly kind: string
+  /** The new input runs before the `at` of its call. */
+  readonly is_early: boolean
 }
 
 // Writes merges. A row of `ready` is updated even if no value changes: a claim with an older
@@ -152,7 +155,11 @@ changed as (
     due_at = case
       when a.decision = 'keep' or r.reason = 'rerun' then r.due_at
       when a.debounce_ms is not null
-        then least(a.latest, $asked_at::text::timestamptz + a.debounce_ms * interval '1 millisecond')
+        then greatest(
+          least(a.latest, $asked_at::text::timestamptz + a.debounce_ms * interval '1 millisecond'),
+          a.due_at,
+          $asked_at::text::timestamptz + a.delay_ms * interval '1 millisecond'
+        )
       else least(r.due_at, a.due)
     end,
     expires_at = case
@@ -166,7 +173,8 @@ changed as (
     and r.job_id = a.job_id
   returning
     r.job_id, r.queue, r.due_at, r.run, r.failures, r.priority,
-    a.id as asked, a.decision, a.payload, a.options, a.carry
+    a.id as asked, a.decision, a.payload, a.options, a.carry, r.kind,
+    (a.decision <> 'keep' and a.due_at > greatest(r.due_at, $now::text::timestamptz)) is true as is_early
 ),
 body as (
   update millrace.jobs j
@@ -196,7 +204,7 @@ logged as (
   from changed
 ),
 ${hintsOf('changed')}
-select changed.asked, changed.job_id, changed.decision
+select changed.asked, changed.job_id, changed.decision, changed.kind, changed.is_early
 from changed
 where (select sent from hints) is not null`,
 )

@@ -11,6 +11,7 @@ import { decideMerge, mergeRow } from './merge-decision.ts'
 import type { MergeContext } from './merge-decision.ts'
 import { placeBesideWorkflows, placeIndependent, placeKeyed } from './place-statements.ts'
 import { announceRerun } from './rerun-statements.ts'
+import type { Warn } from '../../core/warn.ts'
 
 /**
  * Enqueues jobs that have a dedup key. The first job of a key is inserted under a unique index. A
@@ -20,6 +21,7 @@ import { announceRerun } from './rerun-statements.ts'
  */
 export interface KeyedContext extends MergeContext {
   readonly hintUntil: () => string
+  readonly warn: Warn
   /** The time of the call. A retry passes the same time again. */
   readonly askedAt: string
   /** An earlier try may have committed. Then there is a job with this id and the time `askedAt`. */
@@ -176,6 +178,13 @@ async function writeMerges(
   if (merges.length === 0) return []
   const params = { merges: JSON.stringify(merges), ...timing(context) }
   const changed = await runner.run(mergeIntoKeys, params)
+  for (const { kind, job_id: id, is_early } of changed) {
+    if (!is_early) continue
+    context.warn(
+      `at has no effect on a job of kind "${kind}": the waiting job of its key keeps its earlier time. To postpone it, use dedup.debounce or jobs.reschedule().`,
+      { id },
+    )
+  }
   return changed.map(({ asked, job_id: id, decision }) => ({
     id,
     outcome: OUTCOMES[decision],
@@ -193,7 +202,14 @@ async function insertBesideRunning(
     ...timing(context),
   })
   if (rows.length === 0) return []
-  if (isRerun(job)) await runner.run(announceRerun, { hint_until: context.hintUntil() })
+  if (!isRerun(job)) return [insertedResult(job)]
+  await runner.run(announceRerun, { hint_until: context.hintUntil() })
+  if (job.stamp.at !== null || (job.stamp.delayMs ?? 0) > 0) {
+    context.warn(
+      `delay and at have no effect on a rerun of kind "${job.kind}": it is due when the current run ends.`,
+      { id: job.id },
+    )
+  }
   return [insertedResult(job)]
 }
 

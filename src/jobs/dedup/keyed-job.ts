@@ -40,12 +40,12 @@ export function byKey(a: KeyedJob, b: KeyedJob): number {
   return compareBytes(a.kind, b.kind) || compareBytes(a.keyed.key, b.keyed.key)
 }
 
-// The first job of a debounced key is due when the window is over.
+// The first job of a debounced key is due when the window is over, but not before its `delay` or `at`.
 function withDebounce(job: KeyedJob): NewJob {
   const { mode } = job.keyed
   if (mode.type !== 'debounce') return job
   const windowMs = Math.min(mode.windowMs, mode.atMostMs ?? mode.windowMs)
-  return { ...job, stamp: { ...job.stamp, delayMs: windowMs, at: null } }
+  return { ...job, stamp: { ...job.stamp, delayMs: Math.max(windowMs, job.stamp.delayMs ?? 0) } }
 }
 
 // As the server orders text with collate "C". JavaScript's own order differs for characters outside of the BMP.

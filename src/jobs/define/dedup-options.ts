@@ -19,7 +19,7 @@ export type DedupKey<In> = string | ((input: In) => string | undefined)
  *   With `rerun: true` it creates a job that waits, and runs once after the current run;
  * - `throttle`: at most one job per key in this time;
  * - `debounce`: the job runs when no call has come for this time, with the last input, and at the
- *   latest `atMost` after the first call.
+ *   latest `atMost` after the first call. It never runs before the `delay` or `at` of the last call.
  *
  * @example
  * defineJob('index', { input: typed<{ document: string }>(), dedup: ({ document }) => document })

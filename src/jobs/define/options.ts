@@ -46,7 +46,7 @@ export interface Stamp {
   /** At most one of the next two is set. */
   readonly expiresAfterMs: number | null
   readonly expiresAt: number | null
-  /** At most one of the next two is set. If neither is, the job is due now. */
+  /** The job is due at the later of the next two. If neither is set, it is due now. */
   readonly delayMs: number | null
   readonly at: number | null
   readonly policy: Policy

@@ -1,5 +1,6 @@
 import { instantText } from '../../core/instant-text.ts'
 import { createPendingWork } from '../../core/pending-work.ts'
+import { createWarn } from '../../core/warn.ts'
 import { createBatcher } from '../../database/connections/batcher.ts'
 import type { Batcher } from '../../database/connections/batcher.ts'
 import type { Executor, Runner } from '../../database/connections/executor.ts'
@@ -59,6 +60,7 @@ const BY_ID: FlushOptions = { isTransient: (error) => error.retryable && !isLock
 export function createEnqueuer(options: EnqueuerOptions): Enqueuer {
   const { executor, hintUntil } = options
   const { clock } = executor
+  const warn = createWarn(executor)
   const keyedLanes = createKeyedLanes(executor)
   const bulk = createBulkEnqueue({
     ...options,
@@ -172,7 +174,7 @@ export function createEnqueuer(options: EnqueuerOptions): Enqueuer {
 
   function contextOn(runner: Runner, tries: KeyedTries): KeyedContext {
     const { maxPayload } = options
-    return { maxPayload, hintUntil, journal: (id) => options.journal(runner, id), ...tries }
+    return { maxPayload, hintUntil, warn, journal: (id) => options.journal(runner, id), ...tries }
   }
 
   const writer: JobWriter = {

@@ -1,6 +1,7 @@
 import { isId, makeId } from '../../core/id.ts'
 import { instantText } from '../../core/instant-text.ts'
 import { plainValue } from '../../core/json-text.ts'
+import type { Warn } from '../../core/warn.ts'
 import { InvalidOptionError } from '../../errors.ts'
 import { encodeInput, parseInput } from '../define/input.ts'
 import type { JobKind } from '../define/kind.ts'
@@ -12,6 +13,7 @@ import type { EnqueueOptions, Stamp } from '../define/options.ts'
 import { stampOptions } from '../define/options.ts'
 import type { KnownDefaults } from '../define/queue-defaults.ts'
 import type { NewJobRow } from './enqueue-statements.ts'
+import { warnOfOptions } from './option-warnings.ts'
 
 /** A job that is ready to be written: checked and encoded. Only the time of the insert is missing. */
 export interface NewJob {
@@ -44,6 +46,8 @@ export interface NewJobContext {
   readonly maxPayload: number
   /** The options that queues have for jobs that come without. Default none. */
   readonly queues?: KnownDefaults | undefined
+  /** Gets warnings of options that have no effect. */
+  readonly warn?: Warn | undefined
 }
 
 /**
@@ -105,7 +109,9 @@ function newJobFrom(
   const definition = definitionOf(kind)
   const keyed = dedupSettingsFrom(definition, parsed, options.dedup)
   const hasGivenId = options.id !== undefined
-  return { id: idFrom(context), hasGivenId, kind: definition.name, payload, keyed, stamp }
+  const job = { id: idFrom(context), hasGivenId, kind: definition.name, payload, keyed, stamp }
+  if (context.warn !== undefined) warnOfOptions(job, context.now, context.warn)
+  return job
 }
 
 function dedupSettingsFrom(

@@ -2,6 +2,7 @@ import { isIterable } from '../../core/iterable.ts'
 import type { PendingWork } from '../../core/pending-work.ts'
 import type { EventProducer } from '../../core/event-producer.ts'
 import type { MessageProducer } from '../../core/message-producer.ts'
+import type { Warn } from '../../core/warn.ts'
 import { InvalidOptionError } from '../../errors.ts'
 import type { NewJob } from './new-job.ts'
 import { prepareJob } from './new-job.ts'
@@ -71,6 +72,7 @@ export interface Destination {
   readonly now: () => number
   readonly maxPayload: number
   readonly queues: KnownDefaults
+  readonly warn: Warn
   /** Tracks jobs that are still being checked, or that wait for the defaults of their queue. */
   readonly preparing: PendingWork['track']
   readonly one: (job: NewJob) => Promise<EnqueueResult>
@@ -78,14 +80,14 @@ export interface Destination {
 }
 
 export function createProducer(destination: Destination): JobProducer {
-  const { now, maxPayload, queues } = destination
+  const { now, maxPayload, queues, warn } = destination
 
   function prepare(
     kind: JobKind,
     input: unknown,
     options: EnqueueOptions,
   ): NewJob | Promise<NewJob> {
-    return prepareJob(kind, input, { options, now: now(), maxPayload, queues })
+    return prepareJob(kind, input, { options, now: now(), maxPayload, queues, warn })
   }
 
   return {
@@ -99,6 +101,7 @@ export function createProducer(destination: Destination): JobProducer {
       let index = -1
       const chunks = newJobChunks(inputs, (input) => {
         index += 1
+        if (index === 1 && typeof options !== 'function' && options.id !== undefined) warn(SAME_ID)
         return prepare(kind, input, typeof options === 'function' ? options(input, index) : options)
       })
       return destination.many(chunks, kind)
@@ -106,4 +109,6 @@ export function createProducer(destination: Destination): JobProducer {
   }
 }
 
+const SAME_ID =
+  'enqueueMany() got one id for several inputs, so only the first is enqueued. Pass a function that returns the options of each input.'
 const NO_LIST = 'give a list of inputs, or another iterable. To enqueue one job, call enqueue().'

@@ -3,6 +3,7 @@ import { idTime, isId } from '../../core/id.ts'
 import { instantText } from '../../core/instant-text.ts'
 import { instant } from '../../core/instant.ts'
 import { checkOptions } from '../../core/names.ts'
+import type { Warn } from '../../core/warn.ts'
 import { InvalidOptionError } from '../../errors.ts'
 import { errorKeyOption } from './error-key.ts'
 import type { JobFilter } from './list-options.ts'
@@ -11,7 +12,7 @@ import type { FilterParams } from './match-statements.ts'
 
 export const STATES: readonly JobState[] = ['pending', 'running', 'completed', 'dead', 'cancelled']
 
-export const FILTER_OPTIONS: readonly string[] = [
+const FILTER_OPTIONS: readonly string[] = [
   'kind',
   'queue',
   'state',
@@ -50,6 +51,33 @@ export function filterParams(filter: JobFilter): FilterParams {
     finished_after: instantOrNull('finishedAfter', filter.finishedAfter),
     finished_before: instantOrNull('finishedBefore', filter.finishedBefore),
     asks_body: Object.values(ofBody).some((value) => value !== null),
+  }
+}
+
+/** Warns of members of a valid filter that do not do what they seem to. */
+export function warnOfFilter(filter: JobFilter, warn: Warn): void {
+  for (const option of ['kind', 'queue'] as const) {
+    const name = listOf<unknown>(filter[option])?.find(
+      (each) => typeof each === 'string' && each.includes('*'),
+    )
+    if (name === undefined) continue
+    warn(
+      `* is not a wildcard in the filter ${option}. Pass exact names, or leave it out for all.`,
+      { [option]: name },
+    )
+  }
+  if (filter.waiting !== undefined && !statesOf(filter).includes('pending')) {
+    warn('the filter waiting has no effect, because it applies only to pending jobs.')
+  }
+}
+
+/** A member that is undefined does not restrict a change. Callers rely on that, but it may be a mistake. */
+export function warnOfUndefined(filter: object, warn: Warn): void {
+  for (const [option, value] of Object.entries(filter)) {
+    if (value !== undefined) continue
+    warn(
+      `the filter ${option} is undefined, so it does not restrict the change. Pass a value, or leave it out.`,
+    )
   }
 }
 

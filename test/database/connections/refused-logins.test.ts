@@ -88,7 +88,7 @@ test('a subscription takes its name after refused logins', async () => {
 test('the wait for an offset continues after refused logins', async () => {
   await using t = await refusingSetup()
   const published = await t.direct.publish(orders, { n: 1 })
-  const refused = t.refuse('millrace maintenance')
+  const refused = t.refuse('millrace sequence')
   expect(await t.mill.streams.offset(orders, published)).toBe(1)
   await refused
 })

@@ -99,3 +99,25 @@ test('a job enqueued while another with the same key runs has a debounce window 
   await until(() => runs.length === 2)
   expect(runs).toEqual([1, 2])
 })
+
+test.each([save, bounded])(
+  'a job of $name is not due before the time of its last call',
+  async (kind) => {
+    await using t = await manualSetup()
+    const calls = [
+      [{ at: new Date(NOON + 3_600_000) }, 3_600],
+      [{ at: new Date(NOON + 172_800_000) }, 172_800],
+      [{ delay: '1m' }, 60],
+      [{ delay: '1s' }, 10],
+      [{ delay: '1h' }, 3_600],
+      [{}, 10],
+      [{ at: new Date(NOON - 1_000) }, 10],
+    ] as const
+    for (const [n, [options, due]] of calls.entries()) {
+      const merged = await t.mill.enqueue(kind, { n }, options)
+      expect(await dueAfter(t, merged.id)).toBe(due)
+      const [first] = await t.mill.enqueueMany(kind, [{ n }], { ...options, dedup: `new ${n}` })
+      expect(await dueAfter(t, first?.id ?? '')).toBe(due)
+    }
+  },
+)

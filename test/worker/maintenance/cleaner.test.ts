@@ -83,7 +83,11 @@ test('nothing is deleted by age until a jump of the clock is confirmed', async (
   async function tablesLeft(aheadMs: () => number): Promise<readonly string[]> {
     const context = { clock: other.clock, aheadMs }
     await createCleaner({ ...context, lane, everyMs: 0, onFailure: () => undefined }).sweep()
-    await cleanUp({ finishedBefore: '30d' }, {}, { ...context, runner: () => lane })
+    await cleanUp(
+      { finishedBefore: '30d' },
+      {},
+      { ...context, runner: () => lane, warn: () => undefined },
+    )
     const left: string[] = []
     for (const table of tables) {
       if ((await sql.query(`select from ${table}`)).rows.length > 0) left.push(table)

@@ -1,0 +1,34 @@
+import { expect, test } from 'vitest'
+import { hostOption } from '../../src/cli/values.ts'
+import { millrace } from '../support/command-line.ts'
+import { freshPlace } from './place.ts'
+
+test.each<readonly [words: readonly string[], code: number, text: string]>([
+  [['jobs', 'cancel', '--text', ''], 2, 'it is blank'],
+  [['jobs', 'retry', '--kind', 'mail', '--text', ''], 2, 'it is blank'],
+  [['queues', 'pause', '*'], 2, 'not a wildcard'],
+  [['cleanup', '--finished-before', '2030-02-31'], 2, 'no such day'],
+  [['queues', 'resume', '*'], 0, 'not a wildcard'],
+  [['jobs', 'cancel', '--text', 'a', '--text', 'b'], 0, '--text takes one value'],
+  [['cleanup', '--older-than', '1d', '-k', 'a', '-k', 'b'], 0, '--kind takes one value'],
+  [['jobs', 'failures', '-k', 'a', '-k', 'b'], 0, '--kind takes one value'],
+  [['jobs', 'list', '--all', '-n', '5'], 0, '--limit has no effect with --all'],
+  [['stats', '--every', '1s'], 0, '--every has no effect without --watch'],
+  [['stats', '--attention', '--watch'], 0, '--watch has no effect'],
+  [['metrics', '--host', '127.0.0.1'], 0, '--host has no effect without --port'],
+])('%j exits with %i and says: %s', async (words, code, text) => {
+  const result = await millrace([...words, ...(await freshPlace()).words])
+  expect(result).toMatchObject({ code, err: expect.stringContaining(text) })
+})
+
+test.each(['jobs cancel -k a -k b', 'cleanup --older-than 1d', 'jobs list --all'])(
+  '%s prints no warning',
+  async (line) => {
+    const result = await millrace([...line.split(' '), ...(await freshPlace()).words])
+    expect(result).toMatchObject({ code: 0, err: '' })
+  },
+)
+
+test('an empty host does not mean all interfaces', () => {
+  expect(() => hostOption('')).toThrow('give an address')
+})
