@@ -2,6 +2,7 @@ import type { Clock } from '../core/clock.ts'
 import type { Documents } from '../core/json-text.ts'
 import type { JobEvents } from '../core/job-events.ts'
 import { checkOptions } from '../core/names.ts'
+import type { Warn } from '../core/warn.ts'
 import type { Runner } from '../database/connections/executor.ts'
 import type { Notifier } from '../database/notifier/notifier.ts'
 import { InvalidOptionError } from '../errors.ts'
@@ -30,6 +31,7 @@ import { readStats } from './inspect/stats.ts'
 import { listOfSteps } from './inspect/steps.ts'
 import type { JobTexts } from './inspect/text-records.ts'
 import type { WaitOptions } from './inspect/wait.ts'
+import { warnOfFilter } from './inspect/filter.ts'
 import type { Jobs } from './jobs.ts'
 
 export interface JobsOptions {
@@ -37,7 +39,10 @@ export interface JobsOptions {
   /** For reads that may take long. Short ones do not wait for them. */
   readonly longRunner: () => Runner
   readonly clock: Clock
+  /** How far the clock may be ahead, in milliseconds. */
+  readonly aheadMs: () => number
   readonly events: JobEvents
+  readonly warn: Warn
   readonly notifier: () => Notifier
   readonly hintUntil: () => string
   readonly documents: Documents
@@ -84,9 +89,12 @@ export function createJobs(options: JobsOptions): JobsParts {
     filter: JobFilter<K> = {},
     settings: JobListOptions | SummaryListOptions = {},
   ): SearchListing<JobSummary<K>> {
-    return settings.bodies === false
-      ? searcher.summaries(filter, settings)
-      : searcher.list(filter, settings)
+    const listing =
+      settings.bodies === false
+        ? searcher.summaries(filter, settings)
+        : searcher.list(filter, settings)
+    warnOfFilter(filter, options.warn)
+    return listing
   }
 
   function wait(id: string, settings?: WaitOptions): Promise<FinishedJob>
@@ -112,8 +120,11 @@ export function createJobs(options: JobsOptions): JobsParts {
     wait,
     list,
     signal: options.sendSignal,
-    dead: (filter = {}, settings = {}) =>
-      listOfDead(filter, settings, { clock, runner: longRunner }),
+    dead(filter = {}, settings = {}) {
+      const listing = listOfDead(filter, settings, { clock, runner: longRunner })
+      warnOfFilter(filter, options.warn)
+      return listing
+    },
     failures: async (settings = {}) => readFailures(settings, longRunner(), clock),
     journal: (id, settings = {}) => inspector.journal(id, settings),
     steps: (id, settings = {}) => listOfSteps(id, settings, options),

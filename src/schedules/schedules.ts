@@ -1,5 +1,6 @@
 import { arrayText } from '../core/array-text.ts'
 import { checkName, checkOptions } from '../core/names.ts'
+import { createWarn } from '../core/warn.ts'
 import { decisionParams } from '../journal/decisions.ts'
 import type { DecisionOptions } from '../journal/decisions.ts'
 import { InvalidOptionError } from '../errors.ts'
@@ -20,6 +21,7 @@ import type { ScheduleRow } from './statements.ts'
 import { boundaryAfter } from './time/timing.ts'
 import type { JobSummary } from '../jobs/inspect/list-options.ts'
 import { summaryOf } from '../jobs/inspect/records.ts'
+import { warnOfUndefined } from '../jobs/inspect/filter.ts'
 import { lastFiredJobs } from './overview-statements.ts'
 
 // A schedule enqueues a job again and again. It is a row that says when it is due next. Any worker
@@ -47,13 +49,19 @@ export interface Schedules {
    * Stops the schedule until `resume`. Registering it again does not resume it. Throws
    * `UnknownScheduleError`.
    */
+  pause(name: string): Promise<void>
+  /** The same, and records who does it and why: see `mill.decisions`. */
   pause(name: string, options?: DecisionOptions): Promise<void>
   /**
    * Ends a pause. The schedule fires at its next time from now on; what it missed is not made up
    * for. Throws `UnknownScheduleError`.
    */
+  resume(name: string): Promise<void>
+  /** The same, and records who does it and why: see `mill.decisions`. */
   resume(name: string, options?: DecisionOptions): Promise<void>
   /** Removes the schedule. Jobs that it has enqueued stay. Returns false if there was none. */
+  remove(name: string): Promise<boolean>
+  /** The same, and records who does it and why: see `mill.decisions`. */
   remove(name: string, options?: DecisionOptions): Promise<boolean>
   /**
    * Enqueues the schedule's job now, even if the schedule is paused. Its next regular time does not
@@ -63,6 +71,8 @@ export interface Schedules {
    * @example
    * const { id } = await mill.schedules.runNow('totals')
    */
+  runNow(name: string): Promise<EnqueueResult>
+  /** The same, and records who does it and why: see `mill.decisions`. */
   runNow(name: string, options?: DecisionOptions): Promise<EnqueueResult>
   /**
    * Removes all schedules whose names are not in `declared`, so that schedules that you delete from
@@ -92,7 +102,7 @@ export interface ScheduleOverview extends ScheduleRecord {
 
 /** Options of `mill.schedules.prune`. */
 export interface PruneOptions {
-  /** Only schedules whose names begin with this text. Default: all. */
+  /** Only schedules whose names begin with this text, which must not be empty. Default: all. */
   prefix?: string | undefined
   /** Removes nothing, and returns the names only. Default false. */
   dryRun?: boolean | undefined
@@ -108,6 +118,7 @@ export type SchedulesOptions = Registering & Omit<Firing, 'kinds'>
 
 export function createSchedules(options: SchedulesOptions): SchedulesParts {
   const { executor, runner } = options
+  const warn = createWarn(executor)
   // Kinds that this client has registered schedules for. `runNow` needs their merge functions.
   const kinds = new Map<string, JobKind>()
 
@@ -134,6 +145,12 @@ export function createSchedules(options: SchedulesOptions): SchedulesParts {
   return {
     async schedule(name, given) {
       const registration = await prepareSchedule(name, given, options)
+      const { skipsOverlap, catchUp } = registration.settings
+      if (skipsOverlap && catchUp > 1) {
+        warn(
+          `catchUp of schedule "${name}" has no effect: with overlap: 'skip' only the latest missed time gets a job.`,
+        )
+      }
       kinds.set(given.kind.name, given.kind)
       return recordOf(await register(registration, options))
     },
@@ -146,27 +163,30 @@ export function createSchedules(options: SchedulesOptions): SchedulesParts {
         const most = readCount(count)
         return nextBoundaries(await rowOf(checkName('schedule', name)), most, executor.clock.now())
       },
-      async pause(name, given = {}) {
+      async pause(name: string, ...rest: unknown[]) {
         const schedule = checkName('schedule', name)
-        const decision = decisionParams('pause()', given)
+        const decision = decisionParams('pause()', rest)
         const paused = await runner().run(pauseSchedule, { schedule, ...decision })
         if (paused.length === 0) throw new UnknownScheduleError(schedule)
       },
-      async resume(name, given = {}) {
-        const decision = decisionParams('resume()', given)
+      async resume(name: string, ...rest: unknown[]) {
+        const decision = decisionParams('resume()', rest)
         await resume(() => rowOf(checkName('schedule', name)), decision, options)
       },
-      async remove(name, given = {}) {
+      async remove(name: string, ...rest: unknown[]) {
         const schedule = checkName('schedule', name)
-        const decision = decisionParams('remove()', given)
+        const decision = decisionParams('remove()', rest)
         return (await runner().run(removeSchedule, { schedule, ...decision })).length > 0
       },
-      async runNow(name, given = {}) {
-        const decision = decisionParams('runNow()', given)
+      async runNow(name: string, ...rest: unknown[]) {
+        const decision = decisionParams('runNow()', rest)
         return runNow(() => rowOf(checkName('schedule', name)), decision, { ...options, kinds })
       },
       async prune(declared, given = {}) {
         const { dryRun, ...which } = readPrune(declared, given)
+        if ('prefix' in given) warnOfUndefined({ prefix: given.prefix }, warn)
+        if (which.prefix.endsWith('*'))
+          warn('* is not a wildcard in the prefix of prune(). Leave it out.')
         const removed = dryRun
           ? await runner().run(undeclaredSchedules, which)
           : await runner().run(pruneSchedules, which)
@@ -207,6 +227,13 @@ function readPrune(
   const { prefix = '', dryRun = false } = options
   if (typeof prefix !== 'string' || prefix.includes('\u0000')) {
     throw new InvalidOptionError('prefix', prefix, 'give the text that the names begin with.')
+  }
+  if (options.prefix === '') {
+    throw new InvalidOptionError(
+      'prefix',
+      prefix,
+      'it is empty, so it matches the schedules of every application. Pass a prefix, or leave it out for all.',
+    )
   }
   // A string is iterable too: its letters would count as names, and all schedules would be removed.
   if (typeof declared === 'string') {

@@ -8,6 +8,8 @@ import { findingsText } from '../findings-text.ts'
 import type { Output } from '../output.ts'
 import { runReading } from '../run-command.ts'
 import { statsText } from '../stats-text.ts'
+import { withReconnects } from '../reconnect.ts'
+import { warnIfGiven } from '../option-warnings.ts'
 
 export function addStatsCommand(program: Command): void {
   program
@@ -18,6 +20,8 @@ export function addStatsCommand(program: Command): void {
     .option('--attention', 'list only what needs attention; exits with 1 if there is anything')
     .action((given: StatsGiven, command: Command) => {
       const everyMs = duration(given.every)
+      if (given.attention === true) warnIfGiven(command, 'watch', 'with --attention')
+      if (given.watch !== true) warnIfGiven(command, 'every', 'without --watch')
       return runReading(command, (mill, { output }) => {
         if (given.attention === true) return showAttention(mill, output)
         return given.watch === true ? watch(mill, output, everyMs) : show(mill, output)
@@ -48,7 +52,7 @@ async function showAttention(mill: Mill, output: Output): Promise<ExitCode> {
 async function watch(mill: Mill, output: Output, everyMs: number): Promise<ExitCode> {
   const signal = shutdownSignal()
   while (!signal.aborted) {
-    print(await mill.jobs.stats(), output)
+    print(await withReconnects(signal, mill.jobs.stats), output)
     // Ctrl-C ends the pause, and then the loop.
     await pause(everyMs, undefined, { signal }).catch(() => undefined)
   }

@@ -4,12 +4,14 @@ import { milliseconds } from '../../core/duration.ts'
 import { instantText } from '../../core/instant-text.ts'
 import { instant } from '../../core/instant.ts'
 import { checkOptions } from '../../core/names.ts'
+import { confirmedTime } from '../../core/clock-jumps.ts'
 import { InvalidOptionError } from '../../errors.ts'
 import { BULK_OPTIONS } from './bulk.ts'
 import type { Bulk, BulkContext, Changed } from './bulk.ts'
 import { cleanUpFinished, countFinished } from './cleanup-statements.ts'
 import type { CleanupParams, CleanupRow } from './cleanup-statements.ts'
 import type { JobKind } from '../define/kind.ts'
+import { kindOption, warnOfFilter, warnOfUndefined } from '../inspect/filter.ts'
 
 /** Which records of ended jobs to delete. */
 export interface CleanupFilter {
@@ -34,10 +36,12 @@ const COUNTED = 20_000
 export async function cleanUp(
   filter: CleanupFilter,
   options: Bulk,
-  context: BulkContext,
+  context: Pick<BulkContext, 'runner' | 'clock' | 'warn'> & { readonly aheadMs: () => number },
 ): Promise<Changed> {
   checkOptions('cleanup()', options, BULK_OPTIONS)
-  const params = cleanupParams(filter, context.clock.now())
+  const params = cleanupParams(filter, confirmedTime(context.clock.now(), context.aheadMs()))
+  warnOfFilter({ kind: filter.kind }, context.warn)
+  warnOfUndefined(filter, context.warn)
   const { dryRun = false, onProgress, signal } = options
   const statement = dryRun ? countFinished : cleanUpFinished
   const bound = dryRun ? COUNTED : BATCH
@@ -83,6 +87,6 @@ function cleanupParams(
   return {
     states: arrayText(state === undefined ? ENDS : [state]),
     before: instantText(before),
-    kind: kind === undefined ? null : typeof kind === 'string' ? kind : kind.name,
+    kind: kind === undefined ? null : kindOption(kind),
   }
 }
