@@ -4,6 +4,7 @@ import { milliseconds } from '../core/duration.ts'
 import { runDetached } from '../core/run-detached.ts'
 import type { OutboxDefinition } from '../core/message-producer.ts'
 import { pauseBriefly, rejectClosed } from '../core/closed.ts'
+import { createWarn } from '../core/warn.ts'
 import { InvalidOptionError } from '../errors.ts'
 import type { JobKind, NameOf } from '../jobs/define/kind.ts'
 import type { JobAtWork } from './run/active-run.ts'
@@ -21,6 +22,7 @@ import type { CheckedWorkerOptions, WorkerOptions } from './options.ts'
 import { startWorker } from './worker.ts'
 import type { RunningWorker } from './worker.ts'
 import type { WorkerContext } from './worker-context.ts'
+import { ineffectiveOptions } from './option-warnings.ts'
 
 /**
  * Takes jobs of the kinds that it has handlers for, and runs them.
@@ -130,12 +132,12 @@ class JobWorker implements Worker<string> {
         'give the worker one with handle() or use() before start()',
       )
     }
-    this.#working ??= runDetached(
-      startWorker,
-      this.id,
-      setupOf(this.#options, this.#kinds),
-      this.#parts.context(),
-    )
+    if (this.#working !== undefined) return
+    const context = this.#parts.context()
+    const warn = createWarn(context.executor)
+    for (const text of ineffectiveOptions(this.#options, this.#kinds))
+      warn(text, { worker: this.id })
+    this.#working = runDetached(startWorker, this.id, setupOf(this.#options, this.#kinds), context)
   }
 
   stop(options: { grace?: Duration | undefined } = {}): Promise<void> {

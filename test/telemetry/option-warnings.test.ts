@@ -128,3 +128,12 @@ test.each<readonly [WorkerOptions, readonly string[]]>([
   const messages = ineffectiveOptions(checkWorkerOptions(options), kinds)
   expect(messages).toEqual(texts.map((text) => expect.stringContaining(text)))
 })
+
+test('a worker warns once, at its start', async () => {
+  await using t = await manualSetup()
+  using seen = notices(t.schema)
+  const worker = t.mill.worker({ queues: { deliver: 64 } }).handle(kind, () => undefined)
+  await worker.start()
+  await worker.start()
+  expect(seen.messages).toEqual([expect.stringContaining('Set concurrency: 64')])
+})

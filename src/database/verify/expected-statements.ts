@@ -158,7 +158,7 @@ export const EXPECTED_STATEMENTS: Readonly<Record<string, string>> = {
     'text, text, text, integer, text, text, text, text, text, boolean, text, text, text, text, integer, text, text, text, text → text, text',
   matching_keyed:
     'text, text, text, integer, text, text, text, text, text, boolean, text, text, text, text, integer, text, text, text, text → text, text',
-  merge_into_keys: 'text, text, text, text → text, text, text',
+  merge_into_keys: 'text, text, text, text → text, text, text, text, boolean',
   merged_asks: 'text, text → text',
   migration_history: '→ integer, text, text, integer, double precision, text',
   missing_rights: 'text, text → text',
@@ -191,6 +191,7 @@ export const EXPECTED_STATEMENTS: Readonly<Record<string, string>> = {
   prune_schedules: 'text, text → text',
   prune_throttles: 'text, integer → integer',
   publish_events: 'text, text, boolean → integer',
+  queue_in_use: 'text → boolean',
   read_events:
     'text, double precision, integer → double precision, text, text, text, double precision',
   read_events_of_key:
@@ -216,7 +217,8 @@ export const EXPECTED_STATEMENTS: Readonly<Record<string, string>> = {
   renew_locks: 'text, text → text, text, double precision',
   reopen_children: 'text, text, integer, integer, integer, integer → text, integer, text',
   reported_workers: 'integer → text, double precision, integer, text, text',
-  reschedule_jobs: 'text, text, text, text, double precision, integer, text, text, text → text',
+  reschedule_jobs:
+    'text, text, text, text, double precision, integer, text, text, text → text, text, boolean',
   resume_queue: 'text, text, text, text → text',
   resume_schedule: 'text, text, integer, text, text, text → text',
   running_by_worker: 'text → text, text, text, integer',

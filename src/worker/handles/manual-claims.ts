@@ -2,7 +2,7 @@ import { createPendingWork } from '../../core/pending-work.ts'
 import type { JobTracing } from '../../core/tracing.ts'
 import type { Executor } from '../../database/connections/executor.ts'
 import { createLargeLane } from '../../database/connections/large-lane.ts'
-import { withRetries } from '../../database/connections/with-retries.ts'
+import { isOutage, withRetries } from '../../database/connections/with-retries.ts'
 import { definitionOf } from '../../jobs/define/definition.ts'
 import type { JobKind } from '../../jobs/define/kind.ts'
 import { decodePolicy } from '../../jobs/define/policy.ts'
@@ -170,8 +170,9 @@ export function createManualClaims(options: ManualClaimsOptions): ManualClaims {
   async function extend({ id, run }: RunOfJob, extendMs: number): Promise<number | null> {
     const end = clock.now() + RETRY_FOR
     const params = { id, run, worker, extend_ms: extendMs }
-    const [row] = await withRetries({ clock, until: () => end, signal }, () =>
-      executor.lane('renew').run(extendLease, params),
+    const [row] = await withRetries(
+      { clock, until: () => end, isTransient: isOutage, signal },
+      () => executor.lane('renew').run(extendLease, params),
     )
     return row?.lease_ends_at ?? null
   }

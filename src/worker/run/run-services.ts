@@ -1,6 +1,6 @@
 import type { Lane } from '../../database/connections/executor.ts'
 import { LARGE, createLargeLane } from '../../database/connections/large-lane.ts'
-import { withRetries } from '../../database/connections/with-retries.ts'
+import { isOutage, withRetries } from '../../database/connections/with-retries.ts'
 import { InvalidOptionError } from '../../errors.ts'
 import { readJournal } from '../../jobs/inspect/inspect.ts'
 import { traceJobs } from '../../jobs/enqueue/traced-writes.ts'
@@ -64,7 +64,7 @@ export function createRunServices(options: ServicesOptions): RunServices {
     async saveCarry({ id, run }, carry) {
       const end = clock.now() + RETRY_FOR
       // Writing the same carry twice does no harm, so there is no check before a retry.
-      const saved = await withRetries({ clock, until: () => end }, () =>
+      const saved = await withRetries({ clock, until: () => end, isTransient: isOutage }, () =>
         (carry.length > LARGE ? largeCarries : carries).run(saveCarry, { id, run, worker, carry }),
       )
       return saved.length > 0

@@ -1,5 +1,5 @@
 import type { Executor, Runner } from '../../database/connections/executor.ts'
-import { withRetries } from '../../database/connections/with-retries.ts'
+import { isOutage, withRetries } from '../../database/connections/with-retries.ts'
 import type { Queryable } from '../../database/database.ts'
 import { DatabaseError, InvalidOptionError, LeaseLostError } from '../../errors.ts'
 import type { NewJob } from '../../jobs/enqueue/new-job.ts'
@@ -204,10 +204,13 @@ function isRecorded(
   const lane = executor.lane('settle alone')
   const end = executor.clock.now() + run.leaseMs
   const pair = { id: run.id, run: run.run }
-  return withRetries({ clock: executor.clock, until: () => end }, async () => {
-    await lane.run(lockLease, { ...pair, worker })
-    return (await lane.run(settledRuns, { runs: JSON.stringify([pair]), worker })).length > 0
-  })
+  return withRetries(
+    { clock: executor.clock, until: () => end, isTransient: isOutage },
+    async () => {
+      await lane.run(lockLease, { ...pair, worker })
+      return (await lane.run(settledRuns, { runs: JSON.stringify([pair]), worker })).length > 0
+    },
+  )
 }
 
 function notSettled(): InvalidOptionError {

@@ -49,6 +49,7 @@ export const operationColumns: readonly Described[] = [
   }),
   columnsOf(pruneDecisions, { pruned: 'int4' }),
   columnsOf(queueing.nextJobs, JOB),
+  columnsOf(queueing.queueInUse, { is_used: 'bool' }),
   columnsOf(queueing.pauseQueue, { queue: 'text' }),
   columnsOf(queueing.resumeQueue, { queue: 'text' }),
   columnsOf(queueing.setQueueDefaults, { queue: 'text' }),
