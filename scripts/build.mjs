@@ -3,6 +3,7 @@
 // file that was renamed does not live on.
 import { chmodSync, renameSync, rmSync } from 'node:fs'
 import { join } from 'node:path'
+import { fileURLToPath } from 'node:url'
 import { buildPage } from './build-page.mjs'
 import { bundleCode } from './bundle-code.mjs'
 import { packNewDatabase } from './new-database.mjs'
@@ -13,8 +14,8 @@ const dist = join(packageFolder, 'dist')
 const next = join(packageFolder, `dist-${process.pid}`)
 
 try {
-  const words = ['--no-install', 'tsc', '-p', 'tsconfig.build.json', '--outDir', next]
-  process.exitCode = tryRun('npx', words)
+  const tsc = fileURLToPath(new URL('bin/tsc', import.meta.resolve('typescript/package.json')))
+  process.exitCode = tryRun(process.execPath, [tsc, '-p', 'tsconfig.build.json', '--outDir', next])
   if (process.exitCode === 0) await finish()
 } finally {
   rmSync(next, { recursive: true, force: true })

@@ -31,8 +31,8 @@ async function bundle(sources, { dir, format, ending }) {
   const bundler = await rolldown({
     input: Object.fromEntries(names),
     platform: 'node',
-    // But for the helper of `using`, which comes from the bundler itself.
-    external: /^(?!@oxc-project\/)[@a-z]/,
+    // But for the helper of `using`, which comes from the bundler itself, and paths like c:\src.
+    external: /^(?!@oxc-project\/|[a-z]:)[@a-z]/,
     tsconfig: false,
     transform: { target: 'es2022' },
     plugins: [packedModules, ignoredByAll],

@@ -1,5 +1,7 @@
 // What the scripts share: where the package is, and how they start a program.
 import { spawnSync } from 'node:child_process'
+import { existsSync } from 'node:fs'
+import { delimiter, dirname, join } from 'node:path'
 import { fileURLToPath } from 'node:url'
 
 /** The folder that holds package.json. */
@@ -26,13 +28,32 @@ export function run(command, values, options = {}) {
  * @returns {number}
  */
 export function tryRun(command, values, options = {}) {
-  const done = spawnSync(command, values, {
+  const done = spawnSync(...withoutShell(command, values), {
     cwd: options.cwd ?? packageFolder,
     env: options.env ?? process.env,
     stdio: 'inherit',
-    // npx and npm are command files on Windows, which only a shell can start.
-    shell: process.platform === 'win32',
   })
   if (done.error !== undefined) throw done.error
   return done.status ?? 1
+}
+
+/**
+ * The program and arguments for `spawn`. On Windows npm and npx are batch files, which need a shell,
+ * and a shell splits paths at spaces and `&`. So Node runs their scripts directly.
+ *
+ * @param {string} command
+ * @param {readonly string[]} values
+ * @returns {[string, readonly string[]]}
+ */
+export function withoutShell(command, values) {
+  if (process.platform !== 'win32' || !['npm', 'npx'].includes(command)) return [command, values]
+  const { npm_execpath: npm, PATH = '' } = process.env
+  const installed = [dirname(process.execPath), ...PATH.split(delimiter)].map((folder) =>
+    join(folder, 'node_modules', 'npm', 'bin'),
+  )
+  const script = [...(npm === undefined ? [] : [dirname(npm)]), ...installed]
+    .map((folder) => join(folder, `${command}-cli.js`))
+    .find((path) => existsSync(path))
+  if (script === undefined) throw new Error(`${command} was not found. Start this with npm run.`)
+  return [process.execPath, [script, ...values]]
 }

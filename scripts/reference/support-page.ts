@@ -59,6 +59,16 @@ tested there.
 The [transactions](../guide/transactions.md#with-your-library) of query builders and ORMs are tested with their real packages and
 types, on Node 24, by \`npm run test:long\`.
 
+## Operating systems
+
+| system | tested |
+| --- | --- |
+| Linux, x64 | all tests |
+| macOS, Linux on Arm | not tested |
+| Windows | not tested on Windows itself. Tests on Linux cover its paths (\`.\\data\`, \`C:\\data\`), CRLF, and starting npm without a shell |
+
+The test suite needs a POSIX system; on Windows, use WSL.
+
 ## Poolers
 
 Connect workers to the server itself if you can. They need few connections, and get notifications.

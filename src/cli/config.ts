@@ -1,4 +1,5 @@
 import { existsSync } from 'node:fs'
+import { win32 } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { Option } from 'commander'
 import type { Command } from 'commander'
@@ -6,7 +7,7 @@ import { InvalidOptionError, NotMigratedError } from '../errors.ts'
 
 /** The options that every command has. */
 export interface Config {
-  /** Undefined if neither the option nor the variable is set. */
+  /** Undefined if no option, variable or `.env` file names it. */
   readonly database: string | undefined
   readonly schema: string | undefined
   readonly prefix: string | undefined
@@ -19,7 +20,7 @@ export function addGlobalOptions(program: Command): void {
     .addOption(
       new Option(
         '-d, --database <url>',
-        'a PostgreSQL URL, or the directory of an embedded database: ./data',
+        'a PostgreSQL URL, or the directory of an embedded database: ./data; also read from ./.env',
       ).env('DATABASE_URL'),
     )
     .addOption(
@@ -60,7 +61,7 @@ export function requireDatabase({ database }: Config): string {
   throw new InvalidOptionError(
     '--database',
     database,
-    'no database is named. Pass --database postgres://user@host/name, or set DATABASE_URL. For an embedded database pass a directory: --database ./millrace-data',
+    'no database is named. Pass --database postgres://user@host/name, or set DATABASE_URL in the environment or in ./.env. An empty option or variable does not fall back to the file. For an embedded database pass a directory: --database ./millrace-data',
   )
 }
 
@@ -73,12 +74,17 @@ export function requireExistingDatabase(config: Config): string {
   const directory = directoryOf(database)
   if (directory === undefined || existsSync(directory)) return database
   const what = `there is no embedded database at "${database}"`
-  const command = `npx --no-install millrace migrate up --database '${database}'`
+  // cmd.exe knows only double quotes.
+  const word = process.platform === 'win32' ? `"${database}"` : `'${database}'`
+  const command = `npx --no-install millrace migrate up --database ${word}`
   throw new NotMigratedError(config.schema ?? 'millrace', [{ what, command }])
 }
 
+// The same rules as in database/connect.ts, which the command line may not import.
 function directoryOf(database: string): string | undefined {
   if (database.startsWith('file:///')) return fileURLToPath(database)
   if (database.startsWith('file:')) return database.slice('file:'.length)
+  if (/^\.{1,2}\\/.test(database)) return database.replaceAll('\\', '/')
+  if (process.platform === 'win32' && win32.isAbsolute(database)) return database
   return /^(\.{1,2})?\//.test(database) ? database : undefined
 }

@@ -23,6 +23,7 @@ import { addVerifyCommand } from './commands/verify.ts'
 import { addWorkCommand } from './commands/work.ts'
 import { addWorkersCommand } from './commands/workers.ts'
 import { addGlobalOptions } from './config.ts'
+import { applyEnvFile } from './env-defaults.ts'
 import { exitCodeOf } from './exit-code.ts'
 import { printError, printJsonError } from './output.ts'
 import { RELEASE } from './packed-release.ts'
@@ -48,6 +49,7 @@ function createProgram(isJson: boolean): Command {
     .configureHelp({ showGlobalOptions: true, sortSubcommands: false })
     .configureOutput({ writeErr: (text) => void (isJson || process.stderr.write(text)) })
     .showHelpAfterError('(--help shows arguments and options)')
+    .hook('preAction', applyEnvFile)
     .exitOverride()
   addGlobalOptions(program)
   addDemoCommand(program)

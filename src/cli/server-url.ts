@@ -31,10 +31,11 @@ export async function checkServer(database: string): Promise<void> {
   await tables.status()
 }
 
-// The text is not a URL, so it cannot be parsed. The password may be anything between the first colon
+// The text may not be a URL, so it is not parsed. The password may be anything between the first colon
 // and the last @.
-function withoutPassword(text: string): string {
+export function withoutPassword(text: string): string {
   return text
+    .replace(/([?&](?:(?:ssl)?password|api_key)=)[^&]*/gi, '$1***')
     .replace(/^([a-z][a-z\d+.-]*:\/\/[^:@/]*|[^:@/]*):(?!\/\/).*@/is, '$1:***@')
-    .replace(/\b(password\s*=\s*)(?:'[^']*'|[^&#\s]*)/gi, '$1***')
+    .replace(/(password\s*=\s*)(?:'[^']*'|[^&#\s]*)/gi, '$1***')
 }

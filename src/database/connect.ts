@@ -1,3 +1,4 @@
+import { win32 } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { InvalidOptionError } from '../errors.ts'
 import type { Engine } from './database.ts'
@@ -38,7 +39,7 @@ export interface Embedded {
  * - a PostgreSQL URL
  * - `'memory:'`, an embedded database in memory
  * - a directory for the embedded database, written as a path: `'./data'`, `'/var/lib/app'` or
- *   `'file:data'`
+ *   `'file:data'`; on Windows also `'.\\data'` or `'C:\\data'`
  * - `{ env }`, the name of an environment variable that holds one of these
  * - the application's own `pg.Pool`, postgres.js `sql` or PGlite
  *
@@ -87,12 +88,22 @@ function engineForText(option: string, text: string): Engine {
   if (text === 'memory:') return createPgliteEngine({ memory: true })
   if (text.startsWith('file:')) return createPgliteEngine({ directory: directoryOf(option, text) })
   if (/^(?:\.{1,2}\/|\/)/.test(text)) return createPgliteEngine({ directory: text })
+  // On every system, because teams share scripts and .env files.
+  if (/^\.{1,2}\\/.test(text)) return createPgliteEngine({ directory: text.replaceAll('\\', '/') })
+  if (win32.isAbsolute(text)) return createPgliteEngine({ directory: windowsPath(option, text) })
   const meant = /^[\w.-]+$/.test(text) ? `did you mean "./${text}"? ` : ''
   throw new InvalidOptionError(
     option,
     withoutPassword(text),
     `${meant}Give a URL (postgres://…), "memory:", or a directory that begins with ./ ../ / or file:`,
   )
+}
+
+// Elsewhere `C:\data` is a valid file name, and would become an empty database in the current directory.
+function windowsPath(option: string, text: string): string {
+  if (process.platform === 'win32') return text
+  const rule = `it is an absolute Windows path, and this system is ${process.platform}. Write ./data or /var/lib/app`
+  throw new InvalidOptionError(option, withoutPassword(text), rule)
 }
 
 function directoryOf(option: string, text: string): string {

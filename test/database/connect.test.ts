@@ -39,6 +39,8 @@ test.each([
   'memory:',
   './mydb',
   '../mydb',
+  '.\\mydb',
+  '..\\mydb',
   '/var/lib/app',
   'file:mydb',
   'file:./mydb',
@@ -63,7 +65,7 @@ test('text that is neither a URL nor a path is an error, and never creates a dir
     'postgres',
     'postgres:/h',
     '~/db',
-    'C:\\db',
+    'C:db',
     'memory',
     'file:',
   ]) {
@@ -167,3 +169,18 @@ test('any other value is an error that lists what is allowed', async () => {
   }
   expect((await refusal({ query() {} })).message).toContain('use mill.in(tx)')
 })
+
+test.each(['C:\\data', 'c:/data', '\\\\server\\share\\data'])(
+  '%s is a directory only on Windows',
+  async (text) => {
+    const { platform } = process
+    try {
+      Object.defineProperty(process, 'platform', { value: 'win32' })
+      expect(await createEngine(text)).toMatchObject({ driver: 'pglite' })
+      Object.defineProperty(process, 'platform', { value: 'linux' })
+      expect((await refusal(text)).message).toContain('absolute Windows path')
+    } finally {
+      Object.defineProperty(process, 'platform', { value: platform })
+    }
+  },
+)

@@ -1,4 +1,4 @@
-import { describe, vi } from 'vitest'
+import { describe, expect, test, vi } from 'vitest'
 import { createPostgresJsEngine } from '../../src/database/drivers/postgres-js.ts'
 import { freshDatabase } from '../support/database.ts'
 import { postgres4 } from '../support/postgres-4.ts'
@@ -18,4 +18,13 @@ describe('postgres.js 4', () => {
     return { engine, close: () => engine.close().then(database.drop) }
   })
   serverConformance(engineOn)
+
+  test.each([
+    ['channel_binding', 'require'],
+    ['require_auth', 'scram-sha-256'],
+  ])('%s=%s applies to the connections of Millrace too', async (name, value) => {
+    await using database = await freshDatabase()
+    await using engine = engineOn(`${database.url}?${name}=${value}`)
+    await expect(engine.connect({ purpose: 'test', timeoutMs: 5_000 })).rejects.toThrow(value)
+  })
 })

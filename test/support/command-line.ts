@@ -11,6 +11,8 @@ import type { ProgramResult } from './in-process.ts'
 export interface CommandOptions {
   /** Beside a bare environment: the test's own DATABASE_URL must not reach it. */
   readonly env?: Readonly<Record<string, string>> | undefined
+  /** For `millrace`. Off by default, because a `.env` in the clone may name a real database. */
+  readonly readsEnvFile?: boolean | undefined
   readonly input?: string | Uint8Array | undefined
 }
 
@@ -23,10 +25,10 @@ const main = join(packageFolder, 'dist', 'cli', 'main.js')
  */
 export function millrace(
   words: readonly string[],
-  { env = {}, input }: CommandOptions = {},
+  { env = {}, input, readsEnvFile }: CommandOptions = {},
 ): Promise<ProgramResult> {
   demandBuild()
-  return runInProcess(pathToFileURL(main), { words, env: environment(env), input })
+  return runInProcess(pathToFileURL(main), { words, env: environment(env, readsEnvFile), input })
 }
 
 /** As `millrace`, in a process of its own, as a shell would run it. */
@@ -55,8 +57,11 @@ function demandBuild(): void {
   if (!existsSync(main)) throw new Error(`${main} is not there. Run: npm run build`)
 }
 
-function environment(env: Readonly<Record<string, string>>): Record<string, string> {
-  return { PATH: process.env['PATH'] ?? '', ...env }
+function environment(
+  env: Readonly<Record<string, string>>,
+  readsEnvFile = false,
+): Record<string, string> {
+  return { PATH: process.env['PATH'] ?? '', ...(readsEnvFile ? {} : { DATABASE_URL: '' }), ...env }
 }
 
 export interface ModuleFolder extends AsyncDisposable {

@@ -27,7 +27,11 @@ export function requireWritable(attributes: string | undefined): void {
   )
 }
 
-function parameterOf(url: string, name: string): string | undefined {
+export function hasPassword(url: string): boolean {
+  return /^[^/]*\/\/[^:/?#]*:[^/?#]+@/.test(url) || Boolean(parameterOf(url, 'password'))
+}
+
+export function parameterOf(url: string, name: string): string | undefined {
   const mark = url.indexOf('?')
   return new URLSearchParams(mark === -1 ? '' : url.slice(mark + 1)).get(name) ?? undefined
 }
@@ -38,8 +42,9 @@ function parameterOf(url: string, name: string): string | undefined {
  */
 export function withoutPassword(text: string): string {
   return text
+    .replace(/([?&](?:(?:ssl)?password|api_key)=)[^&]*/gi, '$1***')
     .replace(/^([a-z][a-z\d+.-]*:\/\/[^:@/]*|[^:@/]*):(?!\/\/).*@/is, '$1:***@')
-    .replace(/\b(password\s*=\s*)(?:'[^']*'|[^&#\s]*)/gi, '$1***')
+    .replace(/(password\s*=\s*)(?:'[^']*'|[^&#\s]*)/gi, '$1***')
 }
 
 // The user part ends at the last @ before the path, because passwords often contain an unescaped @.

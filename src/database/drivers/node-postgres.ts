@@ -1,11 +1,12 @@
 import { createHash } from 'node:crypto'
-// The default export, because releases before 2.8 export no names to ES modules.
-import connectionText from 'pg-connection-string'
 import type { Engine, Query, Row } from '../database.ts'
-import { urlsByHost } from './connection-url.ts'
+import { parameterOf, urlsByHost } from './connection-url.ts'
 import { closeOrDestroy } from './deadline.ts'
+import { baseClientOf, checkSslValue, expandUrl } from './node-postgres-url.ts'
 import { callMethod, hasMethod, property, textProperty } from './property.ts'
 import { createServerEngine } from './server-engine.ts'
+import type { TlsContext } from './tls-advice.ts'
+import { connectionError } from './tls-error.ts'
 import { CONNECT_WITHIN, type OpenWire, type Wire, type WireOptions } from './wire.ts'
 
 /**
@@ -71,9 +72,31 @@ async function openClient(
   given: object,
   options: WireOptions,
 ): Promise<Wire> {
-  const wire = new ClientWire(new Client(clientConfig(given, options)), options)
-  await wire.connect()
-  return wire
+  const url = textProperty(given, 'connectionString')
+  const Base = baseClientOf(Client)
+  let ssl: unknown
+  try {
+    // Parsed for each connection, so that renewed certificate files are read.
+    const config =
+      url === undefined ? given : expandUrl(Base ?? (await packagedClient()), given, url)
+    const client = new Client(clientConfig(config, options))
+    ssl = property(client, 'ssl') ?? false
+    checkSslValue(ssl)
+    const wire = new ClientWire(client, options)
+    await wire.connect()
+    return wire
+  } catch (error) {
+    throw connectionError(error, tlsContext(given, ssl))
+  }
+}
+
+function tlsContext(given: object, ssl: unknown): TlsContext {
+  const url = textProperty(given, 'connectionString')
+  const option = property(given, 'ssl')
+  const hasOption = Boolean(option)
+  if (url === undefined || (hasOption && option === ssl)) return { source: 'option', ssl }
+  const isLibpqCompatible = parameterOf(url, 'uselibpqcompat') === 'true'
+  return { source: 'url', ssl, isOptionIgnored: hasOption, isLibpqCompatible }
 }
 
 class ClientWire implements Wire {
@@ -152,12 +175,7 @@ interface PgNotification {
   readonly payload?: string
 }
 
-// The URL is parsed by the library's own parser, so every password that node-postgres accepts works
-// here. Our settings are added to the result and not to the URL.
-function clientConfig(given: object, options: WireOptions): object {
-  const url = textProperty(given, 'connectionString')
-  const config =
-    url === undefined ? given : { ...given, ...partsOf(url), connectionString: undefined }
+function clientConfig(config: object, options: WireOptions): object {
   return {
     keepAlive: true,
     keepAliveInitialDelayMillis: 30_000,
@@ -170,18 +188,11 @@ function clientConfig(given: object, options: WireOptions): object {
     ...('lock_timeout' in options.settings ? { lock_timeout: undefined } : {}),
     // The library's own timeout would leave the query running on the connection.
     query_timeout: undefined,
-    connectionTimeoutMillis: Number(property(given, 'connectionTimeoutMillis')) || CONNECT_WITHIN,
+    connectionTimeoutMillis: Number(property(config, 'connectionTimeoutMillis')) || CONNECT_WITHIN,
     types: { getTypeParser },
     binary: false,
     pipeline: false,
   }
-}
-
-/** If the URL has no password, the one in the configuration is kept. */
-function partsOf(url: string): object {
-  // oxlint-disable-next-line import/no-named-as-default-member -- see its import
-  const { password, ...others } = connectionText.parse(url)
-  return password === '' || password === undefined ? others : { ...others, password }
 }
 
 // The caller's own options come first. If a setting is given twice, the last one counts.

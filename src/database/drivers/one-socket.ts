@@ -43,7 +43,18 @@ export class OneSocket {
 
   drop(): void {
     this.#isDropped = true
-    if (property(this.#socket, 'destroyed') !== true) callMethod(this.#socket, 'destroy')
+    const socket = this.#socket
+    if (property(socket, 'destroyed') === true) return
+    if (!property(this.#given, 'ssl')) {
+      callMethod(socket, 'destroy')
+      return
+    }
+    // The library's TLS socket stays writable until this one emits `close`, and a write before that
+    // is an uncaught EBADF. The microtask keeps the listeners out of the caller's stack.
+    queueMicrotask(() => {
+      callMethod(socket, 'destroy')
+      callMethod(socket, 'emit', 'close', false)
+    })
   }
 }
 

@@ -4,6 +4,7 @@ import { closeOrDestroy, within } from './deadline.ts'
 import { type Host, OneSocket } from './one-socket.ts'
 import { property, textProperty } from './property.ts'
 import { createServerEngine } from './server-engine.ts'
+import { connectionError } from './tls-error.ts'
 import { CONNECT_WITHIN, type OpenWire, type Wire, type WireOptions } from './wire.ts'
 
 /** The part of a postgres.js `sql` that Millrace uses: its configuration, never its connections. */
@@ -60,7 +61,11 @@ async function openInstance(given: object, host: Host, options: WireOptions): Pr
   const postgres = await library()
   const socket = new OneSocket(given, host)
   const wire = new InstanceWire(socket, options)
-  await wire.connect((own) => postgres({ ...instanceOptions(given, host, options), ...own }))
+  try {
+    await wire.connect((own) => postgres({ ...instanceOptions(given, host, options), ...own }))
+  } catch (error) {
+    throw connectionError(error, { source: 'option', ssl: property(given, 'ssl') })
+  }
   return wire
 }
 
@@ -168,7 +173,17 @@ function instanceOptions(given: object, host: Host, options: WireOptions): objec
   }
 }
 
-const KEPT = ['database', 'user', 'pass', 'path', 'ssl', 'sslnegotiation', 'keep_alive'] as const
+const KEPT = [
+  'database',
+  'user',
+  'pass',
+  'path',
+  'ssl',
+  'sslnegotiation',
+  'channel_binding',
+  'require_auth',
+  'keep_alive',
+] as const
 
 async function library(): Promise<(options: object) => Instance> {
   const postgres = await installed()

@@ -14,7 +14,7 @@ import {
 } from './session-settings.ts'
 import type { ConnectionFacts } from './session-settings.ts'
 import { createSession } from './session.ts'
-import { translateError } from './translate-error.ts'
+import { lastHostError } from './tls-error.ts'
 import { createTurns } from './turns.ts'
 import { endIdleProcesses, createUnansweredWatch } from './unanswered.ts'
 import type { UnansweredWatch } from './unanswered.ts'
@@ -123,7 +123,7 @@ class ServerEngine implements Engine {
   // Starts with the host that worked last time. After a failover the dead one may cost its whole
   // timeout for each connection.
   async #openAny(options: WireOptions): Promise<Opened> {
-    let failure: unknown
+    const failures: unknown[] = []
     const first = this.#preferred
     for (let step = 0; step < this.#hosts.length; step += 1) {
       const index = (first + step) % this.#hosts.length
@@ -132,10 +132,10 @@ class ServerEngine implements Engine {
         this.#preferred = index
         return opened
       } catch (error) {
-        failure = error
+        failures.push(error)
       }
     }
-    throw translateError(failure, { statement: null, mayHaveApplied: false })
+    throw lastHostError(failures)
   }
 
   async #openHost(index: number, options: WireOptions): Promise<Opened> {

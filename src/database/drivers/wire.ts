@@ -50,7 +50,7 @@ export interface WireOptions {
   readonly onGone?: ((error: unknown) => void) | undefined
 }
 
-/** Opens a connection to one server. Rejects with the library's error. */
+/** Opens a connection to one server. Rejects with a DatabaseError or the library's error. */
 export type OpenWire = (options: WireOptions) => Promise<Wire>
 
 /** How long opening a connection may take, in milliseconds. */

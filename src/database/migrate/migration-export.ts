@@ -92,9 +92,19 @@ async function isMissing(
     if (error instanceof Error && 'code' in error && error.code === 'ENOENT') return undefined
     throw error
   })
-  if (there === undefined || there === text || there === earlier) return there === undefined
+  if (there === undefined) return true
+  if ([text, earlier].map(normalized).includes(normalized(there))) return false
   throw new MigrationError(
     path,
-    'another file of that name is there. Export to an empty directory.',
+    'another file of that name is there: it was edited, is not UTF-8, or is for another schema or prefix. Restore it, or export to an empty directory.',
   )
+}
+
+// Git and editors change line endings and trailing whitespace, and add a BOM, which `trim` removes.
+function normalized(text: string): string {
+  return text
+    .split(/\r*\n|\r/)
+    .map((line) => line.trimEnd())
+    .join('\n')
+    .trim()
 }

@@ -1,14 +1,19 @@
+import { tlsProblemOf } from '../../database/drivers/tls-error.ts'
 import type { DatabaseError } from '../../errors.ts'
 import type { Finding } from '../finding.ts'
 
 /** What to check when the server gives no connection. */
 export function unreachable(error: DatabaseError): Finding {
+  const tls = tlsProblemOf(error)
   return {
     code: 'unreachable',
     level: 'error',
     subject: null,
-    message: error.message,
-    cure: CURES.find(([state]) => error.sqlstate?.startsWith(state) === true)?.[1] ?? NO_ANSWER,
+    message: tls?.message ?? error.message,
+    cure:
+      tls?.fix ??
+      CURES.find(([state]) => error.sqlstate?.startsWith(state) === true)?.[1] ??
+      NO_ANSWER,
     since: null,
   }
 }

@@ -92,3 +92,29 @@ test('a different file with the same name is not overwritten', async () => {
   })
   expect(await readFile(path, 'utf8')).toBe('mine')
 })
+
+test.each<readonly [string, (text: string) => string]>([
+  ['CRLF', (text) => text.replaceAll('\n', '\r\n')],
+  ['a BOM', (text) => `\uFEFF${text}`],
+  ['no final newline', (text) => text.trimEnd()],
+])('an exported file that now has %s is accepted and not rewritten', async (_what, change) => {
+  await using directory = await temporaryDirectory()
+  const [path = ''] = await exportMigrations(directory.path, createNamespace())
+  const changed = change(await readFile(path, 'utf8'))
+  await writeFile(path, changed)
+
+  await exportMigrations(directory.path, createNamespace())
+
+  expect(await readFile(path, 'utf8')).toBe(changed)
+})
+
+test('exported files that ran with CRLF pass the check', async () => {
+  await using database = await freshDatabase()
+  await using directory = await temporaryDirectory()
+  await using session = await sessionOn(database.url)
+  for (const path of await exportMigrations(directory.path, createNamespace())) {
+    await runSql(database.url, (await readFile(path, 'utf8')).replaceAll('\n', '\r\n'))
+  }
+
+  expect(await checkDatabase(session, createNamespace())).toEqual([])
+})
