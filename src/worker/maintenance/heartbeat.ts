@@ -24,6 +24,8 @@ export interface Heartbeat {
 export interface HeartbeatOptions {
   readonly worker: string
   readonly clock: Clock
+  /** How far the clock may be ahead, in milliseconds. */
+  readonly aheadMs: () => number
   readonly lane: Lane
   readonly setup: WorkerSetup
   readonly slots: Slots
@@ -65,7 +67,7 @@ export function createHeartbeat(options: HeartbeatOptions): Heartbeat {
       ),
       schema_version: (await releasedMigrations()).length,
       stall: latest === null ? null : JSON.stringify(latest),
-      gone_before: instantText(clock.now() - FORGET_AFTER),
+      gone_before: instantText(clock.now() - Math.ceil(options.aheadMs()) - FORGET_AFTER),
     })
   }
 

@@ -144,7 +144,8 @@ export function afterFailure(
     return { ...afterRecordedFailure(run, error), failures: run.row.failures + 1 }
   }
   try {
-    if (isTableError(error) && !diesIfInterrupted(run.policy)) return afterTableError(run, error, state?.changedCarry())
+    if (isTableError(error) && !diesIfInterrupted(run.policy))
+      return afterTableError(run, error, state?.changedCarry())
     return afterThrow(run, error, state?.changedCarry())
   } catch (unstorableCarry) {
     if (!(unstorableCarry instanceof UnstorableCarryError)) throw unstorableCarry

@@ -82,3 +82,9 @@ test('a handle throws a table error, and can complete its job after the repair',
   await t.sql.query('alter table finished drop constraint broken')
   expect(await handle?.complete()).toBe(true)
 })
+
+test('an at-most-once job is not repeated after a table error', async () => {
+  await using t = await manualSetup()
+  await t.mill.queues.set('default', { retry: { crashes: 1 } })
+  expect(await runWithBroken(t, 'carries', checkpoint)).toMatchObject({ state: 'dead' })
+})
