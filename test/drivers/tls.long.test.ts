@@ -11,6 +11,8 @@ import { pgBouncerVersion, startPgBouncer } from '../support/pgbouncer.ts'
 import { CA, startTlsServer, type TlsServer } from '../support/tls-server.ts'
 
 const VERIFIED = 'sslmode=verify-full&sslrootcert=/path/to/ca.pem'
+const URL_ADVICE = /\S+=\S+(?= in the URL)/g
+const OPTION_ADVICE = /(?<=ssl: )(?:false|\{.*?\})/g
 const SESSION = { purpose: 'test', timeoutMs: 5_000 }
 
 let server: TlsServer
@@ -33,25 +35,28 @@ async function connect(database: Database): Promise<string> {
 }
 
 /** Sets each group of parameters that the message advises, and expects a connection. */
-async function expectAdviceToWork(on: TlsServer, url: string, message: string): Promise<void> {
-  const advised = message.match(/\S+=\S+(?= in the URL)/g) ?? []
-  expect(advised, message).not.toEqual([])
+async function assertAdviceWorks(on: TlsServer, url: string, message: string): Promise<void> {
+  const advised = message.match(URL_ADVICE) ?? []
+  expect(message).toMatch(URL_ADVICE)
   for (const query of advised) {
     const fixed = new URL(url)
     if (message.includes('remove sslrootcert')) fixed.searchParams.delete('sslrootcert')
     for (const [name, value] of new URL(on.url(query)).searchParams)
       fixed.searchParams.set(name, value)
-    if (query === 'sslmode=verify-full') {
-      // This advice is for a public CA. Node reads the CAs that it trusts when it starts.
-      const env = { NODE_EXTRA_CA_CERTS: on.path('ca.pem') }
-      const { out } = await millraceProcess(['migrate', 'status', '-d', fixed.href], { env })
-      expect(out).toContain('is at version')
-    } else {
-      expect(await connect(fixed.href), query).toBe(
-        query === 'sslmode=disable' ? 'unencrypted' : 'encrypted',
-      )
-    }
+    const result =
+      query === 'sslmode=verify-full'
+        ? await connectWithPublicCa(on, fixed)
+        : await connect(fixed.href)
+    const expected = query === 'sslmode=disable' ? 'unencrypted' : 'encrypted'
+    expect({ query, result }).toEqual({ query, result: expected })
   }
+}
+
+/** In a process of its own, because Node reads the CAs that it trusts when it starts. */
+async function connectWithPublicCa(on: TlsServer, url: URL): Promise<string> {
+  const env = { NODE_EXTRA_CA_CERTS: on.path('ca.pem') }
+  const { out, err } = await millraceProcess(['migrate', 'status', '-d', url.href], { env })
+  return out.includes('is at version') ? 'encrypted' : err
 }
 
 const withClient = (cert: string, key = cert): string =>
@@ -79,7 +84,7 @@ test.each([
   const message = await connect(url)
 
   expect(message).toContain(cause)
-  await expectAdviceToWork(server, url, message)
+  await assertAdviceWorks(server, url, message)
 })
 
 type Ssl = boolean | object
@@ -88,10 +93,11 @@ const WITH_OPTION = [
   (url: string, ssl: Ssl): Database => postgres(url, { ssl }),
 ]
 
+const read = (path: string): Buffer => readFileSync(server.path(path.replace('/path/to/', '')))
+
 function advisedOptions(message: string): readonly Ssl[] {
-  const advised = message.match(/(?<=ssl: )(?:false|\{.*?\})/g) ?? []
-  expect(advised, message).not.toEqual([])
-  const read = (path: string): Buffer => readFileSync(server.path(path.replace('/path/to/', '')))
+  const advised = message.match(OPTION_ADVICE) ?? []
+  expect(message).toMatch(OPTION_ADVICE)
   return advised.map((code): Ssl => runInNewContext(`(${code})`, { readFileSync: read }))
 }
 
@@ -107,7 +113,7 @@ test.each([
     const url = own.url(VERIFIED, 'postgres')
     const message = await connect(url)
     expect(message).toContain(cause)
-    await expectAdviceToWork(own, url, message)
+    await assertAdviceWorks(own, url, message)
 
     for (const create of WITH_OPTION) {
       const refusal = await connect(create(own.url('', 'postgres'), { ca: CA.cert }))
@@ -187,7 +193,7 @@ test('each set of parameters in the guide connects', async () => {
   const guide = readFileSync(new URL('../../docs/guide/connecting.md', import.meta.url), 'utf8')
   const rows = guide.match(/(?<=\| `)sslmode=[^`]+/g) ?? []
   const advice = rows.map((query) => `${query} in the URL`).join(' ')
-  await expectAdviceToWork(server, server.url('', 'postgres'), advice)
+  await assertAdviceWorks(server, server.url('', 'postgres'), advice)
 })
 
 test.skipIf(pgBouncerVersion() === undefined)(
@@ -206,7 +212,7 @@ test.skipIf(pgBouncerVersion() === undefined)(
     const url = pooler.url.replace('127.0.0.1', 'localhost')
     const message = await open(url).then(String, String)
     expect(message).toContain('The server requires TLS')
-    await expectAdviceToWork(server, url, message)
+    await assertAdviceWorks(server, url, message)
   },
 )
 

@@ -11,8 +11,6 @@ import { failureGroups } from '../../../src/jobs/inspect/failures-statements.ts'
 import { redriveJobs } from '../../../src/jobs/change/redrive-statements.ts'
 import { rescheduleJobs } from '../../../src/jobs/change/reschedule-statements.ts'
 import { notifyChannel } from '../../../src/channels/channel-statements.ts'
-import * as lockAdmin from '../../../src/locks/lock-admin-statements.ts'
-import * as locks from '../../../src/locks/lock-statements.ts'
 import * as waiting from '../../../src/jobs/inspect/wait-statements.ts'
 import { cancelledRuns, forcedCancels } from '../../../src/worker/lease/cancel-statements.ts'
 import {
@@ -85,12 +83,12 @@ import {
   SETTLED,
   SOUGHT,
   STREAM,
-  TAKEN,
   TURNS,
 } from '../plans/column-shapes.ts'
 import { columnsOf } from './columns-of.ts'
 import { healthColumns } from './health-columns.ts'
 import { listColumns } from './list-columns.ts'
+import { lockColumns } from './lock-columns.ts'
 import { statisticsColumns } from './statistics-columns.ts'
 import { operationColumns } from './operation-columns.ts'
 import { workflowColumns } from './workflow-columns.ts'
@@ -105,7 +103,6 @@ const LAPSED = {
   started_at: 'float8',
   options: 'text',
 } as const
-const HELD_LOCK = { name: 'text', holder: 'text', expires_at: 'float8' } as const
 
 /**
  * The columns of every statement, by its name. The compiler holds this table to the row types of
@@ -281,21 +278,6 @@ export const COLUMNS: Readonly<Record<string, Readonly<Record<string, string>>>>
     columnsOf(settling.settleRun, SETTLED),
     columnsOf(settling.settledRuns, { id: 'text', run: 'int4' }),
     columnsOf(settling.recoverRuns, SETTLED),
-    columnsOf(locks.takeLock, TAKEN),
-    columnsOf(locks.leaveLock, { holder: 'text' }),
-    columnsOf(locks.renewLocks, HELD_LOCK),
-    columnsOf(locks.heldLocks, HELD_LOCK),
-    columnsOf(locks.releaseLocks, { name: 'text', holder: 'text' }),
-    columnsOf(lockAdmin.breakLock, { name: 'text' }),
-    columnsOf(lockAdmin.listLocks, {
-      name: 'text',
-      owner: 'text',
-      token: 'float8',
-      acquired_at: 'float8',
-      expires_at: 'float8',
-      waiting: 'int4',
-    }),
-    columnsOf(lockAdmin.pruneLocks, { pruned: 'int4' }),
-    columnsOf(lockAdmin.pruneLockWaiters, { pruned: 'int4' }),
+    ...lockColumns,
     columnsOf(notifyChannel, { sent: 'int4' }),
   ])
