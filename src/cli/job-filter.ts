@@ -2,7 +2,6 @@ import type { Command } from 'commander'
 import type { ErrorKey, JobFilter, JobState, Waiting } from '../index.ts'
 import { InvalidOptionError } from '../errors.ts'
 import { collectValues, instantOption } from './values.ts'
-import { warnOfRepeats } from './option-warnings.ts'
 
 /** The options that choose jobs. All commands that take a filter have them. */
 export interface FilterGiven {
@@ -44,7 +43,7 @@ export function addFilterOptions(command: Command): Command {
     .option('--parent <id>', 'only the child jobs of this workflow')
     .option('--text <text>', 'only jobs with this text in their input')
     .option('--error <error>', ERROR_HELP)
-  return warnOfRepeats(command)
+  return command
 }
 
 export function filterOf(given: FilterGiven): JobFilter {

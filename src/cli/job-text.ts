@@ -132,7 +132,9 @@ function endFacts(job: Extract<JobRecord, { readonly finishedAt: Date }>): reado
 function detailsText(entry: JournalEntry): string | null {
   const error = 'error' in entry ? entry.error?.message : undefined
   const by = 'by' in entry && entry.by !== null ? `by ${entry.by}` : undefined
-  const interruption = 'interruption' in entry ? entry.interruption?.message : undefined
+  const thrown = 'interruption' in entry ? entry.interruption?.message : undefined
+  const interruption =
+    thrown === undefined ? undefined : `at a shutdown the handler threw: ${thrown}`
   const parts = [error, interruption, by, 'why' in entry ? entry.why : undefined, entry.note]
   const details = parts.filter((part) => part !== undefined && part !== null)
   return details.length === 0 ? null : details.join('; ')

@@ -25,6 +25,7 @@ import { addWorkersCommand } from './commands/workers.ts'
 import { addGlobalOptions } from './config.ts'
 import { applyEnvFile } from './env-defaults.ts'
 import { exitCodeOf } from './exit-code.ts'
+import { refuseFlagsAsValues, warnOfRepeats } from './option-warnings.ts'
 import { printError, printJsonError } from './output.ts'
 import { RELEASE } from './packed-release.ts'
 import { checkArguments } from './standard-input.ts'
@@ -34,7 +35,10 @@ export async function runProgram(words: readonly string[]): Promise<void> {
   const isJson = words.includes('--json')
   try {
     checkArguments(words)
-    await createProgram(isJson).parseAsync(words)
+    await createProgram(isJson)
+      .hook('preAction', (_program, command) => refuseFlagsAsValues(words, command))
+      .hook('preAction', applyEnvFile)
+      .parseAsync(words)
   } catch (error) {
     process.exitCode = exitCodeOf(error)
     if (!(error instanceof CommanderError)) printError(error, isJson)
@@ -49,7 +53,6 @@ function createProgram(isJson: boolean): Command {
     .configureHelp({ showGlobalOptions: true, sortSubcommands: false })
     .configureOutput({ writeErr: (text) => void (isJson || process.stderr.write(text)) })
     .showHelpAfterError('(--help shows arguments and options)')
-    .hook('preAction', applyEnvFile)
     .exitOverride()
   addGlobalOptions(program)
   addDemoCommand(program)
@@ -75,6 +78,7 @@ function createProgram(isJson: boolean): Command {
   addStatsCommand(program)
   addDashboardCommand(program)
   addMetricsCommand(program)
+  warnOfRepeats(program)
   return program
 }
 

@@ -1,5 +1,6 @@
+import type { Command } from 'commander'
 import { duration } from '../index.ts'
-import type { Priority, TrimOptions } from '../index.ts'
+import type { Priority, Retry, TrimOptions } from '../index.ts'
 import { InvalidOptionError } from '../errors.ts'
 
 /** Reads a time. A date alone means its beginning in UTC. */
@@ -32,7 +33,41 @@ export function hostOption(text: string): string {
 export function beforeOption(text: string): TrimOptions['before'] {
   if (/^\d+$/.test(text)) return countOption('--before', text, 1)
   if (ISO.test(text)) return instantOption('--before', text)
-  return `${duration(text)}ms`
+  return `${durationOption('--before', text)}ms`
+}
+
+/** Reads a duration in milliseconds. It needs a unit, because a bare 30 could mean seconds. */
+export function durationOption(option: string, text: string): number {
+  try {
+    return duration(text)
+  } catch (error) {
+    const rule =
+      'give a number and a unit of ms s m h d w, like 30s: whole milliseconds, at most 100 years.'
+    throw new InvalidOptionError(option, text, { text: rule, cause: error })
+  }
+}
+
+export interface RetryGiven {
+  readonly failures?: string
+  readonly crashes?: string
+}
+
+export function addRetryOptions(command: Command): Command {
+  return command
+    .option('--failures <number>', 'after how many failures a job is dead (default: 10)')
+    .option(
+      '--crashes <number>',
+      'after how many crashes a job is dead (default: they count as failures)',
+    )
+}
+
+/** Undefined if neither limit is given. */
+export function retryOption({ failures, crashes }: RetryGiven): Retry | undefined {
+  if (failures === undefined && crashes === undefined) return undefined
+  return {
+    ...(failures !== undefined && { failures: countOption('--failures', failures, 1) }),
+    ...(crashes !== undefined && { crashes: countOption('--crashes', crashes, 1) }),
+  }
 }
 
 /**

@@ -92,6 +92,7 @@ function problemOf(found: number, limits: DurationLimits): string | undefined {
   if (found < 0) return 'a duration cannot be negative. Give a positive one.'
   if (found === 0) return limits.zero === true ? undefined : 'it must be more than 0.'
   const max = limits.max ?? LONGEST
-  if (found > max) return `it can be at most ${max / DAY} days. Give a shorter one.`
+  if (found > max)
+    return `it can be at most ${max < DAY ? ms(max) : `${max / DAY} days`}. Give a shorter one.`
   return Number.isInteger(found) ? undefined : 'it must be whole milliseconds. Round it.'
 }

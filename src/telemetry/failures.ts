@@ -102,7 +102,7 @@ function messageOf(event: JobEventName, update: EventOutcome | undefined, now: n
     case 'undecodable':
       return 'a job is dead: its input or carry cannot be read'
     default:
-      return 'a job is dead: it failed as often as it may'
+      return 'a job is dead: it has reached its limit of failures or crashes'
   }
 }
 

@@ -24,7 +24,7 @@ test('queues pause and resume report the new state, and list shows it', async ()
   })
   const { out } = await run(['queues', 'list'])
   expect(out).toMatch(
-    /^queue +state +paused since +by +why\nmail +paused +\d{4}-.* +ada +no bounces\n/,
+    /^queue +state +paused since +by +why +defaults\nmail +paused +\d{4}-.* +ada +no bounces +-\n/,
   )
   const json = await run(['queues', 'list', '--json'])
   expect(JSON.parse(json.out)).toEqual({

@@ -46,7 +46,7 @@ test('each failure is logged with its job, the next step and where it was thrown
     },
     {
       level: 'error',
-      message: 'a job is dead: it failed as often as it may',
+      message: 'a job is dead: it has reached its limit of failures or crashes',
       facts: { ...facts, run: 2, ...thrown },
     },
     {

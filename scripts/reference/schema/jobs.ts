@@ -70,6 +70,7 @@ export const JOB_TABLES: RelationTexts = {
       progress_total: 'The total that goes with it. Null: not known.',
       claim:
         'Which claim of the worker created this lease. It fences the return of an unstarted job. Null: an enqueue or an older release did.',
+      is_cancel_forced: 'True: a forced cancel waits for the rollback of `run.transaction`.',
     },
     indexes: {
       leases_end: 'Finds leases that have run out.',

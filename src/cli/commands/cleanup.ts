@@ -1,13 +1,11 @@
 import type { Command } from 'commander'
 import { Option } from 'commander'
-import { duration } from '../../index.ts'
 import type { CleanupFilter } from '../../index.ts'
 import { InvalidOptionError } from '../../errors.ts'
 import { printChanged, progressOn } from '../change-jobs.ts'
 import { DONE } from '../exit-code.ts'
 import { runWithMill } from '../run-command.ts'
-import { instantOption } from '../values.ts'
-import { warnOfRepeats } from '../option-warnings.ts'
+import { durationOption, instantOption } from '../values.ts'
 
 export function addCleanupCommand(program: Command): void {
   const cleanup = program
@@ -33,7 +31,6 @@ export function addCleanupCommand(program: Command): void {
         return DONE
       })
     })
-  warnOfRepeats(cleanup)
 }
 
 const SEARCH = `
@@ -54,7 +51,8 @@ function filterOf({ olderThan, finishedBefore, kind, state }: CleanupGiven): Cle
     ...(kind === undefined ? {} : { kind }),
     ...(state === undefined ? {} : { state }),
   }
-  if (olderThan !== undefined) return { finishedBefore: duration(olderThan), ...only }
+  if (olderThan !== undefined)
+    return { finishedBefore: durationOption('--older-than', olderThan), ...only }
   if (finishedBefore !== undefined) {
     return { finishedBefore: instantOption('--finished-before', finishedBefore), ...only }
   }

@@ -1,17 +1,23 @@
 import { Option } from 'commander'
 import type { Command } from 'commander'
-import { defineJob, duration, typed } from '../../index.ts'
+import { defineJob, typed } from '../../index.ts'
 import type { EnqueueOptions, Mill } from '../../index.ts'
 import { DONE } from '../exit-code.ts'
 import type { ExitCode } from '../exit-code.ts'
 import { inputOf } from '../json-input.ts'
 import type { Output } from '../output.ts'
 import { runWithMill } from '../run-command.ts'
-import { instantOption, priorityOption } from '../values.ts'
+import {
+  addRetryOptions,
+  durationOption,
+  instantOption,
+  priorityOption,
+  retryOption,
+} from '../values.ts'
+import type { RetryGiven } from '../values.ts'
 
 export function addEnqueueCommand(program: Command): void {
-  program
-    .command('enqueue')
+  addRetryOptions(program.command('enqueue'))
     .description('enqueue a job')
     .argument('<kind>', 'the kind of job')
     .argument('[json]', 'its input; - reads it from standard input')
@@ -23,7 +29,6 @@ export function addEnqueueCommand(program: Command): void {
     .option('--at <time>', 'start it at this time: 2030-01-31T12:00:00Z')
     .option('--expires <duration>', 'do not start it after this time: 1h')
     .option('--timeout <duration>', 'how long a run may take (default: no limit)')
-    .option('--failures <number>', 'after how many failures the job is dead (default: 10)')
     .option('--id <ulid>', 'your own id; the same id again changes nothing')
     .action(async (...[kind, json, given, command]: Arguments) => {
       const job = { kind, input: await inputOf(json), options: enqueueOptions(given) }
@@ -33,14 +38,13 @@ export function addEnqueueCommand(program: Command): void {
 
 type Arguments = readonly [kind: string, json: string | undefined, given: Given, command: Command]
 
-interface Given {
+interface Given extends RetryGiven {
   readonly queue?: string
   readonly priority?: string
   readonly delay?: string
   readonly at?: string
   readonly expires?: string
   readonly timeout?: string
-  readonly failures?: string
   readonly id?: string
 }
 
@@ -62,16 +66,16 @@ function enqueueOptions(given: Given): EnqueueOptions {
     queue: given.queue,
     priority:
       given.priority === undefined ? undefined : priorityOption('--priority', given.priority),
-    expires: millisecondsOf(given.expires),
-    timeout: millisecondsOf(given.timeout),
-    retry: given.failures === undefined ? undefined : { failures: Number(given.failures) },
+    expires: millisecondsOf('--expires', given.expires),
+    timeout: millisecondsOf('--timeout', given.timeout),
+    retry: retryOption(given),
     id: given.id,
     ...(given.at === undefined
-      ? { delay: millisecondsOf(given.delay) }
+      ? { delay: millisecondsOf('--delay', given.delay) }
       : { at: instantOption('--at', given.at) }),
   }
 }
 
-function millisecondsOf(text: string | undefined): number | undefined {
-  return text === undefined ? undefined : duration(text)
+function millisecondsOf(option: string, text: string | undefined): number | undefined {
+  return text === undefined ? undefined : durationOption(option, text)
 }

@@ -1,5 +1,4 @@
 import type { Command } from 'commander'
-import { duration } from '../../index.ts'
 import type {
   DeadFilter,
   DeadListOptions,
@@ -13,8 +12,7 @@ import { ERROR_HELP, errorOf } from '../job-filter.ts'
 import { table } from '../output.ts'
 import type { Output } from '../output.ts'
 import { runReading } from '../run-command.ts'
-import { collectValues, countOption } from '../values.ts'
-import { warnOfRepeats } from '../option-warnings.ts'
+import { collectValues, countOption, durationOption } from '../values.ts'
 
 export function addFailureCommands(group: Command): void {
   const failuresCommand = group
@@ -23,10 +21,9 @@ export function addFailureCommands(group: Command): void {
     .option('--last <duration>', 'how far back to look', '1h')
     .option('-k, --kind <name>', 'only this kind')
     .action((given: FailuresGiven, command: Command) => {
-      const options = { last: duration(given.last), kind: given.kind }
+      const options = { last: durationOption('--last', given.last), kind: given.kind }
       return runReading(command, (mill, { output }) => failures(mill, output, options))
     })
-  warnOfRepeats(failuresCommand)
   group
     .command('dead')
     .description('list dead jobs, the newest death first')
@@ -41,7 +38,7 @@ export function addFailureCommands(group: Command): void {
       const options = {
         limit: countOption('--limit', given.limit, 1),
         cursor: given.cursor,
-        within: given.within === undefined ? undefined : duration(given.within),
+        within: given.within === undefined ? undefined : durationOption('--within', given.within),
       }
       return runReading(command, (mill, { output }) => dead(mill, output, { filter, options }))
     })

@@ -1,5 +1,4 @@
 import type { Command } from 'commander'
-import { duration } from '../../index.ts'
 import type { JobFilter, JobListOptions, JobSummary, JournalEntry, Mill } from '../../index.ts'
 import { DONE } from '../exit-code.ts'
 import type { ExitCode } from '../exit-code.ts'
@@ -10,7 +9,7 @@ import { noJob } from '../no-job.ts'
 import type { Output } from '../output.ts'
 import { runReading } from '../run-command.ts'
 import { openStepsText } from '../step-text.ts'
-import { countOption } from '../values.ts'
+import { countOption, durationOption } from '../values.ts'
 import { warnIfGiven } from '../option-warnings.ts'
 import { addCancelCommand } from './cancel.ts'
 import { addCopyCommand } from './copy.ts'
@@ -160,7 +159,7 @@ function listOptionsOf({
     order: oldest === true ? 'oldest' : 'newest',
     limit: all === true ? undefined : countOption('--limit', limit, 1),
     cursor,
-    within: within === undefined ? undefined : duration(within),
+    within: within === undefined ? undefined : durationOption('--within', within),
     trustIds,
   }
 }

@@ -1,5 +1,4 @@
 import type { Command } from 'commander'
-import { duration } from '../../index.ts'
 import type { Mill, QueueDefaults, QueueRecord } from '../../index.ts'
 import { DONE } from '../exit-code.ts'
 import type { ExitCode } from '../exit-code.ts'
@@ -9,7 +8,15 @@ import { runReading, runWithMill } from '../run-command.ts'
 import { addSaidOptions, saidOf } from '../said.ts'
 import type { SaidGiven } from '../said.ts'
 import { jobTable } from '../job-text.ts'
-import { countOption, priorityOption } from '../values.ts'
+import { printWarning } from '../option-warnings.ts'
+import {
+  addRetryOptions,
+  countOption,
+  durationOption,
+  priorityOption,
+  retryOption,
+} from '../values.ts'
+import type { RetryGiven } from '../values.ts'
 
 export function addQueuesCommands(program: Command): void {
   const group = program
@@ -38,7 +45,12 @@ export function addQueuesCommands(program: Command): void {
     .argument('<queue>')
     .action((queue: string, given: SaidGiven, command: Command) =>
       runWithMill(command, async (mill, { output }) => {
+        const isKnown = (await findQueue(mill, queue)) !== undefined
         await mill.queues.pause(queue, saidOf(given))
+        if (!isKnown)
+          printWarning(
+            `no waiting job or worker has the queue ${JSON.stringify(queue)}. "millrace queues list" shows the names.`,
+          )
         return await printQueue(mill, output, queue)
       }),
     )
@@ -51,27 +63,27 @@ export function addQueuesCommands(program: Command): void {
         return await printQueue(mill, output, queue)
       }),
     )
-  addSaidOptions(group.command('set'))
+  addSaidOptions(addRetryOptions(group.command('set')))
     .description('set defaults for new jobs of a queue; without options it removes them')
     .argument('<queue>')
     .option('--priority <0-9>', '0 is first; or high, normal, low')
-    .option('--failures <number>', 'after how many failures a job is dead')
     .option('--lease <duration>', 'how long a worker that is lost keeps a job: 30s, 5m')
     .option('--timeout <duration>', 'how long a run may take')
     .option('--expires <duration>', 'do not start jobs after this time')
     .action(async (queue: string, given: SetGiven, command: Command) => {
       const defaults = defaultsOf(given)
       await runWithMill(command, async (mill, { output }) => {
+        const previous = (await findQueue(mill, queue))?.defaults ?? null
         await mill.queues.set(queue, defaults, saidOf(given))
+        if (previous !== null) output.remark(`replaced ${defaultsText(previous)}`)
         output.document({ queue, defaults }, () => `${queue} ${defaultsText(defaults)}`)
         return DONE
       })
     })
 }
 
-interface SetGiven extends SaidGiven {
+interface SetGiven extends SaidGiven, RetryGiven {
   readonly priority?: string
-  readonly failures?: string
   readonly lease?: string
   readonly timeout?: string
   readonly expires?: string
@@ -85,20 +97,23 @@ async function list(mill: Mill, { output }: { readonly output: Output }): Promis
 }
 
 function queueTable(queues: readonly QueueRecord[]): string {
-  const rows = queues.map(({ queue, paused, pausedSince, pausedBy, pausedWhy }) => [
+  const rows = queues.map(({ queue, paused, pausedSince, pausedBy, pausedWhy, defaults }) => [
     queue,
     paused ? 'paused' : 'open',
     pausedSince,
     pausedBy,
     pausedWhy,
+    defaults === null ? null : defaultsText(defaults),
   ])
-  return table(['queue', 'state', 'paused since', 'by', 'why'], rows)
+  return table(['queue', 'state', 'paused since', 'by', 'why', 'defaults'], rows)
+}
+
+async function findQueue(mill: Mill, queue: string): Promise<QueueRecord | undefined> {
+  return (await mill.queues.list()).find((each) => each.queue === queue)
 }
 
 async function printQueue(mill: Mill, output: Output, queue: string): Promise<ExitCode> {
-  const queues = await mill.queues.list()
-  const found = queues.find((each) => each.queue === queue)
-  const record = found ?? { queue, ...OPEN }
+  const record = (await findQueue(mill, queue)) ?? { queue, ...OPEN }
   output.document(record, () => `${queue} ${record.paused ? 'paused' : 'open'}`)
   return DONE
 }
@@ -112,15 +127,14 @@ const OPEN = {
 } as const
 
 function defaultsOf(given: SetGiven): QueueDefaults {
-  const { priority, failures, lease, timeout, expires } = given
+  const { priority, lease, timeout, expires } = given
+  const retry = retryOption(given)
   return {
     ...(priority === undefined ? {} : { priority: priorityOption('--priority', priority) }),
-    ...(failures === undefined
-      ? {}
-      : { retry: { failures: countOption('--failures', failures, 1) } }),
-    ...(lease === undefined ? {} : { lease: duration(lease) }),
-    ...(timeout === undefined ? {} : { timeout: duration(timeout) }),
-    ...(expires === undefined ? {} : { expires: duration(expires) }),
+    ...(retry === undefined ? {} : { retry }),
+    ...(lease === undefined ? {} : { lease: durationOption('--lease', lease) }),
+    ...(timeout === undefined ? {} : { timeout: durationOption('--timeout', timeout) }),
+    ...(expires === undefined ? {} : { expires: durationOption('--expires', expires) }),
   }
 }
 

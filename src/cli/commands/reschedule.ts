@@ -1,9 +1,8 @@
 import type { Command } from 'commander'
-import { duration } from '../../index.ts'
 import type { Reschedule } from '../../index.ts'
 import { addChangeOptions, runChange } from '../change-jobs.ts'
 import type { ChangeGiven } from '../change-jobs.ts'
-import { instantOption, priorityOption } from '../values.ts'
+import { durationOption, instantOption, priorityOption } from '../values.ts'
 
 export function addRescheduleCommand(group: Command): void {
   addChangeOptions(group.command('reschedule'))
@@ -33,7 +32,7 @@ interface RescheduleGiven extends ChangeGiven {
 function rescheduleOf({ at, delay, priority }: RescheduleGiven): Reschedule {
   return {
     at: at === undefined ? undefined : instantOption('--at', at),
-    delay: delay === undefined ? undefined : duration(delay),
+    delay: delay === undefined ? undefined : durationOption('--delay', delay),
     priority: priority === undefined ? undefined : priorityOption('--priority', priority),
   }
 }

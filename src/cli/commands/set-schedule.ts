@@ -1,20 +1,26 @@
 import { Option } from 'commander'
 import type { Command } from 'commander'
-import { defineJob, duration, typed } from '../../index.ts'
+import { defineJob, typed } from '../../index.ts'
 import type { CatchUp, ScheduleRecord } from '../../index.ts'
 import { InvalidOptionError } from '../../errors.ts'
 import { DONE } from '../exit-code.ts'
 import { inputOf } from '../json-input.ts'
 import { runWithMill } from '../run-command.ts'
-import { countOption, priorityOption } from '../values.ts'
+import {
+  addRetryOptions,
+  countOption,
+  durationOption,
+  priorityOption,
+  retryOption,
+} from '../values.ts'
+import type { RetryGiven } from '../values.ts'
 
 /**
  * Adds `schedules set`. The command knows only the name of the kind, so the options of its definition
  * do not apply.
  */
 export function addSetCommand(group: Command): void {
-  group
-    .command('set')
+  addRetryOptions(group.command('set'))
     .description('create or change a schedule, which enqueues a job regularly')
     .argument('<schedule>')
     .argument('<kind>', 'the kind of its jobs')
@@ -28,7 +34,6 @@ export function addSetCommand(group: Command): void {
     .option('--skip-overlap', 'enqueue no job while its last one has not ended')
     .option('-q, --queue <name>', 'the queue of its jobs (default: default)')
     .option('--priority <0-9>', '0 is first; or high, normal, low (default: normal)')
-    .option('--failures <number>', 'after how many failures a job is dead (default: 10)')
     .action(async (...[name, kind, json, given, command]: Arguments) => {
       const options = {
         ...timingOf(given),
@@ -57,7 +62,7 @@ type Arguments = readonly [
   command: Command,
 ]
 
-interface Given {
+interface Given extends RetryGiven {
   readonly cron?: string
   readonly timezone?: string
   readonly every?: string
@@ -65,23 +70,21 @@ interface Given {
   readonly skipOverlap?: boolean
   readonly queue?: string
   readonly priority?: string
-  readonly failures?: string
 }
 
 function timingOf({ cron, timezone, every }: Given) {
-  if (every !== undefined) return { every: duration(every) }
+  if (every !== undefined) return { every: durationOption('--every', every) }
   if (cron !== undefined) return { cron, timezone }
   throw new InvalidOptionError('--cron', cron, "give --cron, like '0 6 * * *', or --every 10m.")
 }
 
-function settingsOf({ catchUp, skipOverlap, queue, priority, failures }: Given) {
+function settingsOf({ catchUp, skipOverlap, queue, priority, ...limits }: Given) {
   return {
     catchUp: catchUp === undefined ? undefined : catchUpOf(catchUp),
     overlap: skipOverlap === true ? ('skip' as const) : undefined,
     queue,
     priority: priority === undefined ? undefined : priorityOption('--priority', priority),
-    retry:
-      failures === undefined ? undefined : { failures: countOption('--failures', failures, 1) },
+    retry: retryOption(limits),
   }
 }
 

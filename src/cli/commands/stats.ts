@@ -1,6 +1,6 @@
 import { setTimeout as pause } from 'node:timers/promises'
 import type { Command } from 'commander'
-import { duration, shutdownSignal } from '../../index.ts'
+import { shutdownSignal } from '../../index.ts'
 import type { Mill, Stats } from '../../index.ts'
 import { DONE, NO } from '../exit-code.ts'
 import type { ExitCode } from '../exit-code.ts'
@@ -10,6 +10,7 @@ import { runReading } from '../run-command.ts'
 import { statsText } from '../stats-text.ts'
 import { withReconnects } from '../reconnect.ts'
 import { warnIfGiven } from '../option-warnings.ts'
+import { durationOption } from '../values.ts'
 
 export function addStatsCommand(program: Command): void {
   program
@@ -19,7 +20,7 @@ export function addStatsCommand(program: Command): void {
     .option('--every <duration>', 'how often with --watch', '2s')
     .option('--attention', 'list only what needs attention; exits with 1 if there is anything')
     .action((given: StatsGiven, command: Command) => {
-      const everyMs = duration(given.every)
+      const everyMs = durationOption('--every', given.every)
       if (given.attention === true) warnIfGiven(command, 'watch', 'with --attention')
       if (given.watch !== true) warnIfGiven(command, 'every', 'without --watch')
       return runReading(command, (mill, { output }) => {

@@ -1,11 +1,11 @@
 import type { Command } from 'commander'
-import { duration } from '../../index.ts'
 import type { Mill } from '../../index.ts'
 import { DONE, NO } from '../exit-code.ts'
 import type { ExitCode } from '../exit-code.ts'
 import { jobFacts } from '../job-text.ts'
 import { runWithMill } from '../run-command.ts'
 import type { Invocation } from '../run-command.ts'
+import { durationOption } from '../values.ts'
 
 export function addWaitCommand(group: Command): void {
   group
@@ -14,7 +14,8 @@ export function addWaitCommand(group: Command): void {
     .argument('<id>')
     .option('--timeout <duration>', 'how long to wait: 30s, 5m (default: no limit)')
     .action((id: string, given: { readonly timeout?: string }, command: Command) => {
-      const timeout = given.timeout === undefined ? undefined : duration(given.timeout)
+      const timeout =
+        given.timeout === undefined ? undefined : durationOption('--timeout', given.timeout)
       const work = async (mill: Mill, { output }: Invocation): Promise<ExitCode> => {
         const job = await mill.jobs.wait(id, { timeout })
         output.document(job, () => jobFacts(job))

@@ -1,13 +1,13 @@
 import { Option } from 'commander'
 import type { Command } from 'commander'
-import { duration, shutdownSignal } from '../../index.ts'
+import { shutdownSignal } from '../../index.ts'
 import type { Mill, WorkerOptions } from '../../index.ts'
 import { handBackAtCrash } from '../crash.ts'
 import { DONE } from '../exit-code.ts'
 import type { ExitCode } from '../exit-code.ts'
 import type { Output } from '../output.ts'
 import { runWithMill } from '../run-command.ts'
-import { collectValues, countOption } from '../values.ts'
+import { collectValues, countOption, durationOption } from '../values.ts'
 import { importWork } from '../work-module.ts'
 import { warnIfGiven } from '../option-warnings.ts'
 
@@ -77,8 +77,8 @@ function workerOptions(given: WorkGiven): WorkerOptions {
   return {
     ...(given.queue && { queues: queuesOf(given.queue) }),
     ...(given.concurrency && { concurrency: countOption('--concurrency', given.concurrency, 1) }),
-    ...(given.grace && { grace: duration(given.grace) }),
-    ...(given.poll && { poll: duration(given.poll) }),
+    ...(given.grace && { grace: durationOption('--grace', given.grace) }),
+    ...(given.poll && { poll: durationOption('--poll', given.poll) }),
   }
 }
 

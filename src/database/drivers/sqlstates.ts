@@ -1,3 +1,5 @@
+import { definedStatements } from '../statement.ts'
+
 /**
  * What PostgreSQL's error codes mean for a caller: whether to retry, whether the connection is
  * lost, and what to do. From appendix A of its manual.
@@ -40,7 +42,10 @@ export function conditionOf(sqlstate: string): string | undefined {
 }
 
 /** What the reader of an error can do: a sentence for the end of its message. */
-export function cureOf(sqlstate: string): string {
+export function cureOf(sqlstate: string, statement: string | null = null): string {
+  if (sqlstate === '23505' && definedStatements().some(({ name }) => name === statement)) {
+    return 'A sequence may be behind its table. Run: npx --no-install millrace doctor'
+  }
   const known = CURES.find(([prefix]) => sqlstate.startsWith(prefix))
   if (known !== undefined) return known[1]
   if (isRetryable(sqlstate)) return 'The same call may succeed when it is repeated.'

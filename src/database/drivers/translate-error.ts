@@ -68,7 +68,7 @@ function serverError(
   const isRefusal = statement === null || Reflect.get(error, 'severity') === 'FATAL'
   const isEnd = isRefusal || endsSession(sqlstate)
   const retryable = isRefusal ? isPassingRefusal(sqlstate, messageOf(error)) : isRetryable(sqlstate)
-  const cure = retryable && !isRetryable(sqlstate) ? NO_CONNECTION : cureOf(sqlstate)
+  const cure = retryable && !isRetryable(sqlstate) ? NO_CONNECTION : cureOf(sqlstate, statement)
   return new DatabaseError(
     `${subject({ statement })} failed: ${what} (SQLSTATE ${sqlstate}). ${cure}`,
     {

@@ -191,6 +191,7 @@ export const EXPECTED_CATALOGUE: Readonly<Record<number, Readonly<Record<string,
   },
   22: {
     'column leases.claim': 'integer',
+    'column leases.is_cancel_forced': 'boolean',
   },
   23: {
     'column workers.schema_version': 'integer',

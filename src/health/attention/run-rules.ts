@@ -89,7 +89,7 @@ export function lostRuns({
     stalled === null
       ? {
           message: `${counted(lost, 'run')} lost their worker within 10 minutes: its process was killed, hung or was cut off, and their leases expired.`,
-          cure: `Look for processes that ran out of memory, or were killed before their grace period was over. This names the worker of one of the jobs: ${command(`jobs journal ${example ?? '<id>'}`)}`,
+          cure: `Look for processes that ran out of memory, or were killed before their grace period was over. If job ${example ?? '<id>'} is dead, "jobs show" names its worker. Otherwise this does: ${command(`jobs journal ${example ?? '<id>'}`)}`,
         }
       : {
           message: `the lease of ${counted(lost, 'run')} expired within 10 minutes. A worker reports that its event loop was blocked, or its process suspended.`,

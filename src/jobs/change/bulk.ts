@@ -195,7 +195,7 @@ async function changed(
 function heldError(ids: ReadonlySet<string>): DatabaseError {
   const [first = ''] = ids
   return new DatabaseError(
-    `${ids.size === 1 ? `job ${first} is` : `${ids.size} jobs, ${first} the first, are`} locked by an open transaction. End that transaction and call again. Jobs changed until now stay changed.`,
+    `${ids.size === 1 ? `job ${first} is` : `${ids.size} jobs, ${first} the first, are`} locked by an open transaction. End that transaction (pg_stat_activity lists it) and call again. Jobs changed until now stay changed.`,
     { sqlstate: '55P03', statement: placesOfJobs.name, retryable: true, outcomeUnknown: false },
   )
 }

@@ -97,7 +97,7 @@ ${CANCELLED}`,
 
 // With force the lease is deleted. The settlement of the run will find nothing, and the worker learns of it by the same
 // notification. `recovered_by` says that the run did not write this record itself. A run inside run.transaction has
-// locked its lease: it is skipped until the transaction has ended.
+// locked its lease. That lease is marked instead: its worker rolls the transaction back, and the caller tries again.
 export const forceCancelJobs: Statement<CancelParams, CancelledRow> = statement(
   'force_cancel_jobs',
   `
@@ -114,6 +114,24 @@ taken as (
   delete from millrace.leases
   where job_id = any (array(select job_id from running))
   returning job_id, kind, queue, run, failures, worker, started_at, dedup_key
+),
+locked as materialized (
+  select job_id
+  from millrace.leases
+  where job_id = any (array(select unnest($ids::text::text[]) except select job_id from running))
+    and 'running' = any ($states::text::text[])
+  order by job_id
+  for no key update skip locked
+),
+marked as (
+  update millrace.leases
+  set
+    is_cancel_forced = true,
+    cancel_requested_at = coalesce(cancel_requested_at, $now::text::timestamptz),
+    cancel_by = $by::text,
+    cancel_why = $why::text
+  where job_id = any (array(select job_id from locked))
+  returning worker
 ),
 done as (
   select job_id, kind, queue, run, failures, null::text as worker, null::timestamptz as started_at, null::text as dedup_key
@@ -133,7 +151,7 @@ ended as (
   from done d
   on conflict (job_id) do nothing
 ),
-${toldWorkers('taken')}
+${toldWorkers('(select worker from taken union all select worker from marked) w')}
 select done.job_id, done.kind, done.queue, done.run, done.dedup_key
 from done
 where (select sent from hints) is not null`,

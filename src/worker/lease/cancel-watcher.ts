@@ -3,7 +3,7 @@ import type { Clock } from '../../core/clock.ts'
 import { createSleeper } from '../../core/wait.ts'
 import type { Lane } from '../../database/connections/executor.ts'
 import type { WakeHint } from '../../database/notifier/hint.ts'
-import { CancelledError } from '../../errors.ts'
+import { CancelledError, LeaseLostError } from '../../errors.ts'
 import { cancelledRuns, forcedCancels } from './cancel-statements.ts'
 import type { TrackedRun, TrackedRuns } from './tracked-runs.ts'
 
@@ -79,12 +79,20 @@ export function createCancelWatcher(options: CancelWatcherOptions): CancelWatche
     isHinted = false
     polledAt = clock.elapsed()
     const rows = await lane.run(cancelledRuns, { worker })
+    for (const { job_id: id, run, is_forced } of rows) if (is_forced) endByForce(id, run)
     cancelled = new Map(
       rows.map((row) => [keyOf(row.job_id, row.run), new CancelledError(row.job_id, row.by)]),
     )
     for (const each of tracked.all()) abortIfCancelled(each)
     if (tracked.size > 0) await options.checkLeases()
     await freeSlots()
+  }
+
+  /** Rolls back the transaction that locks the lease, so that the forced cancel can delete it. */
+  function endByForce(id: string, run: number): void {
+    tracked.get(id, run)?.abort(new LeaseLostError(id, run))
+    // A job that was still waiting for a slot is no longer tracked.
+    tracked.get(id, run)?.abandon()
   }
 
   /**

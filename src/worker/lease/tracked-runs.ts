@@ -19,7 +19,7 @@ export interface TrackedRun {
   /** Since when the database is known not to have its lease, in `Clock.elapsed`. */
   leaseGoneAt?: number | undefined
   abort(reason: Error): void
-  /** Ends a run whose lease is gone and frees its slot, even if the handler has not ended. */
+  /** Ends a run that must write nothing more, and frees its slot, even if the handler has not ended. */
   abandon(): void
 }
 

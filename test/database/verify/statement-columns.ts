@@ -203,7 +203,7 @@ export const COLUMNS: Readonly<Record<string, Readonly<Record<string, string>>>>
     columnsOf(waiting.endedJobs, { id: 'text' }),
     columnsOf(waiting.announceWaits, { sent: 'int4' }),
     columnsOf(waiting.announceEnds, { sent: 'int4' }),
-    columnsOf(cancelledRuns, { ...MOVED, by: 'text' }),
+    columnsOf(cancelledRuns, { ...MOVED, by: 'text', is_forced: 'bool' }),
     columnsOf(trimJournal, { trimmed: 'int4', top: 'text' }),
     columnsOf(pruneJobs, { pruned: 'int4' }),
     columnsOf(expiredJobs, { job_id: 'text', options: 'text' }),

@@ -26,6 +26,7 @@ test('the defaults', () => {
     at: null,
     policy: {
       failures: 10,
+      crashes: null,
       backoff: { type: 'exponential', baseMs: 1_000, factor: 2, capMs: 3_600_000, jitter: 0.5 },
       leaseMs: 60_000,
       timeoutMs: null,

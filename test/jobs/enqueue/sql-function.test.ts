@@ -168,3 +168,17 @@ describe('it refuses, with the value and the rule,', () => {
     expect(await places(t.sql, t.schema)).toEqual(before)
   })
 })
+
+test.each([
+  [
+    { failures: 1, crashes: 1 },
+    { failureLimit: 1, crashLimit: 1 },
+  ],
+  [{ crashes: 3 }, { failureLimit: 10, crashLimit: 3 }],
+  [{ failures: 3 }, { failureLimit: 10 }],
+])('with the queue default %j a job has %j', async (retry, limits) => {
+  await t.mill.queues.set('sms', { retry })
+  const id = await enqueue(`'greet', queue => 'sms'`)
+  expect(await t.mill.jobs.get(id)).toMatchObject(limits)
+  await t.mill.jobs.cancel(id)
+})

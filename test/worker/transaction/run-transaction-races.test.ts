@@ -1,4 +1,7 @@
-import { expect, test } from 'vitest'
+import { Pool } from 'pg'
+import { expect, onTestFinished, test } from 'vitest'
+import type { Transaction } from '../../../src/index.ts'
+import { notices } from '../../support/notices.ts'
 import { instantText } from '../../../src/core/instant-text.ts'
 import { DatabaseError, defineJob, LeaseLostError, typed } from '../../../src/index.ts'
 import { book, bookOnce, thrownBy } from '../../support/booking.ts'
@@ -63,13 +66,50 @@ test('when a lease expires while the effects are written, the job is not recover
   await other.stop()
 })
 
-test('a forced cancel while the effects are written does not get the job, and says so', async () => {
+test.each(['handler', 'statement', 'step'])(
+  'a forced cancel rolls back a transaction whose %s hangs, and frees the slot',
+  async (what) => {
+    await using bench = await setup()
+    const { mill } = bench
+    const done = await effects(bench)
+    using runs = gate()
+    using log = notices(bench.schema)
+    const worker = mill.worker({ concurrency: 1 }).handle(book, async (input, run) => {
+      const work = async (tx: Transaction) => {
+        await tx.query(done.insert, [run.id, run.number])
+        await Promise.all([
+          runs.enter('written'),
+          what === 'statement' && tx.query('select pg_sleep(600)'),
+        ])
+      }
+      if (input === 'hangs')
+        await (what === 'step' ? run.transaction('write', work) : run.transaction(work))
+    })
+    const { id } = await mill.enqueue(book, 'hangs')
+    const next = await mill.enqueue(book, 'next')
+    await worker.start()
+    await until(() => runs.now === 1)
+
+    expect(await mill.jobs.cancel(id, { force: true, by: 'ada' })).toMatchObject({ applied: 1 })
+
+    await mill.jobs.wait(next.id)
+    expect(await mill.jobs.get(id)).toMatchObject({ state: 'cancelled', by: 'ada' })
+    await until(() => log.facts.some((facts) => facts['by'] === 'ada'))
+    runs.open()
+    await worker.stop()
+    expect(await done.runs()).toEqual([])
+  },
+)
+
+test('a forced cancel that cannot end a transaction of the application says so, and stays requested', async () => {
   await using bench = await setup()
-  const { mill } = bench
+  const { mill, url } = bench
+  const pool = new Pool({ connectionString: url })
+  onTestFinished(() => pool.end())
   const done = await effects(bench)
   using runs = gate()
   const worker = mill.worker().handle(book, (_input, run) =>
-    run.transaction(async (tx) => {
+    run.transaction(pool, async (tx) => {
       await tx.query(done.insert, [run.id, run.number])
       await runs.enter('written')
     }),
@@ -78,9 +118,12 @@ test('a forced cancel while the effects are written does not get the job, and sa
   await worker.start()
   await until(() => runs.now === 1)
   await expect(mill.jobs.cancel(id, { force: true })).rejects.toMatchObject({ sqlstate: '55P03' })
+  expect(await mill.jobs.get(id)).toMatchObject({ cancelRequestedAt: expect.any(Date) })
+  expect(worker.running).toEqual([])
+
   runs.open()
-  await until(async () => (await mill.jobs.get(id))?.state === 'completed')
-  expect(await done.runs()).toEqual([1])
+  expect(await mill.jobs.cancel(id, { force: true })).toMatchObject({ applied: 1 })
+  expect(await done.runs()).toEqual([])
   await worker.stop()
 })
 
