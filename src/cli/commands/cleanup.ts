@@ -8,7 +8,7 @@ import { runWithMill } from '../run-command.ts'
 import { durationOption, instantOption } from '../values.ts'
 
 export function addCleanupCommand(program: Command): void {
-  const cleanup = program
+  program
     .command('cleanup')
     .description('delete the records of ended jobs, even if their option keep says otherwise')
     .addOption(

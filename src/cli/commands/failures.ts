@@ -15,7 +15,7 @@ import { runReading } from '../run-command.ts'
 import { collectValues, countOption, durationOption } from '../values.ts'
 
 export function addFailureCommands(group: Command): void {
-  const failuresCommand = group
+  group
     .command('failures')
     .description('group the failures of the last hour by kind and error')
     .option('--last <duration>', 'how far back to look', '1h')
