@@ -12,7 +12,6 @@ import type { SharedNotifier } from './database/notifier/shared-notifier.ts'
 import { createChannels } from './channels/channels.ts'
 import type { Channels } from './channels/channels.ts'
 import { createEnqueuer } from './jobs/enqueue/enqueuer.ts'
-import { readJournal } from './jobs/inspect/inspect.ts'
 import type { JobKind } from './jobs/define/kind.ts'
 import { createJobs } from './jobs/create-jobs.ts'
 import type { JobsParts } from './jobs/create-jobs.ts'
@@ -105,7 +104,6 @@ export class Client implements Mill {
       executor: parts.statements,
       maxPayload: parts.settings.maxPayload,
       hintUntil,
-      journal: readJournal,
     })
     const { queueSettings, clockJumps, settings, statements } = parts
     const { documents, maxPayload } = settings

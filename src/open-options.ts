@@ -1,6 +1,7 @@
 import type { Documents } from './core/json-text.ts'
 import { checkName, checkOptions } from './core/names.ts'
 import type { Tracing } from './core/tracing.ts'
+import { MIN_CONNECTIONS } from './database/connections/connection-budget.ts'
 import { InvalidOptionError } from './errors.ts'
 import { stderrLogger } from './telemetry/logger.ts'
 import type { Logger } from './telemetry/logger.ts'
@@ -28,6 +29,12 @@ export interface OpenOptions {
    * `poll`. Default `listen`.
    */
   wake?: 'listen' | 'poll' | undefined
+  /**
+   * The max number of connections of this client, with all its workers: at least 4. `run.transaction` and
+   * consumers use up to `connections - 3` at once; further ones wait. No effect on an embedded database.
+   * Default: no limit, and idle connections close.
+   */
+  connections?: number | undefined
   /**
    * Send the events of jobs to other processes, for their `mill.jobs.events()`. Every listening
    * process then gets more notifications, about one for 40 events. Default false.
@@ -67,6 +74,7 @@ export interface OpenSettings {
   readonly migrate: 'check' | 'auto'
   readonly environment: string | undefined
   readonly wake: 'listen' | 'poll'
+  readonly connections: number | undefined
   readonly shareEvents: boolean
   readonly maxPayload: number
   readonly prepare: boolean
@@ -77,6 +85,8 @@ export interface OpenSettings {
   readonly isChecked?: boolean
 }
 
+// PostgreSQL's own limit for `max_connections`.
+const MAX_CONNECTIONS = 262_143
 const MAX_PAYLOAD = 256 * 1024
 
 export function openSettings(options: OpenOptions, isEmbedded: boolean): OpenSettings {
@@ -86,6 +96,7 @@ export function openSettings(options: OpenOptions, isEmbedded: boolean): OpenSet
     'migrate',
     'environment',
     'wake',
+    'connections',
     'events',
     'maxPayload',
     'prepare',
@@ -102,6 +113,7 @@ export function openSettings(options: OpenOptions, isEmbedded: boolean): OpenSet
     ]),
     environment: environmentName(options.environment),
     wake: oneOf('wake', options.wake ?? 'listen', ['listen', 'poll']),
+    connections: connectionLimit(options.connections),
     shareEvents: shareEvents(options),
     maxPayload: payloadLimit(options.maxPayload ?? MAX_PAYLOAD),
     prepare: options.prepare ?? true,
@@ -154,6 +166,19 @@ const LEVELS: readonly (keyof Logger)[] = ['error', 'warn', 'info', 'debug']
 function oneOf<T extends string>(option: string, value: T, known: readonly T[]): T {
   if (known.includes(value)) return value
   throw new InvalidOptionError(option, value, `give one of ${known.join(', ')}.`)
+}
+
+function connectionLimit(value: number | undefined): number | undefined {
+  if (
+    value === undefined ||
+    (Number.isSafeInteger(value) && value >= MIN_CONNECTIONS && value <= MAX_CONNECTIONS)
+  )
+    return value
+  throw new InvalidOptionError(
+    'connections',
+    value,
+    `give a whole number, from ${MIN_CONNECTIONS} to ${MAX_CONNECTIONS}: one connection each listens, renews leases, runs other statements and holds a transaction.`,
+  )
 }
 
 function payloadLimit(value: number): number {

@@ -34,6 +34,7 @@ async function createClient(
       ...timing,
       timeoutMs: STATEMENT_TIMEOUT,
       prepare: settings.prepare,
+      connections: settings.connections,
     })
     const failures = createFailureNotices({
       origin,

@@ -8,6 +8,7 @@ import { monotonicFactory } from 'ulid'
 import {
   bind,
   claimJobs,
+  probeParams,
   completeAlikeRuns,
   enqueueAlikeJobs,
   enqueueJob,
@@ -195,5 +196,5 @@ function claimParams(mark) {
     lane_most: CLAIM,
     queue_most: CLAIM,
   }
-  return { probes: JSON.stringify([probe]), most: CLAIM, worker: WORKER, ...USUAL }
+  return { ...probeParams([probe]), most: CLAIM, worker: WORKER, ...USUAL }
 }

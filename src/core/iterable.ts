@@ -29,3 +29,14 @@ export async function* iterateUntilAborted<T>(
     source.return().catch(() => undefined)
   }
 }
+
+/** Reads all items now, and returns them as an iterable again. */
+export async function buffered<T>(items: AsyncIterable<T>): Promise<AsyncGenerator<T, void>> {
+  const all: T[] = []
+  for await (const item of items) all.push(item)
+  return replay(all)
+}
+
+async function* replay<T>(items: readonly T[]): AsyncGenerator<T, void> {
+  yield* items
+}

@@ -23,6 +23,11 @@ export interface Query {
   readonly isUnprepared?: true | undefined
   /** Default: the session's `timeoutMs`. */
   readonly timeoutMs?: number | undefined
+  /**
+   * The last query of its transaction. A pipelined session sends the commit with it, so it must fail if the
+   * transaction must not commit.
+   */
+  readonly isLast?: true | undefined
 }
 
 /** Anything that runs a query: a session, a transaction on one, or the caller's own transaction. */
@@ -71,15 +76,20 @@ export interface SessionOptions {
   /** Whether to prepare named statements. Default: true. Some poolers cannot keep them. */
   readonly prepare?: boolean | undefined
   /**
-   * The application's statements run on this session too, so names without a schema are found as
-   * its role's `search_path` says. Default: false.
+   * The application's statements run on this session too, so `search_path` and the planner's settings
+   * are those of its role. Default: false.
    */
   readonly isShared?: boolean | undefined
   /**
-   * Statements wait at most a second for a lock, because the application may hold it. Default:
-   * false.
+   * Send `begin` together with the first query of a transaction, which therefore must not write, and `commit`
+   * together with a query that `isLast`. Only node-postgres with its option `pipeline` does. Default: false.
    */
-  readonly hasShortLocks?: boolean | undefined
+  readonly isPipelined?: boolean | undefined
+  /**
+   * How long statements wait for a lock, because the application may hold it. Default: as long as a query
+   * may take.
+   */
+  readonly lockTimeoutMs?: number | undefined
   /**
    * Large statements follow each other on this session, so the server process keeps up to 2 MB of
    * the memory that they free. Default: false.
@@ -124,6 +134,8 @@ export interface Engine extends AsyncDisposable {
    */
   connect(options: SessionOptions): Promise<Session>
   listen(channel: string, handlers: ListenHandlers): Promise<Listening>
+  /** Servers only: from now on a connection beyond `max` is refused, as a full server would. */
+  limitConnections?(max: number): void
   /** Closes what the engine opened. A pool or a PGlite that the caller passed stays open. */
   close(): Promise<void>
 }

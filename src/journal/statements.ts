@@ -33,13 +33,7 @@ export type JournalParams = {
 // The view `timeline` gives the end of a job the largest number there is.
 const END = '9223372036854775807'
 
-// Reads the journal of a job in either direction by the index on (job_id, id), and the end of the job
-// in a part of its own. Apart, so that the scan stops at the limit: the planner then drops the half
-// of the view that cannot match.
-const jobJournal = (name: string, order: 'asc' | 'desc'): Statement<JournalParams, JournalRow> =>
-  statement(
-    name,
-    `
+const SELECT_ENTRIES = `
 select
   entry::text as entry, job_id,
   (extract(epoch from at) * 1000)::float8 as at,
@@ -47,7 +41,15 @@ select
   (extract(epoch from started_at) * 1000)::float8 as started_at,
   (extract(epoch from due_at) * 1000)::float8 as due_at,
   reason, recovered_by, decided_by, why, decision, asked_id, note,
-  attachment::text as attachment, error::text as error
+  attachment::text as attachment, error::text as error`
+
+// Reads the journal of a job in either direction by the index on (job_id, id), and the end of the job
+// in a part of its own. Apart, so that the scan stops at the limit: the planner then drops the half
+// of the view that cannot match.
+const jobJournal = (name: string, order: 'asc' | 'desc'): Statement<JournalParams, JournalRow> =>
+  statement(
+    name,
+    `${SELECT_ENTRIES}
 from (
   (
     select *
@@ -82,4 +84,19 @@ export const jobJournalOldest: Statement<JournalParams, JournalRow> = jobJournal
 export const jobJournalNewest: Statement<JournalParams, JournalRow> = jobJournal(
   'job_journal_newest',
   'desc',
+)
+
+// The newest entries of several jobs, without their ends.
+export const newestJournals: Statement<{ ids: string; most: number }, JournalRow> = statement(
+  'newest_journals',
+  `${SELECT_ENTRIES}
+from unnest($ids::text::text[]) as job(id)
+cross join lateral (
+  select *
+  from millrace.timeline
+  where job_id = job.id and entry < ${END}
+  order by entry desc
+  limit $most::int
+) entries
+order by entries.entry`,
 )

@@ -28,7 +28,7 @@ export interface WorkerContext {
   /** Here a worker offers to start jobs as soon as they are inserted. */
   readonly starters: Starters
   /** Inserts jobs in a transaction. */
-  readonly writeJobs: (runner: Runner, jobs: readonly NewJob[]) => Promise<unknown>
+  readonly writeJobs: (runner: Runner, jobs: readonly NewJob[]) => Promise<readonly EnqueueResult[]>
   readonly writeJob: (runner: Runner, job: NewJob) => Promise<EnqueueResult>
   /** Gives offsets to events in streams that have no reader. */
   readonly sequenceStreams: (isStopped: () => boolean) => Promise<void>

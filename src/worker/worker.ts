@@ -1,13 +1,8 @@
 import { wait } from '../core/wait.ts'
 import { createLargeLane } from '../database/connections/large-lane.ts'
 import { createPrefetch } from './claim/prefetch.ts'
-import { createClaimLoop } from './claim/claim-loop.ts'
 import type { ClaimedRow } from './claim/claim-statements.ts'
-import { createClaimer } from './claim/claimer.ts'
-import { createDirectStarts } from './claim/direct-start.ts'
-import { spaceOf } from './claim/probes.ts'
-import { createQueueFinder } from './claim/queues/queue-finder.ts'
-import { createScanPositions } from './claim/scan-positions.ts'
+import { createJobSources } from './claim/job-sources.ts'
 import { createSlots } from './claim/slots.ts'
 import { createWakeup } from './claim/wakeup.ts'
 import { createCancelWatcher } from './lease/cancel-watcher.ts'
@@ -59,12 +54,12 @@ const SEEK_LOST_CLAIMS = 60_000
 /** Makes the parts of a worker and starts them. A part may call those made before it, never one made later. */
 export function startWorker(id: string, setup: WorkerSetup, context: WorkerContext): RunningWorker {
   const { executor, notifier, queueSettings, hintUntil, clockJumps } = context
-  const { clock, events, aheadMs } = executor
+  const { clock, events } = executor
   // Aborts when nothing may be waited for any more.
   const force = new AbortController()
   const warn = createWarnings({ worker: id, origin: executor.origin, clock })
   const kinds = [...setup.kinds.values()].map(({ kind }) => kind)
-  const { served, pollMs } = setup
+  const { pollMs } = setup
   const lane = executor.lane('maintenance')
   const shared = { worker: id, executor, clock, events, hintUntil, signal: force.signal }
 
@@ -72,9 +67,7 @@ export function startWorker(id: string, setup: WorkerSetup, context: WorkerConte
   const prefetch = createPrefetch({ clock, concurrency: setup.concurrency, limit: setup.ahead })
   const slots = createSlots({ ...setup, ahead: prefetch.most })
   const tracked = createTrackedRuns()
-  const space = spaceOf(setup)
-  const hasCaps = setup.queueCaps.size > 0 || space.lanes.some(({ capped }) => capped)
-  const wakeup = createWakeup({ clock, slots, hasCaps })
+  const wakeup = createWakeup({ clock, slots })
 
   // What becomes of runs.
   const lostClaims = createLostClaims({ ...shared, lane, seekMs: SEEK_LOST_CLAIMS })
@@ -172,49 +165,17 @@ export function startWorker(id: string, setup: WorkerSetup, context: WorkerConte
   })
 
   // Where jobs come from.
-  const claimLane = executor.lane('claim')
-  const lanes = { claimLane, lookLane: lane, isListening: () => notifier.isListening }
-  const positions = createScanPositions()
-  const queueFinder = createQueueFinder({ clock, served, space, positions, ...lanes })
-  const claimLoop = createClaimLoop({
-    clock,
-    slots,
-    wakeup,
-    positions: queueFinder ?? positions,
-    served,
-    claimer: createClaimer({
-      worker: id,
-      clock,
-      aheadMs,
-      space,
-      queueFinder,
-      slots,
-      positions,
-      lostClaims,
-      ratio: setup.ratio,
-      queues: queueSettings,
-      ...lanes,
-    }),
-    onClaimed: prefetch.claimed,
-    pollMs: () => (notifier.isListening && !lostClaims.areSought ? pollMs : setup.blindPollMs),
-    isBehind: settler.isBehind,
-    take: runs.take,
-    onFailure: warn.of('jobs could not be claimed'),
-  })
-  const directStarts = createDirectStarts({
+  const { claimLoop, directStarts, replicas } = createJobSources({
     worker: id,
-    served,
-    handles: (kind) => setup.kinds.has(kind),
-    isPaused: queueSettings.isPaused,
-    isBehind: settler.isBehind,
+    setup,
+    context,
+    prefetch,
     slots,
     wakeup,
     lostClaims,
-    take(rows) {
-      prefetch.claimed(rows)
-      runs.take(rows)
-    },
-    onDeclined: (queue) => queueFinder?.lowerQueue(queue, clock.now()),
+    isBehind: settler.isBehind,
+    take: runs.take,
+    warn: warn.of,
   })
 
   const maintenance = createMaintenance({
@@ -232,7 +193,7 @@ export function startWorker(id: string, setup: WorkerSetup, context: WorkerConte
   // What comes from outside.
   const unwatch = queueSettings.watch({
     // Claims wait for this answer, and it must not wait for maintenance.
-    runner: claimLane,
+    runner: executor.lane('claim'),
     notifier,
     onChange() {
       runs.sendBack(({ queue }) => queueSettings.isPaused(queue))
@@ -267,6 +228,7 @@ export function startWorker(id: string, setup: WorkerSetup, context: WorkerConte
       withdrawOffer()
       claimLoop.stop()
       directStarts.stop()
+      const announced = replicas.stop()
       runs.windDown()
       // Handlers may end until the grace period is over; then their jobs are handed back.
       const ended = allEnded()
@@ -281,7 +243,7 @@ export function startWorker(id: string, setup: WorkerSetup, context: WorkerConte
       stopHints()
       for (const part of [leases, maintenance, progress, ...background]) part.stop()
       await unwatch()
-      await Promise.all([others, endNotices.idle()])
+      await Promise.all([others, announced, endNotices.idle()])
       await pool.close()
     },
     stopNow: () => force.abort(),

@@ -19,6 +19,7 @@ import { createFreedKeys } from '../../src/worker/maintenance/freed-keys.ts'
 import type { FreedKeys } from '../../src/worker/maintenance/freed-keys.ts'
 import { renewLeases, saveCarry } from '../../src/worker/lease/lease-statements.ts'
 import { createScanPositions } from '../../src/worker/claim/scan-positions.ts'
+import { createCaps } from '../../src/worker/claim/caps.ts'
 import { lanesOf } from '../../src/worker/claim/probes.ts'
 import { createRecovery } from '../../src/worker/maintenance/recovery.ts'
 import type { JobUpdate as WrittenFate } from '../../src/worker/settle/settle-statements.ts'
@@ -110,6 +111,8 @@ export async function workerParts(statements: Executor): Promise<WorkerParts> {
             ),
           take: () => undefined,
           give: () => undefined,
+          park: () => undefined,
+          caps: createCaps({ kinds: new Map(), queueCaps: new Map() }),
           get busy() {
             return own().length
           },

@@ -162,7 +162,12 @@ async function chaosScenario(words: TortureWords): Promise<boolean> {
   const minutes = words.number('minutes', 10)
   const [seed, workers] = [seedOf(words), words.number('workers', 3)]
   say(`torture: chaos, seed ${seed}, ${minutes} minutes`)
-  const load = { workers, producers: 2, everyMs: 60 }
+  const load = {
+    workers,
+    producers: 2,
+    everyMs: 60,
+    connections: words.number('connections', undefined),
+  }
   const report = await chaos({ seed, forMs: minutes * 60_000, ...load, isShort: false })
   say(chaosText(report))
   return report.violations.length === 0

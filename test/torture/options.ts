@@ -73,6 +73,7 @@ checked, and how soon work goes on
 
   --minutes <n>     how long (10)
   --workers <n>     worker processes, beside two producers (3)
+  --connections <n> the connection budget of each process (none)
   --seed <n>        what happens, in which order (of the clock)
 
 backlog: what a claim costs beside millions of rows that it has no use for, to an almost empty database
@@ -115,6 +116,7 @@ const OPTIONS = {
   minutes: { type: 'string' },
   seed: { type: 'string' },
   workers: { type: 'string' },
+  connections: { type: 'string' },
   rate: { type: 'string' },
   lease: { type: 'string' },
   sequences: { type: 'string' },

@@ -49,6 +49,7 @@ export const OTHER_TABLES: RelationTexts = {
       busy: 'How many it was running.',
       queues: 'Its queues, each with its limit or null.',
       kinds: 'Its kinds, each with its limit or null.',
+      connections: 'The max number of connections of its client. Null: no limit.',
       schema_version: 'The latest migration that its release knows. Null: one before 23.',
       stall:
         'When its event loop was last blocked, for how long, and which jobs were running. Null: never.',

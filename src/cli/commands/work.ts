@@ -22,6 +22,10 @@ export function addWorkCommand(program: Command): void {
       collectValues,
     )
     .option('-c, --concurrency <number>', 'how many jobs run at once (default: 10)')
+    .option(
+      '--connections <number>',
+      'the max number of connections, at least 4 (default: no limit)',
+    )
     .option('--grace <duration>', 'how long runs may take to end (default: 25s)')
     .option('--poll <duration>', 'how often to look for jobs without a notification')
     .addOption(
@@ -37,13 +41,21 @@ export function addWorkCommand(program: Command): void {
       const job = { path, options: workerOptions(given) }
       // `MILLRACE_ENVIRONMENT=` sets an empty text, which means none.
       const environment = given.environment || undefined
-      return runWithMill(command, (mill, { output }) => work(mill, output, job), { environment })
+      const connections =
+        given.connections === undefined
+          ? undefined
+          : countOption('--connections', given.connections, 4)
+      return runWithMill(command, (mill, { output }) => work(mill, output, job), {
+        environment,
+        connections,
+      })
     })
 }
 
 interface WorkGiven {
   readonly queue?: readonly string[]
   readonly concurrency?: string
+  readonly connections?: string
   readonly grace?: string
   readonly poll?: string
   readonly environment?: string

@@ -3,6 +3,7 @@ import { notice } from '../../core/telemetry.ts'
 import type { Origin } from '../../core/telemetry.ts'
 import type { DatabaseError } from '../../errors.ts'
 import type { Connection, LaneConnection } from './lane-connection.ts'
+import { traitsOf } from './lane-traits.ts'
 
 /**
  * What happens when the server gives a client fewer connections than it has lanes. A lane without a
@@ -37,12 +38,6 @@ interface OpenLane {
   readonly giveUp: () => void
 }
 
-const LENDERS: ReadonlySet<string> = new Set(['enqueue', 'claim', 'settle', 'renew', 'maintenance'])
-
-// The caller's own code runs inside the transactions of these lanes, and may use this client again.
-// Sharing a connection could make it wait for itself.
-const RUNS_CALLER_CODE = /^(?:enqueue|publish) many apart\b/
-
 // Lanes for large records. One record may take longer than a short lease has left, so they do not
 // use the connection that renews leases, if there is another.
 const LARGE = / large$/
@@ -50,11 +45,6 @@ const LARGE = / large$/
 // Lists and statistics may take seconds. They share the connection of other reads, if there is one, so that no job waits
 // for them.
 const LONG_READS = 'look'
-
-/** True if the statements of this purpose never wait for a transaction of the application. */
-export function neverWaitsForLocks(purpose: string): boolean {
-  return LENDERS.has(purpose)
-}
 
 // The shortage is over when no lane has borrowed a connection for this long, in milliseconds.
 const SHORTAGE_ENDS_AFTER = 600_000
@@ -68,14 +58,14 @@ export function createConnectionShortage({
   let sharedAt = Number.NEGATIVE_INFINITY
 
   function lenders(): readonly OpenLane[] {
-    return lanesWhere((purpose) => LENDERS.has(purpose))
+    return lanesWhere((purpose) => traitsOf(purpose).isLender)
   }
 
   function lendersFor(purpose: string): readonly OpenLane[] {
     const reading = purpose === LONG_READS ? lanesWhere((each) => each === 'read') : []
     if (reading.length > 0) return reading
     const others = LARGE.test(purpose)
-      ? lanesWhere((each) => LENDERS.has(each) && each !== 'renew')
+      ? lanesWhere((each) => traitsOf(each).isLender && each !== 'renew')
       : []
     return others.length > 0 ? others : lenders()
   }
@@ -90,7 +80,7 @@ export function createConnectionShortage({
 
   return {
     borrowFor(purpose) {
-      if (RUNS_CALLER_CODE.test(purpose)) return undefined
+      if (traitsOf(purpose).runsCallerCode) return undefined
       let freest: Connection | undefined
       for (const { connection } of lendersFor(purpose)) {
         const least = freest?.health.running ?? Number.POSITIVE_INFINITY

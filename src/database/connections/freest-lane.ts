@@ -11,6 +11,41 @@ export interface FreestLane {
 
 const MOST_LANES = 4
 
+/**
+ * Lanes for a transaction that stays open while the caller's iterable is read. Under a budget there may be no
+ * connection for it, and a handler that holds the last one must not wait. Then `work` gets the lane `purpose`,
+ * which others share, and has to read its input before it begins the transaction.
+ */
+export interface ApartLanes {
+  run<T>(work: (lane: Lane, isShared: boolean) => Promise<T>): Promise<T>
+}
+
+export function createApartLanes(executor: Executor, purpose: string): ApartLanes {
+  const { budget, closing } = executor
+  const apart = `${purpose} apart`
+  if (budget.max === null) {
+    const freest = createFreestLane(executor, apart)
+    return { run: (work) => freest.run((lane) => work(lane, false)) }
+  }
+  const busy = new Set<string>()
+  return {
+    async run(work) {
+      if (!budget.isAvailable) return work(executor.lane(purpose), true)
+      const permit = await budget.acquire(closing.cutOff)
+      let name = apart
+      for (let number = 2; busy.has(name); number += 1) name = `${apart} ${number}`
+      busy.add(name)
+      try {
+        return await work(executor.lane(name), false)
+      } finally {
+        await executor.disconnect(name)
+        busy.delete(name)
+        permit.release()
+      }
+    },
+  }
+}
+
 export function createFreestLane(executor: Executor, purpose: string): FreestLane {
   const count = executor.engine.isSingleConnection ? 1 : MOST_LANES
   const busy: number[] = Array.from({ length: count }, () => 0)

@@ -1,8 +1,10 @@
+import { setTimeout as pause } from 'node:timers/promises'
 import type { Clock } from '../../core/clock.ts'
 import { wait } from '../../core/wait.ts'
 import { DatabaseError } from '../../errors.ts'
 import type { Session } from '../database.ts'
 import { within } from '../drivers/deadline.ts'
+import type { Permit } from './connection-budget.ts'
 import type { ConnectionHealth } from './dead-connections.ts'
 
 /**
@@ -19,6 +21,8 @@ export interface LaneConnection {
    * while.
    */
   giveUp(): void
+  /** Closes the lane's own connection, which is idle. It is opened again when it is needed. Never rejects. */
+  closeIdle(): Promise<void>
   close(): Promise<void>
 }
 
@@ -52,6 +56,11 @@ export interface LaneConnectionOptions {
   readonly makeRoom: () => boolean
   /** Called when the lane uses another lane's connection, with the error that the server gave. */
   readonly onShared: (error: DatabaseError) => void
+  /** Only if the lane needs a permit to connect. Without one it uses the connection that `host` returns. */
+  readonly budget?:
+    | { readonly tryAcquire: () => Permit | undefined; readonly host: () => Promise<Connection> }
+    | undefined
+  readonly borrowsWhenIdle?: boolean | undefined
 }
 
 // A full pooler lets new connections wait. After this many milliseconds the lane uses another
@@ -65,6 +74,10 @@ const CLOSE_WITHIN = 5_000
 // The server still counts a closed connection for a moment, so several tries may be needed.
 const ROOM_TRIES = 5
 const ROOM_PAUSE = 100
+// After so many uses of another idle connection the lane is busy again, and opens its own.
+const MAX_BORROWS = 20
+const DRAIN_CHECKS = 200
+const DRAIN_PAUSE = 5
 
 export function createLaneConnection(options: LaneConnectionOptions): LaneConnection {
   const { clock, now, borrow } = options
@@ -75,12 +88,18 @@ export function createLaneConnection(options: LaneConnectionOptions): LaneConnec
   let isClosed = false
   // When the current attempt to connect began.
   let connectingSince = 0
-  let pause = FIRST_PAUSE
+  let pauseMs = FIRST_PAUSE
   let pausedUntil = Number.NEGATIVE_INFINITY
   let refusal: DatabaseError | undefined
+  let permit: Permit | undefined
+  let borrowsLeft = 0
+  let retired: Promise<void> = Promise.resolve()
 
   function ownConnection(): Promise<Connection> {
     if (opening === undefined) {
+      permit ??= options.budget?.tryAcquire()
+      if (permit === undefined && options.budget !== undefined) return options.budget.host()
+      permit?.keep()
       connectingSince = now()
       opening = open()
     }
@@ -92,13 +111,16 @@ export function createLaneConnection(options: LaneConnectionOptions): LaneConnec
       const session = await options.connect()
       current = options.connected(session, wasLost)
       wasLost = false
-      pause = FIRST_PAUSE
+      pauseMs = FIRST_PAUSE
       refusal = undefined
+      borrowsLeft = 0
+      permit?.offer(retire)
       if (isClosed) await session.close()
       return current
     } catch (error) {
-      pausedUntil = now() + pause
-      pause = Math.min(LONGEST_PAUSE, pause * 2)
+      pausedUntil = now() + pauseMs
+      pauseMs = Math.min(LONGEST_PAUSE, pauseMs * 2)
+      releasePermit()
       refusal = error instanceof DatabaseError ? error : undefined
       throw error
     } finally {
@@ -111,7 +133,10 @@ export function createLaneConnection(options: LaneConnectionOptions): LaneConnec
    * next attempt runs in the background.
    */
   async function ownConnectionSoon(): Promise<Connection | undefined> {
-    if (opening === undefined && now() < pausedUntil) return undefined
+    if (opening === undefined && now() < pausedUntil) {
+      releasePermit()
+      return undefined
+    }
     const own = ownConnection()
     const left = refusal === undefined ? connectingSince + WAIT_FOR_OWN - now() : 0
     return within(Math.max(0, left), own, () => new Error('not yet')).catch(() => undefined)
@@ -135,7 +160,31 @@ export function createLaneConnection(options: LaneConnectionOptions): LaneConnec
     }
   }
 
+  function releasePermit(): void {
+    permit?.release()
+    permit = undefined
+  }
+
+  /** Closes the lane's own connection once those who got it have sent their statements. */
+  function retire(): void {
+    const [connection, held] = [current, permit]
+    current = undefined
+    permit = undefined
+    retired = Promise.all([retired, closeDrained(connection).finally(() => held?.release())]).then(
+      () => undefined,
+    )
+  }
+
+  /** Another lane's idle connection, which saves the time to connect. */
+  function borrowIdle(): Connection | undefined {
+    const shared = borrowsLeft > 0 ? borrow() : undefined
+    if (shared?.health.running !== 0) return undefined
+    borrowsLeft -= 1
+    return shared
+  }
+
   async function end(): Promise<void> {
+    await retired
     await opening?.catch(() => undefined)
     await current?.session.close()
   }
@@ -146,6 +195,12 @@ export function createLaneConnection(options: LaneConnectionOptions): LaneConnec
         if (!current.session.isLost) return current
         current = undefined
         wasLost = true
+      }
+      const idle = borrowIdle()
+      if (idle !== undefined) return idle
+      if (options.budget !== undefined && opening === undefined) {
+        permit ??= options.budget.tryAcquire()
+        if (permit === undefined) return options.budget.host()
       }
       if (borrow() === undefined) return onlyOwnConnection()
       const own = await ownConnectionSoon()
@@ -164,6 +219,12 @@ export function createLaneConnection(options: LaneConnectionOptions): LaneConnec
       const given = current
       current = undefined
       given?.session.destroy()
+      releasePermit()
+    },
+    closeIdle() {
+      retire()
+      if (options.borrowsWhenIdle === true) borrowsLeft = MAX_BORROWS
+      return retired
     },
     async close() {
       isClosed = true
@@ -172,6 +233,19 @@ export function createLaneConnection(options: LaneConnectionOptions): LaneConnec
       })
     },
   }
+}
+
+async function closeDrained(connection: Connection | undefined): Promise<void> {
+  if (connection === undefined) return
+  // `close` waits for the statements that were sent. A statement that waits for a lock is sent repeatedly.
+  for (
+    let checks = 0;
+    checks === 0 || (checks < DRAIN_CHECKS && connection.health.running > 0);
+    checks += 1
+  ) {
+    await pause(DRAIN_PAUSE)
+  }
+  await connection.session.close().catch(() => undefined)
 }
 
 /** True if the server refused a connection. It may accept one after another was closed. */

@@ -144,6 +144,11 @@ class ClientWire implements Wire {
     return this.#isGone
   }
 
+  // Older releases ignore the option.
+  get isPipelined(): boolean {
+    return property(this.#client, 'pipeline') === true && streamOf(this.#client) !== undefined
+  }
+
   get goneBy(): unknown {
     return this.#goneBy
   }
@@ -191,7 +196,7 @@ function clientConfig(config: object, options: WireOptions): object {
     connectionTimeoutMillis: Number(property(config, 'connectionTimeoutMillis')) || CONNECT_WITHIN,
     types: { getTypeParser },
     binary: false,
-    pipeline: false,
+    pipeline: options.isPipelined === true,
   }
 }
 

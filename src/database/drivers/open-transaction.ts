@@ -7,7 +7,8 @@ import type { Wire } from './wire.ts'
  * What a session must know of a statement that it sends. For a text without a name, the text is the
  * only value.
  */
-export type SentStatement = Pick<Query, 'name' | 'timeoutMs'> & Partial<Pick<Query, 'values'>>
+export type SentStatement = Pick<Query, 'name' | 'timeoutMs' | 'isLast'> &
+  Partial<Pick<Query, 'values'>>
 
 /** Sends one statement. Rejects with a DatabaseError if it fails. */
 type Send = <T>(statement: SentStatement, send: (wire: Wire) => Promise<T>) => Promise<T>
@@ -61,8 +62,12 @@ export class OpenTransaction implements TransactionSession {
 
   async #track<T>(statement: SentStatement, send: (wire: Wire) => Promise<T>): Promise<T> {
     if (this.#isOver) throw tooLateError(statement.name)
+    this.#isOver = statement.isLast === true
     try {
-      return await this.#send(statement, send)
+      const result = await this.#send(statement, send)
+      // Only a valid transaction runs a statement.
+      if (this.#isOver) this.#failure = undefined
+      return result
     } catch (error) {
       if (error instanceof DatabaseError) this.#failure ??= error
       throw error

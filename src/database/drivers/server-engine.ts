@@ -37,6 +37,8 @@ class ServerEngine implements Engine {
   /** The open connections, with the index of their host. */
   readonly #wires = new Map<Wire, number>()
   readonly #unanswered: UnansweredWatch
+  #maxConnections = Number.POSITIVE_INFINITY
+  #connecting = 0
   #preferred = 0
   #sendsSettings = true
   #isClosed = false
@@ -53,6 +55,7 @@ class ServerEngine implements Engine {
       applicationName: `millrace ${options.purpose}`,
       settings: startup,
       prepare: options.prepare ?? true,
+      isPipelined: options.isPipelined,
     })
     const settings = look.limitsTransactions ? { ...startup, ...UNLIMITED } : startup
     const session = createSession(wire, {
@@ -62,7 +65,7 @@ class ServerEngine implements Engine {
         ? {}
         : {
             begin: pinnedBegin(settings),
-            alwaysInTransaction: !look.isSound || options.hasShortLocks === true,
+            alwaysInTransaction: !look.isSound || options.lockTimeoutMs !== undefined,
           }),
     })
     // With a pooler each statement may reach another server process, so this check is impossible.
@@ -75,6 +78,10 @@ class ServerEngine implements Engine {
 
   listen(channel: string, handlers: ListenHandlers): Promise<Listening> {
     return listenOn(async (options) => (await this.#open(options)).wire, channel, handlers)
+  }
+
+  limitConnections(max: number): void {
+    this.#maxConnections = max
   }
 
   async close(): Promise<void> {
@@ -146,13 +153,22 @@ class ServerEngine implements Engine {
       if (wire !== undefined) this.#wires.delete(wire)
       options.onGone?.(error)
     }
-    wire = await open({ ...options, onGone })
+    // A destroyed connection reports its end a moment later.
+    for (const each of this.#wires.keys()) if (each.isGone) this.#wires.delete(each)
+    if (this.#wires.size + this.#connecting >= this.#maxConnections)
+      throw budgetError(this.#maxConnections)
+    this.#connecting += 1
+    try {
+      wire = await open({ ...options, onGone })
+    } finally {
+      this.#connecting -= 1
+    }
     this.#wires.set(wire, index)
     if (this.#isClosed) {
       await wire.end()
       throw closedError()
     }
-    const look = await readFacts(wire)
+    const look = await readFacts(wire, options)
     if (!look.takesWrites && this.#hosts.length > 1) {
       wire.destroy()
       throw readOnlyError()
@@ -186,10 +202,10 @@ interface Opened {
   readonly look: ConnectionFacts
 }
 
-async function readFacts(wire: Wire): Promise<ConnectionFacts> {
+async function readFacts(wire: Wire, { settings }: WireOptions): Promise<ConnectionFacts> {
   try {
     const [row] = await within(CONNECT_WITHIN, wire.query(LOOK), noResponseError)
-    return connectionFacts(row)
+    return connectionFacts(row, settings)
   } catch (error) {
     wire.destroy()
     throw error
@@ -211,6 +227,19 @@ function noResponseError(): DatabaseError {
     `the server took the connection, and its first statement had no answer after ${CONNECT_WITHIN} ms. ` +
       'A pooler without a free connection keeps its clients waiting so: raise its default_pool_size.',
     { sqlstate: null, statement: null, retryable: true, outcomeUnknown: false },
+  )
+}
+
+function budgetError(max: number): DatabaseError {
+  return new DatabaseError(
+    `all ${max} connections of open({ connections }) are in use. Try again.`,
+    {
+      sqlstate: '53300',
+      statement: null,
+      retryable: true,
+      outcomeUnknown: false,
+      unsent: true,
+    },
   )
 }
 

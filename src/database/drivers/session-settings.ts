@@ -13,8 +13,8 @@ import type { Query, Row, SessionOptions } from '../database.ts'
 /**
  * The settings of a session:
  *
- * - `PLAN_SETTINGS`, READ COMMITTED, and the formats of times, numbers and names that statements
- *   and the start check read.
+ * - `PLAN_SETTINGS`, unless statements of the application run on the session too.
+ * - READ COMMITTED, and the formats of times, numbers and names that statements and the start check read.
  * - `statement_timeout` ends a query on the server soon after the client stopped waiting for it, so
  *   that it does not take effect much later.
  * - `idle_in_transaction_session_timeout`: our transactions never idle, except where the caller's
@@ -33,10 +33,10 @@ import type { Query, Row, SessionOptions } from '../database.ts'
 export function sessionSettings({
   timeoutMs,
   isShared,
-  hasShortLocks,
+  lockTimeoutMs,
 }: SessionOptions): Readonly<Record<string, string>> {
   return {
-    ...PLAN_SETTINGS,
+    ...(isShared === true ? {} : PLAN_SETTINGS),
     default_transaction_isolation: 'read committed',
     DateStyle: 'ISO, MDY',
     extra_float_digits: '1',
@@ -45,7 +45,7 @@ export function sessionSettings({
     idle_in_transaction_session_timeout: '30s',
     ...NEVER_TOO_IDLE,
     ...(isShared === true ? {} : { search_path: 'pg_catalog,pg_temp', lock_timeout: '0' }),
-    ...(hasShortLocks === true ? { lock_timeout: '1s' } : {}),
+    ...(lockTimeoutMs === undefined ? {} : { lock_timeout: String(lockTimeoutMs) }),
   }
 }
 
@@ -71,7 +71,7 @@ export const UNLIMITED: Readonly<Record<string, string>> = { transaction_timeout
 /** What the check of a new connection found. */
 export interface ConnectionFacts {
   readonly takesWrites: boolean
-  /** Our settings arrived, so plans are as expected. */
+  /** Our settings arrived. */
   readonly isPinned: boolean
   /** Statements mean the same without our settings. */
   readonly isSound: boolean
@@ -109,11 +109,18 @@ export const LOOK: Query = {
   isUnprepared: true,
 }
 
-export function connectionFacts(row: Row | undefined): ConnectionFacts {
+export function connectionFacts(
+  row: Row | undefined,
+  sent: Readonly<Record<string, string>>,
+): ConnectionFacts {
   const limits = [Number(row?.['seconds']), Number(row?.['lifetime'])]
   return {
     takesWrites: row?.['read_only'] === 'off',
-    isPinned: row?.['seqscan'] === 'off',
+    // A pooler passes all of them or none.
+    isPinned:
+      'enable_seqscan' in sent
+        ? row?.['seqscan'] === 'off'
+        : limits[0] === Number(sent['statement_timeout']) / 1_000,
     isSound:
       row?.['isolation'] === 'read committed' &&
       String(row['spelling']).startsWith('ISO') &&

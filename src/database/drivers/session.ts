@@ -123,12 +123,24 @@ class WireSession implements Session, WatchedSession {
   }
 
   async #transact<T>(work: (transaction: TransactionSession) => Promise<T>): Promise<T> {
-    const transaction = new OpenTransaction((asked, send) => this.#send(asked, false, send))
+    const isPipelined = this.#wire.isPipelined === true
+    const begun = this.#bracket(this.#begin)
+    let committed: Promise<void> | undefined
+    const transaction = new OpenTransaction(async (statement, send) => {
+      if (!isPipelined) return this.#send(statement, false, send)
+      const isLast = statement.isLast === true
+      const sent = this.#send(statement, isLast, send)
+      // If the statement fails, the server turns this commit into a rollback.
+      if (isLast) committed = this.#bracket('commit')
+      return (await Promise.all([begun, sent, committed]))[1]
+    })
     try {
-      await this.#bracket(this.#begin)
+      if (isPipelined) begun.catch(() => undefined)
+      else await begun
       const result = await work(transaction)
+      await begun
       await transaction.finish()
-      await this.#bracket('commit')
+      await (committed ?? this.#bracket('commit'))
       return result
     } catch (error) {
       await transaction.refuseMore()
@@ -182,7 +194,7 @@ class WireSession implements Session, WatchedSession {
       if (isUnprepared(failure.sqlstate)) this.#wire.prepareNoMore?.()
       throw failure
     } finally {
-      this.#current = undefined
+      if (this.#current === sentStatement) this.#current = undefined
     }
   }
 }

@@ -6,7 +6,7 @@ import type { Query, Row } from '../database.ts'
  * transactions and the translation of errors.
  */
 export interface Wire {
-  /** Rejects with the library's error. Not called again before it has settled. */
+  /** Rejects with the library's error. Not called again before it has settled, unless `isPipelined`. */
   query(query: Query): Promise<readonly Row[]>
   execute(text: string): Promise<void>
   /** True after the connection was lost, and at once after `destroy`. It never reconnects. */
@@ -27,6 +27,8 @@ export interface Wire {
    * The library already runs each turn in a transaction, so Millrace sends no `begin` and `commit`.
    */
   readonly isTransactional?: boolean | undefined
+  /** Statements are sent at once, also while earlier ones have no response. */
+  readonly isPipelined?: boolean | undefined
   /** From now on statements are sent unprepared. */
   prepareNoMore?(): void
   /** Closes the connection at once. Running statements reject. */
@@ -42,6 +44,7 @@ export interface WireOptions {
    */
   readonly settings: Readonly<Record<string, string>>
   readonly prepare: boolean
+  readonly isPipelined?: boolean | undefined
   readonly onNotification?: ((channel: string, payload: string) => void) | undefined
   /**
    * Called when the connection is closed or lost, also after `end` and `destroy`, and perhaps

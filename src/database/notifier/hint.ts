@@ -11,6 +11,7 @@ export type WakeHint = SentHint | { readonly type: 'resync' }
 export type SentHint =
   | DueHint
   | CancelHint
+  | WorkerHint
   | JobHint
   | QueuesHint
   | SchedulesHint
@@ -32,6 +33,12 @@ export interface DueHint {
 /** A run of this worker should be cancelled, or the worker has lost a run. */
 export interface CancelHint {
   readonly type: 'cancel'
+  readonly worker: string
+}
+
+/** This worker cannot take the jobs that other workers leave to it: for now, or for good. */
+export interface WorkerHint {
+  readonly type: 'busy' | 'stopping'
   readonly worker: string
 }
 
@@ -100,7 +107,8 @@ export interface SequencedHint {
 }
 
 /**
- * Parses a payload: `due <milliseconds since the epoch> <queue>`, `cancel <worker>`, `wait <id>`,
+ * Parses a payload: `due <milliseconds since the epoch> <queue>`, `cancel <worker>`, `busy <worker>`,
+ * `stopping <worker>`, `wait <id>`,
  * `ended <id>`, `events <list>`, `lock <name>`, `unlock <name>`, `stream <name>`, `consumer
  * <stream>`, `sequenced <head> <stream>`, `queues`, `schedules`, `rerun`, `outbox`, `signals` or
  * `children`. The last part is the rest of the text, so it may contain spaces. Returns undefined for
@@ -119,7 +127,9 @@ export function parseHint(payload: string): SentHint | undefined {
   const [, word, rest = ''] = NAMED.exec(payload) ?? []
   switch (word) {
     case 'cancel':
-      return { type: 'cancel', worker: rest }
+    case 'busy':
+    case 'stopping':
+      return { type: word, worker: rest }
     case 'wait':
     case 'ended':
       return { type: word, id: rest }
@@ -166,5 +176,5 @@ const HINT_WITHIN = 30_000
 
 // SQL may send fractions of a millisecond.
 const DUE = /^due (-?\d{1,15}(?:\.\d+)?) (.+)$/s
-const NAMED = /^(cancel|wait|ended|events|lock|unlock|stream|consumer) (.+)$/s
+const NAMED = /^(cancel|busy|stopping|wait|ended|events|lock|unlock|stream|consumer) (.+)$/s
 const SEQUENCED = /^sequenced (\d{1,15}) (.+)$/s

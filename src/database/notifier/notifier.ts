@@ -58,7 +58,7 @@ export interface NotifierOptions {
    * and closes its own connection if the server has too few. If there is no connection for the test
    * notification, it is sent over theirs.
    */
-  readonly others?: Pick<Executor, 'unprepared' | 'onStarved' | 'makeRoom'> | undefined
+  readonly others?: Pick<Executor, 'unprepared' | 'onStarved' | 'makeRoom' | 'budget'> | undefined
 }
 
 /** Milliseconds between two pings of a listening connection. */
@@ -203,6 +203,7 @@ class ListeningNotifier implements Notifier {
 
   async #notify(query: Query): Promise<readonly Row[]> {
     const { others } = this.#options
+    if (others !== undefined && others.budget.max !== null) return others.unprepared.query(query)
     const options = { purpose: 'wake-up proof', timeoutMs: PROOF_WITHIN, prepare: false }
     const session = await this.#engine.connect(options).catch((error: unknown) => {
       if (others === undefined) throw error

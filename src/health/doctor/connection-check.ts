@@ -1,4 +1,7 @@
+import { instantText } from '../../core/instant-text.ts'
 import { quoted } from '../../database/namespace.ts'
+import { ALIVE_FOR } from '../../worker/inspect/workers.ts'
+import { workerConnections } from '../../worker/maintenance/heartbeat-statements.ts'
 import { counted, numberText } from '../figures.ts'
 import type { Finding } from '../finding.ts'
 import type { Outcome, Patient } from './check.ts'
@@ -6,6 +9,7 @@ import { connectionCounts } from './server-statements.ts'
 
 // As in docs/reference/support.md.
 const PER_WORKER = 8
+const ONE_WORKER = { workers: 1, needed: PER_WORKER, with_transactions: PER_WORKER }
 const USED_UP = 0.9
 
 interface Limit {
@@ -16,7 +20,10 @@ interface Limit {
 }
 
 /** Whether the server, the role and the database allow as many connections as the workers open. */
-export async function checkConnections(patient: Patient, workers: number): Promise<Outcome> {
+export async function checkConnections(
+  patient: Patient,
+  areTablesReadable: boolean,
+): Promise<Outcome> {
   const { role, database } = patient.server
   const [row] = await patient.runner.run(connectionCounts, {})
   if (row === undefined) return {}
@@ -41,7 +48,16 @@ export async function checkConnections(patient: Patient, workers: number): Promi
       cure: (needed) => `alter database ${quoted(database)} connection limit ${needed}`,
     },
   ]
-  const needed = Math.max(1, workers) * PER_WORKER
+  const aliveAfter = instantText(patient.executor.clock.now() - ALIVE_FOR)
+  const [live] = areTablesReadable
+    ? await patient.runner.run(workerConnections, { alive_after: aliveAfter, usual: PER_WORKER })
+    : []
+  const {
+    workers,
+    needed,
+    with_transactions: max,
+  } = live === undefined || live.workers === 0 ? ONE_WORKER : live
+  const more = max > needed ? `, and ${numberText(max)} with run.transaction in every slot` : ''
   const findings = limits.flatMap(({ of, limit, used, cure }): readonly Finding[] => {
     if (limit < 0 || (limit >= needed && used < limit * USED_UP)) return []
     return [
@@ -49,13 +65,13 @@ export async function checkConnections(patient: Patient, workers: number): Promi
         code: 'few-connections',
         level: 'warning',
         subject: of,
-        message: `${numberText(used)} of ${counted(limit, 'connection')} are in use. ${counted(Math.max(1, workers), 'worker')} may open ${numberText(needed)}; if there are fewer, Millrace shares them, and jobs wait for each other.`,
+        message: `${numberText(used)} of ${counted(limit, 'connection')} are in use. ${counted(workers, 'worker')} may open ${numberText(needed)}${more}; if there are fewer, Millrace shares them, and jobs wait for each other. open({ connections }) sets a limit for each client.`,
         cure: cure(roundUp(Math.max(limit, used) + needed)),
         since: null,
       },
     ]
   })
-  const text = `${numberText(row.server_used)} of ${counted(row.server_limit, 'connection')} are in use, ${numberText(row.own)} by Millrace`
+  const text = `${numberText(row.server_used)} of ${counted(row.server_limit, 'connection')} are in use, ${numberText(row.own)} by Millrace; ${counted(workers, 'worker')} may open ${numberText(needed)}${more}`
   return { findings, passed: findings.length === 0 ? [text] : [] }
 }
 

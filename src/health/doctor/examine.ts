@@ -35,7 +35,7 @@ export async function examine(executor: Executor, options: ExamineOptions): Prom
 
   async function admit(): Promise<Patient> {
     if (patient?.session.isLost === false) return patient
-    const purpose = { purpose: 'doctor', timeoutMs: TIMEOUT, prepare: false, hasShortLocks: true }
+    const purpose = { purpose: 'doctor', timeoutMs: TIMEOUT, prepare: false, lockTimeoutMs: 1_000 }
     const session = await executor.engine.connect(purpose)
     const runner = await executor.borrow(session)
     const [server] = await runner.run(serverFacts, {})
@@ -77,10 +77,8 @@ async function runChecks(
 ): Promise<void> {
   await check('the server', checkServer)
   const tables = await check('the tables', checkTables)
-  let workers = 0
   if (tables?.areReadable === true) {
     const jobs = await check('the jobs', (patient) => checkAttention(patient, targetOf))
-    workers = jobs?.facts.claimers.alive ?? 0
     await check('expired leases', checkLeases)
     await check('the releases of workers', checkReleases)
     if (jobs !== undefined) {
@@ -93,7 +91,7 @@ async function runChecks(
   const pooler = await check('the pooler', checkPooler)
   if (pooler?.isEmbedded === true) return
   await check('notifications', checkNotificationQueue)
-  await check('connections', (patient) => checkConnections(patient, workers))
+  await check('connections', (patient) => checkConnections(patient, tables?.areReadable === true))
   await check('old snapshots', checkSnapshots)
   await check('replication slots', checkSlots)
   await check('checkpoints', checkCheckpoints)

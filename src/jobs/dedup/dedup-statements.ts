@@ -1,7 +1,6 @@
 import { statement } from '../../database/statement.ts'
 import type { Statement } from '../../database/statement.ts'
-import { NEW_JOB_COLUMNS, hintsOf } from '../enqueue/enqueue-statements.ts'
-import type { NewJobRow } from '../enqueue/enqueue-statements.ts'
+import { hintsOf } from '../enqueue/enqueue-statements.ts'
 import { begunWorkflow, hasSteps } from './begun-workflows.ts'
 
 /** What the database has for a new job whose key is taken. */
@@ -23,12 +22,22 @@ export interface KeyLook {
   readonly row_version: string | null
   readonly run: number | null
   readonly failures: number | null
+  readonly priority: number | null
+  readonly is_rerun: boolean | null
+  /** In milliseconds since the epoch. Null also if it waits for something else than a time. */
+  readonly due_at: number | null
+  readonly expires_at: number | null
+  readonly created_at: number | null
   readonly payload: string | null
   readonly carry: string | null
 }
 
+const milliseconds = (column: string): string =>
+  `case when isfinite(${column}) then (extract(epoch from ${column}) * 1000)::float8 end`
+
 // Reads all that the decision needs in one snapshot. The oldest job of a key is the one with an empty
 // `sibling`, or the one with the lowest `sibling`: so two index probes find it, however many there are.
+// For a job without `dedup_key` only the id is looked up. `offset 0` keeps `min` from walking the primary key.
 const look = (workflow: string, takesMerges: string): string => `
 with x as materialized (
   select * from json_to_recordset($asks::text::json) as a(id text, kind text, dedup_key text)
@@ -40,12 +49,20 @@ select
   m.job_id as merged_into, m.decision as merged_as,
   (extract(epoch from m.at) * 1000)::float8 as merged_at,
   coalesce((
-    select min(l.job_id)
-    from millrace.leases l
-    where l.kind = x.kind and l.dedup_key = x.dedup_key and l.cancel_requested_at is null
+    select min(job_id)
+    from (
+      select l.job_id
+      from millrace.leases l
+      where l.kind = x.kind and l.dedup_key = x.dedup_key and l.cancel_requested_at is null
+      offset 0
+    ) of_key
   ), ${workflow}) as running,
   c.job_id, c.ctid::text as row_place, c.xmin::text as row_version, c.run, c.failures,
-  (select b.payload::text from millrace.jobs b where b.id = c.job_id) as payload,
+  c.priority::int4 as priority, c.reason = 'rerun' as is_rerun,
+  ${milliseconds('c.due_at')} as due_at,
+  ${milliseconds('c.expires_at')} as expires_at,
+  ${milliseconds('b.created_at')} as created_at,
+  b.payload::text as payload,
   (select s.carry::text from millrace.carries s where s.job_id = c.job_id) as carry
 from x
 left join lateral (select id, created_at from millrace.jobs where id = x.id limit 1) j on true
@@ -54,7 +71,7 @@ left join lateral (
   select k.*
   from (
     (
-      select r.job_id, r.ctid, r.xmin, r.run, r.failures
+      select r.job_id, r.ctid, r.xmin, r.run, r.failures, r.priority, r.reason, r.due_at, r.expires_at
       from millrace.ready r
       where r.kind = x.kind and r.dedup_key = x.dedup_key and r.sibling = ''
         and (r.expires_at is null or r.expires_at > $now::text::timestamptz)
@@ -62,7 +79,7 @@ left join lateral (
     )
     union all
     (
-      select r.job_id, r.ctid, r.xmin, r.run, r.failures
+      select r.job_id, r.ctid, r.xmin, r.run, r.failures, r.priority, r.reason, r.due_at, r.expires_at
       from millrace.ready r
       where r.kind = x.kind and r.dedup_key = x.dedup_key and r.sibling > '' and ${takesMerges}
         and (r.expires_at is null or r.expires_at > $now::text::timestamptz)
@@ -72,7 +89,8 @@ left join lateral (
   ) k
   order by k.job_id
   limit 1
-) c on true`
+) c on true
+left join lateral (select payload, created_at from millrace.jobs where id = c.job_id limit 1) b on true`
 
 export const lookAtKeys: Statement<{ asks: string }, KeyLook> = statement(
   'look_at_keys',
@@ -85,18 +103,32 @@ export const lookBesideWorkflows: Statement<{ asks: string }, KeyLook> = stateme
   look(begunWorkflow('x'), `not ${hasSteps('r')}`),
 )
 
-/** A new job, the waiting job it is merged with, and the decision. */
-export interface MergeRow extends Omit<NewJobRow, 'payload'> {
+/** A waiting job after one or more merges (`merge-plan.ts`). Members that are left out do not change. */
+export interface MergeRow {
   readonly job_id: string
   readonly row_place: string
   readonly row_version: string
-  readonly decision: 'keep' | 'replace' | 'merge'
-  /** The new input. Left out if the waiting job keeps its own. */
+  /** Left out if all decisions were `keep`, and so are the next five members. */
   readonly payload?: string
-  /** The carry that a merge function returned. */
-  readonly carry?: string
-  readonly debounce_ms?: number
-  readonly at_most_ms?: number
+  readonly queue?: string
+  readonly priority?: number
+  readonly lease_ms?: number
+  /** With a payload, these two are null if they are left out. */
+  readonly options?: string | undefined
+  readonly expires_at?: string | undefined
+  readonly due_at?: string | undefined
+  readonly carry?: string | undefined
+  /** A `replace` makes it start anew: without failures, and without the stored carry. */
+  readonly is_replaced?: boolean
+  readonly entries: readonly MergeEntry[]
+}
+
+/** The journal entry of one new job. */
+export interface MergeEntry {
+  readonly asked: string
+  readonly decision: 'keep' | 'replace' | 'merge'
+  readonly failures: number
+  readonly due_at: string | undefined
 }
 
 export type MergeParams = {
@@ -105,37 +137,25 @@ export type MergeParams = {
   readonly hint_until: string
 }
 
-export interface MergedRow {
-  readonly asked: string
-  readonly job_id: string
-  readonly decision: MergeRow['decision']
-  readonly kind: string
-  /** The new input runs before the `at` of its call. */
-  readonly is_early: boolean
-}
-
 // Writes merges. A row of `ready` is updated even if no value changes: a claim with an older
 // snapshot then misses the row, and does not run the old input. Each row is locked first, in the
 // order of the keys, and only in the version that was read. If the job was merged, claimed or moved
 // in between, nothing is written, and the enqueue reads it again.
-export const mergeIntoKeys: Statement<MergeParams, MergedRow> = statement(
+export const mergeIntoKeys: Statement<MergeParams, { job_id: string }> = statement(
   'merge_into_keys',
   `
 with x as materialized (
   select *
   from json_to_recordset($merges::text::json) as a(
-    job_id text, row_place text, row_version text, decision text, carry text, debounce_ms float8, at_most_ms float8,${NEW_JOB_COLUMNS}
+    job_id text, row_place text, row_version text, payload text, queue text, priority smallint, lease_ms bigint,
+    options text, expires_at timestamptz, due_at timestamptz, carry text, is_replaced boolean, entries json
   )
 ),
 held as materialized (
-  select
-    x.*, h.tid,
-    greatest($now::text::timestamptz, x.due_at, $asked_at::text::timestamptz + x.delay_ms * interval '1 millisecond') as due,
-    coalesce(x.expires_at, $asked_at::text::timestamptz + x.expires_after_ms * interval '1 millisecond') as expiry,
-    (select j.created_at from millrace.jobs j where j.id = x.job_id) + x.at_most_ms * interval '1 millisecond' as latest
+  select x.*, h.tid, h.was_due_at
   from x
   cross join lateral (
-    select r.ctid as tid
+    select r.ctid as tid, r.due_at as was_due_at
     from millrace.ready r
     where r.job_id = x.job_id
       and r.ctid = x.row_place::tid
@@ -144,67 +164,56 @@ held as materialized (
     limit 1
     for no key update
   ) h
-  where (select true from millrace.journal e where e.asked_id = x.id limit 1) is null
+  where (
+    select true
+    from json_to_recordset(x.entries) as e(asked text)
+    where (select true from millrace.journal j where j.asked_id = e.asked limit 1)
+    limit 1
+  ) is null
 ),
 changed as (
   update millrace.ready r
   set
-    queue = case when a.decision = 'keep' then r.queue else a.queue end,
-    priority = case when a.decision = 'keep' then r.priority else least(r.priority, a.priority) end,
-    lease_ms = case when a.decision = 'keep' then r.lease_ms else a.lease_ms end,
-    due_at = case
-      when a.decision = 'keep' or r.reason = 'rerun' then r.due_at
-      when a.debounce_ms is not null
-        then greatest(
-          least(a.latest, $asked_at::text::timestamptz + a.debounce_ms * interval '1 millisecond'),
-          a.due_at,
-          $asked_at::text::timestamptz + a.delay_ms * interval '1 millisecond'
-        )
-      else least(r.due_at, a.due)
-    end,
-    expires_at = case
-      when a.decision = 'keep' then r.expires_at
-      when r.expires_at is not null and a.expiry is not null then greatest(r.expires_at, a.expiry)
-    end,
-    failures = case when a.decision = 'replace' then 0 else r.failures end,
-    reason = case when a.decision = 'replace' and r.reason <> 'rerun' then null else r.reason end
+    queue = coalesce(a.queue, r.queue),
+    priority = coalesce(a.priority, r.priority),
+    lease_ms = coalesce(a.lease_ms, r.lease_ms),
+    due_at = coalesce(a.due_at, r.due_at),
+    expires_at = case when a.payload is null then r.expires_at else a.expires_at end,
+    failures = case when a.is_replaced then 0 else r.failures end,
+    reason = case when a.is_replaced and r.reason <> 'rerun' then null else r.reason end
   from held a
   where r.ctid = any (array(select tid from held))
-    and r.job_id = a.job_id
+    and (r.job_id = a.job_id) is true
   returning
-    r.job_id, r.queue, r.due_at, r.run, r.failures, r.priority,
-    a.id as asked, a.decision, a.payload, a.options, a.carry, r.kind,
-    (a.decision <> 'keep' and a.due_at > greatest(r.due_at, $now::text::timestamptz)) is true as is_early
+    r.job_id, r.queue, r.due_at, r.run, r.priority, a.payload, a.options, a.carry, a.is_replaced, a.entries, a.was_due_at
 ),
 body as (
   update millrace.jobs j
-  set
-    payload = c.payload::json,
-    queue = c.queue,
-    priority = c.priority,
-    options = c.options::json
-  from changed c
-  where j.id = any (array(select job_id from changed where decision <> 'keep'))
-    and j.id = c.job_id
+  set (payload, queue, priority, options) = (
+    select c.payload::json, c.queue, c.priority, c.options::json from changed c where c.job_id = j.id
+  )
+  where j.id = any (array(select job_id from changed where payload is not null))
 ),
 uncarried as (
   delete from millrace.carries
-  where job_id = any (array(select job_id from changed where decision = 'replace'))
+  where job_id = any (array(select job_id from changed where is_replaced and carry is null))
 ),
 carried as (
   insert into millrace.carries (job_id, carry)
   select job_id, carry::json
   from changed
-  where decision = 'merge' and carry is not null
+  where carry is not null
   on conflict (job_id) do update set carry = excluded.carry
 ),
 logged as (
   insert into millrace.journal (job_id, at, outcome, run, failures, due_at, decision, asked_id)
-  select job_id, $asked_at::text::timestamptz, 'merged', run, failures, due_at, decision, asked
-  from changed
+  select
+    c.job_id, $asked_at::text::timestamptz, 'merged', c.run, e.failures, coalesce(e.due_at, c.was_due_at), e.decision, e.asked
+  from changed c
+  cross join lateral json_to_recordset(c.entries) as e(asked text, decision text, failures int, due_at timestamptz)
 ),
 ${hintsOf('changed')}
-select changed.asked, changed.job_id, changed.decision, changed.kind, changed.is_early
+select changed.job_id
 from changed
 where (select sent from hints) is not null`,
 )

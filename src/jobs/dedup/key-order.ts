@@ -1,40 +1,7 @@
-import type { Executor, Runner } from '../../database/connections/executor.ts'
-import { createLanePool } from '../../database/connections/lane-pool.ts'
-import type { LanePool } from '../../database/connections/lane-pool.ts'
-import type { NewJob } from '../enqueue/new-job.ts'
+import type { Runner } from '../../database/connections/executor.ts'
 import { lockKeys } from './key-statements.ts'
 import type { LockRow } from './key-statements.ts'
 import type { KeyedJob } from './keyed-job.ts'
-
-/**
- * Writes jobs of the same key one after another: within this client in the order of the calls, so
- * that the last call wins. Jobs of other keys go beside them on other connections, because a job
- * may have to wait for a transaction of the application that holds its key. Jobs with an id of the
- * caller's come here too, if such a transaction holds the id.
- */
-export interface KeyedLanes {
-  run<T>(job: NewJob, work: (pool: LanePool) => Promise<T>): Promise<T>
-}
-
-export function createKeyedLanes(executor: Executor): KeyedLanes {
-  const pool = createLanePool(executor, 'enqueue keyed')
-  const lastOfKey = new Map<string, Promise<unknown>>()
-
-  return {
-    run(job, work) {
-      const key = JSON.stringify(job.keyed === null ? [job.id] : [job.kind, job.keyed.key])
-      const before = lastOfKey.get(key) ?? Promise.resolve()
-      const result = before.then(() => work(pool))
-      const done = result.then(forget, forget)
-      lastOfKey.set(key, done)
-      return result
-
-      function forget(): void {
-        if (lastOfKey.get(key) === done) lastOfKey.delete(key)
-      }
-    },
-  }
-}
 
 // The server has room for some 64 locks per connection, shared by all its sessions. A call that
 // locked 20 000 keys would fail, and other sessions with it.

@@ -26,6 +26,8 @@ from json_to_recordset($locks::text::json) as l(name text, is_shared boolean)`,
 )
 
 export interface ThrottleRow {
+  /** The id of the new job. */
+  readonly asked: string
   /** Null: another call has just taken the window, and this statement does not see it yet. */
   readonly job_id: string | null
   readonly is_new: boolean
@@ -33,7 +35,7 @@ export interface ThrottleRow {
   readonly created_at: number | null
 }
 
-// For keys with `throttle`. The call that writes the row of the window also inserts the job; the
+// For different keys with `throttle`. The call that writes the row of the window also inserts the job; the
 // others get the id of that job. The row outlives the job. But if the job died, expired, was
 // cancelled or is to be cancelled, its work was not done, and the next call takes the window.
 //
@@ -43,7 +45,7 @@ export interface ThrottleRow {
 // call, not with the current time: so the second of two jobs in one call never finds the window of
 // the first over. `is true` keeps the planner from the index on `until`, which cannot find a key.
 export const throttleAsk: Statement<
-  { asks: string; window_ms: number; asked_at: string; hint_until: string },
+  { asks: string; asked_at: string; hint_until: string },
   ThrottleRow
 > = statement(
   'throttle_ask',
@@ -51,38 +53,42 @@ export const throttleAsk: Statement<
 with ${KEYED},
 own as materialized (
   select j.id, j.created_at
-  from millrace.jobs j
-  where j.id = (select id from x)
+  from x
+  cross join lateral (select id, created_at from millrace.jobs where id = x.id limit 1) j
 ),
 held as materialized (
   select
-    t.job_id,
+    x.id, t.job_id,
     coalesce(
       (select f.state <> 'completed' from millrace.finished f where f.job_id = t.job_id),
       (select l.cancel_requested_at is not null from millrace.leases l where l.job_id = t.job_id),
       (select r.expires_at <= $now::text::timestamptz from millrace.ready r where r.job_id = t.job_id),
       false
     ) as is_void
-  from millrace.throttles t
-  where t.kind = (select kind from x)
-    and t.dedup_key = (select dedup_key from x)
-    and (t.until > $asked_at::text::timestamptz) is true
+  from x
+  cross join lateral (
+    select t.job_id
+    from millrace.throttles t
+    where t.kind = x.kind and t.dedup_key = x.dedup_key and (t.until > $asked_at::text::timestamptz) is true
+    limit 1
+  ) t
 ),
 won as (
   insert into millrace.throttles as t (kind, dedup_key, until, job_id)
-  select x.kind, x.dedup_key, $asked_at::text::timestamptz + $window_ms::float8 * interval '1 millisecond', x.id
+  select x.kind, x.dedup_key, $asked_at::text::timestamptz + x.window_ms * interval '1 millisecond', x.id
   from x
-  where (select id from own) is null
+  where x.id not in (select id from own)
+  order by x.kind collate "C", x.dedup_key collate "C"
   on conflict (kind, dedup_key) do update
     set until = excluded.until, job_id = excluded.job_id
-    where t.until <= $asked_at::text::timestamptz or t.job_id = (select job_id from held where is_void)
+    where t.until <= $asked_at::text::timestamptz or t.job_id in (select job_id from held where is_void)
   returning t.job_id
 ),
 body as (
   insert into millrace.jobs (id, kind, queue, payload, priority, created_at, options, dedup_key)
   select x.id, x.kind, x.queue, x.payload::json, x.priority, $asked_at::text::timestamptz, x.options::json, x.dedup_key
   from x
-  where x.id = (select job_id from won)
+  where x.id in (select job_id from won)
   returning id
 ),
 place as (
@@ -91,18 +97,19 @@ place as (
   )
   select x.id, x.queue, x.kind, x.priority, ${DUE}, x.id
   from x
-  where x.id = (select id from body)
+  where x.id in (select id from body)
   returning queue, due_at
 ),
 ${hintsOf('place')}
 select
-  coalesce(
-    (select id from body),
-    (select id from own),
-    (select job_id from held where not is_void)
-  ) as job_id,
-  (select id from body) is not null as is_new,
-  (select (extract(epoch from created_at) * 1000)::float8 from own) as created_at
+  x.id as asked,
+  coalesce(body.id, own.id, held.job_id) as job_id,
+  body.id is not null as is_new,
+  (extract(epoch from own.created_at) * 1000)::float8 as created_at
+from x
+left join body on body.id = x.id
+left join own on own.id = x.id
+left join held on held.id = x.id and not held.is_void
 where (select sent from hints) is not null`,
 )
 

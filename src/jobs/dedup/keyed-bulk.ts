@@ -5,10 +5,11 @@ import { DatabaseError } from '../../errors.ts'
 import { bytesOf } from '../enqueue/insert.ts'
 import type { EnqueueResult } from '../job.ts'
 import { lockLiveKeys } from './key-order.ts'
-import { byKey, insertedResult } from './keyed-job.ts'
+import { byKey, insertedResult, keyOf } from './keyed-job.ts'
 import type { KeyedJob } from './keyed-job.ts'
 import { insertKeyed } from './keyed-enqueue.ts'
-import type { KeyedContext, Results } from './keyed-enqueue.ts'
+import type { KeyedContext } from './keyed-context.ts'
+import type { Results } from './keyed-enqueue.ts'
 
 /**
  * Enqueues the jobs with dedup keys of one `enqueueMany`. They are sorted by key, so that two calls
@@ -48,7 +49,7 @@ export type KeyedTries = Pick<KeyedContext, 'askedAt' | 'isUncertain' | 'isMet'>
 // Each further attempt means that another call with the same keys was faster.
 const MAX_ATTEMPTS = 10
 // The inputs of the existing jobs are read, and may be large.
-const MAX_MET = 100
+export const MAX_MET = 100
 
 export function createKeyedBulk({ hintUntil, keyed }: KeyedBulkOptions): KeyedBulk {
   async function writeRounds(
@@ -125,9 +126,8 @@ function roundsOf(
   const nextOfId = new Map<string, number>()
   let count = 0
   for (const numbered of jobs) {
-    const { id, kind, keyed } = numbered.job
-    // The name of a kind cannot contain U+0000.
-    const key = `${kind}\u0000${keyed.key}`
+    const { id } = numbered.job
+    const key = keyOf(numbered.job)
     const round = Math.max(nextOfKey.get(key) ?? 0, nextOfId.get(id) ?? 0)
     roundOf.set(numbered, round)
     nextOfKey.set(key, round + 1)

@@ -10,13 +10,27 @@ export function isKeyed(job: NewJob): job is KeyedJob {
   return job.keyed !== null
 }
 
+export function isRerun({ keyed: { mode } }: KeyedJob): boolean {
+  return mode.type === 'live' && mode.rerun
+}
+
+/** The same text for jobs that meet each other. The name of a kind cannot contain U+0000. */
+export function keyOf({ kind, keyed }: KeyedJob): string {
+  return `${kind}\u0000${keyed.key}`
+}
+
 /** The jobs as the statements take them, as JSON text. */
-export function keyedRows(jobs: readonly KeyedJob[], isRerun = false): string {
+export function keyedRows(jobs: readonly KeyedJob[], isBesideRunning = false): string {
   return JSON.stringify(
     jobs.map((job): KeyedRow => ({
       ...newJobRow(withDebounce(job)),
       dedup_key: job.keyed.key,
-      ...(isRerun ? { is_rerun: true } : job.keyed.mode.type === 'live' ? { is_live: true } : {}),
+      ...(job.keyed.mode.type === 'throttle' && { window_ms: job.keyed.mode.windowMs }),
+      ...(isBesideRunning && isRerun(job)
+        ? { is_rerun: true }
+        : job.keyed.mode.type === 'live'
+          ? { is_live: true }
+          : {}),
     })),
   )
 }

@@ -13,6 +13,8 @@ export interface KeyedRow extends NewJobRow {
   readonly dedup_key: string
   readonly is_rerun?: boolean
   readonly is_live?: boolean
+  /** Only with `throttle`. */
+  readonly window_ms?: number
 }
 
 export interface PlacedRow {
@@ -22,11 +24,12 @@ export interface PlacedRow {
 export const KEYED: string = `
 x as materialized (
   select *
-  from json_to_recordset($asks::text::json) as a(dedup_key text, is_rerun boolean, is_live boolean, ${NEW_JOB_COLUMNS}
+  from json_to_recordset($asks::text::json) as a(dedup_key text, is_rerun boolean, is_live boolean, window_ms float8,${NEW_JOB_COLUMNS}
   )
 )`
 
 // An expired job keeps its key until a worker cleans up. So an enqueue that finds one ends it first.
+// Without the limit the planner may turn the lookup into a hash join over all keyed jobs.
 const EXPIRED = `
 expired as (
   delete from millrace.ready
@@ -38,6 +41,7 @@ expired as (
         from millrace.ready r
         where r.kind = x.kind and r.dedup_key = x.dedup_key and r.sibling = ''
           and (r.expires_at <= $now::text::timestamptz) is true
+        limit 1
       ) r
     ))
     and (expires_at <= $now::text::timestamptz) is true

@@ -1,7 +1,7 @@
 import { instantText } from '../../core/instant-text.ts'
-import { iterateUntilAborted } from '../../core/iterable.ts'
+import { buffered, iterateUntilAborted } from '../../core/iterable.ts'
 import type { Executor, Lane, Runner } from '../../database/connections/executor.ts'
-import { createFreestLane } from '../../database/connections/freest-lane.ts'
+import { createApartLanes, createFreestLane } from '../../database/connections/freest-lane.ts'
 import { createLanePool } from '../../database/connections/lane-pool.ts'
 import { allowIdling } from '../../database/connections/lock-wait.ts'
 import { forever, withRetries } from '../../database/connections/with-retries.ts'
@@ -45,7 +45,7 @@ export function createBulkEnqueue(options: BulkOptions): BulkEnqueue {
   const { clock } = executor
   const keyedBulk = createKeyedBulk(options)
   const writing = createFreestLane(executor, 'enqueue many')
-  const reading = createFreestLane(executor, 'enqueue many apart')
+  const reading = createApartLanes(executor, 'enqueue many')
   const waiting = createLanePool(executor, 'enqueue many keyed')
 
   async function own(chunks: NewJobChunks): Promise<readonly EnqueueResult[]> {
@@ -66,7 +66,11 @@ export function createBulkEnqueue(options: BulkOptions): BulkEnqueue {
     const read = await batches.next()
     if (read.done === true) return []
     const first = read.value
-    if (!first.isLast) return reading.run((lane) => writeWhileReading(lane, first, batches))
+    if (!first.isLast) {
+      return reading.run(async (lane, isShared) =>
+        writeWhileReading(lane, first, isShared ? await buffered(batches) : batches),
+      )
+    }
     if (first.jobs.some(mayWaitForLock)) return writeWaiting(first)
     return writing.run((lane) => options.plain(first.jobs, lane))
   }
@@ -75,7 +79,7 @@ export function createBulkEnqueue(options: BulkOptions): BulkEnqueue {
   async function writeWhileReading(
     lane: Lane,
     first: Batch,
-    batches: Batches,
+    batches: AsyncIterable<Batch>,
   ): Promise<readonly EnqueueResult[]> {
     await withRetries({ clock, until: retryUntil(clock) }, () => lane.ready())
     const all = readAhead(prepared(prepend(first, batches)))

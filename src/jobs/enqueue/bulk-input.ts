@@ -1,3 +1,4 @@
+import { buffered } from '../../core/iterable.ts'
 import { MOST_BYTES, MOST_ROWS } from '../../database/connections/batcher.ts'
 import type { NewJob } from './new-job.ts'
 import { bytesOf } from './insert.ts'
@@ -70,9 +71,7 @@ export async function* batchesOf(chunks: NewJobChunks): Batches {
 
 /** Reads all batches before it gives the first. */
 export async function* readFully(batches: Batches): Batches {
-  const all: Batch[] = []
-  for await (const batch of batches) all.push(batch)
-  yield* all
+  yield* await buffered(batches)
 }
 
 /** Reads the next item while the caller works on this one, so that inputs are checked while the server writes. */

@@ -3,7 +3,8 @@ import { createPendingWork } from '../../core/pending-work.ts'
 import { createWarn } from '../../core/warn.ts'
 import { createBatcher } from '../../database/connections/batcher.ts'
 import type { Batcher } from '../../database/connections/batcher.ts'
-import type { Executor, Runner } from '../../database/connections/executor.ts'
+import type { Executor } from '../../database/connections/executor.ts'
+import { createLanePool } from '../../database/connections/lane-pool.ts'
 import { LARGE, createLargeLane } from '../../database/connections/large-lane.ts'
 import type { WritingLane } from '../../database/connections/large-lane.ts'
 import { forever, withRetries } from '../../database/connections/with-retries.ts'
@@ -12,13 +13,12 @@ import type { NewJob } from './new-job.ts'
 import { createBulkEnqueue } from './bulk-enqueue.ts'
 import { enqueuedJobs } from './enqueue-statements.ts'
 import { bytesOf, insertFor, isLocked, resultsOf, retryUntil, transientForKeyed } from './insert.ts'
-import type { EnqueueResult, JournalEntry } from '../job.ts'
+import type { EnqueueResult } from '../job.ts'
 import { isKeyed } from '../dedup/keyed-job.ts'
-import type { KeyedJob } from '../dedup/keyed-job.ts'
 import { enqueueKeyed, enqueueOneKeyed } from '../dedup/keyed-enqueue.ts'
-import type { KeyedContext } from '../dedup/keyed-enqueue.ts'
+import type { KeyedContext } from '../dedup/keyed-context.ts'
 import type { KeyedTries } from '../dedup/keyed-bulk.ts'
-import { createKeyedLanes } from '../dedup/key-order.ts'
+import { createKeyedBatches } from '../dedup/keyed-batches.ts'
 import { insertStarting, createStarters } from './direct-start.ts'
 import type { OfferDirectStart, Starters } from './direct-start.ts'
 import { withEnqueueEvents } from './enqueue-events.ts'
@@ -27,7 +27,7 @@ import type { JobWriter } from './enqueue-events.ts'
 /**
  * Writes new jobs. Calls that arrive while an insert is running are batched into the next one. If the
  * connection is lost before the response, the client checks whether the insert took effect before it
- * retries, so no job is created twice. Jobs with a dedup key are written one by one, because each may
+ * retries, so no job is created twice. Jobs with a dedup key have batches of their own, because each may
  * have to merge with another. In the caller's transaction nothing is batched or retried.
  */
 export interface Enqueuer extends JobWriter {
@@ -41,8 +41,6 @@ export interface EnqueuerOptions {
   readonly executor: Executor
   readonly maxPayload: number
   readonly hintUntil: () => string
-  /** Reads the journal of a job, for merge functions. */
-  readonly journal: (runner: Runner, id: string) => Promise<readonly JournalEntry[]>
 }
 
 const OFFER_NONE: OfferDirectStart = () => null
@@ -61,16 +59,19 @@ export function createEnqueuer(options: EnqueuerOptions): Enqueuer {
   const { executor, hintUntil } = options
   const { clock } = executor
   const warn = createWarn(executor)
-  const keyedLanes = createKeyedLanes(executor)
+  // For jobs that wait for a transaction of the application, which holds their key or id.
+  const pool = createLanePool(executor, 'enqueue keyed')
+  const keyedBatches = createKeyedBatches({ executor, pool, contextFor })
   const bulk = createBulkEnqueue({
     ...options,
     plain: (jobs, lane) => flush(jobs, lane),
-    keyed: (runner, jobs, tries) => enqueueKeyed(jobs, runner, contextOn(runner, tries)),
+    keyed: (runner, jobs, tries) => enqueueKeyed(jobs, runner, contextFor(tries)),
   })
   const starters = createStarters()
   const batches = batchesOn(executor.lane('enqueue'), { offer: starters.offer })
   const largeBatches = batchesOn(createLargeLane(executor, 'enqueue'), { offer: starters.offer })
   const byIdBatches = batchesOn(executor.lane('enqueue by id'), BY_ID)
+  const lastOfId = new Map<string, Promise<void>>()
   const pending = createPendingWork()
 
   function batchesOn(
@@ -147,7 +148,7 @@ export function createEnqueuer(options: EnqueuerOptions): Enqueuer {
     } catch (error) {
       if (!isLocked(error)) throw error
     }
-    const [result] = await keyedLanes.run(job, (pool) =>
+    const [result] = await inTurnOfId(job.id, () =>
       withRetries({ clock, until: forever, isTransient }, () =>
         pool.run((lane) => flush([job], lane, BY_ID)),
       ),
@@ -156,30 +157,22 @@ export function createEnqueuer(options: EnqueuerOptions): Enqueuer {
     return result
   }
 
-  function enqueueByKey(job: KeyedJob): Promise<EnqueueResult> {
-    const askedAt = instantText(clock.now())
-    // Created here, not in the callback: the time in which jobs of the same key go first counts too.
-    const isTransient = transientForKeyed(clock)
-    return keyedLanes.run(job, (pool) =>
-      withRetries({ clock, until: forever, isTransient }, (isUncertain) => {
-        const work = (runner: Runner): Promise<EnqueueResult> =>
-          enqueueOneKeyed(job, runner, contextOn(runner, { askedAt, isUncertain }))
-        // Only scope `live` locks the key, and needs a transaction for it.
-        return pool.run((lane) =>
-          job.keyed.mode.type === 'live' ? lane.transaction(work) : work(lane),
-        )
-      }),
-    )
+  /** Calls with the same id go one after another, so that the first one wins. */
+  function inTurnOfId<T>(id: string, work: () => Promise<T>): Promise<T> {
+    const result = (lastOfId.get(id) ?? Promise.resolve()).then(work)
+    const forget = (): void => void (lastOfId.get(id) === done && lastOfId.delete(id))
+    const done: Promise<void> = result.then(forget, forget)
+    lastOfId.set(id, done)
+    return result
   }
 
-  function contextOn(runner: Runner, tries: KeyedTries): KeyedContext {
-    const { maxPayload } = options
-    return { maxPayload, hintUntil, warn, journal: (id) => options.journal(runner, id), ...tries }
+  function contextFor(tries: KeyedTries): KeyedContext {
+    return { maxPayload: options.maxPayload, now: clock.now, hintUntil, warn, ...tries }
   }
 
   const writer: JobWriter = {
     enqueue(job) {
-      if (isKeyed(job)) return pending.track(enqueueByKey(job))
+      if (isKeyed(job)) return pending.track(keyedBatches.add(job))
       if (job.hasGivenId) return pending.track(enqueueById(job))
       return (job.payload.length > LARGE ? largeBatches : batches).add(job)
     },
@@ -187,7 +180,7 @@ export function createEnqueuer(options: EnqueuerOptions): Enqueuer {
     async enqueueOn(runner, job) {
       const askedAt = instantText(clock.now())
       if (isKeyed(job)) {
-        const context = contextOn(runner, { askedAt, isUncertain: false })
+        const context = contextFor({ askedAt, isUncertain: false })
         return enqueueOneKeyed(job, runner, context)
       }
       const insert = insertFor([job], false)

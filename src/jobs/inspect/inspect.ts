@@ -8,6 +8,7 @@ import { createStepTime } from '../../core/step-time.ts'
 import type { Runner } from '../../database/connections/executor.ts'
 import { InvalidOptionError } from '../../errors.ts'
 import { jobJournalNewest, jobJournalOldest } from '../../journal/statements.ts'
+import { KEPT_ENTRIES } from './journals.ts'
 import { entryOf, recordOf, summaryOf } from './records.ts'
 import { ALL_IDS, boundOf, filterParams, isKeyed, listedIds } from './filter.ts'
 import type { IdRange } from './filter.ts'
@@ -188,8 +189,6 @@ export async function readJournal(
     .filter((entry) => entry !== null)
     .toReversed()
 }
-
-const KEPT_ENTRIES = 1_000
 
 /** Which jobs a list reads, and what it makes of a row. */
 interface JobWalk<T> {

@@ -4,7 +4,7 @@ import type { Lane } from '../../database/connections/executor.ts'
 import { bisectBatch } from '../../database/connections/bisect-batch.ts'
 import type { Notifier } from '../../database/notifier/notifier.ts'
 import { certainNow, dueFire, firePlain } from './fire.ts'
-import type { Firing } from './fire.ts'
+import type { BatchFiring } from './fire.ts'
 import type { FireRow } from './fire-statements.ts'
 import { createKeyedFires } from './keyed-fires.ts'
 import { soonestSchedules } from '../statements.ts'
@@ -21,7 +21,7 @@ export interface FireLoop {
   stop(): void
 }
 
-export interface FireLoopOptions extends Firing {
+export interface FireLoopOptions extends BatchFiring {
   readonly lane: Lane
   readonly notifier: Pick<Notifier, 'subscribe' | 'isListening'>
   readonly onFailure: (error: unknown) => void

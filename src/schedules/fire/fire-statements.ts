@@ -174,41 +174,43 @@ from moved m
 left join asked a on a.schedule = m.schedule`,
 )
 
-// Stores the boundary with the job, or with the journal entry of its merge; it is unique there. If
+/** A job that a schedule with a dedup key has enqueued. */
+export interface MarkRow {
+  readonly schedule: string
+  readonly boundary: string
+  readonly asked: string
+  /** The job that does the work. */
+  readonly job_id: string
+}
+
+// Stores each boundary with its job, or with the journal entry of its merge; it is unique there. If
 // a running job stood in for the new one, neither exists, and only the schedule's row is updated.
-export const markFire: Statement<
-  {
-    readonly schedule: string
-    readonly boundary: string
-    readonly asked: string
-    readonly job_id: string
-    readonly is_manual: boolean
-    readonly by: string | null
-    readonly why: string | null
-  },
+export const markFires: Statement<
+  { marks: string; is_manual: boolean; by: string | null; why: string | null },
   { schedule: string }
 > = statement(
-  'mark_fire',
+  'mark_fires',
   `
-with job as (
-  update millrace.jobs
-  set schedule = $schedule::text, boundary = $boundary::text::timestamptz
-  where id = $asked::text
+with x as materialized (
+  select * from json_to_recordset($marks::text::json) as m(schedule text, boundary timestamptz, asked text, job_id text)
+),
+job as (
+  update millrace.jobs j
+  set (schedule, boundary) = (select x.schedule, x.boundary from x where x.asked = j.id)
+  where j.id = any (array(select asked from x))
 ),
 entry as (
-  update millrace.journal
-  set schedule = $schedule::text, boundary = $boundary::text::timestamptz
-  where asked_id = $asked::text
+  update millrace.journal e
+  set (schedule, boundary) = (select x.schedule, x.boundary from x where x.asked = e.asked_id)
+  where e.asked_id = any (array(select asked from x))
 ),
-${decided('run-schedule', {
-  name: '$schedule::text',
-  job: '$job_id::text',
-  changed: '(select where $is_manual::boolean) manual',
-})}
-update millrace.schedules
-set last_fire_at = $boundary::text::timestamptz, last_job_id = $job_id::text
-where schedule = $schedule::text
-returning schedule`,
+${decided('run-schedule', { name: 'x.schedule', job: 'x.job_id', changed: 'x where $is_manual::boolean' })}
+update millrace.schedules s
+set (last_fire_at, last_job_id) = (
+  select x.boundary, x.job_id from x where x.schedule = s.schedule order by x.boundary desc limit 1
+)
+where s.schedule = any (array(select schedule from x))
+returning s.schedule`,
 )
 
 // For `runNow`: waits until no worker has the schedule locked.

@@ -7,8 +7,8 @@ import type { NewJob } from '../../jobs/enqueue/new-job.ts'
 import type { EnqueueResult } from '../../jobs/job.ts'
 import { firedJob } from './fired-job.ts'
 import type { KnownKinds } from './fired-job.ts'
-import { beginFire, fireSchedules, markFire } from './fire-statements.ts'
-import type { BegunRow, FiredRow, FireRow } from './fire-statements.ts'
+import { beginFire, fireSchedules, markFires } from './fire-statements.ts'
+import type { BegunRow, FiredRow, FireRow, MarkRow } from './fire-statements.ts'
 import { planFire } from './plan-fire.ts'
 import { timingOf } from '../record.ts'
 import type { ScheduleRow } from '../statements.ts'
@@ -82,22 +82,57 @@ export function fireKeyed(
   return withShortLocks(firing.executor.lane('fire keyed'), async (runner) => {
     const rows = await runner.run(beginFire, { fires: JSON.stringify([fire]) })
     if (rows.length === 0) return undefined
+    const jobs = jobsOf(rows)
     const results: EnqueueResult[] = []
-    for (const row of rows.filter(hasJob).toSorted((a, b) => a.boundary - b.boundary)) {
-      const result = await writeJob(row, runner, firing)
-      await runner.run(markFire, {
-        schedule: row.schedule,
-        boundary: instantText(row.boundary),
-        asked: row.id,
-        job_id: result.id,
-        is_manual: fire.is_manual,
-        by: fire.by ?? null,
-        why: fire.why ?? null,
-      })
-      results.push(result)
-    }
+    for (const row of jobs) results.push(await writeJob(row, runner, firing))
+    const { is_manual, by = null, why = null } = fire
+    if (jobs.length > 0)
+      await runner.run(markFires, { marks: marksOf(jobs, results), is_manual, by, why })
     return results
   })
+}
+
+export interface BatchFiring extends Firing {
+  /** Enqueues many jobs in a transaction, all or none. */
+  readonly writeMany: (runner: Runner, jobs: readonly NewJob[]) => Promise<readonly EnqueueResult[]>
+}
+
+/**
+ * Fires several schedules with dedup keys in one transaction, and returns how many. The others are being fired
+ * by another worker. Rejects if any of them fails.
+ */
+export function fireKeyedBatch(fires: readonly FireRow[], firing: BatchFiring): Promise<number> {
+  return withShortLocks(firing.executor.lane('fire keyed'), async (runner) => {
+    const rows = await runner.run(beginFire, { fires: JSON.stringify(fires) })
+    const jobs = jobsOf(rows)
+    if (jobs.length > 0) {
+      const results = await firing.writeMany(
+        runner,
+        await Promise.all(jobs.map((row) => firedJob(row, firing.kinds))),
+      )
+      await runner.run(markFires, {
+        marks: marksOf(jobs, results),
+        is_manual: false,
+        by: null,
+        why: null,
+      })
+    }
+    return new Set(rows.map(({ schedule }) => schedule)).size
+  })
+}
+
+function jobsOf(rows: readonly BegunRow[]): readonly FiredJobRow[] {
+  return rows.filter(hasJob).toSorted((a, b) => a.boundary - b.boundary)
+}
+
+function marksOf(jobs: readonly FiredJobRow[], results: readonly EnqueueResult[]): string {
+  const marks = jobs.map(({ schedule, boundary, id }, index): MarkRow => ({
+    schedule,
+    boundary: instantText(boundary),
+    asked: id,
+    job_id: results[index]?.id ?? id,
+  }))
+  return JSON.stringify(marks)
 }
 
 // If the merge function throws, there is no caller who could handle it. The job is enqueued without

@@ -1,13 +1,16 @@
 import { DatabaseError } from '../../errors.ts'
-import { certainNow, dueFire, fireKeyed } from './fire.ts'
-import type { Firing } from './fire.ts'
+import { certainNow, dueFire, fireKeyed, fireKeyedBatch } from './fire.ts'
+import type { BatchFiring } from './fire.ts'
+import type { FireRow } from './fire-statements.ts'
 import type { ScheduleRow } from '../statements.ts'
 
 /**
- * Fires schedules that have a dedup key, one after another. Each may have to wait up to a second
- * for an application's open transaction that has enqueued the same key. So this runs beside the
- * loop, and schedules without a key do not wait. After such a wait, other schedules of the same key
- * are left for the next time.
+ * Fires schedules that have a dedup key, in one transaction. It may have to wait up to a second
+ * for an application's open transaction that has enqueued one of the keys. So this runs beside the
+ * loop, and schedules without a key do not wait.
+ *
+ * If the transaction fails, they are fired one after another. After a wait, other schedules of the same
+ * key are left for the next time.
  */
 export interface KeyedFires {
   /**
@@ -20,7 +23,7 @@ export interface KeyedFires {
   stop(): void
 }
 
-export interface KeyedFiresOptions extends Firing {
+export interface KeyedFiresOptions extends BatchFiring {
   /** Called when all have been tried. */
   readonly onDone: () => void
   readonly onFailure: (schedule: string, error: unknown) => void
@@ -28,12 +31,24 @@ export interface KeyedFiresOptions extends Firing {
   readonly pauseMs: { readonly held: number; readonly failed: number }
 }
 
+interface Batch {
+  readonly tried: ReadonlySet<ScheduleRow>
+  /** How many of them another worker had locked or fired. */
+  readonly held: number
+}
+
+const MAX_JOBS = 1_000
+const MANY = 50
+
 export function createKeyedFires(options: KeyedFiresOptions): KeyedFires {
   const { executor, onDone, onFailure, pauseMs } = options
   const { clock } = executor
   let running: Promise<void> | undefined
   let pausesUntil = Number.NEGATIVE_INFINITY
   let stopped = false
+  // They failed when they were last tried, and would probably fail the next batch.
+  let suspects: ReadonlySet<string> = new Set()
+  let heldMs = pauseMs.held
 
   async function run(due: readonly ScheduleRow[], now: number): Promise<void> {
     // Awaited, so that `running` is set before it is cleared.
@@ -43,24 +58,51 @@ export function createKeyedFires(options: KeyedFiresOptions): KeyedFires {
   }
 
   async function fireAll(due: readonly ScheduleRow[], now: number): Promise<void> {
+    const batch = await fireTogether(
+      due.filter((row) => !suspects.has(keyOf(row))),
+      now,
+    )
     const blocked = new Set<string>()
-    let [held, failed] = [0, 0]
+    const failed = new Set<string>()
+    let { held } = batch
     for (const row of due) {
       if (stopped) break
-      if (blocked.has(keyOf(row))) continue
+      if (batch.tried.has(row) || blocked.has(keyOf(row))) continue
       try {
         // The fires before this one may have taken long.
         const fire = dueFire(row, Math.max(now, certainNow(executor)))
         const results = await fireKeyed(fire, options)
         if (results === undefined) held += 1
       } catch (error) {
-        failed += 1
+        failed.add(keyOf(row))
         if (isBlocked(error)) blocked.add(keyOf(row))
         onFailure(row.schedule, error)
       }
     }
-    const rest = held > 0 ? pauseMs.held : 0
-    pausesUntil = clock.elapsed() + (failed > 0 ? pauseMs.failed : rest)
+    suspects = failed
+    // While another worker goes through many schedules, this one would only read the same rows again.
+    heldMs = held >= MANY ? Math.min(pauseMs.failed, heldMs * 4) : pauseMs.held
+    pausesUntil = clock.elapsed() + (failed.size > 0 ? pauseMs.failed : held > 0 ? heldMs : 0)
+  }
+
+  async function fireTogether(rows: readonly ScheduleRow[], now: number): Promise<Batch> {
+    const tried = new Set<ScheduleRow>()
+    try {
+      const fires: FireRow[] = []
+      let jobs = 0
+      for (const row of rows) {
+        const fire = dueFire(row, now)
+        jobs += fire.asks.length
+        if (jobs > MAX_JOBS) break
+        fires.push(fire)
+        tried.add(row)
+      }
+      if (fires.length > 1)
+        return { tried, held: fires.length - (await fireKeyedBatch(fires, options)) }
+    } catch {
+      // The error is reported for the schedule that causes it, when that is fired alone.
+    }
+    return { tried: new Set(), held: 0 }
   }
 
   return {

@@ -1,4 +1,4 @@
-import { iterateUntilAborted, isIterable } from '../../core/iterable.ts'
+import { buffered, iterateUntilAborted, isIterable } from '../../core/iterable.ts'
 import type {
   EventProducer,
   Published,
@@ -10,7 +10,7 @@ import { createPendingWork } from '../../core/pending-work.ts'
 import type { PendingWork } from '../../core/pending-work.ts'
 import { createBatcher, MOST_BYTES, MOST_ROWS } from '../../database/connections/batcher.ts'
 import type { Executor, Lane, Runner } from '../../database/connections/executor.ts'
-import { createFreestLane } from '../../database/connections/freest-lane.ts'
+import { createApartLanes } from '../../database/connections/freest-lane.ts'
 import { allowIdling } from '../../database/connections/lock-wait.ts'
 import { withRetries } from '../../database/connections/with-retries.ts'
 import { withSavepoint } from '../../database/connections/savepoint.ts'
@@ -72,7 +72,7 @@ export function createPublisher({
   const { clock } = executor
   const preparing = createPendingWork()
   const writing = createPendingWork()
-  const openLane = createFreestLane(executor, 'publish many apart')
+  const openLane = createApartLanes(executor, 'publish many')
   const runSave = createSaveRunner(executor)
   const lane = (): Runner & { ready(): Promise<void> } => executor.lane('publish')
   const batches = createBatcher<EventRow, true>({
@@ -126,7 +126,9 @@ export function createPublisher({
       return retrying(() => write(executor.lane('publish many'), first.value))
     }
     const all = chain([first.value, second.value], chunks)
-    return openLane.run((lane) => writeApart(lane, all))
+    return openLane.run(async (lane, isShared) =>
+      writeApart(lane, isShared ? await buffered(all) : all),
+    )
   }
 
   /**

@@ -3,6 +3,7 @@ import type { Clock } from '../../core/clock.ts'
 import type { WakeHint } from '../../database/notifier/hint.ts'
 import type { ClaimedRow } from './claim-statements.ts'
 import type { Claim, Claimer } from './claimer.ts'
+import type { Replicas } from './replicas.ts'
 import type { ScanPositions } from './scan-positions.ts'
 import type { ServedQueues } from './queues/served-queues.ts'
 import type { Slots } from './slots.ts'
@@ -12,6 +13,9 @@ import type { Wakeup } from './wakeup.ts'
  * Takes due jobs from the table `ready`, as many as there are free slots; one statement moves them to
  * `leases`. When none are left it sleeps until the next job is due, a notification arrives, a slot is
  * freed, or the poll interval is over. Notifications may get lost; the poll finds those jobs.
+ *
+ * After a notification it claims only from the queue that is named, and only if that is not left to another
+ * worker (`replicas.ts`). When nothing has announced a job, a cheaper statement first checks whether one is due.
  *
  * Several things decide which jobs: priorities and fairness, caps of queues and kinds, paused queues.
  * `scan-positions.ts` keeps each scan from starting at dead index entries.
@@ -29,13 +33,16 @@ export interface ClaimLoopOptions {
   readonly wakeup: Wakeup
   /** Gets the queues of notifications: the next scan begins before the new job. */
   readonly positions: Pick<ScanPositions, 'lowerQueue'>
-  readonly served: Pick<ServedQueues, 'has'>
+  readonly served: Pick<ServedQueues, 'has' | 'names'>
+  readonly replicas: Replicas
   /** The longest sleep, in milliseconds. It is shorter while no notifications arrive. */
   readonly pollMs: () => number
   /** Whether too many outcomes wait to be written. Then no jobs are claimed. */
   readonly isBehind: () => boolean
   /** Called before the next claim, whose size depends on these jobs. */
   readonly onClaimed: (rows: readonly ClaimedRow[], truncatedAfter?: number) => void
+  /** Gets the duration of each claim, in milliseconds. */
+  readonly onDuration?: (ms: number) => void
   /** Runs the jobs, whose slots are taken already. After `stop` it returns them to their queues. */
   readonly take: (rows: readonly ClaimedRow[]) => void
   readonly onFailure: (error: unknown) => void
@@ -48,24 +55,37 @@ const LONGEST_RETRY = 1_000
 const FIRST_FAILURE_PAUSE = 100
 // The loop sleeps longer than this only if a rescan began after the last claim.
 const LONGEST_UNSCANNED = 1_000
+// For so long the time of the next job is not read again after a claim that took the jobs it was told of.
+const NEXT_DUE_TTL = 1_000
+// Only a claim moves the scan positions of a queue past the jobs that other workers have taken.
+const CLAIM_ALL_EVERY = 10_000
+// A job that is due within this time counts as due. The clocks of two clients differ a little.
+const DUE_WITHIN = 50
 const NONE: readonly ClaimedRow[] = []
 
 export function createClaimLoop(options: ClaimLoopOptions): ClaimLoop {
-  const { clock, claimer, slots, wakeup, positions } = options
+  const { clock, claimer, slots, wakeup, positions, replicas } = options
   let stopped = false
   let isQuiet = false
   let retry = FIRST_RETRY
   let failurePause = FIRST_FAILURE_PAUSE
   let rescan: Promise<void> | undefined
   let notStarted: readonly ClaimedRow[] = NONE
+  /** When the next job is due in any queue, as last read. Undefined: one may be due now. */
+  let next:
+    | { readonly dueAt: number; readonly readAt: number; readonly isCapped: boolean }
+    | undefined
+  let claimedAllAt = Number.NEGATIVE_INFINITY
 
   async function run(): Promise<void> {
     while (!stopped) {
       wakeup.isIdle = false
       wakeup.isFull = slots.free() === 0
       const mustWait = wakeup.isFull || options.isBehind()
-      const pause = await (mustWait ? whileFull() : claimOnce())
-      if (pause > 0 && !stopped) isQuiet = !(await wakeup.sleep(pause)) && pause > LONGEST_UNSCANNED
+      const pause = await (mustWait ? whileFull() : claimOnce().catch(pauseAfterFailure))
+      isQuiet = false
+      if (pause === 0 || stopped || (await wakeup.sleep(pause))) continue
+      isQuiet = pause > LONGEST_UNSCANNED || (pause >= options.pollMs() && mayCheckFirst())
     }
     startJobs()
     wakeup.close()
@@ -74,31 +94,69 @@ export function createClaimLoop(options: ClaimLoopOptions): ClaimLoop {
 
   /** Each claim first returns the jobs of lost claims. While the worker makes no claims, this does. */
   async function whileFull(): Promise<number> {
+    next = undefined
+    replicas.handled({ isFull: true })
     await claimer.returnLostClaims().catch(options.onFailure)
     return LONGEST_RETRY
   }
 
+  /** Whether no job is known to be due. A worker that searches for its queues knows too little for that. */
+  function mayCheckFirst(): boolean {
+    const isRecent = clock.elapsed() - claimedAllAt < CLAIM_ALL_EVERY
+    return (
+      isRecent && options.served.names !== null && next !== undefined && clock.now() < next.dueAt
+    )
+  }
+
   /** Claims once. Returns how long to sleep after it; 0 means: claim again at once. */
   async function claimOnce(): Promise<number> {
-    try {
-      // Nothing happened for a while, so a cheaper query first checks whether any job is due.
-      if (isQuiet) claimer.scanFromStart()
-      const untilDue = isQuiet ? await untilNextDue() : 0
+    const reasons = wakeup.takeReasons()
+    const isAnnounced = reasons === 'all' || reasons.size > 0
+    const only = reasons !== 'all' && mayCheckFirst() ? reasons : undefined
+    if (isQuiet) claimer.scanFromStart()
+    if (!isAnnounced && (isQuiet || only !== undefined)) {
+      const untilDue = await untilNextDue()
       if (untilDue > 0) return sleepTime(untilDue)
-      const claim = await claimer.claim()
-      take(claim)
-      failurePause = FIRST_FAILURE_PAUSE
-      if (claim.jobs.length > 0) retry = FIRST_RETRY
-      if (claim.hasMore) {
-        rescanBeside()
-        return 0
-      }
-      return stopped ? 0 : sleepTime(await untilNextDue())
-    } catch (error) {
-      options.onFailure(error)
-      failurePause = Math.min(LONGEST_RETRY, failurePause * 2)
-      return failurePause
     }
+    const isOfAll = only === undefined || !isAnnounced
+    const known = isOfAll ? undefined : next
+    next = undefined
+    const began = clock.elapsed()
+    const claim = await claimer.claim(isOfAll ? undefined : only)
+    options.onDuration?.(clock.elapsed() - began)
+    if (isOfAll) claimedAllAt = began
+    failurePause = FIRST_FAILURE_PAUSE
+    if (claim.jobs.length > 0) retry = FIRST_RETRY
+    take(claim)
+    const isCapped = claim.isCapped === true
+    replicas.handled({
+      jobs: claim.jobs.length,
+      isFull: claim.hasMore || isCapped,
+      isByCheck: isOfAll && only !== undefined,
+    })
+    // A run may have ended during the claim, so that its limit has room again.
+    if (claim.hasMore || (isCapped && claim.jobs.length > 0 && !slots.caps.watchFull())) {
+      rescanBeside()
+      return 0
+    }
+    if (stopped) return 0
+    const ttl =
+      known === undefined || known.isCapped || isCapped
+        ? 0
+        : known.readAt + NEXT_DUE_TTL - clock.elapsed()
+    if (known === undefined || ttl <= 0 || claim.jobs.length === 0)
+      return sleepTime(await untilNextDue())
+    next = known
+    wakeup.isFull = slots.free() === 0
+    return sleepTime(Math.min(ttl, options.pollMs(), known.dueAt - clock.now()))
+  }
+
+  function pauseAfterFailure(error: unknown): number {
+    next = undefined
+    options.onFailure(error)
+    replicas.handled({ isFull: true })
+    failurePause = Math.min(LONGEST_RETRY, failurePause * 2)
+    return failurePause
   }
 
   /**
@@ -129,9 +187,11 @@ export function createClaimLoop(options: ClaimLoopOptions): ClaimLoop {
     // Checked again, because the room for jobs that wait for a slot may be gone since the claim. Without
     // room no queue is asked, and the loop must wake when a slot is freed.
     wakeup.isFull = slots.free() === 0
-    const due = await claimer.nextDue()
-    const poll = options.pollMs()
-    return due === null ? poll : Math.min(poll, due - clock.now())
+    const isCapped = slots.caps.watchFull() || wakeup.isFull
+    const readAt = clock.elapsed()
+    const dueAt = (await claimer.nextDue()) ?? Number.POSITIVE_INFINITY
+    next = { dueAt, readAt, isCapped }
+    return Math.min(options.pollMs(), dueAt - clock.now())
   }
 
   function sleepTime(untilDue: number): number {
@@ -174,9 +234,14 @@ export function createClaimLoop(options: ClaimLoopOptions): ClaimLoop {
         wakeup.wake()
         return
       }
+      if ((hint.type === 'busy' || hint.type === 'stopping') && replicas.exclude(hint))
+        wakeup.wake()
       if (hint.type !== 'due' || !options.served.has(hint.queue)) return
       positions.lowerQueue(hint.queue, hint.dueAt)
-      if (hint.dueAt <= clock.now()) wakeup.wake()
+      const untilDue = hint.dueAt - clock.now()
+      const delayMs = untilDue > DUE_WITHIN ? 0 : replicas.delayFor(hint)
+      if (delayMs > 0) wakeup.checkAfter(delayMs)
+      else if (untilDue <= 0) wakeup.wakeFor(hint.queue)
       else wakeup.wakeAt(hint.dueAt)
     },
     stop() {

@@ -5,6 +5,7 @@ import type { LostClaims } from '../maintenance/lost-claims.ts'
 import { claimedRows, defaultParams, defaultsFrom, firstDefaults } from './claim-answer.ts'
 import { claimJobs, claimJobsWithinCaps } from './claim-statements.ts'
 import type { ClaimedRow } from './claim-statements.ts'
+import { probeParams } from './probe-params.ts'
 import type { ClaimPlan, ProbeSpace } from './probes.ts'
 import { inOrder } from './queue-turns.ts'
 
@@ -44,7 +45,7 @@ export function createClaimSender(options: ClaimSenderOptions): ClaimSender {
     let isCommitted = false
     try {
       const [response] = await options.claimLane.run(statement, {
-        probes: JSON.stringify(plan.rows),
+        ...probeParams(plan.rows),
         most: max,
         idle,
         worker,

@@ -9,12 +9,13 @@ import type { ProbeRow } from './due-rows.ts'
 import { createPriorities, forgetEmpty, withRotation } from './fairness.ts'
 import { latestDueTime } from './latest-due-time.ts'
 import { lookBeforeMarks, nextDue, waitingLevels } from './peek-statements.ts'
-import { planClaim } from './probes.ts'
+import { probeParams } from './probe-params.ts'
+import { idleUnderCaps, planClaim } from './probes.ts'
 import type { ClaimPlan, ProbeSpace, Room } from './probes.ts'
 import { alternating, isCut, queuesServed, shareOfFound, shareOfQueue } from './queue-turns.ts'
 import type { QueueFinder, ScanResult } from './queues/queue-finder.ts'
 import type { ScanPositions } from './scan-positions.ts'
-import { lowerPositions, recordPeek, recordScan } from './scan-progress.ts'
+import { isCutByCaps, lowerPositions, recordPeek, recordScan } from './scan-progress.ts'
 import type { Slots } from './slots.ts'
 
 /**
@@ -22,7 +23,8 @@ import type { Slots } from './slots.ts'
  * the next scan begins, which queue and which priorities have their turn, and which claims got no response.
  */
 export interface Claimer {
-  claim(): Promise<Claim>
+  /** `only`: the other queues are known to have no due jobs. */
+  claim(only?: ReadonlySet<string>): Promise<Claim>
   /** Returns the jobs of claims whose responses were lost. Each claim does that first. */
   returnLostClaims(): Promise<void>
   /** When the next job is due, in milliseconds since the epoch; null if there is none. */
@@ -49,6 +51,8 @@ export interface Claim {
   readonly jobs: readonly ClaimedRow[]
   /** There may be more due jobs: the claim was full, or did not ask for all of them. */
   readonly hasMore: boolean
+  /** The limit of a kind or a queue may have kept it from taking more. */
+  readonly isCapped?: boolean
   /** Only if the claim ended before a job that needs a free slot: how many jobs it had prefetched. */
   readonly truncatedAfter?: number
 }
@@ -103,7 +107,7 @@ export function createClaimer(options: ClaimerOptions): Claimer {
   let durations: readonly number[] = []
   let isRescanRequested = false
 
-  async function claim(): Promise<Claim> {
+  async function claim(only?: ReadonlySet<string>): Promise<Claim> {
     await options.queues.ready(options.claimLane)
     await lostClaims.returnAll()
     if (queueFinder?.hasSearched === false) await rescan()
@@ -116,20 +120,23 @@ export function createClaimer(options: ClaimerOptions): Claimer {
     // There must be no `await` from here to the statement. Notifications that arrived before are part of
     // the plan. Those that arrive later lower the positions that this scan will set.
     const most = Math.min(LARGEST_CLAIM, slots.free())
-    const queues = queueFinder?.next(most, open(slots)) ?? space.queues
+    const queues =
+      queueFinder?.next(most, open(slots)) ??
+      space.queues.filter((queue) => only?.has(queue) !== false)
+    const wasCapped = slots.caps.watchFull()
     // Queues share the jobs that will wait for slots, so that they still take turns.
     const share =
       queueFinder === null
         ? shareOfQueue(most, { idle: slots.idle, queues: queues.length })
         : shareOfFound(most, queues.length)
     const plan = planOf(queues, most, share)
-    if (plan.rows.length === 0) return { jobs: [], hasMore: false }
+    if (plan.rows.length === 0) return { jobs: [], hasMore: false, isCapped: wasCapped }
     positions.scanBegins()
     queueFinder?.scanBegins()
     const now = clock.now()
     claimedAt = now
     const dueBefore = latestDueTime(now, options.aheadMs())
-    const idle = Math.min(most, slots.idle)
+    const idle = Math.min(most, slots.idle, idleUnderCaps(plan, slots.caps))
     const { jobs, isTruncated } = await send(plan, { max: most, idle, now, dueBefore })
     // A truncated claim is like a smaller one that was full.
     const size = isTruncated ? jobs.length : most
@@ -145,10 +152,11 @@ export function createClaimer(options: ClaimerOptions): Claimer {
     }
     record(plan, jobs, most)
     hadMore ||= queueFinder?.hasNext(open(slots)) ?? false
-    if (share === most) return { jobs, hasMore: hadMore }
+    const isCapped = wasCapped || (slots.caps.exist && isCutByCaps(plan, jobs))
+    if (share === most) return { jobs, hasMore: hadMore, isCapped }
     // A queue that gave its whole share may have more jobs, like a claim that was full.
     hadMore ||= isCut(plan, jobs)
-    return { jobs: alternating(jobs), hasMore: hadMore }
+    return { jobs: alternating(jobs), hasMore: hadMore, isCapped }
   }
 
   function planOf(queues: readonly string[], most: number, share: number): ClaimPlan {
@@ -181,7 +189,7 @@ export function createClaimer(options: ClaimerOptions): Claimer {
     positions.scanBegins()
     const now = latestDueTime(clock.now(), options.aheadMs())
     const found = await options.claimLane.run(waitingLevels, {
-      probes: JSON.stringify(plan.rows),
+      ...probeParams(plan.rows),
       now: instantText(now),
     })
     recordPeek(plan, found, { space, positions, now })
@@ -208,12 +216,11 @@ export function createClaimer(options: ClaimerOptions): Claimer {
     return planClaim(space, state, queueFinder?.busy(open(room)))
   }
 
-  function probes(room: Room): string {
-    return JSON.stringify(allProbes(room).rows)
-  }
-
   async function scanBeforePositions(): Promise<ScanResult> {
-    const rows = await options.lookLane.run(lookBeforeMarks, { probes: probes(ROOM_FOR_ALL) })
+    const rows = await options.lookLane.run(
+      lookBeforeMarks,
+      probeParams(allProbes(ROOM_FOR_ALL).rows),
+    )
     return { found: lowerPositions(rows, space, positions), worked: rows[0]?.worked ?? 0 }
   }
 
@@ -247,7 +254,7 @@ export function createClaimer(options: ClaimerOptions): Claimer {
     async nextDue() {
       if (queueFinder?.needsSearch === true && slots.idle > 0) requestRescan()
       if (queueFinder !== null) return queueFinder.nextDue(open(slots))
-      const [row] = await options.claimLane.run(nextDue, { probes: probes(slots) })
+      const [row] = await options.claimLane.run(nextDue, probeParams(allProbes(slots).rows))
       return row?.due_at ?? null
     },
     scanFromStart() {

@@ -96,7 +96,10 @@ export function createDirectStarts(options: DirectStartsOptions): DirectStarts {
       wakeup.isIdle = false
       wakeup.isFull = true
     }
-    return Math.min(slots.idle, slots.freeOfKind(kind), slots.freeOfQueue(queue)) > 0
+    const isWithinCaps = slots.caps.of({ kind, queue }).every(({ taken, max }) => taken < max)
+    // The end of a run then wakes the claim loop.
+    if (!isWithinCaps) slots.caps.watchFull()
+    return slots.idle > 0 && isWithinCaps
   }
 
   function close(): void {

@@ -26,6 +26,7 @@ export interface ProbeRow {
 
 export interface ProbeParams extends Readonly<Record<string, string | number | null>> {
   readonly probes: string
+  readonly lanes: string
   readonly most: number
   readonly worker: string
   /** Differs for each claim of this worker. */
@@ -41,14 +42,44 @@ export interface ProbeParams extends Readonly<Record<string, string | number | n
 // Greater than any place in a claim.
 const LAST_PLACE = 1_000
 
-export const PROBES = `
-p as materialized (
+/**
+ * Reads the parameters of `probe-params.ts`. `p` has a row for each probe, but only in the priorities that have
+ * a job `r` of any kind with the condition. So an empty priority costs one index lookup, however many lanes
+ * there are. The order is that of the probes if there is one lane.
+ */
+export const probesWhere = (condition: string): string => `
+lanes as materialized (
+  select * from json_to_recordset($lanes::text::json) as l(lane int, kinds text[], lane_most int)
+),
+ranges as materialized (
   select *
-  from json_to_recordset($probes::text::json) as p(
-    turn int, queue text, level smallint, lane int, kinds text[],
-    mark_due timestamptz, mark_id text, most int, lane_most int, queue_most int, places int[]
+  from json_to_recordset($probes::text::json) as g(
+    turn int, queue text, levels smallint[], lanes int[], mark_due timestamptz, mark_id text, queue_most int, places int[]
   )
+),
+p as materialized (
+  select
+    g.turn, g.queue, level, l.lane, l.kinds, g.mark_due, g.mark_id, l.lane_most, g.queue_most, g.places,
+    least(l.lane_most, g.queue_most, cardinality(g.places)) as most
+  from ranges g
+  cross join lateral unnest(g.levels) as level
+  join lanes l on l.lane = any (g.lanes)
+  where (
+    select 1
+    from millrace.ready r
+    where r.queue = g.queue and r.priority = level and ${condition}
+    order by r.due_at, r.job_id
+    limit 1
+  ) = 1
 )`
+
+/** For probes that read from their marks up to this parameter. */
+export const probesDueBy = (time: string): string =>
+  probesWhere(
+    `(r.due_at, r.job_id) >= (g.mark_due, g.mark_id) and r.due_at <= ${time}::text::timestamptz`,
+  )
+
+export const PROBES: string = probesDueBy('$due_before')
 
 // Skips rows that another claim is taking, as their xmax tells: to try the lock of such a row costs as much
 // as to lock a free one (docs/adr/0019). A wrong guess does no harm, because of "skip locked". Both

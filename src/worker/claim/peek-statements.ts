@@ -1,6 +1,8 @@
 import { statement, WORKED } from '../../database/statement.ts'
 import type { Statement } from '../../database/statement.ts'
-import { PROBES } from './due-rows.ts'
+import { probesDueBy, probesWhere } from './due-rows.ts'
+
+export type PeekParams = { readonly probes: string; readonly lanes: string }
 
 /** A priority of a queue that has due jobs of a lane. */
 export interface WaitingRow {
@@ -9,17 +11,9 @@ export interface WaitingRow {
   readonly lane: number
 }
 
-// Finds the priorities that have due jobs, before a claim reserves slots for them. A probe stops at its
-// first row, also if another claim has locked it. A probe that finds none has read everything up to the
-// present, as a claim would.
-export const waitingLevels: Statement<{ probes: string; now: string }, WaitingRow> = statement(
-  'waiting_levels',
-  `
-with ${PROBES}
-select p.queue, p.level::int4 as level, p.lane
-from p
+const FIRST_DUE_NOW = `from p
 cross join lateral (
-  select 1
+  select r.due_at
   from millrace.ready r
   where r.queue = p.queue
     and r.priority = p.level
@@ -29,30 +23,63 @@ cross join lateral (
     and (r.expires_at is null or r.expires_at > $now::text::timestamptz)
   order by r.due_at, r.job_id
   limit 1
-) d`,
-)
-
-/** The next due job of each probe. It may be due already, if another session has locked it. */
-export const SOONEST = `from p
-cross join lateral (
-  select r.due_at
-  from millrace.ready r
-  where r.queue = p.queue
-    and r.priority = p.level
-    and (r.due_at, r.job_id) >= (p.mark_due, p.mark_id)
-    and r.kind = any (p.kinds)
-    and (r.expires_at is null or r.expires_at > $now::text::timestamptz)
-  order by r.due_at
-  limit 1
 ) d`
 
-// When the next job is due in any of the queues.
-export const nextDue: Statement<{ probes: string }, { due_at: number | null }> = statement(
+// Finds the priorities that have due jobs, before a claim reserves slots for them. A probe stops at its
+// first row, also if another claim has locked it. A probe that finds none has read everything up to the
+// present, as a claim would.
+export const waitingLevels: Statement<PeekParams & { now: string }, WaitingRow> = statement(
+  'waiting_levels',
+  `
+with ${probesDueBy('$now')}
+select p.queue, p.level::int4 as level, p.lane
+${FIRST_DUE_NOW}`,
+)
+
+// A worker sleeps for half of this at most.
+const HORIZON = `interval '60 seconds'`
+const MAX_PASSED = 100
+
+/**
+ * `soonest` has the times at which the queues should be asked again. A job may be due already, if another session
+ * has locked it. Of later jobs only the first few of each priority are read: if all of them are of other kinds,
+ * the time of the last one counts.
+ */
+export const SOONEST: string = `${probesDueBy('$now')},
+soonest as (
+  select p.queue, d.due_at
+  ${FIRST_DUE_NOW}
+  union all
+  select g.queue, d.due_at
+  from ranges g
+  cross join lateral unnest(g.levels) as level
+  cross join lateral (
+    select r.due_at
+    from (
+      select *, row_number() over () as place
+      from (
+        select r.due_at, r.kind, r.expires_at
+        from millrace.ready r
+        where r.queue = g.queue and r.priority = level
+          and r.due_at > $now::text::timestamptz and r.due_at <= $now::text::timestamptz + ${HORIZON}
+        order by r.due_at
+        limit ${MAX_PASSED}
+      ) later
+    ) r
+    where r.place = ${MAX_PASSED}
+      or r.kind = any (array(select unnest(kinds) from lanes))
+        and (r.expires_at is null or r.expires_at > $now::text::timestamptz)
+    limit 1
+  ) d
+)`
+
+// When the next job is due in any of the queues. Null: none is within a minute.
+export const nextDue: Statement<PeekParams, { due_at: number | null }> = statement(
   'next_due',
   `
-with ${PROBES}
-select (extract(epoch from min(d.due_at)) * 1000)::float8 as due_at
-${SOONEST}`,
+with ${SOONEST}
+select (extract(epoch from min(due_at)) * 1000)::float8 as due_at
+from soonest`,
 )
 
 /** The first job of a probe that stands before the scan position. */
@@ -77,10 +104,10 @@ interface Worked {
 // Finds jobs that were committed late and stand before the scan positions. It reads all dead index entries
 // there, so it may be slow, and is never sent on the connection that claims. The count is needed to measure
 // the time: it makes the server finish all probes before it returns the first row.
-export const lookBeforeMarks: Statement<{ probes: string }, HiddenRow | NothingHidden> = statement(
+export const lookBeforeMarks: Statement<PeekParams, HiddenRow | NothingHidden> = statement(
   'look_before_marks',
   `
-with ${PROBES},
+with ${probesWhere('(r.due_at, r.job_id) < (g.mark_due, g.mark_id)')},
 hidden as materialized (
   select p.queue, p.level::int4 as level, p.lane, (extract(epoch from d.due_at) * 1000)::float8 as due_at, d.job_id
   from p

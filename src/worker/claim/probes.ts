@@ -1,4 +1,5 @@
 import type { WorkerSetup } from '../options.ts'
+import type { Cap, Caps } from './caps.ts'
 import type { ProbeRow } from './due-rows.ts'
 import type { QueueCaps } from './queues/served-queues.ts'
 import { positionText } from './scan-positions.ts'
@@ -13,6 +14,7 @@ export interface KindLane {
   readonly kinds: readonly string[]
   /** Whether its one kind has a concurrency limit. */
   readonly capped: boolean
+  /** The name of its one kind, or empty. */
   readonly key: string
 }
 
@@ -58,7 +60,7 @@ export function lanesOf(
   }
   if (uncapped.length > 0) {
     uncapped.sort()
-    lanes.unshift({ kinds: uncapped, capped: false, key: uncapped.join('\0') })
+    lanes.unshift({ kinds: uncapped, capped: false, key: '' })
   }
   return lanes
 }
@@ -123,6 +125,20 @@ export function planClaim(
   })
   const mustCount = space.queueCaps.size > 0 || space.lanes.some((lane) => lane.capped)
   return { rows, mustCount, rotated: null }
+}
+
+/** How many jobs of a claim are certain not to wait for the limit of their kind or queue. */
+export function idleUnderCaps({ rows }: ClaimPlan, caps: Caps): number {
+  let idle = Number.POSITIVE_INFINITY
+  function limit(cap: Cap | undefined, claimed: number): void {
+    if (cap !== undefined && cap.taken + claimed > cap.max)
+      idle = Math.min(idle, Math.max(0, cap.max - cap.taken))
+  }
+  for (const row of caps.exist ? rows : []) {
+    limit(caps.ofKind(row.kinds[0] ?? ''), row.lane_most)
+    limit(caps.ofQueue(row.queue), row.queue_most)
+  }
+  return idle
 }
 
 function inTurn(queues: readonly string[], turn: number): readonly string[] {

@@ -121,8 +121,13 @@ export function createScanPositions(): ScanPositions {
  * lowered to.
  */
 export function positionText(due: number): string {
-  return due === Number.NEGATIVE_INFINITY ? '-infinity' : instantText(Math.floor(due))
+  if (due === Number.NEGATIVE_INFINITY) return '-infinity'
+  if (due !== latest.due) latest = { due, text: instantText(Math.floor(due)) }
+  return latest.text
 }
+
+// Most probes of a claim have the same position.
+let latest = { due: Number.NaN, text: '' }
 
 function keyOf(probe: Probe): string {
   return `${probe.level} ${probe.lane}`

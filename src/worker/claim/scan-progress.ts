@@ -90,6 +90,11 @@ export function lowerPositions(
   return hidden.length > 0
 }
 
+/** Whether a lane or a queue took as many jobs as it was allowed. */
+export function isCutByCaps(plan: ClaimPlan, claimed: readonly ClaimedRow[]): boolean {
+  return claimed.length > 0 && plan.rows.some(cutByCaps(plan, claimed))
+}
+
 /**
  * Tells which probes may have found more jobs than their lane or queue could take. If any queue reached its
  * limit, that is true of all lanes with a limit: jobs that this queue could not run were counted before
@@ -107,7 +112,7 @@ function cutByCaps(plan: ClaimPlan, claimed: readonly ClaimedRow[]): (row: Probe
   return (row) =>
     isFull(row) ||
     (isAnyFull && row.lane_most !== NO_CAP) ||
-    row.kinds.reduce((sum, kind) => sum + (ofKind.get(kind) ?? 0), 0) >= row.lane_most
+    (row.lane_most !== NO_CAP && (ofKind.get(row.kinds[0] ?? '') ?? 0) >= row.lane_most)
 }
 
 /**

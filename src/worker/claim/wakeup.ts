@@ -12,32 +12,47 @@ export interface Wakeup {
   /** The loop found no free slot when it last looked. */
   isFull: boolean
   wake(): void
+  /** A job is due in this queue. */
+  wakeFor(queue: string): void
   wakeAt(time: number): void
+  /** Wakes the loop after `ms` without a reason, so that it only checks. Does nothing if such a timer is set. */
+  checkAfter(ms: number): void
   slotFreed(): void
+  /** The queues that `wakeFor` named since the last call; `'all'` if there was another reason. */
+  takeReasons(): ReadonlySet<string> | 'all'
   /** True when woken, false when the time is over. */
   sleep(ms: number): Promise<boolean>
-  /** Forgets `wakeAt`, whose timer would keep the process alive. */
+  /** Cancels the timers, which would keep the process alive. */
   close(): void
 }
 
 export interface WakeupOptions {
   readonly clock: Clock
-  readonly slots: Pick<Slots, 'free'>
-  /** Whether a kind or a queue may be at its cap while the worker has free slots. */
-  readonly hasCaps: boolean
+  readonly slots: Pick<Slots, 'free' | 'caps'>
 }
 
-export function createWakeup({ clock, slots, hasCaps }: WakeupOptions): Wakeup {
+export function createWakeup({ clock, slots }: WakeupOptions): Wakeup {
   const sleeper = createSleeper(clock)
+  let reasons: Set<string> | 'all' = 'all'
   let nextAt = Number.POSITIVE_INFINITY
   let cancelNext: (() => void) | undefined
+  let cancelCheck: (() => void) | undefined
+
+  function wakeLoop(): void {
+    wakeup.isIdle = false
+    sleeper.wake()
+  }
 
   const wakeup: Wakeup = {
     isIdle: false,
     isFull: false,
     wake() {
-      wakeup.isIdle = false
-      sleeper.wake()
+      reasons = 'all'
+      wakeLoop()
+    },
+    wakeFor(queue) {
+      if (reasons !== 'all') reasons.add(queue)
+      wakeLoop()
     },
     wakeAt(time) {
       if (time >= nextAt) return
@@ -48,11 +63,25 @@ export function createWakeup({ clock, slots, hasCaps }: WakeupOptions): Wakeup {
         wakeup.wake()
       })
     },
+    checkAfter(ms) {
+      cancelCheck ??= clock.after(ms, () => {
+        cancelCheck = undefined
+        wakeLoop()
+      })
+    },
     slotFreed() {
-      if ((wakeup.isFull && slots.free() > 0) || hasCaps) wakeup.wake()
+      if ((wakeup.isFull && slots.free() > 0) || slots.caps.hasReopened()) wakeup.wake()
+    },
+    takeReasons() {
+      const taken = reasons
+      reasons = new Set()
+      return taken
     },
     sleep: sleeper.sleep,
-    close: () => cancelNext?.(),
+    close() {
+      cancelNext?.()
+      cancelCheck?.()
+    },
   }
   return wakeup
 }

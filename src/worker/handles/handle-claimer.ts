@@ -9,6 +9,7 @@ import type { QueueSettings } from '../../queues/queue-settings.ts'
 import { latestDueTime } from '../claim/latest-due-time.ts'
 import { claimHandles } from '../claim/claim-statements.ts'
 import type { ClaimedRow } from '../claim/claim-statements.ts'
+import { probeParams } from '../claim/probe-params.ts'
 import { lanesOf, planClaim } from '../claim/probes.ts'
 import { inOrder } from '../claim/queue-turns.ts'
 import { createQueueFinder } from '../claim/queues/queue-finder.ts'
@@ -114,7 +115,7 @@ export function createHandleClaimer(options: HandleClaimerOptions): HandleClaime
     const claim = lostClaims.begin(instant)
     try {
       const rows = await executor.lane('claim').run(claimHandles, {
-        probes: JSON.stringify(plan.rows),
+        ...probeParams(plan.rows),
         most: limit,
         worker,
         claim,

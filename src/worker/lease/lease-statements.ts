@@ -161,66 +161,6 @@ where l.worker = $worker::text
   and l.started_at = any ($instants::text::timestamptz[])`,
 )
 
-// Locks the lease until the transaction ends. Renewals and cancels can still update it. A statement that
-// would delete it, to give the job to another worker, waits or skips it.
-export const lockLease: Statement<{ id: string; run: number; worker: string }, { locked: number }> =
-  statement(
-    'lock_lease',
-    `
-select 1 as locked
-from millrace.leases
-where job_id = $id::text and run = $run::int and worker = $worker::text
-for key share`,
-  )
-
-// Without this limit a handler that hangs, or a host that died, would keep its lease locked for ever. The
-// session and the start of the transaction, in microseconds, identify it later.
-export const boundTransaction: Statement<
-  { idle_ms: string },
-  { bound: string; pid: number; began: string }
-> = statement(
-  'bound_transaction',
-  `
-select
-  set_config('idle_in_transaction_session_timeout', $idle_ms::text, true) as bound,
-  pid,
-  (extract(epoch from xact_start) * 1000000)::bigint::text as began
-from pg_catalog.pg_stat_activity
-where pid = pg_backend_pid()`,
-)
-
-// Ends the session of a transaction whose run has ended in another way. The session is ours and no longer
-// used. Behind a pooler another client may have it after the transaction; the start time prevents that it
-// is ended then.
-export const endTransaction: Statement<{ pid: number; began: string }, { ended: boolean }> =
-  statement(
-    'end_transaction',
-    `
-select pg_terminate_backend(pid) as ended
-from pg_catalog.pg_stat_activity
-where pid = $pid::int and (extract(epoch from xact_start) * 1000000)::bigint = $began::text::bigint`,
-  )
-
-// Whether the session may still have this transaction open. `state` is null if this role may not see it, and
-// `disabled` if the server does not track it.
-export const openTransaction: Statement<{ pid: number; began: string }, { pid: number }> =
-  statement(
-    'open_transaction',
-    `
-select pid
-from pg_catalog.pg_stat_activity
-where pid = $pid::int
-  and state is distinct from 'idle'
-  and coalesce((extract(epoch from xact_start) * 1000000)::bigint = $began::text::bigint, true)`,
-  )
-
-// Sent first in a transaction that the application's library opened. At a stricter level the settlement
-// would fail if the lease was renewed meanwhile.
-export const readCommitted: Statement<Record<string, never>, never> = statement(
-  'read_committed',
-  'set transaction isolation level read committed',
-)
-
 // Like every write of a run it checks job, run and worker. The lock keeps other workers from taking the job
 // meanwhile.
 export const saveCarry: Statement<

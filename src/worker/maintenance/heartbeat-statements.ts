@@ -9,6 +9,7 @@ export type TellParams = {
   /** JSON objects of caps by name; null: none. */
   readonly queues: string
   readonly kinds: string
+  readonly connections: number | null
   readonly schema_version: number
   /** JSON of a `StoredStall`. */
   readonly stall: string | null
@@ -30,10 +31,10 @@ removed as (
   delete from millrace.workers
   where ctid = any (array(select tid from gone))
 )
-insert into millrace.workers as w (worker, started_at, seen_at, concurrency, busy, queues, kinds, schema_version, stall)
+insert into millrace.workers as w (worker, started_at, seen_at, concurrency, busy, queues, kinds, schema_version, stall, connections)
 values (
   $worker::text, $started_at::text::timestamptz, $now::text::timestamptz, $concurrency::int, $busy::int,
-  $queues::text::json, $kinds::text::json, $schema_version::int, $stall::text::json
+  $queues::text::json, $kinds::text::json, $schema_version::int, $stall::text::json, $connections::int
 )
 on conflict (worker) do update set seen_at = excluded.seen_at, busy = excluded.busy, stall = excluded.stall
 returning w.worker`,
@@ -85,4 +86,20 @@ from millrace.workers
 where seen_at > $alive_after::text::timestamptz
   and coalesce(schema_version, 0) < $schema_version::int
 order by worker`,
+)
+
+// How many connections the live workers may open. One without a budget counts as `$usual`, and as that plus one
+// for each slot if all its handlers use run.transaction.
+export const workerConnections: Statement<
+  { alive_after: string; usual: number },
+  { workers: number; needed: number; with_transactions: number }
+> = statement(
+  'worker_connections',
+  `
+select
+  count(*)::int4 as workers,
+  coalesce(sum(coalesce(connections, $usual::int)), 0)::float8 as needed,
+  coalesce(sum(coalesce(connections, $usual::int + concurrency::int8)), 0)::float8 as with_transactions
+from millrace.workers
+where seen_at > $alive_after::text::timestamptz`,
 )

@@ -29,6 +29,8 @@ export interface HeartbeatOptions {
   readonly lane: Lane
   readonly setup: WorkerSetup
   readonly slots: Slots
+  /** The budget of the client. Default: none. */
+  readonly connections?: number | null
   readonly stallReports: Pick<StallReports, 'latest' | 'onChange'>
   readonly onFailure: (error: unknown) => void
 }
@@ -65,6 +67,7 @@ export function createHeartbeat(options: HeartbeatOptions): Heartbeat {
       kinds: JSON.stringify(
         capsByName(setup.kinds.keys(), (kind) => setup.kinds.get(kind)?.concurrency),
       ),
+      connections: options.connections ?? null,
       schema_version: (await releasedMigrations()).length,
       stall: latest === null ? null : JSON.stringify(latest),
       gone_before: instantText(clock.now() - Math.ceil(options.aheadMs()) - FORGET_AFTER),

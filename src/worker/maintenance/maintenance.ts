@@ -67,6 +67,7 @@ export function createMaintenance(options: MaintenanceOptions): Maintenance {
     notifier,
     kinds,
     write: context.writeJob,
+    writeMany: context.writeJobs,
     onRefused: warn('a merge function failed, so the job of a schedule was enqueued by itself'),
     onFailure: warn('a schedule could not be fired'),
   })
@@ -79,6 +80,7 @@ export function createMaintenance(options: MaintenanceOptions): Maintenance {
     ...shared,
     setup,
     slots,
+    connections: executor.budget.max,
     stallReports: options.stallReports,
     onFailure: warn('the worker could not report that it is alive'),
   })

@@ -42,7 +42,6 @@ export function createRunServices(options: ServicesOptions): RunServices {
     holds,
     producerOn,
     writeJobs,
-    hintUntil,
   }
   const { clock } = executor
   const read = (): Lane => executor.lane('read')

@@ -11,7 +11,8 @@ import { makeRun } from './execution.ts'
 import type { ActiveRun } from './active-run.ts'
 import type { HandlerEnd, RunServices } from './run-parts.ts'
 import type { LeaseRenewal } from '../lease/lease-renewal.ts'
-import { hasTimeLeft, createWaitingRuns } from './waiting-runs.ts'
+import { createCappedRuns } from './capped-runs.ts'
+import { hasTimeLeft } from './waiting-runs.ts'
 import { createUnrecordedRuns } from '../settle/unrecorded-runs.ts'
 import type { CancelWatcher } from '../lease/cancel-watcher.ts'
 import type { Successors } from '../maintenance/successors.ts'
@@ -61,7 +62,7 @@ export interface RunsOptions {
   readonly services: RunServices
   readonly slots: Slots
   readonly wakeup: Pick<Wakeup, 'slotFreed'>
-  readonly prefetch: Pick<Prefetch, 'began' | 'ended'>
+  readonly prefetch: Pick<Prefetch, 'rate'>
   readonly tracked: TrackedRuns
   readonly leases: Pick<LeaseRenewal, 'noticed'>
   readonly cancels: Pick<CancelWatcher, 'noticed'>
@@ -93,8 +94,11 @@ export function createRuns(options: RunsOptions): Runs {
   // How many runs are not recorded yet, and how many jobs are being put back.
   let unwritten = 0
   let allWritten: (() => void) | undefined
-  const waiting = createWaitingRuns<ActiveRun>({
+  const waiting = createCappedRuns<ActiveRun>({
     clock,
+    slots,
+    mayWait: (run) => !isLastChance(run.row),
+    onParked: wakeup.slotFreed,
     onLeft(run, isLost) {
       tracked.remove(run)
       giveSlot(run)
@@ -195,14 +199,16 @@ export function createRuns(options: RunsOptions): Runs {
     events.emit('started', run)
     tickBudget.began(now)
     unwritten += 1
-    options.prefetch.began(now)
+    options.prefetch.rate.began(now)
+    for (const { rate } of slots.caps.of(run)) rate.began(now)
     stalls.started()
     starter.start(run, isObserved)
   }
 
   function onEnd(run: ActiveRun, end: HandlerEnd): void {
     endedAt = clock.now()
-    options.prefetch.ended(run.beganAt, endedAt)
+    options.prefetch.rate.ended(endedAt)
+    for (const { rate } of slots.caps.of(run)) rate.ended(endedAt)
     run.isEnded = true
     run.ranMs = Math.round(endedAt - run.beganAt)
     active.remove(run)

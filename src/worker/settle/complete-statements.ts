@@ -43,13 +43,8 @@ select
   end as named
 from counted`
 
-// Like `settle_runs`, for a batch in which every run completed and no job is enqueued. That is the
-// usual batch, and needs half of the statement: no job goes back to `ready`, a cancel does not
-// overrule a completion, and no worker has to be woken. The guards are the same: without its lease
-// an update writes nothing, and a job that is finished already makes the statement fail.
-export const completeRuns: Statement<CompleteParams, SettledAnswer> = statement(
-  'complete_runs',
-  `
+/** Moves completed jobs from `leases` to `finished`. `gone` has those whose update applied. */
+export const COMPLETE_RUNS: string = `
 with x as materialized (
   select *
   from json_to_recordset($fates::text::json) as x(
@@ -72,7 +67,15 @@ ended as (
     ${NOW} + x.keep_ms * interval '1 millisecond', x.note, x.attachment::json, x.result::json
   from gone g
   join x on x.id = g.job_id and x.run = g.run
-),
+)`
+
+// Like `settle_runs`, for a batch in which every run completed and no job is enqueued. That is the
+// usual batch, and needs half of the statement: no job goes back to `ready`, a cancel does not
+// overrule a completion, and no worker has to be woken. The guards are the same: without its lease
+// an update writes nothing, and a job that is finished already makes the statement fail.
+export const completeRuns: Statement<CompleteParams, SettledAnswer> = statement(
+  'complete_runs',
+  `${COMPLETE_RUNS},
 ${answerOn('(select count(*) from x)').trim()}`,
 )
 

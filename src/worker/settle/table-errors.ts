@@ -26,7 +26,7 @@ const TABLE_ERRORS: readonly string[] = [
 // Check constraints, triggers and internal errors may depend on the values of the row.
 const AMBIGUOUS_ERRORS: readonly string[] = ['23514', 'P0', 'XX000']
 // These record a run's progress. If a constraint rejects a new job instead, its input is at fault.
-const RECORDING = new Set(['settle_run', 'save_step', 'save_steps', 'save_carry'])
+const RECORDING = new Set(['settle_run', 'complete_run', 'save_step', 'save_steps', 'save_carry'])
 const MAX_CAUSES = 10
 const RETRY_CURVE = { ...DEFAULT_CURVE, capMs: 300_000, jitter: 0.2 }
 

@@ -3,7 +3,7 @@ import { LeaseLostError } from '../../errors.ts'
 import { CHUNK, idsText } from '../../jobs/change/bulk-chunks.ts'
 import { redriveJobs } from '../../jobs/change/redrive-statements.ts'
 import { notifyParents } from '../../jobs/workflow/child-statements.ts'
-import { lockLease } from '../lease/lease-statements.ts'
+import { lockLease } from '../transaction/transaction-statements.ts'
 import { reopenChildren } from './step-statements.ts'
 import type { ReopenedRow, ReopenParams } from './step-statements.ts'
 

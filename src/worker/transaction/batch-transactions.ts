@@ -1,12 +1,12 @@
 import { untilAborted } from '../../core/wait.ts'
 import { createBorrowedTransaction } from '../../database/drivers/borrowed.ts'
 import type { Runner } from '../../database/connections/executor.ts'
-import { readCommitted } from '../lease/lease-statements.ts'
-import { limitTransaction, transactionOn } from './run-transaction.ts'
+import { transactionOn } from './run-transaction.ts'
 import type { TransactionServices } from './settle-in-transaction.ts'
 import { createTransactionPool } from './transaction-pool.ts'
 import type { TransactionBounds, TransactionPool } from './transaction-pool.ts'
 import { openOn } from './transaction-source.ts'
+import { boundTransaction, defaultPlans, readCommitted } from './transaction-statements.ts'
 
 /**
  * Opens the transactions of `mill.consume`, one for each batch of events, like those of
@@ -49,15 +49,17 @@ function ownBatch(
     run: (bounds, work) =>
       pool.transaction(bounds, async (transaction, onSession) => {
         const runner = await executor.borrow(transaction)
-        const removeLimit = await limitTransaction({ ...bounds, onSession }, runner, executor)
-        try {
-          await untilAborted(
-            bounds.rollbackSignal,
-            work(transactionOn(transaction, services), runner),
-          )
-        } finally {
-          removeLimit()
+        if (executor.engine.isSingleConnection) await runner.run(defaultPlans, {})
+        else {
+          const [session] = await runner.run(boundTransaction, {
+            idle_ms: String(Math.ceil(bounds.leaseMs)),
+          })
+          if (session !== undefined) onSession(session)
         }
+        await untilAborted(
+          bounds.rollbackSignal,
+          work(transactionOn(transaction, services), runner),
+        )
       }),
   }
 }

@@ -1,14 +1,14 @@
 import { untilAborted } from '../../core/wait.ts'
-import type { Executor, Runner } from '../../database/connections/executor.ts'
+import type { Runner } from '../../database/connections/executor.ts'
 import type { Queryable, Value } from '../../database/database.ts'
 import { createBorrowedTransaction } from '../../database/drivers/borrowed.ts'
+import { DatabaseError } from '../../errors.ts'
 import type { Producer } from '../../jobs/enqueue/producer.ts'
-import { boundTransaction, endTransaction, readCommitted } from '../lease/lease-statements.ts'
 import { settleInTransaction } from './settle-in-transaction.ts'
 import type { RunTransaction, TransactionServices } from './settle-in-transaction.ts'
 import { openOn } from './transaction-source.ts'
-import type { TransactionBounds } from './transaction-pool.ts'
-import type { ServerSession } from './transaction-watch.ts'
+import { boundAndLock, defaultPlans, lockLease, readCommitted } from './transaction-statements.ts'
+import type { LeaseParams } from './transaction-statements.ts'
 
 // `run.transaction`: the handler's own writes and the completion of the job commit together, or
 // neither does. The lease is locked first, so no other worker can take the job meanwhile. Renewals
@@ -26,61 +26,38 @@ export interface Transaction extends Producer {
   ): Promise<{ rows: Row[] }>
 }
 
-/**
- * In a transaction on a connection of the worker. If the run ends in another way, the server is
- * told to end the session, because a statement that is still running would keep the lease locked.
- */
+/** In a transaction on a connection of the worker. */
 export function ownTransaction<T>(
   run: RunTransaction,
   fn: (tx: Transaction) => Promise<T>,
   services: TransactionServices,
 ): Promise<T> {
+  const { executor, pool } = services
   return settleInTransaction(run, services, (settle) =>
-    services.pool.transaction(run, async (transaction, onSession) => {
-      const runner = await services.executor.borrow(transaction)
-      const { leaseMs, rollbackSignal } = run
-      const removeLimit = await limitTransaction(
-        { leaseMs, rollbackSignal, onSession },
-        runner,
-        services.executor,
-      )
-      try {
-        const work = (): Promise<T> =>
-          untilAborted(run.rollbackSignal, fn(transactionOn(transaction, services)))
-        return await settle({ runner, isForeign: false }, work)
-      } finally {
-        removeLimit()
+    pool.transaction(run, async (transaction, onSession) => {
+      const runner = await executor.borrow(transaction)
+      const lastRunner = await executor.borrow({
+        query: (query) => transaction.query({ ...query, isLast: true }),
+      })
+
+      async function lock(lease: LeaseParams): Promise<boolean> {
+        if (executor.engine.isSingleConnection) {
+          await runner.run(defaultPlans, {})
+          return (await runner.run(lockLease, lease)).length > 0
+        }
+        const [row] = await runner.run(boundAndLock, {
+          ...lease,
+          idle_ms: String(Math.ceil(run.leaseMs)),
+        })
+        if (row !== undefined) onSession(row)
+        return row?.is_locked === true
       }
+
+      return settle({ runner, lastRunner, lock }, () =>
+        untilAborted(run.rollbackSignal, fn(transactionOn(transaction, services))),
+      )
     }),
   )
-}
-
-/**
- * Limits how long a handler that never returns can keep a transaction open. An embedded database
- * has only one session, which must not be ended.
- */
-export async function limitTransaction(
-  {
-    leaseMs,
-    rollbackSignal,
-    onSession,
-  }: TransactionBounds & { readonly onSession: (session: ServerSession) => void },
-  runner: Runner,
-  executor: Executor,
-): Promise<() => void> {
-  if (executor.engine.isSingleConnection) return () => undefined
-  const idle_ms = String(Math.ceil(leaseMs))
-  const [session] = await runner.run(boundTransaction, { idle_ms })
-  if (session !== undefined) onSession(session)
-  const end = (): void => {
-    if (session === undefined) return
-    const { pid, began } = session
-    const ended = executor.lane('settle alone').run(endTransaction, { pid, began })
-    // If this fails, the session ends after its statement, or when it has been idle for too long.
-    ended.catch(() => undefined)
-  }
-  rollbackSignal.addEventListener('abort', end, { once: true })
-  return () => rollbackSignal.removeEventListener('abort', end)
 }
 
 /** In a transaction that the application's library opens. Only `fn` can end it. */
@@ -96,10 +73,22 @@ export function foreignTransaction<T>(
       )
       // At a stricter level, a renewal of the lease would make the settlement fail.
       await runner.run(readCommitted, {})
-      return settle({ runner, isForeign: true }, () => fn(tx))
+      return settle({ runner, lock: (lease) => lockForeign(runner, lease) }, () => fn(tx))
     }),
   )
 }
+
+async function lockForeign(runner: Runner, lease: LeaseParams): Promise<boolean> {
+  try {
+    return (await runner.run(lockLease, lease)).length > 0
+  } catch (error) {
+    if (error instanceof DatabaseError && NO_MILLRACE.has(error.sqlstate)) return false
+    throw error
+  }
+}
+
+// Undefined table, invalid schema name: this database has no Millrace.
+const NO_MILLRACE: ReadonlySet<string | null> = new Set(['42P01', '3F000'])
 
 /** What `fn` gets if the transaction is on a connection of the worker. */
 export function transactionOn(

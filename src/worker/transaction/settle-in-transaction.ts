@@ -4,14 +4,15 @@ import type { Queryable } from '../../database/database.ts'
 import { DatabaseError, InvalidOptionError, LeaseLostError } from '../../errors.ts'
 import type { NewJob } from '../../jobs/enqueue/new-job.ts'
 import type { Producer } from '../../jobs/enqueue/producer.ts'
-import { lockLease } from '../lease/lease-statements.ts'
 import { asFinal } from '../run/final-errors.ts'
 import { leavesNothing } from '../settle/outcome.ts'
-import { settledRuns, settleRun } from '../settle/settle-statements.ts'
+import { settledRuns } from '../settle/settle-statements.ts'
 import type { JobUpdate } from '../settle/settle-statements.ts'
 import { isRecordRefused } from '../settle/batch-settler.ts'
 import type { ConnectionHolds } from './connection-holds.ts'
 import type { TransactionPool } from './transaction-pool.ts'
+import { completeRun, lockLease, NO_LEASE } from './transaction-statements.ts'
+import type { LeaseParams } from './transaction-statements.ts'
 
 /** What is committed together with the handler's writes: the end of the job, or of a step. */
 export type RunTransaction = SelfSettling | StepTransaction
@@ -37,7 +38,7 @@ export interface SelfSettling {
   /** Called before the settlement is written. */
   readonly onSettling: () => void
   /**
-   * The update, made from the value that `fn` returned. Waits until all jobs to enqueue
+   * The completion, made from the value that `fn` returned. Waits until all jobs to enqueue
    * are validated.
    */
   readonly settlement: (
@@ -54,14 +55,15 @@ export interface TransactionServices {
   readonly producerOn: (transaction: Queryable) => Producer
   /** Inserts jobs in a transaction. */
   readonly writeJobs: (runner: Runner, jobs: readonly NewJob[]) => Promise<unknown>
-  readonly hintUntil: () => string
 }
 
 /** An open transaction in which a run settles itself. */
 export interface OpenTransaction {
   readonly runner: Runner
-  /** Opened by the application's library. */
-  readonly isForeign: boolean
+  /** For the last statement, which may be sent together with the commit. Not in the application's transaction. */
+  readonly lastRunner?: Runner
+  /** False: the lease is gone. */
+  readonly lock: (lease: LeaseParams) => Promise<boolean>
 }
 
 type Settle<T> = (transaction: OpenTransaction, fn: () => Promise<T>) => Promise<T>
@@ -118,8 +120,8 @@ async function lockAndSettle<T>(
   fn: () => Promise<T>,
 ): Promise<T> {
   const { runner } = transaction
-  const { worker, hintUntil } = services
-  if (!(await isLocked(transaction, { id: run.id, run: run.run, worker }))) {
+  const { worker } = services
+  if (!(await transaction.lock({ id: run.id, run: run.run, worker }))) {
     attempt.isMissing = true
     throw new LeaseLostError(run.id, run.run)
   }
@@ -133,39 +135,23 @@ async function lockAndSettle<T>(
   const { update, followUps } = await run.settlement(value)
   run.rollbackSignal.throwIfAborted()
   run.onSettling()
-  const settled = await runner
-    .run(settleRun, {
-      fates: JSON.stringify([{ id: run.id, run: run.run, ...update }]),
-      follow_ups: '[]',
-      worker,
-      hint_until: hintUntil(),
-    })
-    .catch((error: unknown) => {
-      // The record was refused because of its texts. That would happen again in the next run.
-      throw !leavesNothing(update) && isRecordRefused(error) ? asFinal(error) : error
-    })
-  if (settled.length === 0) throw new LeaseLostError(run.id, run.run)
+  const lastRunner = followUps.length === 0 ? transaction.lastRunner : undefined
+  // The commit may succeed although the response to this statement is lost.
+  if (lastRunner !== undefined) attempt.settled = { value }
+  const fates = JSON.stringify([{ id: run.id, run: run.run, ...update }])
+  await (lastRunner ?? runner).run(completeRun, { fates, worker }).catch((error: unknown) => {
+    if (error instanceof DatabaseError && error.sqlstate === NO_LEASE)
+      throw new LeaseLostError(run.id, run.run)
+    // The record was refused because of its texts. That would happen again in the next run.
+    throw !leavesNothing(update) && isRecordRefused(error) ? asFinal(error) : error
+  })
+  if (lastRunner !== undefined) return value
   // After the settlement, because a new job may have the dedup key of this one, which must be
   // finished by then.
   if (followUps.length > 0) await services.writeJobs(runner, followUps)
   run.rollbackSignal.throwIfAborted()
   return value
 }
-
-async function isLocked(
-  { runner, isForeign }: OpenTransaction,
-  lease: { readonly id: string; readonly run: number; readonly worker: string },
-): Promise<boolean> {
-  try {
-    return (await runner.run(lockLease, lease)).length > 0
-  } catch (error) {
-    if (isForeign && error instanceof DatabaseError && NO_MILLRACE.has(error.sqlstate)) return false
-    throw error
-  }
-}
-
-// Undefined table, invalid schema name: this database has no Millrace.
-const NO_MILLRACE: ReadonlySet<string | null> = new Set(['42P01', '3F000'])
 
 // Other libraries have their own errors for a lost connection.
 function mayHaveCommitted(error: unknown): boolean {

@@ -1,13 +1,11 @@
-import type { Session, TransactionSession } from '../../database/database.ts'
+import type { Query, Queryable, Row, Session } from '../../database/database.ts'
 import type { Executor } from '../../database/connections/executor.ts'
 import { withRetries } from '../../database/connections/with-retries.ts'
 import { watchTransaction } from './transaction-watch.ts'
 import type { ServerSession } from './transaction-watch.ts'
 
 /**
- * Connections for `run.transaction`: one for each open transaction. They are reused, and
- * closed with the worker. Statements are not prepared, because they are the application's and
- * there may be many.
+ * The transactions of one worker or of the consumers, each on a session of its own (`shared-sessions.ts`).
  */
 export interface TransactionPool {
   /**
@@ -17,10 +15,7 @@ export interface TransactionPool {
    */
   transaction<T>(
     bounds: TransactionBounds,
-    work: (
-      transaction: TransactionSession,
-      onSession: (session: ServerSession) => void,
-    ) => Promise<T>,
+    work: (transaction: Queryable, onSession: (session: ServerSession) => void) => Promise<T>,
   ): Promise<T>
   /**
    * Closes all connections. It does not wait for open transactions: their connections may be dead.
@@ -36,14 +31,11 @@ export interface TransactionBounds {
   readonly stop?: AbortSignal | undefined
 }
 
-// In milliseconds. Statements of the application may take long.
-const STATEMENT_TIMEOUT = 600_000
 const CONNECTED_WITHIN = 30_000
 
 export function createTransactionPool(executor: Executor): TransactionPool {
-  const { clock } = executor
-  const idle: Session[] = []
-  const all = new Set<Session>()
+  const { clock, sharedSessions } = executor
+  const open = new Set<Session>()
 
   /**
    * Waits for a connection if the server has none left. One becomes free when another
@@ -58,53 +50,40 @@ export function createTransactionPool(executor: Executor): TransactionPool {
         signal,
         until() {
           if (signal.aborted) return Number.NEGATIVE_INFINITY
-          return all.size > idle.length ? Number.POSITIVE_INFINITY : end
+          return sharedSessions.isAnyBusy ? Number.POSITIVE_INFINITY : end
         },
         onFailure: () => void executor.makeRoom('transaction'),
       },
-      acquireOnce,
+      () => sharedSessions.acquire(signal),
     )
-  }
-
-  async function acquireOnce(): Promise<Session> {
-    for (let session = idle.pop(); session !== undefined; session = idle.pop()) {
-      if (!session.isLost) return session
-      all.delete(session)
-    }
-    const session = await executor.engine.connect({
-      purpose: 'transaction',
-      timeoutMs: STATEMENT_TIMEOUT,
-      prepare: false,
-      isShared: true,
-    })
-    all.add(session)
-    return session
-  }
-
-  function discard(session: Session): void {
-    all.delete(session)
-    // It may be closed already.
-    session.close().catch(() => undefined)
   }
 
   return {
     async transaction({ rollbackSignal, leaseMs, stop = rollbackSignal }, work) {
       const session = await acquire(stop)
-      const watch = watchTransaction({ leaseMs, giveUp: () => session.destroy() }, executor)
+      open.add(session)
+      const watch = watchTransaction(
+        { leaseMs, rollbackSignal, giveUp: () => session.destroy() },
+        executor,
+      )
       try {
         rollbackSignal.throwIfAborted()
-        return await session.transaction((transaction) => work(transaction, watch.begun))
+        return await session.transaction((transaction) => {
+          function query(each: Query): Promise<readonly Row[]> {
+            if (each.isLast === true) watch.committing()
+            return transaction.query(each)
+          }
+          return work({ query }, watch.begun).finally(watch.committing)
+        })
       } finally {
         watch.end()
-        if (rollbackSignal.aborted) discard(session)
-        else idle.push(session)
+        open.delete(session)
+        sharedSessions.release(session, !rollbackSignal.aborted)
       }
     },
     async close() {
-      for (const session of all) if (!idle.includes(session)) session.destroy()
-      await Promise.all(idle.map((session) => session.close()))
-      all.clear()
-      idle.length = 0
+      for (const session of open) session.destroy()
+      await sharedSessions.closeIdle()
     },
   }
 }

@@ -1,5 +1,5 @@
 import type { Executor } from '../../database/connections/executor.ts'
-import { openTransaction } from '../lease/lease-statements.ts'
+import { endTransaction, openTransaction } from './transaction-statements.ts'
 
 /**
  * Detects dead connections of open transactions. If the network drops packets silently, a statement
@@ -7,10 +7,15 @@ import { openTransaction } from '../lease/lease-statements.ts'
  * worker asks the server over another connection whether the transaction still exists. If not,
  * twice in a row, it gives the connection up. Twice, because after a commit the response may still
  * be on its way.
+ *
+ * If the transaction must be rolled back, the server is told to end its session, because a statement that
+ * is still running would keep the lease locked.
  */
 export interface TransactionWatch {
   /** To be called when the transaction has begun, with its session. */
   begun(session: ServerSession): void
+  /** The commit is being sent. From now on the session is not ended. */
+  committing(): void
   end(): void
 }
 
@@ -22,6 +27,7 @@ export interface ServerSession {
 
 export interface WatchedTransaction {
   readonly leaseMs: number
+  readonly rollbackSignal: AbortSignal
   /** Closes the connection on this side, so that whatever waits on it fails. */
   readonly giveUp: () => void
 }
@@ -34,13 +40,14 @@ const BEGINS_WITHIN = { least: 5_000, most: 30_000 }
 
 /** To be called before the transaction begins. */
 export function watchTransaction(
-  { leaseMs, giveUp }: WatchedTransaction,
+  { leaseMs, rollbackSignal, giveUp }: WatchedTransaction,
   executor: Executor,
 ): TransactionWatch {
   const { clock, engine } = executor
-  if (engine.isSingleConnection) return { begun: nothing, end: nothing }
+  if (engine.isSingleConnection) return { begun: nothing, committing: nothing, end: nothing }
   const everyMs = Math.max(LOOKS_APART, leaseMs / LOOKS_A_LEASE)
   const beginsWithin = Math.max(BEGINS_WITHIN.least, Math.min(BEGINS_WITHIN.most, leaseMs))
+  let known: ServerSession | undefined
   let missing = 0
   let isOver = false
   let cancel = clock.after(beginsWithin, giveUp)
@@ -67,13 +74,26 @@ export function watchTransaction(
     }
   }
 
+  function terminate(): void {
+    if (known === undefined) return
+    const ended = executor
+      .lane('settle alone')
+      .run(endTransaction, { pid: known.pid, began: known.began })
+    // If this fails, the session ends after its statement, or when it has been idle for too long.
+    ended.catch(() => undefined)
+  }
+
+  rollbackSignal.addEventListener('abort', terminate, { once: true })
   return {
     begun(session) {
+      known = session
       cancel()
       if (!isOver) checkLater(session)
     },
+    committing: () => rollbackSignal.removeEventListener('abort', terminate),
     end() {
       isOver = true
+      rollbackSignal.removeEventListener('abort', terminate)
       cancel()
     },
   }

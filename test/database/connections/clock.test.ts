@@ -115,7 +115,6 @@ test('a job enqueued after the machine slept has the time after the sleep', asyn
     executor: statements,
     maxPayload: 1_000,
     hintUntil: () => 'infinity',
-    journal: () => Promise.resolve([]),
   })
   expect(clock.now()).toBe(NOON)
   const job = await prepareJob(plain, { n: 1 }, { options: {}, now: NOON, maxPayload: 1_000 })

@@ -106,6 +106,11 @@ export const KEY_LOOK = {
   row_version: 'text',
   run: 'int4',
   failures: 'int4',
+  priority: 'int4',
+  is_rerun: 'bool',
+  due_at: 'float8',
+  expires_at: 'float8',
+  created_at: 'float8',
   payload: 'text',
   carry: 'text',
 } as const

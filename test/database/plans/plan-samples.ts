@@ -61,10 +61,11 @@ import type { PlanSample } from './plan-sample.ts'
 import { SCHEDULE_SAMPLES } from './schedule-plan-samples.ts'
 import { SEEK_SAMPLES } from './seek-plan-samples.ts'
 import { SEEDED_AT, seededId } from '../../support/seed.ts'
+import { probeParams } from '../../../src/worker/claim/probe-params.ts'
 
 const now = SEEDED_AT
 const LEVELS = [0, 1, 2, 3, 4, 5, 6, 7, 8, 9]
-const probes = JSON.stringify(
+const probes = probeParams(
   LEVELS.map((level) => ({
     turn: 0,
     queue: 'default',
@@ -79,7 +80,7 @@ const probes = JSON.stringify(
   })),
 )
 // Four priorities in turn, as a claim for forty slots has them.
-const sharedProbes = JSON.stringify(
+const sharedProbes = probeParams(
   [30, 7, 2, 1].map((most, level) => ({
     turn: 0,
     queue: 'default',
@@ -140,7 +141,7 @@ const usual = {
   usual_lease_ms: 60_000,
   usual_options: null,
 }
-const claim = { probes, most: 500, idle: 10, claim: 1, worker, now, due_before: now, ...usual }
+const claim = { ...probes, most: 500, idle: 10, claim: 1, worker, now, due_before: now, ...usual }
 const settle = { follow_ups: '[]', fates, worker, hint_until: now, now }
 const list = {
   ...filterParams({}),
@@ -164,13 +165,10 @@ const keyed = (count: number): string =>
     })),
   )
 const keyedAsks = keyed(200)
-const oneAsk = keyed(1)
 const key = { kind: 'greet', dedup_key: 'key 1' }
 const asked = { asked_at: now, hint_until: now, now }
 const merges = JSON.stringify(
   numbers.slice(0, 100).map((each) => ({
-    id: `02${String(each).padStart(24, '0')}`,
-    kind: 'greet',
     queue: 'default',
     payload: '{}',
     priority: 5,
@@ -178,7 +176,7 @@ const merges = JSON.stringify(
     job_id: seededId('R', each),
     row_place: `(0,${each})`,
     row_version: '1',
-    decision: 'merge',
+    entries: [{ asked: `02${String(each).padStart(24, '0')}`, decision: 'merge', failures: 0 }],
     carry: '{}',
   })),
 )
@@ -204,12 +202,12 @@ const cleanup = {
 export const SAMPLES: readonly PlanSample[] = [
   hot(claimJobs, claim, CLAIM),
   hot(claimJobsWithinCaps, claim, CLAIM),
-  hot(claimJobsWithinCaps, { ...claim, probes: sharedProbes }, CLAIM),
+  hot(claimJobsWithinCaps, { ...claim, ...sharedProbes }, CLAIM),
   hot(claimHandles, { ...claim, lease_ms: null }, CLAIM),
-  hot(waitingLevels, { probes, now }, ['ready_claim']),
+  hot(waitingLevels, { ...probes, now }, ['ready_claim']),
   hot(extendLease, { ...runOf, worker, extend_ms: 60_000, now }, ['leases_pkey']),
-  hot(nextDue, { probes, now }, ['ready_claim']),
-  hot(lookBeforeMarks, { probes, now }, ['ready_claim']),
+  hot(nextDue, { ...probes, now }, ['ready_claim']),
+  hot(lookBeforeMarks, { ...probes, now }, ['ready_claim']),
   hot(completeRuns, settle, ['leases_pkey']),
   hot(completeAlikeRuns, { ids: ids('H'), run: 1, keep_ms: 1_000, worker, now }, ['leases_pkey']),
   hot(settleRuns, settle, ['leases_pkey']),
@@ -227,22 +225,22 @@ export const SAMPLES: readonly PlanSample[] = [
   hot(enqueueStartingJobs, { asks, hint_until: now, now }, []),
   hot(enqueueStartingJob, { id: seededId('R', 1), payload: '{}', worker, ...alike }, []),
   hot(enqueueMissingJobs, { asks, hint_until: now, now }, []),
-  rare(placeKeyed, { asks: keyedAsks, ...asked }, [
+  hot(placeKeyed, { asks: keyedAsks, ...asked }, [
     'ready_key',
     'ready_pkey',
     'leases_key',
     'jobs_pkey',
     'journal_asked',
   ]),
-  rare(placeIndependent, { asks: keyedAsks, ...asked }, []),
-  rare(lookAtKeys, { asks: keyed(100), now }, LOOK),
+  hot(placeIndependent, { asks: keyedAsks, ...asked }, []),
+  hot(lookAtKeys, { asks: keyed(100), now }, LOOK),
   {
     // The row itself is found by its place.
-    ...rare(mergeIntoKeys, { merges, ...asked }, ['jobs_pkey', 'journal_asked']),
+    ...hot(mergeIntoKeys, { merges, ...asked }, ['jobs_pkey', 'journal_asked']),
     mayRead: ['ready_pkey', 'carries_pkey'],
   },
   {
-    ...rare(throttleAsk, { asks: oneAsk, window_ms: 1, ...asked }, ['jobs_pkey', 'throttles_pkey']),
+    ...hot(throttleAsk, { asks: keyedAsks, ...asked }, ['jobs_pkey', 'throttles_pkey']),
     mayRead: ['finished_pkey', 'leases_pkey', 'ready_pkey'],
   },
   rare(pruneThrottles, { most: 1_000, now }, ['throttles_until']),

@@ -1,4 +1,4 @@
-import { beginFire, fireSchedules, markFire } from '../../../src/schedules/fire/fire-statements.ts'
+import { beginFire, fireSchedules, markFires } from '../../../src/schedules/fire/fire-statements.ts'
 import { soonestSchedules } from '../../../src/schedules/statements.ts'
 import { SEEDED_AT, seededId } from '../../support/seed.ts'
 import { rare } from './plan-sample.ts'
@@ -19,10 +19,9 @@ const fires = JSON.stringify(
 const FIRE = ['schedules_pkey', 'ready_pkey', 'leases_pkey', 'jobs_fires', 'journal_fires']
 const mark = {
   now,
-  schedule: 'schedule 1',
-  boundary: now,
-  asked: seededId('R', 1),
-  job_id: '',
+  marks: JSON.stringify([
+    { schedule: 'schedule 1', boundary: now, asked: seededId('R', 1), job_id: '' },
+  ]),
   is_manual: false,
   by: null,
   why: null,
@@ -32,5 +31,5 @@ export const SCHEDULE_SAMPLES: readonly PlanSample[] = [
   rare(soonestSchedules, { kinds: '{greet}', most: 100, are_plain: false }, ['schedules_due']),
   rare(fireSchedules, { fires, hint_until: now, now }, FIRE),
   rare(beginFire, { fires }, FIRE),
-  rare(markFire, mark, ['jobs_pkey', 'journal_asked', 'schedules_pkey']),
+  rare(markFires, mark, ['jobs_pkey', 'journal_asked', 'schedules_pkey']),
 ]

@@ -4,6 +4,7 @@ import { nextDueByQueue, seekQueues } from '../../../src/worker/claim/queues/que
 import { SEEDED_AT } from '../../support/seed.ts'
 import { hot } from './plan-sample.ts'
 import type { PlanSample } from './plan-sample.ts'
+import { probeParams } from '../../../src/worker/claim/probe-params.ts'
 
 const now = SEEDED_AT
 const lanes = lanesOf([{ name: 'greet', concurrency: null }])
@@ -25,6 +26,6 @@ const seek = {
 }
 
 export const SEEK_SAMPLES: readonly PlanSample[] = [
-  hot(nextDueByQueue, { probes: JSON.stringify(rows), now }, ['ready_claim']),
+  hot(nextDueByQueue, { ...probeParams(rows), now }, ['ready_claim']),
   hot(seekQueues, seek, ['ready_claim']),
 ]

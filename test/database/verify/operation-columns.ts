@@ -1,6 +1,7 @@
 import { copyJob } from '../../../src/jobs/change/copy-statements.ts'
 import { listDecisions, pruneDecisions } from '../../../src/journal/decisions.ts'
 import * as queueing from '../../../src/queues/statements.ts'
+import * as replicas from '../../../src/worker/claim/replica-statements.ts'
 import { listWorkers } from '../../../src/worker/inspect/worker-statements.ts'
 import * as present from '../../../src/worker/maintenance/heartbeat-statements.ts'
 import { JOB } from '../plans/column-shapes.ts'
@@ -29,6 +30,13 @@ export const operationColumns: readonly Described[] = [
   columnsOf(present.tellWorker, { worker: 'text' }),
   columnsOf(present.noteStall, {}),
   columnsOf(present.olderWorkers, { worker: 'text' }),
+  columnsOf(replicas.workerReplicas, { worker: 'text' }),
+  columnsOf(replicas.announceWorker, { sent: 'int4' }),
+  columnsOf(present.workerConnections, {
+    workers: 'int4',
+    needed: 'float8',
+    with_transactions: 'float8',
+  }),
   columnsOf(present.forgetWorker, { worker: 'text' }),
   columnsOf(queueing.readQueues, { queue: 'text', paused_at: 'float8', defaults: 'text' }),
   columnsOf(queueing.listQueues, {

@@ -29,7 +29,11 @@ import {
   pruneJobs,
   trimJournal,
 } from '../../../src/jobs/retention-statements.ts'
-import { jobJournalNewest, jobJournalOldest } from '../../../src/journal/statements.ts'
+import {
+  jobJournalNewest,
+  jobJournalOldest,
+  newestJournals,
+} from '../../../src/journal/statements.ts'
 import * as dedup from '../../../src/jobs/dedup/dedup-statements.ts'
 import * as keys from '../../../src/jobs/dedup/key-statements.ts'
 import * as places from '../../../src/jobs/dedup/place-statements.ts'
@@ -91,6 +95,7 @@ import { listColumns } from './list-columns.ts'
 import { lockColumns } from './lock-columns.ts'
 import { statisticsColumns } from './statistics-columns.ts'
 import { operationColumns } from './operation-columns.ts'
+import { transactionColumns } from './transaction-columns.ts'
 import { workflowColumns } from './workflow-columns.ts'
 
 const HELD = { ...MOVED, lease_ends_at: 'float8' } as const
@@ -150,16 +155,16 @@ export const COLUMNS: Readonly<Record<string, Readonly<Record<string, string>>>>
     columnsOf(dedup.lookAtKeys, KEY_LOOK),
     columnsOf(dedup.lookBesideWorkflows, KEY_LOOK),
     columnsOf(places.placeBesideWorkflows, { id: 'text' }),
-    columnsOf(dedup.mergeIntoKeys, {
-      asked: 'text',
-      job_id: 'text',
-      decision: 'text',
-      kind: 'text',
-      is_early: 'bool',
-    }),
+    columnsOf(dedup.mergeIntoKeys, { job_id: 'text' }),
+    columnsOf(newestJournals, ENTRY),
     columnsOf(dedup.mergedAsks, { id: 'text' }),
     columnsOf(keys.lockKeys, { locked: 'int4' }),
-    columnsOf(keys.throttleAsk, { job_id: 'text', is_new: 'bool', created_at: 'float8' }),
+    columnsOf(keys.throttleAsk, {
+      asked: 'text',
+      job_id: 'text',
+      is_new: 'bool',
+      created_at: 'float8',
+    }),
     columnsOf(keys.pruneThrottles, { pruned: 'int4' }),
     columnsOf(reruns.announceRerun, { sent: 'int4' }),
     columnsOf(reruns.releaseReruns, { released: 'int4', waiting: 'bool' }),
@@ -233,7 +238,7 @@ export const COLUMNS: Readonly<Record<string, Readonly<Record<string, string>>>>
     columnsOf(firing.fireSchedules, { schedule: 'text', id: 'text', kind: 'text', queue: 'text' }),
     columnsOf(firing.beginFire, BEGUN),
     columnsOf(firing.awaitSchedule, { schedule: 'text' }),
-    columnsOf(firing.markFire, { schedule: 'text' }),
+    columnsOf(firing.markFires, { schedule: 'text' }),
     columnsOf(publishEvents, { published: 'int4' }),
     columnsOf(sequencing.sequenceEvents, SEQUENCED),
     columnsOf(sequencing.lookBeforeMark, { place: 'float8', worked: 'float8' }),
@@ -263,11 +268,7 @@ export const COLUMNS: Readonly<Record<string, Readonly<Record<string, string>>>>
     columnsOf(leases.strayLeases, LAPSED),
     columnsOf(leases.lostTogether, LOST),
     columnsOf(forcedCancels, { job_id: 'text', run: 'int4', by: 'text', why: 'text' }),
-    columnsOf(leases.lockLease, { locked: 'int4' }),
-    columnsOf(leases.boundTransaction, { bound: 'text', pid: 'int4', began: 'text' }),
-    columnsOf(leases.endTransaction, { ended: 'bool' }),
-    columnsOf(leases.openTransaction, { pid: 'int4' }),
-    columnsOf(leases.readCommitted, {}),
+    ...transactionColumns,
     columnsOf(leases.saveCarry, { job_id: 'text' }),
     columnsOf(leases.saveProgress, { job_id: 'text' }),
     columnsOf(limitLockWait, { bound: 'text' }),

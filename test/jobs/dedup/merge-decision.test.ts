@@ -2,7 +2,6 @@ import { describe, expect, test } from 'vitest'
 import { z } from 'zod'
 import { typed } from '../../../src/core/schema.ts'
 import { definitionOf } from '../../../src/jobs/define/definition.ts'
-import type { KeyLook } from '../../../src/jobs/dedup/dedup-statements.ts'
 import type { JobKind } from '../../../src/jobs/define/kind.ts'
 import { defineJob } from '../../../src/jobs/define/kind.ts'
 import { prepareJob } from '../../../src/jobs/enqueue/new-job.ts'
@@ -25,23 +24,11 @@ async function step(
   existing: { readonly payload: string | null; readonly carry?: string },
 ): Promise<MergeStep> {
   const newJob = await jobOf(kind, input)
-  const look: KeyLook & { job_id: string } = {
-    asked: ID,
-    repeated: null,
-    repeated_at: null,
-    merged_into: null,
-    merged_as: null,
-    merged_at: null,
-    running: null,
-    job_id: ID,
-    row_place: '(0,1)',
-    row_version: '1',
-    run: 2,
-    failures: 1,
-    carry: null,
-    ...existing,
-  }
-  return decideMerge(newJob, look, { maxPayload: 1_000, journal: () => Promise.resolve([]) })
+  return decideMerge(
+    newJob,
+    { id: ID, run: 2, failures: 1, carry: null, journal: [], ...existing },
+    1_000,
+  )
 }
 
 const numbers = typed<{ n: number }>()

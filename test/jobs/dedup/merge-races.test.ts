@@ -9,6 +9,7 @@ import { manualSetup, setup } from '../../support/mill.ts'
 import { failedOnce, replaced } from '../../support/sums.ts'
 import type { Sum } from '../../support/sums.ts'
 import { until } from '../../support/until.ts'
+import { probeParams } from '../../../src/worker/claim/probe-params.ts'
 
 test('a job that is claimed during its merge decision runs as it was, and the new job is inserted', async () => {
   await using t = await manualSetup()
@@ -65,7 +66,7 @@ test('a claim with an older snapshot does not run the input that was replaced', 
   const probe = { turn: 0, queue: 'default', level: 5, lane: 0, kinds: ['sum'], most: 5 }
   const more = { mark_due: '-infinity', mark_id: '', lane_most: 5, queue_most: 5 }
   const params = {
-    probes: JSON.stringify([{ ...probe, ...more }]),
+    ...probeParams([{ ...probe, ...more }]),
     most: 5,
     worker: 'w',
     now: '2100-01-01T00:00:00Z',

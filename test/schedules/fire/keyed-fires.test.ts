@@ -2,7 +2,6 @@ import { expect, test } from 'vitest'
 import { createManualClock } from '../../../src/core/manual-clock.ts'
 import { defineJob, typed } from '../../../src/index.ts'
 import { createEnqueuer } from '../../../src/jobs/enqueue/enqueuer.ts'
-import { readJournal } from '../../../src/jobs/inspect/inspect.ts'
 import { createFireLoop } from '../../../src/schedules/fire/fire-loop.ts'
 import { untilBlocked } from '../../support/blocked.ts'
 import { executorOn } from '../../support/executor.ts'
@@ -255,7 +254,6 @@ test.each([{}, { dedup: 'k' }])(
       executor,
       maxPayload: 1_000,
       hintUntil,
-      journal: readJournal,
     })
     const firing = createFireLoop({
       executor,
@@ -263,6 +261,7 @@ test.each([{}, { dedup: 'k' }])(
       notifier: { subscribe: () => () => undefined, isListening: true },
       hintUntil,
       write,
+      writeMany: () => Promise.reject(new Error('a single schedule is fired alone')),
       kinds: new Map(),
       onFailure: () => undefined,
     })

@@ -52,6 +52,8 @@ export interface CrewOptions {
   readonly seed: number
   /** Milliseconds between two steps of a producer. */
   readonly everyMs: number
+  /** The budget of each client. Default: none. */
+  readonly connections?: number | undefined
 }
 
 // Grace, statements on connections that are dead without saying so, and a slow machine.
@@ -88,7 +90,12 @@ export function makeCrew(url: string, options: CrewOptions): Crew {
     const proxy = await proxyTo(url, { refuse: () => refusal })
     const log = join(directory, `${index}.log`)
     logs.push(log)
-    const own: ChaosWorkerSettings = { url: proxy.url, log, seed: options.seed * 1_000 + index }
+    const own: ChaosWorkerSettings = {
+      url: proxy.url,
+      log,
+      seed: options.seed * 1_000 + index,
+      connections: options.connections,
+    }
     const production = { first: index * RANGE, everyMs: options.everyMs }
     const settings: ChaosWorkerSettings | ChaosProducerSettings =
       role === 'worker' ? own : { ...own, ...production }

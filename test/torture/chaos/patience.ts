@@ -16,6 +16,8 @@ export async function persist<T>(work: () => Promise<T>, signal?: AbortSignal): 
   }
 }
 
-export function openMill(url: string): Promise<Mill> {
-  return persist(() => open(url, { logger: false }))
+export function openMill(url: string, connections?: number): Promise<Mill> {
+  return persist(() =>
+    open(url, { logger: false, ...(connections !== undefined && { connections }) }),
+  )
 }

@@ -31,6 +31,7 @@ import { trueNow } from './true-time.ts'
 /** A producer of the chaos: it enqueues every kind of job in every way, and runs a few itself, until SIGTERM. */
 export interface ChaosProducerSettings extends ProgramSettings {
   readonly seed: number
+  readonly connections?: number | undefined
   /** The number of its first enqueue. */
   readonly first: number
   readonly everyMs: number
@@ -61,7 +62,7 @@ async function produce(settings: ChaosProducerSettings): Promise<void> {
   // Each step that waits hears it.
   setMaxListeners(0, signal)
   const { url, log, seed, first, everyMs } = settings
-  const mill = await openMill(url)
+  const mill = await openMill(url, settings.connections)
   const own = ownPool(url, 6)
   // A worker of its own client: while idle it starts single jobs with their enqueue.
   const { queues, kinds } = CAPS

@@ -17,11 +17,12 @@ import { trueNow } from './true-time.ts'
 /** A worker of the chaos: it runs jobs, reads the stream, holds locks and fires schedules until SIGTERM. */
 export interface ChaosWorkerSettings extends ProgramSettings {
   readonly seed: number
+  readonly connections?: number | undefined
 }
 
-async function work({ url, log, seed }: ChaosWorkerSettings): Promise<void> {
+async function work({ url, log, seed, connections }: ChaosWorkerSettings): Promise<void> {
   const signal = shutdownSignal()
-  const mill = await openMill(url)
+  const mill = await openMill(url, connections)
   const { concurrency, queues } = CAPS
   const worker = mill.worker({ concurrency, queues, grace: '5s' })
   const tell = factLog(log, worker.id, trueNow)

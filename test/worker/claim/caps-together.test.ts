@@ -16,6 +16,7 @@ import {
 } from '../../../src/worker/claim/claim-answer.ts'
 import { inOrder } from '../../../src/worker/claim/queue-turns.ts'
 import { recordScan } from '../../../src/worker/claim/scan-progress.ts'
+import { probeParams } from '../../../src/worker/claim/probe-params.ts'
 
 const light = defineJob('light', { input: typed<string>() })
 const heavy = defineJob('heavy', { input: typed<string>() })
@@ -41,7 +42,7 @@ async function claims(
     const plan = planClaim(space, { slots, positions: known, turn: 0, most })
     const defaults = firstDefaults(space)
     const [answer] = await here.lane('claim').run(claimJobsWithinCaps, {
-      probes: JSON.stringify(plan.rows),
+      ...probeParams(plan.rows),
       most,
       worker: 'me',
       now: instantText(LATER),

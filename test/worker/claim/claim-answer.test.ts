@@ -11,6 +11,7 @@ import {
 } from '../../../src/worker/claim/claim-answer.ts'
 import { executorOn } from '../../support/executor.ts'
 import { NOON, setup } from '../../support/mill.ts'
+import { probeParams } from '../../../src/worker/claim/probe-params.ts'
 
 const visit = defineJob('visit', { input: typed<number>() })
 const call = defineJob('call', { input: typed<number>(), queue: 'calls', lease: '5s' })
@@ -113,7 +114,7 @@ test('the response of a claim leaves out values that equal the defaults, and has
     const probe = { turn: 0, queue, level, lane: 0, kinds: ['visit', 'call'], most: 9 }
     const more = { mark_due: '-infinity', mark_id: '', lane_most: 9, queue_most: 9 }
     const [answer] = await executor.lane('claim').run(claimJobs, {
-      probes: JSON.stringify([{ ...probe, ...more }]),
+      ...probeParams([{ ...probe, ...more }]),
       most: 9,
       worker: 'w',
       now: '2100-01-01T00:00:00Z',

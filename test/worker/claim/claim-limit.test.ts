@@ -11,6 +11,7 @@ import { places, setup } from '../../support/mill.ts'
 import type { Setup } from '../../support/mill.ts'
 import { nodesOf, planOf } from '../../support/plan.ts'
 import type { PlanMode } from '../../support/plan.ts'
+import { probeParams } from '../../../src/worker/claim/probe-params.ts'
 import { seed, SEEDED_AT } from '../../support/seed.ts'
 
 // A choice with a limit that is the inner side of a nested loop is made once for each outer row, and
@@ -27,7 +28,7 @@ const OTHER_WAYS = [
 const MODES: readonly PlanMode[] = ['force_custom_plan', 'force_generic_plan']
 const MOST = 5
 
-const probes = JSON.stringify(
+const probes = probeParams(
   Array.from({ length: 10 }, (_, level) => ({
     turn: 0,
     queue: 'default',
@@ -49,7 +50,7 @@ const usual = {
   usual_options: null,
 }
 const params = {
-  probes,
+  ...probes,
   most: MOST,
   worker: 'worker 1',
   now: SEEDED_AT,

@@ -36,9 +36,9 @@ test('runs that block the event loop begin one after another, so fewer of them b
   const { prefetch, clock } = make(10)
   for (let run = 0; run < 200; run += 1) {
     const at = clock.now()
-    prefetch.began(at)
+    prefetch.rate.began(at)
     clock.advance(5)
-    prefetch.ended(at, clock.now())
+    prefetch.rate.ended(clock.now())
   }
   expect(prefetch.most()).toBe(10)
 })
@@ -106,10 +106,10 @@ function make(concurrency: number, limit = 1_000): { prefetch: Prefetch; clock: 
 
 /** Ten at the same time, of which the last ten go on. */
 function runs(prefetch: Prefetch, clock: ManualClock, count: number, ms: number): void {
-  for (let run = 0; run < 10; run += 1) prefetch.began(clock.now())
+  for (let run = 0; run < 10; run += 1) prefetch.rate.began(clock.now())
   for (let ended = 0; ended < count; ended += 1) {
     if (ended % 10 === 0) clock.advance(ms)
-    prefetch.ended(clock.now() - ms, clock.now())
-    prefetch.began(clock.now())
+    prefetch.rate.ended(clock.now())
+    prefetch.rate.began(clock.now())
   }
 }

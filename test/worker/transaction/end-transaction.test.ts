@@ -1,7 +1,10 @@
 import { expect, test } from 'vitest'
 import { createNamespace } from '../../../src/database/namespace.ts'
 import { bind } from '../../../src/database/statement.ts'
-import { boundTransaction, endTransaction } from '../../../src/worker/lease/lease-statements.ts'
+import {
+  boundTransaction,
+  endTransaction,
+} from '../../../src/worker/transaction/transaction-statements.ts'
 import { databaseOfFile } from '../../support/file-database.ts'
 import { sessionOn } from '../../support/migrated.ts'
 

@@ -1,7 +1,7 @@
 import { statement, WORKED } from '../../../database/statement.ts'
 import type { Statement } from '../../../database/statement.ts'
-import { PROBES } from '../due-rows.ts'
 import { SOONEST } from '../peek-statements.ts'
+import type { PeekParams } from '../peek-statements.ts'
 
 /** Where a search for queues begins: behind this priority of this queue. */
 export interface SearchStart {
@@ -110,14 +110,12 @@ left join found f on all_walked.found > 0`,
 )
 
 // Like next_due, but for each queue.
-export const nextDueByQueue: Statement<
-  { probes: string },
-  { queue: string; due_at: number | null }
-> = statement(
-  'next_due_by_queue',
-  `
-with ${PROBES}
-select p.queue, (extract(epoch from min(d.due_at)) * 1000)::float8 as due_at
-${SOONEST}
-group by p.queue`,
-)
+export const nextDueByQueue: Statement<PeekParams, { queue: string; due_at: number | null }> =
+  statement(
+    'next_due_by_queue',
+    `
+with ${SOONEST}
+select queue, (extract(epoch from min(due_at)) * 1000)::float8 as due_at
+from soonest
+group by queue`,
+  )

@@ -1,0 +1,153 @@
+import type { DatabaseClock } from '../../core/clock.ts'
+import { rejectClosed } from '../../core/closed.ts'
+import { runDetached } from '../../core/run-detached.ts'
+import type { Engine, Queryable } from '../database.ts'
+import { takeSample } from './clock-sample.ts'
+import type { ConnectionBudget } from './connection-budget.ts'
+import { createConnectionCheck } from './connection-check.ts'
+import type { ConnectionShortage } from './connection-shortage.ts'
+import type { DeadConnections } from './dead-connections.ts'
+import { createLaneConnection } from './lane-connection.ts'
+import type { Connection, LaneConnection } from './lane-connection.ts'
+import { KEYED_BATCHES, traitsOf } from './lane-traits.ts'
+import { withBriefLocks } from './lock-timeout.ts'
+import type { Sender } from './lock-timeout.ts'
+import { runnerOn } from './runner.ts'
+import type { Runner, RunnerOptions } from './runner.ts'
+import { withTracing } from './tracing.ts'
+
+export interface Lane extends Runner {
+  /**
+   * Connects and synchronizes the clock if necessary. A time that is read afterwards may be
+   * written.
+   */
+  ready(): Promise<void>
+  transaction<T>(work: (runner: Runner) => Promise<T>): Promise<T>
+  close(): Promise<void>
+}
+
+export interface LaneOptions extends RunnerOptions {
+  readonly engine: Engine
+  /** The same clock as `clock`, or null if a test moves it by hand. */
+  readonly databaseClock: DatabaseClock | null
+  readonly timeoutMs: number
+  readonly prepare: boolean
+}
+
+export interface OpenLane extends Lane, Queryable {
+  readonly connection: LaneConnection
+}
+
+interface LaneParts {
+  readonly options: LaneOptions
+  readonly deadConnections: DeadConnections
+  readonly shortage: ConnectionShortage
+  readonly budget: ConnectionBudget
+  readonly laneOf: (purpose: string) => OpenLane
+}
+
+export function openLane(purpose: string, parts: LaneParts): OpenLane {
+  const { options, deadConnections, shortage, budget } = parts
+  const traits = traitsOf(purpose)
+  const { host, isPrepared } = traits
+  const { engine, prepare, databaseClock, clock, origin } = options
+  const timeoutMs = Math.min(options.timeoutMs, traits.timeoutMs)
+  const check = createConnectionCheck({
+    clock: databaseClock,
+    deadConnections,
+    isEmbedded: engine.isSingleConnection,
+    async sample(session, lane, limitMs) {
+      if (databaseClock === null) return
+      const sender = withTracing(session, lane, origin)
+      const limited: Queryable = {
+        query: (query) => sender.query({ ...query, timeoutMs: limitMs }),
+      }
+      await takeSample(limited, databaseClock, options.namespace)
+    },
+  })
+  const connection = createLaneConnection({
+    clock,
+    now: databaseClock?.monotonic ?? clock.now,
+    connect: () =>
+      runDetached(() =>
+        engine.connect({
+          purpose,
+          timeoutMs,
+          prepare: prepare && isPrepared,
+          lockTimeoutMs: traits.lockTimeoutMs,
+          keepsMemory: purpose === 'claim',
+        }),
+      ),
+    connected(session, isAgain) {
+      // The new connection may lead to another server, after a failover, so the clock is
+      // synchronized again.
+      if (isAgain) databaseClock?.distrust()
+      return check.connected(session)
+    },
+    borrow: () => shortage.borrowFor(purpose),
+    makeRoom: () => shortage.makeRoom(purpose),
+    onShared: (error) => shortage.warn(purpose, error),
+    // Under a budget it runs long statements of other lanes too, which must not get beside the renewals.
+    borrowsWhenIdle: traits.borrowsWhenIdle && budget.max === null,
+    budget:
+      budget.max === null || host === null
+        ? undefined
+        : { tryAcquire: budget.tryAcquire, host: () => parts.laneOf(host).connection.get() },
+  })
+  let isClosed = false
+
+  async function liveConnection(): Promise<Connection> {
+    for (;;) {
+      if (isClosed) return rejectClosed()
+      const found = await connection.get()
+      if (!check.mustCheck(found) || (await check.isAlive(found, purpose))) return found
+    }
+  }
+
+  /**
+   * On the connection of another lane a statement must not wait long for a lock: it would hold up
+   * that lane.
+   */
+  function senderOn({ session }: Connection): Sender {
+    if (session === connection.own?.session) return session
+    // The caller of a batch retries each key by itself.
+    const retryMs = purpose === KEYED_BATCHES ? 0 : timeoutMs
+    const sender = traits.isLender
+      ? session
+      : withBriefLocks(session, { clock, timeoutMs: retryMs })
+    return isPrepared ? sender : withoutPreparing(sender)
+  }
+
+  return {
+    connection,
+    async ready() {
+      await liveConnection()
+    },
+    async query(query) {
+      const found = await liveConnection()
+      return check.track(found, () => senderOn(found).query(query))
+    },
+    async run(statement, params) {
+      const found = await liveConnection()
+      const runner = runnerOn(senderOn(found), purpose, options)
+      return check.track(found, () => runner.run(statement, params))
+    },
+    async transaction(work) {
+      const found = await liveConnection()
+      return check.track(found, () =>
+        senderOn(found).transaction((transaction) => work(runnerOn(transaction, purpose, options))),
+      )
+    },
+    async close() {
+      isClosed = true
+      await connection.close()
+    },
+  }
+}
+
+function withoutPreparing(sender: Sender): Sender {
+  const on = (queryable: Queryable): Queryable => ({
+    query: (query) => queryable.query({ ...query, isUnprepared: true }),
+  })
+  return { ...on(sender), transaction: (work) => sender.transaction((own) => work(on(own))) }
+}

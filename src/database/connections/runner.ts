@@ -1,0 +1,48 @@
+import type { Clock } from '../../core/clock.ts'
+import { instantText } from '../../core/instant-text.ts'
+import type { Origin } from '../../core/telemetry.ts'
+import type { Queryable, Row } from '../database.ts'
+import type { Namespace } from '../namespace.ts'
+import { bind } from '../statement.ts'
+import type { Parameters, Statement } from '../statement.ts'
+import { withTracing } from './tracing.ts'
+
+export interface Runner {
+  /** Every statement gets `$now` from the client's clock, unless `params` has it. */
+  run<Params extends Parameters, Result>(
+    statement: Statement<Params, Result>,
+    params: Params,
+  ): Promise<readonly Result[]>
+}
+
+export interface RunnerOptions {
+  readonly clock: Clock
+  readonly namespace: Namespace
+  readonly origin: Origin
+}
+
+export function runnerOn(queryable: Queryable, lane: string, options: RunnerOptions): Runner {
+  const { clock, namespace, origin } = options
+  const sender = withTracing(queryable, lane, origin)
+  return {
+    async run<Params extends Parameters, Result>(
+      statement: Statement<Params, Result>,
+      params: Params,
+    ): Promise<readonly Result[]> {
+      // Retried statements pass their own `now`. Then the text of the current time is not needed.
+      const isOfNow = params['now'] === undefined
+      const given = isOfNow ? { now: instantText(clock.now()), ...params } : params
+      const query = bind(statement, given, namespace)
+      return rowsOf<Result>(await sender.query(query))
+    },
+  }
+}
+
+/**
+ * The only cast of rows. The statement's type says what its columns are, and a test checks every
+ * statement's columns against a database.
+ */
+function rowsOf<Result>(rows: readonly Row[]): readonly Result[] {
+  // oxlint-disable-next-line typescript/no-unsafe-type-assertion -- the only cast
+  return rows as readonly unknown[] as readonly Result[]
+}

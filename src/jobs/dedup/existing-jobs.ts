@@ -1,0 +1,189 @@
+import { readJournals } from '../inspect/journals.ts'
+import type { EnqueueResult } from '../job.ts'
+import { lookAtKeys, lookBesideWorkflows, mergeIntoKeys } from './dedup-statements.ts'
+import type { KeyLook, MergeEntry } from './dedup-statements.ts'
+import { timing } from './keyed-context.ts'
+import type { KeyedContext, KeyedWrite, KeyGroup, Outcomes } from './keyed-context.ts'
+import { existingResult, insertedResult, isRerun, keyedRows } from './keyed-job.ts'
+import type { KeyedJob } from './keyed-job.ts'
+import { decideMerge, hasMergeFunction } from './merge-decision.ts'
+import { mergePlanOf, withMerge } from './merge-plan.ts'
+import type { MergePlan } from './merge-plan.ts'
+import { placeBesideWorkflows, placeIndependent, placeKeyed } from './place-statements.ts'
+import { announceRerun } from './rerun-statements.ts'
+
+/** What becomes of the new jobs of one key. Those that it leaves out are decided in the next attempt. */
+interface KeyDecision {
+  readonly kind: string
+  readonly independent: KeyedJob[]
+  plan: MergePlan | null
+  /** They hold only if the plan is written. */
+  readonly outcomes: Outcomes
+  /** The first job that found a running job of its key and no waiting one. */
+  besideRunning?: KeyedJob
+}
+
+/** For jobs whose keys are taken: reads the jobs that are there, decides about each new one, and writes that. */
+export async function meetExisting(groups: readonly KeyGroup[], write: KeyedWrite): Promise<void> {
+  const { runner } = write
+  const asks = JSON.stringify(groups.flatMap((group) => lookupsOf(group, write)))
+  const found = await runner.run(lookAtKeys, { asks })
+  const mayMeetWorkflow = found.some(({ run }) => run !== null && run > 0)
+  const rows = mayMeetWorkflow ? await runner.run(lookBesideWorkflows, { asks }) : found
+  const looks = new Map(rows.map((look) => [look.asked, look]))
+  const merging = groups.filter((group) => group.some(hasMergeFunction))
+  const journals = await readJournals(
+    runner,
+    merging.flatMap(([first]) => looks.get(first.id)?.job_id ?? []),
+  )
+
+  const decisions: KeyDecision[] = []
+  for (const group of groups) {
+    const look = looks.get(group[0].id)
+    if (look === undefined) continue
+    const plan = mergePlanOf(look, journals.get(look.job_id ?? '') ?? [])
+    decisions.push(await decide(group, { look, looks, plan }, write))
+  }
+  const beside = decisions.flatMap(({ besideRunning }) => besideRunning ?? [])
+  await insertBesideRunning(
+    beside.filter((job) => mayMeetWorkflow || isRerun(job)),
+    write,
+    mayMeetWorkflow,
+  )
+  await insertIndependent(
+    decisions.flatMap(({ independent }) => independent),
+    write,
+  )
+  await writeMerges(decisions, write)
+}
+
+/** The key is read once. The id of a later job is looked up only if it may be known already. */
+function lookupsOf([first, ...rest]: KeyGroup, { isUncertain }: KeyedContext): readonly object[] {
+  const known = rest.filter(({ hasGivenId }) => hasGivenId || isUncertain)
+  return [
+    { id: first.id, kind: first.kind, dedup_key: first.keyed.key },
+    ...known.map(({ id }) => ({ id })),
+  ]
+}
+
+interface Found {
+  /** For the key. */
+  readonly look: KeyLook
+  /** By the id of a new job. */
+  readonly looks: ReadonlyMap<string, KeyLook>
+  readonly plan: MergePlan | null
+}
+
+async function decide(
+  group: KeyGroup,
+  { look, looks, plan }: Found,
+  write: KeyedWrite,
+): Promise<KeyDecision> {
+  const decision: KeyDecision = { kind: group[0].kind, independent: [], plan, outcomes: new Map() }
+  for (const job of group) {
+    const own = looks.get(job.id)
+    const known =
+      (own === undefined ? null : earlierResult(job, own, write)) ?? runningResult(job, look)
+    if (known !== null) write.outcomes.set(job.id, known)
+    else if (decision.plan === null)
+      return look.running === null ? decision : { ...decision, besideRunning: job }
+    else if (!(await addMerge(decision, { job, plan: decision.plan }, write))) break
+  }
+  return decision
+}
+
+/** Returns whether the next job of the key may be decided in the same attempt. */
+async function addMerge(
+  decision: KeyDecision,
+  { job, plan }: { readonly job: KeyedJob; readonly plan: MergePlan },
+  { maxPayload, now, askedAt }: KeyedContext,
+): Promise<boolean> {
+  const step = await decideMerge(job, plan, maxPayload).catch((error: unknown) => ({ error }))
+  if ('error' in step) decision.outcomes.set(job.id, step)
+  else if (step.type === 'independent') {
+    // It must not be inserted before the merges of earlier calls are certain.
+    if (plan.row.entries.length > 0) return false
+    decision.independent.push(job)
+    // With an id of the caller's it may be the oldest job of the key now.
+    return !job.hasGivenId
+  } else {
+    decision.plan = withMerge(plan, { job, step }, { now: now(), askedAt: Date.parse(askedAt) })
+    decision.outcomes.set(job.id, existingResult(job, plan.id, OUTCOMES[step.type]))
+  }
+  return true
+}
+
+async function writeMerges(decisions: readonly KeyDecision[], write: KeyedWrite): Promise<void> {
+  const merges = decisions.flatMap(({ plan }) =>
+    plan === null || plan.row.entries.length === 0 ? [] : plan.row,
+  )
+  const params = { merges: JSON.stringify(merges), ...timing(write) }
+  const rows = merges.length === 0 ? [] : await write.runner.run(mergeIntoKeys, params)
+  const written = new Set(rows.map(({ job_id: id }) => id))
+  for (const { kind, plan, outcomes } of decisions) {
+    if (plan === null || (plan.row.entries.length > 0 && !written.has(plan.id))) continue
+    for (const [id, outcome] of outcomes) write.outcomes.set(id, outcome)
+    if (!plan.isEarly) continue
+    write.warn(
+      `at has no effect on a job of kind "${kind}": the waiting job of its key keeps its earlier time. To postpone it, use dedup.debounce or jobs.reschedule().`,
+      { id: plan.id },
+    )
+  }
+}
+
+async function insertIndependent(jobs: readonly KeyedJob[], write: KeyedWrite): Promise<void> {
+  if (jobs.length === 0) return
+  await write.runner.run(placeIndependent, { asks: keyedRows(jobs), ...timing(write) })
+  for (const job of jobs) write.outcomes.set(job.id, insertedResult(job))
+}
+
+async function insertBesideRunning(
+  jobs: readonly KeyedJob[],
+  write: KeyedWrite,
+  mayMeetWorkflow: boolean,
+): Promise<void> {
+  if (jobs.length === 0) return
+  const place = mayMeetWorkflow ? placeBesideWorkflows : placeKeyed
+  const rows = await write.runner.run(place, { asks: keyedRows(jobs, true), ...timing(write) })
+  const ids = new Set(rows.map(({ id }) => id))
+  const inserted = jobs.filter(({ id }) => ids.has(id))
+  const reruns = inserted.filter(isRerun)
+  for (const job of inserted) write.outcomes.set(job.id, insertedResult(job))
+  if (reruns.length > 0) await write.runner.run(announceRerun, { hint_until: write.hintUntil() })
+  for (const { id, kind, stamp } of reruns) {
+    if (stamp.at === null && (stamp.delayMs ?? 0) === 0) continue
+    write.warn(
+      `delay and at have no effect on a rerun of kind "${kind}": it is due when the current run ends.`,
+      { id },
+    )
+  }
+}
+
+const OUTCOMES: Readonly<Record<MergeEntry['decision'], EnqueueResult['outcome']>> = {
+  keep: 'kept',
+  replace: 'replaced',
+  merge: 'merged',
+}
+
+/** If the id was enqueued before: `kept`, or what an earlier try of this very call did. */
+function earlierResult(
+  job: KeyedJob,
+  look: KeyLook,
+  { isUncertain, askedAt }: KeyedContext,
+): EnqueueResult | null {
+  const isOwn = (at: number | null): boolean => isUncertain && at === Date.parse(askedAt)
+  if (look.repeated !== null) {
+    return isOwn(look.repeated_at) ? insertedResult(job) : existingResult(job, job.id, 'kept')
+  }
+  if (look.merged_into === null) return null
+  const { merged_as: decision } = look
+  const isNew = isOwn(look.merged_at) && (decision === 'replace' || decision === 'merge')
+  return existingResult(job, look.merged_into, isNew ? OUTCOMES[decision] : 'kept')
+}
+
+/** With scope `live` a running job is enough, unless the kind wants a rerun. */
+function runningResult(job: KeyedJob, { running }: KeyLook): EnqueueResult | null {
+  const { mode } = job.keyed
+  const isEnough = mode.type === 'live' && !mode.rerun && running !== null
+  return isEnough ? existingResult(job, running, 'kept') : null
+}

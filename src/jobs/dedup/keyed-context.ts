@@ -1,0 +1,36 @@
+import type { Warn } from '../../core/warn.ts'
+import type { Runner } from '../../database/connections/executor.ts'
+import type { EnqueueResult } from '../job.ts'
+import type { KeyedJob } from './keyed-job.ts'
+
+export interface KeyedContext {
+  readonly maxPayload: number
+  readonly now: () => number
+  readonly hintUntil: () => string
+  readonly warn: Warn
+  /** The time of the call. A retry passes the same time again. */
+  readonly askedAt: string
+  /** An earlier try may have committed. Then there is a job with this id and the time `askedAt`. */
+  readonly isUncertain: boolean
+  /** The jobs were not inserted, because their keys are taken; live keys are locked already. */
+  readonly isMet?: boolean | undefined
+}
+
+/** By the id of each new job: its result, or what its merge function threw. */
+export type Outcomes = Map<string, EnqueueResult | { readonly error: unknown }>
+
+/** What the statements of one enqueue share. An outcome is set as soon as it is written. */
+export interface KeyedWrite extends KeyedContext {
+  readonly runner: Runner
+  readonly outcomes: Outcomes
+}
+
+/** New jobs with the same key and mode, in the order of their calls. */
+export type KeyGroup = readonly [KeyedJob, ...KeyedJob[]]
+
+export function timing({ hintUntil, askedAt }: Pick<KeyedContext, 'hintUntil' | 'askedAt'>): {
+  hint_until: string
+  asked_at: string
+} {
+  return { hint_until: hintUntil(), asked_at: askedAt }
+}

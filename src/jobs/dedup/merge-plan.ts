@@ -1,0 +1,127 @@
+import { instantText } from '../../core/instant-text.ts'
+import type { JournalEntry } from '../job.ts'
+import type { KeyLook, MergeRow } from './dedup-statements.ts'
+import type { KeyedJob } from './keyed-job.ts'
+import type { ExistingJob, MergeStep } from './merge-decision.ts'
+
+/**
+ * A waiting job, and the merges into it that are not written yet. Each new job of its key meets the result
+ * of the ones before it, as if the calls were made one after another. One statement then writes them all.
+ */
+export interface MergePlan extends ExistingJob {
+  readonly row: MergeRow
+  readonly priority: number
+  readonly isRerun: boolean
+  /** In milliseconds since the epoch. */
+  readonly dueAt: number
+  readonly expiresAt: number | null
+  readonly createdAt: number
+  /** A new input runs before the `at` of its call. */
+  readonly isEarly: boolean
+}
+
+export interface MergeTimes {
+  readonly now: number
+  /** The time of the calls. */
+  readonly askedAt: number
+}
+
+/** Null: no job is waiting. */
+export function mergePlanOf(look: KeyLook, journal: readonly JournalEntry[]): MergePlan | null {
+  const { job_id, row_place, row_version, payload, carry } = look
+  if (job_id === null || row_place === null || row_version === null) return null
+  return {
+    id: job_id,
+    run: look.run ?? 0,
+    failures: look.failures ?? 0,
+    payload,
+    carry,
+    journal,
+    row: { job_id, row_place, row_version, entries: [] },
+    priority: look.priority ?? 0,
+    isRerun: look.is_rerun === true,
+    dueAt: look.due_at ?? Number.POSITIVE_INFINITY,
+    expiresAt: look.expires_at,
+    createdAt: look.created_at ?? Number.POSITIVE_INFINITY,
+    isEarly: false,
+  }
+}
+
+type Decision = Exclude<MergeStep, { readonly type: 'independent' }>
+
+export function withMerge(
+  plan: MergePlan,
+  { job, step }: { readonly job: KeyedJob; readonly step: Decision },
+  times: MergeTimes,
+): MergePlan {
+  const next = step.type === 'keep' ? plan : withInput(plan, { job, step }, times)
+  const merged = { asked: job.id, decision: step.type }
+  const entry = { ...merged, failures: next.failures, due_at: next.row.due_at }
+  const at = new Date(times.askedAt)
+  return {
+    ...next,
+    row: { ...next.row, entries: [...plan.row.entries, entry] },
+    journal: [
+      ...plan.journal,
+      { ...merged, outcome: 'merged', jobId: plan.id, at, note: null, attachment: null },
+    ],
+  }
+}
+
+/** The job gets the input and options of the new one, the better priority and the later expiry. */
+function withInput(
+  plan: MergePlan,
+  {
+    job,
+    step,
+  }: { readonly job: KeyedJob; readonly step: Exclude<Decision, { readonly type: 'keep' }> },
+  times: MergeTimes,
+): MergePlan {
+  const { stamp } = job
+  const { payload } = step
+  const isReplaced = step.type === 'replace'
+  const carry = isReplaced ? null : step.carry
+  const priority = Math.min(plan.priority, stamp.priority)
+  const dueAt = plan.isRerun ? plan.dueAt : dueTimeAfter(plan, job, times)
+  const expiry =
+    stamp.expiresAt ?? (stamp.expiresAfterMs === null ? null : times.askedAt + stamp.expiresAfterMs)
+  const expiresAt =
+    plan.expiresAt === null || expiry === null ? null : Math.max(plan.expiresAt, expiry)
+  return {
+    ...plan,
+    payload,
+    priority,
+    dueAt,
+    expiresAt,
+    carry: isReplaced ? null : (carry ?? plan.carry),
+    failures: isReplaced ? 0 : plan.failures,
+    isEarly: plan.isEarly || (stamp.at ?? Number.NEGATIVE_INFINITY) > Math.max(dueAt, times.now),
+    row: {
+      ...plan.row,
+      payload,
+      priority,
+      queue: stamp.queue,
+      lease_ms: stamp.leaseMs,
+      options: stamp.policyText ?? undefined,
+      expires_at: expiresAt === null ? undefined : instantText(expiresAt),
+      due_at: dueAt === plan.dueAt ? plan.row.due_at : instantText(dueAt),
+      carry: isReplaced ? undefined : (carry ?? plan.row.carry),
+      is_replaced: isReplaced || plan.row.is_replaced === true,
+    },
+  }
+}
+
+/** The earlier of the two times. A debounce postpones the job instead, up to `atMost` after its first call. */
+function dueTimeAfter(
+  { dueAt, createdAt }: MergePlan,
+  { stamp, keyed: { mode } }: KeyedJob,
+  { now, askedAt }: MergeTimes,
+): number {
+  const requested = Math.max(
+    stamp.at ?? Number.NEGATIVE_INFINITY,
+    stamp.delayMs === null ? Number.NEGATIVE_INFINITY : askedAt + stamp.delayMs,
+  )
+  if (mode.type !== 'debounce') return Math.min(dueAt, Math.max(now, requested))
+  const latest = createdAt + (mode.atMostMs ?? Number.POSITIVE_INFINITY)
+  return Math.max(Math.min(latest, askedAt + mode.windowMs), requested)
+}

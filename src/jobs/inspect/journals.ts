@@ -1,0 +1,24 @@
+import { arrayText } from '../../core/array-text.ts'
+import type { Runner } from '../../database/connections/executor.ts'
+import { newestJournals } from '../../journal/statements.ts'
+import type { JournalEntry } from '../job.ts'
+import { entryOf } from './records.ts'
+
+/** How many entries of a job's journal are kept. */
+export const KEPT_ENTRIES = 1_000
+
+/** The journals of jobs that have not ended, oldest entry first, by one statement. An empty one is left out. */
+export async function readJournals(
+  runner: Runner,
+  ids: readonly string[],
+): Promise<ReadonlyMap<string, readonly JournalEntry[]>> {
+  const journals = new Map<string, JournalEntry[]>()
+  if (ids.length === 0) return journals
+  for (const row of await runner.run(newestJournals, { ids: arrayText(ids), most: KEPT_ENTRIES })) {
+    const entry = entryOf(row)
+    const entries = journals.get(row.job_id) ?? []
+    if (entry !== null) entries.push(entry)
+    journals.set(row.job_id, entries)
+  }
+  return journals
+}

@@ -1,0 +1,92 @@
+import type { HandledKind } from '../handlers.ts'
+import type { QueueCaps } from './queues/served-queues.ts'
+import { RunRate } from './run-rate.ts'
+
+/** The concurrency limit of one kind or one queue in this worker. */
+export interface Cap {
+  readonly max: number
+  /** Its jobs in this worker, running or prefetched. */
+  taken: number
+  readonly rate: RunRate
+}
+
+export interface Caps {
+  /** False: no kind or queue has a limit. */
+  readonly exist: boolean
+  ofKind(kind: string): Cap | undefined
+  ofQueue(queue: string): Cap | undefined
+  /** Those that apply to a job. */
+  of(job: { readonly kind: string; readonly queue: string }): readonly Cap[]
+  /** How many more jobs to claim under the cap. 0 while enough of them wait. */
+  room(cap: Cap): number
+  /** Remembers the caps that have no room. Returns whether there are any. */
+  watchFull(): boolean
+  /** Whether one of those has room again. */
+  hasReopened(): boolean
+}
+
+export interface CapsOptions {
+  readonly kinds: ReadonlyMap<string, HandledKind>
+  /** The limits of the queues that have one. */
+  readonly queueCaps: QueueCaps
+  /** How many jobs may be claimed to wait for a slot. Default: none. */
+  readonly ahead?: ((isFull: boolean, rate?: RunRate) => number) | undefined
+}
+
+const NO_CAPS: readonly Cap[] = []
+// A pattern with a limit may match ever new queues. Beyond this number those without jobs are forgotten.
+const MAX_QUEUES = 200
+
+export function createCaps({ kinds, queueCaps, ahead }: CapsOptions): Caps {
+  const byKind = new Map<string, Cap>()
+  for (const [name, { concurrency }] of kinds)
+    if (concurrency !== null) byKind.set(name, createCap(concurrency))
+  const byQueue = new Map<string, Cap>()
+  const exist = byKind.size > 0 || queueCaps.size > 0
+  let forgetAt = MAX_QUEUES
+  let full = NO_CAPS
+
+  function ofQueue(queue: string): Cap | undefined {
+    const known = byQueue.get(queue)
+    const max = known === undefined && queueCaps.size > 0 ? queueCaps.get(queue) : undefined
+    if (max === undefined) return known
+    if (byQueue.size >= forgetAt) {
+      for (const [name, { taken }] of byQueue) if (taken === 0) byQueue.delete(name)
+      forgetAt = MAX_QUEUES + 2 * byQueue.size
+    }
+    const cap = createCap(max)
+    byQueue.set(queue, cap)
+    return cap
+  }
+
+  function room({ max, taken, rate }: Cap): number {
+    return roomOf(max, taken, ahead?.(taken >= max, rate) ?? 0)
+  }
+
+  return {
+    exist,
+    ofKind: (kind) => byKind.get(kind),
+    ofQueue,
+    of: ({ kind, queue }) =>
+      exist ? [byKind.get(kind), ofQueue(queue)].filter((cap) => cap !== undefined) : NO_CAPS,
+    room,
+    watchFull() {
+      if (exist)
+        full = [...byKind.values(), ...byQueue.values()].filter(
+          (cap) => cap.taken >= cap.max && room(cap) === 0,
+        )
+      return full.length > 0
+    },
+    hasReopened: () => full.some((cap) => room(cap) > 0),
+  }
+}
+
+/** How many more jobs to claim. The worker claims again when half of the waiting jobs have begun, not after each. */
+export function roomOf(slots: number, taken: number, maxWaiting: number): number {
+  const waiting = taken - slots
+  return waiting > 0 && waiting * 2 > maxWaiting ? 0 : Math.max(0, maxWaiting - waiting)
+}
+
+function createCap(max: number): Cap {
+  return { max, taken: 0, rate: new RunRate(max) }
+}

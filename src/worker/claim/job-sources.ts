@@ -1,0 +1,97 @@
+import { chance } from '../../core/id.ts'
+import type { LostClaims } from '../maintenance/lost-claims.ts'
+import type { WorkerSetup } from '../options.ts'
+import type { WorkerContext } from '../worker-context.ts'
+import { createClaimLoop } from './claim-loop.ts'
+import type { ClaimLoop, ClaimLoopOptions } from './claim-loop.ts'
+import { createClaimer } from './claimer.ts'
+import { createDirectStarts } from './direct-start.ts'
+import type { DirectStarts } from './direct-start.ts'
+import type { Prefetch } from './prefetch.ts'
+import { spaceOf } from './probes.ts'
+import { createQueueFinder } from './queues/queue-finder.ts'
+import { createReplicas } from './replicas.ts'
+import type { Replicas } from './replicas.ts'
+import { createScanPositions } from './scan-positions.ts'
+
+/** The parts through which jobs come into a worker. */
+export interface JobSources {
+  readonly claimLoop: ClaimLoop
+  readonly directStarts: DirectStarts
+  readonly replicas: Replicas
+}
+
+export interface JobSourcesOptions extends Pick<
+  ClaimLoopOptions,
+  'slots' | 'wakeup' | 'isBehind' | 'take'
+> {
+  readonly worker: string
+  readonly setup: WorkerSetup
+  readonly context: WorkerContext
+  readonly prefetch: Prefetch
+  readonly lostClaims: LostClaims
+  readonly warn: (message: string) => (error: unknown) => void
+}
+
+export function createJobSources(options: JobSourcesOptions): JobSources {
+  const { worker, setup, prefetch, slots, wakeup, lostClaims, warn } = options
+  const { executor, notifier, queueSettings } = options.context
+  const { clock, aheadMs } = executor
+  const { served, pollMs } = setup
+  const space = spaceOf(setup)
+  const lane = executor.lane('maintenance')
+  const claimLane = executor.lane('claim')
+  const lanes = { claimLane, lookLane: lane, isListening: () => notifier.isListening }
+  const positions = createScanPositions()
+  const queueFinder = createQueueFinder({ clock, served, space, positions, ...lanes })
+  const replicas = createReplicas({
+    worker,
+    clock,
+    lane,
+    random: chance,
+    onFailure: warn('notifications could not be divided among the workers'),
+  })
+  const claimLoop = createClaimLoop({
+    clock,
+    slots,
+    wakeup,
+    positions: queueFinder ?? positions,
+    served,
+    replicas,
+    claimer: createClaimer({
+      worker,
+      clock,
+      aheadMs,
+      space,
+      queueFinder,
+      slots,
+      positions,
+      lostClaims,
+      ratio: setup.ratio,
+      queues: queueSettings,
+      ...lanes,
+    }),
+    onClaimed: prefetch.claimed,
+    onDuration: prefetch.claimTook,
+    pollMs: () => (notifier.isListening && !lostClaims.areSought ? pollMs : setup.blindPollMs),
+    isBehind: options.isBehind,
+    take: options.take,
+    onFailure: warn('jobs could not be claimed'),
+  })
+  const directStarts = createDirectStarts({
+    worker,
+    served,
+    handles: (kind) => setup.kinds.has(kind),
+    isPaused: queueSettings.isPaused,
+    isBehind: options.isBehind,
+    slots,
+    wakeup,
+    lostClaims,
+    take(rows) {
+      prefetch.claimed(rows)
+      options.take(rows)
+    },
+    onDeclined: (queue) => queueFinder?.lowerQueue(queue, clock.now()),
+  })
+  return { claimLoop, directStarts, replicas }
+}

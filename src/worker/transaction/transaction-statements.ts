@@ -1,0 +1,101 @@
+import { PLAN_SETTINGS } from '../../database/database.ts'
+import { statement } from '../../database/statement.ts'
+import type { Statement } from '../../database/statement.ts'
+import { COMPLETE_RUNS } from '../settle/complete-statements.ts'
+import type { CompleteParams } from '../settle/complete-statements.ts'
+
+export type LeaseParams = { readonly id: string; readonly run: number; readonly worker: string }
+
+// Locks the lease until the transaction ends. Renewals and cancels can still update it. A statement that
+// would delete it, to give the job to another worker, waits or skips it.
+const LOCK_LEASE = `
+select 1 as locked
+from millrace.leases
+where job_id = $id::text and run = $run::int and worker = $worker::text
+for key share`
+
+export const lockLease: Statement<LeaseParams, { locked: number }> = statement(
+  'lock_lease',
+  LOCK_LEASE,
+)
+
+export interface BoundRow {
+  readonly bound: string
+  readonly pid: number
+  readonly began: string
+}
+
+// Without this limit a handler that hangs, or a host that died, would keep its lease locked for ever. The
+// session and the start of the transaction, in microseconds, identify it later.
+const BOUND = `
+select
+  pg_catalog.set_config('idle_in_transaction_session_timeout', $idle_ms::text, true) as bound,
+  pg_catalog.pg_backend_pid() as pid,
+  (extract(epoch from pg_catalog.transaction_timestamp()) * 1000000)::bigint::text as began`
+
+export const boundTransaction: Statement<{ idle_ms: string }, BoundRow> = statement(
+  'bound_transaction',
+  BOUND,
+)
+
+// Both in one round trip.
+export const boundAndLock: Statement<
+  LeaseParams & { idle_ms: string },
+  BoundRow & { is_locked: boolean }
+> = statement(
+  'bound_and_lock',
+  `${BOUND},
+  (${LOCK_LEASE}
+  ) is not null as is_locked`,
+)
+
+// For the embedded database, whose only session has the settings of Millrace. Null restores the default.
+export const defaultPlans: Statement<Record<string, never>, { restored: number }> = statement(
+  'default_plans',
+  `
+select count(pg_catalog.set_config(name, null, true))::int4 as restored
+from unnest('{${Object.keys(PLAN_SETTINGS).join(',')}}'::text[]) as name`,
+)
+
+/** The SQLSTATE of `complete_run` if the lease is gone. */
+export const NO_LEASE = '22012'
+
+// The commit may be sent together with this statement. So it fails, by a division by zero, if it completes no run.
+export const completeRun: Statement<CompleteParams, { applied: number }> = statement(
+  'complete_run',
+  `${COMPLETE_RUNS}
+select (1 / count(*))::int4 as applied
+from gone`,
+)
+
+// Ends the session of a transaction whose run has ended in another way. The session is ours and no longer
+// used. Behind a pooler another client may have it after the transaction; the start time prevents that it
+// is ended then.
+export const endTransaction: Statement<{ pid: number; began: string }, { ended: boolean }> =
+  statement(
+    'end_transaction',
+    `
+select pg_terminate_backend(pid) as ended
+from pg_catalog.pg_stat_activity
+where pid = $pid::int and (extract(epoch from xact_start) * 1000000)::bigint = $began::text::bigint`,
+  )
+
+// Whether the session may still have this transaction open. `state` is null if this role may not see it, and
+// `disabled` if the server does not track it.
+export const openTransaction: Statement<{ pid: number; began: string }, { pid: number }> =
+  statement(
+    'open_transaction',
+    `
+select pid
+from pg_catalog.pg_stat_activity
+where pid = $pid::int
+  and state is distinct from 'idle'
+  and coalesce((extract(epoch from xact_start) * 1000000)::bigint = $began::text::bigint, true)`,
+  )
+
+// Sent first in a transaction that the application's library opened. At a stricter level the settlement
+// would fail if the lease was renewed meanwhile.
+export const readCommitted: Statement<Record<string, never>, never> = statement(
+  'read_committed',
+  'set transaction isolation level read committed',
+)

@@ -1,0 +1,17 @@
+import * as transactions from '../../../src/worker/transaction/transaction-statements.ts'
+import { columnsOf } from './columns-of.ts'
+import type { Described } from './columns-of.ts'
+
+const BOUND = { bound: 'text', pid: 'int4', began: 'text' } as const
+
+/** The columns of the statements of `run.transaction`. */
+export const transactionColumns: readonly Described[] = [
+  columnsOf(transactions.lockLease, { locked: 'int4' }),
+  columnsOf(transactions.boundTransaction, BOUND),
+  columnsOf(transactions.boundAndLock, { ...BOUND, is_locked: 'bool' }),
+  columnsOf(transactions.defaultPlans, { restored: 'int4' }),
+  columnsOf(transactions.completeRun, { applied: 'int4' }),
+  columnsOf(transactions.endTransaction, { ended: 'bool' }),
+  columnsOf(transactions.openTransaction, { pid: 'int4' }),
+  columnsOf(transactions.readCommitted, {}),
+]
