@@ -227,6 +227,21 @@ describe('nothing starts before it is due or after it expired:', () => {
     ])
   })
 
+  test('a later run may start early only if an enqueue was merged after the previous run', () => {
+    const start = at('began', { job: 'J1', run: 2 })
+    const facts = changed(
+      'recorded',
+      { job: 'J1', run: 1 },
+      { dueAt: start + 900, recordedAt: start - 1 },
+    )
+    const merge = { what: 'enqueued', job: 'J1', dueAt: start, expiresAt: null } as const
+    const [first] = facts.filter((fact) => fact.what === 'enqueued' && fact.job === 'J1')
+    const mergedAt = (time: number) =>
+      first?.what === 'enqueued' ? [{ ...first, ...merge, at: time }] : []
+    expect(faultsOf([...facts, ...mergedAt(start)])).toEqual([])
+    expect(faultsOf([...facts, ...mergedAt(start - 2)])).toHaveLength(1)
+  })
+
   test('a job that was claimed after it expired is found', () => {
     const facts = changed('enqueued', { job: 'J3' }, { expiresAt: 1_000_000 })
     const late = { what: 'began', job: 'J3', run: 1, worker: 'B' } as const

@@ -12,7 +12,10 @@ export function timeFaults(history: History): readonly string[] {
   const enqueues = grouped(history.of('enqueued'), ({ job }) => job)
   return startsOf(history).flatMap((start) => {
     const enqueued = enqueues.get(start.job) ?? []
-    const dueAt = start.run === 1 ? earliest(enqueued) : dueAfter(records, start)
+    const dueAt =
+      start.run === 1
+        ? earliest(enqueued)
+        : dueAfter(records.get(runKey({ ...start, run: start.run - 1 })), enqueued)
     const expiresAt = latest(enqueued)
     const faults: string[] = []
     if (dueAt !== null && start.at < dueAt - history.skew) {
@@ -46,11 +49,14 @@ function startsOf(history: History): readonly Start[] {
   })
 }
 
+/** An enqueue that is merged into the job while it waits for its next run makes it due earlier. */
 function dueAfter(
-  records: ReadonlyMap<string, FactOf<'recorded'>>,
-  { job, run }: Start,
+  previous: FactOf<'recorded'> | undefined,
+  enqueued: readonly FactOf<'enqueued'>[],
 ): number | null {
-  return records.get(runKey({ job, run: run - 1 }))?.dueAt ?? null
+  if (previous === undefined || previous.dueAt === null) return null
+  const merged = enqueued.length > 1 ? enqueued.filter(({ at }) => at >= previous.recordedAt) : []
+  return Math.min(previous.dueAt, ...merged.map(({ dueAt }) => dueAt))
 }
 
 // Enqueues that were merged into one job: it is due at the earlier, and expires at the later instant.
