@@ -197,4 +197,7 @@ export const EXPECTED_CATALOGUE: Readonly<Record<number, Readonly<Record<string,
     'column workers.schema_version': 'integer',
     'column workers.stall': 'json',
   },
+  25: {
+    'column workers.connections': 'integer',
+  },
 }

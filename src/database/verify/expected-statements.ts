@@ -7,10 +7,12 @@ export const EXPECTED_STATEMENTS: Readonly<Record<string, string>> = {
   announce_ends: 'text → integer',
   announce_rerun: 'text → integer',
   announce_waits: 'text, text, text → integer',
+  announce_worker: 'text → integer',
   append_rollups: 'text, text → integer',
   await_schedule: 'text → text',
   begin_fire:
     'text → text, text, text, text, text, text, text, text, integer, double precision, double precision, text, double precision',
+  bound_and_lock: 'text, text, integer, text → text, integer, text, boolean',
   bound_transaction: 'text → text, integer, text',
   break_lock: 'text, text, text, text, boolean → text',
   call_jobs: 'text, text, text, text, text → text, integer, text',
@@ -18,14 +20,15 @@ export const EXPECTED_STATEMENTS: Readonly<Record<string, string>> = {
   cancel_jobs: 'text, text, text, text, text → text, text, text, integer, text',
   cancelled_runs: 'text → text, integer, text, boolean',
   claim_handles:
-    'text, text, integer, text, text, double precision, integer → text, integer, integer, text, text, integer, integer, double precision, double precision, double precision, text, text, text',
+    'text, text, text, integer, text, text, double precision, integer → text, integer, integer, text, text, integer, integer, double precision, double precision, double precision, text, text, text',
   claim_jobs:
-    'text, text, integer, integer, text, text, integer, text, text, integer, double precision, text → text, text, text, text, text, text, boolean',
+    'text, text, text, integer, integer, text, text, integer, text, text, integer, double precision, text → text, text, text, text, text, text, boolean',
   claim_jobs_within_caps:
-    'text, text, integer, integer, text, text, integer, text, text, integer, double precision, text → text, text, text, text, text, text, boolean',
+    'text, text, text, integer, integer, text, text, integer, text, text, integer, double precision, text → text, text, text, text, text, text, boolean',
   claimed_texts: 'text → text, text',
   clean_up_finished: 'text, integer, text, text, text → integer, integer, text',
   complete_alike_runs: 'text[], integer, text, text, double precision → integer, text, text',
+  complete_run: 'text, text, text → integer',
   complete_runs: 'text, text, text → integer, text, text',
   completed_kinds: 'text → text, text',
   connection_counts: '→ integer, integer, integer, integer, integer, integer, integer',
@@ -34,6 +37,7 @@ export const EXPECTED_STATEMENTS: Readonly<Record<string, string>> = {
   current_role: '→ text',
   date_migrations: 'timestamp with time zone, text →',
   dead_rows: 'text, text → text, double precision, double precision, double precision, boolean',
+  default_plans: '→ integer',
   described_statement: '→ text',
   due_jobs: 'integer, text → text, text, double precision, boolean, double precision',
   end_transaction: 'integer, text → boolean',
@@ -142,30 +146,32 @@ export const EXPECTED_STATEMENTS: Readonly<Record<string, string>> = {
   lock_migrations: 'bigint → text',
   look_at_consumer: 'text, text → double precision, double precision, text, double precision',
   look_at_keys:
-    'text, text → text, text, double precision, text, text, double precision, text, text, text, text, integer, integer, text, text',
+    'text, text → text, text, double precision, text, text, double precision, text, text, text, text, integer, integer, integer, boolean, double precision, double precision, double precision, text, text',
   look_before_mark: 'text, double precision → double precision, double precision',
   look_before_marks:
-    'text, text → text, integer, integer, double precision, text, double precision',
+    'text, text, text → text, integer, integer, double precision, text, double precision',
   look_beside_workflows:
-    'text, text → text, text, double precision, text, text, double precision, text, text, text, text, integer, integer, text, text',
+    'text, text → text, text, double precision, text, text, double precision, text, text, text, text, integer, integer, integer, boolean, double precision, double precision, double precision, text, text',
   lost_runs: 'text, integer, text → integer, double precision, text, text',
   lost_together: 'text → text, text, boolean, double precision, integer, integer',
   make_consumer: 'text, text → text',
-  mark_fire: 'text, text, text, text, text, text, text, boolean → text',
+  mark_fires: 'text, text, text, text, boolean → text',
   matching_children:
     'text, text, text, text, integer, text, text, text, text, text, text, text, text, text, text, text, text, text, integer → text, text',
   matching_jobs:
     'text, text, text, integer, text, text, text, text, text, boolean, text, text, text, text, integer, text, text, text, text → text, text',
   matching_keyed:
     'text, text, text, integer, text, text, text, text, text, boolean, text, text, text, text, integer, text, text, text, text → text, text',
-  merge_into_keys: 'text, text, text, text → text, text, text, text, boolean',
+  merge_into_keys: 'text, text, text, text → text',
   merged_asks: 'text, text → text',
   migration_history: '→ integer, text, text, integer, double precision, text',
   missing_rights: 'text, text → text',
   move_consumer:
     'double precision, text, text, double precision, double precision → double precision',
-  next_due: 'text, text → double precision',
-  next_due_by_queue: 'text, text → text, double precision',
+  newest_journals:
+    'text, integer → text, text, double precision, text, integer, integer, text, double precision, double precision, text, text, text, text, text, text, text, text, text',
+  next_due: 'text, text, text → double precision',
+  next_due_by_queue: 'text, text, text → text, double precision',
   next_jobs:
     'text, text, integer → text, text, text, integer, text, text, text, text, double precision, text, double precision, text, text, integer, integer, text, double precision, boolean, double precision, text, double precision, double precision, double precision, double precision, double precision, double precision, double precision, text, text, text, text, text, text',
   note_stall: 'text, text, integer, text →',
@@ -253,17 +259,20 @@ export const EXPECTED_STATEMENTS: Readonly<Record<string, string>> = {
   take_lock:
     'text, text, text, text, double precision, text, text, text → double precision, double precision, double precision, integer',
   take_turns: 'integer, text, text, text → integer, integer, boolean, boolean',
-  tell_worker: 'text, text, text, text, integer, integer, text, text, integer, text → text',
-  throttle_ask: 'text, text, text, double precision, text → text, boolean, double precision',
+  tell_worker:
+    'text, text, text, text, integer, integer, text, text, integer, text, integer → text',
+  throttle_ask: 'text, text, text, text → text, text, boolean, double precision',
   trim_events:
     'text, double precision, double precision, integer, text → integer, double precision',
   trim_journal: 'text, integer, integer → integer, text',
   undeclared_schedules: 'text, text → text',
   unlock_indexes: 'bigint → boolean',
-  waiting_levels: 'text, text → text, integer, integer',
+  waiting_levels: 'text, text, text → text, integer, integer',
   waiting_queues: 'text, text, integer → text',
   waiting_streams: '→ text',
   wake_again: 'text, text, text → integer',
   wake_jobs: 'text, text, integer, text, text → integer, text, integer, integer, text, boolean',
+  worker_connections: 'integer, text → integer, double precision, double precision',
+  worker_replicas: 'text, text → text',
   written_times: '→ double precision, double precision',
 }

@@ -1,6 +1,6 @@
 import { instantText } from '../../core/instant-text.ts'
 import { quoted } from '../../database/namespace.ts'
-import { ALIVE_FOR } from '../../worker/inspect/workers.ts'
+import { ALIVE_FOR } from '../../jobs/inspect/stats.ts'
 import { workerConnections } from '../../worker/maintenance/heartbeat-statements.ts'
 import { counted, numberText } from '../figures.ts'
 import type { Finding } from '../finding.ts'

@@ -27,6 +27,8 @@ export interface ChaosOptions {
   readonly everyMs: number
   /** Without those after which a connection is found dead only by its timeout. */
   readonly isShort: boolean
+  /** The budget of each process. Default: none. */
+  readonly connections?: number | undefined
 }
 
 export interface Stage {
@@ -69,6 +71,8 @@ interface Line {
   readonly end: number
   readonly pauses: readonly [number, number]
   readonly isShort: boolean
+  /** The budget of each process. Default: none. */
+  readonly connections?: number | undefined
   readonly note: (strike: Strike) => void
 }
 

@@ -59,6 +59,24 @@ test('long runs stop claims ahead before any of them ends', () => {
   expect(prefetch.most()).toBe(0)
 })
 
+test('a few long runs do not stop the prefetching for the short ones beside them', () => {
+  const { prefetch, clock } = make(12)
+  prefetch.rate.began(clock.now())
+  prefetch.rate.began(clock.now())
+  runs(prefetch, clock, 5_000, 5)
+  expect(prefetch.most()).toBeGreaterThanOrEqual(100)
+})
+
+test('a worker that is far from the server prefetches for several round trips', () => {
+  const { prefetch, clock } = make(10)
+  runs(prefetch, clock, 200, 5)
+  const near = prefetch.most()
+  prefetch.claimTook(20)
+  expect(prefetch.most()).toBe(near)
+  for (let claim = 0; claim < 10; claim += 1) prefetch.claimTook(20)
+  expect(prefetch.most()).toBeGreaterThan(3 * near)
+})
+
 test('large payloads wait in the database rather than in memory', () => {
   const { prefetch, clock } = make(10)
   runs(prefetch, clock, 50, 0)

@@ -1,0 +1,88 @@
+import * as fc from 'fast-check'
+import { expect, test } from 'vitest'
+import { probeParams } from '../../../src/worker/claim/probe-params.ts'
+import { lanesOf, planClaim } from '../../../src/worker/claim/probes.ts'
+import { createScanPositions } from '../../../src/worker/claim/scan-positions.ts'
+import { defineJob } from '../../../src/index.ts'
+import { manualSetup, NOON } from '../../support/mill.ts'
+import { watchStatements } from '../../support/statements.ts'
+import { until } from '../../support/until.ts'
+
+const range = (length: number): number[] => Array.from({ length }, (_, index) => index)
+
+function rowsOf(
+  caps: number,
+  moved: readonly (readonly [queue: number, level: number, lane: number])[],
+) {
+  const lanes = lanesOf(
+    range(50).map((n) => ({ name: `kind ${n}`, concurrency: n < caps ? 5 : null })),
+  )
+  const positions = createScanPositions()
+  for (const [queue, level, lane] of moved) {
+    const probe = { queue: `q${queue}`, level, lane: lanes[lane % lanes.length]?.key ?? '' }
+    positions.scanned(probe, { last: undefined, exhausted: true, now: NOON })
+  }
+  const space = { queues: range(10).map((n) => `q${n}`), lanes, queueCaps: new Map() }
+  return planClaim(space, {
+    slots: { freeOfKind: () => 5, freeOfQueue: () => 10 },
+    positions,
+    turn: 3,
+    most: 10,
+  }).rows
+}
+
+test('the ranges stand for exactly the probes, and with one lane in their order', () => {
+  const moved = fc.array(fc.tuple(fc.nat(9), fc.nat(9), fc.nat(3)), { maxLength: 60 })
+  fc.assert(
+    fc.property(fc.nat(3), moved, (caps, marks) => {
+      const rows = rowsOf(caps, marks)
+      const ranges: { queue: string; levels: number[]; lanes: number[]; mark_due: string }[] =
+        JSON.parse(probeParams(rows).probes)
+      const sent = ranges.flatMap(({ queue, levels, lanes, mark_due }) =>
+        levels.flatMap((level) => lanes.map((lane) => `${queue} ${level} ${lane} ${mark_due}`)),
+      )
+      const planned = rows.map(
+        ({ queue, level, lane, mark_due }) => `${queue} ${level} ${lane} ${mark_due}`,
+      )
+      expect(caps === 0 ? sent : sent.toSorted()).toEqual(caps === 0 ? planned : planned.toSorted())
+    }),
+    { seed: 29 },
+  )
+})
+
+test('1 100 probes with the same position take a few kilobytes', () => {
+  const { probes, lanes } = probeParams(rowsOf(10, []))
+  expect(probes.length + lanes.length).toBeLessThan(3_000)
+})
+
+test('a job costs an idle worker with limits one claim, and no query for the next job', async () => {
+  await using t = await manualSetup()
+  const kinds = range(4).map((n) => defineJob(`kind ${n}`, { queue: `q${n}` }))
+  let ran = 0
+  const worker = t.mill.worker()
+  for (const kind of kinds) worker.handle(kind, () => void (ran += 1), { concurrency: 5 })
+  await worker.start()
+  async function run(kind: (typeof kinds)[number]): Promise<void> {
+    const before = ran
+    await t.sql.query('begin')
+    await t.mill.in(t.sql).enqueue(kind)
+    await t.sql.query('commit')
+    await until(() => ran > before)
+  }
+  using sent = watchStatements(t.schema)
+  await until(
+    async () =>
+      (
+        await t.sql.query(
+          `select from pg_stat_activity where datname = current_database() and query ilike 'listen%'`,
+        )
+      ).rowCount,
+  )
+  for (const kind of kinds) await run(kind)
+  await sent.quiet()
+
+  using later = watchStatements(t.schema)
+  for (const kind of kinds) await run(kind)
+  await later.quiet()
+  expect([later.count('claim_jobs_within_caps'), later.count('next_due')]).toEqual([4, 0])
+})

@@ -1,0 +1,118 @@
+import { expect, test } from 'vitest'
+import { createManualClock } from '../../../src/core/manual-clock.ts'
+import { defineJob, typed } from '../../../src/index.ts'
+import { createReplicas } from '../../../src/worker/claim/replicas.ts'
+import { executorOn } from '../../support/executor.ts'
+import { gate } from '../../support/gate.ts'
+import { manualSetup, NOON } from '../../support/mill.ts'
+import type { ManualSetup } from '../../support/mill.ts'
+import { watchStatements } from '../../support/statements.ts'
+import { until } from '../../support/until.ts'
+
+const mail = defineJob('mail', { input: typed<number>() })
+const other = defineJob('other')
+const WORKERS = 8
+
+/** Workers that know each other, as after their first lost races. */
+async function fleet(
+  { mill, clock, sql, schema }: ManualSetup,
+  handler: (n: number) => unknown,
+  { dead = 0, concurrency = 1 } = {},
+) {
+  using sent = watchStatements(schema)
+  const workers = Array.from({ length: WORKERS }, () =>
+    mill.worker({ concurrency, ahead: 0 }).handle(mail, async (n) => void (await handler(n))),
+  )
+  await Promise.all(workers.map((worker) => worker.start()))
+  await until(async () => (await sql.query('select from workers')).rowCount === WORKERS)
+  await sql.query(
+    `insert into workers (worker, started_at, seen_at, concurrency, busy, queues, kinds)
+     select 'dead ' || n, started_at, seen_at, 1, 0, queues, kinds from (select * from workers limit 1) w, generate_series(1, $1) n`,
+    [dead],
+  )
+  // Nobody handles this kind, so every claim after its notification is empty.
+  await until(async () => {
+    clock.advance(1)
+    await mill.enqueue(other)
+    return sent.count('worker_replicas') === WORKERS
+  })
+  await sent.quiet()
+  return workers
+}
+
+/** Enqueues in a transaction, so that no worker of the client starts the job directly. */
+async function enqueueApart({ mill, sql: tx, clock }: ManualSetup, count = 1): Promise<void> {
+  clock.advance(1)
+  await tx.query('begin')
+  await mill.in(tx).enqueueMany(
+    mail,
+    Array.from({ length: count }, (_, n) => n),
+  )
+  await tx.query('commit')
+}
+
+test('one worker of a fleet claims a new job', async () => {
+  await using t = await manualSetup()
+  let ran = 0
+  await fleet(t, () => void (ran += 1), { concurrency: 5 })
+  using sent = watchStatements(t.schema)
+  for (let job = 1; job <= 3; job += 1) {
+    await enqueueApart(t)
+    await until(() => ran === job)
+  }
+  await sent.quiet()
+  expect(sent.count('claim_jobs')).toBe(3)
+})
+
+test('a worker that cannot take all jobs wakes the others at once', async () => {
+  await using t = await manualSetup()
+  using runs = gate()
+  await fleet(t, (n) => runs.enter(String(n)))
+  await enqueueApart(t, WORKERS)
+  await until(() => runs.now === WORKERS)
+  expect(runs.names).toHaveLength(WORKERS)
+})
+
+test('a job that was left to a dead worker starts within a second', async () => {
+  await using t = await manualSetup()
+  using sent = watchStatements(t.schema)
+  let ran = 0
+  await fleet(t, () => void (ran += 1), { dead: 5_000 })
+  await enqueueApart(t)
+  await sent.quiet()
+  t.clock.advance(900)
+  await until(() => ran === 1)
+  expect(ran).toBe(1)
+})
+
+test('exactly one replica is responsible for a notification, and each for about the same share', async () => {
+  await using t = await manualSetup()
+  const names = ['a', 'b', 'c', 'd', 'e']
+  await t.sql.query(
+    `insert into workers (worker, started_at, seen_at, concurrency, busy, queues, kinds)
+     select name, $2, $2, 1, 0, '{}', case when name = 'unlike' then '{"x":null}' else '{}' end::json from unnest($1::text[]) name`,
+    [[...names, 'unlike'], new Date(NOON)],
+  )
+  const clock = createManualClock(NOON)
+  await using executor = await executorOn(t, clock)
+  const lane = executor.lane('maintenance')
+  const all = names.map((worker) =>
+    createReplicas({ worker, clock, lane, random: () => 0, onFailure: () => undefined }),
+  )
+  const responsible = (dueAt: number) =>
+    names.filter((_, index) => all[index]?.delayFor({ type: 'due', queue: 'q', dueAt }) === 0)
+  expect(responsible(NOON)).toEqual(names)
+  for (const replicas of all) replicas.handled({ isFull: false, jobs: 0 })
+  await until(() => responsible(NOON).length === 1)
+
+  const firsts = Array.from({ length: 1_000 }, (_, index) => responsible(NOON + 50 * index))
+  expect(firsts.filter(({ length }) => length !== 1)).toEqual([])
+  for (const name of names)
+    expect(firsts.filter(([first]) => first === name).length).toBeGreaterThan(150)
+
+  for (const replicas of all) replicas.exclude({ type: 'stopping', worker: 'a' })
+  const rest = Array.from({ length: 100 }, (_, index) =>
+    responsible(NOON + index).filter((name) => name !== 'a'),
+  )
+  expect(rest.filter(({ length }) => length !== 1)).toEqual([])
+})
