@@ -7,6 +7,8 @@ import { benchOptions, USAGE } from './options.ts'
 import type { BenchOptions } from './options.ts'
 import { measureStreams, streamsText } from './phases/streams.ts'
 import type { StreamsResult } from './phases/streams.ts'
+import { PRODUCTION_USAGE, productionOptions } from './production/options.ts'
+import { benchProduction } from './production/production.ts'
 import { reportText } from './report.ts'
 import { measureRound } from './round.ts'
 import type { Round } from './round.ts'
@@ -43,7 +45,12 @@ async function benchStreams(server: TestServer, options: BenchOptions): Promise<
 
 const words = process.argv.slice(2)
 const [command] = words
-if (words.includes('--help')) process.stdout.write(`${USAGE}\n${CONTEST_USAGE}\n${WORKFLOWS_USAGE}`)
+const usages =
+  command === 'production'
+    ? [PRODUCTION_USAGE]
+    : [USAGE, CONTEST_USAGE, WORKFLOWS_USAGE, PRODUCTION_USAGE]
+if (words.includes('--help')) process.stdout.write(usages.join('\n'))
+else if (command === 'production') await benchProduction(productionOptions(words.slice(1)))
 else if (command === 'workflows') await benchWorkflows(workflowOptions(words.slice(1)))
 else if (command === 'peers' || command === 'limit') {
   await contest(contestOptions(command, words.slice(1)))

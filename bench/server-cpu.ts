@@ -25,9 +25,22 @@ function ticksOfChildren(postmaster: number): number {
   let ticks = 0
   for (const pid of readdirSync('/proc')) {
     const stat = /^\d+$/.test(pid) ? statOf(Number(pid)) : undefined
-    if (stat?.parent === postmaster) ticks += stat.ticks
+    if (stat?.parent === postmaster) ticks += exactTicksOf(pid) ?? stat.ticks
   }
   return ticks
+}
+
+/**
+ * The scheduler counts nanoseconds, where the kernel has these statistics. Whole ticks are too coarse
+ * for a short window, in which each of many backends uses less than one.
+ */
+function exactTicksOf(pid: string): number | undefined {
+  try {
+    const nanoseconds = Number.parseInt(readFileSync(`/proc/${pid}/schedstat`, 'utf8'), 10)
+    return nanoseconds > 0 ? nanoseconds / 1e6 / MS_PER_TICK : undefined
+  } catch {
+    return undefined
+  }
 }
 
 interface ProcessStat {

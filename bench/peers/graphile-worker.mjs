@@ -3,17 +3,20 @@ import { Logger, makeWorkerUtils, run } from 'graphile-worker'
 import { inBatches } from './in-batches.mjs'
 
 const BATCH = 1_000
-const logger = new Logger(() => () => {})
+export const logger = new Logger(() => () => {})
 
 // Its performance page: a local queue, completions in batches as soon as one can leave. Its own
 // default of `concurrentJobs` is 1.
-const worker = (concurrency) => ({ concurrentJobs: concurrency, maxPoolSize: concurrency + 2 })
-const best = {
-  ...worker(24),
+export const worker = (concurrency) => ({
+  concurrentJobs: concurrency,
+  maxPoolSize: concurrency + 2,
+})
+export const BATCHING = {
   localQueue: { size: 500, refetchDelay: { durationMs: 10 } },
   completeJobBatchDelay: 0,
   failJobBatchDelay: 0,
 }
+const best = { ...worker(24), ...BATCHING }
 const MODES = {
   best,
   // It never keeps anything.

@@ -6,7 +6,7 @@ const QUEUE = 'noop'
 const BATCH = 5_000
 
 // A full batch is followed by the next at once; half a second is the shortest poll it allows.
-const batches = (batchSize, localConcurrency) => ({
+export const batches = (batchSize, localConcurrency) => ({
   batchSize,
   localConcurrency,
   burstWhenBatchFull: true,

@@ -1,0 +1,86 @@
+// pg-boss as a client of the production cases. Each kind is a queue with its own worker. A keyed kind
+// has the policy `short`, which drops a duplicate instead of replacing the waiting job.
+import { Pool } from 'pg'
+import { PgBoss } from 'pg-boss'
+import { inTransaction } from './in-transaction.mjs'
+import { batches } from './pg-boss.mjs'
+
+// The default of the pool of `pg`.
+export const IDLE_TIMEOUT_MS = 10_000
+const DAY_SECONDS = 86_400
+const BATCH = 20
+
+/** @type {import('../production/session.mjs').Connect} */
+export async function connect(url, { isPolling = false, isProducer = false }) {
+  const boss = new PgBoss({
+    connectionString: url,
+    max: 20,
+    useListenNotify: !isPolling && !isProducer,
+    supervise: !isProducer,
+    schedule: false,
+  })
+  boss.on('error', () => {})
+  boss.on('warning', () => {})
+  await boss.start()
+  let pool
+
+  async function plainTransaction(work) {
+    const client = await pool.connect()
+    await inTransaction(client, work).finally(() => client.release())
+  }
+
+  /** Its options and its handler. */
+  function workerOf({ slots, hasBacklog, isTransactional }, onJob) {
+    // Each slot fetches a batch and runs it in order, which is the closest it has to a prefetch.
+    if (hasBacklog) {
+      const inOrder = async (jobs) => {
+        for (const { data } of jobs) await onJob(data, plainTransaction)
+      }
+      return [batches(BATCH, slots), inOrder]
+    }
+    // Its own transactions span a whole batch, so they are comparable only with batches of one.
+    if (isTransactional) {
+      const alone = ([{ data }], db) =>
+        onJob(data, (work) => work({ query: (text, values) => db.executeSql(text, values) }))
+      return [{ transactional: true }, alone]
+    }
+    const together = (jobs) => Promise.all(jobs.map(({ data }) => onJob(data, plainTransaction)))
+    return [batches(slots, 1), together]
+  }
+
+  return {
+    async install(kinds) {
+      for (const { name, isKeyed } of kinds) {
+        await boss.createQueue(name, { policy: isKeyed ? 'short' : 'standard', notify: !isPolling })
+      }
+    },
+    enqueue: (kind, data) =>
+      boss.send(kind.name, data, {
+        ...(kind.isKeyed ? { singletonKey: data.key } : {}),
+        ...(kind.isDelayed ? { startAfter: DAY_SECONDS } : {}),
+      }),
+    enqueueMany: (kind, list) =>
+      boss.insert(
+        kind.name,
+        list.map((data) => ({ data })),
+      ),
+    async work({ kinds, concurrency, ...options }, onJob) {
+      pool = new Pool({ connectionString: url, max: concurrency })
+      for (const { name, cap = concurrency } of kinds) {
+        await boss.work(name, ...workerOf({ ...options, slots: cap }, onJob))
+      }
+    },
+    async close() {
+      await boss.stop({ graceful: true, timeout: 5_000 })
+      await pool?.end()
+    },
+  }
+}
+
+export const WAITING_ROWS = {
+  'pgboss.job': {
+    id: `lpad(to_hex(i), 32, '0')::uuid`,
+    singleton_key: `'seed-' || i`,
+    start_after: `start_after + i * interval '1 ms'`,
+  },
+}

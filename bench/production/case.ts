@@ -1,0 +1,106 @@
+import type { Bound } from '../contest/goals.ts'
+
+export const SYSTEMS = ['millrace', 'graphile-worker', 'pg-boss'] as const
+export type System = (typeof SYSTEMS)[number]
+
+/** The columns of the tables. Those up to `nodeMs` are per job, except for the connections. */
+export const HEADS = {
+  statements: 'statements',
+  rows: 'rows read',
+  bytes: 'bytes sent',
+  connections: 'peak connections',
+  serverMs: 'server CPU ms',
+  nodeMs: 'Node CPU ms',
+  rate: 'jobs/s',
+  p50: 'p50 ms',
+  p99: 'p99 ms',
+  maxWait: 'max wait ms',
+  busy: 'slots busy %',
+  pages: 'pages',
+  ownPages: 'pages, own connection',
+  workerPeak: 'peak per worker',
+  idleWorker: 'idle worker',
+  idleProducer: 'idle producer',
+  statementRate: 'statements/s',
+  roundTrip: 'real round trip ms',
+  runs: 'runs',
+  tableRows: 'table rows',
+  tableMb: 'tables MB',
+  heapMb: 'heap MB',
+} as const
+export type Figure = keyof typeof HEADS
+
+/** One scenario, and the goals that Millrace has in it. */
+export interface Case {
+  readonly name: string
+  readonly title: string
+  /** The columns before the costs. */
+  readonly figures: readonly Figure[]
+  readonly variants: readonly Variant[]
+  readonly goals: readonly Goal[]
+}
+
+/** One measurement for each contender and round. */
+export interface Variant {
+  readonly name: string
+  /** Its name in tasks/index.mjs. */
+  readonly task: string
+  readonly options: Readonly<Record<string, unknown>>
+  /** A round trip in milliseconds, or PgBouncer in transaction mode. By default the connection is direct. */
+  readonly route?: number | 'pgbouncer'
+  /** The peers lack the feature, or it is only a baseline for Millrace. */
+  readonly isMillraceOnly?: boolean
+  /** Runs in the first round only: it mostly waits, and load on the machine hardly changes its result. */
+  readonly isOnce?: boolean
+  /** Runs beside `--backlog` waiting jobs, in a database that is seeded once for each contender. */
+  readonly isLarge?: boolean
+}
+
+/** The median of a figure: Millrace's, or that of a peer. Null if it was not measured. */
+export type Lookup = (variant: string, figure: Figure, peer?: System) => number | null
+
+export interface Goal {
+  readonly what: string
+  readonly bound: Bound
+  readonly measure: (lookup: Lookup) => number | null
+}
+
+export interface Sample {
+  readonly case: string
+  readonly variant: string
+  readonly contender: string
+  readonly figures: Readonly<Record<string, number | null>>
+}
+
+export const atMost = (value: number): Bound => ({ sign: '≤', value })
+export const atLeast = (value: number): Bound => ({ sign: '≥', value })
+
+export function divide(one: number | null, other: number | null): number | null {
+  return one === null || other === null || other === 0 ? null : one / other
+}
+
+export function absolute(variant: string, figure: Figure, bound: Bound): Goal {
+  return { what: `${variant}: ${HEADS[figure]}`, bound, measure: (at) => at(variant, figure) }
+}
+
+/** A variant against a peer in the same variant, or against another variant of Millrace. */
+export function ratio(
+  [variant, other]: readonly [string, string],
+  figure: Figure,
+  bound: Bound,
+): Goal {
+  const peer = SYSTEMS.find((system) => system === other)
+  return {
+    what: `${variant} ÷ ${other}: ${HEADS[figure]}`,
+    bound,
+    measure(at) {
+      const [own, base] = [
+        at(variant, figure),
+        at(peer === undefined ? other : variant, figure, peer),
+      ]
+      if (figure !== 'rows' || own === null || base === null) return divide(own, base)
+      // An enqueue may read no row at all.
+      return Math.max(own, 1) / Math.max(base, 1)
+    },
+  }
+}

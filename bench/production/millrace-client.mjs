@@ -1,0 +1,55 @@
+// Millrace as a client of the production cases, from any built checkout.
+
+export const IDLE_TIMEOUT_MS = 20_000
+
+/** @type {import('./session.mjs').Connect} */
+export async function connect(url, { build, connections }) {
+  const { defineJob, open, typed } = await import(build)
+  const mill = await open(url, {
+    migrate: 'auto',
+    logger: false,
+    ...(connections === undefined ? {} : { connections }),
+  })
+  const definitions = new Map()
+  function define({ name, queue = 'default', isKeyed = false }) {
+    if (!definitions.has(name)) {
+      const dedup = isKeyed ? { dedup: ({ key }) => key } : {}
+      definitions.set(name, defineJob(name, { input: typed(), queue, ...dedup }))
+    }
+    return definitions.get(name)
+  }
+  return {
+    install: async () => {},
+    enqueue: (kind, data) =>
+      mill.enqueue(define(kind), data, kind.isDelayed ? { delay: '1d' } : undefined),
+    enqueueMany: (kind, list) => mill.enqueueMany(define(kind), list),
+    schedule: (kind, data) =>
+      mill.schedule(data.key, { every: '1d', kind: define(kind), input: data }),
+    async work({ kinds, concurrency }, onJob) {
+      const handler = (data, run) => onJob(data, (work) => run.transaction(work))
+      let worker = mill.worker({ concurrency })
+      for (const kind of kinds) {
+        worker = worker.handle(define(kind), handler, { concurrency: kind.cap })
+      }
+      await worker.start()
+    },
+    close: () => mill.close(),
+  }
+}
+
+const ID = `'00' || lpad(i::text, 24, '0')`
+
+export const WAITING_ROWS = {
+  'millrace.jobs': { id: ID, dedup_key: `'seed-' || i` },
+  'millrace.ready': {
+    job_id: ID,
+    dedup_key: `'seed-' || i`,
+    due_at: `due_at + i * interval '1 ms'`,
+  },
+}
+
+/** Records whose retention is over. */
+export const EXPIRED_ROWS = {
+  'millrace.jobs': { id: ID },
+  'millrace.finished': { job_id: ID, prune_at: `now() - interval '1 day' + i * interval '1 ms'` },
+}

@@ -1,0 +1,78 @@
+import { verdictOn } from '../contest/goals.ts'
+import type { Bound, Verdict } from '../contest/goals.ts'
+import { markdown } from '../contest/tables.ts'
+import { median } from '../report.ts'
+import { HEADS } from './case.ts'
+import type { Case, Figure, Lookup, Sample } from './case.ts'
+import { BEFORE } from './options.ts'
+
+export interface GoalResult {
+  readonly case: string
+  readonly what: string
+  readonly bound: Bound
+  readonly before: number | null
+  readonly measured: number | null
+  readonly verdict: Verdict
+}
+
+const COSTS: readonly Figure[] = [
+  'statements',
+  'rows',
+  'bytes',
+  'connections',
+  'serverMs',
+  'nodeMs',
+]
+
+export function judgeGoals(cases: readonly Case[], samples: readonly Sample[]): GoalResult[] {
+  return cases.flatMap(({ name, goals }) =>
+    goals.map(({ what, bound, measure }) => {
+      const measured = measure(createLookup(samples, name, 'millrace'))
+      const before = measure(createLookup(samples, name, BEFORE))
+      return { case: name, what, bound, before, measured, verdict: verdictOn(bound, measured) }
+    }),
+  )
+}
+
+export function goalsText(results: readonly GoalResult[]): string {
+  const hasBefore = results.some(({ before }) => before !== null)
+  const lines = results.map((result) => [
+    `${result.case}: ${result.what}`,
+    `${result.bound.sign} ${result.bound.value}`,
+    ...(hasBefore ? [cell(result.before)] : []),
+    cell(result.measured),
+    result.verdict,
+  ])
+  const heads = ['', 'goal', ...(hasBefore ? ['before'] : []), 'measured', '']
+  return ['### Goals', '', ...markdown(heads, lines)].join('\n')
+}
+
+/** The medians of one case, as a table in Markdown. */
+export function caseText({ name, title, figures }: Case, samples: readonly Sample[]): string {
+  const columns = name === 'soak' ? figures : [...figures, ...COSTS]
+  const lines = new Map<string, readonly string[]>()
+  for (const { variant, contender } of samples.filter((sample) => sample.case === name)) {
+    const at = createLookup(samples, name, contender)
+    const label = `${variant}, ${contender}`
+    lines.set(label, [label, ...columns.map((figure) => cell(at(variant, figure)))])
+  }
+  const heads = ['', ...columns.map((figure) => HEADS[figure])]
+  return [`### ${name}: ${title}`, '', ...markdown(heads, [...lines.values()])].join('\n')
+}
+
+function createLookup(samples: readonly Sample[], name: string, own: string): Lookup {
+  return (variant, figure, peer) => {
+    const values = samples
+      .filter((each) => each.case === name && each.variant === variant)
+      .filter(({ contender }) => contender === (peer ?? own))
+      .flatMap(({ figures }) => figures[figure] ?? [])
+    return values.length === 0 ? null : median(values)
+  }
+}
+
+function cell(value: number | null): string {
+  if (value === null) return '–'
+  if (value > 0 && value < 0.1) return value.toPrecision(2)
+  if (value < 100 && !Number.isInteger(value)) return value.toFixed(value < 10 ? 2 : 1)
+  return Math.round(value).toLocaleString('en-US').replaceAll(',', ' ')
+}

@@ -1,0 +1,59 @@
+import { subscribe, unsubscribe } from 'node:diagnostics_channel'
+import { Socket } from 'node:net'
+import { Client } from 'pg'
+import { startPgBouncer } from '../../test/support/pgbouncer.ts'
+import { proxyTo } from '../../test/support/proxy.ts'
+import { median } from '../report.ts'
+import type { Variant } from './case.ts'
+
+/** How the clients of a measurement reach the server. */
+export interface Route extends AsyncDisposable {
+  readonly url: string
+  /** Measured through the idle proxy. Timers fire late, so it is longer than the nominal one. */
+  readonly roundTripMs: number | null
+}
+
+const SOCKET_CHANNELS = ['net.client.socket', 'net.server.socket']
+
+export async function openRoute(url: string, route: Variant['route']): Promise<Route> {
+  if (route === undefined) return { url, roundTripMs: null, [Symbol.asyncDispose]: async () => {} }
+  if (route === 'pgbouncer') {
+    const pooler = await startPgBouncer(url, { mode: 'transaction' })
+    return {
+      url: pooler.url,
+      roundTripMs: null,
+      [Symbol.asyncDispose]: pooler[Symbol.asyncDispose],
+    }
+  }
+  for (const channel of SOCKET_CHANNELS) subscribe(channel, disableNagle)
+  const proxy = await proxyTo(url)
+  proxy.delay(route / 2)
+  return {
+    url: proxy.url,
+    roundTripMs: await measureRoundTrip(proxy.url),
+    async [Symbol.asyncDispose]() {
+      for (const channel of SOCKET_CHANNELS) unsubscribe(channel, disableNagle)
+      await proxy.close()
+    },
+  }
+}
+
+// Otherwise the proxy holds a second small write until the first is acknowledged, for up to 40 ms.
+function disableNagle(message: unknown): void {
+  const hasSocket = typeof message === 'object' && message !== null && 'socket' in message
+  if (hasSocket && message.socket instanceof Socket) message.socket.setNoDelay(true)
+}
+
+async function measureRoundTrip(url: string): Promise<number> {
+  const client = new Client({ connectionString: url })
+  client.on('error', () => {})
+  await client.connect()
+  const times: number[] = []
+  while (times.length < 9) {
+    const start = performance.now()
+    await client.query('select')
+    times.push(performance.now() - start)
+  }
+  await client.end()
+  return median(times)
+}

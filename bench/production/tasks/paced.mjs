@@ -1,0 +1,74 @@
+import { setTimeout as pause } from 'node:timers/promises'
+import { waitsInSlices } from '../../contest/waits.mjs'
+import { now, range, until } from '../load.mjs'
+import { PLAIN, seedWaiting, WAITING } from './kinds.mjs'
+
+const CONCURRENCY = 10
+const CAP = 5
+const TIMEOUT_MS = 60_000
+// Enough calls for the server to settle on its plans.
+const WARM_UP = { count: 30, everyMs: 15 }
+
+/** Jobs at a fixed rate from a producer in another process, for workers that are mostly idle. */
+export async function paced(session, options, measured) {
+  const { workers = 1, queues = 1, caps = 0, waiting, count, everyMs, warmUp = WARM_UP } = options
+  const kinds = range(options.kinds ?? 1, (number) => ({
+    name: `kind-${number}`,
+    queue: number % queues === 0 ? 'default' : `queue-${number % queues}`,
+    cap: number < caps ? CAP : undefined,
+  }))
+  const handled = waiting === undefined ? kinds : [...kinds, WAITING]
+  const producer = session.startRemote()
+  await session.prepare(handled, (client) => seedWaiting(session, client, waiting ?? 0))
+  const fleet = await startFleet(session, { workers, kinds: handled })
+  await fleet.run(producer, { kinds, ...warmUp, isWarmUp: true })
+  await pause(2 * everyMs)
+  return session.measure({ measured, count: fleet.count, producer }, async () => {
+    await fleet.run(producer, { kinds, count, everyMs })
+    return { p50: fleet.waits.at(0.5), p99: fleet.waits.at(0.99) }
+  })
+}
+
+/** One worker beside others whose process has stopped while they were idle. Their connections stay open. */
+export async function frozen(session, { workers, count, everyMs }, measured) {
+  const kinds = [PLAIN]
+  const [producer, others] = [session.startRemote(), session.startRemote()]
+  await session.prepare(kinds)
+  for (let number = 0; number < workers; number += 1) {
+    await others.request('work', { kinds, concurrency: CONCURRENCY })
+  }
+  await producer.request('produce', { kinds, ...WARM_UP, isWarmUp: true })
+  await pause(everyMs)
+  const fleet = await startFleet(session, { workers: 1, kinds })
+  await pause(everyMs)
+  others.freeze()
+  return session.measure({ measured, count: fleet.count, producer }, async () => {
+    await fleet.run(producer, { kinds, count, everyMs })
+    return { maxWait: fleet.waits.at(1) }
+  })
+}
+
+/** Workers in this process, each with its own client. */
+async function startFleet(session, { workers, kinds }) {
+  const waits = waitsInSlices(1)
+  let started = 0
+  function onJob({ at, isWarmUp }) {
+    if (!isWarmUp) waits.add(now() - at, 0)
+    started += 1
+  }
+  await Promise.all(
+    range(workers, async () => {
+      await (await session.connect()).work({ kinds, concurrency: CONCURRENCY }, onJob)
+    }),
+  )
+  return {
+    waits,
+    count: () => started,
+    async run(producer, load) {
+      const total = started + load.count
+      await producer.request('produce', load)
+      if (await until(() => started >= total, TIMEOUT_MS)) return
+      throw new Error(`${total - started} of ${load.count} jobs did not start`)
+    },
+  }
+}

@@ -1,0 +1,49 @@
+import { expect, test } from 'vitest'
+import type { Sample } from '../../bench/production/case.ts'
+import { productionOptions } from '../../bench/production/options.ts'
+import { caseText, judgeGoals } from '../../bench/production/report.ts'
+import { splitSlices } from '../../bench/production/soak.ts'
+
+const casesOf = (only: string) => productionOptions(['--only', only]).cases
+
+function transaction(contender: string, rate: number): Sample {
+  return { case: 'transaction', variant: '10 slots', contender, figures: { rate } }
+}
+
+test('the default run leaves out the soak', () => {
+  expect(productionOptions([]).cases.map(({ name }) => name)).not.toContain('soak')
+})
+
+test('a checkout without a build is refused with the cure', () => {
+  expect(() => productionOptions(['--before', 'docs'])).toThrow('run npm run build there')
+})
+
+test('a goal compares the median of each build with that of the peer', () => {
+  const samples = [
+    ...[100, 600, 9_000].map((rate) => transaction('millrace', rate)),
+    transaction('millrace before', 200),
+    transaction('graphile-worker', 400),
+  ]
+  expect(judgeGoals(casesOf('transaction'), samples)).toMatchObject([
+    { before: 0.5, measured: 1.5, verdict: 'met' },
+  ])
+})
+
+test('a goal is not measured without its peer, and a missing figure is a dash', () => {
+  const cases = casesOf('transaction')
+  const samples = [transaction('millrace', 600)]
+  expect(judgeGoals(cases, samples)).toMatchObject([{ verdict: 'not measured' }])
+  expect(cases.map((each) => caseText(each, samples)).join('')).toMatch(/600 \| +– \|/)
+})
+
+test('a soak is flat if only its first third grows', () => {
+  const entries = [1, 2, 3, 4, 5, 6, 7, 8, 9].flatMap((slice) => [
+    [`${slice}:tableRows`, Math.min(slice, 4)] as const,
+    [`${slice}:heapMb`, slice] as const,
+  ])
+  const figures = Object.fromEntries(entries)
+  const samples = splitSlices({ case: 'soak', variant: 'slice', contender: 'millrace', figures })
+  const goals = judgeGoals(casesOf('soak'), samples)
+  expect(goals.find(({ what }) => what.endsWith('table rows'))?.verdict).toBe('met')
+  expect(goals.find(({ what }) => what.endsWith('heap MB'))?.verdict).toBe('NOT MET')
+})
