@@ -62,6 +62,23 @@ export const NOW = '(select $now::text::timestamptz)'
 export const WORKED =
   '(extract(epoch from clock_timestamp() - statement_timestamp()) * 1000)::float8'
 
+/**
+ * `$most` for the `limit` of a scan in index order. If the planner knows the limit and expects few more rows than that,
+ * it reads and sorts all of them, unless the plan settings forbid it. It cannot see the value of a subquery, and plans
+ * to stop early.
+ */
+export const OPAQUE_LIMIT = '(select $most::int)'
+
+/**
+ * The first `$most` rows of an ordered query, for statements that run subqueries for each row. With `OPAQUE_LIMIT` alone
+ * their estimated cost grows with the table. Behind a pooler JIT is on, and would then compile them for each call.
+ */
+export const firstRows = (ordered: string): string => `select * from (
+    ${ordered.trim()}
+    limit ${OPAQUE_LIMIT}
+  ) first_rows
+  limit $most::int`
+
 /** The largest value of an `integer` column: run numbers, failures, counts. */
 export const LARGEST_INTEGER = 2_147_483_647
 

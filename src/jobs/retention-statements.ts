@@ -1,6 +1,7 @@
-import { statement } from '../database/statement.ts'
+import { firstRows, statement } from '../database/statement.ts'
 import type { Statement } from '../database/statement.ts'
 import { DEFAULT_POLICY } from './define/policy.ts'
+import { ANY_OPEN_CHILD, hasOpenChild } from './workflow/open-children.ts'
 
 /**
  * When to delete the record of a job that ends now in this state: after the time that the job was given, else the default;
@@ -32,7 +33,10 @@ const KEPT_MS = {
   dead: DEFAULT_POLICY.keep.dead ?? 0,
 }
 
-/** Deletes the steps, signals and links to children of the jobs in `ids.a`. */
+/**
+ * Deletes the steps, signals and links to children of the jobs in `ids.a`. The range excludes no row. It makes the planner
+ * expect few children, also if one workflow has nearly all of them.
+ */
 export const WORKFLOW_ROWS = `
 stepped as (
   delete from millrace.steps
@@ -45,6 +49,7 @@ signalled as (
 called as (
   delete from millrace.children
   where parent_id = any ((select a from ids)::text[])
+    and parent_id between (select min(id collate "C") from ids, unnest(a) id) and (select max(id collate "C") from ids, unnest(a) id)
 )`
 
 /**
@@ -52,10 +57,10 @@ called as (
  * subquery runs once, and spares the others where there are no workflows.
  */
 export const isUnneeded = (id: string): string => `(
-      (select true from millrace.children where outcome is null limit 1) is null
+      not ${ANY_OPEN_CHILD}
       or (
         (select c.outcome is null from millrace.children c where c.child_id = ${id}) is not true
-        and (select true from millrace.children c where c.parent_id = ${id} and c.outcome is null limit 1) is null
+        and not ${hasOpenChild(id)}
       )
     )`
 
@@ -93,13 +98,13 @@ export const pruneJobs: Statement<{ most: number }, { pruned: number }> = statem
   'prune_jobs',
   `
 with due as materialized (
-  select ctid as tid
-  from millrace.finished f
-  where prune_at < $now::text::timestamptz
-    and ${isUnneeded('f.job_id')}
-  order by prune_at
-  limit $most::int
-  for update skip locked
+  ${firstRows(`
+    select ctid as tid
+    from millrace.finished f
+    where prune_at < $now::text::timestamptz
+      and ${isUnneeded('f.job_id')}
+    order by prune_at
+    for update skip locked`)}
 ),
 gone as (
   delete from millrace.finished

@@ -1,6 +1,6 @@
 import { checkOptions } from '../core/names.ts'
 import { saidText } from '../core/said-text.ts'
-import { statement } from '../database/statement.ts'
+import { OPAQUE_LIMIT, statement } from '../database/statement.ts'
 import type { Statement } from '../database/statement.ts'
 
 /** For the record of a change by hand: see `mill.decisions`. */
@@ -103,7 +103,7 @@ with old as materialized (
       select true from millrace.queues q where q.queue = d.name and q.paused_at = d.at
     )) is not true
   order by d.at
-  limit $most::int
+  limit ${OPAQUE_LIMIT}
   for update skip locked
 ),
 gone as (

@@ -1,7 +1,7 @@
 import { HINTS_FIT } from '../database/notifier/notification-queue.ts'
 import { decided } from '../journal/decisions.ts'
 import type { DecisionParams } from '../journal/decisions.ts'
-import { statement } from '../database/statement.ts'
+import { OPAQUE_LIMIT, statement } from '../database/statement.ts'
 import type { Statement } from '../database/statement.ts'
 
 // Takes the lock from its holder. The holder learns of it by the notification, or at its next
@@ -71,7 +71,7 @@ with due as materialized (
   from millrace.locks
   where expires_at < $now::text::timestamptz - interval '1 day'
   order by expires_at
-  limit $most::int
+  limit ${OPAQUE_LIMIT}
   for update skip locked
 ),
 gone as (
@@ -92,7 +92,7 @@ with due as materialized (
   from millrace.lock_waiters
   where seen_at < $now::text::timestamptz - interval '1 day'
   order by seen_at
-  limit $most::int
+  limit ${OPAQUE_LIMIT}
   for update skip locked
 ),
 gone as (

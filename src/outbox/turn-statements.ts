@@ -1,4 +1,4 @@
-import { statement } from '../database/statement.ts'
+import { firstRows, statement } from '../database/statement.ts'
 import type { Statement } from '../database/statement.ts'
 import { hintsOf } from '../jobs/enqueue/enqueue-statements.ts'
 
@@ -265,11 +265,11 @@ export const endedHeads: Statement<
   'ended_heads',
   `
 with slice as materialized (
-  select h.kind, h.key, h.job_id
-  from millrace.outbox_heads h
-  where (h.kind, h.key) > ($after_kind::text, $after_key::text)
-  order by h.kind, h.key
-  limit $most::int
+  ${firstRows(`
+    select h.kind, h.key, h.job_id
+    from millrace.outbox_heads h
+    where (h.kind, h.key) > ($after_kind::text, $after_key::text)
+    order by h.kind, h.key`)}
 ),
 latest as (
   select kind, key from slice order by kind desc, key desc limit 1

@@ -1,7 +1,7 @@
 import { HINTS_FIT } from '../database/notifier/notification-queue.ts'
 import { decided } from '../journal/decisions.ts'
 import type { DecisionParams } from '../journal/decisions.ts'
-import { statement } from '../database/statement.ts'
+import { OPAQUE_LIMIT, statement } from '../database/statement.ts'
 import type { Statement } from '../database/statement.ts'
 
 /** The row of a schedule. Times are in milliseconds since the Unix epoch. */
@@ -77,7 +77,7 @@ where s.paused_at is null
   and (s.merge is distinct from 'function' or s.kind = any ($kinds::text::text[]))
   and (s.dedup_key is null or not $are_plain::bool)
 order by s.next_fire_at
-limit $most::int`,
+limit ${OPAQUE_LIMIT}`,
 )
 
 export type RegisterParams = {

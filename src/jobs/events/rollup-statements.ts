@@ -1,5 +1,5 @@
 import { BUCKET_COUNT } from '../../core/duration-buckets.ts'
-import { statement } from '../../database/statement.ts'
+import { OPAQUE_LIMIT, statement } from '../../database/statement.ts'
 import type { Statement } from '../../database/statement.ts'
 
 const SUMMED = ['enqueued', 'completed', 'failed', 'dead', 'lost', 'run_ms', 'wait_ms'] as const
@@ -60,7 +60,7 @@ closed as materialized (
   where at < $before::text::timestamptz
     and (select is_mine from turn)
   order by at
-  limit $most::int
+  limit ${OPAQUE_LIMIT}
   for update skip locked
 ),
 gone as (
@@ -115,7 +115,7 @@ with old as materialized (
   from millrace.${table}
   where at < $before::text::timestamptz
   order by at
-  limit $most::int
+  limit ${OPAQUE_LIMIT}
   for update skip locked
 ),
 gone as (

@@ -1,7 +1,8 @@
-import { NOW, statement } from '../../database/statement.ts'
+import { firstRows, NOW, statement } from '../../database/statement.ts'
 import type { Statement } from '../../database/statement.ts'
 import { CANCELLED, cancelling } from '../change/cancel-statements.ts'
 import type { CancelledRow } from '../change/cancel-statements.ts'
+import { hasOpenChild } from './open-children.ts'
 import { announced, isLive } from './signal-statements.ts'
 import { WORKFLOW_ROWS } from '../retention-statements.ts'
 
@@ -22,7 +23,7 @@ select
     where (select c.outcome is null from millrace.children c where c.child_id = x.id)
   ) as children,
   string_agg(x.id, ',') filter (
-    where (select true from millrace.children c where c.parent_id = x.id and c.outcome is null limit 1)
+    where ${hasOpenChild('x.id')}
   ) as parents
 from unnest($ids::text::text[]) x (id)`,
 )
@@ -42,11 +43,11 @@ export const scanChildren: Statement<
   'scan_children',
   `
 with links as materialized (
-  select child_id, parent_id, name, position
-  from millrace.children
-  where outcome is null and (parent_id, name, position) > ($parent_id::text, $name::text, $position::int)
-  order by parent_id, name, position
-  limit $most::int
+  ${firstRows(`
+    select child_id, parent_id, name, position
+    from millrace.children
+    where outcome is null and (parent_id, name, position) > ($parent_id::text, $name::text, $position::int)
+    order by parent_id, name, position`)}
 )
 select
   (select string_agg(c.child_id, ',') from links c where not ${isLive('c.child_id')}) as children,
@@ -159,19 +160,19 @@ export const pruneLeftovers: Statement<
   'prune_leftovers',
   `
 with of_steps as materialized (
-  select job_id from millrace.steps where job_id > $after::text order by job_id limit $most::int
+  ${firstRows('select job_id from millrace.steps where job_id > $after::text order by job_id')}
 ),
 of_signals as materialized (
-  select job_id from millrace.signals where job_id > $after::text order by job_id limit $most::int
+  ${firstRows('select job_id from millrace.signals where job_id > $after::text order by job_id')}
 ),
 owners as materialized (
   select job_id from of_steps union select job_id from of_signals
 ),
 ids as materialized (
-  select coalesce(array_agg(o.job_id), '{}') as a
-  from owners o
-  where (select true from millrace.jobs j where j.id = o.job_id limit 1) is null
-    and (select true from millrace.children c where c.parent_id = o.job_id and c.outcome is null limit 1) is null
+  select coalesce(array_agg(owners.job_id), '{}') as a
+  from owners
+  where (select true from millrace.jobs j where j.id = owners.job_id limit 1) is null
+    and not ${hasOpenChild('owners.job_id')}
 ),
 ${WORKFLOW_ROWS}
 select

@@ -2,6 +2,7 @@ import { HINTS_FIT } from '../../database/notifier/notification-queue.ts'
 import { NOW, statement } from '../../database/statement.ts'
 import type { Statement } from '../../database/statement.ts'
 import { hintsOf } from '../enqueue/enqueue-statements.ts'
+import { ANY_OPEN_CHILD, callHasOpenChild, hasOpenChild } from './open-children.ts'
 
 /** Whether the job is pending or running, in the snapshot of the statement. */
 export const isLive = (id: string): string => `coalesce(
@@ -94,9 +95,7 @@ select sent::int4 as sent from announced`,
 )
 
 /** Whether the signal `s` is that of a call which still has open children. */
-export const IS_EARLY = `s.is_of_child and (
-      select true from millrace.children c where c.parent_id = s.job_id and c.name = s.name and c.outcome is null limit 1
-    ) is true`
+export const IS_EARLY: string = `s.is_of_child and ${callHasOpenChild('s')}`
 
 export const MOST_SIGNALS = 500
 
@@ -147,7 +146,7 @@ suspended as materialized (
   select
     r.ctid as tid, r.job_id,
     r.job_id not in (select job_id from arrived where not is_of_child)
-      and (select true from millrace.children c where c.parent_id = r.job_id and c.outcome is null limit 1) is true as gathers
+      and ${hasOpenChild('r.job_id')} as gathers
   from millrace.ready r
   where r.job_id = any (array(select job_id from arrived where is_suspended and not is_over and not is_early)) and r.reason = 'suspend'
   for update skip locked
@@ -187,6 +186,6 @@ select
   (select count(*) from woken where (select sent from hints) is not null)::int4 as woken,
   (count(*) - (select count(*) from done))::int4 as kept,
   (json_agg(json_build_array(job_id, name, id::text)) filter (where worker = $worker::text and not is_over and not is_early))::text as for_runs,
-  (select true from millrace.children where outcome is null limit 1) is true as has_children
+  ${ANY_OPEN_CHILD} as has_children
 from arrived`,
 )

@@ -1,4 +1,4 @@
-import { NOW, statement } from '../../database/statement.ts'
+import { NOW, OPAQUE_LIMIT, statement } from '../../database/statement.ts'
 import type { Statement } from '../../database/statement.ts'
 
 export interface HeldRow {
@@ -86,7 +86,7 @@ from (
   where lease_ends_at >= $mark::text::timestamptz
     and lease_ends_at < $until::text::timestamptz
   order by lease_ends_at
-  limit $most::int
+  limit ${OPAQUE_LIMIT}
 ) l
 left join lateral (select options from millrace.jobs j where j.id = l.job_id limit 1) j on true
 order by l.lease_ends_at`,
@@ -109,7 +109,7 @@ export interface LostRow {
 // All jobs that were lost with a worker. Its leases end at different times, and other workers may have
 // recovered some of them. The journal has no index by worker, so those are searched among its newest
 // entries. Which entry of a job came first is told by the ids of the entries, because run numbers may start
-// again.
+// again. The limit is a subquery for the same reason as `OPAQUE_LIMIT`.
 export const lostTogether: Statement<{ workers: string }, LostRow> = statement(
   'lost_together',
   `
@@ -126,7 +126,7 @@ recovered as materialized (
     select id, worker, job_id, run, outcome, at
     from millrace.journal
     order by id desc
-    limit 10000
+    limit (select 10000)
   ) e
   where e.outcome = 'stale-recovered' and e.worker = any ($workers::text::text[])
 )

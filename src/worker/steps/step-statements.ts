@@ -1,6 +1,7 @@
 import { statement } from '../../database/statement.ts'
 import type { Statement } from '../../database/statement.ts'
 import { hintsOf, insertJobs, NEW_JOB_COLUMNS } from '../../jobs/enqueue/enqueue-statements.ts'
+import { callHasOpenChild } from '../../jobs/workflow/open-children.ts'
 import { announced } from '../../jobs/workflow/signal-statements.ts'
 
 export type StepType = 'step' | 'sleep' | 'signal' | 'call' | 'call-many'
@@ -32,6 +33,9 @@ export interface ReadStepRow extends StepRow {
 
 const epoch = (column: string): string => `(extract(epoch from ${column}) * 1000)::float8`
 
+// For a range the planner expects few children. For `=` it expects the whole table if one call has nearly all of them.
+const IS_OF_CALL = 'c.parent_id = s.job_id and c.name between s.name and s.name'
+
 // The logs of the jobs in $ids: whole for those that are in $whole too, else only the waits.
 export const readSteps: Statement<{ ids: string; whole: string }, ReadStepRow> = statement(
   'read_steps',
@@ -55,7 +59,7 @@ left join lateral (
     case when c.outcome = 'completed' then c.value else json_build_object('id', c.child_id, 'state', c.outcome, 'error', c.value) end
   from millrace.children c
   where s.outcome = 'waiting' and s.type = 'call' and not s.is_starting
-    and c.parent_id = s.job_id and c.name = s.name and c.outcome is not null
+    and ${IS_OF_CALL} and c.outcome is not null
   union all
   (select 'completed', n.at, n.counts
   from (
@@ -65,11 +69,11 @@ left join lateral (
       'cancelled', count(*) filter (where c.outcome = 'cancelled')
     ) as counts
     from millrace.children c
-    where c.parent_id = s.job_id and c.name = s.name
+    where ${IS_OF_CALL}
     offset 0
   ) n
   where s.outcome = 'waiting' and s.type = 'call-many' and not s.is_starting
-    and (select true from millrace.children o where o.parent_id = s.job_id and o.name = s.name and o.outcome is null limit 1) is null
+    and not ${callHasOpenChild('s')}
   offset 0)
 ) a on true
 where s.job_id = any ($ids::text[]) and (s.outcome = 'waiting' or s.job_id in (select unnest($whole::text[])))`,
