@@ -1,14 +1,17 @@
 import { readdirSync, readFileSync } from 'node:fs'
-import { join } from 'node:path'
+import { join, sep } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import type { Statement } from '../../src/database/statement.ts'
 
 const source = fileURLToPath(new URL('../../src/', import.meta.url))
 
-/** Every statement that a file of `src` exports. They are read from the files, so there is no list to maintain. */
-export async function allStatements(): Promise<readonly Statement[]> {
+/**
+ * Every statement that a file of `src` exports, or only those of the paths in it that match `within`. They are read
+ * from the files, so there is no list to maintain.
+ */
+export async function allStatements(within: RegExp = /^/): Promise<readonly Statement[]> {
   const paths = readdirSync(source, { recursive: true, encoding: 'utf8' })
-    .filter((path) => path.endsWith('.ts'))
+    .filter((path) => path.endsWith('.ts') && within.test(path.replaceAll(sep, '/')))
     .map((path) => join(source, path))
     // Other modules, such as the command line, do something when they are imported.
     .filter((path) => /export const \w+: Statement</.test(readFileSync(path, 'utf8')))

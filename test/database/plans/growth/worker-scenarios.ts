@@ -1,0 +1,169 @@
+import { defineJob, typed } from '../../../../src/index.ts'
+import { z } from 'zod'
+import { gate } from '../../../support/gate.ts'
+import type { Scenarios } from './scenario.ts'
+
+const input = typed<number>()
+const key = (number: number): string => `key ${number}`
+
+const plain = defineJob('plain', { input })
+const keyed = defineJob('keyed', { input, dedup: key })
+const capped = defineJob('capped', { input, result: typed<number>() })
+const bulk = defineJob('bulk', { input, queue: 'bulk' })
+
+const BATCH = Array.from({ length: 20 }, (_each, index) => index)
+// Too long for the response of a claim, even if it is compressed.
+const LONG_TEXT = 'x'.repeat(250_000)
+const NEW_LEASES = /insert into millrace\.leases/
+const ENDED_LEASES = /delete from millrace\.leases/
+
+function nothing(): void {}
+
+export const WORKER_SCENARIOS: Scenarios = {
+  async 'a worker with a capped kind and several queues'({ mill, drained, pass }) {
+    const queues = ['default', 'mail']
+    for (const queue of queues) {
+      await mill.enqueueMany(plain, [1, 2, 3], (number) => ({
+        queue,
+        priority: number > 1 ? 5 : 7,
+      }))
+      await mill.enqueueMany(capped, [1, 2, 3], { queue })
+    }
+    await mill.enqueue(keyed, 1, { delay: '2s' })
+    await mill
+      .worker({ queues, concurrency: 4 })
+      .handle(plain, nothing)
+      .handle(keyed, nothing)
+      .handle(capped, (number) => number, { concurrency: 2 })
+      .start()
+    await drained()
+    await pass(30_000)
+  },
+
+  async 'a worker behind a backlog'({ mill, until, pass, drained }) {
+    using running = gate()
+    await mill.enqueueMany(bulk, BATCH)
+    await mill
+      .worker({ queues: ['bulk'], concurrency: 5 })
+      .handle(bulk, () => running.enter('bulk'))
+      .start()
+    await until(() => running.now === 5)
+    await pass(5_000)
+    running.open()
+    await drained()
+  },
+
+  async 'a worker on a pattern of queues'({ mill, drained, pass }) {
+    await mill.enqueue(plain, 1, { queue: 'tenant-1' })
+    await mill.enqueue(capped, 1, { queue: 'tenant-1', delay: '2s' })
+    await mill
+      .worker({ queues: ['tenant-*'] })
+      .handle(plain, nothing)
+      .handle(capped, (number) => number, { concurrency: 1 })
+      .start()
+    await drained()
+    await pass(30_000)
+  },
+
+  async 'jobs that start as they are enqueued'({ mill, recorder, drained }) {
+    await mill.worker({ concurrency: 10 }).handle(plain, nothing).start()
+    await recorder.idle()
+    await mill.enqueue(plain, 1)
+    await drained()
+    await Promise.all([1, 2, 3].map((number) => mill.enqueue(plain, number)))
+    await drained()
+  },
+
+  async 'runs that fail, pause, enqueue and use transactions'({ mill, drained }) {
+    const large = defineJob('large', { input: typed<string>(), carry: 0 })
+    await mill.enqueue(large, LONG_TEXT, { retry: { backoff: { type: 'linear', base: '1s' } } })
+    await mill
+      .worker()
+      .handle(large, async (_input, run) => {
+        run.carry = run.number
+        await run.checkpoint()
+        if (run.number === 1) throw new Error('the first run fails')
+        if (run.number === 2) return run.pause({ for: '1s' })
+        return run.enqueue(plain, 1)
+      })
+      .handle(plain, async (_input, run) => {
+        await run.transaction((tx) => tx.query('select 1'))
+      })
+      .start()
+    await drained()
+  },
+
+  async 'long runs and cancels'({ mill, until, pass, drained }) {
+    using running = gate()
+    const jobs = await mill.enqueueMany(plain, [1, 2, 3], { lease: '3s' })
+    await mill
+      .worker({ concurrency: 3 })
+      .handle(plain, async (_input, run) => {
+        run.progress(1, 2)
+        await running.enter(run.id)
+      })
+      .start()
+    await until(() => running.now === 3)
+    await pass(1_000)
+    await mill.jobs.cancel(jobs.slice(0, 1).map(({ id }) => id))
+    await mill.jobs.cancel(
+      jobs.slice(1, 2).map(({ id }) => id),
+      { force: true },
+    )
+    for (let second = 0; second < 3; second += 1) await pass(1_000)
+    running.open()
+    await drained()
+  },
+
+  async 'a stalled worker that loses a lease'({ mill, clock, until, application, drained }) {
+    using running = gate()
+    await mill.enqueue(plain, 1, { lease: '3s' })
+    await mill
+      .worker()
+      .handle(plain, () => running.enter('plain'))
+      .start()
+    await until(() => running.now === 1)
+    await application.query(`update millrace.leases set worker = 'another worker'`)
+    clock.leap(20_000)
+    await until(() => running.names.length > 0)
+    running.open()
+    await drained()
+  },
+
+  async 'claims and settlements whose response is lost'({ mill, recorder, until, drained }) {
+    using running = gate()
+    await mill.enqueue(plain, 1)
+    recorder.loseResponse(NEW_LEASES)
+    await mill
+      .worker()
+      .handle(plain, () => running.enter('plain'))
+      .start()
+    await until(() => running.now === 1)
+    recorder.loseResponse(ENDED_LEASES)
+    running.open()
+    await drained()
+  },
+
+  async 'manual claims, recovery, expiry and retention'({ mill, pass, drained }) {
+    await mill.enqueueMany(plain, [1, 2], { keep: { completed: '1m' } })
+    await mill.enqueue(keyed, 1, { expires: '1s' })
+    const [handle] = await mill.claim({ kinds: [plain], limit: 2, lease: '2s', strict: true })
+    await handle?.heartbeat('2s')
+    await handle?.complete()
+    await pass(120_000)
+    await mill.worker().handle(plain, nothing).start()
+    await drained()
+  },
+
+  async 'jobs that a release cannot read'({ mill, until, pass, drained }) {
+    const refusing = defineJob('plain', { input: z.string() })
+    const { id } = await mill.enqueue(plain, 1)
+    const old = mill.worker().handle(refusing, nothing)
+    await old.start()
+    await until(async () => (await mill.jobs.get(id))?.run === 2)
+    await old.stop()
+    await mill.worker().handle(plain, nothing).start()
+    await pass(1_000)
+    await drained()
+  },
+}

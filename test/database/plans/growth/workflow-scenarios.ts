@@ -1,0 +1,70 @@
+import { z } from 'zod'
+import { defineJob, typed } from '../../../../src/index.ts'
+import { gate } from '../../../support/gate.ts'
+import type { Scenarios } from './scenario.ts'
+
+const plain = defineJob('plain', { input: typed<number>() })
+
+const flow = defineJob('flow', {
+  input: typed<number>(),
+  dedup: (number) => `key ${number}`,
+  signals: { approved: z.string() },
+  retry: { failures: 1 },
+})
+
+export const WORKFLOW_SCENARIOS: Scenarios = {
+  async 'steps, signals and children'({ mill, pass, drained }) {
+    const { id } = await mill.enqueue(flow, 1)
+    await mill
+      .worker({ concurrency: 5 })
+      .handle(plain, () => {})
+      .handle(flow, async (_input, run) => {
+        await Promise.all(['a', 'b', 'c'].map((name) => run.step(name, () => 1)))
+        await run.transaction('write', async () => 1)
+        await run.waitFor('approved', { timeout: '5s' }).catch(() => 'too late')
+        await run.callMany(plain, [1, 2, 3])
+      })
+      .start()
+    await pass(1_000)
+    // The key of a workflow that has begun is looked up by other statements.
+    await mill.enqueue(flow, 1)
+    await mill.signal(flow, id, 'approved', 'yes')
+    await drained()
+  },
+
+  async 'a cancelled and retried parent'({ mill, pass, drained }) {
+    const { id } = await mill.enqueue(flow, 1)
+    await mill
+      .worker()
+      .handle(flow, async (_input, run) => {
+        await run.callMany(plain, [1, 2, 3])
+      })
+      .start()
+    await pass(1_000)
+    await pass(5_000)
+    await mill.jobs.cancel(id)
+    await drained()
+    await mill.jobs.retry(id)
+    await pass(1_000)
+    await mill.jobs.cancel(id)
+    await drained()
+  },
+
+  async 'a handler that goes on late, and an invalid signal'({ mill, pass, drained }) {
+    using slow = gate()
+    const lenient = defineJob('flow', { signals: { approved: typed<number>() } })
+    const { id } = await mill.enqueue(flow, 1)
+    await mill
+      .worker()
+      .handle(flow, async (_input, run) => {
+        const late = slow.enter('outside of steps').then(() => run.step('late', () => 1))
+        await Promise.all([run.waitFor('approved'), late])
+      })
+      .start()
+    await pass(1_000)
+    slow.open()
+    await pass(1_000)
+    await mill.signal(lenient, id, 'approved', 1)
+    await drained()
+  },
+}
