@@ -1,4 +1,4 @@
-import { statement } from '../../database/statement.ts'
+import { OPAQUE_LIMIT, statement } from '../../database/statement.ts'
 import type { Statement } from '../../database/statement.ts'
 import { DUE, KEYED } from './place-statements.ts'
 import { hintsOf } from '../enqueue/enqueue-statements.ts'
@@ -43,7 +43,8 @@ export interface ThrottleRow {
 // call has just taken a new one, no id is returned, and the next try sees the new window. A
 // repeated id takes no window and returns its own job. Windows are compared with the time of the
 // call, not with the current time: so the second of two jobs in one call never finds the window of
-// the first over. `is true` keeps the planner from the index on `until`, which cannot find a key.
+// the first over. `is true` keeps the planner from the index on `until`, which cannot find a key. The
+// waiting job is found by its key, because a plan from when `ready` was empty may search an id in any index.
 export const throttleAsk: Statement<
   { asks: string; asked_at: string; hint_until: string },
   ThrottleRow
@@ -62,7 +63,11 @@ held as materialized (
     coalesce(
       (select f.state <> 'completed' from millrace.finished f where f.job_id = t.job_id),
       (select l.cancel_requested_at is not null from millrace.leases l where l.job_id = t.job_id),
-      (select r.expires_at <= $now::text::timestamptz from millrace.ready r where r.job_id = t.job_id),
+      (
+        select r.expires_at <= $now::text::timestamptz
+        from millrace.ready r
+        where r.kind = x.kind and r.dedup_key = x.dedup_key and r.sibling in ('', t.job_id) and (r.job_id = t.job_id) is true
+      ),
       false
     ) as is_void
   from x
@@ -123,7 +128,7 @@ with due as materialized (
   from millrace.throttles
   where until < $now::text::timestamptz - interval '1 minute'
   order by until
-  limit $most::int
+  limit ${OPAQUE_LIMIT}
   for update skip locked
 ),
 gone as (

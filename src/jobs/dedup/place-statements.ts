@@ -33,18 +33,18 @@ x as materialized (
 const EXPIRED = `
 expired as (
   delete from millrace.ready
-  where job_id = any (array(
-      select r.job_id
+  where ctid = any (array(
+      select r.tid
       from x
       cross join lateral (
-        select r.job_id
+        select r.ctid as tid
         from millrace.ready r
         where r.kind = x.kind and r.dedup_key = x.dedup_key and r.sibling = ''
           and (r.expires_at <= $now::text::timestamptz) is true
         limit 1
+        for update
       ) r
     ))
-    and (expires_at <= $now::text::timestamptz) is true
   returning job_id, kind, queue, run, failures
 ),
 swept as (

@@ -32,7 +32,7 @@ changed as (
 ${hintsOf('changed')}
 select
   (select count(*) from changed)::int4 as released,
-  coalesce((select true from millrace.ready where reason = 'rerun' limit 1), false) as waiting
+  coalesce((select true from millrace.ready where reason = 'rerun' order by kind, dedup_key limit 1), false) as waiting
 from hints`
 
 // With `rerun`, a job waits until no job with its key is running. The worker that has settled the

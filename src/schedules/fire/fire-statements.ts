@@ -95,7 +95,7 @@ moved as (
     ),
     revision = case when x.is_manual then s.revision + 1 else s.revision end
   from due x
-  where s.schedule = x.schedule and ${GUARD}
+  where s.schedule = any (array(select schedule from due)) and s.schedule = x.schedule and ${GUARD}
   returning s.schedule, s.kind, s.queue, s.payload, s.options, s.priority, s.lease_ms, s.expires_after_ms
 ),
 body as (
@@ -163,7 +163,7 @@ moved as (
     next_fire_at = case when x.is_manual then s.next_fire_at else x.next end,
     revision = case when x.is_manual then s.revision + 1 else s.revision end
   from due x
-  where s.schedule = x.schedule and ${GUARD}
+  where s.schedule = any (array(select schedule from due)) and s.schedule = x.schedule and ${GUARD}
   returning
     s.schedule, s.kind, s.queue, s.payload::text as payload, s.options::text as options, s.dedup_key,
     s.dedup::text as dedup, s.merge, s.priority::int4 as priority, s.lease_ms::float8 as lease_ms,

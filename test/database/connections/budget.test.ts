@@ -33,7 +33,7 @@ test.each([4, 7])(
     let [inside, maxInside, consumed] = [0, 0, 0]
     const worker = mill.worker({ concurrency: 20 }).handle(pay, async (n, run) => {
       await run.step('first', () => n)
-      await run.transaction(async () => {
+      await run.transaction('second', async () => {
         maxInside = Math.max(maxInside, (inside += 1))
         await mill.enqueue(keyed, n % 3)
         await mill.publish(orders, n)

@@ -19,6 +19,7 @@ const PATHS =
  */
 const SCANS: Readonly<Record<string, string>> = {
   older_workers: 'only `doctor` sends it, and the table has one row for each worker',
+  worker_connections: 'the same',
   'stray_leases on leases': 'only after a lost response; an index by worker would slow every claim',
   'lost_together on leases': 'only after a worker died; an index by worker would slow every claim',
   'lost_together on journal': 'reads the newest 10 000 entries',
@@ -34,17 +35,6 @@ const SCANS: Readonly<Record<string, string>> = {
   'prune_leftovers on signals': 'reads a slice of 10 000 signals',
   'prune_leftovers on jobs': 'one look-up for each job of the slices',
 }
-
-/** Defects that are not fixed yet. Do not add to this list. */
-const KNOWN_GROWTH: readonly string[] = [
-  'place_keyed on ready',
-  'place_beside_workflows on ready',
-  'release_reruns_of on ready',
-  'next_due on ready',
-  'next_due_by_queue on ready',
-  'fire_schedules on schedules',
-  'begin_fire on schedules',
-]
 
 // Rows in each group of the backlog. The small size is above the largest batch.
 const SMALL = 1_100
@@ -72,7 +62,7 @@ test('the workload sends every statement that enqueues, claims, settles or maint
 
 test('no statement reads more when the tables are larger', () => {
   const unexpected = [...growth]
-    .filter(([scan]) => !(scan in SCANS) && !KNOWN_GROWTH.includes(scan))
+    .filter(([scan]) => !(scan in SCANS))
     .map(([scan, details]) => `${scan}: ${details}`)
   expect(
     unexpected,
@@ -80,11 +70,10 @@ test('no statement reads more when the tables are larger', () => {
   ).toEqual([])
 })
 
-test('the lists of exceptions name no statement that is gone or fixed', async () => {
+test('the list of scans names no statement that is gone', async () => {
   const names = new Set((await allStatements()).map(({ name }) => name))
   const gone = Object.keys(SCANS).filter((scan) => !names.has(scan.replace(/ on .*/, '')))
-  const fixed = KNOWN_GROWTH.filter((scan) => !growth.has(scan))
-  expect([...gone, ...fixed], 'Remove these entries').toEqual([])
+  expect(gone, 'Remove these entries').toEqual([])
 })
 
 /** For each `statement on table` that grows: its worst reading, and all conditions under which it grows. */

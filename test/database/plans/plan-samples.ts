@@ -227,7 +227,6 @@ export const SAMPLES: readonly PlanSample[] = [
   hot(enqueueMissingJobs, { asks, hint_until: now, now }, []),
   hot(placeKeyed, { asks: keyedAsks, ...asked }, [
     'ready_key',
-    'ready_pkey',
     'leases_key',
     'jobs_pkey',
     'journal_asked',
@@ -241,7 +240,7 @@ export const SAMPLES: readonly PlanSample[] = [
   },
   {
     ...hot(throttleAsk, { asks: keyedAsks, ...asked }, ['jobs_pkey', 'throttles_pkey']),
-    mayRead: ['finished_pkey', 'leases_pkey', 'ready_pkey'],
+    mayRead: ['finished_pkey', 'leases_pkey', 'ready_key'],
   },
   rare(pruneThrottles, { most: 1_000, now }, ['throttles_until']),
   rare(releaseReruns, { hint_until: now, now }, ['ready_rerun', 'leases_key']),

@@ -39,7 +39,7 @@ test('the scan position of a claim is an index condition, so dead entries before
   const claim = SAMPLES.find(({ name }) => name === 'claim_jobs')?.query(createNamespace(t.schema))
   if (claim === undefined) throw new Error('there is no sample of claim_jobs')
   const plan = await planOf(t.sql, 'force_custom_plan', claim)
-  const probe = [...nodesOf(plan)].find((node) => node['Index Name'] === 'ready_claim')
+  const probe = [...nodesOf(plan)].findLast((node) => node['Index Name'] === 'ready_claim')
   expect(probe?.['Index Cond']).toMatch(
     /ROW\(due_at, job_id\) >= ROW\(\w+\.mark_due, \w+\.mark_id\)/,
   )
@@ -55,7 +55,9 @@ test('a claim does not try to lock rows that another transaction is claiming', a
   // The rows that the scan returns are those it tries to lock.
   async function tried(query: Query): Promise<number | undefined> {
     const walk = await walkOf(t.sql, 'force_custom_plan', query)
-    return [...nodesOf(walk)].find((node) => node['Index Name'] === 'ready_claim')?.['Actual Rows']
+    return [...nodesOf(walk)].find((node) => node['Node Type'] === 'LockRows')?.Plans?.at(-1)?.[
+      'Actual Rows'
+    ]
   }
   const other = await t.session()
   await other.query('begin')

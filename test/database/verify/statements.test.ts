@@ -132,7 +132,14 @@ describe("the database's clock", () => {
       .filter(({ text }) => CLOCK.test(text.replaceAll(WORKED, '')))
       .map(({ name }) => name)
     // The doctor compares the server's clock with the times in its tables.
-    expect(reading).toEqual(['sample_clock', 'old_snapshots', 'written_times'])
+    // The start time of a transaction only identifies it.
+    expect(reading).toEqual([
+      'sample_clock',
+      'old_snapshots',
+      'written_times',
+      'bound_transaction',
+      'bound_and_lock',
+    ])
   })
 
   test('is read in the migrations only by the SQL function for triggers', () => {

@@ -180,7 +180,7 @@ test('a lane that took as many jobs as it may keeps its position at the last one
   recordScan(made, claimed, { space: capped, positions, now: NOW, most: 10 })
   expect(positions.of({ queue: 'a', level: 5, lane: 'h' }).due).toBe(8)
   expect(positions.of({ queue: 'a', level: 6, lane: 'h' }).due).toBe(Number.NEGATIVE_INFINITY)
-  expect(positions.of({ queue: 'a', level: 5, lane: 'x' }).due).toBe(NOW - 250)
+  expect(positions.of({ queue: 'a', level: 5, lane: '' }).due).toBe(NOW - 250)
 })
 
 test('a row that a scan missed lowers the position of its probe alone', () => {

@@ -6,6 +6,7 @@ import { setup } from '../../support/mill.ts'
 import { until } from '../../support/until.ts'
 
 const report = defineJob('report', { retry: { failures: 1 } })
+const workflow = defineJob('workflow')
 const orders = defineStream('orders', { data: typed<number>() })
 
 async function settingsIn(mill: Mill): Promise<readonly unknown[]> {
@@ -19,11 +20,12 @@ async function settingsIn(mill: Mill): Promise<readonly unknown[]> {
   await mill
     .worker()
     .handle(report, async (_input, run) => {
-      await run.transaction('step', read)
       await run.transaction(read)
     })
+    .handle(workflow, (_input, run) => run.transaction('step', read))
     .start()
   await mill.jobs.wait((await mill.enqueue(report)).id)
+  await mill.jobs.wait((await mill.enqueue(workflow)).id)
   await mill.publish(orders, 1)
   const stop = new AbortController()
   const consuming = mill.consume(orders, { as: 'books', signal: stop.signal }, (_events, tx) =>
