@@ -1,7 +1,6 @@
 import type { Documents } from './core/json-text.ts'
 import { checkName, checkOptions } from './core/names.ts'
 import type { Tracing } from './core/tracing.ts'
-import { MIN_CONNECTIONS } from './database/connections/connection-budget.ts'
 import { InvalidOptionError } from './errors.ts'
 import { stderrLogger } from './telemetry/logger.ts'
 import type { Logger } from './telemetry/logger.ts'
@@ -85,6 +84,8 @@ export interface OpenSettings {
   readonly isChecked?: boolean
 }
 
+// A budget reserves three connections, and a transaction needs another.
+const MIN_CONNECTIONS = 4
 // PostgreSQL's own limit for `max_connections`.
 const MAX_CONNECTIONS = 262_143
 const MAX_PAYLOAD = 256 * 1024

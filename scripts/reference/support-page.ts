@@ -97,7 +97,8 @@ run fails for it. RDS Proxy accepts no settings for a connection; Millrace sets 
 | a worker | up to 8, and one for each \`run.transaction\` in progress |
 | a client that uses every feature at once | about 40 |
 
-They are opened when they are needed. If the server, the role or a pooler allows fewer, Millrace shares them and warns once. Two
+They are opened when they are needed, and closed when they are idle. \`open({ connections })\` sets [a
+budget](../guide/production.md#connections-and-poolers). If the server, the role or a pooler allows fewer, Millrace shares them and warns once. Two
 are enough for everything. With one there are no notifications, and \`run.transaction\`, \`consume\` and calls that read for a long
 time fail.
 

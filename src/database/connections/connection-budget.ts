@@ -27,9 +27,6 @@ export interface Permit {
 
 const RESERVED = 3
 
-/** The smallest budget with which a handler can have a transaction. */
-export const MIN_CONNECTIONS: number = RESERVED + 1
-
 export function createConnectionBudget(max: number | null): ConnectionBudget {
   let free = max === null ? Number.POSITIVE_INFINITY : max - RESERVED
   const waiters = new Set<(permit: Permit) => void>()

@@ -25,6 +25,7 @@ test('a worker sends a heartbeat at its start and every minute, and none after i
       worker: worker.id,
       schema_version: expect.any(Number),
       stall: null,
+      connections: null,
       started_at: begun,
       seen_at: begun,
       concurrency: 12,
