@@ -28,6 +28,11 @@ export interface Query {
    * transaction must not commit.
    */
   readonly isLast?: true | undefined
+  /**
+   * For a query that restores the planner's defaults (`RESTORE_PLANS`). If a pipelined session can do so without a
+   * round trip, it plans the query with `PLAN_SETTINGS` and keeps it prepared.
+   */
+  readonly isPinned?: true | undefined
 }
 
 /** Anything that runs a query: a session, a transaction on one, or the caller's own transaction. */
@@ -95,6 +100,11 @@ export interface SessionOptions {
    * the memory that they free. Default: false.
    */
   readonly keepsMemory?: boolean | undefined
+  /**
+   * Plan a prepared statement only once. Otherwise the server plans a claim for each call when statistics say that no
+   * job is due. Default: false.
+   */
+  readonly hasGenericPlans?: boolean | undefined
 }
 
 export interface ListenHandlers {
@@ -155,6 +165,11 @@ export const PLAN_SETTINGS: Readonly<Record<string, string>> = {
   enable_bitmapscan: 'off',
   jit: 'off',
 }
+
+/** An expression that undoes `PLAN_SETTINGS` for the rest of the transaction. */
+export const RESTORE_PLANS: string = `concat(${Object.keys(PLAN_SETTINGS)
+  .map((name) => `pg_catalog.set_config('${name}', null, true)`)
+  .join(', ')})`
 
 /** PostgreSQL's own limit for `statement_timeout`, in milliseconds. */
 export const LONGEST_STATEMENT: number = 2 ** 31 - 1

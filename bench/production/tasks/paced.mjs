@@ -5,6 +5,7 @@ import { PLAIN, seedWaiting, WAITING } from './kinds.mjs'
 
 const CONCURRENCY = 10
 const CAP = 5
+const FLEET_START_MS = 1_000
 const TIMEOUT_MS = 60_000
 // Enough calls for the server to settle on its plans.
 const WARM_UP = { count: 30, everyMs: 15 }
@@ -21,7 +22,9 @@ export async function paced(session, options, measured) {
   const producer = session.startRemote()
   await session.prepare(handled, (client) => seedWaiting(session, client, waiting ?? 0))
   const fleet = await startFleet(session, { workers, kinds: handled })
-  await fleet.run(producer, { kinds, ...warmUp, isWarmUp: true })
+  // A fleet in one process is busy with its start for a while, and then gets the jobs at the measured rate.
+  if (workers > 1) await pause(FLEET_START_MS)
+  await fleet.run(producer, { kinds, ...warmUp, ...(workers > 1 && { everyMs }), isWarmUp: true })
   await pause(2 * everyMs)
   return session.measure({ measured, count: fleet.count, producer }, async () => {
     await fleet.run(producer, { kinds, count, everyMs })
@@ -37,9 +40,10 @@ export async function frozen(session, { workers, count, everyMs }, measured) {
   for (let number = 0; number < workers; number += 1) {
     await others.request('work', { kinds, concurrency: CONCURRENCY })
   }
-  await producer.request('produce', { kinds, ...WARM_UP, isWarmUp: true })
-  await pause(everyMs)
   const fleet = await startFleet(session, { workers: 1, kinds })
+  await pause(FLEET_START_MS)
+  // With these jobs the workers learn of each other.
+  await producer.request('produce', { kinds, ...WARM_UP, isWarmUp: true })
   await pause(everyMs)
   others.freeze()
   return session.measure({ measured, count: fleet.count, producer }, async () => {

@@ -85,7 +85,7 @@ export function createExecutor(options: ExecutorOptions): Executor {
   const connections = options.engine.isSingleConnection ? null : (options.connections ?? null)
   if (connections !== null) options.engine.limitConnections?.(connections)
   const budget = createConnectionBudget(connections)
-  const sharedSessions = createSharedSessions(options.engine, budget)
+  const sharedSessions = createSharedSessions(options, budget)
   const sweepLanes = createIdleLaneSweep(lanes)
   // On the machine's timers, like all timeouts of connections.
   const sweeper = options.engine.isSingleConnection

@@ -76,6 +76,9 @@ export function openLane(purpose: string, parts: LaneParts): OpenLane {
           prepare: prepare && isPrepared,
           lockTimeoutMs: traits.lockTimeoutMs,
           keepsMemory: purpose === 'claim',
+          // Under a budget claims may run beside the renewals.
+          hasGenericPlans:
+            prepare && (purpose === 'claim' || (purpose === 'renew' && budget.max !== null)),
         }),
       ),
     connected(session, isAgain) {

@@ -4,7 +4,7 @@ import { IDLE_SWEEPS } from './idle-lanes.ts'
 
 /**
  * The sessions on which the application's SQL runs beside ours: one for each open transaction of a handler or
- * a consumer. Statements are not prepared, because there may be many, and our planner settings are absent.
+ * a consumer. They do not have our planner settings, so only queries that are `isPinned` may be prepared.
  */
 export interface SharedSessions {
   /** Waits while the budget is used up. Rejects with the reason of the signal. */
@@ -19,7 +19,10 @@ export interface SharedSessions {
 // In milliseconds. Statements of the application may take long.
 const STATEMENT_TIMEOUT = 600_000
 
-export function createSharedSessions(engine: Engine, budget: ConnectionBudget): SharedSessions {
+export function createSharedSessions(
+  { engine, prepare }: { readonly engine: Engine; readonly prepare: boolean },
+  budget: ConnectionBudget,
+): SharedSessions {
   const permits = new Map<Session, Permit>()
   // The last one is reused first, so that the others get old enough to be closed.
   let idle: { readonly session: Session; readonly since: number }[] = []
@@ -67,7 +70,7 @@ export function createSharedSessions(engine: Engine, budget: ConnectionBudget): 
       const session = await engine.connect({
         purpose: 'transaction',
         timeoutMs: STATEMENT_TIMEOUT,
-        prepare: false,
+        prepare,
         isShared: true,
         isPipelined: true,
       })

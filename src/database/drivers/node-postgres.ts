@@ -1,4 +1,5 @@
 import { createHash } from 'node:crypto'
+import { nextTick } from 'node:process'
 import type { Engine, Query, Row } from '../database.ts'
 import { parameterOf, urlsByHost } from './connection-url.ts'
 import { closeOrDestroy } from './deadline.ts'
@@ -132,12 +133,22 @@ class ClientWire implements Wire {
 
   async query(query: Query): Promise<readonly Row[]> {
     const name = query.isUnprepared === true ? undefined : this.#nameOf?.(query)
+    this.#gather()
     const { rows } = await this.#client.query({ name, text: query.text, values: [...query.values] })
     return rows
   }
 
   async execute(text: string): Promise<void> {
+    this.#gather()
     await this.#client.query({ text })
+  }
+
+  // Statements of the same tick leave in one packet.
+  #gather(): void {
+    if (!this.isPipelined) return
+    const stream = streamOf(this.#client)
+    callMethod(stream, 'cork')
+    nextTick(() => callMethod(stream, 'uncork'))
   }
 
   get isGone(): boolean {

@@ -7,7 +7,7 @@ import type { Wire } from './wire.ts'
  * What a session must know of a statement that it sends. For a text without a name, the text is the
  * only value.
  */
-export type SentStatement = Pick<Query, 'name' | 'timeoutMs' | 'isLast'> &
+export type SentStatement = Pick<Query, 'name' | 'timeoutMs' | 'isLast' | 'isPinned'> &
   Partial<Pick<Query, 'values'>>
 
 /** Sends one statement. Rejects with a DatabaseError if it fails. */

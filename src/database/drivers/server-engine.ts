@@ -58,7 +58,12 @@ class ServerEngine implements Engine {
       isPipelined: options.isPipelined,
     })
     const settings = look.limitsTransactions ? { ...startup, ...UNLIMITED } : startup
+    // A plan is kept only if it was made with our settings. Behind a pooler a missing prepared statement would
+    // fail the whole transaction.
+    const canPin = wire.isPipelined === true && wire.pid === look.pid
+    if (options.isPipelined === true && !canPin) wire.prepareNoMore?.()
     const session = createSession(wire, {
+      canPin,
       takeTurn: createTurns(),
       timeoutMs: options.timeoutMs,
       ...(look.isPinned

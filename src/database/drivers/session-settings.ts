@@ -34,9 +34,11 @@ export function sessionSettings({
   timeoutMs,
   isShared,
   lockTimeoutMs,
+  hasGenericPlans,
 }: SessionOptions): Readonly<Record<string, string>> {
   return {
     ...(isShared === true ? {} : PLAN_SETTINGS),
+    ...(hasGenericPlans === true && { plan_cache_mode: 'force_generic_plan' }),
     default_transaction_isolation: 'read committed',
     DateStyle: 'ISO, MDY',
     extra_float_digits: '1',

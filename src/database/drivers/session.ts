@@ -1,8 +1,10 @@
 import { DatabaseError } from '../../errors.ts'
+import { PLAN_SETTINGS } from '../database.ts'
 import type { Query, Row, Session, TransactionSession } from '../database.ts'
 import { within } from './deadline.ts'
 import { OpenTransaction } from './open-transaction.ts'
 import type { SentStatement } from './open-transaction.ts'
+import { settingsText } from './session-settings.ts'
 import { endsSession, isUnprepared } from './sqlstates.ts'
 import { isFullQueue } from '../notifier/notification-queue.ts'
 import { disconnected, translateError } from './translate-error.ts'
@@ -31,9 +33,12 @@ export interface WireSessionOptions {
    * Default: false.
    */
   readonly alwaysInTransaction?: boolean | undefined
+  /** Whether queries that are `isPinned` get `PLAN_SETTINGS`. Default: false. */
+  readonly canPin?: boolean | undefined
 }
 
 const BEGIN = 'begin isolation level read committed'
+const PIN = settingsText(PLAN_SETTINGS, 'set local')
 
 class WireSession implements Session, WatchedSession {
   readonly #wire: Wire
@@ -41,6 +46,7 @@ class WireSession implements Session, WatchedSession {
   readonly #timeoutMs: number
   readonly #begin: string
   readonly #isBracketed: boolean
+  readonly #canPin: boolean
   #last: Promise<unknown> = Promise.resolve()
   #closing: Promise<void> | undefined
   #wentSilent = false
@@ -53,6 +59,7 @@ class WireSession implements Session, WatchedSession {
     this.#timeoutMs = options.timeoutMs
     this.#begin = options.begin ?? BEGIN
     this.#isBracketed = options.alwaysInTransaction ?? false
+    this.#canPin = options.canPin ?? false
   }
 
   query(query: Query): Promise<readonly Row[]> {
@@ -124,10 +131,15 @@ class WireSession implements Session, WatchedSession {
 
   async #transact<T>(work: (transaction: TransactionSession) => Promise<T>): Promise<T> {
     const isPipelined = this.#wire.isPipelined === true
-    const begun = this.#bracket(this.#begin)
+    let begun: Promise<void> | undefined
     let committed: Promise<void> | undefined
     const transaction = new OpenTransaction(async (statement, send) => {
       if (!isPipelined) return this.#send(statement, false, send)
+      const pin = statement.isPinned === true && this.#canPin ? PIN : undefined
+      if (begun === undefined)
+        begun = this.#bracket(pin === undefined ? this.#begin : `${this.#begin}; ${pin}`)
+      // If this fails, so does the statement.
+      else if (pin !== undefined) this.#bracket(pin).catch(() => undefined)
       const isLast = statement.isLast === true
       const sent = this.#send(statement, isLast, send)
       // If the statement fails, the server turns this commit into a rollback.
@@ -135,10 +147,8 @@ class WireSession implements Session, WatchedSession {
       return (await Promise.all([begun, sent, committed]))[1]
     })
     try {
-      if (isPipelined) begun.catch(() => undefined)
-      else await begun
+      if (!isPipelined) await this.#bracket(this.#begin)
       const result = await work(transaction)
-      await begun
       await transaction.finish()
       await (committed ?? this.#bracket('commit'))
       return result

@@ -51,6 +51,7 @@ interface Failure {
 }
 
 const MAX_CALLS = 500
+const MAX_TAKEN = 2_000
 
 export function createKeyedBatches({
   executor,
@@ -61,6 +62,8 @@ export function createKeyedBatches({
   const waiting = new Map<string, Call[]>()
   // Keys whose calls are being written alone.
   const busy = new Set<string>()
+  // Keys whose last call met a job. The next one probably does too, and saves the attempt to insert.
+  const taken = new Set<string>()
   let isRunning = false
 
   function start(): void {
@@ -111,7 +114,8 @@ export function createKeyedBatches({
       if (rest.length > 0) waiting.set(key, rest)
     }
     const askedAt = instantText(Math.max(...calls.map(({ at }) => at)))
-    const context = contextFor({ askedAt, isUncertain: false })
+    const areKeysTaken = calls.every(({ job }) => taken.has(keyOf(job)))
+    const context = { ...contextFor({ askedAt, isUncertain: false }), areKeysTaken }
     const jobs = calls.map(({ job }) => job).toSorted(byKey)
     const outcomes: Outcomes = new Map()
     let failure: Failure | undefined
@@ -126,8 +130,14 @@ export function createKeyedBatches({
     for (const { job, resolve, reject } of calls) {
       const outcome = outcomes.get(job.id)
       if (outcome === undefined) continue
-      if ('error' in outcome) reject(outcome.error)
-      else resolve(outcome)
+      if ('error' in outcome) {
+        reject(outcome.error)
+        continue
+      }
+      if (taken.size >= MAX_TAKEN) taken.clear()
+      if (outcome.outcome === 'inserted') taken.delete(keyOf(job))
+      else taken.add(keyOf(job))
+      resolve(outcome)
     }
     if (failure !== undefined)
       retryAlone(

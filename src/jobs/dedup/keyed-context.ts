@@ -14,6 +14,8 @@ export interface KeyedContext {
   readonly isUncertain: boolean
   /** The jobs were not inserted, because their keys are taken; live keys are locked already. */
   readonly isMet?: boolean | undefined
+  /** The keys are probably taken, so they are read before anything is inserted. */
+  readonly areKeysTaken?: boolean | undefined
 }
 
 /** By the id of each new job: its result, or what its merge function threw. */

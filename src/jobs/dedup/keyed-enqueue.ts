@@ -30,7 +30,8 @@ export async function writeKeyed(jobs: readonly KeyedJob[], write: KeyedWrite): 
   if (!isMet) await lockLiveKeys(write.runner, jobs)
   let left = jobs
   // With scope `live` there is mostly a job already, so the first attempt does not try to insert.
-  let mayInsert = !isMet && !jobs.every(({ keyed }) => keyed.mode.type === 'live')
+  let mayInsert =
+    !isMet && write.areKeysTaken !== true && !jobs.every(({ keyed }) => keyed.mode.type === 'live')
   for (let failed = 0; failed < MAX_ATTEMPTS; mayInsert = true) {
     await writeOnce(groupsOf(left), write, mayInsert)
     const rest = left.filter(({ id }) => !write.outcomes.has(id))

@@ -76,6 +76,8 @@ export function createClaimLoop(options: ClaimLoopOptions): ClaimLoop {
     | { readonly dueAt: number; readonly readAt: number; readonly isCapped: boolean }
     | undefined
   let claimedAllAt = Number.NEGATIVE_INFINITY
+  // A rescan began after the last claim. Only a claim moves the scan positions past a job.
+  let isRescanned = false
 
   async function run(): Promise<void> {
     while (!stopped) {
@@ -118,6 +120,7 @@ export function createClaimLoop(options: ClaimLoopOptions): ClaimLoop {
       const untilDue = await untilNextDue()
       if (untilDue > 0) return sleepTime(untilDue)
     }
+    isRescanned = false
     const isOfAll = only === undefined || !isAnnounced
     const known = isOfAll ? undefined : next
     next = undefined
@@ -195,7 +198,7 @@ export function createClaimLoop(options: ClaimLoopOptions): ClaimLoop {
   }
 
   function sleepTime(untilDue: number): number {
-    const isRescanning = rescanBeside()
+    const isRescanning = (isRescanned && !isQuiet) || rescanBeside()
     if (untilDue <= 0) return nextRetry()
     wakeup.isIdle = true
     return isRescanning ? untilDue : Math.min(untilDue, claimer.untilRescan(), LONGEST_UNSCANNED)
@@ -214,11 +217,13 @@ export function createClaimLoop(options: ClaimLoopOptions): ClaimLoop {
    */
   function rescanBeside(): boolean {
     if (!claimer.mayRescan()) return false
+    isRescanned = true
     rescan = claimer.rescan().then(
       (found) => {
         if (found) wakeup.wake()
       },
       (error: unknown) => {
+        isRescanned = false
         options.onFailure(error)
         wakeup.wake()
       },
@@ -239,8 +244,8 @@ export function createClaimLoop(options: ClaimLoopOptions): ClaimLoop {
       if (hint.type !== 'due' || !options.served.has(hint.queue)) return
       positions.lowerQueue(hint.queue, hint.dueAt)
       const untilDue = hint.dueAt - clock.now()
-      const delayMs = untilDue > DUE_WITHIN ? 0 : replicas.delayFor(hint)
-      if (delayMs > 0) wakeup.checkAfter(delayMs)
+      const delay = untilDue > DUE_WITHIN ? null : replicas.delayFor(hint)
+      if (delay !== null) wakeup.checkAfter(delay)
       else if (untilDue <= 0) wakeup.wakeFor(hint.queue)
       else wakeup.wakeAt(hint.dueAt)
     },

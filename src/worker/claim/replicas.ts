@@ -6,6 +6,7 @@ import type { Runner } from '../../database/connections/executor.ts'
 import type { DueHint, WorkerHint } from '../../database/notifier/hint.ts'
 import { HEARTBEAT_EVERY } from '../maintenance/heartbeat.ts'
 import { announceWorker, workerReplicas } from './replica-statements.ts'
+import type { CheckDelay } from './wakeup.ts'
 
 /**
  * Keeps a fleet from sending one claim per worker for each job (docs/adr/0028). Replicas are workers with the same
@@ -15,8 +16,8 @@ import { announceWorker, workerReplicas } from './replica-statements.ts'
  * Nothing has to be agreed: if two workers differ about who is there, a job gets two claims, or waits for a check.
  */
 export interface Replicas {
-  /** After how many milliseconds to look for the job of a notification. 0: at once. */
-  delayFor(hint: DueHint): number
+  /** When to check for the job of a notification. Null: claim it at once. */
+  delayFor(hint: DueHint): CheckDelay | null
   /**
    * The loop has claimed so many jobs, or cannot claim. `isFull`: it may have left jobs that others could run.
    * `isByCheck`: only a check has found them.
@@ -43,9 +44,13 @@ export interface ReplicasOptions {
 
 // With fewer others their claims cost little, and few would check in time for one that has died.
 const MIN_OTHERS = 3
+// So many check in time. The others wait while notifications keep coming, since each of those brings a claim.
+const BACKUPS = 2
+const POSTPONE_FACTOR = 8
 // All in milliseconds.
 const CHECK_AFTER = { min: 500, max: 850 }
-const READ_EVERY = { afterLoss: 5_000, always: 30_000 }
+// After lost races the list is read again, at first soon, because a whole fleet may be starting.
+const READ_AFTER = { min: 250, max: 30_000 }
 const EXCLUDED_FOR = { busy: 10_000, stopping: 3 * HEARTBEAT_EVERY }
 // A job that is still there so long after the last notification was left to a worker that did not claim it.
 const MISSED_AFTER = 100
@@ -67,6 +72,7 @@ export function createReplicas({
   const sending = createPendingWork()
   let others: ReadonlyMap<string, Replica> = new Map()
   let readAt = Number.NEGATIVE_INFINITY
+  let readAfterMs = READ_AFTER.min
   let eagerUntil = Number.NEGATIVE_INFINITY
   let announcedAt = Number.NEGATIVE_INFINITY
   let leftAt = Number.POSITIVE_INFINITY
@@ -77,6 +83,8 @@ export function createReplicas({
       worker,
       alive_after: instantText(clock.now() - 2 * HEARTBEAT_EVERY),
     })
+    const hasNew = rows.some(({ worker: name }) => !others.has(name))
+    readAfterMs = hasNew ? 4 * READ_AFTER.min : Math.min(READ_AFTER.max, 4 * readAfterMs)
     others = new Map(
       rows.map(({ worker: name }) => [
         name,
@@ -97,29 +105,34 @@ export function createReplicas({
     void sending.track(lane.run(announceWorker, { hint: `${type} ${worker}` }).catch(onFailure))
   }
 
-  function isLeftToOther({ dueAt }: DueHint, now: number): boolean {
-    if (others.size < MIN_OTHERS || now < eagerUntil) return false
-    readIfOlder(READ_EVERY.always)
+  /** How many replicas rank before this worker. */
+  function placeFor({ dueAt }: DueHint, now: number): number {
+    if (others.size < MIN_OTHERS || now < eagerUntil) return 0
+    readIfOlder(READ_AFTER.max)
     const available = [...others.values()].filter(({ excludedUntil }) => excludedUntil <= now)
     const own = rankOf(ownSeed, dueAt)
-    return available.length >= MIN_OTHERS && available.some(({ seed }) => rankOf(seed, dueAt) > own)
+    return available.length < MIN_OTHERS
+      ? 0
+      : available.filter(({ seed }) => rankOf(seed, dueAt) > own).length
   }
 
   return {
     delayFor(hint) {
       const now = clock.elapsed()
-      if (!isLeftToOther(hint, now)) {
+      const place = placeFor(hint, now)
+      if (place === 0) {
         isResponsible = true
-        return 0
+        return null
       }
       leftAt = now
-      return CHECK_AFTER.min + random() * (CHECK_AFTER.max - CHECK_AFTER.min)
+      const ms = CHECK_AFTER.min + random() * (CHECK_AFTER.max - CHECK_AFTER.min)
+      return { ms, maxMs: place <= BACKUPS ? ms : ms * POSTPONE_FACTOR }
     },
     handled({ isFull, jobs, isByCheck }) {
       const now = clock.elapsed()
       if (isResponsible && isFull && now - announcedAt >= EXCLUDED_FOR.busy / 2) announce('busy')
       // Another worker may have been faster. A single worker never reads the list.
-      if (isResponsible && jobs === 0) readIfOlder(READ_EVERY.afterLoss)
+      if (isResponsible && jobs === 0) readIfOlder(readAfterMs)
       const waited = now - leftAt
       if (isByCheck === true && jobs !== 0 && waited > MISSED_AFTER && waited < 2 * CHECK_AFTER.max)
         eagerUntil = now + EAGER_FOR

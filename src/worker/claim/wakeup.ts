@@ -15,8 +15,8 @@ export interface Wakeup {
   /** A job is due in this queue. */
   wakeFor(queue: string): void
   wakeAt(time: number): void
-  /** Wakes the loop after `ms` without a reason, so that it only checks. Does nothing if such a timer is set. */
-  checkAfter(ms: number): void
+  /** Wakes the loop without a reason, so that it only checks. */
+  checkAfter(delay: CheckDelay): void
   slotFreed(): void
   /** The queues that `wakeFor` named since the last call; `'all'` if there was another reason. */
   takeReasons(): ReadonlySet<string> | 'all'
@@ -24,6 +24,12 @@ export interface Wakeup {
   sleep(ms: number): Promise<boolean>
   /** Cancels the timers, which would keep the process alive. */
   close(): void
+}
+
+export interface CheckDelay {
+  readonly ms: number
+  /** Later calls postpone the check up to this time. */
+  readonly maxMs: number
 }
 
 export interface WakeupOptions {
@@ -36,11 +42,21 @@ export function createWakeup({ clock, slots }: WakeupOptions): Wakeup {
   let reasons: Set<string> | 'all' = 'all'
   let nextAt = Number.POSITIVE_INFINITY
   let cancelNext: (() => void) | undefined
+  let checkAt = 0
+  let checkBy = Number.POSITIVE_INFINITY
   let cancelCheck: (() => void) | undefined
 
   function wakeLoop(): void {
     wakeup.isIdle = false
     sleeper.wake()
+  }
+
+  function check(): void {
+    const rest = checkAt - clock.elapsed()
+    cancelCheck = rest > 0 ? clock.after(rest, check) : undefined
+    if (rest > 0) return
+    checkBy = Number.POSITIVE_INFINITY
+    wakeLoop()
   }
 
   const wakeup: Wakeup = {
@@ -63,11 +79,11 @@ export function createWakeup({ clock, slots }: WakeupOptions): Wakeup {
         wakeup.wake()
       })
     },
-    checkAfter(ms) {
-      cancelCheck ??= clock.after(ms, () => {
-        cancelCheck = undefined
-        wakeLoop()
-      })
+    checkAfter({ ms, maxMs }) {
+      const now = clock.elapsed()
+      checkBy = Math.min(checkBy, now + maxMs)
+      checkAt = Math.min(checkBy, now + ms)
+      cancelCheck ??= clock.after(ms, check)
     },
     slotFreed() {
       if ((wakeup.isFull && slots.free() > 0) || slots.caps.hasReopened()) wakeup.wake()

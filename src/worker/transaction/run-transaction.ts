@@ -36,8 +36,11 @@ export function ownTransaction<T>(
   return settleInTransaction(run, services, (settle) =>
     pool.transaction(run, async (transaction, onSession) => {
       const runner = await executor.borrow(transaction)
+      const firstRunner = await executor.borrow({
+        query: (query) => transaction.query({ ...query, isPinned: true }),
+      })
       const lastRunner = await executor.borrow({
-        query: (query) => transaction.query({ ...query, isLast: true }),
+        query: (query) => transaction.query({ ...query, isPinned: true, isLast: true }),
       })
 
       async function lock(lease: LeaseParams): Promise<boolean> {
@@ -45,7 +48,7 @@ export function ownTransaction<T>(
           await runner.run(defaultPlans, {})
           return (await runner.run(lockLease, lease)).length > 0
         }
-        const [row] = await runner.run(boundAndLock, {
+        const [row] = await firstRunner.run(boundAndLock, {
           ...lease,
           idle_ms: String(Math.ceil(run.leaseMs)),
         })

@@ -139,12 +139,14 @@ async function lockAndSettle<T>(
   // The commit may succeed although the response to this statement is lost.
   if (lastRunner !== undefined) attempt.settled = { value }
   const fates = JSON.stringify([{ id: run.id, run: run.run, ...update }])
-  await (lastRunner ?? runner).run(completeRun, { fates, worker }).catch((error: unknown) => {
-    if (error instanceof DatabaseError && error.sqlstate === NO_LEASE)
-      throw new LeaseLostError(run.id, run.run)
-    // The record was refused because of its texts. That would happen again in the next run.
-    throw !leavesNothing(update) && isRecordRefused(error) ? asFinal(error) : error
-  })
+  await (lastRunner ?? runner)
+    .run(completeRun, { fates, worker, is_pinned: lastRunner !== undefined })
+    .catch((error: unknown) => {
+      if (error instanceof DatabaseError && error.sqlstate === NO_LEASE)
+        throw new LeaseLostError(run.id, run.run)
+      // The record was refused because of its texts. That would happen again in the next run.
+      throw !leavesNothing(update) && isRecordRefused(error) ? asFinal(error) : error
+    })
   if (lastRunner !== undefined) return value
   // After the settlement, because a new job may have the dedup key of this one, which must be
   // finished by then.

@@ -71,7 +71,9 @@ export function createTransactionPool(executor: Executor): TransactionPool {
         return await session.transaction((transaction) => {
           function query(each: Query): Promise<readonly Row[]> {
             if (each.isLast === true) watch.committing()
-            return transaction.query(each)
+            return transaction.query(
+              each.isPinned === true ? each : { ...each, isUnprepared: true },
+            )
           }
           return work({ query }, watch.begun).finally(watch.committing)
         })

@@ -1,4 +1,4 @@
-import { PLAN_SETTINGS } from '../../database/database.ts'
+import { RESTORE_PLANS } from '../../database/database.ts'
 import { statement } from '../../database/statement.ts'
 import type { Statement } from '../../database/statement.ts'
 import { COMPLETE_RUNS } from '../settle/complete-statements.ts'
@@ -41,30 +41,33 @@ export const boundTransaction: Statement<{ idle_ms: string }, BoundRow> = statem
 // Both in one round trip.
 export const boundAndLock: Statement<
   LeaseParams & { idle_ms: string },
-  BoundRow & { is_locked: boolean }
+  BoundRow & { is_locked: boolean; restored: string }
 > = statement(
   'bound_and_lock',
   `${BOUND},
   (${LOCK_LEASE}
-  ) is not null as is_locked`,
+  ) is not null as is_locked,
+  ${RESTORE_PLANS} as restored`,
 )
 
-// For the embedded database, whose only session has the settings of Millrace. Null restores the default.
-export const defaultPlans: Statement<Record<string, never>, { restored: number }> = statement(
+// For the embedded database, whose only session has the settings of Millrace.
+export const defaultPlans: Statement<Record<string, never>, { restored: string }> = statement(
   'default_plans',
-  `
-select count(pg_catalog.set_config(name, null, true))::int4 as restored
-from unnest('{${Object.keys(PLAN_SETTINGS).join(',')}}'::text[]) as name`,
+  `select ${RESTORE_PLANS} as restored`,
 )
 
 /** The SQLSTATE of `complete_run` if the lease is gone. */
 export const NO_LEASE = '22012'
 
 // The commit may be sent together with this statement. So it fails, by a division by zero, if it completes no run.
-export const completeRun: Statement<CompleteParams, { applied: number }> = statement(
+// Deferred triggers of the application run at that commit, so it restores the planner's defaults too.
+export const completeRun: Statement<
+  CompleteParams & { is_pinned: boolean },
+  { applied: number; restored: string | null }
+> = statement(
   'complete_run',
   `${COMPLETE_RUNS}
-select (1 / count(*))::int4 as applied
+select (1 / count(*))::int4 as applied, case when $is_pinned::boolean then ${RESTORE_PLANS} end as restored
 from gone`,
 )
 

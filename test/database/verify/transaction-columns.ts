@@ -8,9 +8,9 @@ const BOUND = { bound: 'text', pid: 'int4', began: 'text' } as const
 export const transactionColumns: readonly Described[] = [
   columnsOf(transactions.lockLease, { locked: 'int4' }),
   columnsOf(transactions.boundTransaction, BOUND),
-  columnsOf(transactions.boundAndLock, { ...BOUND, is_locked: 'bool' }),
-  columnsOf(transactions.defaultPlans, { restored: 'int4' }),
-  columnsOf(transactions.completeRun, { applied: 'int4' }),
+  columnsOf(transactions.boundAndLock, { ...BOUND, is_locked: 'bool', restored: 'text' }),
+  columnsOf(transactions.defaultPlans, { restored: 'text' }),
+  columnsOf(transactions.completeRun, { applied: 'int4', restored: 'text' }),
   columnsOf(transactions.endTransaction, { ended: 'bool' }),
   columnsOf(transactions.openTransaction, { pid: 'int4' }),
   columnsOf(transactions.readCommitted, {}),

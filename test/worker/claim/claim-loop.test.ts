@@ -95,7 +95,7 @@ function usual(claim: Claimer['claim'], slots: Slots): ClaimLoopOptions {
     positions: createScanPositions(),
     served: servedQueues(['default']),
     replicas: {
-      delayFor: () => 0,
+      delayFor: () => null,
       handled: () => undefined,
       exclude: () => false,
       stop: () => Promise.resolve(),

@@ -2,6 +2,8 @@ import { expect, test } from 'vitest'
 import { createManualClock } from '../../../src/core/manual-clock.ts'
 import { defineJob, typed } from '../../../src/index.ts'
 import { createReplicas } from '../../../src/worker/claim/replicas.ts'
+import { createSlots } from '../../../src/worker/claim/slots.ts'
+import { createWakeup } from '../../../src/worker/claim/wakeup.ts'
 import { executorOn } from '../../support/executor.ts'
 import { gate } from '../../support/gate.ts'
 import { manualSetup, NOON } from '../../support/mill.ts'
@@ -85,6 +87,21 @@ test('a job that was left to a dead worker starts within a second', async () => 
   expect(ran).toBe(1)
 })
 
+test('further notifications postpone a check, but not beyond its max delay', () => {
+  const clock = createManualClock(NOON)
+  const wakeup = createWakeup({
+    clock,
+    slots: createSlots({ concurrency: 1, kinds: new Map(), queueCaps: new Map() }),
+  })
+  const checkedAfter = (maxMs: number): number => {
+    const start = clock.now()
+    for (wakeup.isIdle = true; wakeup.isIdle; clock.advance(100))
+      wakeup.checkAfter({ ms: 500, maxMs })
+    return clock.now() - start
+  }
+  expect([checkedAfter(4_000), checkedAfter(500)]).toEqual([4_000, 500])
+})
+
 test('exactly one replica is responsible for a notification, and each for about the same share', async () => {
   await using t = await manualSetup()
   const names = ['a', 'b', 'c', 'd', 'e']
@@ -100,7 +117,7 @@ test('exactly one replica is responsible for a notification, and each for about 
     createReplicas({ worker, clock, lane, random: () => 0, onFailure: () => undefined }),
   )
   const responsible = (dueAt: number) =>
-    names.filter((_, index) => all[index]?.delayFor({ type: 'due', queue: 'q', dueAt }) === 0)
+    names.filter((_, index) => all[index]?.delayFor({ type: 'due', queue: 'q', dueAt }) === null)
   expect(responsible(NOON)).toEqual(names)
   for (const replicas of all) replicas.handled({ isFull: false, jobs: 0 })
   await until(() => responsible(NOON).length === 1)

@@ -71,7 +71,7 @@ export async function createRecorder(sql: Client): Promise<Recorder> {
   async function send(on: Queryable, query: Query, isPrepared: boolean): Promise<readonly Row[]> {
     const isLost = toLose instanceof RegExp && toLose.test(query.text.replaceAll('"', ''))
     if (isLost) toLose = undefined
-    const rows = await record(on, query, isPrepared)
+    const rows = await record(on, query, isPrepared && query.isUnprepared !== true)
     if (isLost) throw lostResponse(query.name)
     return rows
   }
