@@ -44,7 +44,8 @@ export interface DatabaseClock extends Clock {
   /**
    * Whether the client should take a sample before its next statement. It should if there is none, if
    * the last one is older than a minute, or if the process was suspended. On a slow network, or while
-   * a jump of the server's clock is unconfirmed, it takes them every 5 seconds.
+   * a jump of the server's clock is unconfirmed, it takes them every 5 seconds. An inexact first sample
+   * is repeated after a second.
    */
   needsSample(): boolean
   /**
@@ -93,6 +94,11 @@ const SAMPLE_EVERY = 60_000
 const SLOW = 500
 const SLOW_SAMPLES = 3
 const SLOW_SAMPLE_EVERY = 5_000
+// A process that is starting reads the response late, so its first sample is often inexact. The clock would be
+// wrong by that for a minute, and the worker would start every job so much later.
+const INEXACT = 10
+const INEXACT_SAMPLES = 4
+const INEXACT_SAMPLE_EVERY = 1_000
 const SAMPLE_EVERY_AFTER_JUMP = 5_000
 const SUSPENDED = 200
 const TICK = 1_000
@@ -187,8 +193,10 @@ export function createDatabaseClock(
       if (!trusted) return true
       const age = machine.performance.now() - sampledAt
       if (clockJumps.areOpen) return age > SAMPLE_EVERY_AFTER_JUMP
-      if (!isSlow(shortest(samples))) return age > SAMPLE_EVERY
-      return samples.length < SLOW_SAMPLES || age > SLOW_SAMPLE_EVERY
+      const best = shortest(samples)
+      if (isSlow(best)) return samples.length < SLOW_SAMPLES || age > SLOW_SAMPLE_EVERY
+      const isInexact = roundTrip(best) > INEXACT && samples.length < INEXACT_SAMPLES
+      return age > (isInexact ? INEXACT_SAMPLE_EVERY : SAMPLE_EVERY)
     },
     distrust,
     // Other timers may fire before the tick after a suspension, and read this. So it checks for

@@ -153,6 +153,23 @@ describe('a sample is needed', () => {
     expect(here.clock.clockJumps).toBe(0)
   })
 
+  test('again after a second if a busy process has read the first response late', () => {
+    here.pass(200)
+    here.clock.observe({
+      sentAt: here.monotonic - 200,
+      receivedAt: here.monotonic,
+      databaseTime: here.wall - 199,
+    })
+    expect(here.clock.now()).toBe(here.wall - 99)
+    expect(here.clock.needsSample()).toBe(false)
+    here.passAwake(1_001)
+    expect(here.clock.needsSample()).toBe(true)
+    sample(0)
+    expect(here.clock.now()).toBe(here.wall)
+    here.passAwake(1_001)
+    expect(here.clock.needsSample()).toBe(false)
+  })
+
   test('when the last one is older than a minute', () => {
     sample(0)
     here.passAwake(60_000)

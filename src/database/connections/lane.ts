@@ -149,8 +149,12 @@ export function openLane(purpose: string, parts: LaneParts): OpenLane {
 }
 
 function withoutPreparing(sender: Sender): Sender {
-  const on = (queryable: Queryable): Queryable => ({
-    query: (query) => queryable.query({ ...query, isUnprepared: true }),
-  })
-  return { ...on(sender), transaction: (work) => sender.transaction((own) => work(on(own))) }
+  return {
+    ...unprepared(sender),
+    transaction: (work) => sender.transaction((own) => work(unprepared(own))),
+  }
+}
+
+function unprepared(queryable: Queryable): Queryable {
+  return { query: (query) => queryable.query({ ...query, isUnprepared: true }) }
 }

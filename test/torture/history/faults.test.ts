@@ -235,7 +235,7 @@ describe('nothing starts before it is due or after it expired:', () => {
       { dueAt: start + 900, recordedAt: start - 1 },
     )
     const merge = { what: 'enqueued', job: 'J1', dueAt: start, expiresAt: null } as const
-    const [first] = facts.filter((fact) => fact.what === 'enqueued' && fact.job === 'J1')
+    const first = facts.find((fact) => fact.what === 'enqueued' && fact.job === 'J1')
     const mergedAt = (time: number) =>
       first?.what === 'enqueued' ? [{ ...first, ...merge, at: time }] : []
     expect(faultsOf([...facts, ...mergedAt(start)])).toEqual([])
