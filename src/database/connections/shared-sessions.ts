@@ -1,3 +1,6 @@
+import type { Clock } from '../../core/clock.ts'
+import { notice } from '../../core/telemetry.ts'
+import type { Origin } from '../../core/telemetry.ts'
 import type { Engine, Session } from '../database.ts'
 import type { ConnectionBudget, Permit } from './connection-budget.ts'
 import { IDLE_SWEEPS } from './idle-lanes.ts'
@@ -18,9 +21,22 @@ export interface SharedSessions {
 
 // In milliseconds. Statements of the application may take long.
 const STATEMENT_TIMEOUT = 600_000
+const WARN_AFTER = 1_000
+const WARN_EVERY = 600_000
+
+const WAITS =
+  'a transaction has waited a second for a connection, which counts towards the timeout of its job. ' +
+  'Up to `connections` − 3 transactions are open at once: raise `connections`, or lower `concurrency`.'
+
+export interface SharedSessionsOptions {
+  readonly engine: Engine
+  readonly prepare: boolean
+  readonly clock: Clock
+  readonly origin: Origin
+}
 
 export function createSharedSessions(
-  { engine, prepare }: { readonly engine: Engine; readonly prepare: boolean },
+  { engine, prepare, clock, origin }: SharedSessionsOptions,
   budget: ConnectionBudget,
 ): SharedSessions {
   const permits = new Map<Session, Permit>()
@@ -28,6 +44,7 @@ export function createSharedSessions(
   let idle: { readonly session: Session; readonly since: number }[] = []
   const waiters = new Set<(session: Session) => void>()
   let sweeps = 0
+  let warnedAt = Number.NEGATIVE_INFINITY
 
   async function acquire(signal: AbortSignal): Promise<Session> {
     for (let last = idle.pop(); last !== undefined; last = idle.pop()) {
@@ -36,7 +53,16 @@ export function createSharedSessions(
       void close(last.session)
     }
     const permit = budget.tryAcquire()
-    return permit === undefined ? wait(signal) : connect(permit)
+    if (permit !== undefined) return connect(permit)
+    const cancelWarning = clock.after(WARN_AFTER, warn)
+    return wait(signal).finally(cancelWarning)
+  }
+
+  function warn(): void {
+    if (clock.elapsed() - warnedAt < WARN_EVERY) return
+    warnedAt = clock.elapsed()
+    const facts = { connections: budget.max, waiting: waiters.size }
+    notice({ origin, level: 'warn', message: WAITS, facts })
   }
 
   /** Until a permit is free or a transaction hands its session over, which saves a new connection. */

@@ -41,11 +41,19 @@ export function conditionOf(sqlstate: string): string | undefined {
   return DATA_EXCEPTIONS[sqlstate] ?? 'data exception'
 }
 
+/** The name of the application's own statements in a transaction of Millrace. */
+export const USER_STATEMENT = 'run.transaction'
+
+// Undefined schema, table or function.
+const UNDEFINED: ReadonlySet<string> = new Set(['3F000', '42P01', '42883'])
+
 /** What the reader of an error can do: a sentence for the end of its message. */
 export function cureOf(sqlstate: string, statement: string | null = null): string {
   if (sqlstate === '23505' && definedStatements().some(({ name }) => name === statement)) {
     return 'A sequence may be behind its table. Run: npx --no-install millrace doctor'
   }
+  if (statement === USER_STATEMENT && UNDEFINED.has(sqlstate))
+    return 'Check the names in your statement, and the search_path of the role.'
   const known = CURES.find(([prefix]) => sqlstate.startsWith(prefix))
   if (known !== undefined) return known[1]
   if (isRetryable(sqlstate)) return 'The same call may succeed when it is repeated.'

@@ -2,8 +2,10 @@ import { untilAborted } from '../../core/wait.ts'
 import type { Runner } from '../../database/connections/executor.ts'
 import type { Queryable, Value } from '../../database/database.ts'
 import { createBorrowedTransaction } from '../../database/drivers/borrowed.ts'
+import { USER_STATEMENT } from '../../database/drivers/sqlstates.ts'
 import { DatabaseError } from '../../errors.ts'
 import type { Producer } from '../../jobs/enqueue/producer.ts'
+import { createNesting } from './nested-transactions.ts'
 import { settleInTransaction } from './settle-in-transaction.ts'
 import type { RunTransaction, TransactionServices } from './settle-in-transaction.ts'
 import { openOn } from './transaction-source.ts'
@@ -98,10 +100,11 @@ export function transactionOn(
   transaction: Queryable,
   services: Pick<TransactionServices, 'producerOn'>,
 ): Transaction {
+  const nest = createNesting()
   return {
     ...services.producerOn(transaction),
     async query<Row>(text: string, values: readonly unknown[] = []) {
-      const query = { name: 'run.transaction', text, values: valuesOf(values) }
+      const query = { name: USER_STATEMENT, text: nest(text), values: valuesOf(values) }
       return { rows: rowsOf<Row>(await transaction.query(query)) }
     },
   }

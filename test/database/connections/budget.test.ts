@@ -14,6 +14,7 @@ const pay = defineJob('pay', { input: typed<number>() })
 const keyed = defineJob('keyed', { input: typed<number>(), dedup: String })
 const note = defineJob('note', { input: typed<number>() })
 const orders = defineStream('orders', { data: typed<number>() })
+const WAITED = 'has waited a second for a connection'
 const range = (length: number): number[] => Array.from({ length }, (_, index) => index)
 
 test.each([3, 0, 4.5, Infinity])(
@@ -60,7 +61,7 @@ test.each([4, 7])(
     stop.abort()
     await consuming
     expect(maxInside).toBeLessThanOrEqual(connections - 3)
-    expect(log.messages).toEqual([])
+    expect(log.messages.filter((message) => !message.includes(WAITED))).toEqual([])
     expect(JSON.stringify(await diagnose(bench.url, { schema: bench.schema }))).toContain(
       `1 worker may open ${connections}`,
     )
@@ -71,6 +72,7 @@ test('leases are renewed while their runs wait for the only transaction connecti
   await using bench = await manualSetup({ connections: 4 })
   const { mill, clock, sql } = bench
   using runs = gate()
+  using log = notices(bench.schema)
   const jobs = await mill.enqueueMany(pay, range(3))
   const worker = mill.worker().handle(pay, (n, run) => run.transaction(() => runs.enter(String(n))))
   await worker.start()
@@ -88,6 +90,7 @@ test('leases are renewed while their runs wait for the only transaction connecti
     async () => (await sql.query(`select from finished where run = 1`)).rowCount === jobs.length,
   )
   expect(runs.most).toBe(1)
+  expect(log.messages.filter((message) => message.includes(WAITED))).toHaveLength(1)
 })
 
 test('a waiter evicts one holder, gets its permit in turn, and can give up', async () => {

@@ -64,3 +64,49 @@ test('a commit that is sent with the completion is a rollback if the lease is go
   expect(errors).toMatchObject([{ code: 'LEASE_LOST' }])
   expect(await done.runs()).toEqual([])
 })
+
+test.each([
+  { texts: ['begin', 'INSERT', 'commit'], rows: 1 },
+  { texts: ['START TRANSACTION;', 'INSERT', ' end work ; '], rows: 1 },
+  { texts: ['begin; INSERT; commit;'], rows: 1 },
+  { texts: ['INSERT', 'begin', 'INSERT', 'rollback'], rows: 1 },
+  { texts: ['begin', 'INSERT', 'begin', 'INSERT', 'abort', 'rollback'], rows: 0 },
+  { texts: ['savepoint own', 'INSERT', 'rollback to own', 'do $$ begin null; end $$'], rows: 0 },
+  {
+    texts: ['create function pg_temp.one() returns int begin atomic select 1; end', 'INSERT'],
+    rows: 1,
+  },
+])('$texts stay inside the transaction of the run', async ({ texts, rows }) => {
+  await using bench = await setup()
+  const { mill, schema, sql } = bench
+  await sql.query(`create table ${schema}.notes (n int)`)
+  const count = async () => (await sql.query(`select from ${schema}.notes`)).rowCount
+  const worker = mill.worker().handle(report, (_input, run) =>
+    run.transaction(async (tx) => {
+      for (const text of texts)
+        await tx.query(text.replace('INSERT', `insert into ${schema}.notes values (1)`))
+      expect(await count()).toBe(0)
+    }),
+  )
+  await worker.start()
+  expect(await mill.jobs.wait((await mill.enqueue(report)).id)).toMatchObject({
+    state: 'completed',
+  })
+  expect(await count()).toBe(rows)
+})
+
+test.each([
+  ['commit', 'Return to commit it'],
+  ['select 1; ROLLBACK', 'Return to commit it'],
+  ['select from missing', 'Check the names in your statement'],
+])('%s fails the run with advice that fits', async (text, advice) => {
+  await using bench = await setup()
+  const errors: unknown[] = []
+  const worker = bench.mill.worker().handle(report, async (_input, run) => {
+    await run.transaction((tx) => tx.query(text)).catch((error: unknown) => errors.push(error))
+  })
+  await bench.mill.enqueue(report)
+  await worker.start()
+  await until(() => errors.length)
+  expect(String(errors[0])).toContain(advice)
+})
