@@ -1,5 +1,4 @@
 import { createHash } from 'node:crypto'
-import { nextTick } from 'node:process'
 import type { Engine, Query, Row } from '../database.ts'
 import { parameterOf, urlsByHost } from './connection-url.ts'
 import { closeOrDestroy } from './deadline.ts'
@@ -148,7 +147,8 @@ class ClientWire implements Wire {
     if (!this.isPipelined) return
     const stream = streamOf(this.#client)
     callMethod(stream, 'cork')
-    nextTick(() => callMethod(stream, 'uncork'))
+    // Not `nextTick` or `queueMicrotask`: the fake timers of Jest replace them.
+    void Promise.resolve().then(() => callMethod(stream, 'uncork'))
   }
 
   get isGone(): boolean {

@@ -49,7 +49,8 @@ const LAST_PLACE = 1_000
  */
 export const probesWhere = (condition: string): string => `
 lanes as materialized (
-  select * from json_to_recordset($lanes::text::json) as l(lane int, kinds text[], lane_most int)
+  select lane, kinds, max as lane_most
+  from json_to_recordset($lanes::text::json) as l(lane int, kinds text[], max int)
 ),
 ranges as materialized (
   select *
@@ -63,7 +64,7 @@ p as materialized (
     least(l.lane_most, g.queue_most, cardinality(g.places)) as most
   from ranges g
   cross join lateral unnest(g.levels) as level
-  join lanes l on l.lane = any (g.lanes)
+  join lanes l on g.lanes is null or l.lane = any (g.lanes)
   where (
     select 1
     from millrace.ready r

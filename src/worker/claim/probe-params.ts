@@ -12,19 +12,20 @@ interface ProbeRange extends Pick<
 
 /**
  * Probes as the statements take them. A worker has one for each queue, priority and lane, and most are alike. So
- * the kinds of a lane are sent once, and neighboring probes are joined into ranges.
+ * the kinds of a lane are sent once, and neighboring probes are joined into ranges. A range without
+ * `lanes` stands for all.
  */
 export function probeParams(rows: readonly ProbeRow[]): {
   readonly probes: string
   readonly lanes: string
 } {
-  const lanes = new Map<number, Pick<ProbeRow, 'lane' | 'kinds' | 'lane_most'>>()
+  const lanes = new Map<number, Pick<ProbeRow, 'lane' | 'kinds'> & { max: number }>()
   const ofLevels: ProbeRange[] = []
   let ofLevel: ProbeRange[] = []
   for (const row of rows) {
     const { turn, queue, level, lane, kinds, mark_due, mark_id, lane_most, queue_most, places } =
       row
-    if (!lanes.has(lane)) lanes.set(lane, { lane, kinds, lane_most })
+    if (!lanes.has(lane)) lanes.set(lane, { lane, kinds, max: lane_most })
     if (ofLevel[0]?.turn !== turn || ofLevel[0].levels[0] !== level) ofLevel = []
     const alike = ofLevel.find((range) => areAlike(range, row))
     if (alike === undefined) {
@@ -42,8 +43,11 @@ export function probeParams(rows: readonly ProbeRow[]): {
       ofLevels.push(range)
     } else alike.lanes.push(lane)
   }
+  const ranges = joinLevels(ofLevels).map((range) =>
+    lanes.size > 1 && range.lanes.length === lanes.size ? { ...range, lanes: undefined } : range,
+  )
   return {
-    probes: JSON.stringify(joinLevels(ofLevels)),
+    probes: JSON.stringify(ranges),
     lanes: JSON.stringify([...lanes.values()]),
   }
 }

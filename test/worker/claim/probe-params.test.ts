@@ -36,9 +36,9 @@ test('the ranges stand for exactly the probes, and with one lane in their order'
   fc.assert(
     fc.property(fc.nat(3), moved, (caps, marks) => {
       const rows = rowsOf(caps, marks)
-      const ranges: { queue: string; levels: number[]; lanes: number[]; mark_due: string }[] =
+      const ranges: { queue: string; levels: number[]; lanes?: number[]; mark_due: string }[] =
         JSON.parse(probeParams(rows).probes)
-      const sent = ranges.flatMap(({ queue, levels, lanes, mark_due }) =>
+      const sent = ranges.flatMap(({ queue, levels, lanes = range(caps + 1), mark_due }) =>
         levels.flatMap((level) => lanes.map((lane) => `${queue} ${level} ${lane} ${mark_due}`)),
       )
       const planned = rows.map(
