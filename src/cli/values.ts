@@ -47,7 +47,7 @@ export function durationOption(option: string, text: string): number {
   }
 }
 
-export interface RetryGiven {
+export interface RetryFlags {
   readonly failures?: string
   readonly crashes?: string
 }
@@ -62,7 +62,7 @@ export function addRetryOptions(command: Command): Command {
 }
 
 /** Undefined if neither limit is given. */
-export function retryOption({ failures, crashes }: RetryGiven): Retry | undefined {
+export function retryOption({ failures, crashes }: RetryFlags): Retry | undefined {
   if (failures === undefined && crashes === undefined) return undefined
   return {
     ...(failures !== undefined && { failures: countOption('--failures', failures, 1) }),

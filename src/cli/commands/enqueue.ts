@@ -14,7 +14,7 @@ import {
   priorityOption,
   retryOption,
 } from '../values.ts'
-import type { RetryGiven } from '../values.ts'
+import type { RetryFlags } from '../values.ts'
 
 export function addEnqueueCommand(program: Command): void {
   addRetryOptions(program.command('enqueue'))
@@ -38,7 +38,7 @@ export function addEnqueueCommand(program: Command): void {
 
 type Arguments = readonly [kind: string, json: string | undefined, given: Given, command: Command]
 
-interface Given extends RetryGiven {
+interface Given extends RetryFlags {
   readonly queue?: string
   readonly priority?: string
   readonly delay?: string

@@ -16,7 +16,7 @@ import {
   priorityOption,
   retryOption,
 } from '../values.ts'
-import type { RetryGiven } from '../values.ts'
+import type { RetryFlags } from '../values.ts'
 
 export function addQueuesCommands(program: Command): void {
   const group = program
@@ -70,7 +70,7 @@ export function addQueuesCommands(program: Command): void {
     .option('--lease <duration>', 'how long a worker that is lost keeps a job: 30s, 5m')
     .option('--timeout <duration>', 'how long a run may take')
     .option('--expires <duration>', 'do not start jobs after this time')
-    .action(async (queue: string, given: SetGiven, command: Command) => {
+    .action(async (queue: string, given: SetFlags, command: Command) => {
       const defaults = defaultsOf(given)
       await runWithMill(command, async (mill, { output }) => {
         const previous = (await findQueue(mill, queue))?.defaults ?? null
@@ -82,7 +82,7 @@ export function addQueuesCommands(program: Command): void {
     })
 }
 
-interface SetGiven extends SaidGiven, RetryGiven {
+interface SetFlags extends SaidGiven, RetryFlags {
   readonly priority?: string
   readonly lease?: string
   readonly timeout?: string
@@ -126,7 +126,7 @@ const OPEN = {
   defaults: null,
 } as const
 
-function defaultsOf(given: SetGiven): QueueDefaults {
+function defaultsOf(given: SetFlags): QueueDefaults {
   const { priority, lease, timeout, expires } = given
   const retry = retryOption(given)
   return {

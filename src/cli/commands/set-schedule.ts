@@ -13,7 +13,7 @@ import {
   priorityOption,
   retryOption,
 } from '../values.ts'
-import type { RetryGiven } from '../values.ts'
+import type { RetryFlags } from '../values.ts'
 
 /**
  * Adds `schedules set`. The command knows only the name of the kind, so the options of its definition
@@ -62,7 +62,7 @@ type Arguments = readonly [
   command: Command,
 ]
 
-interface Given extends RetryGiven {
+interface Given extends RetryFlags {
   readonly cron?: string
   readonly timezone?: string
   readonly every?: string

@@ -31,8 +31,8 @@ export function runnerOn(queryable: Queryable, lane: string, options: RunnerOpti
     ): Promise<readonly Result[]> {
       // Retried statements pass their own `now`. Then the text of the current time is not needed.
       const isOfNow = params['now'] === undefined
-      const given = isOfNow ? { now: instantText(clock.now()), ...params } : params
-      const query = bind(statement, given, namespace)
+      const values = isOfNow ? { now: instantText(clock.now()), ...params } : params
+      const query = bind(statement, values, namespace)
       return rowsOf<Result>(await sender.query(query))
     },
   }

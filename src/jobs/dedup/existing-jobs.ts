@@ -96,7 +96,7 @@ async function decide(
 async function addMerge(
   decision: KeyDecision,
   { job, plan }: { readonly job: KeyedJob; readonly plan: MergePlan },
-  { maxPayload, now, askedAt }: KeyedContext,
+  { maxPayload, now, requestedAt }: KeyedContext,
 ): Promise<boolean> {
   const step = await decideMerge(job, plan, maxPayload).catch((error: unknown) => ({ error }))
   if ('error' in step) decision.outcomes.set(job.id, step)
@@ -107,7 +107,11 @@ async function addMerge(
     // With an id of the caller's it may be the oldest job of the key now.
     return !job.hasGivenId
   } else {
-    decision.plan = withMerge(plan, { job, step }, { now: now(), askedAt: Date.parse(askedAt) })
+    decision.plan = withMerge(
+      plan,
+      { job, step },
+      { now: now(), requestedAt: Date.parse(requestedAt) },
+    )
     decision.outcomes.set(job.id, existingResult(job, plan.id, OUTCOMES[step.type]))
   }
   return true
@@ -169,9 +173,9 @@ const OUTCOMES: Readonly<Record<MergeEntry['decision'], EnqueueResult['outcome']
 function earlierResult(
   job: KeyedJob,
   look: KeyLook,
-  { isUncertain, askedAt }: KeyedContext,
+  { isUncertain, requestedAt }: KeyedContext,
 ): EnqueueResult | null {
-  const isOwn = (at: number | null): boolean => isUncertain && at === Date.parse(askedAt)
+  const isOwn = (at: number | null): boolean => isUncertain && at === Date.parse(requestedAt)
   if (look.repeated !== null) {
     return isOwn(look.repeated_at) ? insertedResult(job) : existingResult(job, job.id, 'kept')
   }

@@ -47,7 +47,7 @@ interface Call {
 /** A batch that failed. */
 interface Failure {
   readonly error: unknown
-  readonly askedAt: string
+  readonly requestedAt: string
 }
 
 const MAX_CALLS = 500
@@ -113,9 +113,9 @@ export function createKeyedBatches({
       waiting.delete(key)
       if (rest.length > 0) waiting.set(key, rest)
     }
-    const askedAt = instantText(Math.max(...calls.map(({ at }) => at)))
+    const requestedAt = instantText(Math.max(...calls.map(({ at }) => at)))
     const areKeysTaken = calls.every(({ job }) => taken.has(keyOf(job)))
-    const context = { ...contextFor({ askedAt, isUncertain: false }), areKeysTaken }
+    const context = { ...contextFor({ requestedAt, isUncertain: false }), areKeysTaken }
     const jobs = calls.map(({ job }) => job).toSorted(byKey)
     const outcomes: Outcomes = new Map()
     let failure: Failure | undefined
@@ -124,7 +124,7 @@ export function createKeyedBatches({
         writeKeyed(jobs, { ...context, runner, outcomes }),
       )
     } catch (error) {
-      failure = { error, askedAt }
+      failure = { error, requestedAt }
       if (isLive) outcomes.clear()
     }
     for (const { job, resolve, reject } of calls) {
@@ -171,7 +171,7 @@ export function createKeyedBatches({
   }
 
   function writeAlone(call: Call, failure: Failure | undefined): Promise<EnqueueResult> {
-    const askedAt = failure?.askedAt ?? instantText(call.at)
+    const requestedAt = failure?.requestedAt ?? instantText(call.at)
     // If the batch may have committed, it counts as the first try.
     let lost =
       failure?.error instanceof DatabaseError && failure.error.outcomeUnknown
@@ -181,7 +181,7 @@ export function createKeyedBatches({
       const error = lost
       lost = undefined
       if (error !== undefined) return Promise.reject(error)
-      const context = contextFor({ askedAt, isUncertain })
+      const context = contextFor({ requestedAt, isUncertain })
       return pool.run((lane) =>
         inTransactionIf(needsTransaction(call), lane, (runner) =>
           enqueueOneKeyed(call.job, runner, context),

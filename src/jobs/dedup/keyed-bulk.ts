@@ -44,7 +44,7 @@ export interface KeyedBulkOptions {
   readonly keyed: (runner: Runner, jobs: readonly KeyedJob[], tries: KeyedTries) => Promise<Results>
 }
 
-export type KeyedTries = Pick<KeyedContext, 'askedAt' | 'isUncertain' | 'isMet'>
+export type KeyedTries = Pick<KeyedContext, 'requestedAt' | 'isUncertain' | 'isMet'>
 
 // Each further attempt means that another call with the same keys was faster.
 const MAX_ATTEMPTS = 10
@@ -81,11 +81,11 @@ export function createKeyedBulk({ hintUntil, keyed }: KeyedBulkOptions): KeyedBu
   async function insertFirst(
     runner: Runner,
     jobs: readonly KeyedJob[],
-    { askedAt }: KeyedTries,
+    { requestedAt }: KeyedTries,
   ): Promise<Results> {
     const results = new Map<string, EnqueueResult>()
     for (const batch of batchesOf(jobs.filter(isNotThrottled), MOST_ROWS)) {
-      const inserted = await insertKeyed(batch, runner, { hintUntil, askedAt })
+      const inserted = await insertKeyed(batch, runner, { hintUntil, requestedAt })
       for (const job of batch) if (inserted.has(job.id)) results.set(job.id, insertedResult(job))
     }
     return results

@@ -9,8 +9,8 @@ export interface KeyedContext {
   readonly hintUntil: () => string
   readonly warn: Warn
   /** The time of the call. A retry passes the same time again. */
-  readonly askedAt: string
-  /** An earlier try may have committed. Then there is a job with this id and the time `askedAt`. */
+  readonly requestedAt: string
+  /** An earlier try may have committed. Then there is a job with this id and the time `requestedAt`. */
   readonly isUncertain: boolean
   /** The jobs were not inserted, because their keys are taken; live keys are locked already. */
   readonly isMet?: boolean | undefined
@@ -30,9 +30,12 @@ export interface KeyedWrite extends KeyedContext {
 /** New jobs with the same key and mode, in the order of their calls. */
 export type KeyGroup = readonly [KeyedJob, ...KeyedJob[]]
 
-export function timing({ hintUntil, askedAt }: Pick<KeyedContext, 'hintUntil' | 'askedAt'>): {
+export function timing({
+  hintUntil,
+  requestedAt,
+}: Pick<KeyedContext, 'hintUntil' | 'requestedAt'>): {
   hint_until: string
   asked_at: string
 } {
-  return { hint_until: hintUntil(), asked_at: askedAt }
+  return { hint_until: hintUntil(), asked_at: requestedAt }
 }

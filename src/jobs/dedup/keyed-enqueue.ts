@@ -75,7 +75,7 @@ export async function enqueueOneKeyed(
 export async function insertKeyed(
   jobs: readonly KeyedJob[],
   runner: Runner,
-  context: Pick<KeyedContext, 'hintUntil' | 'askedAt'>,
+  context: Pick<KeyedContext, 'hintUntil' | 'requestedAt'>,
 ): Promise<ReadonlySet<string>> {
   const rows = await runner.run(placeKeyed, { asks: keyedRows(jobs), ...timing(context) })
   return new Set(rows.map(({ id }) => id))
@@ -125,7 +125,7 @@ function isThrottled([first]: KeyGroup): boolean {
  */
 async function writeThrottled(groups: readonly KeyGroup[], write: KeyedWrite): Promise<void> {
   if (groups.length === 0) return
-  const { runner, outcomes, isUncertain, askedAt } = write
+  const { runner, outcomes, isUncertain, requestedAt } = write
   const rows = await runner.run(throttleAsk, {
     asks: keyedRows(groups.map(([first]) => first)),
     ...timing(write),
@@ -136,7 +136,7 @@ async function writeThrottled(groups: readonly KeyGroup[], write: KeyedWrite): P
     const id = row?.job_id ?? null
     // Another call has just taken the window, and the statement did not see it.
     if (row === undefined || id === null) continue
-    const isOwn = row.is_new || (isUncertain && row.created_at === Date.parse(askedAt))
+    const isOwn = row.is_new || (isUncertain && row.created_at === Date.parse(requestedAt))
     outcomes.set(first.id, isOwn ? insertedResult(first) : existingResult(first, id, 'kept'))
     // A repeated id returns its own job, which says nothing about the window.
     if (row.created_at !== null || isUncertain) continue

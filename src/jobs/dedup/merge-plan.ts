@@ -23,7 +23,7 @@ export interface MergePlan extends ExistingJob {
 export interface MergeTimes {
   readonly now: number
   /** The time of the calls. */
-  readonly askedAt: number
+  readonly requestedAt: number
 }
 
 /** Null: no job is waiting. */
@@ -57,7 +57,7 @@ export function withMerge(
   const next = step.type === 'keep' ? plan : withInput(plan, { job, step }, times)
   const merged = { asked: job.id, decision: step.type }
   const entry = { ...merged, failures: next.failures, due_at: next.row.due_at }
-  const at = new Date(times.askedAt)
+  const at = new Date(times.requestedAt)
   return {
     ...next,
     row: { ...next.row, entries: [...plan.row.entries, entry] },
@@ -84,7 +84,8 @@ function withInput(
   const priority = Math.min(plan.priority, stamp.priority)
   const dueAt = plan.isRerun ? plan.dueAt : dueTimeAfter(plan, job, times)
   const expiry =
-    stamp.expiresAt ?? (stamp.expiresAfterMs === null ? null : times.askedAt + stamp.expiresAfterMs)
+    stamp.expiresAt ??
+    (stamp.expiresAfterMs === null ? null : times.requestedAt + stamp.expiresAfterMs)
   const expiresAt =
     plan.expiresAt === null || expiry === null ? null : Math.max(plan.expiresAt, expiry)
   return {
@@ -115,13 +116,13 @@ function withInput(
 function dueTimeAfter(
   { dueAt, createdAt }: MergePlan,
   { stamp, keyed: { mode } }: KeyedJob,
-  { now, askedAt }: MergeTimes,
+  { now, requestedAt }: MergeTimes,
 ): number {
   const requested = Math.max(
     stamp.at ?? Number.NEGATIVE_INFINITY,
-    stamp.delayMs === null ? Number.NEGATIVE_INFINITY : askedAt + stamp.delayMs,
+    stamp.delayMs === null ? Number.NEGATIVE_INFINITY : requestedAt + stamp.delayMs,
   )
   if (mode.type !== 'debounce') return Math.min(dueAt, Math.max(now, requested))
   const latest = createdAt + (mode.atMostMs ?? Number.POSITIVE_INFINITY)
-  return Math.max(Math.min(latest, askedAt + mode.windowMs), requested)
+  return Math.max(Math.min(latest, requestedAt + mode.windowMs), requested)
 }

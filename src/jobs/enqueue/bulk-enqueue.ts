@@ -83,8 +83,8 @@ export function createBulkEnqueue(options: BulkOptions): BulkEnqueue {
   ): Promise<readonly EnqueueResult[]> {
     await withRetries({ clock, until: retryUntil(clock) }, () => lane.ready())
     const all = readAhead(prepared(prepend(first, batches)))
-    const askedAt = instantText(clock.now())
-    return attempt(lane, all, { askedAt, isUncertain: false, isReading: true })
+    const requestedAt = instantText(clock.now())
+    return attempt(lane, all, { requestedAt, isUncertain: false, isReading: true })
   }
 
   /** A transaction of the application may hold one of the keys or ids. So this has lanes of its own too. */
@@ -93,10 +93,10 @@ export function createBulkEnqueue(options: BulkOptions): BulkEnqueue {
     await withRetries({ clock, until: forever, isTransient }, () =>
       waiting.run((lane) => lane.ready()),
     )
-    const askedAt = instantText(clock.now())
+    const requestedAt = instantText(clock.now())
     return withRetries({ clock, until: forever, isTransient }, (isUncertain) =>
       waiting.run((lane) =>
-        attempt(lane, prepared(only(all)), { askedAt, isUncertain, isReading: false }),
+        attempt(lane, prepared(only(all)), { requestedAt, isUncertain, isReading: false }),
       ),
     )
   }
@@ -118,7 +118,7 @@ export function createBulkEnqueue(options: BulkOptions): BulkEnqueue {
       if (!isUnknown) throw error
       // If the look-up fails too, the outcome stays unknown, and the caller gets the first error.
       const isCommitted = await withRetries({ clock, until: retryUntil(clock) }, () =>
-        wereWritten(lane, results, tries.askedAt),
+        wereWritten(lane, results, tries.requestedAt),
       ).catch(() => false)
       if (!isCommitted) throw error
     }
@@ -158,7 +158,7 @@ export function createBulkEnqueue(options: BulkOptions): BulkEnqueue {
   async function writePlain(
     runner: Runner,
     { plain: jobs, insert: firstInsert }: Pick<PreparedBatch, 'plain' | 'insert'>,
-    { askedAt: now, isUncertain }: KeyedTries,
+    { requestedAt: now, isUncertain }: KeyedTries,
   ): Promise<readonly EnqueueResult[]> {
     if (jobs.length === 0) return []
     const insert = isUncertain ? insertFor(jobs, true) : firstInsert
@@ -174,7 +174,7 @@ export function createBulkEnqueue(options: BulkOptions): BulkEnqueue {
     on: (runner, chunks) =>
       withSavepoint(runner, () =>
         write(runner, prepared(batchesOf(chunks)), {
-          askedAt: instantText(clock.now()),
+          requestedAt: instantText(clock.now()),
           isUncertain: false,
         }),
       ),
@@ -221,15 +221,15 @@ function put(results: EnqueueResult[], index: number, result: EnqueueResult | un
 async function wereWritten(
   runner: Runner,
   results: readonly EnqueueResult[],
-  askedAt: string,
+  requestedAt: string,
 ): Promise<boolean> {
   const inserted = results.find(({ outcome }) => outcome === 'inserted')
   if (inserted !== undefined) {
-    const params = { ids: `{${inserted.id}}`, asked_at: askedAt }
+    const params = { ids: `{${inserted.id}}`, asked_at: requestedAt }
     return (await runner.run(enqueuedJobs, params)).length > 0
   }
   const merged = results.find(({ outcome }) => outcome !== 'kept')
   if (merged === undefined) return true
-  const params = { ids: `{${merged.asked}}`, asked_at: askedAt }
+  const params = { ids: `{${merged.asked}}`, asked_at: requestedAt }
   return (await runner.run(mergedAsks, params)).length > 0
 }

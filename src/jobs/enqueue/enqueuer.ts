@@ -89,8 +89,8 @@ export function createEnqueuer(options: EnqueuerOptions): Enqueuer {
     const until = retryUntil(clock)
     await withRetries({ clock, until }, () => lane.ready())
     let now = clock.now()
-    let askedAt = instantText(now)
-    const triedAt = [askedAt]
+    let requestedAt = instantText(now)
+    const triedAt = [requestedAt]
     let isRepeated = false
     let startingInsert = insertStarting(jobs, offer, now)
     const inserted = new Set<string>()
@@ -118,8 +118,8 @@ export function createEnqueuer(options: EnqueuerOptions): Enqueuer {
       await lane.ready()
       if (clock.now() >= now) return
       now = clock.now()
-      askedAt = instantText(now)
-      triedAt.push(askedAt)
+      requestedAt = instantText(now)
+      triedAt.push(requestedAt)
     }
 
     await withRetries({ clock, until, isTransient }, async (isUncertain) => {
@@ -129,7 +129,7 @@ export function createEnqueuer(options: EnqueuerOptions): Enqueuer {
       isRepeated = true
       const insert = startingInsert ?? insertFor(left, isUncertain)
       startingInsert = undefined
-      const written = await insert(lane, { hint_until: hintUntil(), now: askedAt })
+      const written = await insert(lane, { hint_until: hintUntil(), now: requestedAt })
       // An insert returns `all` only if no earlier try can have written anything, so `inserted` is empty.
       areAllNew = written === 'all'
       if (written === 'all') left = []
@@ -178,13 +178,13 @@ export function createEnqueuer(options: EnqueuerOptions): Enqueuer {
     },
     enqueueMany: (chunks) => pending.track(bulk.own(chunks)),
     async enqueueOn(runner, job) {
-      const askedAt = instantText(clock.now())
+      const requestedAt = instantText(clock.now())
       if (isKeyed(job)) {
-        const context = contextFor({ askedAt, isUncertain: false })
+        const context = contextFor({ requestedAt, isUncertain: false })
         return enqueueOneKeyed(job, runner, context)
       }
       const insert = insertFor([job], false)
-      const inserted = await insert(runner, { hint_until: hintUntil(), now: askedAt })
+      const inserted = await insert(runner, { hint_until: hintUntil(), now: requestedAt })
       const isNew = inserted === 'all' || inserted.has(job.id)
       return { id: job.id, outcome: isNew ? 'inserted' : 'kept', asked: job.id }
     },

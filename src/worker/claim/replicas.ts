@@ -106,7 +106,7 @@ export function createReplicas({
   }
 
   /** How many replicas rank before this worker. */
-  function placeFor({ dueAt }: DueHint, now: number): number {
+  function positionFor({ dueAt }: DueHint, now: number): number {
     if (others.size < MIN_OTHERS || now < eagerUntil) return 0
     readIfOlder(READ_AFTER.max)
     const available = [...others.values()].filter(({ excludedUntil }) => excludedUntil <= now)
@@ -119,14 +119,14 @@ export function createReplicas({
   return {
     delayFor(hint) {
       const now = clock.elapsed()
-      const place = placeFor(hint, now)
-      if (place === 0) {
+      const position = positionFor(hint, now)
+      if (position === 0) {
         isResponsible = true
         return null
       }
       leftAt = now
       const ms = CHECK_AFTER.min + random() * (CHECK_AFTER.max - CHECK_AFTER.min)
-      return { ms, maxMs: place <= BACKUPS ? ms : ms * POSTPONE_FACTOR }
+      return { ms, maxMs: position <= BACKUPS ? ms : ms * POSTPONE_FACTOR }
     },
     handled({ isFull, jobs, isByCheck }) {
       const now = clock.elapsed()
