@@ -44,8 +44,8 @@ export interface DatabaseClock extends Clock {
   /**
    * Whether the client should take a sample before its next statement. It should if there is none, if
    * the last one is older than a minute, or if the process was suspended. On a slow network, or while
-   * a jump of the server's clock is unconfirmed, it takes them every 5 seconds. An inexact first sample
-   * is repeated after a second.
+   * a jump of the server's clock is unconfirmed, it takes them every 5 seconds. Inexact first samples
+   * are repeated every second, for 20 seconds.
    */
   needsSample(): boolean
   /**
@@ -94,10 +94,10 @@ const SAMPLE_EVERY = 60_000
 const SLOW = 500
 const SLOW_SAMPLES = 3
 const SLOW_SAMPLE_EVERY = 5_000
-// A process that is starting reads the response late, so its first sample is often inexact. The clock would be
+// A process that is starting reads the response late, so its first samples are often inexact. The clock would be
 // wrong by that for a minute, and the worker would start every job so much later.
 const INEXACT = 10
-const INEXACT_SAMPLES = 4
+const INEXACT_REPEATED_FOR = 20_000
 const INEXACT_SAMPLE_EVERY = 1_000
 const SAMPLE_EVERY_AFTER_JUMP = 5_000
 const SUSPENDED = 200
@@ -124,6 +124,7 @@ export function createDatabaseClock(
   let jumpCount = 0
   let trusted = false
   let sampledAt = 0
+  let firstSampledAt: number | undefined
   // Computed once a sample, because every run that starts reads them.
   let errors = NO_ERRORS
   let wallOffset = machine.Date.now() - machine.performance.now()
@@ -147,6 +148,7 @@ export function createDatabaseClock(
     if (trusted) jumpCount += 1
     trusted = false
     samples.length = 0
+    firstSampledAt = undefined
     errors = NO_ERRORS
     wallOffset = machine.Date.now() - machine.performance.now()
     tickedAt = machine.performance.now()
@@ -179,6 +181,7 @@ export function createDatabaseClock(
     observe(sample) {
       trusted = true
       sampledAt = sample.receivedAt
+      firstSampledAt ??= sampledAt
       const databaseOffset = isSet ? nearest(offset, sample) : offsetOf(sample)
       if (!clockJumps.follows(databaseOffset, sample.receivedAt)) return
       if (!isSet || Math.abs(databaseOffset - offset) > SMALLEST_JUMP) jumpTo(databaseOffset)
@@ -195,8 +198,8 @@ export function createDatabaseClock(
       if (clockJumps.areOpen) return age > SAMPLE_EVERY_AFTER_JUMP
       const best = shortest(samples)
       if (isSlow(best)) return samples.length < SLOW_SAMPLES || age > SLOW_SAMPLE_EVERY
-      const isInexact = roundTrip(best) > INEXACT && samples.length < INEXACT_SAMPLES
-      return age > (isInexact ? INEXACT_SAMPLE_EVERY : SAMPLE_EVERY)
+      const isStarting = age + sampledAt - (firstSampledAt ?? sampledAt) < INEXACT_REPEATED_FOR
+      return age > (isStarting && roundTrip(best) > INEXACT ? INEXACT_SAMPLE_EVERY : SAMPLE_EVERY)
     },
     distrust,
     // Other timers may fire before the tick after a suspension, and read this. So it checks for

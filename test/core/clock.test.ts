@@ -147,7 +147,7 @@ describe('a sample is needed', () => {
     expect(here.clock.needsSample()).toBe(false)
     here.passAwake(5_001)
     expect(here.clock.needsSample()).toBe(true)
-    sampleThatTook(20)
+    sampleThatTook(8)
     here.passAwake(5_001)
     expect(here.clock.needsSample()).toBe(false)
     expect(here.clock.clockJumps).toBe(0)
@@ -168,6 +168,16 @@ describe('a sample is needed', () => {
     expect(here.clock.now()).toBe(here.wall)
     here.passAwake(1_001)
     expect(here.clock.needsSample()).toBe(false)
+  })
+
+  test('every second while the process stays busy, but only for 20 seconds', () => {
+    const start = here.monotonic
+    do {
+      sample(0, 100)
+      here.passAwake(1_001)
+    } while (here.clock.needsSample())
+    expect(Math.round((here.monotonic - start) / 1_000)).toBe(21)
+    expect(here.clock.clockJumps).toBe(0)
   })
 
   test('when the last one is older than a minute', () => {
