@@ -30,7 +30,7 @@ export interface Query {
   readonly isLast?: true | undefined
   /**
    * For a query that restores the planner's defaults (`RESTORE_PLANS`). If a pipelined session can do so without a
-   * round trip, it plans the query with `PLAN_SETTINGS` and keeps it prepared.
+   * round trip, it plans the query without sequential scans and keeps it prepared.
    */
   readonly isPinned?: true | undefined
 }

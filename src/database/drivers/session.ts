@@ -1,10 +1,8 @@
 import { DatabaseError } from '../../errors.ts'
-import { PLAN_SETTINGS } from '../database.ts'
 import type { Query, Row, Session, TransactionSession } from '../database.ts'
 import { within } from './deadline.ts'
 import { OpenTransaction } from './open-transaction.ts'
 import type { SentStatement } from './open-transaction.ts'
-import { settingsText } from './session-settings.ts'
 import { endsSession, isUnprepared } from './sqlstates.ts'
 import { isFullQueue } from '../notifier/notification-queue.ts'
 import { disconnected, translateError } from './translate-error.ts'
@@ -33,12 +31,13 @@ export interface WireSessionOptions {
    * Default: false.
    */
   readonly alwaysInTransaction?: boolean | undefined
-  /** Whether queries that are `isPinned` get `PLAN_SETTINGS`. Default: false. */
+  /** Whether queries that are `isPinned` are planned without sequential scans. Default: false. */
   readonly canPin?: boolean | undefined
 }
 
 const BEGIN = 'begin isolation level read committed'
-const PIN = settingsText(PLAN_SETTINGS, 'set local')
+// Pinned queries find one row by its key, so they do not need the other `PLAN_SETTINGS`.
+const PIN = 'set local enable_seqscan = off'
 
 class WireSession implements Session, WatchedSession {
   readonly #wire: Wire
