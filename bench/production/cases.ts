@@ -115,6 +115,12 @@ export const CASES: readonly Case[] = [
       },
       { name: '50 workers', task: 'paced', options: { ...FLEET, workers: 50 } },
       {
+        name: '50 workers, delayed jobs',
+        task: 'paced',
+        options: { ...FLEET, workers: 50, delayMs: 300 },
+        isMillraceOnly: true,
+      },
+      {
         name: '3 of 4 frozen',
         task: 'frozen',
         options: { workers: 3, count: 5, everyMs: 1_300 },

@@ -20,8 +20,10 @@ export async function connect(url, { build, connections }) {
   }
   return {
     install: async () => {},
-    enqueue: (kind, data) =>
-      mill.enqueue(define(kind), data, kind.isDelayed ? { delay: '1d' } : undefined),
+    enqueue(kind, data) {
+      const delay = kind.isDelayed ? '1d' : kind.delayMs
+      return mill.enqueue(define(kind), data, delay === undefined ? undefined : { delay })
+    },
     enqueueMany: (kind, list) => mill.enqueueMany(define(kind), list),
     schedule: (kind, data) =>
       mill.schedule(data.key, { every: '1d', kind: define(kind), input: data }),

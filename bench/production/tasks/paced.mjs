@@ -5,7 +5,7 @@ import { PLAIN, seedWaiting, WAITING } from './kinds.mjs'
 
 const CONCURRENCY = 10
 const CAP = 5
-const FLEET_START_MS = 1_000
+const FLEET_START_MS = 4_000
 const TIMEOUT_MS = 60_000
 // Enough calls for the server to settle on its plans.
 const WARM_UP = { count: 30, everyMs: 15 }
@@ -17,6 +17,7 @@ export async function paced(session, options, measured) {
     name: `kind-${number}`,
     queue: number % queues === 0 ? 'default' : `queue-${number % queues}`,
     cap: number < caps ? CAP : undefined,
+    delayMs: options.delayMs,
   }))
   const handled = waiting === undefined ? kinds : [...kinds, WAITING]
   const producer = session.startRemote()
@@ -57,7 +58,7 @@ async function startFleet(session, { workers, kinds }) {
   const waits = waitsInSlices(1)
   let started = 0
   function onJob({ at, isWarmUp }) {
-    if (!isWarmUp) waits.add(now() - at, 0)
+    if (!isWarmUp) waits.add(now() - at - (kinds[0].delayMs ?? 0), 0)
     started += 1
   }
   await Promise.all(

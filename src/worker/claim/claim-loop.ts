@@ -192,9 +192,17 @@ export function createClaimLoop(options: ClaimLoopOptions): ClaimLoop {
     wakeup.isFull = slots.free() === 0
     const isCapped = slots.caps.watchFull() || wakeup.isFull
     const readAt = clock.elapsed()
-    const dueAt = (await claimer.nextDue()) ?? Number.POSITIVE_INFINITY
+    const found = await claimer.nextDue()
+    const isLeft = leaveToReplica(replicas.checkTimeForNext(found))
+    const dueAt = found === null || isLeft ? Number.POSITIVE_INFINITY : found
     next = { dueAt, readAt, isCapped }
     return Math.min(options.pollMs(), dueAt - clock.now())
+  }
+
+  /** With a time, another worker will claim the job, and this one only checks then. Returns whether that is so. */
+  function leaveToReplica(checkAt: number | null): boolean {
+    if (checkAt !== null) wakeup.checkAt(checkAt)
+    return checkAt !== null
   }
 
   function sleepTime(untilDue: number): number {
@@ -244,7 +252,9 @@ export function createClaimLoop(options: ClaimLoopOptions): ClaimLoop {
       if (hint.type !== 'due' || !options.served.has(hint.queue)) return
       positions.lowerQueue(hint.queue, hint.dueAt)
       const untilDue = hint.dueAt - clock.now()
-      const delay = untilDue > DUE_WITHIN ? null : replicas.delayFor(hint)
+      const isLater = untilDue > DUE_WITHIN
+      if (isLater && leaveToReplica(replicas.checkTimeFor(hint.dueAt))) return
+      const delay = isLater ? null : replicas.delayFor(hint)
       if (delay !== null) wakeup.checkAfter(delay)
       else if (untilDue <= 0) wakeup.wakeFor(hint.queue)
       else wakeup.wakeAt(hint.dueAt)

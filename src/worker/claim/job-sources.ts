@@ -48,6 +48,7 @@ export function createJobSources(options: JobSourcesOptions): JobSources {
     worker,
     clock,
     lane,
+    isListening: lanes.isListening,
     random: chance,
     onFailure: warn('notifications could not be divided among the workers'),
   })

@@ -18,6 +18,10 @@ import type { CheckDelay } from './wakeup.ts'
 export interface Replicas {
   /** When to check for the job of a notification. Null: claim it at once. */
   delayFor(hint: DueHint): CheckDelay | null
+  /** When to check for an announced job that is due later. Null: claim it when it is due. */
+  checkTimeFor(dueAt: number): number | null
+  /** The same for the next job in the database, if there is one. The first replica may not know of it. */
+  checkTimeForNext(dueAt: number | null): number | null
   /**
    * The loop has claimed so many jobs, or cannot claim. `isFull`: it may have left jobs that others could run.
    * `isByCheck`: only a check has found them.
@@ -37,6 +41,7 @@ export interface ReplicasOptions {
   readonly worker: string
   readonly clock: Clock
   readonly lane: Runner
+  readonly isListening: () => boolean
   /** A number in [0, 1). */
   readonly random: () => number
   readonly onFailure: (error: unknown) => void
@@ -55,6 +60,9 @@ const EXCLUDED_FOR = { busy: 10_000, stopping: 3 * HEARTBEAT_EVERY }
 // A job that is still there so long after the last notification was left to a worker that did not claim it.
 const MISSED_AFTER = 100
 const EAGER_FOR = 30_000
+// A timer may fire this much early.
+const TIMER_ERROR = 2
+const NEVER = Number.POSITIVE_INFINITY
 
 interface Replica {
   readonly seed: number
@@ -65,6 +73,7 @@ export function createReplicas({
   worker,
   clock,
   lane,
+  isListening,
   random,
   onFailure,
 }: ReplicasOptions): Replicas {
@@ -77,6 +86,11 @@ export function createReplicas({
   let announcedAt = Number.NEGATIVE_INFINITY
   let leftAt = Number.POSITIVE_INFINITY
   let isResponsible = false
+  // The next due time for which this worker ranks first, and the next that it has taken over.
+  let firstAt = NEVER
+  let adoptedAt = NEVER
+  // Workers remember only their next due time. So one that has just had its turn also takes the next job.
+  let adoptsNext = false
 
   async function read(): Promise<void> {
     const rows = await lane.run(workerReplicas, {
@@ -106,7 +120,7 @@ export function createReplicas({
   }
 
   /** How many replicas rank before this worker. */
-  function positionFor({ dueAt }: DueHint, now: number): number {
+  function positionFor(dueAt: number, now: number): number {
     if (others.size < MIN_OTHERS || now < eagerUntil) return 0
     readIfOlder(READ_AFTER.max)
     const available = [...others.values()].filter(({ excludedUntil }) => excludedUntil <= now)
@@ -116,21 +130,44 @@ export function createReplicas({
       : available.filter(({ seed }) => rankOf(seed, dueAt) > own).length
   }
 
+  const checkDelay = (): number => CHECK_AFTER.min + random() * (CHECK_AFTER.max - CHECK_AFTER.min)
+
+  function checkTimeFor(dueAt: number): number | null {
+    if (positionFor(dueAt, clock.elapsed()) > 0) return dueAt + checkDelay()
+    firstAt = Math.min(firstAt, dueAt)
+    return null
+  }
+
   return {
     delayFor(hint) {
       const now = clock.elapsed()
-      const position = positionFor(hint, now)
+      const position = positionFor(hint.dueAt, now)
       if (position === 0) {
         isResponsible = true
         return null
       }
       leftAt = now
-      const ms = CHECK_AFTER.min + random() * (CHECK_AFTER.max - CHECK_AFTER.min)
+      const ms = checkDelay()
       return { ms, maxMs: position <= BACKUPS ? ms : ms * POSTPONE_FACTOR }
+    },
+    checkTimeFor,
+    checkTimeForNext(dueAt) {
+      const adopts = adoptsNext || dueAt === adoptedAt
+      adoptsNext = false
+      if (dueAt === null || dueAt < clock.now() - MISSED_AFTER || !isListening()) return null
+      const time = checkTimeFor(dueAt)
+      if (time !== null && adopts) adoptedAt = dueAt
+      return adopts ? null : time
     },
     handled({ isFull, jobs, isByCheck }) {
       const now = clock.elapsed()
-      if (isResponsible && isFull && now - announcedAt >= EXCLUDED_FOR.busy / 2) announce('busy')
+      const reached = clock.now() + TIMER_ERROR
+      isResponsible ||= firstAt <= reached
+      const isReliedOn = isResponsible || adoptedAt <= reached
+      if (firstAt <= reached) firstAt = NEVER
+      if (adoptedAt <= reached) adoptedAt = NEVER
+      adoptsNext = isResponsible || (jobs ?? 0) > 0
+      if (isReliedOn && isFull && now - announcedAt >= EXCLUDED_FOR.busy / 2) announce('busy')
       // Another worker may have been faster. A single worker never reads the list.
       if (isResponsible && jobs === 0) readIfOlder(readAfterMs)
       const waited = now - leftAt

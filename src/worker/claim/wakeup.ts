@@ -17,6 +17,7 @@ export interface Wakeup {
   wakeAt(time: number): void
   /** Wakes the loop without a reason, so that it only checks. */
   checkAfter(delay: CheckDelay): void
+  checkAt(time: number): void
   slotFreed(): void
   /** The queues that `wakeFor` named since the last call; `'all'` if there was another reason. */
   takeReasons(): ReadonlySet<string> | 'all'
@@ -40,8 +41,8 @@ export interface WakeupOptions {
 export function createWakeup({ clock, slots }: WakeupOptions): Wakeup {
   const sleeper = createSleeper(clock)
   let reasons: Set<string> | 'all' = 'all'
-  let nextAt = Number.POSITIVE_INFINITY
-  let cancelNext: (() => void) | undefined
+  const wakeTimer = createEarliestTimer(clock, () => wakeup.wake())
+  const checkTimer = createEarliestTimer(clock, wakeLoop)
   let checkAt = 0
   let checkBy = Number.POSITIVE_INFINITY
   let cancelCheck: (() => void) | undefined
@@ -70,15 +71,8 @@ export function createWakeup({ clock, slots }: WakeupOptions): Wakeup {
       if (reasons !== 'all') reasons.add(queue)
       wakeLoop()
     },
-    wakeAt(time) {
-      if (time >= nextAt) return
-      cancelNext?.()
-      nextAt = time
-      cancelNext = clock.after(time - clock.now(), () => {
-        nextAt = Number.POSITIVE_INFINITY
-        wakeup.wake()
-      })
-    },
+    wakeAt: wakeTimer.set,
+    checkAt: checkTimer.set,
     checkAfter({ ms, maxMs }) {
       const now = clock.elapsed()
       checkBy = Math.min(checkBy, now + maxMs)
@@ -95,9 +89,31 @@ export function createWakeup({ clock, slots }: WakeupOptions): Wakeup {
     },
     sleep: sleeper.sleep,
     close() {
-      cancelNext?.()
+      wakeTimer.cancel()
+      checkTimer.cancel()
       cancelCheck?.()
     },
   }
   return wakeup
+}
+
+/** Keeps only the earliest time. The loop reads the later ones from the database after it woke. */
+function createEarliestTimer(
+  clock: Clock,
+  callback: () => void,
+): { readonly set: (time: number) => void; readonly cancel: () => void } {
+  let earliest = Number.POSITIVE_INFINITY
+  let cancel: (() => void) | undefined
+  return {
+    set(time) {
+      if (time >= earliest) return
+      cancel?.()
+      earliest = time
+      cancel = clock.after(time - clock.now(), () => {
+        earliest = Number.POSITIVE_INFINITY
+        callback()
+      })
+    },
+    cancel: () => cancel?.(),
+  }
 }

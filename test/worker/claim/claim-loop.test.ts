@@ -96,6 +96,8 @@ function usual(claim: Claimer['claim'], slots: Slots): ClaimLoopOptions {
     served: servedQueues(['default']),
     replicas: {
       delayFor: () => null,
+      checkTimeFor: () => null,
+      checkTimeForNext: () => null,
       handled: () => undefined,
       exclude: () => false,
       stop: () => Promise.resolve(),

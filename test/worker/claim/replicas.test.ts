@@ -87,6 +87,58 @@ test('a job that was left to a dead worker starts within a second', async () => 
   expect(ran).toBe(1)
 })
 
+test.each([
+  ['announced', 2_000],
+  ['found by polling', 31_000],
+])('delayed jobs that are %s start on time, with few claims', async (_how, delay) => {
+  await using t = await manualSetup()
+  let ran = 0
+  await fleet(t, () => void (ran += 1), { concurrency: 5 })
+  using sent = watchStatements(t.schema)
+  const JOBS = 8
+  for (let job = 0; job < JOBS; job += 1)
+    await t.mill.enqueue(mail, job, { delay: delay + 20 * job })
+  await sent.quiet()
+  t.clock.advance(delay - 20)
+  await sent.quiet()
+  const before = sent.count('claim_jobs')
+  for (let job = 1; job <= JOBS; job += 1) {
+    t.clock.advance(20)
+    await until(() => ran === job)
+    await sent.quiet(50)
+  }
+  expect(sent.count('claim_jobs') - before).toBeLessThanOrEqual(WORKERS + 3 * JOBS)
+})
+
+test('a delayed job that was left to a dead worker starts within a second', async () => {
+  await using t = await manualSetup()
+  using sent = watchStatements(t.schema)
+  let ran = 0
+  await fleet(t, () => void (ran += 1), { dead: 5_000 })
+  await t.mill.enqueue(mail, 1, { delay: 500 })
+  await sent.quiet()
+  t.clock.advance(500 + 900)
+  await until(() => ran === 1)
+  expect(ran).toBe(1)
+})
+
+test('a worker that is full when its delayed job is due wakes the others', async () => {
+  await using t = await manualSetup()
+  using sent = watchStatements(t.schema)
+  using runs = gate()
+  await fleet(t, (n) => runs.enter(String(n)))
+  for (let job = 0; job < WORKERS; job += 1)
+    await t.mill.enqueue(mail, job, { delay: 100 + 20 * job })
+  await sent.quiet()
+  t.clock.advance(80)
+  for (let job = 1; job <= WORKERS; job += 1) {
+    t.clock.advance(20)
+    await until(() => runs.now === job)
+    await sent.quiet(50)
+  }
+  expect(runs.names).toHaveLength(WORKERS)
+})
+
 test('further notifications postpone a check, but not beyond its max delay', () => {
   const clock = createManualClock(NOON)
   const wakeup = createWakeup({
@@ -114,7 +166,14 @@ test('exactly one replica is responsible for a notification, and each for about 
   await using executor = await executorOn(t, clock)
   const lane = executor.lane('maintenance')
   const all = names.map((worker) =>
-    createReplicas({ worker, clock, lane, random: () => 0, onFailure: () => undefined }),
+    createReplicas({
+      worker,
+      clock,
+      lane,
+      isListening: () => true,
+      random: () => 0,
+      onFailure: () => undefined,
+    }),
   )
   const responsible = (dueAt: number) =>
     names.filter((_, index) => all[index]?.delayFor({ type: 'due', queue: 'q', dueAt }) === null)
