@@ -37,6 +37,8 @@ export interface QueueSettings extends KnownDefaults {
    * may stand behind a claim that waits for a lock.
    */
   readChange(runner: Runner): Promise<void>
+  /** Takes the settings from the caller's statement. No poll is needed until that time, by `Clock.elapsed`. */
+  readWith(fetch: () => Promise<readonly QueueRow[]>, validUntil: number): Promise<void>
   /** Keeps the settings up to date until the returned function is called. */
   watch(watcher: Watcher): () => Promise<void>
 }
@@ -79,16 +81,25 @@ export function createQueueSettings(options: QueueSettingsOptions): QueueSetting
   let waitedFor: Promise<void> | undefined
   let reads = 0
   let lastRead = 0
+  let noPollUntil = NEVER
 
-  async function read(runner: Runner): Promise<void> {
+  function read(runner: Runner): Promise<void> {
+    return readWith(() => runner.run(readQueues, {}), NEVER)
+  }
+
+  async function readWith(
+    fetch: () => Promise<readonly QueueRow[]>,
+    validUntil: number,
+  ): Promise<void> {
     reads += 1
     const number = reads
     const began = clock.elapsed()
-    const rows = await runner.run(readQueues, {})
+    const rows = await fetch()
     // A read that began later has its response already, so this one may be older.
     if (number < lastRead) return
     lastRead = number
     readAt = began
+    noPollUntil = validUntil
     const text = JSON.stringify(rows)
     if (text === seen) return
     seen = text
@@ -164,8 +175,9 @@ export function createQueueSettings(options: QueueSettingsOptions): QueueSetting
     const { runner, notifier, onFailure } = watcher
     while (watchers.has(watcher)) {
       const every = notifier.isListening ? READ_EVERY_LISTENING : READ_EVERY_POLLING
-      if (clock.elapsed() - readAt >= every) await reload(runner).catch(onFailure)
-      await pause(READ_EVERY_POLLING)
+      const validFor = readAt === NEVER ? 0 : noPollUntil - clock.elapsed()
+      if (validFor <= 0 && clock.elapsed() - readAt >= every) await reload(runner).catch(onFailure)
+      await pause(validFor > 0 ? validFor : READ_EVERY_POLLING)
     }
   }
 
@@ -188,6 +200,7 @@ export function createQueueSettings(options: QueueSettingsOptions): QueueSetting
     defaultsOf: (queue) => defaults.get(queue),
     fresh,
     readChange: read,
+    readWith,
     watch,
   }
 }

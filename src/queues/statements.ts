@@ -29,12 +29,14 @@ select changed.queue
 from changed
 where (select sent from hints) is not null`
 
-export const readQueues: Statement<Record<string, never>, QueueRow> = statement(
-  'read_queues',
-  `
+export const QUEUE_ROWS = `
 select queue, (extract(epoch from paused_at) * 1000)::float8 as paused_at, defaults::text as defaults
 from millrace.queues
-order by queue`,
+order by queue`
+
+export const readQueues: Statement<Record<string, never>, QueueRow> = statement(
+  'read_queues',
+  QUEUE_ROWS,
 )
 
 // Lists queues with settings, queues with waiting jobs (found by one index probe from name to name),

@@ -62,8 +62,12 @@ from millrace.schedules s
 where s.schedule = $schedule::text`,
 )
 
-// The schedules that are due, and the next ones. If `merge` is a function, only a worker that
-// handles the kind can fire the schedule, and others do not get it.
+/** If `merge` is a function, only a worker that handles the kind can fire the schedule `s`. */
+export const MAY_FIRE = `s.paused_at is null
+  and s.next_fire_at is not null
+  and (s.merge is distinct from 'function' or s.kind = any ($kinds::text::text[]))`
+
+// The schedules that are due, and the next ones.
 export const soonestSchedules: Statement<
   { kinds: string; most: number; are_plain: boolean },
   ScheduleRow
@@ -72,9 +76,7 @@ export const soonestSchedules: Statement<
   `
 select ${SCHEDULE}
 from millrace.schedules s
-where s.paused_at is null
-  and s.next_fire_at is not null
-  and (s.merge is distinct from 'function' or s.kind = any ($kinds::text::text[]))
+where ${MAY_FIRE}
   and (s.dedup_key is null or not $are_plain::bool)
 order by s.next_fire_at
 limit ${OPAQUE_LIMIT}`,

@@ -164,6 +164,18 @@ export function startWorker(id: string, setup: WorkerSetup, context: WorkerConte
     tracing: context.tracing,
   })
 
+  const maintenance = createMaintenance({
+    ...shared,
+    notifier,
+    setup,
+    context,
+    tracked,
+    lostClaims,
+    slots,
+    stallReports,
+    warn: warn.of,
+  })
+
   // Where jobs come from.
   const { claimLoop, directStarts, replicas } = createJobSources({
     worker: id,
@@ -175,18 +187,7 @@ export function startWorker(id: string, setup: WorkerSetup, context: WorkerConte
     lostClaims,
     isBehind: settler.isBehind,
     take: runs.take,
-    warn: warn.of,
-  })
-
-  const maintenance = createMaintenance({
-    ...shared,
-    notifier,
-    setup,
-    context,
-    tracked,
-    lostClaims,
-    slots,
-    stallReports,
+    onPolled: maintenance.onPolled,
     warn: warn.of,
   })
 

@@ -187,6 +187,7 @@ export const EXPECTED_STATEMENTS: Readonly<Record<string, string>> = {
   place_independent: 'text, text, text, text → text',
   place_keyed: 'text, text, text, text → text',
   places_of_jobs: 'text → text, text',
+  poll_all: 'text, text, text, text → double precision, text, double precision',
   prune_decisions: 'text, integer → integer',
   prune_jobs: 'text, integer → integer',
   prune_leftovers: 'text, integer → integer, text',

@@ -18,7 +18,16 @@ import type { ScheduleRow } from '../statements.ts'
  */
 export interface FireLoop {
   run(): Promise<void>
+  /** Takes the result of another statement, which saves a poll. */
+  readonly onPolled: (fire: PolledFire) => void
   stop(): void
+}
+
+export interface PolledFire {
+  /** When the next schedule is due. Null: there is none. */
+  readonly fireAt: number | null
+  /** By `Clock.elapsed`. */
+  readonly validUntil: number
 }
 
 export interface FireLoopOptions extends BatchFiring {
@@ -50,17 +59,27 @@ export function createFireLoop(options: FireLoopOptions): FireLoop {
     pauseMs: { held: WHILE_HELD, failed: POLL_EVERY },
   })
   let stopped = false
+  let polled: PolledFire | undefined
 
   async function run(): Promise<void> {
     const unsubscribe = notifier.subscribe(({ type }) => {
-      if (type === 'schedules' || type === 'resync') sleeper.wake()
+      if (type !== 'schedules' && type !== 'resync') return
+      polled = undefined
+      sleeper.wake()
     })
     while (!stopped) {
-      const pause = await fireDue().catch(pauseAfterFailure)
+      const pause = untilPolledFire() || (await fireDue().catch(pauseAfterFailure))
       if (!stopped) await sleeper.sleep(pause)
     }
     unsubscribe()
     await keyed.idle()
+  }
+
+  /** For how long nothing is due according to the last poll. */
+  function untilPolledFire(): number {
+    if (polled === undefined) return 0
+    const untilFire = (polled.fireAt ?? Number.POSITIVE_INFINITY) - certainNow(executor)
+    return Math.max(0, Math.min(untilFire, polled.validUntil - clock.elapsed()))
   }
 
   /** Fires what is due, and returns how long to sleep. */
@@ -136,6 +155,10 @@ export function createFireLoop(options: FireLoopOptions): FireLoop {
 
   return {
     run,
+    onPolled(fire) {
+      polled = fire
+      sleeper.wake()
+    },
     stop() {
       stopped = true
       keyed.stop()

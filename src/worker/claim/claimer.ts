@@ -8,7 +8,9 @@ import type { ClaimedRow } from './claim-statements.ts'
 import type { ProbeRow } from './due-rows.ts'
 import { createPriorities, forgetEmpty, withRotation } from './fairness.ts'
 import { latestDueTime } from './latest-due-time.ts'
-import { lookBeforeMarks, nextDue, waitingLevels } from './peek-statements.ts'
+import { readNextDue } from './next-due-reader.ts'
+import type { NextDueReader } from './next-due-reader.ts'
+import { lookBeforeMarks, waitingLevels } from './peek-statements.ts'
 import { probeParams } from './probe-params.ts'
 import { idleUnderCaps, planClaim } from './probes.ts'
 import type { ClaimPlan, ProbeSpace, Room } from './probes.ts'
@@ -75,6 +77,7 @@ export interface ClaimerOptions {
   /** Whether notifications arrive. */
   readonly isListening: () => boolean
   readonly claimLane: Lane
+  readonly nextDueReader?: NextDueReader
   /** For rescans, which may be slow. */
   readonly lookLane: Lane
 }
@@ -254,8 +257,8 @@ export function createClaimer(options: ClaimerOptions): Claimer {
     async nextDue() {
       if (queueFinder?.needsSearch === true && slots.idle > 0) requestRescan()
       if (queueFinder !== null) return queueFinder.nextDue(open(slots))
-      const [row] = await options.claimLane.run(nextDue, probeParams(allProbes(slots).rows))
-      return row?.due_at ?? null
+      const params = probeParams(allProbes(slots).rows)
+      return options.nextDueReader?.(params) ?? readNextDue(options.claimLane, params)
     },
     scanFromStart() {
       if (Math.min(...durations) <= FAST_RESCAN) positions.forget()

@@ -7,6 +7,8 @@ import type { ClaimLoop, ClaimLoopOptions } from './claim-loop.ts'
 import { createClaimer } from './claimer.ts'
 import { createDirectStarts } from './direct-start.ts'
 import type { DirectStarts } from './direct-start.ts'
+import { createNextDueReader } from './next-due-reader.ts'
+import type { NextDueReaderOptions } from './next-due-reader.ts'
 import type { Prefetch } from './prefetch.ts'
 import { spaceOf } from './probes.ts'
 import { createQueueFinder } from './queues/queue-finder.ts'
@@ -30,6 +32,7 @@ export interface JobSourcesOptions extends Pick<
   readonly context: WorkerContext
   readonly prefetch: Prefetch
   readonly lostClaims: LostClaims
+  readonly onPolled: NextDueReaderOptions['onPolled']
   readonly warn: (message: string) => (error: unknown) => void
 }
 
@@ -70,6 +73,14 @@ export function createJobSources(options: JobSourcesOptions): JobSources {
       lostClaims,
       ratio: setup.ratio,
       queues: queueSettings,
+      nextDueReader: createNextDueReader({
+        clock,
+        lane: claimLane,
+        kinds: [...setup.kinds.keys()],
+        isListening: lanes.isListening,
+        queueSettings,
+        onPolled: options.onPolled,
+      }),
       ...lanes,
     }),
     onClaimed: prefetch.claimed,

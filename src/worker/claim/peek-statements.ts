@@ -1,5 +1,7 @@
 import { statement, WORKED } from '../../database/statement.ts'
 import type { Statement } from '../../database/statement.ts'
+import { QUEUE_ROWS } from '../../queues/statements.ts'
+import { MAY_FIRE } from '../../schedules/statements.ts'
 import { probesDueBy, probesWhere } from './due-rows.ts'
 
 export type PeekParams = { readonly probes: string; readonly lanes: string }
@@ -73,12 +75,35 @@ soonest as (
   ) d
 )`
 
+const DUE_AT = '(extract(epoch from min(due_at)) * 1000)::float8 as due_at'
+
 // When the next job is due in any of the queues. Null: none is within a minute.
 export const nextDue: Statement<PeekParams, { due_at: number | null }> = statement(
   'next_due',
   `
 with ${SOONEST}
-select (extract(epoch from min(due_at)) * 1000)::float8 as due_at
+select ${DUE_AT}
+from soonest`,
+)
+
+// The same, with the rows of `read_queues` as JSON and the time of the next schedule.
+export const pollAll: Statement<
+  PeekParams & { kinds: string },
+  { due_at: number | null; queues: string | null; fire_at: number | null }
+> = statement(
+  'poll_all',
+  `
+with ${SOONEST}
+select
+  ${DUE_AT},
+  (select json_agg(q order by q.queue)::text from (${QUEUE_ROWS}) q) as queues,
+  (
+    select (extract(epoch from s.next_fire_at) * 1000)::float8
+    from millrace.schedules s
+    where ${MAY_FIRE}
+    order by s.next_fire_at
+    limit 1
+  ) as fire_at
 from soonest`,
 )
 

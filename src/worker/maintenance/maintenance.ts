@@ -1,6 +1,7 @@
 import type { Executor } from '../../database/connections/executor.ts'
 import type { Notifier } from '../../database/notifier/notifier.ts'
 import { createFireLoop } from '../../schedules/fire/fire-loop.ts'
+import type { FireLoop } from '../../schedules/fire/fire-loop.ts'
 import type { Slots } from '../claim/slots.ts'
 import type { TrackedRuns } from '../lease/tracked-runs.ts'
 import type { WorkerSetup } from '../options.ts'
@@ -18,6 +19,7 @@ import type { StallReports } from './stall-reports.ts'
  */
 export interface Maintenance {
   run(): Promise<void>
+  readonly onPolled: FireLoop['onPolled']
   stop(): void
 }
 
@@ -90,6 +92,7 @@ export function createMaintenance(options: MaintenanceOptions): Maintenance {
     async run() {
       await Promise.all(parts.map((part) => part.run()))
     },
+    onPolled: fireLoop.onPolled,
     stop() {
       for (const part of parts) part.stop()
     },

@@ -259,6 +259,7 @@ export const COLUMNS: Readonly<Record<string, Readonly<Record<string, string>>>>
     columnsOf(streamAdmin.listConsumers, LISTED_CONSUMER),
     columnsOf(streamAdmin.trimEvents, { removed: 'int4', looked_until: 'float8' }),
     columnsOf(looking.nextDue, { due_at: 'float8' }),
+    columnsOf(looking.pollAll, { due_at: 'float8', queues: 'text', fire_at: 'float8' }),
     columnsOf(seeking.seekQueues, SOUGHT),
     columnsOf(seeking.nextDueByQueue, { queue: 'text', due_at: 'float8' }),
     columnsOf(looking.lookBeforeMarks, HIDDEN),

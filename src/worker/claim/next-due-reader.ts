@@ -1,0 +1,53 @@
+import { arrayText } from '../../core/array-text.ts'
+import type { Clock } from '../../core/clock.ts'
+import type { Runner } from '../../database/connections/executor.ts'
+import type { QueueSettings } from '../../queues/queue-settings.ts'
+import type { QueueRow } from '../../queues/statements.ts'
+import type { PolledFire } from '../../schedules/fire/fire-loop.ts'
+import { nextDue, pollAll } from './peek-statements.ts'
+import type { PeekParams } from './peek-statements.ts'
+
+/**
+ * Reads when the next job is due. Without notifications a worker also has to poll for pauses and schedules. The
+ * same statement reads them then, so that an idle worker sends one statement a second instead of three.
+ */
+export type NextDueReader = (params: PeekParams) => Promise<number | null>
+
+export interface NextDueReaderOptions {
+  readonly clock: Clock
+  readonly lane: Runner
+  readonly kinds: readonly string[]
+  readonly isListening: () => boolean
+  readonly queueSettings: Pick<QueueSettings, 'readWith'>
+  readonly onPolled: (fire: PolledFire) => void
+}
+
+// In milliseconds. The others poll by themselves if the next result is late, as it is in a busy worker.
+const MIN_INTERVAL = 900
+const VALID_FOR = 1_100
+
+export function createNextDueReader(options: NextDueReaderOptions): NextDueReader {
+  const { clock, lane } = options
+  const kinds = arrayText(options.kinds)
+  let polledAt = Number.NEGATIVE_INFINITY
+  return async (params) => {
+    if (options.isListening() || clock.elapsed() - polledAt < MIN_INTERVAL)
+      return readNextDue(lane, params)
+    polledAt = clock.elapsed()
+    const validUntil = polledAt + VALID_FOR
+    let dueAt: number | null = null
+    await options.queueSettings.readWith(async () => {
+      const [row] = await lane.run(pollAll, { ...params, kinds })
+      dueAt = row?.due_at ?? null
+      options.onPolled({ fireAt: row?.fire_at ?? null, validUntil })
+      const queues: readonly QueueRow[] = JSON.parse(row?.queues ?? '[]')
+      return queues
+    }, validUntil)
+    return dueAt
+  }
+}
+
+export async function readNextDue(lane: Runner, params: PeekParams): Promise<number | null> {
+  const [row] = await lane.run(nextDue, params)
+  return row?.due_at ?? null
+}
