@@ -142,6 +142,8 @@ async function lockAndSettle<T>(
   await (lastRunner ?? runner)
     .run(completeRun, { fates, worker, is_pinned: lastRunner !== undefined })
     .catch((error: unknown) => {
+      // The commit is sent with it, and may fail in a deferred trigger of the application.
+      if (error instanceof DatabaseError && error.statement !== completeRun.name) throw error
       if (error instanceof DatabaseError && error.sqlstate === NO_LEASE)
         throw new LeaseLostError(run.id, run.run)
       // The record was refused because of its texts. That would happen again in the next run.

@@ -148,3 +148,28 @@ test('a consumer with a batch on a dead connection goes on', async () => {
   expect(await done.runs()).toEqual([1])
   expect(tries).toBe(2)
 })
+
+test.each(['P0001', '22012'])(
+  'an error %s in a deferred trigger is an ordinary failure',
+  async (code) => {
+    await using bench = await setup()
+    const { mill, sql } = bench
+    const done = await effects(bench)
+    await sql.query(`
+    create function refuse() returns trigger language plpgsql as $$
+      begin raise exception 'not yet' using errcode = '${code}'; end $$;
+    create constraint trigger refuse after insert on effects
+    deferrable initially deferred for each row when (new.run = 1) execute function refuse()`)
+    const worker = mill.worker().handle(dear, async (_input, run) => {
+      run.note('booked')
+      await run.transaction((tx) =>
+        tx.query(done.insert, [run.id, run.number]).then(() => undefined),
+      )
+    })
+    const { id } = await mill.enqueue(dear, 'x')
+    await worker.start()
+    expect(await mill.jobs.wait(id)).toMatchObject({ state: 'completed', run: 2 })
+    const { rows } = await sql.query(`select outcome, error ->> 'message' as message from journal`)
+    expect(rows).toEqual([{ outcome: 'retried', message: expect.stringContaining(code) }])
+  },
+)
