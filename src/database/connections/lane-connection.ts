@@ -109,14 +109,16 @@ export function createLaneConnection(options: LaneConnectionOptions): LaneConnec
   async function open(): Promise<Connection> {
     try {
       const session = await options.connect()
-      current = options.connected(session, wasLost)
+      const connection = options.connected(session, wasLost)
+      current = connection
       wasLost = false
       pauseMs = FIRST_PAUSE
       refusal = undefined
       borrowsLeft = 0
+      // This retires the connection at once if a transaction waits. Those who wait for it still use it.
       permit?.offer(retire)
       if (isClosed) await session.close()
-      return current
+      return connection
     } catch (error) {
       pausedUntil = now() + pauseMs
       pauseMs = Math.min(LONGEST_PAUSE, pauseMs * 2)

@@ -3,6 +3,7 @@ import { createManualClock } from '../../../src/core/manual-clock.ts'
 import type { Session } from '../../../src/database/database.ts'
 import { createSession } from '../../../src/database/drivers/session.ts'
 import { createTurns } from '../../../src/database/drivers/turns.ts'
+import { createConnectionBudget } from '../../../src/database/connections/connection-budget.ts'
 import { createLaneConnection } from '../../../src/database/connections/lane-connection.ts'
 
 function session(): Session {
@@ -44,4 +45,28 @@ test('only a lost connection makes the clock uncertain, not one that was given t
   second.session.destroy()
   await connection.get()
   expect(again).toEqual([false, false, true])
+})
+
+test('a connection that is evicted as soon as it opens still serves those who waited for it', async () => {
+  const clock = createManualClock(0)
+  const budget = createConnectionBudget(4)
+  const made = session()
+  const connection = createLaneConnection({
+    clock,
+    now: clock.now,
+    connect: async () => made,
+    connected() {
+      const health = { session: made, running: 0, lastResponse: 0 }
+      return { session: made, health, lastResponseAt: 0, clockJumps: 0, check: undefined }
+    },
+    borrow: () => undefined,
+    makeRoom: () => false,
+    onShared: () => undefined,
+    budget: { tryAcquire: budget.tryAcquire, host: () => Promise.reject(new Error('no host')) },
+  })
+  const opened = connection.get()
+  const permit = budget.acquire(new AbortController().signal)
+  expect((await opened).session).toBe(made)
+  await permit
+  expect(made.isLost).toBe(true)
 })
