@@ -30,11 +30,15 @@ export async function* iterateUntilAborted<T>(
   }
 }
 
-/** Reads all items now, and returns them as an iterable again. */
-export async function buffered<T>(items: AsyncIterable<T>): Promise<AsyncGenerator<T, void>> {
+export async function collect<T>(items: AsyncIterable<T>): Promise<readonly T[]> {
   const all: T[] = []
   for await (const item of items) all.push(item)
-  return replay(all)
+  return all
+}
+
+/** Reads all items now, and returns them as an iterable again. */
+export async function buffered<T>(items: AsyncIterable<T>): Promise<AsyncGenerator<T, void>> {
+  return replay(await collect(items))
 }
 
 async function* replay<T>(items: readonly T[]): AsyncGenerator<T, void> {

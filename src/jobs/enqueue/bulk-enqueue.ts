@@ -1,5 +1,5 @@
 import { instantText } from '../../core/instant-text.ts'
-import { buffered, iterateUntilAborted } from '../../core/iterable.ts'
+import { collect, iterateUntilAborted } from '../../core/iterable.ts'
 import type { Executor, Lane, Runner } from '../../database/connections/executor.ts'
 import { createApartLanes, createFreestLane } from '../../database/connections/freest-lane.ts'
 import { createLanePool } from '../../database/connections/lane-pool.ts'
@@ -12,7 +12,7 @@ import { isKeyed } from '../dedup/keyed-job.ts'
 import { createKeyedBulk } from '../dedup/keyed-bulk.ts'
 import type { KeyedBulkOptions, KeyedTries, Numbered } from '../dedup/keyed-bulk.ts'
 import type { EnqueueResult } from '../job.ts'
-import { batchesOf, only, prepend, readAhead, readFully } from './bulk-input.ts'
+import { batchesOf, prepend, readAhead, readFully } from './bulk-input.ts'
 import type { Batch, Batches, NewJobChunks } from './bulk-input.ts'
 import { enqueuedJobs } from './enqueue-statements.ts'
 import { insertFor, resultsOf, retryUntil, transientForKeyed } from './insert.ts'
@@ -68,10 +68,12 @@ export function createBulkEnqueue(options: BulkOptions): BulkEnqueue {
     const first = read.value
     if (!first.isLast) {
       return reading.run(async (lane, isShared) =>
-        writeWhileReading(lane, first, isShared ? await buffered(batches) : batches),
+        isShared
+          ? writeWaiting([first, ...(await collect(batches))])
+          : writeWhileReading(lane, first, batches),
       )
     }
-    if (first.jobs.some(mayWaitForLock)) return writeWaiting(first)
+    if (first.jobs.some(mayWaitForLock)) return writeWaiting([first])
     return writing.run((lane) => options.plain(first.jobs, lane))
   }
 
@@ -88,7 +90,7 @@ export function createBulkEnqueue(options: BulkOptions): BulkEnqueue {
   }
 
   /** A transaction of the application may hold one of the keys or ids. So this has lanes of its own too. */
-  async function writeWaiting(all: Batch): Promise<readonly EnqueueResult[]> {
+  async function writeWaiting(all: readonly Batch[]): Promise<readonly EnqueueResult[]> {
     const isTransient = transientForKeyed(clock)
     await withRetries({ clock, until: forever, isTransient }, () =>
       waiting.run((lane) => lane.ready()),
@@ -96,7 +98,7 @@ export function createBulkEnqueue(options: BulkOptions): BulkEnqueue {
     const requestedAt = instantText(clock.now())
     return withRetries({ clock, until: forever, isTransient }, (isUncertain) =>
       waiting.run((lane) =>
-        attempt(lane, prepared(only(all)), { requestedAt, isUncertain, isReading: false }),
+        attempt(lane, prepared(all), { requestedAt, isUncertain, isReading: false }),
       ),
     )
   }
@@ -196,7 +198,9 @@ interface PreparedBatch extends Batch {
   readonly late: ReadonlySet<NewJob>
 }
 
-async function* prepared(batches: AsyncIterable<Batch>): AsyncGenerator<PreparedBatch, void> {
+async function* prepared(
+  batches: AsyncIterable<Batch> | Iterable<Batch>,
+): AsyncGenerator<PreparedBatch, void> {
   const keyedIds = new Set<string>()
   for await (const batch of batches) {
     const late = new Set<NewJob>()

@@ -92,7 +92,3 @@ export async function* prepend<T>(first: T, rest: AsyncIterable<T>): AsyncGenera
   yield first
   yield* rest
 }
-
-export async function* only<T>(item: T): AsyncGenerator<T, void> {
-  yield item
-}

@@ -8,6 +8,7 @@ import { gate } from '../../support/gate.ts'
 import { manualSetup, setup } from '../../support/mill.ts'
 import { notices } from '../../support/notices.ts'
 import { smallRole } from '../../support/small-role.ts'
+import { watchStatements } from '../../support/statements.ts'
 import { until } from '../../support/until.ts'
 
 const pay = defineJob('pay', { input: typed<number>() })
@@ -91,6 +92,23 @@ test('leases are renewed while their runs wait for the only transaction connecti
   )
   expect(runs.most).toBe(1)
   expect(log.messages.filter((message) => message.includes(WAITED))).toHaveLength(1)
+})
+
+test('a large enqueueMany waits for a locked key while a handler has the last connection', async () => {
+  await using t = await setup({ connections: 4 })
+  using sent = watchStatements(t.schema)
+  using runs = gate()
+  const worker = t.mill.worker().handle(pay, (_n, run) => run.transaction(() => runs.enter('pay')))
+  await worker.start()
+  await t.mill.enqueue(pay, 0)
+  await until(() => runs.now === 1)
+  await t.sql.query('begin')
+  await t.mill.in(t.sql).enqueue(keyed, 0)
+  const before = sent.count('place_keyed')
+  const results = t.mill.enqueueMany(keyed, range(5_001))
+  await Promise.race([results, until(() => sent.count('place_keyed') > before + 1)])
+  await t.sql.query('commit')
+  expect(await results).toHaveLength(5_001)
 })
 
 test('a waiter evicts one holder, gets its permit in turn, and can give up', async () => {
