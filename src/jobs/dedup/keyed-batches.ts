@@ -15,6 +15,7 @@ import type { KeyedContext, Outcomes } from './keyed-context.ts'
 import { enqueueOneKeyed, writeKeyed } from './keyed-enqueue.ts'
 import { byKey, keyOf } from './keyed-job.ts'
 import type { KeyedJob } from './keyed-job.ts'
+import { hasMergeFunction } from './merge-decision.ts'
 
 /**
  * Combines calls of `enqueue` with dedup keys. Calls that arrive while a batch is written go into the next one,
@@ -92,11 +93,16 @@ export function createKeyedBatches({
     for (const [key, calls] of waiting) {
       if (keys === MAX_MET || batch.size === MAX_CALLS || bytes >= MOST_BYTES) break
       if (busy.has(key)) continue
+      if (calls[0] !== undefined && mayBeSlow(calls[0])) {
+        waiting.delete(key)
+        void writeInTurn(key, calls)
+        continue
+      }
       const before = batch.size
       for (const call of calls) {
         isLive ??= needsTransaction(call)
         const fits = batch.size < MAX_CALLS && bytes < MOST_BYTES && !batch.has(call.job.id)
-        if (!fits || needsTransaction(call) !== isLive) break
+        if (!fits || needsTransaction(call) !== isLive || mayBeSlow(call)) break
         batch.set(call.job.id, call)
         bytes += bytesOf(call.job)
       }
@@ -210,6 +216,11 @@ function append(calls: Map<string, Call[]>, call: Call): void {
   const ofKey = calls.get(key)
   if (ofKey === undefined) calls.set(key, [call])
   else ofKey.push(call)
+}
+
+/** A merge validates its inputs. An asynchronous schema could delay the whole batch, or wait for a later one. */
+function mayBeSlow({ job }: Call): boolean {
+  return job.keyed.isAsync === true && hasMergeFunction(job)
 }
 
 function needsTransaction({ job }: Call): boolean {

@@ -36,6 +36,8 @@ export interface DedupSettings {
   readonly definition: Definition
   /** The input as the schema returned it. */
   readonly parsed: unknown
+  /** The schema returned a promise. */
+  readonly isAsync?: boolean | undefined
 }
 
 export interface NewJobContext {
@@ -78,13 +80,14 @@ interface CheckedInput {
   readonly payload: string
   /** As the schema returned it. */
   readonly parsed: unknown
+  readonly isAsync?: boolean | undefined
 }
 
 async function stampParsed(
   { kind, payload, parsed }: CheckedInput,
   context: NewJobContext,
 ): Promise<NewJob> {
-  return stampJob({ kind, payload, parsed: await parsed }, context)
+  return stampJob({ kind, payload, parsed: await parsed, isAsync: true }, context)
 }
 
 /**
@@ -100,14 +103,11 @@ function stampJob(checked: CheckedInput, context: NewJobContext): NewJob | Promi
   )
 }
 
-function newJobFrom(
-  { kind, payload, parsed }: CheckedInput,
-  stamp: Stamp,
-  context: NewJobContext,
-): NewJob {
+function newJobFrom(checked: CheckedInput, stamp: Stamp, context: NewJobContext): NewJob {
+  const { kind, payload } = checked
   const { options } = context
   const definition = definitionOf(kind)
-  const keyed = dedupSettingsFrom(definition, parsed, options.dedup)
+  const keyed = dedupSettingsFrom(definition, checked, options.dedup)
   const hasGivenId = options.id !== undefined
   const job = { id: idFrom(context), hasGivenId, kind: definition.name, payload, keyed, stamp }
   if (context.warn !== undefined) warnOfOptions(job, context.now, context.warn)
@@ -116,12 +116,12 @@ function newJobFrom(
 
 function dedupSettingsFrom(
   definition: Definition,
-  parsed: unknown,
+  { parsed, isAsync }: CheckedInput,
   givenKey: unknown,
 ): DedupSettings | null {
   const key = keyOf(definition.dedup, parsed, givenKey)
   if (key === null) return null
-  return { key, mode: definition.dedup?.mode ?? PENDING, definition, parsed }
+  return { key, mode: definition.dedup?.mode ?? PENDING, definition, parsed, isAsync }
 }
 
 function idFrom({ options, now }: NewJobContext): string {

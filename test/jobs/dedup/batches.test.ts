@@ -1,5 +1,8 @@
 import * as fc from 'fast-check'
 import { expect, test } from 'vitest'
+import { z } from 'zod'
+import { until } from '../../support/until.ts'
+import { gate } from '../../support/gate.ts'
 import { defineJob, typed } from '../../../src/index.ts'
 import type { EnqueueOptions, EnqueueResult } from '../../../src/index.ts'
 import { databaseOfFile } from '../../support/file-database.ts'
@@ -161,4 +164,22 @@ test('two clients that merge into one key at once lose no call', async () => {
   )
   await Promise.all(callers)
   expect(await waiting(t)).toMatchObject([{ n: 200 }])
+})
+
+test('an asynchronous schema that hangs in a merge delays no other key', async () => {
+  await using t = await setup()
+  using merges = gate()
+  const sum = defineJob('sum', {
+    input: z.number().refine(async (n) => {
+      if (n === 3) await merges.enter('merge')
+      return true
+    }),
+    dedup: 'total',
+    merge: (existing, incoming) => ({ input: existing.input + incoming.input }),
+  })
+  const other = defineJob('other', { dedup: 'one' })
+  await t.mill.enqueue(sum, 1)
+  t.mill.enqueue(sum, 2).catch(() => undefined)
+  await until(() => merges.now > 0)
+  expect(await t.mill.enqueue(other)).toMatchObject({ outcome: 'inserted' })
 })
