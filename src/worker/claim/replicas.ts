@@ -49,8 +49,10 @@ export interface ReplicasOptions {
 
 // With fewer others their claims cost little, and few would check in time for one that has died.
 const MIN_OTHERS = 3
-// So many check in time. The others wait while notifications keep coming, since each of those brings a claim.
+// So many check in time. The others wait while notifications are frequent, since each of those brings a claim
+// unless its first replica is dead too.
 const BACKUPS = 2
+const FREQUENT = { count: 8, withinMs: 500 }
 const POSTPONE_FACTOR = 8
 // All in milliseconds.
 const CHECK_AFTER = { min: 500, max: 850 }
@@ -86,6 +88,7 @@ export function createReplicas({
   let announcedAt = Number.NEGATIVE_INFINITY
   let leftAt = Number.POSITIVE_INFINITY
   let isResponsible = false
+  const notifiedAt: number[] = []
   // The next due time for which this worker ranks first, and the next that it has taken over.
   let firstAt = NEVER
   let adoptedAt = NEVER
@@ -142,13 +145,16 @@ export function createReplicas({
     delayFor(hint) {
       const now = clock.elapsed()
       const position = positionFor(hint.dueAt, now)
+      if (notifiedAt.push(now) > FREQUENT.count) notifiedAt.shift()
       if (position === 0) {
         isResponsible = true
         return null
       }
       leftAt = now
       const ms = checkDelay()
-      return { ms, maxMs: position <= BACKUPS ? ms : ms * POSTPONE_FACTOR }
+      const isFrequent =
+        notifiedAt.length === FREQUENT.count && now - Math.min(...notifiedAt) < FREQUENT.withinMs
+      return { ms, maxMs: position > BACKUPS && isFrequent ? ms * POSTPONE_FACTOR : ms }
     },
     checkTimeFor,
     checkTimeForNext(dueAt) {

@@ -6,7 +6,7 @@ import { watchStatements } from '../../support/statements.ts'
 import { until } from '../../support/until.ts'
 
 const mail = defineJob('mail')
-const POLLS = ['poll_all', 'next_due', 'read_queues', 'soonest_schedules']
+const POLLS = new Set(['poll_all', 'next_due', 'read_queues', 'soonest_schedules'])
 
 test('an idle worker without notifications polls with one statement a second', async () => {
   await using t = await manualSetup({ wake: 'poll' })
@@ -24,7 +24,7 @@ test('an idle worker without notifications polls with one statement a second', a
   await passSecond()
   const before = sent.names.length
   for (let second = 0; second < 3; second += 1) await passSecond()
-  const polls = sent.names.slice(before).filter((name) => POLLS.includes(name))
+  const polls = sent.names.slice(before).filter((name) => POLLS.has(name))
   expect(polls).toEqual(['poll_all', 'poll_all', 'poll_all'])
 })
 
@@ -65,7 +65,7 @@ test('a worker without free slots still polls for pauses and schedules', async (
   await sent.quiet()
   const before = sent.names.length
   t.clock.advance(1_100)
-  await until(() => sent.names.slice(before).filter((name) => POLLS.includes(name)).length === 2)
+  await until(() => sent.names.slice(before).filter((name) => POLLS.has(name)).length === 2)
   expect(sent.names.slice(before)).toEqual(
     expect.arrayContaining(['read_queues', 'soonest_schedules']),
   )

@@ -110,6 +110,21 @@ test.each([
   expect(sent.count('claim_jobs') - before).toBeLessThanOrEqual(WORKERS + 3 * JOBS)
 })
 
+test('occasional notifications do not postpone the check for a job of a dead worker', async () => {
+  await using t = await manualSetup()
+  using sent = watchStatements(t.schema)
+  let ran = 0
+  await fleet(t, () => void (ran += 1), { dead: 5_000 })
+  t.clock.advance(600)
+  for (let job = 0; job < 3; job += 1) {
+    await enqueueApart(t)
+    await sent.quiet(50)
+    t.clock.advance(300)
+  }
+  await until(() => ran > 0)
+  expect(ran).toBeGreaterThan(0)
+})
+
 test('a delayed job that was left to a dead worker starts within a second', async () => {
   await using t = await manualSetup()
   using sent = watchStatements(t.schema)
