@@ -247,7 +247,7 @@ export const CASES: readonly Case[] = [
         task: 'cleaner',
         options: { ...CLEANER, isAnalyzed: false },
       },
-      { name: 'idle', task: 'idle', options: { settleMs: 6_000, forMs: 6_000 }, isOnce: true },
+      { name: 'idle', task: 'idle', options: { settleMs: 6_000, forMs: 30_000 }, isOnce: true },
     ].map((variant) => ({ ...variant, route: 'pgbouncer', isMillraceOnly: true })),
     goals: [
       ratio(['cleaner', 'drain'], 'rate', atLeast(1)),
