@@ -4,7 +4,7 @@ import { InvalidOptionError } from '../errors.ts'
 import { DONE, NO } from './exit-code.ts'
 import type { ExitCode } from './exit-code.ts'
 import { addFilterOptions, filterOf } from './job-filter.ts'
-import type { FilterGiven } from './job-filter.ts'
+import type { FilterFlags } from './job-filter.ts'
 import type { Output } from './output.ts'
 import { runWithMill } from './run-command.ts'
 
@@ -12,7 +12,7 @@ import { runWithMill } from './run-command.ts'
  * The common parts of the commands that change jobs: choosing jobs by ids or by a filter, the dry
  * run, and the output.
  */
-export interface ChangeGiven extends FilterGiven {
+export interface ChangeFlags extends FilterFlags {
   readonly by?: string
   readonly why?: string
   readonly dryRun?: boolean
@@ -34,7 +34,7 @@ export interface JobChange {
 /** Exits with 1 if ids were given and no job was changed. */
 export function runChange(
   command: Command,
-  { ids, given }: { readonly ids: readonly string[]; readonly given: ChangeGiven },
+  { ids, given }: { readonly ids: readonly string[]; readonly given: ChangeFlags },
   change: JobChange,
 ): Promise<void> {
   const which = chosenJobs(ids, given)
@@ -72,7 +72,7 @@ function exitCodeFor(
   return areNamed && (isDry ? matched : applied) === 0 ? NO : DONE
 }
 
-function chosenJobs(ids: readonly string[], given: ChangeGiven): Ids | JobFilter {
+function chosenJobs(ids: readonly string[], given: ChangeFlags): Ids | JobFilter {
   const filter = filterOf(given)
   const isFiltered = Object.keys(filter).length > 0
   if (ids.length > 0 && isFiltered) {

@@ -4,7 +4,7 @@ import { InvalidOptionError } from '../errors.ts'
 import { collectValues, instantOption } from './values.ts'
 
 /** The options that choose jobs. All commands that take a filter have them. */
-export interface FilterGiven {
+export interface FilterFlags {
   readonly kind?: readonly string[]
   readonly queue?: readonly string[]
   readonly state?: readonly string[]
@@ -46,7 +46,7 @@ export function addFilterOptions(command: Command): Command {
   return command
 }
 
-export function filterOf(given: FilterGiven): JobFilter {
+export function filterOf(given: FilterFlags): JobFilter {
   const filter: JobFilter = {
     kind: given.kind,
     queue: given.queue,

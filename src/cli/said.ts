@@ -3,7 +3,7 @@ import type { Command } from 'commander'
 import type { DecisionOptions } from '../index.ts'
 
 /** The options of commands that record who made a change, and why: see `millrace decisions`. */
-export interface SaidGiven {
+export interface SaidFlags {
   readonly by?: string
   readonly why?: string
 }
@@ -14,7 +14,7 @@ export function addSaidOptions(command: Command): Command {
     .option('--why <text>', 'the reason, for the record')
 }
 
-export function saidOf({ by, why }: SaidGiven): DecisionOptions {
+export function saidOf({ by, why }: SaidFlags): DecisionOptions {
   return { by: by ?? systemUser(), why }
 }
 

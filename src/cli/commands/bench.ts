@@ -12,7 +12,7 @@ export function addBenchCommand(program: Command): void {
     )
     .option('--jobs <number>', 'how many jobs to enqueue in bulk, and to run', '20000')
     .option('-c, --concurrency <number>', 'how many jobs the second worker runs at once', '100')
-    .action((given: BenchGiven, command: Command) =>
+    .action((given: BenchFlags, command: Command) =>
       runCommand(command, async ({ config, output }) => {
         rejectNames(command)
         const options = {
@@ -27,7 +27,7 @@ export function addBenchCommand(program: Command): void {
     )
 }
 
-interface BenchGiven {
+interface BenchFlags {
   readonly jobs: string
   readonly concurrency: string
 }

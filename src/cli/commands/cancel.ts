@@ -1,12 +1,12 @@
 import type { Command } from 'commander'
 import { addChangeOptions, runChange } from '../change-jobs.ts'
-import type { ChangeGiven } from '../change-jobs.ts'
+import type { ChangeFlags } from '../change-jobs.ts'
 
 export function addCancelCommand(group: Command): void {
   addChangeOptions(group.command('cancel'))
     .description('cancel pending jobs, and ask running ones to stop')
     .option('--force', 'end running jobs at once')
-    .action((ids: readonly string[], given: CancelGiven, command: Command) =>
+    .action((ids: readonly string[], given: CancelFlags, command: Command) =>
       runChange(
         command,
         { ids, given },
@@ -19,6 +19,6 @@ export function addCancelCommand(group: Command): void {
     )
 }
 
-interface CancelGiven extends ChangeGiven {
+interface CancelFlags extends ChangeFlags {
   readonly force?: boolean
 }

@@ -21,7 +21,7 @@ export function addCleanupCommand(program: Command): void {
     .addOption(new Option('--state <state>', 'only jobs in this state').choices(ENDS))
     .option('--dry-run', 'only count them')
     .addHelpText('after', SEARCH)
-    .action((given: CleanupGiven, command: Command) => {
+    .action((given: CleanupFlags, command: Command) => {
       const filter = filterOf(given)
       const dryRun = given.dryRun === true
       return runWithMill(command, async (mill, { output }) => {
@@ -38,7 +38,7 @@ It reads the records of all ended jobs, also with --dry-run. With many millions 
 
 const ENDS = ['completed', 'dead', 'cancelled'] as const
 
-interface CleanupGiven {
+interface CleanupFlags {
   readonly olderThan?: string
   readonly finishedBefore?: string
   readonly kind?: string
@@ -46,7 +46,7 @@ interface CleanupGiven {
   readonly dryRun?: boolean
 }
 
-function filterOf({ olderThan, finishedBefore, kind, state }: CleanupGiven): CleanupFilter {
+function filterOf({ olderThan, finishedBefore, kind, state }: CleanupFlags): CleanupFilter {
   const only = {
     ...(kind === undefined ? {} : { kind }),
     ...(state === undefined ? {} : { state }),

@@ -3,7 +3,7 @@ import { DONE } from '../exit-code.ts'
 import { inputOf } from '../json-input.ts'
 import { runWithMill } from '../run-command.ts'
 import { addSaidOptions, saidOf } from '../said.ts'
-import type { SaidGiven } from '../said.ts'
+import type { SaidFlags } from '../said.ts'
 
 export function addCopyCommand(group: Command): void {
   addSaidOptions(group.command('copy'))
@@ -20,4 +20,4 @@ export function addCopyCommand(group: Command): void {
     })
 }
 
-type Arguments = readonly [id: string, json: string | undefined, said: SaidGiven, command: Command]
+type Arguments = readonly [id: string, json: string | undefined, said: SaidFlags, command: Command]

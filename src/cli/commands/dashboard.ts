@@ -18,7 +18,7 @@ export function addDashboardCommand(program: Command): void {
     .option('--read-only', 'change nothing')
     .option('--title <text>', 'shown in the header (default: the name of the database)')
     .option('--demo', 'show an invented shop at work; no database is needed')
-    .action((given: DashboardGiven, command: Command) =>
+    .action((given: DashboardFlags, command: Command) =>
       runCommand(command, async ({ config, output }) => {
         // Imported here, because no other command needs a server.
         const { servePage, serveSettings } = await import('../dashboard/serve.ts')
@@ -46,7 +46,7 @@ export function addDashboardCommand(program: Command): void {
 
 const SHOP = { database: 'demo', schema: undefined } as const
 
-interface DashboardGiven {
+interface DashboardFlags {
   readonly port?: string
   readonly host: string
   readonly readOnly?: boolean

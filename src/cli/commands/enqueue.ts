@@ -36,9 +36,14 @@ export function addEnqueueCommand(program: Command): void {
     })
 }
 
-type Arguments = readonly [kind: string, json: string | undefined, given: Given, command: Command]
+type Arguments = readonly [
+  kind: string,
+  json: string | undefined,
+  given: EnqueueFlags,
+  command: Command,
+]
 
-interface Given extends RetryFlags {
+interface EnqueueFlags extends RetryFlags {
   readonly queue?: string
   readonly priority?: string
   readonly delay?: string
@@ -61,7 +66,7 @@ async function enqueue(mill: Mill, output: Output, job: NewJob): Promise<ExitCod
   return DONE
 }
 
-function enqueueOptions(given: Given): EnqueueOptions {
+function enqueueOptions(given: EnqueueFlags): EnqueueOptions {
   return {
     queue: given.queue,
     priority:

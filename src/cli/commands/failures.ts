@@ -20,7 +20,7 @@ export function addFailureCommands(group: Command): void {
     .description('group the failures of the last hour by kind and error')
     .option('--last <duration>', 'how far back to look', '1h')
     .option('-k, --kind <name>', 'only this kind')
-    .action((given: FailuresGiven, command: Command) => {
+    .action((given: FailuresFlags, command: Command) => {
       const options = { last: durationOption('--last', given.last), kind: given.kind }
       return runReading(command, (mill, { output }) => failures(mill, output, options))
     })
@@ -33,7 +33,7 @@ export function addFailureCommands(group: Command): void {
     .option('-n, --limit <number>', 'how many', '20')
     .option('--cursor <cursor>', 'continue where the last list ended')
     .option('--within <duration>', 'how long to search: 10s')
-    .action((given: DeadGiven, command: Command) => {
+    .action((given: DeadFlags, command: Command) => {
       const filter = { kind: given.kind, queue: given.queue, error: errorOf(given.error) }
       const options = {
         limit: countOption('--limit', given.limit, 1),
@@ -44,12 +44,12 @@ export function addFailureCommands(group: Command): void {
     })
 }
 
-interface FailuresGiven {
+interface FailuresFlags {
   readonly last: string
   readonly kind?: string
 }
 
-interface DeadGiven {
+interface DeadFlags {
   readonly kind?: readonly string[]
   readonly queue?: readonly string[]
   readonly error?: string

@@ -1,7 +1,7 @@
 import { Argument } from 'commander'
 import type { Command } from 'commander'
 import { importOptions } from '../import/import-options.ts'
-import type { ImportGiven, SourceName } from '../import/import-options.ts'
+import type { ImportFlags, SourceName } from '../import/import-options.ts'
 import { runCommand } from '../run-command.ts'
 import { collectValues } from '../values.ts'
 
@@ -40,6 +40,6 @@ export function addImportCommand(program: Command): void {
 type Arguments = readonly [
   source: SourceName,
   module: string | undefined,
-  given: ImportGiven,
+  given: ImportFlags,
   command: Command,
 ]

@@ -3,7 +3,7 @@ import type { JobFilter, JobListOptions, JobSummary, JournalEntry, Mill } from '
 import { DONE } from '../exit-code.ts'
 import type { ExitCode } from '../exit-code.ts'
 import { addFilterOptions, filterOf } from '../job-filter.ts'
-import type { FilterGiven } from '../job-filter.ts'
+import type { FilterFlags } from '../job-filter.ts'
 import { jobFacts, jobTable, journalTable } from '../job-text.ts'
 import { noJob } from '../no-job.ts'
 import type { Output } from '../output.ts'
@@ -36,7 +36,7 @@ export function addJobsCommands(program: Command): void {
       'find times by the ids, which is fast; misses jobs with an --id that was made at another time',
     )
     .addHelpText('after', SEARCHES)
-    .action((given: ListGiven, command: Command) => {
+    .action((given: ListFlags, command: Command) => {
       const query = queryOf(given)
       if (query.isAll) {
         warnIfGiven(command, 'limit', 'with --all')
@@ -76,7 +76,7 @@ With millions of completed jobs some lists take long: those by --dedup-key, --te
 of a rare kind or queue. To make them fast, add --created-after with --trust-ids, or leave out completed jobs:
 --state dead --state cancelled. Or use --within 10s: it ends the search, and prints where to continue.`
 
-interface ListGiven extends FilterGiven {
+interface ListFlags extends FilterFlags {
   readonly oldest?: boolean
   readonly limit: string
   readonly cursor?: string
@@ -96,7 +96,7 @@ interface Query {
 }
 
 // Checked before the database is opened, so that a bad value is reported first.
-function queryOf(given: ListGiven): Query {
+function queryOf(given: ListFlags): Query {
   return {
     filter: filterOf(given),
     options: listOptionsOf(given),
@@ -154,7 +154,7 @@ function listOptionsOf({
   all,
   within,
   trustIds,
-}: ListGiven): JobListOptions {
+}: ListFlags): JobListOptions {
   return {
     order: oldest === true ? 'oldest' : 'newest',
     limit: all === true ? undefined : countOption('--limit', limit, 1),

@@ -20,12 +20,12 @@ export function addLabelCommand(migrate: Command): void {
       ),
     )
     .option('--keep-work', 'let the jobs and schedules run in this environment')
-    .action((environment: string, given: LabelGiven, command: Command) =>
+    .action((environment: string, given: LabelFlags, command: Command) =>
       runCommand(command, ({ config, output }) => label(config, output, { environment, ...given })),
     )
 }
 
-interface LabelGiven {
+interface LabelFlags {
   readonly cancelWork?: boolean
   readonly keepWork?: boolean
 }
@@ -52,7 +52,7 @@ async function label(
     environment,
     cancelWork = false,
     keepWork = false,
-  }: LabelGiven & { readonly environment: string },
+  }: LabelFlags & { readonly environment: string },
 ): Promise<ExitCode> {
   const { isAnothers, isOwn } = await ownerOf(config, environment)
   // Data without a label may be a copy too, made before production had one. With --cancel-work its

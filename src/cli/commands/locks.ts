@@ -6,7 +6,7 @@ import { table } from '../output.ts'
 import type { Output } from '../output.ts'
 import { runReading, runWithMill } from '../run-command.ts'
 import { addSaidOptions, saidOf } from '../said.ts'
-import type { SaidGiven } from '../said.ts'
+import type { SaidFlags } from '../said.ts'
 import { countOption } from '../values.ts'
 
 export function addLocksCommands(program: Command): void {
@@ -16,7 +16,7 @@ export function addLocksCommands(program: Command): void {
     .description('list the locks that are held, and how many wait for each')
     .option('--after <name>', 'only names after this one')
     .option('--limit <number>', 'how many, at most 1000', '1000')
-    .action((given: ListGiven, command: Command) => {
+    .action((given: ListFlags, command: Command) => {
       const limit = countOption('--limit', given.limit, 1)
       return runReading(command, async (mill, { output }) => {
         const locks = await mill.locks.list({ after: given.after, limit })
@@ -26,7 +26,7 @@ export function addLocksCommands(program: Command): void {
   addSaidOptions(group.command('release'))
     .description('take a lock away from its holder; exits with 1 if it was free')
     .argument('<name>')
-    .action((name: string, given: SaidGiven, command: Command) =>
+    .action((name: string, given: SaidFlags, command: Command) =>
       runWithMill(command, async (mill, { output }) => {
         const released = await mill.locks.release(name, saidOf(given))
         output.document(
@@ -38,7 +38,7 @@ export function addLocksCommands(program: Command): void {
     )
 }
 
-interface ListGiven {
+interface ListFlags {
   readonly after?: string
   readonly limit: string
 }

@@ -16,7 +16,7 @@ export function addMetricsCommand(program: Command): void {
     .description('print metrics for Prometheus, or serve them with --port until Ctrl-C')
     .option('--port <number>', 'serve them on this port, for example 9464')
     .option('--host <address>', 'where to listen', '127.0.0.1')
-    .action((given: MetricsGiven, command: Command) => {
+    .action((given: MetricsFlags, command: Command) => {
       if (given.port === undefined) warnIfGiven(command, 'host', 'without --port')
       const host = given.port === undefined ? given.host : hostOption(given.host)
       const port = given.port === undefined ? undefined : countOption('--port', given.port, 0)
@@ -26,7 +26,7 @@ export function addMetricsCommand(program: Command): void {
     })
 }
 
-interface MetricsGiven {
+interface MetricsFlags {
   readonly port?: string
   readonly host: string
 }

@@ -7,7 +7,7 @@ import type { Output } from '../output.ts'
 import { countText } from '../stats-text.ts'
 import { runReading, runWithMill } from '../run-command.ts'
 import { addSaidOptions, saidOf } from '../said.ts'
-import type { SaidGiven } from '../said.ts'
+import type { SaidFlags } from '../said.ts'
 
 /** Messages are jobs, so other commands for them are in `millrace jobs`. */
 export function addOutboxesCommands(program: Command): void {
@@ -42,7 +42,7 @@ export function addOutboxesCommands(program: Command): void {
     )
 }
 
-type Arguments = [outbox: string, key: string, given: SaidGiven, command: Command]
+type Arguments = [outbox: string, key: string, given: SaidFlags, command: Command]
 
 function list<T extends object>(
   all: readonly T[],
@@ -83,7 +83,7 @@ async function skip(
     outbox,
     key,
     given,
-  }: { readonly outbox: string; readonly key: string; readonly given: SaidGiven },
+  }: { readonly outbox: string; readonly key: string; readonly given: SaidFlags },
 ): Promise<ExitCode> {
   const skipped = await mill.outboxes.skip(outbox, key, saidOf(given))
   const id = skipped?.id ?? null

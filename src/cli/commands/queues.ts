@@ -6,7 +6,7 @@ import { table } from '../output.ts'
 import type { Output } from '../output.ts'
 import { runReading, runWithMill } from '../run-command.ts'
 import { addSaidOptions, saidOf } from '../said.ts'
-import type { SaidGiven } from '../said.ts'
+import type { SaidFlags } from '../said.ts'
 import { jobTable } from '../job-text.ts'
 import { printWarning } from '../option-warnings.ts'
 import {
@@ -43,7 +43,7 @@ export function addQueuesCommands(program: Command): void {
   addSaidOptions(group.command('pause'))
     .description('let workers take no more jobs from a queue; running jobs continue')
     .argument('<queue>')
-    .action((queue: string, given: SaidGiven, command: Command) =>
+    .action((queue: string, given: SaidFlags, command: Command) =>
       runWithMill(command, async (mill, { output }) => {
         const isKnown = (await findQueue(mill, queue)) !== undefined
         await mill.queues.pause(queue, saidOf(given))
@@ -57,7 +57,7 @@ export function addQueuesCommands(program: Command): void {
   addSaidOptions(group.command('resume'))
     .description('let workers take jobs from a queue again')
     .argument('<queue>')
-    .action((queue: string, given: SaidGiven, command: Command) =>
+    .action((queue: string, given: SaidFlags, command: Command) =>
       runWithMill(command, async (mill, { output }) => {
         await mill.queues.resume(queue, saidOf(given))
         return await printQueue(mill, output, queue)
@@ -82,7 +82,7 @@ export function addQueuesCommands(program: Command): void {
     })
 }
 
-interface SetFlags extends SaidGiven, RetryFlags {
+interface SetFlags extends SaidFlags, RetryFlags {
   readonly priority?: string
   readonly lease?: string
   readonly timeout?: string

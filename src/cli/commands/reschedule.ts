@@ -1,7 +1,7 @@
 import type { Command } from 'commander'
 import type { Reschedule } from '../../index.ts'
 import { addChangeOptions, runChange } from '../change-jobs.ts'
-import type { ChangeGiven } from '../change-jobs.ts'
+import type { ChangeFlags } from '../change-jobs.ts'
 import { durationOption, instantOption, priorityOption } from '../values.ts'
 
 export function addRescheduleCommand(group: Command): void {
@@ -10,7 +10,7 @@ export function addRescheduleCommand(group: Command): void {
     .option('--at <time>', 'start at this time: 2030-01-31T12:00:00Z; a past time means now')
     .option('--delay <duration>', 'start after this time: 30s, 5m; 0s is now')
     .option('--priority <0-9>', '0 is first; or high, normal, low')
-    .action((ids: readonly string[], given: RescheduleGiven, command: Command) => {
+    .action((ids: readonly string[], given: RescheduleFlags, command: Command) => {
       const to = rescheduleOf(given)
       return runChange(
         command,
@@ -23,13 +23,13 @@ export function addRescheduleCommand(group: Command): void {
     })
 }
 
-interface RescheduleGiven extends ChangeGiven {
+interface RescheduleFlags extends ChangeFlags {
   readonly at?: string
   readonly delay?: string
   readonly priority?: string
 }
 
-function rescheduleOf({ at, delay, priority }: RescheduleGiven): Reschedule {
+function rescheduleOf({ at, delay, priority }: RescheduleFlags): Reschedule {
   return {
     at: at === undefined ? undefined : instantOption('--at', at),
     delay: delay === undefined ? undefined : durationOption('--delay', delay),

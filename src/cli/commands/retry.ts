@@ -1,11 +1,11 @@
 import type { Command } from 'commander'
 import { addChangeOptions, runChange } from '../change-jobs.ts'
-import type { ChangeGiven } from '../change-jobs.ts'
+import type { ChangeFlags } from '../change-jobs.ts'
 
 export function addRetryCommand(group: Command): void {
   addChangeOptions(group.command('retry'))
     .description('run dead and cancelled jobs again, now')
-    .action((ids: readonly string[], given: ChangeGiven, command: Command) =>
+    .action((ids: readonly string[], given: ChangeFlags, command: Command) =>
       runChange(
         command,
         { ids, given },

@@ -6,7 +6,7 @@ import { table } from '../output.ts'
 import type { Output } from '../output.ts'
 import { runReading, runWithMill } from '../run-command.ts'
 import { addSaidOptions, saidOf } from '../said.ts'
-import type { SaidGiven } from '../said.ts'
+import type { SaidFlags } from '../said.ts'
 import { countOption } from '../values.ts'
 import { addSetCommand, nextText } from './set-schedule.ts'
 
@@ -18,7 +18,7 @@ export function addSchedulesCommands(program: Command): void {
   addSaidOptions(group.command('run'))
     .description('enqueue its job now, even if it is paused')
     .argument('<schedule>')
-    .action((name: string, given: SaidGiven, command: Command) =>
+    .action((name: string, given: SaidFlags, command: Command) =>
       runWithMill(command, async (mill, { output }) => {
         const result = await mill.schedules.runNow(name, saidOf(given))
         output.document(result, () => `${result.id} ${result.outcome}`)
@@ -52,7 +52,7 @@ function addChangingCommands(group: Command): void {
     addSaidOptions(group.command(verb))
       .description(WHAT_IT_DOES[verb])
       .argument('<schedule>')
-      .action((name: string, given: SaidGiven, command: Command) =>
+      .action((name: string, given: SaidFlags, command: Command) =>
         runWithMill(command, async (mill, { output }) => {
           await mill.schedules[verb](name, saidOf(given))
           return await printSchedule(mill, output, name)
@@ -62,7 +62,7 @@ function addChangingCommands(group: Command): void {
   addSaidOptions(group.command('remove'))
     .description('remove a schedule; its jobs stay')
     .argument('<schedule>')
-    .action((name: string, given: SaidGiven, command: Command) =>
+    .action((name: string, given: SaidFlags, command: Command) =>
       runWithMill(command, async (mill, { output }) => {
         const removed = await mill.schedules.remove(name, saidOf(given))
         output.document({ name, removed }, () => `${name} ${removed ? 'removed' : 'was not there'}`)

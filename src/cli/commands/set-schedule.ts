@@ -58,11 +58,11 @@ type Arguments = readonly [
   name: string,
   kind: string,
   json: string | undefined,
-  given: Given,
+  given: ScheduleFlags,
   command: Command,
 ]
 
-interface Given extends RetryFlags {
+interface ScheduleFlags extends RetryFlags {
   readonly cron?: string
   readonly timezone?: string
   readonly every?: string
@@ -72,13 +72,13 @@ interface Given extends RetryFlags {
   readonly priority?: string
 }
 
-function timingOf({ cron, timezone, every }: Given) {
+function timingOf({ cron, timezone, every }: ScheduleFlags) {
   if (every !== undefined) return { every: durationOption('--every', every) }
   if (cron !== undefined) return { cron, timezone }
   throw new InvalidOptionError('--cron', cron, "give --cron, like '0 6 * * *', or --every 10m.")
 }
 
-function settingsOf({ catchUp, skipOverlap, queue, priority, ...limits }: Given) {
+function settingsOf({ catchUp, skipOverlap, queue, priority, ...limits }: ScheduleFlags) {
   return {
     catchUp: catchUp === undefined ? undefined : catchUpOf(catchUp),
     overlap: skipOverlap === true ? ('skip' as const) : undefined,

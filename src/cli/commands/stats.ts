@@ -19,7 +19,7 @@ export function addStatsCommand(program: Command): void {
     .option('-w, --watch', 'print again and again until you stop it')
     .option('--every <duration>', 'how often with --watch', '2s')
     .option('--attention', 'list only what needs attention; exits with 1 if there is anything')
-    .action((given: StatsGiven, command: Command) => {
+    .action((given: StatsFlags, command: Command) => {
       const everyMs = durationOption('--every', given.every)
       if (given.attention === true) warnIfGiven(command, 'watch', 'with --attention')
       if (given.watch !== true) warnIfGiven(command, 'every', 'without --watch')
@@ -30,7 +30,7 @@ export function addStatsCommand(program: Command): void {
     })
 }
 
-interface StatsGiven {
+interface StatsFlags {
   readonly watch?: boolean
   readonly every: string
   readonly attention?: boolean

@@ -27,7 +27,7 @@ export function addStreamsCommands(program: Command): void {
     .option('--after <offset>', 'only events after this offset (default: all)')
     .option('--limit <number>', 'how many (default: 100)')
     .option('--key <text>', 'only events with this key')
-    .action((stream: string, given: ReadGiven, command: Command) =>
+    .action((stream: string, given: ReadFlags, command: Command) =>
       runReading(command, (mill, { output }) => read(mill, output, { stream, ...given })),
     )
   group
@@ -36,7 +36,7 @@ export function addStreamsCommands(program: Command): void {
     .argument('<stream>')
     .option('--after <offset>', 'start after this offset (default: with the next event)')
     .option('--limit <number>', 'stop after so many')
-    .action((stream: string, given: FollowGiven, command: Command) =>
+    .action((stream: string, given: FollowFlags, command: Command) =>
       runReading(command, (mill, { output }) => follow(mill, output, { stream, ...given })),
     )
   group
@@ -82,12 +82,12 @@ type PublishArguments = readonly [
   command: Command,
 ]
 
-interface FollowGiven {
+interface FollowFlags {
   readonly after?: string
   readonly limit?: string
 }
 
-interface ReadGiven extends FollowGiven {
+interface ReadFlags extends FollowFlags {
   readonly key?: string
 }
 
@@ -118,7 +118,7 @@ async function list(mill: Mill, { output }: { readonly output: Output }): Promis
 async function read(
   mill: Mill,
   output: Output,
-  { stream, after, limit, key }: ReadGiven & { readonly stream: string },
+  { stream, after, limit, key }: ReadFlags & { readonly stream: string },
 ): Promise<ExitCode> {
   const events = await mill.streams.read(anyStream(stream), {
     after: after === undefined ? undefined : countOption('--after', after, 0),
@@ -135,7 +135,7 @@ async function read(
 async function follow(
   mill: Mill,
   output: Output,
-  { stream, after: given, limit }: FollowGiven & { readonly stream: string },
+  { stream, after: given, limit }: FollowFlags & { readonly stream: string },
 ): Promise<ExitCode> {
   const signal = shutdownSignal()
   let after = given === undefined ? await headOf(mill, stream) : countOption('--after', given, 0)

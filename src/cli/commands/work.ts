@@ -34,7 +34,7 @@ export function addWorkCommand(program: Command): void {
         'exit with 1 if the data belongs to another environment (see: migrate label)',
       ).env('MILLRACE_ENVIRONMENT'),
     )
-    .action((path: string, given: WorkGiven, command: Command) => {
+    .action((path: string, given: WorkFlags, command: Command) => {
       for (const option of ['concurrency', 'grace', 'poll', 'environment'] as const) {
         if (given[option] === '') warnIfGiven(command, option, 'with an empty value')
       }
@@ -52,7 +52,7 @@ export function addWorkCommand(program: Command): void {
     })
 }
 
-interface WorkGiven {
+interface WorkFlags {
   readonly queue?: readonly string[]
   readonly concurrency?: string
   readonly connections?: string
@@ -85,7 +85,7 @@ async function work(
 }
 
 // Only the options that were given, so that those of the module apply otherwise.
-function workerOptions(given: WorkGiven): WorkerOptions {
+function workerOptions(given: WorkFlags): WorkerOptions {
   return {
     ...(given.queue && { queues: queuesOf(given.queue) }),
     ...(given.concurrency && { concurrency: countOption('--concurrency', given.concurrency, 1) }),

@@ -10,7 +10,7 @@ import { importModule } from '../work-module.ts'
 
 export type SourceName = ImportOptions['source']
 
-export interface ImportGiven {
+export interface ImportFlags {
   readonly source: SourceName
   readonly module: string | undefined
   readonly dryRun?: boolean
@@ -32,7 +32,7 @@ export interface ImportRequest extends Omit<ImportOptions, 'crontab' | 'kinds'> 
 }
 
 /** Reads the command line, the crontab and the module. Throws `InvalidOptionError`. */
-export async function importOptions(given: ImportGiven, config: Config): Promise<ImportRequest> {
+export async function importOptions(given: ImportFlags, config: Config): Promise<ImportRequest> {
   const { source, module, crontab, timezone } = given
   if (crontab !== undefined && source !== 'graphile-worker') {
     throw new InvalidOptionError('--crontab', crontab, 'it is for graphile-worker. Leave it out.')
