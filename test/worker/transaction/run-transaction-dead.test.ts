@@ -152,7 +152,8 @@ test('a consumer with a batch on a dead connection goes on', async () => {
 test.each(['P0001', '22012'])(
   'an error %s in a deferred trigger is an ordinary failure',
   async (code) => {
-    await using bench = await setup()
+    // Only the client's own connections send the commit together with the completion.
+    await using bench = await setup({ database: await databaseOfFile() })
     const { mill, sql } = bench
     const done = await effects(bench)
     await sql.query(`

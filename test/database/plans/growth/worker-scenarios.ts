@@ -167,3 +167,11 @@ export const WORKER_SCENARIOS: Scenarios = {
     await drained()
   },
 }
+
+/** Their clients get no notifications. */
+export const POLLING_SCENARIOS: Scenarios = {
+  async 'an idle worker that polls'({ mill, pass }) {
+    await mill.worker().handle(plain, nothing).start()
+    await pass(1_000)
+  },
+}

@@ -10,10 +10,15 @@ import { ENQUEUE_SCENARIOS } from './enqueue-scenarios.ts'
 import { createRecorder } from './recorder.ts'
 import type { Sample } from './recorder.ts'
 import type { Stage } from './scenario.ts'
-import { WORKER_SCENARIOS } from './worker-scenarios.ts'
+import { POLLING_SCENARIOS, WORKER_SCENARIOS } from './worker-scenarios.ts'
 import { WORKFLOW_SCENARIOS } from './workflow-scenarios.ts'
 
-const SCENARIOS = { ...ENQUEUE_SCENARIOS, ...WORKER_SCENARIOS, ...WORKFLOW_SCENARIOS }
+const SCENARIOS = {
+  ...ENQUEUE_SCENARIOS,
+  ...WORKER_SCENARIOS,
+  ...POLLING_SCENARIOS,
+  ...WORKFLOW_SCENARIOS,
+}
 
 const TICK_MS = 1_000
 const MAX_TICKS = 300
@@ -31,7 +36,8 @@ export async function recordWorkload(): Promise<readonly Sample[]> {
     recorder.scenario = null
     const clock = createManualClock(NOON)
     const engine = recorder.wrap(await createEngine(database.url))
-    const mill = await connect(engine, openSettings({ logger: false }, false), clock)
+    const wake = name in POLLING_SCENARIOS ? 'poll' : 'listen'
+    const mill = await connect(engine, openSettings({ logger: false, wake }, false), clock)
     recorder.scenario = name
 
     const pass: Stage['pass'] = async (ms) => {
