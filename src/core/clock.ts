@@ -198,7 +198,8 @@ export function createDatabaseClock(
       if (clockJumps.areOpen) return age > SAMPLE_EVERY_AFTER_JUMP
       const best = shortest(samples)
       if (isSlow(best)) return samples.length < SLOW_SAMPLES || age > SLOW_SAMPLE_EVERY
-      const isStarting = age + sampledAt - (firstSampledAt ?? sampledAt) < INEXACT_REPEATED_FOR
+      const isStarting =
+        machine.performance.now() - (firstSampledAt ?? sampledAt) < INEXACT_REPEATED_FOR
       return age > (isStarting && roundTrip(best) > INEXACT ? INEXACT_SAMPLE_EVERY : SAMPLE_EVERY)
     },
     distrust,

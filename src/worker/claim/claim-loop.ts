@@ -199,7 +199,7 @@ export function createClaimLoop(options: ClaimLoopOptions): ClaimLoop {
     return Math.min(options.pollMs(), dueAt - clock.now())
   }
 
-  /** With a time, another worker will claim the job, and this one only checks then. Returns whether that is so. */
+  /** Returns whether the job is left to another worker. This one then checks at `checkAt`, in case that one died. */
   function leaveToReplica(checkAt: number | null): boolean {
     if (checkAt !== null) wakeup.checkAt(checkAt)
     return checkAt !== null

@@ -22,7 +22,7 @@ export interface NextDueReaderOptions {
   readonly onPolled: (fire: PolledFire) => void
 }
 
-// In milliseconds. The others poll by themselves if the next result is late, as it is in a busy worker.
+// In milliseconds. A busy worker does not read the next due time. Queue settings and schedules then poll by themselves.
 const MIN_INTERVAL = 900
 const VALID_FOR = 1_100
 

@@ -94,6 +94,7 @@ export function createReplicas({
   let adoptedAt = NEVER
   // Workers remember only their next due time. So one that has just had its turn also takes the next job.
   let adoptsNext = false
+  let wasFull = false
 
   async function read(): Promise<void> {
     const rows = await lane.run(workerReplicas, {
@@ -169,12 +170,15 @@ export function createReplicas({
       const now = clock.elapsed()
       const reached = clock.now() + TIMER_ERROR
       isResponsible ||= firstAt <= reached
-      const isReliedOn = isResponsible || adoptedAt <= reached
+      // A worker that has just become full does not read the next due time, which the others leave to it.
+      const isReliedOn = isResponsible || adoptedAt <= reached || (!wasFull && (jobs ?? 0) > 0)
+      wasFull = isFull
       if (firstAt <= reached) firstAt = NEVER
       if (adoptedAt <= reached) adoptedAt = NEVER
-      adoptsNext = isResponsible || (jobs ?? 0) > 0
+      // It stays set over further claims, until the next due time is read.
+      adoptsNext ||= isResponsible || (jobs ?? 0) > 0
       if (isReliedOn && isFull && now - announcedAt >= EXCLUDED_FOR.busy / 2) announce('busy')
-      // Another worker may have been faster. A single worker never reads the list.
+      // Another worker may have been faster. A worker that wins every job never reads the list.
       if (isResponsible && jobs === 0) readIfOlder(readAfterMs)
       const waited = now - leftAt
       if (isByCheck === true && jobs !== 0 && waited > MISSED_AFTER && waited < 2 * CHECK_AFTER.max)

@@ -17,6 +17,7 @@ export interface Wakeup {
   wakeAt(time: number): void
   /** Wakes the loop without a reason, so that it only checks. */
   checkAfter(delay: CheckDelay): void
+  /** The same at a time. Later calls do not postpone it. */
   checkAt(time: number): void
   slotFreed(): void
   /** The queues that `wakeFor` named since the last call; `'all'` if there was another reason. */

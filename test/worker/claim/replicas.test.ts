@@ -1,5 +1,6 @@
 import { expect, test } from 'vitest'
 import { createManualClock } from '../../../src/core/manual-clock.ts'
+import type { Runner } from '../../../src/database/connections/executor.ts'
 import { defineJob, typed } from '../../../src/index.ts'
 import { createReplicas } from '../../../src/worker/claim/replicas.ts'
 import { createSlots } from '../../../src/worker/claim/slots.ts'
@@ -115,7 +116,11 @@ test('occasional notifications do not postpone the check for a job of a dead wor
   using sent = watchStatements(t.schema)
   let ran = 0
   await fleet(t, () => void (ran += 1), { dead: 5_000 })
-  t.clock.advance(600)
+  // After these the workers sleep until their next poll.
+  for (let second = 0; second < 3; second += 1) {
+    t.clock.advance(1_000)
+    await sent.quiet()
+  }
   for (let job = 0; job < 3; job += 1) {
     await enqueueApart(t)
     await sent.quiet(50)
@@ -206,4 +211,47 @@ test('exactly one replica is responsible for a notification, and each for about 
     responsible(NOON + index).filter((name) => name !== 'a'),
   )
   expect(rest.filter(({ length }) => length !== 1)).toEqual([])
+})
+
+/** One worker among so many others that it ranks first for none of the tests' times. */
+async function lastOfMany(t: ManualSetup, lane: Runner) {
+  await t.sql.query(
+    `insert into workers (worker, started_at, seen_at, concurrency, busy, queues, kinds)
+     select 'worker ' || n, $1, $1, 1, 0, '{}', '{}' from generate_series(1, 1000) n`,
+    [new Date(NOON)],
+  )
+  const options = {
+    clock: t.clock,
+    lane,
+    isListening: () => true,
+    random: () => 0,
+    onFailure: () => undefined,
+  }
+  const replicas = createReplicas({ ...options, worker: 'worker 1' })
+  replicas.delayFor({ type: 'due', queue: 'q', dueAt: NOON })
+  replicas.handled({ isFull: false, jobs: 0 })
+  await until(() => replicas.checkTimeForNext(NOON + 3_600_000) !== null)
+  return replicas
+}
+
+test('a worker that has claimed a job wakes for the next one, also after an empty claim in between', async () => {
+  await using t = await manualSetup()
+  await using executor = await executorOn(t, t.clock)
+  const replicas = await lastOfMany(t, executor.lane('maintenance'))
+  replicas.handled({ isFull: true, jobs: 1 })
+  replicas.handled({ isFull: false, jobs: 0 })
+  expect(replicas.checkTimeForNext(NOON + 1_000)).toBeNull()
+  expect(replicas.checkTimeForNext(NOON + 2_000)).toBe(NOON + 2_500)
+})
+
+test('a worker that becomes full tells the others, even if it was not responsible', async () => {
+  await using t = await manualSetup()
+  await using executor = await executorOn(t, t.clock)
+  const replicas = await lastOfMany(t, executor.lane('maintenance'))
+  using sent = watchStatements(t.schema)
+  replicas.handled({ isFull: true, jobs: 1 })
+  t.clock.advance(6_000)
+  replicas.handled({ isFull: true, jobs: 1 })
+  await sent.quiet()
+  expect(sent.count('announce_worker')).toBe(1)
 })
