@@ -202,7 +202,7 @@ export type { Bulk, Changed, ChangedStep, Ids, StepOptions } from './jobs/change
 export type { CancelOptions } from './jobs/change/cancel.ts'
 export type { CleanupFilter } from './jobs/change/cleanup.ts'
 export type { CopyOptions } from './jobs/change/copy.ts'
-export type { RetryOptions } from './jobs/change/redrive.ts'
+export type { KindStep, RetryOptions, RetryResult } from './jobs/change/redrive.ts'
 export type { Reschedule, RescheduleOptions } from './jobs/change/reschedule.ts'
 export type { WaitOptions } from './jobs/inspect/wait.ts'
 
@@ -254,7 +254,13 @@ export { UnknownScheduleError } from './schedules/schedule-errors.ts'
 export { EventsTrimmedError, InvalidEventError } from './streams/stream-errors.ts'
 export type { BrokenRule, DatabaseErrorFacts, InputIssue, MigrationProblem } from './errors.ts'
 export type { DeclaredSignals, Signals } from './jobs/define/signals.ts'
-export type { SignalIn, SignalName, SignalOf, SignalSender } from './jobs/workflow/signal-sender.ts'
+export type {
+  SignalIn,
+  SignalName,
+  SignalOf,
+  SignalResult,
+  SignalSender,
+} from './jobs/workflow/signal-sender.ts'
 export { CallFailedError, StepFailedError } from './worker/steps/step-errors.ts'
 export type {
   CallCounts,

@@ -120,7 +120,7 @@ const TEXTS: ReadonlyMap<string, Text> = new Map<string, Text>([
   ['GET jobs/<id>/children', ['`ChildrenAnswer`', 'its newest child jobs']],
   ['POST jobs/signal', [CHANGED, '`SignalRequest`; `applied` is 0 if the job has ended']],
   ['POST jobs/cancel', [CHANGED, '`CancelRequest`']],
-  ['POST jobs/retry', [CHANGED, '`ChangeRequest`']],
+  ['POST jobs/retry', [CHANGED, '`RetryRequest`']],
   ['POST jobs/reschedule', [CHANGED, '`RescheduleRequest`']],
   ['POST jobs/copy', ['`CopiedAnswer`', '`CopyRequest`']],
   ['GET failures', ['`FailuresAnswer`', 'groups by kind and error; `last` such as `1h`, `kind`']],

@@ -29,6 +29,8 @@ export interface JobChange {
   /** The beginning of the output, before the numbers: `rescheduled`. */
   readonly done: string
   readonly apply: (mill: Mill, which: Ids | JobFilter, options: StepOptions) => Promise<Changed>
+  /** Makes a dry run and prints its details. False: the user declined. */
+  readonly confirm?: (mill: Mill, which: Ids | JobFilter, output: Output) => Promise<boolean>
 }
 
 /** Exits with 1 if ids were given and no job was changed. */
@@ -42,6 +44,7 @@ export function runChange(
   return runWithMill(command, async (mill, { output }) => {
     const { by, why } = given
     const options = { by, why, dryRun: isDry, onProgress: progressOn(output) }
+    if ((await change.confirm?.(mill, which, output)) === false) return NO
     const changed = await change.apply(mill, which, options)
     printChanged(output, changed, isDry ? null : change.done)
     return exitCodeFor(changed, { isDry, areNamed: ids.length > 0 })

@@ -15,6 +15,8 @@ export interface RecordedError {
   readonly stack: string | null
   /** Whether a text was shortened. A mark shows where. */
   readonly truncated: boolean
+  /** Only in the error of a dead workflow: the `entry` of each step whose failure ended it. */
+  readonly failedSteps?: readonly number[]
 }
 
 /**

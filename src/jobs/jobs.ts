@@ -19,7 +19,7 @@ import type {
   SummaryListOptions,
 } from './inspect/list-options.ts'
 import type { JournalEntry } from './job.ts'
-import type { RetryOptions } from './change/redrive.ts'
+import type { RetryOptions, RetryResult } from './change/redrive.ts'
 import type { Reschedule, RescheduleOptions } from './change/reschedule.ts'
 import type { Rates, RatesOptions } from './inspect/rates.ts'
 import type { JobTotals } from './inspect/totals.ts'
@@ -126,10 +126,13 @@ export interface Jobs extends SignalSender<Ids | Omit<JobFilter, 'kind'>> {
    * Runs dead or cancelled jobs again. They are due now, with no failures and no expiry. They keep
    * their id, and the journal keeps how they had ended. Jobs in other states do not change.
    *
+   * A workflow repeats the failure that ended it. It keeps completed steps, and failures that its handler
+   * caught and went on from. With `from` it also repeats that step and all later ones.
+   *
    * @example
    * await mill.jobs.retry({ kind: 'charge', state: 'dead', finishedAfter: outageBegan })
    */
-  retry(which: Ids | JobFilter, options?: RetryOptions): Promise<ChangedStep>
+  retry(which: Ids | JobFilter, options?: RetryOptions): Promise<RetryResult>
   /**
    * Changes when pending jobs are due, or their priority. Jobs in other states do not change.
    *

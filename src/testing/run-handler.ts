@@ -148,6 +148,7 @@ function execute(
       steps: {
         read: async () => [],
         save: async () => true,
+        markHandled: async () => true,
         call: needsDatabase,
         saveOn: needsDatabase,
         isCommitted: needsDatabase,

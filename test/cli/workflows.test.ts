@@ -1,7 +1,8 @@
 import { expect, test } from 'vitest'
+import { GiveUp } from 'millrace'
 import { millrace } from '../support/command-line.ts'
 import { setup } from '../support/mill.ts'
-import { begin, child, childrenOf, endOf, untilSuspended } from '../workflows/flows.ts'
+import { begin, child, childrenOf, endOf, fail, untilSuspended } from '../workflows/flows.ts'
 import type { FlowHandler } from '../workflows/flows.ts'
 
 async function suspended(handler: FlowHandler) {
@@ -57,4 +58,35 @@ test('jobs signal wakes a workflow with the exact data, and warns of a name that
     out: `not sent: job ${id} has ended\n`,
   })
   expect((await run('jobs', 'signal', '0'.repeat(26), 'go')).code).toBe(1)
+})
+
+test('jobs retry names the steps that followed the failure, and repeats completed ones only when confirmed', async () => {
+  await using at = await setup()
+  const run = (...words: string[]) => millrace(['jobs', ...words, '-d', at.url, '-s', at.schema])
+  const id = await begin(at.mill, async (each) => {
+    await each.step('charge', () => 1)
+    await each
+      .step('ship', () => fail(new GiveUp('no')))
+      .catch((error) => each.step('notify', () => 1).then(() => fail(error)))
+  })
+  await endOf(at, id)
+
+  expect((await run('signal', id, 'go')).out).toContain('gets the signal if it is retried')
+  expect(await run('retry', id, '--from', 'chrage')).toMatchObject({
+    code: 2,
+    err: expect.stringContaining('"charge", "ship", "notify"'),
+  })
+  expect(await run('retry', id, '--from', 'charge')).toMatchObject({
+    code: 2,
+    err: expect.stringMatching(/flow: charge\n {2}flow: notify\n.*--yes/s),
+  })
+  expect(await run('retry', id)).toMatchObject({
+    code: 0,
+    err: expect.stringContaining('does not undo them:\n  flow: notify'),
+  })
+  await endOf(at, id)
+  expect(await run('retry', id, '--from', 'charge', '--yes')).toMatchObject({
+    code: 0,
+    out: 'enqueued again: 1 of 1\n',
+  })
 })

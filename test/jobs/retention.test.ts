@@ -23,6 +23,7 @@ async function redrive(runner: Runner, id: string): Promise<number> {
   const rows = await runner.run(redriveJobs, {
     ids: `{${id}}`,
     states: '{dead,cancelled}',
+    plans: '[]',
     by: null,
     why: null,
     hint_until: now,

@@ -181,7 +181,15 @@ test('a dead message that is retried just as it is skipped is not lost', async (
   )
   const redrive = bind(
     redriveJobs,
-    { ids: `{${a}}`, states: '{dead}', by: null, why: null, hint_until: '-infinity', now },
+    {
+      ids: `{${a}}`,
+      states: '{dead}',
+      plans: '[]',
+      by: null,
+      why: null,
+      hint_until: '-infinity',
+      now,
+    },
     at,
   )
   await one.query('begin')

@@ -39,6 +39,7 @@ export function endOfRun(
         steps: {
           read: none,
           save: none,
+          markHandled: none,
           call: none,
           saveOn: none,
           isCommitted: none,

@@ -25,7 +25,7 @@ test('a wait with a kind has the type of its result, without one it is unknown',
 
 test('changes take one id, several, or a filter', () => {
   expectTypeOf(mill.jobs.cancel('id')).resolves.toEqualTypeOf<ChangedStep>()
-  expectTypeOf(mill.jobs.retry(['a', 'b'], { by: 'ada' })).resolves.toEqualTypeOf<ChangedStep>()
+  expectTypeOf(mill.jobs.retry(['a', 'b'], { by: 'ada' })).resolves.toExtend<ChangedStep>()
   expectTypeOf(
     mill.jobs.reschedule({ kind: add, state: 'pending' }, { delay: '5m', priority: 'high' }),
   ).resolves.toEqualTypeOf<ChangedStep>()

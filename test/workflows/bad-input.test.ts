@@ -76,7 +76,7 @@ test.each<[string, (run: Run<Flow>, mill: Mill) => unknown, RegExp]>([
   [
     'a Map as a result',
     (run) => call(run.step, 'a', () => ({ at: new Date(), rows: [new Map()] })),
-    /StepFailedError.*rows\[0\]: .*Map/,
+    /TypeError.*rows\[0\]: .*Map/,
   ],
   [
     'a bigint as a result',
@@ -86,7 +86,7 @@ test.each<[string, (run: Run<Flow>, mill: Mill) => unknown, RegExp]>([
   [
     'a large result',
     (run) => run.step('a', () => 'x'.repeat(300_000)),
-    /StepFailedError.*300002 bytes.*reference/,
+    /PayloadTooLargeError.*300002 bytes.*reference/,
   ],
   [
     'a wait inside a step',

@@ -26,7 +26,7 @@ async function owners({ sql }: Setup) {
   return rows.map(({ job_id }) => job_id)
 }
 
-test('jobs.retry continues where the workflow stopped: what failed or timed out is tried again', async () => {
+test('jobs.retry continues where the workflow stopped: a timeout that was handled stays', async () => {
   await using at = await setup()
   const calls: string[] = []
   let isMended = false
@@ -41,7 +41,7 @@ test('jobs.retry continues where the workflow stopped: what failed or timed out 
   await at.mill.jobs.retry(id)
   await at.mill.signal(flow, id, 'go', 'sent')
 
-  expect(await endOf(at, id)).toBe('sent')
+  expect(await endOf(at, id)).toBe('timed out')
   expect(calls).toEqual(['charge', 'ship', 'ship'])
 })
 

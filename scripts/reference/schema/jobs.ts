@@ -18,6 +18,7 @@ export const JOB_TABLES: RelationTexts = {
       boundary: 'The time of the schedule that the job stands for.',
     },
     indexes: {
+      jobs_key: 'Finds the jobs of a dedup key, also those that have ended.',
       jobs_fires: 'A schedule creates one job for each of its times.',
     },
   },

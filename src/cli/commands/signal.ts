@@ -43,7 +43,11 @@ async function send(mill: Mill, output: Output, { id, name, data }: Signal): Pro
   const kind = defineJob(job.kind, { signals: { [declared]: typed<unknown>() } })
   const warning = output.isJson ? null : await warningOf(mill, id, name)
   const sent = await mill.jobs.signal(kind, id, name, data)
-  output.document(sent, () => (sent.applied === 0 ? `not sent: job ${id} has ended` : 'sent'))
+  const notSent =
+    sent.stored === undefined
+      ? `not sent: job ${id} has ended`
+      : `stored: job ${id} has ended, and gets the signal if it is retried`
+  output.document(sent, () => (sent.applied === 0 ? notSent : 'sent'))
   if (sent.applied === 0) return NO
   if (warning !== null) output.remark(printable(warning))
   return DONE

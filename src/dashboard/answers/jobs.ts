@@ -155,4 +155,10 @@ export interface ChangedAnswer {
   readonly matched: number
   readonly applied: number
   readonly next: string | null
+  /** Of a retry: completed steps that run again. */
+  readonly repeated?: readonly string[]
+  /** Of a retry: steps that completed after the failure, and are not undone. */
+  readonly afterFailure?: readonly string[]
+  /** Of a signal: dead jobs that get it when they are retried. */
+  readonly stored?: number
 }

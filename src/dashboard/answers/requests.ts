@@ -48,6 +48,12 @@ export interface CancelRequest extends ChangeRequest {
   readonly force?: boolean
 }
 
+/** `POST api/jobs/retry` */
+export interface RetryRequest extends ChangeRequest {
+  /** With one id: the `entry` of a step. It and all later steps run again. */
+  readonly from?: number
+}
+
 /** `POST api/jobs/reschedule` */
 export interface RescheduleRequest extends ChangeRequest {
   /** When the jobs are due. A time in the past means now. */

@@ -1,6 +1,6 @@
 import { InvalidOptionError, UnknownJobError } from '../../errors.ts'
 import { JsonText } from '../../index.ts'
-import type { ChangedStep, JobFilter, Priority, StepOptions } from '../../index.ts'
+import type { ChangedStep, JobFilter, KindStep, Mill, Priority, StepOptions } from '../../index.ts'
 import type { ChangedAnswer } from '../answers/jobs.ts'
 import type { CopiedAnswer } from '../answers/requests.ts'
 import type { Parameters } from '../parameters.ts'
@@ -20,13 +20,7 @@ export const jobsChanges: Routes = {
       return changed(await board.mill.jobs.cancel(await which(call, board), options))
     },
   },
-  'POST jobs/retry': {
-    does: 'change',
-    async answer(call, board) {
-      call.parameters.only(...MEMBERS)
-      return changed(await board.mill.jobs.retry(await which(call, board), stepOf(call)))
-    },
-  },
+  'POST jobs/retry': { does: 'change', answer: retry },
   'POST jobs/reschedule': {
     does: 'change',
     async answer(call, board) {
@@ -37,6 +31,44 @@ export const jobsChanges: Routes = {
     },
   },
   'POST jobs/copy': { does: 'change', answer: copy },
+}
+
+async function retry(call: Call, board: Board): Promise<ChangedAnswer> {
+  const { mill, redaction } = board
+  call.parameters.only(...MEMBERS, 'from')
+  const jobs = await which(call, board)
+  const entry = call.parameters.count('from', MAX_ENTRY)
+  const from = entry === undefined ? undefined : await stepName(mill, jobs, entry)
+  const { repeated, afterFailure, ...result } = await mill.jobs.retry(jobs, {
+    ...stepOf(call),
+    from,
+  })
+  const nameOf = ({ kind, step }: KindStep): string => redaction.text(step, { kind, part: 'step' })
+  return {
+    ...changed(result),
+    ...(repeated !== undefined && { repeated: repeated.map(nameOf) }),
+    ...(afterFailure !== undefined && { afterFailure: afterFailure.map(nameOf) }),
+  }
+}
+
+const MAX_ENTRY = 999_999_999
+
+/** The page names a step by its entry, because it may see only a redacted name. */
+async function stepName(
+  mill: Mill,
+  jobs: readonly string[] | JobFilter,
+  entry: number,
+): Promise<string> {
+  const [id, ...others]: readonly string[] = Array.isArray(jobs) ? jobs : []
+  if (id === undefined || others.length > 0)
+    throw new InvalidOptionError('from', entry, 'pass exactly one id with it.')
+  for await (const step of mill.jobs.steps(id, { text: true }))
+    if (step.entry === entry) return step.name
+  throw new InvalidOptionError(
+    'from',
+    entry,
+    'the job has no step with this entry. Reload the page.',
+  )
 }
 
 /**

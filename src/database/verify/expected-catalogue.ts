@@ -200,4 +200,12 @@ export const EXPECTED_CATALOGUE: Readonly<Record<number, Readonly<Record<string,
   25: {
     'column workers.connections': 'integer',
   },
+  26: {
+    'column steps.generation': 'integer',
+    'column steps.is_handled': 'boolean',
+  },
+  27: {
+    'index jobs_key':
+      'index on jobs using btree (kind, dedup_key, id) WHERE (dedup_key IS NOT NULL)',
+  },
 }

@@ -156,6 +156,7 @@ export const EXPECTED_STATEMENTS: Readonly<Record<string, string>> = {
   lost_together: 'text → text, text, boolean, double precision, integer, integer',
   make_consumer: 'text, text → text',
   mark_fires: 'text, text, text, text, boolean → text',
+  mark_handled: 'text, integer, text, text → text',
   matching_children:
     'text, text, text, text, integer, text, text, text, text, text, text, text, text, text, text, text, text, text, integer → text, text',
   matching_jobs:
@@ -205,11 +206,11 @@ export const EXPECTED_STATEMENTS: Readonly<Record<string, string>> = {
     'text, text, double precision, integer → double precision, text, text, text, double precision',
   read_queues: '→ text, double precision, text',
   read_steps:
-    'text[], text[] → text, text, text, text, double precision, double precision, integer, integer, integer, integer, boolean, text, text, text, double precision, text',
+    'text[], text[] → text, text, text, text, double precision, double precision, integer, integer, integer, integer, boolean, text, boolean, integer, text, text, double precision, text',
   recent_runs: 'text → text, double precision, double precision',
   record_migration: 'integer, text, text, integer, timestamp with time zone, text →',
   recover_runs: 'text, text, text, text, text → text, integer, text, text, text, text, text',
-  redrive_jobs: 'text, text, text, text, text, text → text',
+  redrive_jobs: 'text, text, text, text, text, text, text → text',
   refusals_before: 'text[], text → text, integer',
   refused_inputs: 'text, text, text, text → text, text',
   register_schedule:
@@ -228,6 +229,7 @@ export const EXPECTED_STATEMENTS: Readonly<Record<string, string>> = {
     'text, text, text, text, double precision, integer, text, text, text → text, text, boolean',
   resume_queue: 'text, text, text, text → text',
   resume_schedule: 'text, text, integer, text, text, text → text',
+  retriable_jobs: 'text, text → text, text, integer, text, text',
   running_by_worker: 'text → text, text, text, integer',
   sample_clock: '→ double precision',
   save_carry: 'text, integer, text, text → text',
@@ -240,7 +242,7 @@ export const EXPECTED_STATEMENTS: Readonly<Record<string, string>> = {
   seek_queues:
     'text, text, integer, text, text → text, text, integer, boolean, integer, double precision, text, double precision',
   send_messages: 'text, text, text → text',
-  send_signals: 'text, text, text, text, boolean, text, text → integer, integer',
+  send_signals: 'text, boolean, text, text, text, boolean, text, text → integer, integer, integer',
   sequence_events:
     'text, double precision, integer, text, boolean → integer, boolean, double precision, double precision, double precision',
   server_facts:

@@ -95,8 +95,17 @@ export interface BulkContext {
 export interface Change {
   /** The states that allow it. */
   readonly states: readonly JobState[]
-  /** Changes the jobs with these ids in these states (both as array literals). Answers the ids of those changed. */
-  readonly apply: (ids: string, states: string) => Promise<readonly string[]>
+  /**
+   * Changes the jobs with these ids in these states (both as array literals). Returns the ids of those changed, and
+   * calls `skip` for those that it refuses.
+   */
+  readonly apply: (
+    ids: string,
+    states: string,
+    skip: (id: string) => void,
+  ) => Promise<readonly string[]>
+  /** Called instead in a dry run. */
+  readonly preview?: (ids: string, states: string) => Promise<void>
 }
 
 /**
@@ -136,7 +145,7 @@ export async function changeJobs(
   for await (const chunk of chunks) {
     if (chunk.ids.length > 0) {
       const done = await (dryRun
-        ? counted(chunk, context)
+        ? counted(chunk, change, context)
         : changed(chunk, change, { signal, context }))
       matched += done.matched
       applied += done.applied
@@ -154,7 +163,12 @@ export function isIds(which: Ids | JobFilter): which is Ids {
   return typeof which === 'string' || Array.isArray(which)
 }
 
-async function counted({ ids, areFound }: Chunk, { runner }: BulkContext): Promise<Changed> {
+async function counted(
+  { ids, states, areFound }: Chunk,
+  { preview }: Change,
+  { runner }: BulkContext,
+): Promise<Changed> {
+  await preview?.(idsText(ids), idsText(states))
   if (areFound) return { matched: ids.length, applied: 0 }
   const places = await runner().run(placesOfJobs, { ids: idsText(ids) })
   return { matched: places.length, applied: 0 }
@@ -175,8 +189,12 @@ async function changed(
   const left = new Set(ids)
   const unfit = new Set<string>()
   let applied = 0
+  function skip(id: string): void {
+    left.delete(id)
+    unfit.add(id)
+  }
   for (let repeats = 0; ; repeats += 1) {
-    for (const id of await change.apply(idsText(left), idsText(states))) {
+    for (const id of await change.apply(idsText(left), idsText(states), skip)) {
       left.delete(id)
       applied += 1
     }

@@ -1,26 +1,94 @@
 import { HINTS_FIT } from '../../database/notifier/notification-queue.ts'
 import { statement } from '../../database/statement.ts'
 import type { Statement } from '../../database/statement.ts'
+import { isListed } from '../inspect/steps-statements.ts'
 
-// A workflow keeps its completed steps, and forgets what failed or timed out. Its calls that did not succeed are
-// marked, and its next run retries their children. A child counts as open again if its parent still waits for it.
+export interface EndedRow {
+  readonly job_id: string
+  readonly kind: string
+  readonly run: number
+  /** Both are JSON, and null unless the job has steps. `steps` is an array of `StepFacts`. */
+  readonly error: string | null
+  readonly steps: string | null
+}
+
+const epoch = (column: string): string => `floor(extract(epoch from ${column}) * 1000)`
+
+// Those of the jobs that a retry can change, with what it needs to know of workflows.
+export const retriableJobs: Statement<{ ids: string; states: string }, EndedRow> = statement(
+  'retriable_jobs',
+  `
+select f.job_id, f.kind, f.run, case when log.steps is not null then f.error::text end as error, log.steps
+from millrace.finished f
+cross join lateral (
+  select json_agg(s order by s.entry)::text as steps
+  from (
+    select
+      s.name, s.type, s.outcome, s.start_order as entry, s.is_handled,
+      ${epoch('s.started_at')} as started_at, ${epoch('s.finished_at')} as finished_at,
+      case
+        when s.type = 'call-many' and s.outcome = 'completed' then (s.value ->> 'completed')::int < s.children
+        else s.outcome in ('failed', 'timed-out')
+      end as is_failure,
+      (
+        select c.child_id
+        from millrace.children c
+        where s.type = 'call' and c.parent_id = s.job_id and c.name = s.name and c.position = 0
+      ) as child
+    from millrace.steps s
+    where s.job_id = f.job_id and ${isListed('s')}
+  ) s
+) log
+where f.job_id = any ($ids::text::text[])
+  and (f.state = any ($states::text::text[]) and f.state in ('dead', 'cancelled')) is true`,
+)
+
+// Carries out the plans (`retry-plan.ts`). A step with a key of its own leaves a row for that key. A call is marked, and
+// the next run retries its children, or starts new ones for those that lost their link. A child counts as open again if
+// its parent still waits for it.
 const WORKFLOWS = `
+chosen as materialized (
+  select s.ctid as tid, s.job_id, s.name, s.type, s.name = any (p.repeat) as is_repeated, s.generation
+  from plans p
+  cross join lateral unnest(p.forget) n (name)
+  cross join lateral (
+    select ctid, * from millrace.steps s where s.job_id = p.id and s.name = n.name limit 1
+  ) s
+  where p.id in (select job_id from gone)
+),
 forgotten as (
   delete from millrace.steps
-  where job_id = any (array(select job_id from gone))
-    and type not in ('call', 'call-many') and outcome in ('failed', 'timed-out')
+  where ctid = any (array(
+    select tid from chosen
+    where type in ('sleep', 'signal') or (type = 'step' and not is_repeated and generation is null)
+  ))
+),
+rekeyed as (
+  update millrace.steps s
+  set
+    outcome = 'waiting', start_order = 0, end_order = null, finished_at = null, value = null, is_handled = null,
+    generation = case when outcome = 'completed' then (select g.run from gone g where g.job_id = s.job_id) else generation end
+  where s.ctid = any (array(select tid from chosen where type = 'step' and (is_repeated or generation is not null)))
 ),
 recalled as (
   update millrace.steps s
   set
-    outcome = 'waiting', end_order = null, finished_at = null, value = null, is_starting = true,
+    outcome = 'waiting', end_order = null, finished_at = null, value = null, is_starting = true, is_handled = null,
     retried_after = (select g.run from gone g where g.job_id = s.job_id)
-  where s.job_id = any (array(select job_id from gone))
-    and case
-      when s.type not in ('call', 'call-many') then false
-      when s.outcome <> 'completed' then true
-      when s.type = 'call-many' then (s.value ->> 'completed')::int < s.children
-    end
+  where s.ctid = any (array(select tid from chosen where type in ('call', 'call-many')))
+),
+unlinked as (
+  delete from millrace.children
+  where child_id = any (array(
+    select c.child_id
+    from chosen s
+    cross join lateral (
+      select child_id from millrace.children c
+      where c.parent_id = s.job_id and c.name = s.name and c.outcome = 'completed'
+      order by c.position
+    ) c
+    where s.is_repeated
+  ))
 ),
 reopened as (
   update millrace.children c
@@ -30,19 +98,31 @@ reopened as (
     and (select s.outcome = 'waiting' from millrace.steps s where s.job_id = c.parent_id and s.name = c.name)
 )`
 
+export type RedriveParams = {
+  readonly ids: string
+  readonly states: string
+  /** JSON: for each workflow its `id` and `run`, and `forget` and `repeat` of its `RetryPlan`. */
+  readonly plans: string
+  readonly by: string | null
+  readonly why: string | null
+  readonly hint_until: string
+}
+
 // Makes dead and cancelled jobs pending. The journal gets two entries a job: how it ended, and the retry. `= any` on the
 // primary key locks the rows in the order of ids, to avoid deadlocks. A job that retention deleted first is left out. A
-// message of an outbox returns to its place among those of its key, and take_turns will check the key.
-export const redriveJobs: Statement<
-  { ids: string; states: string; by: string | null; why: string | null; hint_until: string },
-  { job_id: string }
-> = statement(
+// message of an outbox returns to its place among those of its key, and take_turns will check the key. A workflow
+// that has run again since its plan was made is left out too.
+export const redriveJobs: Statement<RedriveParams, { job_id: string }> = statement(
   'redrive_jobs',
   `
-with gone as (
+with plans as materialized (
+  select * from json_to_recordset($plans::text::json) as p(id text, run int, forget text[], repeat text[])
+),
+gone as (
   delete from millrace.finished
   where job_id = any ($ids::text::text[])
     and (state = any ($states::text::text[]) and state in ('dead', 'cancelled')) is true
+    and (job_id not in (select id from plans) or (job_id, run) in (select id, run from plans)) is true
   returning *
 ),
 lined as (

@@ -1,25 +1,169 @@
-import { checkOptions } from '../../core/names.ts'
+import { checkName, checkOptions } from '../../core/names.ts'
+import type { Runner } from '../../database/connections/executor.ts'
+import { InvalidOptionError, shown } from '../../errors.ts'
+import { idsText } from './bulk-chunks.ts'
 import { changeJobs, saidBy, STEP_OPTIONS } from './bulk.ts'
-import type { BulkContext, ChangedStep, Ids, StepOptions } from './bulk.ts'
+import type { BulkContext, Change, ChangedStep, Ids, StepOptions } from './bulk.ts'
 import type { JobFilter } from '../inspect/list-options.ts'
-import { redriveJobs } from './redrive-statements.ts'
+import { documentOf, errorOf } from '../inspect/records.ts'
+import { planRetry } from '../workflow/retry-plan.ts'
+import type { RetryPlan, StepFacts } from '../workflow/retry-plan.ts'
+import { redriveJobs, retriableJobs } from './redrive-statements.ts'
+import type { RedriveParams } from './redrive-statements.ts'
 
-export type RetryOptions = StepOptions
+export interface RetryOptions extends StepOptions {
+  /**
+   * The name of a step. A workflow forgets it and all steps that began after it. Those that had completed run again
+   * with new idempotency keys. Jobs without this step do not change.
+   */
+  from?: string | undefined
+}
+
+/** A step of the workflows of a kind. */
+export interface KindStep {
+  readonly kind: string
+  readonly step: string
+}
+
+/** The result of `retry`, also of a dry run. An array has up to 100 entries, and is left out if it is empty. */
+export interface RetryResult extends ChangedStep {
+  /** With `from`: the completed steps that run again. */
+  readonly repeated?: readonly KindStep[]
+  /**
+   * Steps that completed after a failure which the handler threw again. The failed step runs again, but these are not
+   * undone. Check that none of them is a compensation, such as a refund.
+   */
+  readonly afterFailure?: readonly KindStep[]
+  /** With `from`: how many of the matched jobs have no such step. */
+  readonly skipped?: number
+}
+
+interface PlannedJob {
+  readonly id: string
+  readonly kind: string
+  readonly run: number
+  readonly steps: readonly StepFacts[]
+  readonly plan: RetryPlan | null
+}
+
+const MAX_LISTED = 100
+const MAX_NAMED = 30
 
 /** Makes dead and cancelled jobs pending again: due now, with no failures and the same id. How they ended stays in the journal. */
 export function redrive(
   which: Ids | JobFilter,
   options: RetryOptions,
   context: BulkContext,
-): Promise<ChangedStep> {
-  checkOptions('retry()', options, STEP_OPTIONS)
+): Promise<RetryResult> {
+  checkOptions('retry()', options, [...STEP_OPTIONS, 'from'])
   const said = saidBy(options)
-
-  async function apply(ids: string, states: string): Promise<readonly string[]> {
-    const hint_until = context.hintUntil()
-    const rows = await context.runner().run(redriveJobs, { ids, states, ...said, hint_until })
-    return rows.map(({ job_id }) => job_id)
+  const from = options.from === undefined ? undefined : checkName('step name', options.from)
+  const summary = createSummary(from)
+  const change: Change = {
+    states: ['dead', 'cancelled'],
+    async preview(ids, states) {
+      for (const job of await planJobs(context.runner(), { ids, states }, from)) summary.add(job)
+    },
+    async apply(ids, states, skip) {
+      const jobs = await planJobs(context.runner(), { ids, states }, from)
+      const params = { states, ...said, hint_until: context.hintUntil() }
+      const retried = await retryPlanned(context.runner(), jobs, params)
+      const done = new Set(retried)
+      for (const job of jobs) {
+        if (job.plan === null) skip(job.id)
+        if (job.plan === null || done.has(job.id)) summary.add(job)
+      }
+      return retried
+    },
   }
+  const isFirst = (options.cursor ?? null) === null
+  return changeJobs(which, change, { options, context }).then((changed) =>
+    summary.resultOf(changed, isFirst && changed.next === null),
+  )
+}
 
-  return changeJobs(which, { states: ['dead', 'cancelled'], apply }, { options, context })
+/** Reads those of the jobs that a retry can change. */
+export async function planJobs(
+  runner: Runner,
+  which: { readonly ids: string; readonly states: string },
+  from?: string,
+): Promise<readonly PlannedJob[]> {
+  const rows = await runner.run(retriableJobs, which)
+  return rows.map(({ job_id: id, kind, run, error, steps: text }) => {
+    const steps = documentOf<readonly StepFacts[]>(text ?? '[]')
+    return { id, kind, run, steps, plan: planRetry({ steps, error: errorOf(error) }, from) }
+  })
+}
+
+/** Returns the ids of the jobs that are pending now. */
+export async function retryPlanned(
+  runner: Runner,
+  jobs: readonly PlannedJob[],
+  params: Omit<RedriveParams, 'ids' | 'plans'>,
+): Promise<readonly string[]> {
+  const ids = jobs.flatMap(({ id, plan }) => (plan === null ? [] : id))
+  if (ids.length === 0) return []
+  const plans = jobs.flatMap(({ id, run, steps, plan }) =>
+    plan === null || steps.length === 0
+      ? []
+      : { id, run, forget: plan.forget, repeat: plan.repeat },
+  )
+  const rows = await runner.run(redriveJobs, {
+    ...params,
+    ids: idsText(ids),
+    plans: JSON.stringify(plans),
+  })
+  return rows.map(({ job_id }) => job_id)
+}
+
+interface Summary {
+  add(job: PlannedJob): void
+  /** `isWhole`: the call has seen all jobs. If none of them has the step, this throws `InvalidOptionError`. */
+  resultOf(changed: ChangedStep, isWhole: boolean): RetryResult
+}
+
+function createSummary(from: string | undefined): Summary {
+  const repeated = new Map<string, KindStep>()
+  const afterFailure = new Map<string, KindStep>()
+  const otherNames = new Set<string>()
+  let [planned, skipped] = [0, 0]
+  return {
+    add({ kind, steps, plan }) {
+      if (plan === null) {
+        skipped += 1
+        for (const { name } of steps) if (otherNames.size <= MAX_NAMED) otherNames.add(name)
+        return
+      }
+      planned += 1
+      addSteps(repeated, kind, plan.repeat)
+      addSteps(afterFailure, kind, plan.afterFailure)
+    },
+    resultOf(changed, isWhole) {
+      if (isWhole && skipped > 0 && planned === 0) throw unknownStepError(from, [...otherNames])
+      return {
+        ...changed,
+        ...(repeated.size > 0 && { repeated: [...repeated.values()] }),
+        ...(afterFailure.size > 0 && { afterFailure: [...afterFailure.values()] }),
+        ...(skipped > 0 && { skipped }),
+      }
+    },
+  }
+}
+
+function addSteps(steps: Map<string, KindStep>, kind: string, names: readonly string[]): void {
+  for (const step of names)
+    if (steps.size < MAX_LISTED) steps.set(`${kind}\0${step}`, { kind, step })
+}
+
+function unknownStepError(from: string | undefined, names: readonly string[]): InvalidOptionError {
+  const listed = names.slice(0, MAX_NAMED).map(shown).join(', ')
+  const known =
+    names.length === 0
+      ? 'No steps are recorded.'
+      : `The steps are ${listed}${names.length > MAX_NAMED ? ' and more' : ''}.`
+  return new InvalidOptionError(
+    'from',
+    from,
+    `no job has a step of this name, so nothing was retried. ${known}`,
+  )
 }

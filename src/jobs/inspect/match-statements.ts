@@ -99,9 +99,20 @@ const ofKey = (table: string): string => `(
         ) r
       ) r`
 
+// Ended jobs have their key only in `jobs`.
+const ENDED_OF_KEY = `(
+        select f.*
+        from (select distinct unnest($kinds::text::text[]) as kind) k
+        cross join lateral (
+          select id from millrace.jobs j where j.kind = k.kind and j.dedup_key = $dedup_key::text offset 0
+        ) j
+        cross join lateral (select * from millrace.finished f where f.job_id = j.id limit 1) f
+      ) r`
+
 /** The same for a filter by kind and key. */
 export const KEYED_PLACES: Places = {
   ...PLACES,
+  rare: { ...PLACES.rare, rows: ENDED_OF_KEY },
   pending: { ...PLACES.pending, rows: ofKey('ready') },
   running: { ...PLACES.running, rows: ofKey('leases') },
 }

@@ -27,6 +27,10 @@ export type StepsParams = {
   readonly most: number
 }
 
+/** Leaves out rows that only hold the next idempotency key of a forgotten step. */
+export const isListed = (row: string): string =>
+  `(${row}.start_order > 0 or ${row}.outcome <> 'waiting')`
+
 // The open calls of a page share this number.
 const COUNTED_CHILDREN = 20_000
 
@@ -37,7 +41,8 @@ export const listSteps: Statement<StepsParams, ListedStepRow> = statement(
 with page as materialized (
   select s.*, s.outcome = 'waiting' and s.children is not null as is_open_call
   from millrace.steps s
-  where s.job_id = $id::text and ($after::int is null or (s.start_order - $after::int) * $direction::int > 0)
+  where s.job_id = $id::text and ${isListed('s')}
+    and ($after::int is null or (s.start_order - $after::int) * $direction::int > 0)
   order by s.start_order * $direction::int
   limit $most::int
 ),

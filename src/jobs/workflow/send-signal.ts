@@ -14,19 +14,20 @@ import {
 } from '../change/bulk-chunks.ts'
 import type { Chunk } from '../change/bulk-chunks.ts'
 import { isIds } from '../change/bulk.ts'
-import type { Changed, Ids } from '../change/bulk.ts'
+import type { Ids } from '../change/bulk.ts'
 import { definitionOf } from '../define/definition.ts'
 import { encodeInput } from '../define/input.ts'
 import type { JobKind } from '../define/kind.ts'
 import { signalSchema } from '../define/signals.ts'
 import type { JobFilter } from '../inspect/list-options.ts'
+import type { SignalResult } from './signal-sender.ts'
 import { sendSignals } from './signal-statements.ts'
 
 export type SendSignal = (
   kind: JobKind,
   which: Ids | JobFilter,
   ...signal: readonly unknown[]
-) => Promise<Changed>
+) => Promise<SignalResult>
 
 export interface SignalOptions {
   readonly clock: Clock
@@ -38,7 +39,7 @@ export interface SignalOptions {
   readonly searcher: (() => Runner) | null
 }
 
-const LIVE = ['pending', 'running'] as const
+const RECEIVING = ['pending', 'running', 'dead'] as const
 // How long to retry while the database cannot be reached.
 const RETRY_FOR = 10_000
 
@@ -48,7 +49,7 @@ export function createSendSignal(options: SignalOptions): SendSignal {
 
   function chunksOf(kind: string, which: Ids | JobFilter): Iterable<Chunk> | AsyncIterable<Chunk> {
     const start = startOf(null, clock)
-    if (isIds(which)) return [...idChunks(which, LIVE, start)]
+    if (isIds(which)) return [...idChunks(which, RECEIVING, start)]
     if (searcher === null || typeof which !== 'object') {
       throw new InvalidOptionError('which', which, NO_IDS)
     }
@@ -67,7 +68,7 @@ export function createSendSignal(options: SignalOptions): SendSignal {
         'the first argument is the kind. Leave it out of the filter.',
       )
     }
-    return matchingChunks({ ...which, kind }, LIVE, { start, runner: searcher, most: CHUNK })
+    return matchingChunks({ ...which, kind }, RECEIVING, { start, runner: searcher, most: CHUNK })
   }
 
   function persisting<T>(send: () => Promise<T>): Promise<T> {
@@ -83,9 +84,16 @@ export function createSendSignal(options: SignalOptions): SendSignal {
     const parsed = validate(schema, about, plainValue(data))
     // Awaited only if it is a promise, so that calls on one transaction keep their order.
     if (parsed instanceof Promise) await parsed
-    const signal = { kind: kind.name, name: String(name), value, wakes: isOwn }
+    const signal = {
+      kind: kind.name,
+      name: String(name),
+      value,
+      wakes: isOwn,
+      is_filtered: !isIds(which),
+    }
     return inside(async (runner) => {
       const total = { matched: 0, applied: 0 }
+      let stored = 0
       for await (const { ids } of chunks) {
         if (ids.length === 0) continue
         const [row] = await persisting(() =>
@@ -93,8 +101,9 @@ export function createSendSignal(options: SignalOptions): SendSignal {
         )
         total.matched += row?.matched ?? 0
         total.applied += row?.applied ?? 0
+        stored += row?.stored ?? 0
       }
-      return total
+      return stored === 0 ? total : { ...total, stored }
     })
   }
 }

@@ -22,12 +22,18 @@ export type SignalOf<K extends JobKind, N extends string> = SchemaOut<SchemaOf<K
 type SignalArgs<K extends JobKind, N extends string> =
   undefined extends SignalIn<K, N> ? [data?: SignalIn<K, N>] : [data: SignalIn<K, N>]
 
+export interface SignalResult extends Changed {
+  /** Dead jobs that get the signal when they are retried. Left out if there are none. */
+  readonly stored?: number
+}
+
 /** The method of a producer that sends signals to workflows. */
 export interface SignalSender<Which = Ids> {
   /**
    * Sends a signal to jobs that have not ended. The handler gets it from `run.waitFor`, also if it
    * begins to wait later. The first signal of a name counts, so it is safe to repeat the call.
    * `matched` counts the jobs of this kind that were found, `applied` those that have not ended.
+   * A dead job keeps the signal for its retry, and counts in `stored`.
    *
    * Throws `InvalidOptionError`, `InvalidInputError` or `PayloadTooLargeError` before anything is written.
    *
@@ -38,5 +44,5 @@ export interface SignalSender<Which = Ids> {
     kind: K,
     which: Which,
     ...signal: [name: N, ...data: SignalArgs<K, N>]
-  ): Promise<Changed>
+  ): Promise<SignalResult>
 }

@@ -26,13 +26,19 @@ export type SendParams = {
   readonly value: string | null
   /** False in a transaction of the application: a job that it locked could not be claimed or cancelled meanwhile. */
   readonly wakes: boolean
+  /** A filter found the jobs. It does not mean a dead job whose dedup key has a newer one. */
+  readonly is_filtered: boolean
   readonly hint_until: string
 }
 
-// Stores the signal for each job that has not ended, unless the same one was the last to be sent. It waits for no
-// lock. A job that it does not wake itself is left to wake_jobs. The order by id, and a column that no index has,
+// Stores the signal for each job that has not ended, unless the same one was the last to be sent. Dead jobs and
+// cancelled children get it too, for a retry. It waits for no lock.
+// A job that it does not wake itself is left to wake_jobs. The order by id, and a column that no index has,
 // keep a prepared plan on the primary key.
-export const sendSignals: Statement<SendParams, { matched: number; applied: number }> = statement(
+export const sendSignals: Statement<
+  SendParams,
+  { matched: number; applied: number; stored: number }
+> = statement(
   'send_signals',
   `
 with live as materialized (
@@ -41,14 +47,29 @@ with live as materialized (
   (select job_id, run from millrace.leases where job_id = any ($ids::text::text[]) order by job_id)
 ),
 found as materialized (
-  select j.id, j.id in (select job_id from live) as is_live
+  select
+    j.id, j.id in (select job_id from live) as is_live,
+    case when j.id not in (select job_id from live) then (
+      select
+        (f.state = 'dead' or f.state = 'cancelled' and (select true from millrace.children c where c.child_id = j.id))
+        and not ($is_filtered::boolean and (
+          select true from millrace.jobs n
+          where n.kind = j.kind and n.dedup_key = j.dedup_key and n.id > j.id
+          order by n.id
+          limit 1
+        ) is true)
+      from millrace.finished f
+      where f.job_id = j.id
+      order by f.job_id
+      limit 1
+    ) end is true as is_retriable
   from millrace.jobs j
   where j.id = any ($ids::text::text[]) and j.kind = $kind::text
 ),
 receivers as materialized (
   select f.id
   from found f
-  where f.is_live and (
+  where (f.is_live or f.is_retriable) and (
     select s.value::text is not distinct from $value::text
     from millrace.signals s
     where s.job_id = f.id and s.name = $name::text and not s.is_of_child
@@ -77,7 +98,10 @@ stored as (
 ),
 ${hintsOf('woken')},
 ${announced('signals', 'stored where is_new')}
-select (select count(*) from found)::int4 as matched, (select count(*) from found where is_live)::int4 as applied
+select
+  (select count(*) from found where is_live or not $is_filtered::boolean)::int4 as matched,
+  (select count(*) from found where is_live)::int4 as applied,
+  (select count(*) from found where is_retriable)::int4 as stored
 where (select sent from hints) + (select sent from announced) is not null`,
 )
 

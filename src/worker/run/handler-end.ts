@@ -1,3 +1,5 @@
+import { encodeJson } from '../../core/json.ts'
+import { recordError } from '../../core/recorded-error.ts'
 import { LeaseLostError, ShutdownError } from '../../errors.ts'
 import { definitionOf } from '../../jobs/define/definition.ts'
 import type { NewJob } from '../../jobs/enqueue/new-job.ts'
@@ -17,7 +19,7 @@ import type { EndWithUpdate, HandlerEnd, RunParts } from './run-parts.ts'
 import { allSaved, checkedFollowUps, UnstorableCarryError } from './run-state.ts'
 import type { RunState } from './run-state.ts'
 import { isOne, neverSettled } from './run-values.ts'
-import { isRecorded } from '../steps/step-errors.ts'
+import { failedStepsOf, isRecorded } from '../steps/step-errors.ts'
 import { overError } from '../transaction/self-settlement.ts'
 import { afterShutdown, isShutdown } from '../settle/interruptions.ts'
 import { diesIfInterrupted } from '../../jobs/define/policy.ts'
@@ -139,6 +141,16 @@ export function afterFailure(
   error: unknown,
   state: RunState | undefined,
 ): JobUpdate {
+  const update = updateOfFailure(run, error, state)
+  if (update.outcome !== 'dead' || state?.workflow?.recorder.failures.hasAny !== true) return update
+  // A retry by hand repeats these steps.
+  return {
+    ...update,
+    error: encodeJson({ ...recordError(error), failedSteps: failedStepsOf(error) }),
+  }
+}
+
+function updateOfFailure(run: RunParts, error: unknown, state: RunState | undefined): JobUpdate {
   if (isFinal(error)) return afterGiveUp(run, error)
   if (state?.workflow !== undefined && isRecorded(error)) {
     return { ...afterRecordedFailure(run, error), failures: run.row.failures + 1 }

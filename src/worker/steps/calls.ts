@@ -63,6 +63,8 @@ function requestOf(workflow: Workflow, { type, kind, options = {}, chunks }: Cal
     type,
     resultOf: ({ value }) => decodeValue(value),
     errorOf: ({ value }) => new CallFailedError(kind.name, decodeValue(value)),
+    isFailure: ({ value, children }) =>
+      type === 'call-many' && decodeValue<CallCounts>(value).completed < (children ?? 0),
     async work(step, row, isNew) {
       if (!row.is_starting) return workflow.waits.open({ step, row }, false)
       const oldIds = await retryChildren(workflow, row)

@@ -1,4 +1,5 @@
 import { LeaseLostError, shown } from '../../errors.ts'
+import { HandledFailures } from './handled-failures.ts'
 import type { OutcomePromise } from './outcome-promise.ts'
 import { OutcomeQueue } from './outcome-queue.ts'
 import type { Slot } from './outcome-queue.ts'
@@ -14,6 +15,8 @@ export interface StepRequest extends AskedStep {
   readonly resultOf: (row: StepRow) => unknown
   /** What the handler gets for a row that failed or timed out. */
   readonly errorOf: (row: StepRow) => Error
+  /** Whether a result reports a failure. Default: none does. */
+  readonly isFailure?: (row: StepRow) => boolean
 }
 
 /** A request whose promise the handler holds. */
@@ -35,6 +38,9 @@ export class Recorder implements WorkflowFacts {
   readonly host: WorkflowHost
   readonly log: StepLog = new StepLog()
   readonly queue: OutcomeQueue
+  readonly failures: HandledFailures = new HandledFailures((names) =>
+    this.applied(this.host.services.steps.markHandled(this.host, names)),
+  )
   hasProgressed = false
   /** The run is decided: nothing more is written. */
   isOver = false
@@ -116,12 +122,29 @@ export class Recorder implements WorkflowFacts {
   recorded(step: Step, row: StepRow, slot: Slot): Promise<void> {
     this.hasProgressed = true
     this.log.count(row)
-    return deliver(step, row, slot)
+    return this.#deliver(step, row, slot)
   }
 
   /** Gives the handler an outcome of an earlier run. */
   replay(step: Step, row: StepRow): Promise<void> {
-    return deliver(step, row, this.queue.reserve(row.end_order ?? 0))
+    return this.#deliver(step, row, this.queue.reserve(row.end_order ?? 0))
+  }
+
+  async #deliver(step: Step, row: StepRow, slot: Slot): Promise<void> {
+    const failed = (): void => this.failures.delivered(row.name, row.is_handled === true)
+    if (row.outcome === 'completed') {
+      const value = await step.resultOf(row)
+      slot(() => {
+        if (step.isFailure?.(row) === true) failed()
+        step.resolve(value)
+      })
+    } else {
+      const error = asRecorded(step.errorOf(row), row.start_order)
+      slot(() => {
+        failed()
+        step.reject(error)
+      })
+    }
   }
 
   #ended(): void {
@@ -129,15 +152,5 @@ export class Recorder implements WorkflowFacts {
     if (this.#underWay > 0) return
     this.queue.nextTurn()
     for (const resolve of this.#whenQuiet.splice(0)) resolve()
-  }
-}
-
-async function deliver(step: Step, row: StepRow, slot: Slot): Promise<void> {
-  if (row.outcome === 'completed') {
-    const value = await step.resultOf(row)
-    slot(() => step.resolve(value))
-  } else {
-    const error = asRecorded(step.errorOf(row))
-    slot(() => step.reject(error))
   }
 }

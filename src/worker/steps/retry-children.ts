@@ -1,7 +1,7 @@
 import type { Executor } from '../../database/connections/executor.ts'
 import { LeaseLostError } from '../../errors.ts'
 import { CHUNK, idsText } from '../../jobs/change/bulk-chunks.ts'
-import { redriveJobs } from '../../jobs/change/redrive-statements.ts'
+import { planJobs, retryPlanned } from '../../jobs/change/redrive.ts'
 import { notifyParents } from '../../jobs/workflow/child-statements.ts'
 import { lockLease } from '../transaction/transaction-statements.ts'
 import { reopenChildren } from './step-statements.ts'
@@ -41,7 +41,8 @@ export function retryChildren(
     const links = await runner.run(reopenChildren, { ...call, id, run, most: CHUNK })
     const reopened = links.filter(({ state }) => state !== 'moving' && state !== 'deleted')
     const params = { ids: idsText(reopened.map((link) => link.child_id)), hint_until: hintUntil() }
-    await runner.run(redriveJobs, { ...params, ...RETRY })
+    const jobs = await planJobs(runner, { ids: params.ids, states: RETRY.states })
+    await retryPlanned(runner, jobs, { ...RETRY, hint_until: params.hint_until })
     // Those that were retried by hand, and have completed since.
     await runner.run(notifyParents, params)
     const deleted = links.filter(({ state }) => state === 'deleted')

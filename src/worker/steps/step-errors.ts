@@ -1,8 +1,9 @@
 import { recogniseInAllCopies } from '../../core/copies.ts'
 import type { RecordedError } from '../../core/recorded-error.ts'
 import { MillraceError, shown } from '../../errors.ts'
+import { controlErrorOf, GiveUp } from '../settle/control-errors.ts'
 
-/** A step has failed for good. Every later run gets this error, until the job is retried by hand. */
+/** A step has failed for good. Every later run gets this error. */
 export class StepFailedError extends MillraceError {
   readonly code = 'STEP_FAILED'
   readonly step: string
@@ -11,7 +12,7 @@ export class StepFailedError extends MillraceError {
 
   constructor(step: string, cause: RecordedError) {
     super(
-      `the step ${shown(step)} has failed for good: ${cause.message}\nRemove the cause and retry the job. To compensate, catch StepFailedError in the handler.`,
+      `the step ${shown(step)} has failed for good: ${cause.message}\nA retry of the job calls the step again, so check first that nothing has compensated it. To compensate, catch StepFailedError and end with GiveUp.`,
       { cause: asError(cause) },
     )
     this.step = step
@@ -25,7 +26,7 @@ export interface FailedChild {
   readonly error: RecordedError | null
 }
 
-/** The child job of `run.call` is dead or was cancelled. Every later run gets this error, until the job is retried by hand. */
+/** The child job of `run.call` is dead or was cancelled. Every later run gets this error. */
 export class CallFailedError extends MillraceError {
   readonly code = 'CALL_FAILED'
   /** The kind of the child. */
@@ -38,7 +39,7 @@ export class CallFailedError extends MillraceError {
 
   constructor(kind: string, { id, state, error }: FailedChild) {
     super(
-      `the child job of kind "${kind}" is ${state}${error === null ? '' : `: ${error.message}`}\nSee job ${id}. Catch this in the handler, or remove the cause and retry the parent.`,
+      `the child job of kind "${kind}" is ${state}${error === null ? '' : `: ${error.message}`}\nSee job ${id}. A retry of the parent retries the child, so check first that nothing has compensated it. To compensate, catch CallFailedError and end with GiveUp.`,
       error === null ? {} : { cause: asError(error) },
     )
     this.kind = kind
@@ -54,12 +55,12 @@ function asError(recorded: RecordedError): Error {
   return Object.assign(new Error(recorded.message), recorded)
 }
 
-const recordedFailures = new WeakSet<object>()
+const recordedFailures = new WeakMap<object, number>()
 const MOST_CAUSES = 10
 
 /** Marks an error that comes from the log, and so would be thrown again in every later run. */
-export function asRecorded(error: Error): Error {
-  recordedFailures.add(error)
+export function asRecorded(error: Error, entry: number): Error {
+  recordedFailures.set(error, entry)
   return error
 }
 
@@ -73,5 +74,20 @@ export function isRecorded(error: unknown, depth = 0): boolean {
   } catch {
     // A getter or a proxy threw, so it is not an error of Millrace.
     return false
+  }
+}
+
+/** The entries of the steps whose failures the handler threw, also as causes. `GiveUp` says that it has dealt with them. */
+export function failedStepsOf(error: unknown, depth = 0): readonly number[] {
+  try {
+    if (!(error instanceof Error) || depth === MOST_CAUSES) return []
+    if (controlErrorOf(error) instanceof GiveUp) return []
+    const entry = recordedFailures.get(error)
+    if (entry !== undefined) return [entry]
+    const causes: readonly unknown[] = error instanceof AggregateError ? error.errors : []
+    return [error.cause, ...causes].flatMap((cause) => failedStepsOf(cause, depth + 1))
+  } catch {
+    // A getter or a proxy threw, so it is not an error of Millrace.
+    return []
   }
 }

@@ -19,6 +19,7 @@ export const MOVE_A_PART =
 export class StepLog {
   hasChildren = false
   readonly #rows = new Map<string, StepRow>()
+  readonly #generations = new Map<string, number>()
   readonly #used = new Set<string>()
   #duplicate: InvalidOptionError | undefined
   #steps = 0
@@ -26,7 +27,13 @@ export class StepLog {
   #starts = 0
   #ends = 0
 
-  load(rows: readonly StepRow[]): void {
+  load(all: readonly StepRow[]): void {
+    for (const { name, renamed_from, generation } of all) {
+      if (generation !== null)
+        this.#generations.set(name, generation).set(renamed_from ?? name, generation)
+    }
+    // The other rows only hold the keys of forgotten steps.
+    const rows = all.filter(({ start_order, outcome }) => start_order > 0 || outcome !== 'waiting')
     // During a deployment the earlier release may ask for a step that the later one has recorded.
     for (const row of rows) if (row.renamed_from !== null) this.#rows.set(row.renamed_from, row)
     for (const row of rows) {
@@ -62,6 +69,15 @@ export class StepLog {
     return this.#rows.get(name) ?? this.#rows.get(renamedFrom)
   }
 
+  /** The idempotency key of a step. It changes only when a retry by hand repeats a completed step. */
+  keyOf(jobId: string, { name, renamedFrom = name }: AskedStep): string {
+    const generation = Math.max(
+      this.#generations.get(name) ?? 0,
+      this.#generations.get(renamedFrom) ?? 0,
+    )
+    return `${jobId}${generation === 0 ? '' : `.${generation}`}/${renamedFrom}`
+  }
+
   /** The row of a step that begins now. Throws `InvalidOptionError` if the log is full. */
   begin({ name, type, renamedFrom }: AskedStep, now: number): StepRow {
     if (this.#steps >= MOST_STEPS || this.#bytes >= MOST_BYTES) {
@@ -84,6 +100,8 @@ export class StepLog {
       children: isCall ? 0 : null,
       is_starting: isCall,
       renamed_from: renamedFrom ?? null,
+      is_handled: null,
+      generation: null,
       value: null,
     }
   }

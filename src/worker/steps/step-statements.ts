@@ -19,6 +19,10 @@ export interface StepRow {
   readonly children: number | null
   readonly is_starting: boolean
   readonly renamed_from: string | null
+  /** The handler went on after this failure. Only `mark_handled` writes it. */
+  readonly is_handled: boolean | null
+  /** Part of the idempotency key. Only a retry by hand writes it. */
+  readonly generation: number | null
   /** JSON. Null: undefined. */
   readonly value: string | null
 }
@@ -42,7 +46,8 @@ export const readSteps: Statement<{ ids: string; whole: string }, ReadStepRow> =
   `
 select
   s.job_id, s.name, s.type, s.outcome, ${epoch('s.started_at')} as started_at, ${epoch('s.until')} as until,
-  s.start_order, s.end_order, s.retried_after, s.children, s.is_starting, s.renamed_from, s.value::text as value,
+  s.start_order, s.end_order, s.retried_after, s.children, s.is_starting, s.renamed_from, s.is_handled, s.generation,
+  s.value::text as value,
   a.outcome as arrived_as, ${epoch('a.at')} as arrived_at, a.value::text as arrived_value
 from millrace.steps s
 left join lateral (
@@ -100,15 +105,20 @@ export interface SavedRow {
 
 const INSERT = `insert into millrace.steps as s (
     job_id, name, type, outcome, started_at, finished_at, until, start_order, end_order, run, children, is_starting,
-    renamed_from, value
+    renamed_from, value, is_handled
   )`
 
-// An outcome is never overwritten, except by the same write again after a lost response.
+const unlessBegun = (column: string): string =>
+  `${column} = case when s.start_order = 0 then excluded.${column} else s.${column} end`
+
+// An outcome is never overwritten, except by the same write again after a lost response. A row with start_order 0
+// only holds the key of a forgotten step, which begins anew.
 const UNLESS_ENDED = `on conflict (job_id, name) do update
   set
     outcome = excluded.outcome, finished_at = excluded.finished_at, end_order = excluded.end_order, run = excluded.run,
-    children = greatest(s.children, excluded.children), is_starting = s.is_starting and excluded.is_starting,
-    value = excluded.value
+    children = greatest(s.children, excluded.children), is_starting = (s.is_starting or s.start_order = 0) and excluded.is_starting,
+    value = excluded.value, is_handled = coalesce(s.is_handled, excluded.is_handled),
+    ${['type', 'started_at', 'until', 'start_order'].map(unlessBegun).join(',\n    ')}
   where s.outcome = 'waiting' or (s.run = excluded.run and s.end_order = excluded.end_order)
   returning job_id, run, name`
 
@@ -135,7 +145,7 @@ saved as (
   ${INSERT}
   select
     id, name, type, outcome, started_at, case when outcome <> 'waiting' then (select $now::text::timestamptz) end, until,
-    start_order, end_order, run, children, is_starting, renamed_from, value::json
+    start_order, end_order, run, children, is_starting, renamed_from, value::json, case when outcome <> 'waiting' then false end
   from x
   where ((id, run) in (select job_id, run from held)) is true
   ${UNLESS_ENDED}
@@ -149,7 +159,7 @@ select job_id, run, name from saved`,
 )
 
 /** A row of the log and its run, as the statements take them. */
-export type WrittenStep = Omit<StepRow, 'started_at' | 'until'> & {
+export type WrittenStep = Omit<StepRow, 'started_at' | 'until' | 'is_handled' | 'generation'> & {
   readonly id: string
   readonly run: number
   readonly started_at: string
@@ -164,7 +174,8 @@ ${INSERT}
   select
     job_id, $name::text, $type::text, $outcome::text, $started_at::text::timestamptz,
     case when $outcome::text <> 'waiting' then $now::text::timestamptz end, $until::text::timestamptz,
-    $start_order::int, $end_order::int, run, $children::int, $is_starting::boolean, $renamed_from::text, $value::text::json
+    $start_order::int, $end_order::int, run, $children::int, $is_starting::boolean, $renamed_from::text, $value::text::json,
+    case when $outcome::text <> 'waiting' then false end
   from millrace.leases
   where job_id = $id::text and run = $run::int and worker = $worker::text
   for key share

@@ -1,3 +1,4 @@
+import { arrayText } from '../../core/array-text.ts'
 import { instantText } from '../../core/instant-text.ts'
 import { createBatcher } from '../../database/connections/batcher.ts'
 import type { Executor, Runner } from '../../database/connections/executor.ts'
@@ -9,6 +10,7 @@ import type { NewJob } from '../../jobs/enqueue/new-job.ts'
 import { createTransientCheck } from '../settle/batch-settler.ts'
 import { isTableError } from '../settle/table-errors.ts'
 import { createWarnings } from '../warnings.ts'
+import { markHandled } from './handled-failures.ts'
 import { retryChildren } from './retry-children.ts'
 import type { RetriedCall, RetriedChildren } from './retry-children.ts'
 import { callJobs, latestSignal, readSteps, saveStep, saveSteps } from './step-statements.ts'
@@ -28,6 +30,8 @@ export interface StepStore {
   saveOn(runner: Runner, run: StepOwner, row: StepRow): Promise<boolean>
   /** Whether a transaction that saved this row was committed. Waits for its end. */
   isCommitted(run: StepOwner, row: StepRow): Promise<boolean>
+  /** Marks failures that the handler went on from. */
+  markHandled(run: StepOwner, names: readonly string[]): Promise<boolean>
   /** The data of the last signal of a name, as JSON. */
   latestSignal(run: StepOwner, name: string): Promise<string | null>
   /** Retries the next children of a call. Throws `LeaseLostError`. */
@@ -151,6 +155,10 @@ export function createStepStore(options: StepStoreOptions): StepStore {
         ({ name, end_order, value }) =>
           name === row.name && end_order === row.end_order && value === row.value,
       )
+    },
+    async markHandled(run, names) {
+      const params = { id: run.id, run: run.run, worker, names: arrayText(names) }
+      return (await persisting([{ run }], () => lane.run(markHandled, params))).length > 0
     },
     async latestSignal(run, name) {
       const [row] = await persisting([{ run }], () => lane.run(latestSignal, { id: run.id, name }))

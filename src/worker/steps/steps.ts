@@ -23,17 +23,14 @@ export function stepRequest(workflow: Workflow, [name, fn, options]: readonly un
     ...request,
     async work(step, row) {
       recorder.mustGoOn()
-      let outcome: Outcome
+      let result: unknown
       try {
-        outcome = completed(
-          workflow,
-          step,
-          await call(`${host.id}/${step.renamedFrom ?? step.name}`),
-        )
+        result = await call(recorder.log.keyOf(host.id, step))
       } catch (error) {
-        outcome = failedForGood(workflow, error)
+        return recorder.record(step, row, failedForGood(workflow, error))
       }
-      await recorder.record(step, row, outcome)
+      // If the result cannot be stored, the job is dead. The handler must not compensate a step that succeeded.
+      return recorder.record(step, row, completed(workflow, step, result))
     },
   }
 }

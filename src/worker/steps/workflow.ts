@@ -81,7 +81,9 @@ export class Workflow {
       if (this.ignoresCaller()) this.wentOn()
       else if (step.type !== 'step') this.recorder.queue.nextTurn()
     }
-    this.recorder.track(step.name, this.#answer(step, request.work))
+    const marking = this.recorder.failures.mark()
+    if (marking !== undefined) this.recorder.track(step.name, marking)
+    this.recorder.track(step.name, this.#answer(step, request.work, marking))
     return step.promise
   }
 
@@ -135,7 +137,11 @@ export class Workflow {
     throw asFinal(new InvalidOptionError('name', name, rule))
   }
 
-  async #answer(step: Step, work: Request['work']): Promise<void> {
+  async #answer(
+    step: Step,
+    work: Request['work'],
+    marking: Promise<void> | undefined,
+  ): Promise<void> {
     this.#loading ??= this.#load()
     await this.#loading
     if (this.#handler !== 'running') return
@@ -151,6 +157,7 @@ export class Workflow {
       this.recorder.refuse(step, asFinal(limit))
       return
     }
+    if (marking !== undefined) await marking
     await work(step, row, known === undefined)
   }
 

@@ -47,6 +47,33 @@ describe.skipIf(hasNoBrowser)('a workflow', () => {
     await page.getByText('still open when the job ended').waitFor()
   })
 
+  test('is retried after a dialog that names the steps, also from a step', async () => {
+    const at = await show()
+    const { page } = at
+    const keys: string[] = []
+    const id = await begin(at.mill, async (run) => {
+      await run.step('charge', (key) => keys.push(key))
+      return run
+        .step('ship', () => keys.length > 1 || fail(new GiveUp('no van')))
+        .catch((error) => run.step('notify', () => 1).then(() => fail(error)))
+    })
+    await endOf(at, id)
+    await at.go(`/jobs/${id}`)
+    await page.getByRole('button', { name: 'Retry', exact: true }).click()
+    await page.getByLabel('The retry does not undo them').getByText('notify').waitFor()
+    await page.getByRole('dialog').getByRole('button', { name: 'Close' }).click()
+
+    await page.getByRole('button', { name: 'Retry from here' }).first().click()
+    const repeated = page.getByLabel('These completed steps run again').getByRole('listitem')
+    await expect.poll(() => repeated.allInnerTexts()).toEqual(['charge', 'notify'])
+    await page.evaluate(axe.source)
+    expect(await faultsOf(page)).toEqual([])
+    await page.getByRole('button', { name: 'Retry 1 job' }).click()
+    await until(() => keys.length === 2)
+    expect(await endOf(at, id)).toBe(true)
+    expect(new Set(keys).size).toBe(2)
+  })
+
   test('shows its children as a tree, and a child leads back to it', async () => {
     const at = await show()
     const { page } = at

@@ -260,7 +260,7 @@ export const SAMPLES: readonly PlanSample[] = [
   rare(lockLivingLease, { ...runOf, worker, now }, ['leases_pkey']),
   rare(settledRuns, { runs, worker }, ['finished_pkey', 'journal_job']),
   rare(placesOfJobs, { ids: ids('F') }, ['ready_pkey', 'leases_pkey', 'finished_pkey']),
-  rare(redriveJobs, { ids: ids('F'), states: '{dead,cancelled}', ...said }, [
+  rare(redriveJobs, { ids: ids('F'), states: '{dead,cancelled}', plans: '[]', ...said }, [
     'finished_pkey',
     'jobs_pkey',
     'outbox_line_pkey',

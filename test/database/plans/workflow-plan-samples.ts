@@ -53,7 +53,7 @@ export const READ_FOR_WORKFLOWS: Readonly<Record<string, readonly string[]>> = {
   lapsed_leases: ['steps_pkey'],
   release_reruns: ['steps_pkey', 'ready_key'],
   release_reruns_of: ['steps_pkey', 'ready_key'],
-  redrive_jobs: ['steps_pkey', 'children_pkey'],
+  redrive_jobs: ['steps_pkey', 'children_pkey', 'children_position'],
   get_job: ['children_pkey'],
   list_jobs_oldest: ['children_pkey'],
   list_jobs_newest: ['children_pkey'],
@@ -72,11 +72,11 @@ export const WORKFLOW_SAMPLES: readonly PlanSample[] = [
     'children_position',
     'children_open',
   ]),
-  hot(sendSignals, { ...shared, kind: 'greet', name: 'a', value: null, wakes: true }, [
-    ...LIVE,
-    'jobs_pkey',
-    'signals_pkey',
-  ]),
+  hot(
+    sendSignals,
+    { ...shared, kind: 'greet', name: 'a', value: null, wakes: true, is_filtered: true },
+    ['finished_pkey', 'children_pkey', 'jobs_key', ...LIVE, 'jobs_pkey', 'signals_pkey'],
+  ),
   rare(wakeJobs, { ...shared, after: '0', gather_ms: 100 }, [
     ...LIVE,
     'signals_new',

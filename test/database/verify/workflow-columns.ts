@@ -1,3 +1,5 @@
+import { retriableJobs } from '../../../src/jobs/change/redrive-statements.ts'
+import { markHandled } from '../../../src/worker/steps/handled-failures.ts'
 import * as children from '../../../src/jobs/workflow/child-statements.ts'
 import { sendSignals, wakeAgain, wakeJobs } from '../../../src/jobs/workflow/signal-statements.ts'
 import * as steps from '../../../src/worker/steps/step-statements.ts'
@@ -9,7 +11,15 @@ const RELATIVES = { children: 'text', parents: 'text' } as const
 
 /** The columns of the statements that run workflows. */
 export const workflowColumns: readonly Described[] = [
-  columnsOf(sendSignals, { matched: 'int4', applied: 'int4' }),
+  columnsOf(sendSignals, { matched: 'int4', applied: 'int4', stored: 'int4' }),
+  columnsOf(markHandled, { job_id: 'text' }),
+  columnsOf(retriableJobs, {
+    job_id: 'text',
+    kind: 'text',
+    run: 'int4',
+    error: 'text',
+    steps: 'text',
+  }),
   columnsOf(wakeAgain, { sent: 'int4' }),
   columnsOf(wakeJobs, {
     looked_at: 'int4',
@@ -49,6 +59,8 @@ export const workflowColumns: readonly Described[] = [
     children: 'int4',
     is_starting: 'bool',
     renamed_from: 'text',
+    is_handled: 'bool',
+    generation: 'int4',
     value: 'text',
     arrived_as: 'text',
     arrived_at: 'float8',

@@ -1,7 +1,7 @@
 import type { VNode } from 'preact'
 import { useEffect, useRef, useState } from 'preact/hooks'
 import type { ChangedAnswer } from '../../answers/jobs.ts'
-import type { ChangeRequest } from '../../answers/requests.ts'
+import type { RetryRequest } from '../../answers/requests.ts'
 import { faultText } from '../store/act.ts'
 import { ask } from '../store/ask.ts'
 import { looks } from '../store/page-looks.ts'
@@ -15,7 +15,7 @@ export type BulkVerb = 'Retry' | 'Cancel' | 'Reschedule'
 
 export interface Bulk {
   readonly verb: BulkVerb
-  readonly which: Pick<ChangeRequest, 'ids' | 'filter'>
+  readonly which: Pick<RetryRequest, 'ids' | 'filter' | 'from'>
   /** The jobs in words: `all dead jobs of kind charge-card`. */
   readonly words: string
 }
@@ -91,6 +91,14 @@ export function BulkDialog({ verb, which, words, close, changed }: BulkDialogPro
       <p>{words}</p>
       {phase === 'asking' ? (
         <>
+          <StepList
+            title="These completed steps run again, with new idempotency keys"
+            names={count?.repeated}
+          />
+          <StepList
+            title="These steps completed after the failure. The retry does not undo them"
+            names={count?.afterFailure}
+          />
           {verb === 'Reschedule' ? <MomentInput label="Run at" at={at} set={setAt} /> : null}
           <label>
             Reason, kept in the history of each job
@@ -137,6 +145,28 @@ export function BulkDialog({ verb, which, words, close, changed }: BulkDialogPro
         )}
       </div>
     </Dialog>
+  )
+}
+
+function StepList({
+  title,
+  names,
+}: {
+  title: string
+  names: readonly string[] | undefined
+}): VNode | null {
+  if (names === undefined) return null
+  return (
+    <>
+      <p class="retrying">{title}:</p>
+      <ul class="step-names" aria-label={title}>
+        {names.map((name) => (
+          <li key={name}>
+            <bdi>{name}</bdi>
+          </li>
+        ))}
+      </ul>
+    </>
   )
 }
 

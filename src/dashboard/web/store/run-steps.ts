@@ -1,6 +1,8 @@
 import type { ChangedAnswer } from '../../answers/jobs.ts'
 
 export interface Steps {
+  readonly repeated?: Names
+  readonly afterFailure?: Names
   readonly matched: number
   readonly applied: number
   /** Where to go on; null: all is done. */
@@ -19,9 +21,21 @@ export async function runSteps(
 ): Promise<Steps> {
   let sum = from
   do {
-    const { matched, applied, next } = await step(sum.next)
-    sum = { matched: sum.matched + matched, applied: sum.applied + applied, next }
+    const { matched, applied, next, repeated, afterFailure } = await step(sum.next)
+    sum = {
+      matched: sum.matched + matched,
+      applied: sum.applied + applied,
+      next,
+      repeated: union(sum.repeated, repeated),
+      afterFailure: union(sum.afterFailure, afterFailure),
+    }
     onStep(sum)
   } while (sum.next !== null && !isStopped())
   return sum
+}
+
+type Names = readonly string[] | undefined
+
+function union(known: Names, more: Names): Names {
+  return more === undefined ? known : [...new Set([...(known ?? []), ...more])]
 }

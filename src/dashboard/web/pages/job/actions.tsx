@@ -8,6 +8,7 @@ import { CopyDialog } from './copy-dialog.tsx'
 import { cancel, force, remedyOf, retry } from './job-actions.ts'
 import type { Remedy } from './job-actions.ts'
 import { RescheduleDialog } from './reschedule-dialog.tsx'
+import { RetryButton } from './retry-button.tsx'
 import { SignalButton } from './signal-dialog.tsx'
 
 type Answer = Pick<JobPageAnswer, 'job' | 'explain'>
@@ -20,13 +21,16 @@ export function Actions({ job, explain, steps }: Answer & Pick<JobPageAnswer, 's
   const [open, setOpen] = useState<'reschedule' | 'copy' | null>(null)
   const mayOperate = useMayOperate()
   const other = explain.reasons.find((reason) => reason.job !== null)?.job ?? null
-  const buttons = mayOperate ? buttonsOf({ job, explain }, new Date(now).toISOString()) : []
+  const isEndedWorkflow = job.finishedAt !== null && steps.items.length > 0
+  const buttons =
+    mayOperate && !isEndedWorkflow ? buttonsOf({ job, explain }, new Date(now).toISOString()) : []
   const close = (): void => setOpen(null)
   return (
     <div class="acts">
       {mayOperate && job.finishedAt === null && steps.items.length > 0 ? (
         <SignalButton job={job} steps={steps.items} />
       ) : null}
+      {isEndedWorkflow ? <RetryButton job={job} /> : null}
       {buttons.map(({ label, run }, at) => (
         <button
           key={label}

@@ -44,8 +44,12 @@ function SignalDialog({ job, steps, close }: SignalProps & { close: () => void }
     close()
     const body: SignalRequest = { id: job.id, name, ...(hasData ? { data } : {}) }
     void act<ChangedAnswer>('jobs/signal', body, {
-      text: ({ applied }) =>
-        applied > 0 ? `The signal “${name}” was sent.` : 'Nothing was sent: the job has ended.',
+      text({ applied, stored }) {
+        if (applied > 0) return `The signal “${name}” was sent.`
+        return stored === undefined
+          ? 'Nothing was sent: the job has ended.'
+          : 'The job has ended. It gets the signal if it is retried.'
+      },
     })
   }
   return (

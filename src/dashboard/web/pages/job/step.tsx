@@ -11,6 +11,7 @@ import { faultText } from '../../store/act.ts'
 import { ask } from '../../store/ask.ts'
 import { notice } from '../../store/notice.ts'
 import { bytesText, numberText } from '../../text/numbers.ts'
+import { RetryButton } from './retry-button.tsx'
 import { stepText } from './step-text.ts'
 
 interface StepProps {
@@ -58,6 +59,7 @@ export function Step({ job, step, fullPath }: StepProps): VNode {
         <Value of={step.value} entry={step.entry} fullPath={fullPath} />
       )}
       {step.error === null ? null : <ErrorText error={step.error} isOpen={false} />}
+      <RetryButton job={job} from={step} />
     </li>
   )
 }

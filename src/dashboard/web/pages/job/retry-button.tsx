@@ -1,0 +1,44 @@
+import type { VNode } from 'preact'
+import { useState } from 'preact/hooks'
+import type { JobAnswer, StepAnswer } from '../../../answers/jobs.ts'
+import { BulkDialog } from '../../parts/bulk-dialog.tsx'
+import { useMayOperate } from '../../store/session.ts'
+
+interface RetryProps {
+  readonly job: JobAnswer
+  /** The first step to repeat. Without it only the failure is repeated. */
+  readonly from?: StepAnswer
+}
+
+/** Retries a workflow, after a dialog has shown what that means for its steps. */
+export function RetryButton({ job, from }: RetryProps): VNode | null {
+  const [isOpen, setOpen] = useState(false)
+  const mayOperate = useMayOperate()
+  if (!mayOperate || (job.state !== 'dead' && job.state !== 'cancelled')) return null
+  const close = (): void => setOpen(false)
+  return (
+    <>
+      {from === undefined ? (
+        <button type="button" class="main" data-key="r" onClick={() => setOpen(true)}>
+          Retry
+        </button>
+      ) : (
+        <button type="button" class="retry-from" onClick={() => setOpen(true)}>
+          Retry from here
+        </button>
+      )}
+      {isOpen ? (
+        <BulkDialog
+          verb="Retry"
+          which={{ ids: [job.id], ...(from !== undefined && { from: from.entry }) }}
+          words={
+            from === undefined
+              ? 'The workflow repeats the failure that ended it. Completed steps and handled failures stay recorded.'
+              : `The workflow forgets the step “${from.name}” and all later ones.`
+          }
+          close={close}
+        />
+      ) : null}
+    </>
+  )
+}

@@ -1,0 +1,107 @@
+import type { RecordedError } from '../../core/recorded-error.ts'
+import { shown } from '../../errors.ts'
+
+/** What a retry needs to know of a step. Times are in milliseconds since the Unix epoch. */
+export interface StepFacts {
+  readonly name: string
+  readonly type: 'step' | 'sleep' | 'signal' | 'call' | 'call-many'
+  readonly outcome: 'waiting' | 'completed' | 'failed' | 'timed-out'
+  readonly entry: number
+  readonly started_at: number
+  readonly finished_at: number | null
+  /** It failed or timed out, or is a `callMany` of which a child did not complete. */
+  readonly is_failure: boolean
+  /** Null: an earlier release recorded the outcome. */
+  readonly is_handled: boolean | null
+  readonly child: string | null
+}
+
+export interface EndedWorkflow {
+  /** In the order in which the handler began them. */
+  readonly steps: readonly StepFacts[]
+  readonly error: RecordedError | null
+}
+
+/** What a retry by hand does to the steps of a workflow (docs/adr/0030). All are names. */
+export interface RetryPlan {
+  readonly forget: readonly string[]
+  /** Those of them whose completed work is done again. */
+  readonly repeat: readonly string[]
+  /** Completed steps that stay recorded, although they followed a failure that is forgotten. */
+  readonly afterFailure: readonly string[]
+}
+
+/** Null: the workflow has no step named `from`. */
+export function planRetry({ steps, error }: EndedWorkflow, from?: string): RetryPlan | null {
+  const first = from === undefined ? steps.length : steps.findIndex(({ name }) => name === from)
+  if (first === -1) return null
+  const [earlier, later] = [steps.slice(0, first), steps.slice(first)]
+  const handled = handledFailures(steps)
+  const hasEnded = endedBy(error)
+  const failures = earlier.filter(
+    (step) => step.is_failure && (hasEnded(step) || !handled.has(step)),
+  )
+  // The end of the job has cancelled their children.
+  const openCalls = earlier.filter(
+    ({ type, outcome }) => outcome === 'waiting' && type.startsWith('call'),
+  )
+  const caught = failures.filter((step) => handled.has(step))
+  const failedAt = Math.min(...caught.map(({ finished_at }) => finished_at ?? Infinity))
+  const afterFailure = earlier.filter(
+    (step) => isWork(step) && step.started_at >= failedAt && step.entry > (caught[0]?.entry ?? 0),
+  )
+  return {
+    forget: [...failures, ...openCalls, ...later].map(nameOf),
+    repeat: later
+      .filter((step) => step.outcome === 'completed' || step.type === 'call-many')
+      .map(nameOf),
+    afterFailure: afterFailure.map(nameOf),
+  }
+}
+
+const nameOf = ({ name }: StepFacts): string => name
+
+function isWork({ type, outcome }: StepFacts): boolean {
+  return outcome === 'completed' && type !== 'sleep' && type !== 'signal'
+}
+
+/** Workers before migration 0026 do not mark these. For their rows, any step that began later counts. */
+function handledFailures(steps: readonly StepFacts[]): ReadonlySet<StepFacts> {
+  const handled = new Set<StepFacts>()
+  let [lastStart, lastUnmarkedStart] = [-Infinity, -Infinity]
+  for (const step of steps.toReversed()) {
+    const laterStart = step.is_handled === null ? lastStart : lastUnmarkedStart
+    if (step.is_handled === true || laterStart >= (step.finished_at ?? Infinity)) handled.add(step)
+    lastStart = Math.max(lastStart, step.started_at)
+    if (step.is_handled === null && step.outcome !== 'waiting')
+      lastUnmarkedStart = Math.max(lastUnmarkedStart, step.started_at)
+  }
+  return handled
+}
+
+/** Tells whether the failure of a step is the error of the job, or a cause of it. */
+function endedBy(error: RecordedError | null): (step: StepFacts) => boolean {
+  if (error === null) return () => false
+  if (error.failedSteps !== undefined) {
+    const entries = new Set(error.failedSteps)
+    return ({ entry }) => entries.has(entry)
+  }
+  // Workers before migration 0026 left only the text. Causes after the first match may be those of a child.
+  const text = `${error.name}: ${error.message}\n${error.stack ?? ''}`
+  const headings = [...text.matchAll(HEADING)].map(([line]) => line)
+  const [first = ''] = headings
+  if (first.replace(PREFIX, '').startsWith('GiveUp')) return () => false
+  const thrown = [first, ...headings.filter((line) => line.startsWith('['))]
+  return ({ name, type, child }) => {
+    if (type === 'call') return text.includes(`See job ${child}.`)
+    const start =
+      type === 'step'
+        ? `StepFailedError: the step ${shown(name)} has failed`
+        : `WaitTimeoutError: the signal ${shown(name)} did not arrive`
+    return thrown.some((line) => line.replace(PREFIX, '').startsWith(start))
+  }
+}
+
+const PREFIX = /^(?:Caused by: |\[\d+ of \d+\] )/
+const HEADING =
+  /^(?:Caused by: |\[\d+ of \d+\] )?(?:GiveUp|StepFailedError|CallFailedError|WaitTimeoutError): .*/gm
