@@ -191,6 +191,7 @@ export type {
   SearchPage,
   SummaryListOptions,
 } from './jobs/inspect/list-options.ts'
+export type { JobSignal } from './jobs/inspect/signals.ts'
 export type { JobStep, StepListOptions } from './jobs/inspect/steps.ts'
 export type { Waiting } from './jobs/inspect/list-options.ts'
 export type { SuspendedReason } from './jobs/inspect/suspended.ts'
@@ -202,6 +203,7 @@ export type { Bulk, Changed, ChangedStep, Ids, StepOptions } from './jobs/change
 export type { CancelOptions } from './jobs/change/cancel.ts'
 export type { CleanupFilter } from './jobs/change/cleanup.ts'
 export type { CopyOptions } from './jobs/change/copy.ts'
+export type { AttemptOptions } from './jobs/define/step-options.ts'
 export type { KindStep, RetryOptions, RetryResult } from './jobs/change/redrive.ts'
 export type { Reschedule, RescheduleOptions } from './jobs/change/reschedule.ts'
 export type { WaitOptions } from './jobs/inspect/wait.ts'
@@ -266,6 +268,7 @@ export type {
   CallCounts,
   CallOptions,
   RunStepOptions,
+  StepAttempt,
   StepFunction,
   WorkflowRun,
 } from './worker/steps/workflow-run.ts'

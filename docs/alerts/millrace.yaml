@@ -30,7 +30,11 @@ groups:
       - alert: MillraceRunsFail
         expr: |
           sum by (queue, kind) (rate(millrace_runs_total{outcome="failed"}[10m]))
-            / sum by (queue, kind) (rate(millrace_runs_total[10m])) > 0.2
+            / (
+              # Only the histogram counts runs that ended at a wait.
+              sum by (queue, kind) (rate(millrace_run_seconds_count[10m])) > sum by (queue, kind) (rate(millrace_runs_total[10m]))
+                or sum by (queue, kind) (rate(millrace_runs_total[10m]))
+            ) > 0.2
           and sum by (queue, kind) (increase(millrace_runs_total{outcome="failed"}[10m])) > 10
         for: 5m
         labels: { severity: page }

@@ -34,9 +34,18 @@ function tookText({ startedAt, finishedAt }: JobStep): string | null {
 
 const LONGEST = 120
 
-function detailsText({ outcome, until, child, children, error, value }: JobStep): string | null {
+function detailsText({
+  outcome,
+  until,
+  child,
+  children,
+  error,
+  value,
+  failures,
+}: JobStep): string | null {
   const isOpen = outcome === 'waiting'
   const parts = [
+    failures === undefined ? [] : `failed attempts: ${failures}`,
     isOpen && until !== null ? `until ${until.toISOString()}` : [],
     isOpen && children !== null
       ? `${countText(children.unfinished)} of ${children.started} jobs have not ended`

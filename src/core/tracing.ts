@@ -26,6 +26,13 @@ export interface JobTracing {
   create(job: TracedJob): TraceContext | null
   /** A run in a worker. */
   process(run: TracedRun): ProcessSpan
+  /** One attempt of a step, inside the span of its run. */
+  readonly step?:
+    | (<T>(
+        step: { readonly name: string; readonly attempt: number },
+        work: () => Promise<T>,
+      ) => Promise<T>)
+    | undefined
   /** Jobs that `mill.claim` returned. `begunAt`: the value of `elapsed` at the call. */
   receive(jobs: readonly TracedRun[], begunAt: number): void
   /** A statement that records the outcomes of runs. Undefined: these have no spans. */

@@ -28,6 +28,7 @@ import { reschedule } from './change/reschedule.ts'
 import { readRates } from './inspect/rates.ts'
 import { readTotals } from './inspect/totals.ts'
 import { readStats } from './inspect/stats.ts'
+import { listOfSignals } from './inspect/signals.ts'
 import { listOfSteps } from './inspect/steps.ts'
 import type { JobTexts } from './inspect/text-records.ts'
 import type { WaitOptions } from './inspect/wait.ts'
@@ -127,6 +128,7 @@ export function createJobs(options: JobsOptions): JobsParts {
     },
     failures: async (settings = {}) => readFailures(settings, longRunner(), clock),
     journal: (id, settings = {}) => inspector.journal(id, settings),
+    signals: (id, settings = {}) => listOfSignals(id, settings, options.runner),
     steps: (id, settings = {}) => listOfSteps(id, settings, options),
     cancel: async (which, settings = {}) => cancel(which, settings, options),
     retry: async (which, settings = {}) => redrive(which, settings, options),

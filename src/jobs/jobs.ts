@@ -27,6 +27,7 @@ import type { Stats } from './inspect/stats.ts'
 import type { JobStep, StepListOptions } from './inspect/steps.ts'
 import type { JobTexts } from './inspect/text-records.ts'
 import type { WaitOptions } from './inspect/wait.ts'
+import type { JobSignal } from './inspect/signals.ts'
 import type { SignalSender } from './workflow/signal-sender.ts'
 
 /**
@@ -87,12 +88,14 @@ export interface Jobs extends SignalSender<Ids | Omit<JobFilter, 'kind'>> {
   journal(id: string, options?: ListOptions): Listing<JournalEntry>
   /**
    * The steps of a workflow, in the order in which it began them. A wait is listed from its start, a
-   * `run.step` once it has ended. The list is empty for any other job.
+   * `run.step` once an attempt has ended, or its last one has begun. The list is empty for any other job.
    *
    * @example
    * for await (const { name, outcome } of mill.jobs.steps(id)) console.log(name, outcome)
    */
   steps(id: string, options?: StepListOptions): Listing<JobStep>
+  /** The signals that were sent to a job, oldest first, without their data. */
+  signals(id: string, options?: ListOptions): Listing<JobSignal>
   /**
    * Waits until a job has ended, and returns it. A job that fails and is retried has not ended. The
    * client learns of the end by a notification, or by polling within a second.

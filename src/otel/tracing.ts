@@ -168,6 +168,19 @@ function traceJobs(elapsed: () => number, { parent, settle }: TracingOptions): J
       return contextOf(span)
     },
     process,
+    // The name of a step often has an id in it, so it is an attribute only.
+    async step({ name, attempt }, work) {
+      const attributes = { 'messaging.millrace.step': name, 'messaging.millrace.attempt': attempt }
+      const span = tracer.startSpan('step', { attributes })
+      try {
+        return await context.with(trace.setSpan(context.active(), span), work)
+      } catch (error) {
+        fail(span, exceptionOf(error))
+        throw error
+      } finally {
+        span.end()
+      }
+    },
     receive,
     settle: settle === true ? settleRuns : undefined,
   }

@@ -143,6 +143,8 @@ function execute(
       maxPayload: surroundings.maxPayload,
       signalListeners: new Map(),
       onMistake: nothing,
+      onDeferFailure: nothing,
+      skipsBackoff: true,
       lateHandlers: { patienceFor: () => SUSPEND_AFTER, wentOn: nothing },
       // The log is empty, and no later run reads it.
       steps: {

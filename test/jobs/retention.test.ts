@@ -91,7 +91,7 @@ test('a prune before the redrive makes that wait, and then there is nothing to r
     await until(async () => {
       const { rows } = await t.sql.query(
         `select from pg_stat_activity
-         where datname = current_database() and wait_event_type = 'Lock' and query like '%redrive%'`,
+         where datname = current_database() and wait_event_type = 'Lock' and query like '%with plans as%'`,
       )
       return rows.length === 1
     })

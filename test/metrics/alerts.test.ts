@@ -44,5 +44,5 @@ test('alerts, panels and the guide name metrics that exist, and the guide names 
 
 function namedIn(path: string): readonly string[] {
   const names = readFileSync(path, 'utf8').match(/\bmillrace_\w+/g) ?? []
-  return [...new Set(names.map((name) => name.replace(/_bucket$/, '')))]
+  return [...new Set(names.map((name) => name.replace(/_(?:bucket|count)$/, '')))]
 }

@@ -49,6 +49,11 @@ tests:
           series: 'millrace_runs_total{queue="mail",kind="b",outcome="completed"}',
           values: '0+99x20',
         }
+      - {
+          series: 'millrace_runs_total{queue="mail",kind="flow",outcome="failed"}',
+          values: '0+5x20',
+        }
+      - { series: 'millrace_run_seconds_count{queue="mail",kind="flow"}', values: '0+150x20' }
       - { series: 'millrace_jobs_dead_total{queue="mail",kind="a"}', values: '0x10 1x10' }
       - { series: 'millrace_jobs_dead_total{queue="mail",kind="b"}', values: '7x20' }
     alert_rule_test:

@@ -164,3 +164,32 @@ function aborted(signal: AbortSignal): Promise<never> {
     })
   })
 }
+
+test('each attempt of a step has a span inside that of its run', async () => {
+  await using otel = startOpenTelemetry()
+  await using t = await setup({ tracing: tracing() })
+  const retry = { failures: 2, backoff: { type: 'fixed', base: 1 } } as const
+  const worker = t.mill.worker().handle(visit, async (_n, run) => {
+    await run.step(
+      'charge',
+      (_key, { attempt }) => attempt === 2 || Promise.reject(new TypeError('no')),
+      { retry },
+    )
+  })
+  await worker.start()
+  await t.mill.jobs.wait((await t.mill.enqueue(visit, 1)).id)
+
+  const [run] = otel.spans('process visit')
+  const steps = otel.spans('step')
+  expect(steps.map(({ attributes }) => attributes)).toEqual([
+    {
+      'messaging.millrace.step': 'charge',
+      'messaging.millrace.attempt': 1,
+      'error.type': 'TypeError',
+    },
+    { 'messaging.millrace.step': 'charge', 'messaging.millrace.attempt': 2 },
+  ])
+  expect(steps.map((step) => step.parentSpanContext?.spanId)).toEqual(
+    steps.map(() => run?.spanContext().spanId),
+  )
+})

@@ -27,7 +27,14 @@ function judged(model: Model, lapsed: readonly RunningJob[]): ReadonlyMap<string
       const { worker, ends, began } = job.place
       const row = { job_id: job.id, run: job.run, worker, kind: job.kind, failures: job.failures }
       const times = { started_at: began, lease_ends_at: ends }
-      return [job.id, judgeLapse({ ...row, ...times, claim: 1, options: null }, LIMIT, losses)]
+      return [
+        job.id,
+        judgeLapse(
+          { ...row, ...times, claim: 1, has_last_attempt: false, options: null },
+          LIMIT,
+          losses,
+        ),
+      ]
     }),
   )
 }

@@ -74,7 +74,7 @@ export function simulateCrashes(crashes: Crashes): CrashesEnded {
       const { id, run, failures } = job
       const row = { job_id: id, run, worker, kind: 'job', failures, started_at: job.at }
       const lapse = judgeLapse(
-        { ...row, lease_ends_at, claim: 1, options: null },
+        { ...row, lease_ends_at, claim: 1, has_last_attempt: false, options: null },
         crashes.limit,
         losses,
       )

@@ -33,6 +33,7 @@ export function endOfRun(
         },
         clock,
         onMistake: none,
+        onDeferFailure: none,
         lateHandlers: { patienceFor: none, wentOn: none },
         maxPayload: 1_000,
         signalListeners: new Map(),

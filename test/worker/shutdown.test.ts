@@ -80,7 +80,7 @@ test('a step that the shutdown aborts is not recorded as failed, even in its las
   await until(() => signal)
   await worker.stop()
   expect(await mill.jobs.get(id)).toMatchObject({ state: 'pending', failures: 0 })
-  expect((await sql.query('select * from steps')).rows).toEqual([])
+  expect((await sql.query(`select * from steps where outcome <> 'waiting'`)).rows).toEqual([])
 })
 
 test.each([

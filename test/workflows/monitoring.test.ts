@@ -151,3 +151,22 @@ test('the filter parent lists, cancels and retries the children of one workflow'
   expect(await jobs.retry({ parent })).toMatchObject({ applied: 2_100 })
   await expect(jobs.cancel({ parent: '' })).rejects.toThrow('the id of the workflow')
 })
+
+test('runs that end at a wait count in the share of failed runs', async () => {
+  await using at = await setup()
+  await using other = await setup({ schema: at.schema })
+  await workOn(other.mill, async (run) => {
+    if (run.number === 1) fail()
+    await run.waitFor('go')
+  })
+  const jobs = await other.mill.enqueueMany(
+    flow,
+    numbers(50).map(() => undefined),
+  )
+  for (const { id } of jobs) await untilSuspended(at.sql, id)
+  await other.mill.close()
+
+  expect((await at.mill.jobs.rates()).total.runs).toBe(100)
+  const finding = (await at.mill.health.attention()).find(({ code }) => code === 'runs-fail')
+  expect(finding?.message).toContain('50 % of all 100')
+})

@@ -187,9 +187,9 @@ test('of two parallel steps the first winner wins again', async () => {
 })
 
 test.each([
-  ['respects run.signal', '1m', ['first completed']],
+  ['respects run.signal', '1m', ['first completed', 'second waiting']],
   ['ends by itself', '1m', ['first completed', 'second completed']],
-  ['does not end', 0, ['first completed']],
+  ['does not end', 0, ['first completed', 'second waiting']],
 ] as const)(
   'a worker stops during a step that %s: released, no failure, records stay',
   async (how, grace, steps) => {

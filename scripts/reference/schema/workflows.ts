@@ -19,6 +19,8 @@ export const WORKFLOW_TABLES: RelationTexts = {
         'For a call: the job was retried by hand after this run, so its children are retried too.',
       children: 'As in `job_steps`.',
       is_starting: 'The call has more children to start.',
+      failures: 'The failed attempts of a step.',
+      is_last_attempt: 'The last attempt of the step has begun.',
       is_handled: 'The handler went on after this failure, so a retry by hand keeps it.',
       generation: 'Part of the idempotency key of a step that a retry with `from` repeats.',
       renamed_from: 'The option `renamedFrom` of the step.',

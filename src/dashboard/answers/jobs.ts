@@ -56,6 +56,12 @@ export interface JobPageAnswer extends Look {
   readonly journal: PageAnswer<EntryAnswer>
   /** The newest 50 steps of a workflow, newest first. */
   readonly steps: PageAnswer<StepAnswer>
+  /** The newest 50 signals that were sent to it, newest first. */
+  readonly signals: readonly {
+    readonly name: string
+    readonly sentAt: Time
+    readonly isRead: boolean
+  }[]
   /** The workflow that called it. */
   readonly parent: { readonly id: string; readonly kind: string } | null
   /** Numbers of its kind in the last hour; null if it did not run. */
@@ -118,6 +124,8 @@ export interface EntryAnswer {
 
 /** A step of a workflow. Members that do not apply are null. */
 export interface StepAnswer {
+  /** Only if attempts of the step have failed: how many. */
+  readonly failures?: number
   /** Its place in the order of the steps. */
   readonly entry: number
   readonly name: string

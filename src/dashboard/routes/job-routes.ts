@@ -48,10 +48,11 @@ async function readJob(call: Call, board: Board, isWhole: boolean): Promise<Answ
   const job = await mill.jobs.get(call.id, { text: true })
   if (job === null) throw new UnknownJobError(call.id)
   const { kind } = job
-  const [report, journal, steps, parent] = await Promise.all([
+  const [report, journal, steps, signals, parent] = await Promise.all([
     mill.jobs.explain(call.id),
     readEntries(call, board, { kind, options: { order: 'newest', limit: ENTRIES } }),
     readSteps(call, board, { kind }),
+    mill.jobs.signals(call.id, { order: 'newest', limit: ENTRIES }).page(),
     job.parent === null ? null : mill.jobs.get(job.parent, { text: true }),
   ])
   const reasons = report.reasons.map((reason) =>
@@ -69,6 +70,11 @@ async function readJob(call: Call, board: Board, isWhole: boolean): Promise<Answ
     explain: { summary, reasons },
     journal,
     steps,
+    signals: signals.items.map(({ name, sentAt, isRead }) => ({
+      name: redaction.text(name, { kind, part: 'step' }),
+      sentAt: sentAt.toISOString(),
+      isRead,
+    })),
     parent: parent === null ? null : { id: parent.id, kind: parent.kind },
     kind: await kindInLastHour(job, journal.items, board),
   }

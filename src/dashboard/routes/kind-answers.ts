@@ -74,7 +74,7 @@ const NOTHING_RAN: LastHour = {
 function lastHour(rates: KindRates | undefined): LastHour {
   if (rates === undefined) return NOTHING_RAN
   const failed = sum(rates.failed)
-  const runs = failed + sum(rates.completed)
+  const runs = rates.runs ?? failed + sum(rates.completed)
   const { runMs, waitMs, completed } = rates
   return {
     failedShare: runs === 0 ? null : failed / runs,

@@ -42,6 +42,7 @@ function stepAnswer(step: JobStep, context: StepContext): StepAnswer {
     name,
     type,
     outcome,
+    ...(step.failures !== undefined && { failures: step.failures }),
     startedAt: step.startedAt.toISOString(),
     finishedAt: timeOrNull(step.finishedAt),
     until: timeOrNull(step.until),

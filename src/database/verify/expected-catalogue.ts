@@ -208,4 +208,8 @@ export const EXPECTED_CATALOGUE: Readonly<Record<number, Readonly<Record<string,
     'index jobs_key':
       'index on jobs using btree (kind, dedup_key, id) WHERE (dedup_key IS NOT NULL)',
   },
+  28: {
+    'column steps.failures': 'integer',
+    'column steps.is_last_attempt': 'boolean',
+  },
 }

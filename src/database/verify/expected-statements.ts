@@ -95,7 +95,7 @@ export const EXPECTED_STATEMENTS: Readonly<Record<string, string>> = {
   label_first: 'text, timestamp with time zone →',
   lagging_sequences: 'boolean → text, text',
   lapsed_leases:
-    'text, text, integer → text, integer, text, integer, text, integer, double precision, double precision, text',
+    'text, text, integer → text, integer, text, integer, text, integer, boolean, double precision, double precision, text',
   last_fired_jobs:
     'text, text → text, text, text, integer, text, text, text, text, double precision, text, double precision, text, text, integer, integer, text, double precision, boolean, double precision, text, double precision, double precision, double precision, double precision, double precision, double precision, double precision, text, text, text, text, text, text',
   late_schedules: 'text, integer → text, text, boolean, double precision',
@@ -132,8 +132,9 @@ export const EXPECTED_STATEMENTS: Readonly<Record<string, string>> = {
   list_queues: '→ text, double precision, text, text, text',
   list_schedules:
     '→ text, text, text, text, text, text, text, text, double precision, integer, boolean, integer, double precision, double precision, text, double precision',
+  list_signals: 'text, text, integer, integer → text, text, double precision, boolean',
   list_steps:
-    'text, integer, integer, integer → integer, text, text, text, integer, double precision, double precision, double precision, text, text, integer, integer, boolean',
+    'text, integer, integer, integer → integer, text, text, text, integer, integer, double precision, double precision, double precision, text, text, integer, integer, boolean',
   list_streams: '→ text, double precision, double precision, integer',
   list_workers:
     'text, text, text → text, double precision, double precision, boolean, integer, integer, text, text, text, text, text, text, integer, text, text, text, text, double precision, text, double precision, text, text, integer, integer, text, double precision, boolean, double precision, text, double precision, double precision, double precision, double precision, double precision, double precision, double precision, text, text, text, text, text, text',
@@ -206,7 +207,7 @@ export const EXPECTED_STATEMENTS: Readonly<Record<string, string>> = {
     'text, text, double precision, integer → double precision, text, text, text, double precision',
   read_queues: '→ text, double precision, text',
   read_steps:
-    'text[], text[] → text, text, text, text, double precision, double precision, integer, integer, integer, integer, boolean, text, boolean, integer, text, text, double precision, text',
+    'text[], text[] → text, text, text, text, double precision, double precision, integer, integer, integer, integer, boolean, text, boolean, integer, integer, boolean, text, text, double precision, text, double precision',
   recent_runs: 'text → text, double precision, double precision',
   record_migration: 'integer, text, text, integer, timestamp with time zone, text →',
   recover_runs: 'text, text, text, text, text → text, integer, text, text, text, text, text',
@@ -236,7 +237,7 @@ export const EXPECTED_STATEMENTS: Readonly<Record<string, string>> = {
   save_offset: 'text, text, double precision → double precision, boolean',
   save_progress: 'text, text → text',
   save_step:
-    'text, text, text, text, text, text, integer, integer, integer, boolean, text, text, text, integer, text → text, integer, text',
+    'text, text, text, text, text, text, integer, integer, integer, boolean, text, text, integer, boolean, text, integer, text → text, integer, text',
   save_steps: 'text, text, text → text, integer, text',
   scan_children: 'text, text, integer, integer → text, text, integer, text, text, integer',
   seek_queues:
@@ -255,7 +256,7 @@ export const EXPECTED_STATEMENTS: Readonly<Record<string, string>> = {
   soonest_schedules:
     'text, boolean, integer → text, text, text, text, text, text, text, text, double precision, integer, boolean, integer, double precision, double precision, text, double precision',
   stray_leases:
-    'text, text → text, integer, text, integer, text, integer, double precision, double precision, text',
+    'text, text → text, integer, text, integer, text, integer, boolean, double precision, double precision, text',
   stream_ends: 'text → double precision, double precision',
   sum_rollups: 'text, integer → integer',
   take_consumer: 'text, text, text, text, double precision → double precision',

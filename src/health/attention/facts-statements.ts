@@ -50,16 +50,20 @@ export interface RecentRunsRow {
  * The runs of each kind that had failures, the most failures first. Workers move counts from `rollups` to
  * `rollup_minutes`.
  */
+// The histogram also counts runs that ended at a wait. Clients before migration 0016 wrote none.
 export const recentRuns: Statement<{ since: string }, RecentRunsRow> = statement(
   'recent_runs',
   `
-select r.kind, sum(r.completed + r.failed)::float8 as runs, sum(r.failed)::float8 as failed
+select
+  r.kind,
+  sum(greatest(r.completed + r.failed, r.lost + (select sum(n) from unnest(r.run_times) n)))::float8 as runs,
+  sum(r.failed)::float8 as failed
 from (
-  select kind, completed, failed
+  select kind, completed, failed, lost, run_times
   from millrace.rollups
   where at > $since::text::timestamptz
   union all
-  select kind, completed, failed
+  select kind, completed, failed, lost, run_times
   from millrace.rollup_minutes
   where at > $since::text::timestamptz
 ) r

@@ -67,6 +67,7 @@ rekeyed as (
   update millrace.steps s
   set
     outcome = 'waiting', start_order = 0, end_order = null, finished_at = null, value = null, is_handled = null,
+    until = null, failures = null, is_last_attempt = null,
     generation = case when outcome = 'completed' then (select g.run from gone g where g.job_id = s.job_id) else generation end
   where s.ctid = any (array(select tid from chosen where type = 'step' and (is_repeated or generation is not null)))
 ),

@@ -24,7 +24,7 @@ interface RescheduledRow {
 // Changes pending jobs only. A claim that began earlier skips the changed row and takes it next time. The priority in `jobs`
 // changes as well, so that a later retry keeps it. A job that waits for the end of a run of its key no longer waits when
 // it gets a time. A message that waits behind another of its key keeps its place; the new time counts when it is next.
-// A suspended workflow keeps its time, which is that of its steps.
+// A suspended workflow keeps its time, which is that of its waits. Steps in backoff get the new time.
 export const rescheduleJobs: Statement<RescheduleParams, RescheduledRow> = statement(
   'reschedule_jobs',
   `
@@ -56,6 +56,12 @@ lined as (
   update millrace.outbox_line
   set due_at = (select due_at from moment)
   where job_id = any (array(select job_id from changed where reason = 'line' and exists (select from moment)))
+),
+attempts as (
+  update millrace.steps
+  set until = (select due_at from moment)
+  where job_id = any (array(select job_id from changed where run > 0 and reason is distinct from 'suspend' and exists (select from moment)))
+    and type = 'step' and outcome = 'waiting' and until is not null
 ),
 bodies as (
   update millrace.jobs

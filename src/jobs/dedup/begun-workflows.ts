@@ -1,9 +1,11 @@
 // A workflow that has recorded a step takes no merges: its later steps would get another input than its earlier
 // ones. So for its dedup key it counts as running, also while it is pending.
 
-/** Whether the job of this row of `ready` has recorded a step. */
+/** Whether the job of this row of `ready` has recorded a step. Failed attempts do not count. */
 export const hasSteps = (row: string): string =>
-  `(${row}.run > 0 and (select true from millrace.steps s where s.job_id = ${row}.job_id limit 1) is true)`
+  `(${row}.run > 0 and (
+        select true from millrace.steps s where s.job_id = ${row}.job_id and (s.outcome <> 'waiting' or s.failures is null) limit 1
+      ) is true)`
 
 /** The id of a pending workflow with the kind and dedup key of this row, or null. */
 export const begunWorkflow = (row: string): string => `(

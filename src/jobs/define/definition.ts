@@ -11,6 +11,8 @@ import { readMerge } from './merge-rule.ts'
 import type { Settings, StampedOption } from './stamped-options.ts'
 import { readOption, STAMPED_OPTIONS } from './stamped-options.ts'
 import { readSignals } from './signals.ts'
+import { ATTEMPT_OPTIONS, readAttemptOptions } from './step-options.ts'
+import type { AttemptSettings } from './step-options.ts'
 
 /**
  * What `defineJob` was given, checked. The rest of Millrace reads it with `definitionOf(kind)`; users
@@ -29,6 +31,8 @@ export interface Definition {
   readonly merge: MergeRule
   /** The schema of each signal. Missing if a copy of an earlier release defined the kind. */
   readonly signals?: ReadonlyMap<string, Schema>
+  /** The defaults of its steps. Missing if a copy of an earlier release defined the kind. */
+  readonly steps?: AttemptSettings
   /** The options that were given as values. */
   readonly settings: Settings
   /** The options that were given as functions of the input. */
@@ -67,7 +71,16 @@ function isDefined(kind: unknown): kind is Defined {
 
 /** Checks the options of `defineJob`. */
 export function definitionFrom(name: string, options: object): Definition {
-  const known = ['input', 'result', 'carry', 'dedup', 'merge', 'signals', ...STAMPED_OPTIONS]
+  const known = [
+    'input',
+    'result',
+    'carry',
+    'dedup',
+    'merge',
+    'signals',
+    'steps',
+    ...STAMPED_OPTIONS,
+  ]
   const given = checkOptions(`defineJob(${JSON.stringify(name)})`, options, known)
   const settings: Settings = {}
   const derived: Derived[] = []
@@ -84,6 +97,7 @@ export function definitionFrom(name: string, options: object): Definition {
     dedup: given['dedup'] === undefined ? null : readDedup(given['dedup']),
     merge: readMerge(given['merge']),
     signals: readSignals(given['signals']),
+    steps: readAttemptOptions(checkOptions('steps', given['steps'] ?? {}, ATTEMPT_OPTIONS)),
     settings,
     derived,
   })

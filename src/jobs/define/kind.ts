@@ -9,6 +9,7 @@ import type { Defined } from './definition.ts'
 import type { Merge } from './merge-rule.ts'
 import type { StampedOptions } from './stamped-options.ts'
 import type { DeclaredSignals, Signals } from './signals.ts'
+import type { AttemptOptions } from './step-options.ts'
 
 /** The types of a kind. TypeScript infers them from the options of `defineJob`. */
 export interface KindTypes {
@@ -197,6 +198,8 @@ export interface JobOptions<
   merge?: Merge<SchemaIn<S>, NoInfer<Carry>> | undefined
   /** What can be sent to a job until it ends: for each name the type of its data. See `run.waitFor`. */
   signals?: DeclaredSignals<Sigs> | undefined
+  /** The defaults for `run.step` and for `run.transaction` with a name. */
+  steps?: AttemptOptions | undefined
 }
 
 type Nothing = Schema<undefined, undefined>

@@ -186,7 +186,7 @@ earlier as (
 open_steps as (
   select s.name, s.type, s.until, s.start_order, count(*) over () as total
   from millrace.steps s
-  where (select reason = 'suspend' from job) and s.job_id = $id::text and s.outcome = 'waiting' and s.start_order > 0
+  where (select reason = 'suspend' from job) and s.job_id = $id::text and s.outcome = 'waiting' and s.type <> 'step'
   order by s.start_order desc
   limit ${MOST_OPEN_STEPS}
 )

@@ -33,6 +33,8 @@ export interface RateSeries {
   readonly dead: readonly number[]
   /** Runs whose lease expired, because their worker died or lost its connection. */
   readonly lost: readonly number[]
+  /** All runs that ended, over the whole time. That includes those that paused, or were suspended at a wait. */
+  readonly runs?: number
   /** How long handlers ran, over the whole time. Null: nothing was measured. */
   readonly runMs: Percentiles | null
   /** How long jobs were due before they ran, over the whole time. Null: nothing was measured. */
@@ -86,10 +88,31 @@ export async function readRates(
     for (const [bucket, count] of ofRuns.entries()) increase(runTimes, bucket, count)
     for (const [bucket, count] of ofWaits.entries()) increase(waits, bucket, count)
     const { queue, kind } = row
-    return { queue, kind, ...own, runMs: percentilesOf(ofRuns), waitMs: percentilesOf(ofWaits) }
+    return {
+      queue,
+      kind,
+      ...own,
+      runs: countRuns(own, ofRuns),
+      runMs: percentilesOf(ofRuns),
+      waitMs: percentilesOf(ofWaits),
+    }
   })
-  const total = { ...all, runMs: percentilesOf(runTimes), waitMs: percentilesOf(waits) }
+  const total = {
+    ...all,
+    runs: countRuns(all, runTimes),
+    runMs: percentilesOf(runTimes),
+    waitMs: percentilesOf(waits),
+  }
   return { from: dateFrom(from), to: dateFrom(to), everyMs, total, kinds }
+}
+
+/** Clients before migration 0016 wrote no histogram. */
+function countRuns({ completed, failed, lost }: Steps, histogram: readonly number[]): number {
+  return Math.max(sumOf(completed) + sumOf(failed), sumOf(histogram) + sumOf(lost))
+}
+
+function sumOf(counts: readonly number[]): number {
+  return counts.reduce((total, count) => total + count, 0)
 }
 
 function checkedRatesOptions(options: RatesOptions): { lastMs: number; everyMs: number } {

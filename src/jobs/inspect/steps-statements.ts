@@ -7,6 +7,7 @@ export interface ListedStepRow {
   readonly type: 'step' | 'sleep' | 'signal' | 'call' | 'call-many'
   readonly outcome: 'waiting' | 'completed' | 'failed' | 'timed-out'
   readonly run: number
+  readonly failures: number | null
   readonly started_at: number
   readonly finished_at: number | null
   readonly until: number | null
@@ -50,7 +51,7 @@ share as materialized (
   select ${COUNTED_CHILDREN} / greatest(1, count(*)) as children from page where is_open_call
 )
 select
-  s.start_order as entry, s.name, s.type, s.outcome, s.run,
+  s.start_order as entry, s.name, s.type, s.outcome, s.run, s.failures,
   (extract(epoch from s.started_at) * 1000)::float8 as started_at,
   (extract(epoch from s.finished_at) * 1000)::float8 as finished_at,
   (extract(epoch from s.until) * 1000)::float8 as until,
@@ -74,4 +75,36 @@ cross join lateral (
   ) c
 ) o
 order by s.start_order * $direction::int`,
+)
+
+export interface ListedSignalRow {
+  readonly id: string
+  readonly name: string
+  readonly sent_at: number
+  readonly is_read: boolean
+}
+
+// A wait reads the first signal of its name, or the latest if the schema refused that. So the data tells which it was.
+export const listSignals: Statement<
+  Omit<StepsParams, 'after'> & { after: string | null },
+  ListedSignalRow
+> = statement(
+  'list_signals',
+  `
+select
+  g.id::text as id, g.name, (extract(epoch from g.sent_at) * 1000)::float8 as sent_at,
+  (
+    select s.type = 'signal' and s.outcome = 'completed' and s.value::text is not distinct from g.value::text
+    from millrace.steps s
+    where s.job_id = g.job_id and s.name = g.name
+  ) is true as is_read
+from (
+  select *
+  from millrace.signals
+  where job_id = $id::text and not is_of_child
+    and ($after::text is null or (id - $after::text::bigint) * $direction::int > 0)
+  order by id * $direction::int
+  limit $most::int
+) g
+order by g.id * $direction::int`,
 )

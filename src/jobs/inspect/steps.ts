@@ -22,13 +22,15 @@ export interface JobStep {
   readonly outcome: 'waiting' | 'completed' | 'failed' | 'timed-out'
   /** The run that recorded it last. */
   readonly run: number
+  /** Only if attempts of the step have failed: how many. */
+  readonly failures?: number
   readonly startedAt: Date
   readonly finishedAt: Date | null
-  /** The end of a sleep or a timeout. */
+  /** The end of a sleep or a timeout, or the time of the next attempt of a step. */
   readonly until: Date | null
   /** The result, the data of the signal, or the counts of `callMany`. Undefined unless it has completed. */
   readonly value: unknown
-  /** Why the step or the child failed. Null also for a child that was cancelled or has expired. */
+  /** Why the step, its last attempt or the child failed. Null also for a child that was cancelled or has expired. */
   readonly error: RecordedError | null
   /** For `run.call`: the id of the child. */
   readonly child: string | null
@@ -85,6 +87,7 @@ function stepOf(row: ListedStepRow, isText: boolean): JobStep {
     type,
     outcome,
     run,
+    ...(row.failures !== null && row.failures > 0 && { failures: row.failures }),
     startedAt: dateOf(row.started_at),
     finishedAt: dateOrNull(row.finished_at),
     until: dateOrNull(row.until),
@@ -96,6 +99,6 @@ function stepOf(row: ListedStepRow, isText: boolean): JobStep {
 }
 
 function failureOf({ outcome, type, value }: ListedStepRow): RecordedError | null {
-  if (outcome !== 'failed' || value === null) return null
+  if (outcome === 'completed' || value === null) return null
   return type === 'call' ? documentOf<Pick<JobStep, 'error'>>(value).error : errorOf(value)
 }

@@ -41,17 +41,19 @@ export function planRetry({ steps, error }: EndedWorkflow, from?: string): Retry
   const failures = earlier.filter(
     (step) => step.is_failure && (hasEnded(step) || !handled.has(step)),
   )
-  // The end of the job has cancelled their children.
-  const openCalls = earlier.filter(
-    ({ type, outcome }) => outcome === 'waiting' && type.startsWith('call'),
-  )
+  // The end of the job has cancelled the children of open calls. Open steps get all their attempts again.
+  const open = earlier.filter((step) => step.outcome === 'waiting' && !isWait(step))
   const caught = failures.filter((step) => handled.has(step))
   const failedAt = Math.min(...caught.map(({ finished_at }) => finished_at ?? Infinity))
   const afterFailure = earlier.filter(
-    (step) => isWork(step) && step.started_at >= failedAt && step.entry > (caught[0]?.entry ?? 0),
+    (step) =>
+      step.outcome === 'completed' &&
+      !isWait(step) &&
+      step.started_at >= failedAt &&
+      step.entry > (caught[0]?.entry ?? 0),
   )
   return {
-    forget: [...failures, ...openCalls, ...later].map(nameOf),
+    forget: [...failures, ...open, ...later].map(nameOf),
     repeat: later
       .filter((step) => step.outcome === 'completed' || step.type === 'call-many')
       .map(nameOf),
@@ -61,8 +63,8 @@ export function planRetry({ steps, error }: EndedWorkflow, from?: string): Retry
 
 const nameOf = ({ name }: StepFacts): string => name
 
-function isWork({ type, outcome }: StepFacts): boolean {
-  return outcome === 'completed' && type !== 'sleep' && type !== 'signal'
+function isWait({ type }: StepFacts): boolean {
+  return type === 'sleep' || type === 'signal'
 }
 
 /** Workers before migration 0026 do not mark these. For their rows, any step that began later counts. */

@@ -11,6 +11,13 @@ export const isLive = (id: string): string => `coalesce(
       false
     )`
 
+/** Whether a signal wakes the job of the row `r` of `ready`: it is suspended, or has open waits beside a step in backoff. */
+const IS_WAKEABLE = `(r.reason = 'suspend' or r.reason = 'retry' and (
+      select bool_or(w.type = 'step' and w.until is not null) and bool_or(w.type <> 'step')
+      from millrace.steps w
+      where w.job_id = r.job_id and w.outcome = 'waiting'
+    )) is true`
+
 /** The CTE `announced`: sends the hint on commit, if `rows` has any. */
 export const announced = (hint: 'signals' | 'children', rows: string): string => `
 announced as (
@@ -80,7 +87,7 @@ receivers as materialized (
 suspended as materialized (
   select r.ctid as tid
   from millrace.ready r
-  where $wakes::boolean and r.job_id = any (array(select id from receivers)) and r.reason = 'suspend'
+  where $wakes::boolean and r.job_id = any (array(select id from receivers)) and ${IS_WAKEABLE}
   order by r.job_id
   for update skip locked
 ),
@@ -154,7 +161,7 @@ export const wakeJobs: Statement<WakeParams, WokenRow> = statement(
 with arrived as materialized (
   select
     s.*,
-    (select r.reason = 'suspend' from millrace.ready r where r.job_id = s.job_id limit 1) is true as is_suspended,
+    (select ${IS_WAKEABLE} from millrace.ready r where r.job_id = s.job_id limit 1) is true as is_suspended,
     (select l.worker from millrace.leases l where l.job_id = s.job_id limit 1) as worker,
     (select t.outcome <> 'waiting' from millrace.steps t where t.job_id = s.job_id and t.name = s.name) is true as is_over,
     ${IS_EARLY} as is_early
@@ -172,7 +179,7 @@ suspended as materialized (
     r.job_id not in (select job_id from arrived where not is_of_child)
       and ${hasOpenChild('r.job_id')} as gathers
   from millrace.ready r
-  where r.job_id = any (array(select job_id from arrived where is_suspended and not is_over and not is_early)) and r.reason = 'suspend'
+  where r.job_id = any (array(select job_id from arrived where is_suspended and not is_over and not is_early)) and ${IS_WAKEABLE}
   for update skip locked
 ),
 woken as (

@@ -56,6 +56,8 @@ export interface LapsedRow {
   readonly kind: string
   /** 0 if the run has recorded a step: the failures before that count no more. */
   readonly failures: number
+  /** A step of the run was at its last attempt. */
+  readonly has_last_attempt: boolean
   readonly started_at: number
   readonly lease_ends_at: number
   readonly options: string | null
@@ -69,6 +71,8 @@ const DECISION_COLUMNS = `
     then 0
     else l.failures
   end as failures,
+  (select true from millrace.steps s where s.job_id = l.job_id and s.run = l.run and s.is_last_attempt and s.outcome = 'waiting' limit 1)
+    is true as has_last_attempt,
   (extract(epoch from l.started_at) * 1000)::float8 as started_at,
   (extract(epoch from l.lease_ends_at) * 1000)::float8 as lease_ends_at,
   j.options::text as options`

@@ -170,11 +170,18 @@ export function createRecovery(options: RecoveryOptions): Recovery {
     const policy = decodePolicy(row.options)
     const job = { id, run, failures, policy, remarks: {} }
     const lapse = judgeLapse(row, policy.failures, losses)
-    if (row.worker !== worker) return [{ ...lease, failures, ...afterLapse(job, lapse) }]
+    if (row.worker !== worker)
+      return [{ ...lease, failures, ...afterLapse(job, lapse, row.has_last_attempt) }]
     if (tracked.has(id, run) || lostClaims.isUnderWay(row.started_at)) return []
     if (lostClaims.has(row)) return [{ ...lease, ...afterUnstarted(row) }]
     if (tracked.wasLeft(id, run)) {
-      return [{ ...lease, failures, ...afterLapse(job, { ...ALONE, crashes: lapse.crashes }) }]
+      return [
+        {
+          ...lease,
+          failures,
+          ...afterLapse(job, { ...ALONE, crashes: lapse.crashes }, row.has_last_attempt),
+        },
+      ]
     }
     return [{ ...lease, ...afterInterruption(job, 'its worker could not record an outcome') }]
   }

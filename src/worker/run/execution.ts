@@ -21,6 +21,7 @@ import {
 import type { HandlerEnd, RunParts, RunServices } from './run-parts.ts'
 import { overError, SelfSettlement, RELEASE_PATIENCE } from '../transaction/self-settlement.ts'
 import { callHandler } from './handler-run.ts'
+import { callDeferred } from './deferred.ts'
 import { createRunState } from './run-state.ts'
 import type { RunState } from './run-state.ts'
 import { inputOf, isOne, isThenable } from './run-values.ts'
@@ -55,6 +56,10 @@ class Execution extends RunData implements RunParts {
 
   get services(): RunServices {
     return this.context.services
+  }
+
+  get isDecided(): boolean {
+    return this.#isDecided
   }
 
   get deadline(): number | null {
@@ -117,8 +122,7 @@ class Execution extends RunData implements RunParts {
     const isCalled = this.#state !== undefined
     // Such a workflow must not stop between two steps either.
     if (isCalled && diesIfInterrupted(this.policy)) return
-    if (isCalled && (this.handled.abort ?? mode) === 'after-grace')
-      this.stop.deferredReason = reason
+    if (isCalled && (this.handled.abort ?? mode) === 'after-grace') this.stop.abortLater(reason)
     else this.stop.abort(reason)
   }
 
@@ -272,6 +276,7 @@ class Execution extends RunData implements RunParts {
       this.update = startsAnew ? { failures: 0, ...end.update } : end.update
       this.followUps = end.followUps
     }
-    this.context.onEnd(this, end)
+    if (state?.deferred === undefined) this.context.onEnd(this, end)
+    else void callDeferred(this, state.deferred).then(() => this.context.onEnd(this, end))
   }
 }

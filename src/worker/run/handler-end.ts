@@ -7,6 +7,7 @@ import {
   afterGiveUp,
   afterPause,
   afterRecordedFailure,
+  afterRetry,
   afterReturn,
   afterThrow,
   afterThrowWithoutCarry,
@@ -158,7 +159,10 @@ function updateOfFailure(run: RunParts, error: unknown, state: RunState | undefi
   try {
     if (isTableError(error) && !diesIfInterrupted(run.policy))
       return afterTableError(run, error, state?.changedCarry())
-    return afterThrow(run, error, state?.changedCarry())
+    const retry = state?.workflow?.retryAfter(error)
+    if (retry === undefined) return afterThrow(run, error, state?.changedCarry())
+    const delayMs = Math.max(0, retry.at - run.services.clock.now())
+    return afterRetry(run, { error, failures: retry.failures, delayMs }, state?.changedCarry())
   } catch (unstorableCarry) {
     if (!(unstorableCarry instanceof UnstorableCarryError)) throw unstorableCarry
     return afterThrowWithoutCarry(run, error, unstorableCarry)

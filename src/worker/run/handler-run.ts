@@ -4,6 +4,7 @@ import type { NewJob } from '../../jobs/enqueue/new-job.ts'
 import { definitionOf } from '../../jobs/define/definition.ts'
 import type { JobKind } from '../../jobs/define/kind.ts'
 import { afterReturn } from '../settle/outcome.ts'
+import { callDeferred } from './deferred.ts'
 import { asFinal, enqueueError } from './final-errors.ts'
 import { noteText, dueTimeOf, pausedValue } from './run.ts'
 import type { Run } from './run.ts'
@@ -166,7 +167,18 @@ class HandlerRun implements Run, Stamped, Abandonable {
   }
 
   get step(): Run['step'] {
-    return (...given) => this.#ask('step', (workflow) => stepRequest(workflow, given))
+    return (...given: readonly unknown[]) =>
+      this.#ask('step', (workflow) => stepRequest(workflow, given))
+  }
+
+  get defer(): Run['defer'] {
+    return (fn) => {
+      if (typeof fn !== 'function')
+        throw new InvalidOptionError('fn', fn, 'pass a function to run.defer().')
+      // A handler may go on after its run has ended.
+      if (this.#parts.isDecided) void callDeferred(this.#parts, [fn])
+      else (this.#state.deferred ??= []).push(fn)
+    }
   }
 
   get sleep(): Run['sleep'] {

@@ -5,6 +5,8 @@
 export class LazyAbortController {
   /** The reason of an abort that will follow unless the work ends first. */
   deferredReason: Error | undefined
+  /** Called after `abort` and `abortLater`. Unlike a listener, it does not count as reading the signal. */
+  onStop: (() => void) | undefined
   #controller: AbortController | undefined
   #reason: Error | undefined
 
@@ -27,5 +29,11 @@ export class LazyAbortController {
   abort(reason: Error): void {
     this.#reason ??= reason
     this.#controller?.abort(this.#reason)
+    this.onStop?.()
+  }
+
+  abortLater(reason: Error): void {
+    this.deferredReason = reason
+    this.onStop?.()
   }
 }

@@ -14,6 +14,7 @@ import type { RunTransaction } from '../transaction/settle-in-transaction.ts'
 
 /** What a run needs from its worker. */
 export interface RunServices extends WorkflowServices {
+  readonly onDeferFailure: (kind: string, problem: unknown) => void
   readonly readTexts: ReadTexts
   readonly history: (id: string, limit: number) => Promise<readonly JournalEntry[]>
   /** False: the lease is lost, and nothing was written. */
@@ -34,6 +35,7 @@ export interface RunServices extends WorkflowServices {
 
 /** A run, as the functions need it that stand behind the handler's `run`. */
 export interface RunParts extends RunOfJob {
+  readonly isDecided: boolean
   readonly row: ClaimedRow
   remarks: Remarks
   readonly handled: HandledKind

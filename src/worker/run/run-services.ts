@@ -57,7 +57,12 @@ export function createRunServices(options: ServicesOptions): RunServices {
       warn,
     }),
     onMistake: forEachKind((kind) => warn(`the workflow of kind "${kind}" has a mistake`)),
+    onDeferFailure: forEachKind((kind) =>
+      warn(`a function of run.defer() failed in kind "${kind}"`),
+    ),
     maxPayload: context.maxPayload,
+    skipsBackoff: context.isStepped,
+    traceStep: context.tracing?.step,
     readTexts: createTextReader(executor, warn),
     history: (id, limit) => readJournal(read(), id, limit),
     async saveCarry({ id, run }, carry) {

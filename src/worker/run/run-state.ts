@@ -23,6 +23,8 @@ export class RunState {
   lastSave: Promise<void> | undefined
   /** Made by the first workflow method. */
   workflow: Workflow | undefined
+  /** The functions of `run.defer` that have not been called. */
+  deferred: (() => unknown)[] | undefined
   /** The scope that the handler runs in, if it needs one. */
   scope: RunScope | undefined
   /** Tells middleware that the handler will not end. */

@@ -80,6 +80,7 @@ function hostOf(run: RunParts, state: RunState): WorkflowHost {
     services,
     leaseMs: row.lease_ms,
     options: row.options,
+    failuresAtStart: row.failures,
     get failures() {
       return run.failures
     },
@@ -107,7 +108,11 @@ async function endOfAbandoned(
   try {
     const until = why.until === null ? null : { due_ms: why.until }
     const paused = afterPause(run, { until, carry: state.changedCarry() })
-    return ended({ ...paused, reason: 'suspend', failures: 0 })
+    return ended({
+      ...paused,
+      reason: why.failures === undefined ? 'suspend' : 'retry',
+      failures: why.failures ?? 0,
+    })
   } catch (unstorableCarry) {
     return endOfFailure(run, unstorableCarry, state)
   }

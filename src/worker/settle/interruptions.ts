@@ -69,6 +69,7 @@ export function afterShutdown(job: RunOfJob, thrown?: unknown): JobUpdate {
 export function afterLapse(
   job: RunOfJob,
   { isFailure, beside, apartMs, crashes }: Lapse = ALONE,
+  hasLastAttempt = false,
 ): JobUpdate {
   const { policy } = job
   const others = `${beside} other ${beside === 1 ? 'job' : 'jobs'}`
@@ -92,6 +93,8 @@ export function afterLapse(
     return { ...recovered, note }
   }
   const error = errorWith(lost)
+  // With this count the next run records the step as failed, and the handler can compensate.
+  if (hasLastAttempt) return { ...recovered, delay_ms: apartMs, failures: policy.failures, error }
   return { ...(failures >= policy.failures ? dead(job, error) : recovered), failures, error }
 }
 

@@ -74,12 +74,25 @@ export function afterThrow(job: RunOfJob, error: unknown, carry?: string): JobUp
   if (control instanceof GiveUp) return dead(job, 'gave-up', error)
   const failures = oneMore(job)
   if (failures >= job.policy.failures) return dead(job, 'failed', error)
-  const delay_ms = control instanceof RetryIn ? control.delayMs : backoff(job, failures)
+  const delayMs = control instanceof RetryIn ? control.delayMs : backoff(job, failures)
+  return afterRetry(job, { error, failures, delayMs }, carry)
+}
+
+/** The run has failed, and the job runs again. */
+export function afterRetry(
+  job: RunOfJob,
+  {
+    error,
+    failures,
+    delayMs,
+  }: { readonly error: unknown; readonly failures: number; readonly delayMs: number },
+  carry?: string,
+): JobUpdate {
   return {
     outcome: 'retried',
     reason: 'retry',
     failures,
-    delay_ms,
+    delay_ms: delayMs,
     ...ifCancelled(job.policy),
     ...carried(carry),
     ...job.remarks,

@@ -14,6 +14,8 @@ export interface Wait {
 
 interface Arrival extends Outcome {
   readonly at: number
+  /** Only of a signal. */
+  readonly order: number | null
 }
 
 const MOST_OPEN = 1_000
@@ -26,6 +28,7 @@ export class OpenWaits {
   readonly #recorder: Recorder
   readonly #open = new Map<string, Wait>()
   readonly #arrived = new Map<string, Arrival>()
+  readonly #openingSignals = new Set<string>()
   readonly #heard = new Set<string>()
   // Open waits, and those whose start is being written.
   #admitted = 0
@@ -44,13 +47,19 @@ export class OpenWaits {
     return this.#open.size
   }
 
+  /** Whether the run is reading what has arrived. */
+  get isReading(): boolean {
+    return this.#isLooking
+  }
+
   /** To be called before a wait begins. Throws `InvalidOptionError` if there are too many. */
-  admit(name: string): void {
+  admit({ name, type }: Step): void {
     if (this.#admitted >= MOST_OPEN) {
       const rule = `the job has ${MOST_OPEN} open waits, which is the limit. Start many children with run.callMany(). ${MOVE_A_PART}`
       throw new InvalidOptionError('name', name, rule)
     }
     this.#admitted += 1
+    if (type === 'signal') this.#openingSignals.add(name)
   }
 
   /** To be called for an admitted wait that has ended, or will not be opened. */
@@ -61,8 +70,14 @@ export class OpenWaits {
   /** Takes rows from a read that was sent at `sentAt`. */
   learn(rows: readonly ReadStepRow[], sentAt: number): void {
     this.#lookedAt = sentAt
-    for (const { name, arrived_as: outcome, arrived_at: at, arrived_value: value } of rows) {
-      if (outcome !== null) this.#arrived.set(name, { outcome, value, at: at ?? sentAt })
+    for (const {
+      name,
+      arrived_as: outcome,
+      arrived_at: at,
+      arrived_value: value,
+      arrived_order: order,
+    } of rows) {
+      if (outcome !== null) this.#arrived.set(name, { outcome, value, order, at: at ?? sentAt })
     }
   }
 
@@ -71,6 +86,7 @@ export class OpenWaits {
     if (this.#isClosed) return
     const { id, services } = this.#recorder.host
     this.#open.set(wait.row.name, wait)
+    this.#openingSignals.delete(wait.step.name)
     services.signalListeners.set(id, this.#onSignal)
     this.#mustLook ||= mustLook
     this.#changed()
@@ -93,13 +109,7 @@ export class OpenWaits {
       this.#recorder.track(expecting.row.name, this.#look(now))
       return
     }
-    const arrivals = waits.flatMap((wait) => {
-      const arrival = this.#arrived.get(wait.row.name)
-      return arrival === undefined ? [] : { wait, ...arrival }
-    })
-    for (const { wait, outcome, value } of arrivals.toSorted((a, b) => a.at - b.at)) {
-      this.#end(wait, wait.accept?.({ outcome, value }) ?? { outcome, value })
-    }
+    if (!this.#endArrived(waits, now)) return
     for (const wait of over.toSorted((a, b) => untilOf(a) - untilOf(b))) {
       this.#end(wait, {
         outcome: wait.row.type === 'sleep' ? 'completed' : 'timed-out',
@@ -107,7 +117,7 @@ export class OpenWaits {
       })
     }
     this.#cancelTimer?.()
-    const next = this.#nextEnd()
+    const next = this.nextEnd()
     if (next === null) return
     this.#cancelTimer = clock.after(Math.min(LONGEST_TIMER, next - now), () => this.#changed())
   }
@@ -122,7 +132,7 @@ export class OpenWaits {
     const more = awaited.length > MOST_NAMED ? ` and ${awaited.length - MOST_NAMED} more` : ''
     return {
       type: 'suspended',
-      until: this.#nextEnd(),
+      until: this.nextEnd(),
       note: `waits for ${names.join(', ')}${more}`,
     }
   }
@@ -156,13 +166,37 @@ export class OpenWaits {
     this.#changed()
   }
 
+  /**
+   * Of the signals it ends only the first that the handler awaits, and only when the handler has caught up. Otherwise a
+   * later signal would be settled before the handler enters its next race. False: signals are left for the next turn.
+   */
+  #endArrived(waits: readonly Wait[], now: number): boolean {
+    const arrivals = waits.flatMap((wait) => {
+      const arrival = this.#arrived.get(wait.row.name)
+      return arrival === undefined ? [] : { wait, ...arrival }
+    })
+    const signals = arrivals.filter(({ order }) => order !== null)
+    const [first, ...later] = signals
+      .filter(({ wait }) => !wait.step.promise.isIgnored || untilOf(wait) <= now)
+      .toSorted((a, b) => (a.order ?? 0) - (b.order ?? 0))
+    this.#hasChanged = signals.length > 0
+    if (first !== undefined && (this.#openingSignals.size > 0 || !this.#recorder.queue.isIdle))
+      return false
+    const ending = arrivals.filter((each) => each.order === null || each === first)
+    for (const { wait, outcome, value } of ending.toSorted((a, b) => a.at - b.at)) {
+      this.#end(wait, wait.accept?.({ outcome, value }) ?? { outcome, value })
+    }
+    return later.length === 0
+  }
+
   #end({ step, row }: Wait, outcome: Outcome | Promise<Outcome>): void {
     if (!this.#open.delete(row.name)) return
     this.dismiss()
     this.#recorder.track(row.name, this.#recorder.record(step, row, outcome))
   }
 
-  #nextEnd(): number | null {
+  /** The end of the next sleep or timeout. */
+  nextEnd(): number | null {
     const next = Math.min(...[...this.#open.values()].map(untilOf))
     return Number.isFinite(next) ? next : null
   }

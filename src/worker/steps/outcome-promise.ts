@@ -51,6 +51,16 @@ export class OutcomePromise<T> extends Promise<T> {
     )
   }
 
+  /** Whether it was used, but only in races that are decided. */
+  get hasLost(): boolean {
+    return this.#uses + this.#subscriptions.length > 0 && !this.isAwaited
+  }
+
+  /** Whether nothing would happen if it settled: it is not awaited, and has no callback of the handler. */
+  get isIgnored(): boolean {
+    return this.#subscriptions.every(({ callbacks }) => callbacks.length === 2) && !this.isAwaited
+  }
+
   // oxlint-disable-next-line unicorn/no-thenable -- it is a promise
   override then<A = T, B = never>(
     onValue?: Callback<T, A>,

@@ -79,7 +79,10 @@ export class Recorder implements WorkflowFacts {
 
   /** Gives the handler an error about the call itself. That is not recorded. */
   refuse(step: Step, error: unknown): void {
-    this.queue.reserve(0)(() => step.reject(error))
+    this.queue.reserve(0)(() => {
+      this.log.failed()
+      step.reject(error)
+    })
   }
 
   /** Resolves when no work is under way. */
@@ -112,7 +115,13 @@ export class Recorder implements WorkflowFacts {
   async record(step: Step, begun: StepRow, outcome: Outcome | Promise<Outcome>): Promise<void> {
     const end_order = this.log.nextEnd()
     const slot = this.queue.reserve(end_order)
-    const row = { ...begun, ...(await outcome), end_order, is_starting: false }
+    const row = {
+      ...begun,
+      ...(await outcome),
+      end_order,
+      is_starting: false,
+      is_last_attempt: null,
+    }
     if (this.isOver) return
     await this.save(row)
     await this.recorded(step, row, slot)
@@ -131,7 +140,10 @@ export class Recorder implements WorkflowFacts {
   }
 
   async #deliver(step: Step, row: StepRow, slot: Slot): Promise<void> {
-    const failed = (): void => this.failures.delivered(row.name, row.is_handled === true)
+    const failed = (): void => {
+      this.failures.delivered(row.name, row.is_handled === true)
+      this.log.failed(row.start_order)
+    }
     if (row.outcome === 'completed') {
       const value = await step.resultOf(row)
       slot(() => {

@@ -9,13 +9,20 @@ export class StepFailedError extends MillraceError {
   readonly step: string
   /** What the step threw, as it was recorded. */
   declare readonly cause: RecordedError
+  /** An attempt timed out or was lost with its worker. The step may have taken effect, or may still do so. */
+  readonly inDoubt: boolean
 
-  constructor(step: string, cause: RecordedError) {
+  constructor(
+    step: string,
+    cause: RecordedError,
+    options: { readonly inDoubt?: boolean | undefined } = {},
+  ) {
     super(
       `the step ${shown(step)} has failed for good: ${cause.message}\nA retry of the job calls the step again, so check first that nothing has compensated it. To compensate, catch StepFailedError and end with GiveUp.`,
       { cause: asError(cause) },
     )
     this.step = step
+    this.inDoubt = options.inDoubt === true
   }
 }
 

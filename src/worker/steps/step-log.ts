@@ -12,12 +12,16 @@ export interface AskedStep {
 const MOST_STEPS = 10_000
 // Each run reads the whole log.
 const MOST_BYTES = 8_000_000
+// So many steps may follow a failure beyond the limits, so that the handler can compensate.
+const RESERVE = { afterFailure: 100, steps: 1_000, bytes: 2_000_000 }
 export const MOVE_A_PART =
   'Move a part of the work to another job, with run.call() or run.enqueue().'
 
 /** What earlier runs of a job have recorded, and the names that this run has used. Steps are found by name. */
 export class StepLog {
   hasChildren = false
+  /** The most failures of a step that waited for its next attempt when the run began. */
+  maxFailures = 0
   readonly #rows = new Map<string, StepRow>()
   readonly #generations = new Map<string, number>()
   readonly #used = new Set<string>()
@@ -26,6 +30,7 @@ export class StepLog {
   #bytes = 0
   #starts = 0
   #ends = 0
+  #failedAt = Number.NEGATIVE_INFINITY
 
   load(all: readonly StepRow[]): void {
     for (const { name, renamed_from, generation } of all) {
@@ -41,6 +46,8 @@ export class StepLog {
       this.#starts = Math.max(this.#starts, row.start_order)
       this.#ends = Math.max(this.#ends, row.end_order ?? 0)
       this.hasChildren ||= row.children !== null
+      if (row.outcome === 'waiting')
+        this.maxFailures = Math.max(this.maxFailures, row.failures ?? 0)
       this.count(row)
     }
     this.#steps = rows.length
@@ -80,7 +87,9 @@ export class StepLog {
 
   /** The row of a step that begins now. Throws `InvalidOptionError` if the log is full. */
   begin({ name, type, renamedFrom }: AskedStep, now: number): StepRow {
-    if (this.#steps >= MOST_STEPS || this.#bytes >= MOST_BYTES) {
+    const hasReserve = this.#starts - this.#failedAt < RESERVE.afterFailure
+    const { steps, bytes } = hasReserve ? RESERVE : { steps: 0, bytes: 0 }
+    if (this.#steps >= MOST_STEPS + steps || this.#bytes >= MOST_BYTES + bytes) {
       const rule = `the job has ${this.#steps} steps with ${this.#bytes} bytes of results, and the limits are ${MOST_STEPS} and ${MOST_BYTES}. ${MOVE_A_PART}`
       throw new InvalidOptionError('name', name, rule)
     }
@@ -102,8 +111,15 @@ export class StepLog {
       renamed_from: renamedFrom ?? null,
       is_handled: null,
       generation: null,
+      failures: null,
+      is_last_attempt: null,
       value: null,
     }
+  }
+
+  /** To be called when the handler gets the failure of the step with this entry, or an error about a call. */
+  failed(entry: number = this.#starts): void {
+    this.#failedAt = Math.max(this.#failedAt, entry)
   }
 
   /** The place of the next outcome in the order in which every run gets them. */

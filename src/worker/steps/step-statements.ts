@@ -23,6 +23,9 @@ export interface StepRow {
   readonly is_handled: boolean | null
   /** Part of the idempotency key. Only a retry by hand writes it. */
   readonly generation: number | null
+  /** Of a step: its failed attempts. While it waits, `until` is the time of the next one, and `value` the last error. */
+  readonly failures: number | null
+  readonly is_last_attempt: boolean | null
   /** JSON. Null: undefined. */
   readonly value: string | null
 }
@@ -33,6 +36,8 @@ export interface ReadStepRow extends StepRow {
   readonly arrived_as: 'completed' | 'failed' | null
   readonly arrived_at: number | null
   readonly arrived_value: string | null
+  /** Of a signal: its place in the order of sending. */
+  readonly arrived_order: number | null
 }
 
 const epoch = (column: string): string => `(extract(epoch from ${column}) * 1000)::float8`
@@ -47,12 +52,13 @@ export const readSteps: Statement<{ ids: string; whole: string }, ReadStepRow> =
 select
   s.job_id, s.name, s.type, s.outcome, ${epoch('s.started_at')} as started_at, ${epoch('s.until')} as until,
   s.start_order, s.end_order, s.retried_after, s.children, s.is_starting, s.renamed_from, s.is_handled, s.generation,
-  s.value::text as value,
-  a.outcome as arrived_as, ${epoch('a.at')} as arrived_at, a.value::text as arrived_value
+  s.failures, s.is_last_attempt, s.value::text as value,
+  a.outcome as arrived_as, ${epoch('a.at')} as arrived_at, a.value::text as arrived_value,
+  a.id::float8 as arrived_order
 from millrace.steps s
 left join lateral (
   (
-    select 'completed' as outcome, g.sent_at as at, g.value
+    select 'completed' as outcome, g.sent_at as at, g.value, g.id
     from millrace.signals g
     where s.outcome = 'waiting' and s.type = 'signal' and g.job_id = s.job_id and g.name = s.name and not g.is_of_child
     order by g.id
@@ -61,12 +67,13 @@ left join lateral (
   union all
   select
     case when c.outcome = 'completed' then 'completed' else 'failed' end, c.finished_at,
-    case when c.outcome = 'completed' then c.value else json_build_object('id', c.child_id, 'state', c.outcome, 'error', c.value) end
+    case when c.outcome = 'completed' then c.value else json_build_object('id', c.child_id, 'state', c.outcome, 'error', c.value) end,
+    null
   from millrace.children c
   where s.outcome = 'waiting' and s.type = 'call' and not s.is_starting
     and ${IS_OF_CALL} and c.outcome is not null
   union all
-  (select 'completed', n.at, n.counts
+  (select 'completed', n.at, n.counts, null
   from (
     select max(c.finished_at) as at, json_build_object(
       'completed', count(*) filter (where c.outcome = 'completed'),
@@ -105,11 +112,11 @@ export interface SavedRow {
 
 const INSERT = `insert into millrace.steps as s (
     job_id, name, type, outcome, started_at, finished_at, until, start_order, end_order, run, children, is_starting,
-    renamed_from, value, is_handled
+    renamed_from, value, failures, is_last_attempt, is_handled
   )`
 
 const unlessBegun = (column: string): string =>
-  `${column} = case when s.start_order = 0 then excluded.${column} else s.${column} end`
+  `${column} = case when s.start_order = 0 or s.type = 'step' then excluded.${column} else s.${column} end`
 
 // An outcome is never overwritten, except by the same write again after a lost response. A row with start_order 0
 // only holds the key of a forgotten step, which begins anew.
@@ -117,6 +124,7 @@ const UNLESS_ENDED = `on conflict (job_id, name) do update
   set
     outcome = excluded.outcome, finished_at = excluded.finished_at, end_order = excluded.end_order, run = excluded.run,
     children = greatest(s.children, excluded.children), is_starting = (s.is_starting or s.start_order = 0) and excluded.is_starting,
+    failures = excluded.failures, is_last_attempt = excluded.is_last_attempt,
     value = excluded.value, is_handled = coalesce(s.is_handled, excluded.is_handled),
     ${['type', 'started_at', 'until', 'start_order'].map(unlessBegun).join(',\n    ')}
   where s.outcome = 'waiting' or (s.run = excluded.run and s.end_order = excluded.end_order)
@@ -129,7 +137,7 @@ x as materialized (
   select *
   from json_to_recordset($steps::text::json) as x(
     id text, run int, name text, type text, outcome text, started_at timestamptz, until timestamptz, start_order int,
-    end_order int, children int, is_starting boolean, renamed_from text, value text
+    end_order int, children int, is_starting boolean, renamed_from text, value text, failures int, is_last_attempt boolean
   )
 ),
 held as materialized (
@@ -145,7 +153,8 @@ saved as (
   ${INSERT}
   select
     id, name, type, outcome, started_at, case when outcome <> 'waiting' then (select $now::text::timestamptz) end, until,
-    start_order, end_order, run, children, is_starting, renamed_from, value::json, case when outcome <> 'waiting' then false end
+    start_order, end_order, run, children, is_starting, renamed_from, value::json, failures, is_last_attempt,
+    case when outcome <> 'waiting' then false end
   from x
   where ((id, run) in (select job_id, run from held)) is true
   ${UNLESS_ENDED}
@@ -175,7 +184,7 @@ ${INSERT}
     job_id, $name::text, $type::text, $outcome::text, $started_at::text::timestamptz,
     case when $outcome::text <> 'waiting' then $now::text::timestamptz end, $until::text::timestamptz,
     $start_order::int, $end_order::int, run, $children::int, $is_starting::boolean, $renamed_from::text, $value::text::json,
-    case when $outcome::text <> 'waiting' then false end
+    $failures::int, $is_last_attempt::boolean, case when $outcome::text <> 'waiting' then false end
   from millrace.leases
   where job_id = $id::text and run = $run::int and worker = $worker::text
   for key share

@@ -1,37 +1,54 @@
 import { checkName, checkOptions } from '../../core/names.ts'
 import { inSection } from '../../core/run-scope.ts'
-import { InvalidOptionError, LeaseLostError, shown, ShutdownError } from '../../errors.ts'
-import { isFinal } from '../run/final-errors.ts'
-import { isOne } from '../run/run-values.ts'
-import { controlErrorOf, GiveUp } from '../settle/control-errors.ts'
-import { isShutdown } from '../settle/interruptions.ts'
-import { encodedError } from '../settle/outcome.ts'
+import { InvalidOptionError, shown } from '../../errors.ts'
+import { definitionOf } from '../../jobs/define/definition.ts'
+import { ATTEMPT_OPTIONS, readAttemptOptions } from '../../jobs/define/step-options.ts'
+import type { AttemptSettings } from '../../jobs/define/step-options.ts'
+import { startAttempts, withinTimeout } from './attempts.ts'
+import type { Attempt, Attempts, StepErrorValue } from './attempts.ts'
 import type { Slot } from './outcome-queue.ts'
 import type { Outcome, Step, StepRequest } from './recorder.ts'
 import { StepFailedError } from './step-errors.ts'
-import type { StepRow } from './step-statements.ts'
 import { decodeValue, encodeResult } from './step-values.ts'
+import type { StepAttempt } from './workflow-run.ts'
 import type { Request, Workflow } from './workflow.ts'
-import { isTableError } from '../settle/table-errors.ts'
+
+type Thrown = Awaited<ReturnType<Attempts['perform']>>
 
 /** `run.step(name, fn, options)`. */
 export function stepRequest(workflow: Workflow, [name, fn, options]: readonly unknown[]): Request {
   const { host, recorder } = workflow
-  const request = requestOf('run.step()', name, options)
+  const { request, settings } = requestOf(workflow, 'run.step()', [name, options])
   const call = guarded(workflow, request.name, fn)
+  // Without these options the function may be one with a default for its second parameter.
+  const hasOptions = settings.isInPlace === true || settings.timeoutMs !== undefined
+
+  async function perform(step: Step, attempt: Attempt): Promise<Thrown> {
+    const key = recorder.log.keyOf(host.id, step)
+    let result: unknown
+    try {
+      result = await call(attempt, hasOptions ? [key, contextOf(workflow, attempt)] : [key])
+    } catch (error) {
+      return { error }
+    }
+    // If the result cannot be stored, the job is dead. The handler must not compensate a step that succeeded.
+    await recorder.record(step, attempt.row, completed(workflow, step, result))
+    return undefined
+  }
+
   return {
     ...request,
-    async work(step, row) {
-      recorder.mustGoOn()
-      let result: unknown
-      try {
-        result = await call(recorder.log.keyOf(host.id, step))
-      } catch (error) {
-        return recorder.record(step, row, failedForGood(workflow, error))
-      }
-      // If the result cannot be stored, the job is dead. The handler must not compensate a step that succeeded.
-      return recorder.record(step, row, completed(workflow, step, result))
-    },
+    work: (step, row) =>
+      startAttempts(
+        {
+          workflow,
+          step,
+          settings,
+          isTransaction: false,
+          perform: (attempt) => perform(step, attempt),
+        },
+        row,
+      ),
   }
 }
 
@@ -43,27 +60,43 @@ export function transactionRequest(
   // A postgres.js `sql` is a function too. So the second argument decides.
   const db = rest.slice(0, typeof rest[1] === 'function' ? 1 : 0)
   const [fn, options] = rest.slice(db.length)
-  const request = requestOf('run.transaction()', name, options)
-  const given = [...db, guarded(workflow, request.name, fn)]
+  const { request, settings } = requestOf(workflow, 'run.transaction()', [name, options])
+  const call = guarded(workflow, request.name, fn)
+
+  function perform(step: Step, attempt: Attempt): Promise<Thrown> {
+    const transaction = transact(workflow, { step, attempt }, [
+      ...db,
+      (tx: unknown) => call(attempt, [tx]),
+    ])
+    workflow.transactions.add(transaction)
+    return transaction.finally(() => workflow.transactions.delete(transaction))
+  }
+
   return {
     ...request,
-    async work(step, row) {
-      workflow.recorder.mustGoOn()
-      const transaction = transact(workflow, { step, row }, given)
-      workflow.transactions.add(transaction)
-      await transaction.finally(() => workflow.transactions.delete(transaction))
-    },
+    work: (step, row) =>
+      startAttempts(
+        {
+          workflow,
+          step,
+          settings,
+          isTransaction: true,
+          perform: (attempt) => perform(step, attempt),
+        },
+        row,
+      ),
   }
 }
 
 /** The writes of the step and its record are one commit. */
 async function transact(
   workflow: Workflow,
-  { step, row: begun }: { readonly step: Step; readonly row: StepRow },
+  { step, attempt }: { readonly step: Step; readonly attempt: Attempt },
   given: readonly unknown[],
-): Promise<void> {
-  const { host, recorder } = workflow
+): Promise<Thrown> {
+  const { host, recorder, rollback } = workflow
   const { id, run, leaseMs, services } = host
+  const { row: begun, timeout } = attempt
   let row = begun
   let slot: Slot = skip
   let isInDoubt = false
@@ -73,7 +106,8 @@ async function transact(
         id,
         run,
         leaseMs,
-        rollbackSignal: workflow.rollback.signal,
+        rollbackSignal:
+          timeout === undefined ? rollback.signal : AbortSignal.any([rollback.signal, timeout]),
         record(runner, value) {
           const end_order = recorder.log.nextEnd()
           row = { ...begun, ...completed(workflow, step, value), end_order }
@@ -94,51 +128,72 @@ async function transact(
   } catch (error) {
     // The next run finds in the log whether it was committed.
     if (isInDoubt) throw error
-    const outcome = failedForGood(workflow, error)
     slot(skip)
-    return recorder.record(step, begun, outcome)
+    return { error }
   }
-  return recorder.recorded(step, row, slot)
+  await recorder.recorded(step, row, slot)
+  return undefined
 }
 
 function skip(): void {}
 
-function requestOf(method: string, name: unknown, options: unknown = {}): StepRequest {
+function requestOf(
+  { host }: Workflow,
+  method: string,
+  [name, options = {}]: readonly unknown[],
+): { readonly request: StepRequest; readonly settings: AttemptSettings } {
   const checked = checkName('step name', name)
-  const { renamedFrom } = checkOptions(method, options, ['renamedFrom'])
+  const { renamedFrom, ...given } = checkOptions(method, options, OPTIONS)
   return {
-    name: checked,
-    type: 'step',
-    renamedFrom: renamedFrom === undefined ? undefined : checkName('step name', renamedFrom),
-    resultOf: ({ value }) => decodeValue(value),
-    errorOf: ({ value }) => new StepFailedError(checked, decodeValue(value)),
+    settings: { ...definitionOf(host.handled.kind).steps, ...readAttemptOptions(given) },
+    request: {
+      name: checked,
+      type: 'step',
+      renamedFrom: renamedFrom === undefined ? undefined : checkName('step name', renamedFrom),
+      resultOf: ({ value }) => decodeValue(value),
+      errorOf({ value }) {
+        const { inDoubt, ...cause } = decodeValue<StepErrorValue>(value)
+        return new StepFailedError(checked, cause, { inDoubt })
+      },
+    },
   }
 }
 
+const OPTIONS = ['renamedFrom', ...ATTEMPT_OPTIONS]
+
 /** The function of a step. A workflow method inside of it would be left out in later runs, so it is refused. */
 function guarded(
-  { scope }: Workflow,
+  { scope, host }: Workflow,
   name: string,
   fn: unknown,
-): (argument: unknown) => Promise<unknown> {
+): (attempt: Attempt, args: readonly unknown[]) => Promise<unknown> {
   const section = `the step ${shown(name)}`
   if (typeof fn !== 'function') {
     throw new InvalidOptionError('fn', fn, `pass a function that does the work of ${section}.`)
   }
-  return (argument) => inSection(section, (): unknown => fn(argument), scope)
+  return (attempt, args) => {
+    const call = (): Promise<unknown> =>
+      withinTimeout(
+        attempt,
+        inSection(section, (): unknown => fn(...args), scope),
+      )
+    return host.services.traceStep?.({ name, attempt: attempt.number }, call) ?? call()
+  }
+}
+
+function contextOf({ host }: Workflow, { number, timeout }: Attempt): StepAttempt {
+  let signal: AbortSignal | undefined
+  return {
+    attempt: number,
+    // A getter, because a shutdown treats errors differently once the signal of the run was read.
+    get signal() {
+      signal ??=
+        timeout === undefined ? host.stop.signal : AbortSignal.any([host.stop.signal, timeout])
+      return signal
+    },
+  }
 }
 
 function completed({ host }: Workflow, { name }: Step, result: unknown): Outcome {
   return { outcome: 'completed', value: encodeResult(name, result, host.services.maxPayload) }
-}
-
-/** The outcome of a step that gets no further attempt. Otherwise throws the error, so that the run fails. */
-function failedForGood({ host }: Workflow, error: unknown): Outcome {
-  const { reason } = host.stop
-  const isStopped =
-    reason instanceof ShutdownError ? isShutdown(error, host.stop) : reason !== undefined
-  if (isStopped || isOne(error, LeaseLostError) || isTableError(error)) throw error
-  const isLast = host.failures + 1 >= host.policy.failures
-  if (!isLast && !isFinal(error) && !(controlErrorOf(error) instanceof GiveUp)) throw error
-  return { outcome: 'failed', value: encodedError(error) }
 }

@@ -1,4 +1,5 @@
 import type { Clock } from '../../core/clock.ts'
+import type { JobTracing } from '../../core/tracing.ts'
 import type { JobKind } from '../../jobs/define/kind.ts'
 import type { Policy } from '../../jobs/define/policy.ts'
 import type { NewJob } from '../../jobs/enqueue/new-job.ts'
@@ -14,6 +15,9 @@ export interface WorkflowServices {
   readonly lateHandlers: LateHandlers
   readonly onMistake: (kind: string, mistake: unknown) => void
   readonly maxPayload: number
+  /** In the testing kit the clock stands still during a run, so a step is retried in place at once. */
+  readonly skipsBackoff?: boolean | undefined
+  readonly traceStep?: JobTracing['step']
   /** The runs that have open waits, by job. The worker calls them with the name and id of each new signal. */
   readonly signalListeners: Map<string, (name: string, id: string) => void>
   readonly prepareJob: (kind: JobKind, input: unknown, options: object) => NewJob | Promise<NewJob>
@@ -27,6 +31,8 @@ export interface WorkflowHost extends StepOwner {
   readonly policy: Policy
   /** Failures of the job since it last recorded an outcome. */
   readonly failures: number
+  /** The same when the run began. */
+  readonly failuresAtStart: number
   readonly leaseMs: number
   readonly beganAt: number
   /** The stored options of the job. */
@@ -51,6 +57,8 @@ export interface Suspension {
   readonly type: 'suspended'
   /** The end of the next sleep or timeout. Null: there is none. */
   readonly until: number | null
+  /** Only if a step waits for its next attempt: the failures of the job. */
+  readonly failures?: number
   readonly note: string
 }
 
@@ -59,4 +67,12 @@ export interface StepFailure {
   readonly type: 'failed'
   readonly error: unknown
   readonly note: string
+  readonly retry?: StepRetry
+}
+
+/** A step has its own limit and backoff. They count instead of those of the job. */
+export interface StepRetry {
+  /** The new count of the job. */
+  readonly failures: number
+  readonly at: number
 }

@@ -4,6 +4,7 @@ import type { OneOf } from '../../core/one-of.ts'
 import type { InputOf, JobKind, ResultOf } from '../../jobs/define/kind.ts'
 import type { InputArgs } from '../../jobs/define/options.ts'
 import type { StampedOptions } from '../../jobs/define/stamped-options.ts'
+import type { AttemptOptions } from '../../jobs/define/step-options.ts'
 import type { SignalName, SignalOf } from '../../jobs/workflow/signal-sender.ts'
 
 /**
@@ -16,13 +17,27 @@ export interface WorkflowRun<K extends JobKind = JobKind> {
   /**
    * Calls `fn` and records its result. `fn` gets an idempotency key that is the same at every attempt.
    *
-   * If `fn` throws, the run fails, and the next run calls it again. At the job's limit of failures, or
-   * after `GiveUp`, the failure is recorded: the step throws `StepFailedError`, now and in every later run.
+   * If `fn` throws, it is called again after a backoff: in this run if the step has a `retry`, otherwise in
+   * a new one. At its limit of failures, or after `GiveUp`, the step throws `StepFailedError`, now and in
+   * every later run. `fn` gets its second argument only if the step or the kind has `retry` or `timeout` for steps.
    *
    * @example
    * const { receipt } = await run.step('charge', (key) => bank.charge({ key, cents }))
    */
+  step<T>(
+    name: string,
+    fn: StepFunction<[key: string, attempt: StepAttempt], T>,
+    options?: RunStepOptions,
+  ): Promise<T>
   step<T>(name: string, fn: StepFunction<[key: string], T>, options?: RunStepOptions): Promise<T>
+  /**
+   * Calls `fn` when this run ends, however it ends. Unlike `finally`, that includes a wait. The last one is called first.
+   *
+   * @example
+   * const browser = await launch()
+   * run.defer(() => browser.close())
+   */
+  defer(fn: () => unknown): void
   /**
    * Continues after a duration, or at a time. Meanwhile the job uses no slot and no connection.
    *
@@ -67,7 +82,15 @@ export interface WorkflowRun<K extends JobKind = JobKind> {
 export type StepFunction<Args extends unknown[], T> = ((...args: Args) => T | Promise<T>) &
   MustBeJson<T, 'what a step returns'>
 
-export interface RunStepOptions {
+/** The second argument of the function of a step. */
+export interface StepAttempt {
+  /** Aborts at the `timeout` of the step, and with `run.signal`. */
+  readonly signal: AbortSignal
+  /** Counts from 1. */
+  readonly attempt: number
+}
+
+export interface RunStepOptions extends AttemptOptions {
   /** The name that the step had in an earlier release. It keeps its record and its idempotency key. */
   renamedFrom?: string | undefined
 }

@@ -7,15 +7,17 @@ import {
   sectionOf,
 } from '../../core/run-scope.ts'
 import type { RunScope } from '../../core/run-scope.ts'
-import { InvalidOptionError, shown } from '../../errors.ts'
+import { InvalidOptionError, RunTimeoutError, shown } from '../../errors.ts'
 import { asFinal } from '../run/final-errors.ts'
 import { LazyAbortController } from '../run/lazy-abort-controller.ts'
+import { isOne } from '../run/run-values.ts'
+import { Backoffs } from './backoffs.ts'
 import { OpenWaits } from './open-waits.ts'
 import { OutcomePromise } from './outcome-promise.ts'
 import { Recorder } from './recorder.ts'
 import type { Step, StepRequest } from './recorder.ts'
 import type { StepRow } from './step-statements.ts'
-import type { Abandonment, WorkflowHost } from './workflow-host.ts'
+import type { Abandonment, StepRetry, WorkflowHost } from './workflow-host.ts'
 
 /** A request, and what to do if the log has no outcome for it. */
 export interface Request extends StepRequest {
@@ -35,6 +37,9 @@ export class Workflow {
   readonly host: WorkflowHost
   readonly recorder: Recorder
   readonly waits: OpenWaits
+  readonly backoffs: Backoffs
+  /** Running steps that are marked as being at their last attempt. */
+  readonly lastAttempts: Set<Step> = new Set()
   readonly scope: RunScope
   /** Aborts when the run is decided: open transactions are rolled back. */
   readonly rollback: LazyAbortController = new LazyAbortController()
@@ -45,6 +50,7 @@ export class Workflow {
   readonly #patienceMs: number
   #suspendedAt: number | undefined
   #handler: 'running' | 'ended' | 'abandoned' = 'running'
+  #abandonment: Abandonment | undefined
   #loading: Promise<void> | undefined
   #cancelSuspension: (() => void) | undefined
 
@@ -60,6 +66,7 @@ export class Workflow {
       onFailure: (failure) => this.#abandon(failure),
     })
     this.waits = new OpenWaits(this.recorder)
+    this.backoffs = new Backoffs(this.recorder)
   }
 
   /** Whether the calling code is an abandoned handler. Its steps that still run get answers, since the run waits for them. */
@@ -79,7 +86,7 @@ export class Workflow {
       this.#unawaited.delete(step.name)
       this.#mustBeOutside(step.name)
       if (this.ignoresCaller()) this.wentOn()
-      else if (step.type !== 'step') this.recorder.queue.nextTurn()
+      else if (step.type !== 'step' || this.backoffs.size > 0) this.recorder.queue.nextTurn()
     }
     const marking = this.recorder.failures.mark()
     if (marking !== undefined) this.recorder.track(step.name, marking)
@@ -95,6 +102,16 @@ export class Workflow {
     const lateMs = Math.max(0, machineTime() - this.#suspendedAt)
     this.#suspendedAt = undefined
     services.lateHandlers.wentOn({ id, kind: handled.kind.name }, this.#patienceMs + lateMs)
+  }
+
+  /** If the run fails with this error because of a step, the job goes on whatever its count of failures. */
+  retryAfter(error: unknown): StepRetry | undefined {
+    const { policy, services } = this.host
+    // With this count the next run records those steps as failed.
+    if (this.lastAttempts.size > 0 && isOne(error, RunTimeoutError))
+      return { failures: policy.failures, at: services.clock.now() }
+    const why = this.#abandonment
+    return why?.type === 'failed' && why.error === error ? why.retry : undefined
   }
 
   /** The handler has returned or thrown. False: it was abandoned before, so that does not count. */
@@ -152,7 +169,7 @@ export class Workflow {
     let row: StepRow
     try {
       row = known ?? this.recorder.log.begin(step, this.host.services.clock.now())
-      if (step.type !== 'step') this.waits.admit(step.name)
+      if (step.type !== 'step') this.waits.admit(step)
     } catch (limit) {
       this.recorder.refuse(step, asFinal(limit))
       return
@@ -172,21 +189,30 @@ export class Workflow {
   }
 
   #caughtUp(): void {
-    this.waits.review()
-    this.#suspendAfter(this.#patienceMs)
+    const { waits, backoffs, recorder } = this
+    waits.review()
+    const isOverdue =
+      backoffs.size > 0 && recorder.queue.isIdle && !waits.isReading && backoffs.review()
+    const failure = isOverdue ? backoffs.abandonment(waits.nextEnd()) : undefined
+    if (failure === undefined) this.#suspendAfter(this.#patienceMs)
+    else this.#abandon(failure)
   }
 
   #suspendAfter(ms: number): void {
     this.#cancelSuspension?.()
-    if (this.waits.size === 0 || !this.recorder.isIdle) return
+    if (this.waits.size + this.backoffs.size === 0 || !this.recorder.isIdle) return
     this.#cancelSuspension = afterRealTime(ms, () => this.#suspend())
   }
 
   #suspend(): void {
-    const suspension = this.recorder.isIdle ? this.waits.suspension() : undefined
+    const { waits, backoffs } = this
+    if (!this.recorder.isIdle || backoffs.holdsRun) return
+    const forWaits = waits.suspension()
+    if (forWaits === undefined && !backoffs.isAwaited) return
+    const suspension = backoffs.abandonment(waits.nextEnd()) ?? forWaits
     if (suspension === undefined) return
     // The lock may be this handler's, and only the handler could release it. So the run waits in its slot.
-    if (!this.#isScoped && hasUnscopedLock(this.host.beganAt))
+    if (suspension.type === 'suspended' && !this.#isScoped && hasUnscopedLock(this.host.beganAt))
       this.#suspendAfter(LOCKS_CHECKED_EVERY)
     else this.#abandon(suspension)
   }
@@ -194,6 +220,7 @@ export class Workflow {
   #abandon(why: Abandonment): void {
     if (this.#handler !== 'running') return
     this.#leave('abandoned')
+    this.#abandonment = why
     if (why.type === 'suspended') this.#suspendedAt = machineTime()
     // Steps that are running keep the locks of the handler, and are recorded.
     void this.recorder.quiet().then(() => {
@@ -208,6 +235,7 @@ export class Workflow {
     this.#cancelSuspension?.()
     this.recorder.queue.close()
     this.waits.close()
+    this.backoffs.close()
   }
 }
 

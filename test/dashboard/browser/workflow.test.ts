@@ -45,6 +45,7 @@ describe.skipIf(hasNoBrowser)('a workflow', () => {
     await page.keyboard.press('Enter')
     expect(await endOf(at, id)).toEqual([7])
     await page.getByText('still open when the job ended').waitFor()
+    await page.getByLabel('Signals').getByText('was read').waitFor()
   })
 
   test('is retried after a dialog that names the steps, also from a step', async () => {

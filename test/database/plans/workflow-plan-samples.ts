@@ -42,6 +42,8 @@ const STEP = {
   is_starting: false,
   renamed_from: null,
   value: null,
+  failures: null,
+  is_last_attempt: null,
 } as const
 const LIVE = ['ready_pkey', 'leases_pkey']
 
@@ -50,6 +52,8 @@ const REMOVED = [...OPEN, 'steps_pkey', 'signals_pkey', 'children_position', 'fi
 
 /** What other statements read because of workflows. */
 export const READ_FOR_WORKFLOWS: Readonly<Record<string, readonly string[]>> = {
+  reschedule_jobs: ['steps_pkey'],
+  send_signals: ['steps_pkey'],
   lapsed_leases: ['steps_pkey'],
   release_reruns: ['steps_pkey', 'ready_key'],
   release_reruns_of: ['steps_pkey', 'ready_key'],

@@ -6,7 +6,7 @@ import {
 } from '../../../src/jobs/change/bulk-statements.ts'
 import { listDead } from '../../../src/jobs/inspect/dead-statements.ts'
 import * as inspecting from '../../../src/jobs/inspect/inspect-statements.ts'
-import { listSteps } from '../../../src/jobs/inspect/steps-statements.ts'
+import { listSignals, listSteps } from '../../../src/jobs/inspect/steps-statements.ts'
 import { JOB } from '../plans/column-shapes.ts'
 import { columnsOf } from './columns-of.ts'
 import type { Described } from './columns-of.ts'
@@ -28,6 +28,7 @@ export const listColumns: readonly Described[] = [
   columnsOf(inspecting.listFiredNewest, LISTED),
   columnsOf(inspecting.listChildrenOldest, LISTED),
   columnsOf(inspecting.listChildrenNewest, LISTED),
+  columnsOf(listSignals, { id: 'text', name: 'text', sent_at: 'float8', is_read: 'bool' }),
   columnsOf(listSteps, {
     entry: 'int4',
     name: 'text',
@@ -41,6 +42,7 @@ export const listColumns: readonly Described[] = [
     child: 'text',
     children: 'int4',
     unfinished: 'int4',
+    failures: 'int4',
     has_more: 'bool',
   }),
   columnsOf(listDead, {

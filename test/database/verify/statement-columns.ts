@@ -105,6 +105,7 @@ const LAPSED = {
   claim: 'int4',
   kind: 'text',
   failures: 'int4',
+  has_last_attempt: 'bool',
   started_at: 'float8',
   options: 'text',
 } as const

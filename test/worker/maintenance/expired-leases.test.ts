@@ -51,6 +51,7 @@ const row: LapsedRow = {
   started_at: 0,
   lease_ends_at: 60_000,
   claim: 1,
+  has_last_attempt: false,
   options: null,
 }
 const own: LostRow = {

@@ -54,7 +54,7 @@ test.each<[string, string, Handler]>([
 
   const { rows } = await t.sql.query('select outcome, error::text from journal')
   expect(rows).toEqual([{ outcome: 'retried', error: expect.stringContaining('23502') }])
-  expect((await t.sql.query('select from steps')).rowCount).toBe(0)
+  expect((await t.sql.query(`select from steps where outcome <> 'waiting'`)).rowCount).toBe(0)
 })
 
 test.each<[string, Handler]>([

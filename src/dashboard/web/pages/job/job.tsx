@@ -17,6 +17,7 @@ import { explainJob } from './explain-job.ts'
 import { Facts, KindFacts, Progress } from './facts.tsx'
 import { History } from './history.tsx'
 import { NoRecord } from './no-record.tsx'
+import { Signals } from './signals.tsx'
 import { Steps } from './steps.tsx'
 
 /** What happened to this job, and what can I do? */
@@ -53,7 +54,7 @@ export function JobPage({ id }: { id: string }): VNode {
   )
 }
 
-function Known({ job, explain, journal, steps, parent, kind }: JobPageAnswer): VNode {
+function Known({ job, explain, journal, steps, signals, parent, kind }: JobPageAnswer): VNode {
   const { now } = useSeen()
   // The error of an earlier run says nothing about a job that runs or has completed.
   const isInTrouble = job.state === 'dead' || job.waiting === 'retrying'
@@ -77,6 +78,7 @@ function Known({ job, explain, journal, steps, parent, kind }: JobPageAnswer): V
       <div class="cols">
         <div>
           {isWorkflow ? <Steps job={job} steps={steps} /> : null}
+          <Signals signals={signals} />
           {isWorkflow ? <Children parent={job.id} /> : null}
           <History job={job} journal={journal} isWorkflow={isWorkflow} />
           <Documents job={job} />

@@ -12,6 +12,13 @@ export interface StepText {
 
 /** `isOver`: the job has ended, so it waits for nothing. */
 export function stepText(step: StepAnswer, now: number, isOver: boolean): StepText {
+  const base = outcomeText(step, now, isOver)
+  const { failures = 0, outcome } = step
+  if (failures === 0 || (outcome === 'failed' && failures === 1)) return base
+  return { ...base, text: `${base.text}; ${someText(failures, 'failed attempt')}` }
+}
+
+function outcomeText(step: StepAnswer, now: number, isOver: boolean): StepText {
   const { type, startedAt, finishedAt } = step
   const took = durationText(Date.parse(finishedAt ?? startedAt) - Date.parse(startedAt))
   switch (step.outcome) {
@@ -51,8 +58,10 @@ function waitingText({ type, until, children }: StepAnswer, now: number): string
     return `waits for ${countText(children.unfinished)} of ${someText(children.started, 'child job')}`
   }
   if (type === 'call') return 'waits for the child job'
-  if (until === null) return 'waits for the signal, without a timeout'
+  if (until === null)
+    return type === 'step' ? 'has started an attempt' : 'waits for the signal, without a timeout'
   const left = Date.parse(until) - now
   const end = `until ${until}, ${left > 0 ? `${distanceText(left)} from now` : 'which has passed'}`
+  if (type === 'step') return `waits for its next attempt ${end}`
   return type === 'sleep' ? `sleeps ${end}` : `waits for the signal ${end}`
 }

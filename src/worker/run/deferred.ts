@@ -1,0 +1,28 @@
+import { afterRealTime } from '../../core/clock.ts'
+import type { RunParts } from './run-parts.ts'
+
+// In milliseconds. The outcome of the run is written only afterwards, and a shutdown has little time left.
+const TIMEOUT = { normal: 10_000, stopping: 1_000 }
+
+/** Calls the functions of `run.defer`, the last one first. Their errors are logged. Never rejects. */
+export function callDeferred(run: RunParts, deferred: (() => unknown)[]): Promise<void> {
+  const warn = (problem: unknown): void =>
+    run.services.onDeferFailure(run.handled.kind.name, problem)
+  const timeoutMs = run.stop.reason === undefined ? TIMEOUT.normal : TIMEOUT.stopping
+  async function callAll(): Promise<void> {
+    for (let next = deferred.pop(); next !== undefined; next = deferred.pop()) {
+      try {
+        await next()
+      } catch (error) {
+        warn(error)
+      }
+    }
+  }
+  return new Promise((resolve) => {
+    const cancel = afterRealTime(timeoutMs, () => {
+      warn(`it has not returned after ${timeoutMs} ms, so the run ends without it`)
+      resolve()
+    })
+    void callAll().then(cancel).then(resolve)
+  })
+}

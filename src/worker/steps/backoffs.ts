@@ -1,0 +1,124 @@
+import { shown } from '../../errors.ts'
+import type { Recorder, Step } from './recorder.ts'
+import type { Abandonment } from './workflow-host.ts'
+
+/** A step that waits for its next attempt. */
+export interface Backoff {
+  readonly step: Step
+  readonly until: number
+  readonly failures: number
+  /** The attempt may be made in the run in which the step failed. */
+  readonly isInPlace: boolean
+  /** Only if it failed in this run. */
+  readonly thrown: { readonly error: unknown } | undefined
+  readonly attempt: () => Promise<void>
+}
+
+// All in milliseconds.
+const MAX_IN_PLACE = 60_000
+// So long a step that needs a new run waits for other steps that keep starting.
+const MAX_OVERDUE = 5_000
+// The worker that set the time may have a slightly different clock.
+const CLOCK_ERROR = 100
+// A timer of Node holds little more than 24 days.
+const MAX_TIMER = 86_400_000
+
+/**
+ * The steps of a run that wait for their next attempt. Other branches go on meanwhile. A step that has lost a
+ * race is not attempted again, unless the handler awaits it later.
+ */
+export class Backoffs {
+  readonly #recorder: Recorder
+  readonly #all = new Set<Backoff>()
+  #cancelTimer: (() => void) | undefined
+  #isClosed = false
+
+  constructor(recorder: Recorder) {
+    this.#recorder = recorder
+  }
+
+  get size(): number {
+    return this.#all.size
+  }
+
+  /** Whether the run keeps its slot for an attempt. */
+  get holdsRun(): boolean {
+    const now = this.#recorder.host.services.clock.now()
+    return this.#active().some(({ isInPlace, until }) => isInPlace && until - now <= MAX_IN_PLACE)
+  }
+
+  get isAwaited(): boolean {
+    return [...this.#all].some(({ step }) => step.promise.isAwaited)
+  }
+
+  add(backoff: Backoff): void {
+    if (this.#isClosed) return
+    const { host, queue } = this.#recorder
+    this.#all.add(backoff)
+    host.stop.onStop = () => queue.nextTurn()
+    queue.nextTurn()
+  }
+
+  /**
+   * Starts the attempts that are due. To be called when the handler has got all outcomes, so that a signal
+   * can decide a race first. Returns whether a step needs a new run now.
+   */
+  review(): boolean {
+    const { host, queue } = this.#recorder
+    const now = host.services.clock.now()
+    const isStopping = (host.stop.reason ?? host.stop.deferredReason) !== undefined
+    let next = Number.POSITIVE_INFINITY
+    for (const backoff of this.#active()) {
+      const { until, isInPlace, thrown } = backoff
+      const needsRun = !isInPlace && thrown !== undefined
+      const isSkipped = isInPlace && host.services.skipsBackoff && until - now <= MAX_IN_PLACE
+      const dueAt = needsRun
+        ? until + MAX_OVERDUE
+        : until - (thrown === undefined ? CLOCK_ERROR : 0)
+      // In a run that stops, the attempt throws the reason.
+      if (!needsRun && (dueAt <= now || isSkipped || isStopping)) {
+        this.#all.delete(backoff)
+        this.#recorder.track(backoff.step.name, backoff.attempt())
+      } else next = Math.min(next, dueAt)
+    }
+    this.#cancelTimer?.()
+    if (next > now && Number.isFinite(next))
+      this.#cancelTimer = host.services.clock.after(Math.min(MAX_TIMER, next - now), () =>
+        queue.nextTurn(),
+      )
+    return next <= now
+  }
+
+  /** How the run ends for its backoffs. Undefined: there are none. `waitsUntil`: the end of the next wait. */
+  abandonment(waitsUntil: number | null): Abandonment | undefined {
+    const active = this.#active()
+    const [first] = active
+    if (first === undefined) return undefined
+    const { policy, failures: before } = this.#recorder.host
+    const until = Math.min(waitsUntil ?? Infinity, ...active.map((each) => each.until))
+    // The job's count shows the step that has failed most. Only the step's own limit ends its attempts.
+    const failures = Math.min(
+      policy.failures - 1,
+      Math.max(before, ...active.map((each) => each.failures)),
+    )
+    const failed = active.find(({ thrown }) => thrown !== undefined)
+    if (failed === undefined)
+      return {
+        type: 'suspended',
+        until,
+        failures,
+        note: `waits to retry the step ${shown(first.step.name)}`,
+      }
+    const note = `at the step ${shown(failed.step.name)}`
+    return { type: 'failed', error: failed.thrown?.error, note, retry: { failures, at: until } }
+  }
+
+  close(): void {
+    this.#isClosed = true
+    this.#cancelTimer?.()
+  }
+
+  #active(): readonly Backoff[] {
+    return [...this.#all].filter(({ step }) => !step.promise.hasLost)
+  }
+}
