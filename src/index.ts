@@ -204,6 +204,8 @@ export type { CancelOptions } from './jobs/change/cancel.ts'
 export type { CleanupFilter } from './jobs/change/cleanup.ts'
 export type { CopyOptions } from './jobs/change/copy.ts'
 export type { AttemptOptions } from './jobs/define/step-options.ts'
+export type { BlockedJob } from './jobs/change/planned-retries.ts'
+export type { HookInput } from './jobs/define/hooks.ts'
 export type { KindStep, RetryOptions, RetryResult } from './jobs/change/redrive.ts'
 export type { Reschedule, RescheduleOptions } from './jobs/change/reschedule.ts'
 export type { WaitOptions } from './jobs/inspect/wait.ts'
@@ -260,6 +262,7 @@ export type {
   SignalIn,
   SignalName,
   SignalOf,
+  SignalOptions,
   SignalResult,
   SignalSender,
 } from './jobs/workflow/signal-sender.ts'
@@ -268,6 +271,7 @@ export type {
   CallCounts,
   CallOptions,
   RunStepOptions,
+  ReceivedSignal,
   StepAttempt,
   StepFunction,
   WorkflowRun,

@@ -28,6 +28,7 @@ export function jobFacts(job: JobRecord, waitsFor?: string): string {
     ['state', stateText(job)],
     ['waits for', waitsFor],
     ['parent', job.parent],
+    ['hook', 'hook' in job ? (job.hook ?? null) : null],
     ['priority', job.priority],
     ['runs', job.run],
     ['failures', `${job.failures} of ${job.failureLimit}`],

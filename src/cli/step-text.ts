@@ -42,10 +42,12 @@ function detailsText({
   error,
   value,
   failures,
+  signals,
 }: JobStep): string | null {
   const isOpen = outcome === 'waiting'
   const parts = [
     failures === undefined ? [] : `failed attempts: ${failures}`,
+    isOpen && signals !== undefined ? `for ${signals.join(', ')}` : [],
     isOpen && until !== null ? `until ${until.toISOString()}` : [],
     isOpen && children !== null
       ? `${countText(children.unfinished)} of ${children.started} jobs have not ended`

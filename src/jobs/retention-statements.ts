@@ -53,14 +53,21 @@ called as (
 )`
 
 /**
- * Whether no workflow needs the record: its end is reported to its parent, and it has no open children. The first
- * subquery runs once, and spares the others where there are no workflows.
+ * Whether no other job needs this row of `finished`: its end is reported to its parent, it has no open children, and its
+ * hook has completed or is deleted. A dead hook may be retried, and then reads the steps. The first subquery runs once,
+ * and spares the next two where there are no workflows.
  */
-export const isUnneeded = (id: string): string => `(
+export const isUnneeded = (row: string): string => `(
       not ${ANY_OPEN_CHILD}
       or (
-        (select c.outcome is null from millrace.children c where c.child_id = ${id}) is not true
-        and not ${hasOpenChild(id)}
+        (select c.outcome is null from millrace.children c where c.child_id = ${row}.job_id) is not true
+        and not ${hasOpenChild(`${row}.job_id`)}
+      )
+    ) and (
+      ${row}.hook_id is null
+      or coalesce(
+        (select h.state = 'completed' from millrace.finished h where h.job_id = ${row}.hook_id limit 1),
+        (select true from millrace.jobs j where j.id = ${row}.hook_id limit 1) is null
       )
     )`
 
@@ -102,7 +109,7 @@ with due as materialized (
     select ctid as tid
     from millrace.finished f
     where prune_at < $now::text::timestamptz
-      and ${isUnneeded('f.job_id')}
+      and ${isUnneeded('f')}
     order by prune_at
     for update skip locked`)}
 ),

@@ -24,10 +24,11 @@ export function reportOf<K extends JobKind>(written: Written, now: number): Hand
     result: decodeJson(update.result ?? 'null'),
     error: errorOf(update.error ?? null),
     dueAt: dueAt === undefined ? null : new Date(Math.max(now, dueAt)),
-    carry: decodeJson(update.carry ?? carry ?? 'null'),
+    carry: update.restart === undefined ? decodeJson(update.carry ?? carry ?? 'null') : null,
     note: update.note ?? null,
     attachment: decodeJson(update.attachment ?? 'null'),
     progress,
+    ...(update.restart !== undefined && { restart: { input: decodeJson(update.restart) } }),
     enqueued: followUps.map(({ kind, payload, stamp }) => ({
       kind,
       input: decodeJson(payload),

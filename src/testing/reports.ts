@@ -42,6 +42,8 @@ export interface HandlerReport<K extends JobKind = JobKind> {
   readonly attachment: unknown
   /** The last that the handler reported. */
   readonly progress: Progress | null
+  /** Only after `run.restart`, with the outcome `paused`. */
+  readonly restart?: { readonly input: unknown }
   /** The jobs of `run.enqueue`. A run that failed enqueues none. */
   readonly enqueued: readonly EnqueuedJob[]
 }

@@ -144,7 +144,7 @@ function execute(
       signalListeners: new Map(),
       onMistake: nothing,
       onDeferFailure: nothing,
-      skipsBackoff: true,
+      isTestKit: true,
       lateHandlers: { patienceFor: () => SUSPEND_AFTER, wentOn: nothing },
       // The log is empty, and no later run reads it.
       steps: {

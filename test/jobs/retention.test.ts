@@ -24,6 +24,7 @@ async function redrive(runner: Runner, id: string): Promise<number> {
     ids: `{${id}}`,
     states: '{dead,cancelled}',
     plans: '[]',
+    is_forced: false,
     by: null,
     why: null,
     hint_until: now,

@@ -185,6 +185,7 @@ test('a dead message that is retried just as it is skipped is not lost', async (
       ids: `{${a}}`,
       states: '{dead}',
       plans: '[]',
+      is_forced: false,
       by: null,
       why: null,
       hint_until: '-infinity',

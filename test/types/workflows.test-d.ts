@@ -3,7 +3,15 @@ import type { Sql, TransactionSql } from 'postgres'
 import { expectTypeOf, test } from 'vitest'
 import { z } from 'zod'
 import { defineHandlers, defineJob, typed } from '../../src/index.ts'
-import type { CallCounts, JobStep, Listing, Mill, Run, Transaction } from '../../src/index.ts'
+import type {
+  CallCounts,
+  HookInput,
+  JobStep,
+  Listing,
+  Mill,
+  Run,
+  Transaction,
+} from '../../src/index.ts'
 
 const ping = defineJob('ping')
 const invoice = defineJob('invoice', {
@@ -125,4 +133,48 @@ test('steps and children can be listed', async () => {
   for await (const job of mill.jobs.list({ parent: run.id, waiting: 'suspended' })) {
     expectTypeOf(job.parent).toEqualTypeOf<string | null>()
   }
+})
+
+const cart = defineJob('cart', {
+  input: typed<{ items: readonly string[] }>(),
+  signals: { add: typed<{ sku: string }>(), checkout: typed<undefined>() },
+})
+
+test('receive narrows the data by the signal, and returns null only with a timeout', () => {
+  defineHandlers().handle(cart, async (_input, run) => {
+    const event = await run.receive('event', ['add', 'checkout'])
+    if (event.signal === 'add') expectTypeOf(event.data).toEqualTypeOf<{ sku: string }>()
+    else expectTypeOf(event.data).toEqualTypeOf<undefined>()
+    expectTypeOf(await run.receive('late', ['add'], { timeout: '1h' })).toBeNullable()
+    // @ts-expect-error -- the kind does not declare it
+    await run.receive('typo', ['ad'])
+  })
+})
+
+test('restart takes the input of the kind', () => {
+  defineHandlers().handle(cart, (_input, run) => {
+    // @ts-expect-error -- the input is missing
+    run.restart()
+    // @ts-expect-error -- an item is a string
+    run.restart({ items: [7] })
+    return run.restart({ items: [] })
+  })
+})
+
+test('a hook must accept the input of its job', () => {
+  const release = defineJob('release', { input: typed<HookInput<{ sku: string }>>() })
+  const report = defineJob('report', { input: typed<HookInput>() })
+  const undo = defineJob('undo', { input: typed<HookInput<unknown, 'cancelled'>>() })
+  defineJob('a', {
+    input: typed<{ sku: string; count: number }>(),
+    whenDead: release,
+    whenCancelled: undo,
+  })
+  defineJob('b', { whenDead: report })
+  // @ts-expect-error -- the hook needs a sku
+  defineJob('c', { input: typed<{ count: number }>(), whenDead: release })
+  // @ts-expect-error -- the hook does not expect the reasons of a death
+  defineJob('d', { whenDead: undo })
+  // @ts-expect-error -- it is not the input of a hook
+  defineJob('e', { whenCancelled: cart })
 })

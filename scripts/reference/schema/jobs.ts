@@ -101,6 +101,8 @@ export const JOB_TABLES: RelationTexts = {
       attachment: 'What the handler attached.',
       result: 'What the handler returned, if the kind declares a result.',
       error: 'The last error of a dead job, at most 32 kB.',
+      hook_id: 'The job that `whenDead` or `whenCancelled` has enqueued.',
+      is_obsolete: 'This is a hook, and its job was retried since.',
     },
     indexes: {
       finished_prune: 'Finds records to delete.',

@@ -88,6 +88,7 @@ export const FUNCTIONS: Readonly<Record<string, string>> = {
     'Enqueues a job in the current transaction and returns its id. For triggers and other languages. If a job has this id already, nothing changes. Options and the dedup key from `defineJob` do not apply.',
   readable:
     'Returns a payload, result or attachment whose members can be read as text. JSON can hold characters that PostgreSQL text cannot; they become U+FFFD.',
+  enqueue_hook: 'Internal: enqueues the `whenDead` or `whenCancelled` job of a job that ends.',
   line_up_message: 'Internal: gives a message of an outbox its position when its sender commits.',
   sequence_events: 'Internal: gives published events their offsets. Do not call it.',
 }

@@ -21,8 +21,11 @@ export const WORKFLOW_TABLES: RelationTexts = {
       is_starting: 'The call has more children to start.',
       failures: 'The failed attempts of a step.',
       is_last_attempt: 'The last attempt of the step has begun.',
+      accepts: 'For `run.receive`: the names of its signals.',
+      signal_id: 'The signal that the wait has read.',
       is_handled: 'The handler went on after this failure, so a retry by hand keeps it.',
-      generation: 'Part of the idempotency key of a step that a retry with `from` repeats.',
+      generation:
+        'Part of the idempotency key of a step that a retry with `from` repeats. In the row with an empty name: of all steps since the last `run.restart`.',
       renamed_from: 'The option `renamedFrom` of the step.',
       value: 'As in `job_steps`.',
     },
@@ -37,8 +40,25 @@ export const WORKFLOW_TABLES: RelationTexts = {
       is_of_child: 'The children of a call have ended. Such a row only wakes the parent.',
       is_new: 'A worker may still have to wake the job for it.',
       value: 'The data.',
+      key: 'A job stores one signal per key: `id:` and the option `id`, or a ULID for the retries of one call.',
+      prune_at:
+        'The signal was read before a restart, and only its key is left. A restart after this time deletes it.',
     },
-    indexes: { signals_new: 'Finds the signals whose jobs must be woken.' },
+    indexes: {
+      signals_new: 'Finds the signals whose jobs must be woken.',
+      signals_key: 'A signal that is sent again is stored once.',
+      signals_prune: 'Finds old keys.',
+    },
+  },
+  suspensions: {
+    about:
+      'Runs that were suspended in the last minute. Their workers delete the rows. If a worker has stopped or died before, another one wakes the job.',
+    columns: {
+      check_at: 'When the worker deletes the row. `-infinity`: it has stopped.',
+      job_id: 'The job.',
+      run: 'The run that was suspended.',
+      worker: 'The worker of the run.',
+    },
   },
   children: {
     about:

@@ -14,11 +14,17 @@ export function addSignalCommand(group: Command): void {
     .command('signal')
     .description('send a signal to a workflow; exits with 1 if the job has ended or does not exist')
     .argument('<id>')
-    .argument('<name>', 'the name in run.waitFor()')
+    .argument('<name>', 'the name in run.waitFor() or run.receive()')
     .argument('[json]', 'its data; - reads it from standard input')
-    .action(async (...[id, name, json, , command]: Arguments) => {
+    .option(
+      '--signal-id <text>',
+      'the job stores one signal with this id, so the command can be repeated',
+    )
+    .action(async (...[id, name, json, { signalId }, command]: Arguments) => {
       const data = (await inputOf(json)) ?? undefined
-      await runWithMill(command, (mill, { output }) => send(mill, output, { id, name, data }))
+      await runWithMill(command, (mill, { output }) =>
+        send(mill, output, { id, name, data, signalId }),
+      )
     })
 }
 
@@ -26,7 +32,7 @@ type Arguments = readonly [
   id: string,
   name: string,
   json: string | undefined,
-  given: object,
+  flags: { readonly signalId?: string },
   command: Command,
 ]
 
@@ -34,15 +40,20 @@ interface Signal {
   readonly id: string
   readonly name: string
   readonly data: unknown
+  readonly signalId: string | undefined
 }
 
-async function send(mill: Mill, output: Output, { id, name, data }: Signal): Promise<ExitCode> {
+async function send(
+  mill: Mill,
+  output: Output,
+  { id, name, data, signalId }: Signal,
+): Promise<ExitCode> {
   const job = await mill.jobs.get(id)
   if (job === null) return noJob(output, id)
   const [declared = ''] = name.split(':')
   const kind = defineJob(job.kind, { signals: { [declared]: typed<unknown>() } })
   const warning = output.isJson ? null : await warningOf(mill, id, name)
-  const sent = await mill.jobs.signal(kind, id, name, data)
+  const sent = await mill.jobs.signal(kind, id, name, data, { id: signalId })
   const notSent =
     sent.stored === undefined
       ? `not sent: job ${id} has ended`
@@ -58,14 +69,17 @@ const MOST_NAMED = 5
 /** The command does not know the signals of the kind, so only the log can show a misspelled name. */
 async function warningOf(mill: Mill, id: string, name: string): Promise<string | null> {
   const open: string[] = []
+  let hasEnded = false
   for await (const step of mill.jobs.steps(id, { order: 'newest', text: true })) {
     if (step.type !== 'signal') continue
     const isOpen = step.outcome === 'waiting'
-    if (step.name === name) {
-      return isOpen ? null : `The wait for "${name}" has ended, so the job ignores this signal.`
-    }
-    if (isOpen && open.length < MOST_NAMED) open.push(`"${step.name}"`)
+    const names = step.signals ?? [step.name]
+    if (isOpen && names.includes(name)) return null
+    hasEnded ||= step.signals === undefined && step.name === name
+    if (isOpen) open.push(...names.map((each) => `"${each}"`))
   }
-  const others = open.length === 0 ? '' : ` It waits for ${open.join(', ')}.`
+  if (hasEnded)
+    return `The wait for "${name}" has ended, so the job ignores this signal until it restarts.`
+  const others = open.length === 0 ? '' : ` It waits for ${open.slice(0, MOST_NAMED).join(', ')}.`
   return `The job does not wait for "${name}" now; the signal is kept until it does.${others}`
 }

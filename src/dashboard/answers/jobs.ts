@@ -63,6 +63,8 @@ export interface JobPageAnswer extends Look {
     readonly isRead: boolean
   }[]
   /** The workflow that called it. */
+  /** The job that `whenDead` or `whenCancelled` has enqueued. */
+  readonly hook?: { readonly id: string; readonly kind: string; readonly state: string }
   readonly parent: { readonly id: string; readonly kind: string } | null
   /** Numbers of its kind in the last hour; null if it did not run. */
   readonly kind: {
@@ -126,6 +128,8 @@ export interface EntryAnswer {
 export interface StepAnswer {
   /** Only if attempts of the step have failed: how many. */
   readonly failures?: number
+  /** Only of `run.receive`: the names of its signals. */
+  readonly signals?: readonly string[]
   /** Its place in the order of the steps. */
   readonly entry: number
   readonly name: string
@@ -167,6 +171,11 @@ export interface ChangedAnswer {
   readonly repeated?: readonly string[]
   /** Of a retry: steps that completed after the failure, and are not undone. */
   readonly afterFailure?: readonly string[]
+  /** Of a retry: jobs that a hook keeps from it, up to 100. */
+  readonly blocked?: readonly {
+    readonly id: string
+    readonly reason: 'hook-unfinished' | 'hook-has-run' | 'hook-obsolete'
+  }[]
   /** Of a signal: dead jobs that get it when they are retried. */
   readonly stored?: number
 }

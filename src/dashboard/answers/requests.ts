@@ -52,6 +52,8 @@ export interface CancelRequest extends ChangeRequest {
 export interface RetryRequest extends ChangeRequest {
   /** With one id: the `entry` of a step. It and all later steps run again. */
   readonly from?: number
+  /** Also retries workflows whose hook has run. */
+  readonly force?: boolean
 }
 
 /** `POST api/jobs/reschedule` */

@@ -48,12 +48,14 @@ async function readJob(call: Call, board: Board, isWhole: boolean): Promise<Answ
   const job = await mill.jobs.get(call.id, { text: true })
   if (job === null) throw new UnknownJobError(call.id)
   const { kind } = job
-  const [report, journal, steps, signals, parent] = await Promise.all([
+  const hookId = 'hook' in job ? job.hook : undefined
+  const [report, journal, steps, signals, parent, hook] = await Promise.all([
     mill.jobs.explain(call.id),
     readEntries(call, board, { kind, options: { order: 'newest', limit: ENTRIES } }),
     readSteps(call, board, { kind }),
     mill.jobs.signals(call.id, { order: 'newest', limit: ENTRIES }).page(),
     job.parent === null ? null : mill.jobs.get(job.parent, { text: true }),
+    hookId === undefined ? null : mill.jobs.get(hookId, { text: true }),
   ])
   const reasons = report.reasons.map((reason) =>
     reasonAnswer(reason, (text, part) => redaction.text(text, { kind, part })),
@@ -65,7 +67,7 @@ async function readJob(call: Call, board: Board, isWhole: boolean): Promise<Answ
       : redaction.text(report.summary, { kind, part: 'error' })
   return {
     at: report.at,
-    isFinal: job.state !== 'pending' && job.state !== 'running',
+    isFinal: [job, hook].every((each) => each?.state !== 'pending' && each?.state !== 'running'),
     job: detailsOf(job, { call, board, isWhole }),
     explain: { summary, reasons },
     journal,
@@ -75,6 +77,7 @@ async function readJob(call: Call, board: Board, isWhole: boolean): Promise<Answ
       sentAt: sentAt.toISOString(),
       isRead,
     })),
+    ...(hook !== null && { hook: { id: hook.id, kind: hook.kind, state: hook.state } }),
     parent: parent === null ? null : { id: parent.id, kind: parent.kind },
     kind: await kindInLastHour(job, journal.items, board),
   }

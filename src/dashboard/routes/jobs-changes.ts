@@ -35,17 +35,19 @@ export const jobsChanges: Routes = {
 
 async function retry(call: Call, board: Board): Promise<ChangedAnswer> {
   const { mill, redaction } = board
-  call.parameters.only(...MEMBERS, 'from')
+  call.parameters.only(...MEMBERS, 'from', 'force')
   const jobs = await which(call, board)
   const entry = call.parameters.count('from', MAX_ENTRY)
   const from = entry === undefined ? undefined : await stepName(mill, jobs, entry)
-  const { repeated, afterFailure, ...result } = await mill.jobs.retry(jobs, {
+  const { repeated, afterFailure, blocked, ...result } = await mill.jobs.retry(jobs, {
     ...stepOf(call),
     from,
+    force: call.parameters.flag('force'),
   })
   const nameOf = ({ kind, step }: KindStep): string => redaction.text(step, { kind, part: 'step' })
   return {
     ...changed(result),
+    ...(blocked !== undefined && { blocked }),
     ...(repeated !== undefined && { repeated: repeated.map(nameOf) }),
     ...(afterFailure !== undefined && { afterFailure: afterFailure.map(nameOf) }),
   }

@@ -34,7 +34,10 @@ interface StepContext extends EntryContext {
 
 function stepAnswer(step: JobStep, context: StepContext): StepAnswer {
   const { entry, type, outcome, child, children } = step
-  const name = context.redaction.text(step.name, { kind: context.kind, part: 'step' })
+  const redacted = (text: string): string =>
+    context.redaction.text(text, { kind: context.kind, part: 'step' })
+  const name = redacted(step.name)
+  const signals = step.signals?.map(redacted)
   // What a child returned or threw must pass `redact` with the child's kind, so only its own page has it.
   const isOwn = type === 'step' || type === 'signal'
   return {
@@ -43,10 +46,14 @@ function stepAnswer(step: JobStep, context: StepContext): StepAnswer {
     type,
     outcome,
     ...(step.failures !== undefined && { failures: step.failures }),
+    ...(signals !== undefined && { signals }),
     startedAt: step.startedAt.toISOString(),
     finishedAt: timeOrNull(step.finishedAt),
     until: timeOrNull(step.until),
-    signal: type === 'signal' && outcome === 'waiting' && name === step.name ? name : null,
+    signal:
+      type === 'signal' && outcome === 'waiting' && name === step.name && signals === undefined
+        ? name
+        : null,
     value: isOwn && context.seesPayloads ? valueOf(step, context) : null,
     error: isOwn ? errorWithStack(step.error, context) : null,
     child,

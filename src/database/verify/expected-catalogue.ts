@@ -212,4 +212,26 @@ export const EXPECTED_CATALOGUE: Readonly<Record<number, Readonly<Record<string,
     'column steps.failures': 'integer',
     'column steps.is_last_attempt': 'boolean',
   },
+  29: {
+    'column steps.accepts': 'json',
+    'column steps.signal_id': 'bigint',
+  },
+  30: {
+    'column signals.key': 'text collate "C"',
+    'column signals.prune_at': 'timestamp with time zone',
+    'index signals_key':
+      'unique index on signals using btree (job_id, key) WHERE (key IS NOT NULL)',
+    'index signals_prune':
+      'index on signals using btree (job_id, prune_at) WHERE (prune_at IS NOT NULL)',
+  },
+  31: {
+    'column finished.hook_id': 'text collate "C"',
+    'column finished.is_obsolete': 'boolean',
+    'function enqueue_hook': ' returns trigger',
+  },
+  32: {
+    'index suspensions_pkey': 'primary key on suspensions using btree (check_at, job_id, run)',
+    'table suspensions':
+      'check_at timestamp with time zone not null; job_id text collate "C" not null; run integer not null; worker text not null',
+  },
 }

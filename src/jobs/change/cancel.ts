@@ -30,7 +30,7 @@ export function cancel(
     const rows = await context.runner().run(statement, { ids, states, ...said })
     const ended = emitCancelled(context.events, rows)
     await freeKeys(rows)
-    await tellRelatives(ended, context)
+    if (said.by !== BY_LABEL) await tellRelatives(ended, context)
     return rows.map(({ job_id }) => job_id)
   }
 
@@ -44,6 +44,10 @@ export function cancel(
 
   return changeJobs(which, { states: ['pending', 'running'], apply }, { options, context })
 }
+
+// `migrate label` cancels all jobs under this name, for which the trigger `enqueue_hook` fires no hook. That includes
+// children, which must not be cancelled through their parents first.
+const BY_LABEL = 'millrace migrate label'
 
 // In milliseconds. The caller does not wait until a million children are cancelled.
 const FOR_CHILDREN = 1_000

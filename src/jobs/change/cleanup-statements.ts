@@ -24,7 +24,7 @@ export interface CleanupRow {
 // indexes, and be written for every job that ends.
 const SEEN = `
 seen as materialized (
-  select ctid as tid, job_id, state, finished_at, kind
+  select ctid as tid, job_id, state, finished_at, kind, hook_id
   from millrace.finished
   where job_id > $after::text
   order by job_id
@@ -40,7 +40,7 @@ matching as (
   where state = any ($states::text::text[])
     and finished_at < $before::text::timestamptz
     and ($kind::text is null or kind = $kind::text)
-    and ${isUnneeded('seen.job_id')}
+    and ${isUnneeded('seen')}
 )`
 
 // A record that another session is moving or deleting is locked, and so skipped. If the job was retried, its payload stays.

@@ -2,6 +2,8 @@ import { HINTS_FIT } from '../../database/notifier/notification-queue.ts'
 import { statement } from '../../database/statement.ts'
 import type { Statement } from '../../database/statement.ts'
 import { isListed } from '../inspect/steps-statements.ts'
+import type { HookState } from '../workflow/retry-plan.ts'
+import { isLive } from '../workflow/signal-statements.ts'
 
 export interface EndedRow {
   readonly job_id: string
@@ -10,15 +12,35 @@ export interface EndedRow {
   /** Both are JSON, and null unless the job has steps. `steps` is an array of `StepFacts`. */
   readonly error: string | null
   readonly steps: string | null
+  readonly hook_id: string | null
+  /** Null unless the hook has ended and has a record. */
+  readonly hook_run: number | null
+  readonly hook_state: HookState
+  readonly is_obsolete: boolean
 }
 
 const epoch = (column: string): string => `floor(extract(epoch from ${column}) * 1000)`
+
+const hookRun = (row: string): string =>
+  `(select h.run from millrace.finished h where h.job_id = ${row}.hook_id limit 1)`
+
+/** The `HookState` of a row of `finished`. A hook without a record counts as one that has run. */
+const hookState = (row: string): string => `case
+      when ${row}.hook_id is null then null
+      when ${isLive(`${row}.hook_id`)} then 'hook-unfinished'
+      when ${hookRun(row)} is distinct from 0 and coalesce(
+        (select true from millrace.steps w where w.job_id = ${row}.job_id limit 1),
+        (select millrace.readable(j.options) -> 'isWorkflow' is not null from millrace.jobs j where j.id = ${row}.job_id)
+      ) then 'hook-has-run'
+    end`
 
 // Those of the jobs that a retry can change, with what it needs to know of workflows.
 export const retriableJobs: Statement<{ ids: string; states: string }, EndedRow> = statement(
   'retriable_jobs',
   `
-select f.job_id, f.kind, f.run, case when log.steps is not null then f.error::text end as error, log.steps
+select
+  f.job_id, f.kind, f.run, case when log.steps is not null then f.error::text end as error, log.steps,
+  f.hook_id, ${hookRun('f')} as hook_run, ${hookState('f')} as hook_state, f.is_obsolete is true as is_obsolete
 from millrace.finished f
 cross join lateral (
   select json_agg(s order by s.entry)::text as steps
@@ -34,7 +56,14 @@ cross join lateral (
         select c.child_id
         from millrace.children c
         where s.type = 'call' and c.parent_id = s.job_id and c.name = s.name and c.position = 0
-      ) as child
+      ) as child,
+      (
+        select max(${hookState('e')})
+        from millrace.children c
+        cross join lateral (select * from millrace.finished e where e.job_id = c.child_id limit 1) e
+        where s.children is not null and c.parent_id = s.job_id and c.name between s.name and s.name
+          and c.outcome is distinct from 'completed'
+      ) as child_hook
     from millrace.steps s
     where s.job_id = f.job_id and ${isListed('s')}
   ) s
@@ -102,8 +131,9 @@ reopened as (
 export type RedriveParams = {
   readonly ids: string
   readonly states: string
-  /** JSON: for each workflow its `id` and `run`, and `forget` and `repeat` of its `RetryPlan`. */
+  /** JSON: for each job with steps or a hook its `id`, `run`, `hook_id` and `hook_run`, and `forget` and `repeat` of its plan. */
   readonly plans: string
+  readonly is_forced: boolean
   readonly by: string | null
   readonly why: string | null
   readonly hint_until: string
@@ -112,19 +142,45 @@ export type RedriveParams = {
 // Makes dead and cancelled jobs pending. The journal gets two entries a job: how it ended, and the retry. `= any` on the
 // primary key locks the rows in the order of ids, to avoid deadlocks. A job that retention deleted first is left out. A
 // message of an outbox returns to its place among those of its key, and take_turns will check the key. A workflow
-// that has run again since its plan was made is left out too.
+// that has run again since its plan was made is left out too, and so is a job whose hook has. The record of the hook is
+// locked and marked, so that a job and its hook are never both retried.
 export const redriveJobs: Statement<RedriveParams, { job_id: string }> = statement(
   'redrive_jobs',
   `
 with plans as materialized (
-  select * from json_to_recordset($plans::text::json) as p(id text, run int, forget text[], repeat text[])
+  select * from json_to_recordset($plans::text::json) as p(id text, run int, forget text[], repeat text[], hook_id text, hook_run int)
+),
+locked as materialized (
+  select job_id, run, state, hook_id, is_obsolete
+  from millrace.finished
+  where job_id = any ($ids::text::text[] || array(select hook_id from plans where hook_id is not null))
+  order by job_id
+  for update
+),
+unchanged as materialized (
+  select p.id, p.run, p.hook_id
+  from plans p
+  where p.hook_id is null or (p.hook_id, p.hook_run) in (select job_id, run from locked)
+    or (select true from millrace.jobs j where j.id = p.hook_id limit 1) is null
 ),
 gone as (
   delete from millrace.finished
-  where job_id = any ($ids::text::text[])
-    and (state = any ($states::text::text[]) and state in ('dead', 'cancelled')) is true
-    and (job_id not in (select id from plans) or (job_id, run) in (select id, run from plans)) is true
+  where job_id = any (array(
+    select job_id
+    from locked
+    where job_id = any ($ids::text::text[]) and state = any ($states::text::text[]) and state in ('dead', 'cancelled')
+      and (is_obsolete is not true or $is_forced::boolean)
+      and (
+        (hook_id is null and job_id not in (select id from plans))
+        or (job_id, run, coalesce(hook_id, '')) in (select id, run, coalesce(hook_id, '') from unchanged)
+      )
+  ))
   returning *
+),
+obsolete as (
+  update millrace.finished
+  set is_obsolete = true
+  where job_id = any (array(select hook_id from gone where hook_id is not null))
 ),
 lined as (
   update millrace.outbox_line

@@ -1,15 +1,10 @@
 import { checkName, checkOptions } from '../../core/names.ts'
-import type { Runner } from '../../database/connections/executor.ts'
 import { InvalidOptionError, shown } from '../../errors.ts'
-import { idsText } from './bulk-chunks.ts'
 import { changeJobs, saidBy, STEP_OPTIONS } from './bulk.ts'
 import type { BulkContext, Change, ChangedStep, Ids, StepOptions } from './bulk.ts'
 import type { JobFilter } from '../inspect/list-options.ts'
-import { documentOf, errorOf } from '../inspect/records.ts'
-import { planRetry } from '../workflow/retry-plan.ts'
-import type { RetryPlan, StepFacts } from '../workflow/retry-plan.ts'
-import { redriveJobs, retriableJobs } from './redrive-statements.ts'
-import type { RedriveParams } from './redrive-statements.ts'
+import { isRetriable, planJobs, retryPlanned } from './planned-retries.ts'
+import type { BlockedJob, PlannedJob } from './planned-retries.ts'
 
 export interface RetryOptions extends StepOptions {
   /**
@@ -17,6 +12,8 @@ export interface RetryOptions extends StepOptions {
    * with new idempotency keys. Jobs without this step do not change.
    */
   from?: string | undefined
+  /** Also retries a workflow whose `whenDead` or `whenCancelled` job has run. Default false. */
+  force?: boolean | undefined
 }
 
 /** A step of the workflows of a kind. */
@@ -34,16 +31,10 @@ export interface RetryResult extends ChangedStep {
    * undone. Check that none of them is a compensation, such as a refund.
    */
   readonly afterFailure?: readonly KindStep[]
-  /** With `from`: how many of the matched jobs have no such step. */
+  /** Jobs that a hook keeps from the retry. */
+  readonly blocked?: readonly BlockedJob[]
+  /** How many of the matched jobs are blocked, or have no step named `from`. */
   readonly skipped?: number
-}
-
-interface PlannedJob {
-  readonly id: string
-  readonly kind: string
-  readonly run: number
-  readonly steps: readonly StepFacts[]
-  readonly plan: RetryPlan | null
 }
 
 const MAX_LISTED = 100
@@ -55,23 +46,27 @@ export function redrive(
   options: RetryOptions,
   context: BulkContext,
 ): Promise<RetryResult> {
-  checkOptions('retry()', options, [...STEP_OPTIONS, 'from'])
+  checkOptions('retry()', options, [...STEP_OPTIONS, 'from', 'force'])
+  const { force = false } = options
+  if (typeof force !== 'boolean')
+    throw new InvalidOptionError('force', force, 'pass true or false.')
   const said = saidBy(options)
   const from = options.from === undefined ? undefined : checkName('step name', options.from)
   const summary = createSummary(from)
   const change: Change = {
     states: ['dead', 'cancelled'],
     async preview(ids, states) {
-      for (const job of await planJobs(context.runner(), { ids, states }, from)) summary.add(job)
+      for (const job of await planJobs(context.runner(), { ids, states }, { from, force }))
+        summary.add(job)
     },
     async apply(ids, states, skip) {
-      const jobs = await planJobs(context.runner(), { ids, states }, from)
-      const params = { states, ...said, hint_until: context.hintUntil() }
+      const jobs = await planJobs(context.runner(), { ids, states }, { from, force })
+      const params = { states, ...said, is_forced: force, hint_until: context.hintUntil() }
       const retried = await retryPlanned(context.runner(), jobs, params)
       const done = new Set(retried)
       for (const job of jobs) {
-        if (job.plan === null) skip(job.id)
-        if (job.plan === null || done.has(job.id)) summary.add(job)
+        if (!isRetriable(job)) skip(job.row.job_id)
+        if (!isRetriable(job) || done.has(job.row.job_id)) summary.add(job)
       }
       return retried
     },
@@ -80,40 +75,6 @@ export function redrive(
   return changeJobs(which, change, { options, context }).then((changed) =>
     summary.resultOf(changed, isFirst && changed.next === null),
   )
-}
-
-/** Reads those of the jobs that a retry can change. */
-export async function planJobs(
-  runner: Runner,
-  which: { readonly ids: string; readonly states: string },
-  from?: string,
-): Promise<readonly PlannedJob[]> {
-  const rows = await runner.run(retriableJobs, which)
-  return rows.map(({ job_id: id, kind, run, error, steps: text }) => {
-    const steps = documentOf<readonly StepFacts[]>(text ?? '[]')
-    return { id, kind, run, steps, plan: planRetry({ steps, error: errorOf(error) }, from) }
-  })
-}
-
-/** Returns the ids of the jobs that are pending now. */
-export async function retryPlanned(
-  runner: Runner,
-  jobs: readonly PlannedJob[],
-  params: Omit<RedriveParams, 'ids' | 'plans'>,
-): Promise<readonly string[]> {
-  const ids = jobs.flatMap(({ id, plan }) => (plan === null ? [] : id))
-  if (ids.length === 0) return []
-  const plans = jobs.flatMap(({ id, run, steps, plan }) =>
-    plan === null || steps.length === 0
-      ? []
-      : { id, run, forget: plan.forget, repeat: plan.repeat },
-  )
-  const rows = await runner.run(redriveJobs, {
-    ...params,
-    ids: idsText(ids),
-    plans: JSON.stringify(plans),
-  })
-  return rows.map(({ job_id }) => job_id)
 }
 
 interface Summary {
@@ -126,15 +87,21 @@ function createSummary(from: string | undefined): Summary {
   const repeated = new Map<string, KindStep>()
   const afterFailure = new Map<string, KindStep>()
   const otherNames = new Set<string>()
+  const blocked: BlockedJob[] = []
   let [planned, skipped] = [0, 0]
   return {
-    add({ kind, steps, plan }) {
+    add({ row: { job_id: id, kind }, steps, plan, blockedBy: reason }) {
       if (plan === null) {
         skipped += 1
         for (const { name } of steps) if (otherNames.size <= MAX_NAMED) otherNames.add(name)
         return
       }
       planned += 1
+      if (reason !== null) {
+        skipped += 1
+        if (blocked.length < MAX_LISTED) blocked.push({ id, reason })
+        return
+      }
       addSteps(repeated, kind, plan.repeat)
       addSteps(afterFailure, kind, plan.afterFailure)
     },
@@ -144,6 +111,7 @@ function createSummary(from: string | undefined): Summary {
         ...changed,
         ...(repeated.size > 0 && { repeated: [...repeated.values()] }),
         ...(afterFailure.size > 0 && { afterFailure: [...afterFailure.values()] }),
+        ...(blocked.length > 0 && { blocked }),
         ...(skipped > 0 && { skipped }),
       }
     },

@@ -6,6 +6,8 @@ import { isSchema } from '../../core/schema.ts'
 import { InvalidOptionError } from '../../errors.ts'
 import type { DedupRule } from './dedup-options.ts'
 import { readDedup } from './dedup-options.ts'
+import { HOOK_OPTIONS } from './hooks.ts'
+import type { HookOption } from './hooks.ts'
 import type { MergeRule } from './merge-rule.ts'
 import { readMerge } from './merge-rule.ts'
 import type { Settings, StampedOption } from './stamped-options.ts'
@@ -33,10 +35,17 @@ export interface Definition {
   readonly signals?: ReadonlyMap<string, Schema>
   /** The defaults of its steps. Missing if a copy of an earlier release defined the kind. */
   readonly steps?: AttemptSettings
+  /** Missing if the kind has none. */
+  readonly hooks?: readonly Hook[]
   /** The options that were given as values. */
   readonly settings: Settings
   /** The options that were given as functions of the input. */
   readonly derived: readonly Derived[]
+}
+
+export interface Hook {
+  readonly option: HookOption
+  readonly definition: Definition
 }
 
 export interface Derived {
@@ -79,6 +88,7 @@ export function definitionFrom(name: string, options: object): Definition {
     'merge',
     'signals',
     'steps',
+    ...HOOK_OPTIONS,
     ...STAMPED_OPTIONS,
   ]
   const given = checkOptions(`defineJob(${JSON.stringify(name)})`, options, known)
@@ -89,6 +99,7 @@ export function definitionFrom(name: string, options: object): Definition {
     if (isDerivation(value)) derived.push({ option, from: value })
     else if (value !== undefined) Object.assign(settings, readOption(option, value))
   }
+  const hooks = HOOK_OPTIONS.flatMap((option) => readHook(option, given[option]))
   return Object.freeze({
     name,
     input: schemaIn('input', given),
@@ -98,6 +109,7 @@ export function definitionFrom(name: string, options: object): Definition {
     merge: readMerge(given['merge']),
     signals: readSignals(given['signals']),
     steps: readAttemptOptions(checkOptions('steps', given['steps'] ?? {}, ATTEMPT_OPTIONS)),
+    ...(hooks.length > 0 && { hooks }),
     settings,
     derived,
   })
@@ -111,6 +123,26 @@ export function initialCarry({ carry }: Definition, input: unknown): unknown {
   if (carry === null) return undefined
   const value = 'from' in carry ? carry.from(input) : carry.value
   return decodeJson(encodeJson(value))
+}
+
+function readHook(option: HookOption, kind: unknown): readonly Hook[] {
+  if (kind === undefined) return []
+  if (!isDefined(kind))
+    throw new InvalidOptionError(option, kind, 'pass what defineJob() returned for the hook.')
+  const problem = hookProblem(kind[definition])
+  if (problem !== null) throw new InvalidOptionError(option, kind[definition].name, problem)
+  return [{ option, definition: kind[definition] }]
+}
+
+function hookProblem({ hooks, input, derived, settings }: Definition): string | null {
+  if (hooks !== undefined)
+    return 'a hook cannot have hooks. Remove whenDead and whenCancelled from that kind.'
+  if (input === null)
+    return 'a hook gets the job that has ended. Define it with input: typed<HookInput>().'
+  if (derived[0] !== undefined)
+    return `the database enqueues a hook, and cannot call the function in its option ${derived[0].option}. Use a value.`
+  if (settings.expiresAt !== undefined) return 'a hook cannot expire. Remove its option expires.'
+  return null
 }
 
 function carryIn({ carry }: OptionsRead): CarrySource | null {

@@ -6,6 +6,7 @@ import type { DeadReason, Progress } from '../job.ts'
 import type { Dedup } from './dedup-options.ts'
 import { definition, definitionFrom } from './definition.ts'
 import type { Defined } from './definition.ts'
+import type { HookInput } from './hooks.ts'
 import type { Merge } from './merge-rule.ts'
 import type { StampedOptions } from './stamped-options.ts'
 import type { DeclaredSignals, Signals } from './signals.ts'
@@ -124,6 +125,8 @@ export interface Ended {
   readonly attachment: unknown
   /** When the record may be deleted. Null: never. */
   readonly keptUntil: Date | null
+  /** The id of the job that `whenDead` or `whenCancelled` has enqueued, if any. */
+  readonly hook?: string
 }
 
 export type CompletedJob<K extends JobKind = JobKind> = JobFacts<K> &
@@ -173,6 +176,8 @@ export interface JobOptions<
   Carry,
   R extends Schema,
   Sigs extends Signals = NoSignals,
+  Dead extends JobKind = JobKind,
+  Cancelled extends JobKind = JobKind,
 > extends Derivable<SchemaOut<S>> {
   /**
    * The type of the input: a Standard Schema (zod, valibot, arktype), which also checks each input,
@@ -200,7 +205,19 @@ export interface JobOptions<
   signals?: DeclaredSignals<Sigs> | undefined
   /** The defaults for `run.step` and for `run.transaction` with a name. */
   steps?: AttemptOptions | undefined
+  /**
+   * A kind to enqueue in the commit that makes a job dead, whatever the cause. Its input is a `HookInput`. It is stored
+   * with each job at its enqueue.
+   */
+  whenDead?: (Dead & MustAccept<Dead, SchemaIn<S>, DeadReason>) | undefined
+  /** The same for a job that is cancelled, also by the end of its parent. */
+  whenCancelled?: (Cancelled & MustAccept<Cancelled, SchemaIn<S>, 'cancelled'>) | undefined
 }
+
+type MustAccept<Hook extends JobKind, Input, Reason> =
+  HookInput<Input extends undefined ? null : Input, Reason> extends InputOf<Hook>
+    ? unknown
+    : 'the input of this hook must accept a HookInput with the input of the job'
 
 type Nothing = Schema<undefined, undefined>
 type Undeclared = Schema
@@ -228,9 +245,11 @@ export function defineJob<
   Carry = undefined,
   R extends Schema = Undeclared,
   Sigs extends Signals = NoSignals,
+  Dead extends JobKind = JobKind,
+  Cancelled extends JobKind = JobKind,
 >(
   name: Name,
-  options?: JobOptions<S, Carry, R, Sigs>,
+  options?: JobOptions<S, Carry, R, Sigs, Dead, Cancelled>,
 ): JobKind<{
   name: Name
   input: SchemaIn<S>

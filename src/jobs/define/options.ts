@@ -9,10 +9,12 @@ import type { Definition } from './definition.ts'
 import type { InputOf, JobKind } from './kind.ts'
 import type { StampedOptions, Settings } from './stamped-options.ts'
 import { definitionOf } from './definition.ts'
+import { withHook } from './hooks.ts'
 import type { Policy } from './policy.ts'
 import { DEFAULT_POLICY, encodePolicy } from './policy.ts'
 import type { DefaultsOf, KnownDefaults } from './queue-defaults.ts'
 import { readOption, readOptions, STAMPED_OPTIONS } from './stamped-options.ts'
+import { joinOptions } from './trace-context.ts'
 
 /**
  * Options of one `enqueue`. They come before those of the kind. All of `StampedOptions` can be
@@ -99,14 +101,19 @@ const plainStamps = new WeakMap<Definition, PlainStamp>()
 interface PlainStamp {
   readonly stamp: Stamp
   readonly defaults: Settings | undefined
+  readonly hooks: readonly Stamp[] | undefined
 }
 
 function plainStamp(definition: Definition, defaultsOf: DefaultsOf): Stamp {
   const defaults = defaultsOf(definition.settings.queue ?? DEFAULT_QUEUE)
   const known = plainStamps.get(definition)
-  if (known !== undefined && known.defaults === defaults) return known.stamp
+  const hooks = definition.hooks?.map((hook) => plainStamp(hook.definition, defaultsOf))
+  if (known !== undefined && known.defaults === defaults) {
+    if (hooks === undefined || hooks.every((hook, index) => hook === known.hooks?.[index]))
+      return known.stamp
+  }
   const stamp = stampFrom(definition, {}, { given: {}, defaultsOf })
-  plainStamps.set(definition, { stamp, defaults })
+  plainStamps.set(definition, { stamp, defaults, hooks })
   return stamp
 }
 
@@ -129,8 +136,22 @@ function stampFrom(
     delayMs,
     at,
     policy,
-    policyText: encodePolicy(policy),
+    policyText: withHooks(encodePolicy(policy), definition, defaultsOf),
   }
+}
+
+function withHooks(
+  policyText: string | null,
+  { hooks, signals, steps }: Definition,
+  defaultsOf: DefaultsOf,
+): string | null {
+  if (hooks === undefined) return policyText
+  // A workflow may end during its first step, with nothing in its log. A retry must still know what it is.
+  const isWorkflow = (signals?.size ?? 0) + Object.keys(steps ?? {}).length > 0
+  let text = isWorkflow ? joinOptions(policyText, '{"isWorkflow":true}') : policyText
+  for (const { option, definition } of hooks)
+    text = withHook(text, { option, kind: definition.name }, plainStamp(definition, defaultsOf))
+  return text
 }
 
 const ENQUEUE_OPTIONS: readonly string[] = ['id', 'dedup', 'delay', 'at', ...STAMPED_OPTIONS]

@@ -35,6 +35,7 @@ export interface JobRow {
   readonly prune_at: number | null
   readonly decided_by: string | null
   readonly why: string | null
+  readonly hook_id: string | null
   readonly note: string | null
   readonly attachment: string | null
   readonly result: string | null
@@ -110,7 +111,7 @@ export const recordColumns = (bodies: BodyColumns): string => `
   l.progress_done, l.progress_total,
   ${instant('f.finished_at', 'finished_at')},
   ${instant('f.prune_at', 'prune_at')},
-  f.decided_by, f.why, f.note,
+  f.decided_by, f.why, f.hook_id, f.note,
   ${bodies.attachment} as attachment,
   ${bodies.result} as result,
   ${bodies.error} as error`

@@ -134,6 +134,7 @@ function endOf(row: JobRow): Ended {
     note: row.note,
     attachment: row.attachment === null ? null : decodeJson(row.attachment),
     keptUntil: dateOrNull(row.prune_at),
+    ...(row.hook_id !== null && { hook: row.hook_id }),
   }
 }
 

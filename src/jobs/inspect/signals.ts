@@ -10,7 +10,7 @@ import { listSignals } from './steps-statements.ts'
 export interface JobSignal {
   readonly name: string
   readonly sentAt: Date
-  /** Whether a `run.waitFor` has returned it. */
+  /** Whether `run.waitFor` or `run.receive` has returned it. */
   readonly isRead: boolean
 }
 

@@ -12,6 +12,7 @@ export interface ListedStepRow {
   readonly finished_at: number | null
   readonly until: number | null
   readonly value: string | null
+  readonly accepts: string | null
   readonly child: string | null
   readonly children: number | null
   readonly unfinished: number
@@ -28,7 +29,7 @@ export type StepsParams = {
   readonly most: number
 }
 
-/** Leaves out rows that only hold the next idempotency key of a forgotten step. */
+/** Leaves out rows that only hold the next idempotency keys, after a retry or a restart. */
 export const isListed = (row: string): string =>
   `(${row}.start_order > 0 or ${row}.outcome <> 'waiting')`
 
@@ -55,7 +56,7 @@ select
   (extract(epoch from s.started_at) * 1000)::float8 as started_at,
   (extract(epoch from s.finished_at) * 1000)::float8 as finished_at,
   (extract(epoch from s.until) * 1000)::float8 as until,
-  s.value::text as value,
+  s.value::text as value, s.accepts::text as accepts,
   (
     select c.child_id
     from millrace.children c
@@ -84,7 +85,7 @@ export interface ListedSignalRow {
   readonly is_read: boolean
 }
 
-// A wait reads the first signal of its name, or the latest if the schema refused that. So the data tells which it was.
+// Releases before migration 0029 did not record which signal a wait has read, so there the data tells.
 export const listSignals: Statement<
   Omit<StepsParams, 'after'> & { after: string | null },
   ListedSignalRow
@@ -93,15 +94,16 @@ export const listSignals: Statement<
   `
 select
   g.id::text as id, g.name, (extract(epoch from g.sent_at) * 1000)::float8 as sent_at,
-  (
-    select s.type = 'signal' and s.outcome = 'completed' and s.value::text is not distinct from g.value::text
+  g.id in (select signal_id from millrace.steps where job_id = $id::text and signal_id is not null) or (
+    select s.type = 'signal' and s.outcome = 'completed' and s.signal_id is null and s.accepts is null
+      and s.value::text is not distinct from g.value::text
     from millrace.steps s
     where s.job_id = g.job_id and s.name = g.name
   ) is true as is_read
 from (
   select *
   from millrace.signals
-  where job_id = $id::text and not is_of_child
+  where job_id = $id::text and name > '' and not is_of_child
     and ($after::text is null or (id - $after::text::bigint) * $direction::int > 0)
   order by id * $direction::int
   limit $most::int

@@ -24,6 +24,8 @@ export interface JobStep {
   readonly run: number
   /** Only if attempts of the step have failed: how many. */
   readonly failures?: number
+  /** Only of `run.receive`: the names of its signals. Its `value` is `{ signal, data }`, or undefined after a timeout. */
+  readonly signals?: readonly string[]
   readonly startedAt: Date
   readonly finishedAt: Date | null
   /** The end of a sleep or a timeout, or the time of the next attempt of a step. */
@@ -88,6 +90,7 @@ function stepOf(row: ListedStepRow, isText: boolean): JobStep {
     outcome,
     run,
     ...(row.failures !== null && row.failures > 0 && { failures: row.failures }),
+    ...(row.accepts !== null && { signals: documentOf<readonly string[]>(row.accepts) }),
     startedAt: dateOf(row.started_at),
     finishedAt: dateOrNull(row.finished_at),
     until: dateOrNull(row.until),

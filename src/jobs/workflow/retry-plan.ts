@@ -1,6 +1,9 @@
 import type { RecordedError } from '../../core/recorded-error.ts'
 import { shown } from '../../errors.ts'
 
+/** Why the hook of a job keeps it from a retry. Only a workflow has `hook-has-run`. */
+export type HookState = 'hook-unfinished' | 'hook-has-run' | null
+
 /** What a retry needs to know of a step. Times are in milliseconds since the Unix epoch. */
 export interface StepFacts {
   readonly name: string
@@ -14,6 +17,8 @@ export interface StepFacts {
   /** Null: an earlier release recorded the outcome. */
   readonly is_handled: boolean | null
   readonly child: string | null
+  /** Of a call: the strictest state among its children. */
+  readonly child_hook: HookState
 }
 
 export interface EndedWorkflow {

@@ -1,5 +1,7 @@
 import type { Clock } from '../../core/clock.ts'
+import { makeId } from '../../core/id.ts'
 import { plainValue } from '../../core/json-text.ts'
+import { checkKey, checkOptions } from '../../core/names.ts'
 import { validate } from '../../core/schema.ts'
 import type { Runner } from '../../database/connections/executor.ts'
 import { withRetries } from '../../database/connections/with-retries.ts'
@@ -29,7 +31,7 @@ export type SendSignal = (
   ...signal: readonly unknown[]
 ) => Promise<SignalResult>
 
-export interface SignalOptions {
+export interface SendSignalOptions {
   readonly clock: Clock
   readonly maxPayload: number
   readonly hintUntil: () => string
@@ -43,7 +45,7 @@ const RECEIVING = ['pending', 'running', 'dead'] as const
 // How long to retry while the database cannot be reached.
 const RETRY_FOR = 10_000
 
-export function createSendSignal(options: SignalOptions): SendSignal {
+export function createSendSignal(options: SendSignalOptions): SendSignal {
   const { clock, maxPayload, hintUntil, inside, searcher } = options
   const isOwn = searcher !== null
 
@@ -71,15 +73,22 @@ export function createSendSignal(options: SignalOptions): SendSignal {
     return matchingChunks({ ...which, kind }, RECEIVING, { start, runner: searcher, most: CHUNK })
   }
 
+  function keyOf(callOptions: unknown): string | null {
+    const { id } = checkOptions('signal()', callOptions, ['id'])
+    if (id !== undefined) return `id:${checkKey('signal id', id)}`
+    return isOwn ? makeId(clock.now()) : null
+  }
+
   function persisting<T>(send: () => Promise<T>): Promise<T> {
     const end = clock.now() + RETRY_FOR
     return isOwn ? withRetries({ clock, until: () => end }, send) : send()
   }
 
-  return async (kind, which, ...[name, data]) => {
+  return async (kind, which, ...[name, data, callOptions = {}]) => {
     const schema = signalSchema(definitionOf(kind), name)
     const about = signalLabel(kind.name, String(name))
     const value = data === undefined ? null : encodeInput({ name: about }, data, maxPayload)
+    const key = keyOf(callOptions)
     const chunks = chunksOf(kind.name, which)
     const parsed = validate(schema, about, plainValue(data))
     // Awaited only if it is a promise, so that calls on one transaction keep their order.
@@ -88,6 +97,7 @@ export function createSendSignal(options: SignalOptions): SendSignal {
       kind: kind.name,
       name: String(name),
       value,
+      key,
       wakes: isOwn,
       is_filtered: !isIds(which),
     }

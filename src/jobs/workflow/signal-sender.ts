@@ -20,7 +20,17 @@ export type SignalIn<K extends JobKind, N extends string> = SchemaIn<SchemaOf<K,
 export type SignalOf<K extends JobKind, N extends string> = SchemaOut<SchemaOf<K, N>>
 
 type SignalArgs<K extends JobKind, N extends string> =
-  undefined extends SignalIn<K, N> ? [data?: SignalIn<K, N>] : [data: SignalIn<K, N>]
+  undefined extends SignalIn<K, N>
+    ? [data?: SignalIn<K, N>, options?: SignalOptions]
+    : [data: SignalIn<K, N>, options?: SignalOptions]
+
+export interface SignalOptions {
+  /**
+   * Makes the call idempotent: a job stores one signal per id. Use the id of the event or request that caused the signal.
+   * After `run.restart` the ids of read signals are kept for 7 days.
+   */
+  id?: string | undefined
+}
 
 export interface SignalResult extends Changed {
   /** Dead jobs that get the signal when they are retried. Left out if there are none. */
@@ -30,8 +40,8 @@ export interface SignalResult extends Changed {
 /** The method of a producer that sends signals to workflows. */
 export interface SignalSender<Which = Ids> {
   /**
-   * Sends a signal to jobs that have not ended. The handler gets it from `run.waitFor`, also if it
-   * begins to wait later. The first signal of a name counts, so it is safe to repeat the call.
+   * Sends a signal to jobs that have not ended. The handler gets it also if it begins to wait later.
+   * `run.waitFor` returns the first signal of a name. `run.receive` returns each, so pass an `id` if you may repeat the call.
    * `matched` counts the jobs of this kind that were found, `applied` those that have not ended.
    * A dead job keeps the signal for its retry, and counts in `stored`.
    *

@@ -18,6 +18,18 @@ const IS_WAKEABLE = `(r.reason = 'suspend' or r.reason = 'retry' and (
       where w.job_id = r.job_id and w.outcome = 'waiting'
     )) is true`
 
+/**
+ * Whether no run needs a signal, because the wait of its name has ended. A `receive` that begins later reads the
+ * signals itself.
+ */
+const isOver = (job: string, name: string, isOfChild: string): string => `((
+      select t.outcome <> 'waiting' and (${isOfChild} or t.type = 'signal' and t.accepts is null and (
+        select true from millrace.steps o where o.job_id = t.job_id and o.outcome = 'waiting' and o.accepts is not null limit 1
+      ) is null)
+      from millrace.steps t
+      where t.job_id = ${job} and t.name = ${name}
+    ) is true)`
+
 /** The CTE `announced`: sends the hint on commit, if `rows` has any. */
 export const announced = (hint: 'signals' | 'children', rows: string): string => `
 announced as (
@@ -31,6 +43,8 @@ export type SendParams = {
   readonly kind: string
   readonly name: string
   readonly value: string | null
+  /** Null: the call is never repeated. */
+  readonly key: string | null
   /** False in a transaction of the application: a job that it locked could not be claimed or cancelled meanwhile. */
   readonly wakes: boolean
   /** A filter found the jobs. It does not mean a dead job whose dedup key has a newer one. */
@@ -38,8 +52,8 @@ export type SendParams = {
   readonly hint_until: string
 }
 
-// Stores the signal for each job that has not ended, unless the same one was the last to be sent. Dead jobs and
-// cancelled children get it too, for a retry. It waits for no lock.
+// Stores the signal for each job that has not ended, unless it has one with the same key. Dead jobs and
+// cancelled children get it too, for a retry. It waits only for an open transaction that has sent the same key.
 // A job that it does not wake itself is left to wake_jobs. The order by id, and a column that no index has,
 // keep a prepared plan on the primary key.
 export const sendSignals: Statement<
@@ -77,17 +91,15 @@ receivers as materialized (
   select f.id
   from found f
   where (f.is_live or f.is_retriable) and (
-    select s.value::text is not distinct from $value::text
-    from millrace.signals s
-    where s.job_id = f.id and s.name = $name::text and not s.is_of_child
-    order by s.id desc
-    limit 1
-  ) is not true
+    select true from millrace.signals s where s.job_id = f.id and s.key = $key::text order by s.key limit 1
+  ) is null
 ),
 suspended as materialized (
   select r.ctid as tid
   from millrace.ready r
-  where $wakes::boolean and r.job_id = any (array(select id from receivers)) and ${IS_WAKEABLE}
+  where $wakes::boolean and r.job_id = any (array(
+    select id from receivers where not ${isOver('receivers.id', '$name::text', 'false')}
+  )) and ${IS_WAKEABLE}
   order by r.job_id
   for update skip locked
 ),
@@ -98,9 +110,11 @@ woken as (
   returning job_id, queue, due_at
 ),
 stored as (
-  insert into millrace.signals (job_id, name, sent_at, is_of_child, is_new, value)
-  select id, $name::text, ${NOW}, false, id not in (select job_id from woken), $value::text::json
+  insert into millrace.signals (job_id, name, sent_at, is_of_child, is_new, value, key)
+  select id, $name::text, ${NOW}, false, id not in (select job_id from woken), $value::text::json, $key::text
   from receivers
+  order by id
+  on conflict (job_id, key) where key is not null do nothing
   returning is_new
 ),
 ${hintsOf('woken')},
@@ -163,7 +177,7 @@ with arrived as materialized (
     s.*,
     (select ${IS_WAKEABLE} from millrace.ready r where r.job_id = s.job_id limit 1) is true as is_suspended,
     (select l.worker from millrace.leases l where l.job_id = s.job_id limit 1) as worker,
-    (select t.outcome <> 'waiting' from millrace.steps t where t.job_id = s.job_id and t.name = s.name) is true as is_over,
+    ${isOver('s.job_id', 's.name', 's.is_of_child')} as is_over,
     ${IS_EARLY} as is_early
   from (
     select ctid as tid, id, job_id, name, is_of_child

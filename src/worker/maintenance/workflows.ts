@@ -9,6 +9,7 @@ import { createRelatives } from '../../jobs/workflow/relatives.ts'
 import { wakeSuspended } from '../../jobs/workflow/wake.ts'
 import { depthOf } from '../steps/child-jobs.ts'
 import type { WorkflowFacts, WorkflowServices } from '../steps/workflow-host.ts'
+import { checkSuspensionsOf, releaseSuspensions } from './suspensions.ts'
 
 /**
  * Wakes suspended jobs, reports the ends of children, and cancels the children of jobs that have ended.
@@ -68,16 +69,27 @@ export function createWorkflows(options: WorkflowsOptions): Workflows {
   let isScanning = false
   // A signal that came while its job ran here can wake the job as soon as it is suspended.
   let mayHaveKept = false
+  let hasSuspensions = false
+  let hasRunWorkflows = false
+  let checkedAt = Number.NEGATIVE_INFINITY
 
   async function wake(): Promise<number> {
     mayHaveKept = true
+    if (
+      clock.elapsed() - checkedAt >=
+      (hasWorkflows || hasSuspensions ? WHILE_IN_USE : NOW_AND_THEN)
+    ) {
+      const startedAt = clock.elapsed()
+      hasSuspensions = await checkSuspensionsOf(shared.runner, worker)
+      checkedAt = startedAt
+    }
     const found = await wakeSuspended({ ...shared, worker, gatherMs: GATHER })
     mayHaveKept = found.forRuns.length > 0
     for (const [job, name, id] of found.forRuns) signalListeners.get(job)?.(name, id)
     if (found.woken > 0) options.onWoken()
     hasChildren = found.hasChildren
     if (hasChildren && !isScanning) scanner.wake()
-    const isInUse = hasWorkflows || hasChildren
+    const isInUse = hasWorkflows || hasChildren || hasSuspensions
     if (found.kept > 0 || (isInUse && !isListening())) return WHILE_NEW
     return isInUse || !isListening() ? WHILE_IN_USE : NOW_AND_THEN
   }
@@ -99,6 +111,7 @@ export function createWorkflows(options: WorkflowsOptions): Workflows {
     async run() {
       await Promise.all([waker.run(), scanner.run()])
       await Promise.all([children.idle(), parents.idle()])
+      if (hasRunWorkflows) await shared.runner.run(releaseSuspensions, { worker }).catch(onFailure)
     },
     onHint({ type }) {
       const isNews = type === 'children' ? !hasWorkflows && !hasChildren : type === 'signals'
@@ -111,6 +124,7 @@ export function createWorkflows(options: WorkflowsOptions): Workflows {
       if (asWorkflow.hasChildren) parents.put({ item: id, resolve: ignore, reject: onFailure })
       if (mayHaveKept || !hasWorkflows) waker.wake()
       hasWorkflows = true
+      hasRunWorkflows = true
     },
     stop() {
       waker.stop()

@@ -199,9 +199,9 @@ class Execution extends RunData implements RunParts {
   }
 
   /** The handler has left nothing running: no transaction, checkpoint, step or job to enqueue. */
-  #hasNoWork({ lastSave, followUps, workflow }: RunState): boolean {
+  #hasNoWork({ lastSave, followUps, workflow, restart }: RunState): boolean {
     const isUnsettled = this.#settlement === undefined || this.#settlement.phase === 'none'
-    return isUnsettled && (lastSave ?? workflow) === undefined && followUps.length === 0
+    return isUnsettled && (lastSave ?? workflow ?? restart) === undefined && followUps.length === 0
   }
 
   /** Undefined: the run is decided, or is being decided, and the handler must not be called. */

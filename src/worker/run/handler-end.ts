@@ -7,6 +7,7 @@ import {
   afterGiveUp,
   afterPause,
   afterRecordedFailure,
+  afterRestart,
   afterRetry,
   afterReturn,
   afterThrow,
@@ -74,7 +75,11 @@ export async function endOfReturnAfterWork(
   if (settlement.phase === 'settled') return SETTLED
   await allSaved(state)
   const followUps = await checkedFollowUps(state)
-  return { type: 'update', update: updateOfReturn(run, value, state), followUps }
+  const update =
+    state.restart === undefined
+      ? updateOfReturn(run, value, state)
+      : afterRestart(run, await state.restart)
+  return { type: 'update', update, followUps }
 }
 
 /** The end of an abandoned handler decides nothing. With middleware this is the end of that, and is expected. */

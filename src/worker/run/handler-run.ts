@@ -1,19 +1,17 @@
 import { checkOptions } from '../../core/names.ts'
 import { InvalidOptionError, LeaseLostError } from '../../errors.ts'
 import type { NewJob } from '../../jobs/enqueue/new-job.ts'
-import { definitionOf } from '../../jobs/define/definition.ts'
 import type { JobKind } from '../../jobs/define/kind.ts'
-import { afterReturn } from '../settle/outcome.ts'
 import { callDeferred } from './deferred.ts'
-import { asFinal, enqueueError } from './final-errors.ts'
+import { enqueueError } from './final-errors.ts'
 import { noteText, dueTimeOf, pausedValue } from './run.ts'
 import type { Run } from './run.ts'
-import { checkedFollowUps } from './run-state.ts'
+import { ONE_OF_BOTH, requestRestart, transact } from './run-endings.ts'
 import type { RunState } from './run-state.ts'
-import type { SelfSettling } from '../transaction/settle-in-transaction.ts'
 import { stamped } from './stamped.ts'
 import type { Stamped } from './stamped.ts'
 import { callManyRequest, callRequest } from '../steps/calls.ts'
+import { receiveRequest } from '../steps/receive.ts'
 import { signalRequest, sleepRequest } from '../steps/sleeps-and-signals.ts'
 import { stepRequest, transactionRequest } from '../steps/steps.ts'
 import type { Abandonment } from '../steps/workflow-host.ts'
@@ -21,7 +19,7 @@ import { mustBeUnsettled } from '../transaction/self-settlement.ts'
 import { onAbandoned } from './abandonment.ts'
 import type { Abandonable } from './abandonment.ts'
 import type { RunParts } from './run-parts.ts'
-import { neverSettled } from './run-values.ts'
+import { neverSettled, withoutCrash } from './run-values.ts'
 import { askWorkflow, isAbandoned, mustEnqueueOutsideSteps } from './run-workflow.ts'
 import type { MethodCall } from './run-workflow.ts'
 import { inScope, scopeFor } from '../../core/run-scope.ts'
@@ -132,10 +130,18 @@ class HandlerRun implements Run, Stamped, Abandonable {
       const { settlement } = this.#parts
       if (settlement.phase === 'open') throw new InvalidOptionError('pause', until, ONE_OF_BOTH)
       mustBeUnsettled(settlement, 'pause')
+      this.#state.restart = undefined
       const paused = dueTimeOf(until)
       // Throws here if the carry cannot be stored, so that the handler can catch it.
       this.#state.changedCarry()
       this.#state.pausedUntil = paused
+      return pausedValue()
+    }
+  }
+
+  get restart(): Run['restart'] {
+    return (input?: unknown) => {
+      requestRestart(this.#parts, this.#state, input)
       return pausedValue()
     }
   }
@@ -162,7 +168,9 @@ class HandlerRun implements Run, Stamped, Abandonable {
       if (typeof given[0] === 'string') {
         return this.#ask('transaction', (workflow) => transactionRequest(workflow, given))
       }
-      return isAbandoned(this.#state) ? neverSettled() : transact(this.#parts, this.#state, given)
+      return isAbandoned(this.#state)
+        ? neverSettled()
+        : typedAsCalled(transact(this.#parts, this.#state, given))
     }
   }
 
@@ -187,6 +195,11 @@ class HandlerRun implements Run, Stamped, Abandonable {
 
   get waitFor(): Run['waitFor'] {
     return (...given) => this.#ask('waitFor', (workflow) => signalRequest(workflow, given))
+  }
+
+  get receive(): Run['receive'] {
+    return (...args: readonly unknown[]) =>
+      this.#ask('receive', (workflow) => receiveRequest(workflow, args))
   }
 
   get call(): Run['call'] {
@@ -226,51 +239,6 @@ async function checkpoint({ id, run, services }: RunParts, state: RunState): Pro
   if (carry === undefined || state.isSaved(carry)) return
   if (!(await services.saveCarry({ id, run }, carry))) throw new LeaseLostError(id, run)
   state.savedCarry(carry)
-}
-
-function transact(parts: RunParts, state: RunState, given: readonly unknown[]): Promise<never> {
-  if (state.pausedUntil !== null) {
-    return Promise.reject(new InvalidOptionError('transaction', 'a run that paused', ONE_OF_BOTH))
-  }
-  if (state.workflow !== undefined) {
-    return Promise.reject(asFinal(new InvalidOptionError('transaction', 'no name', NEEDS_NAME)))
-  }
-  const made = parts.settlement.begin(async (rollbackSignal) =>
-    parts.services.transact(selfSettling(parts, state, rollbackSignal), given),
-  )
-  return typedAsCalled(made)
-}
-
-const NEEDS_NAME =
-  "without a name it would end the job in the middle of a workflow. Make it a step: run.transaction('a name', fn)."
-const ONE_OF_BOTH = 'a run can pause or use run.transaction(), but not both.'
-
-function selfSettling(parts: RunParts, state: RunState, rollbackSignal: AbortSignal): SelfSettling {
-  const { id, run, row, handled, services } = parts
-  const definition = definitionOf(handled.kind)
-  return {
-    id,
-    run,
-    kind: row.kind,
-    leaseMs: row.lease_ms,
-    rollbackSignal,
-    onSettling: () => {
-      parts.settling()
-    },
-    async settlement(value) {
-      const update = afterReturn(parts, services.storedValues.result(definition, value, parts))
-      return { update, followUps: await checkedFollowUps(state) }
-    },
-  }
-}
-
-/**
- * Keeps the process alive if the handler does not await this promise and it rejects. The end of the
- * run deals with it.
- */
-function withoutCrash<T>(promise: Promise<T>): Promise<T> {
-  promise.catch(() => undefined)
-  return promise
 }
 
 function checkedLimit(limit: unknown): number {

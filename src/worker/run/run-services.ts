@@ -61,7 +61,7 @@ export function createRunServices(options: ServicesOptions): RunServices {
       warn(`a function of run.defer() failed in kind "${kind}"`),
     ),
     maxPayload: context.maxPayload,
-    skipsBackoff: context.isStepped,
+    isTestKit: context.isStepped,
     traceStep: context.tracing?.step,
     readTexts: createTextReader(executor, warn),
     history: (id, limit) => readJournal(read(), id, limit),

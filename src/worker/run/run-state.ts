@@ -19,6 +19,8 @@ export class RunState {
   carry: unknown
   /** When the job is due again. Null: the handler has not paused. */
   pausedUntil: DueTime | null = null
+  /** The input for `run.restart`, as JSON, once it is validated. */
+  restart: Promise<string> | undefined
   /** The last checkpoint. It may still be running; it ends after all earlier ones. */
   lastSave: Promise<void> | undefined
   /** Made by the first workflow method. */

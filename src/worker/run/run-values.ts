@@ -41,3 +41,12 @@ export function isThenable(value: unknown): value is PromiseLike<unknown> {
 export function neverSettled(): Promise<never> {
   return new Promise(() => undefined)
 }
+
+/**
+ * Keeps the process alive if the handler does not await this promise and it rejects. The end of the
+ * run deals with it.
+ */
+export function withoutCrash<T>(promise: Promise<T>): Promise<T> {
+  promise.catch(() => undefined)
+  return promise
+}

@@ -1,6 +1,7 @@
 import { closeScope, LOCK_SECTION, sectionOf } from '../../core/run-scope.ts'
 import { InvalidOptionError } from '../../errors.ts'
 import { afterPause } from '../settle/outcome.ts'
+import { CONFIRM_AFTER } from '../steps/late-handlers.ts'
 import type { Abandonment, WorkflowHost } from '../steps/workflow-host.ts'
 import { Workflow } from '../steps/workflow.ts'
 import type { Request } from '../steps/workflow.ts'
@@ -112,6 +113,8 @@ async function endOfAbandoned(
       ...paused,
       reason: why.failures === undefined ? 'suspend' : 'retry',
       failures: why.failures ?? 0,
+      ...(why.failures === undefined &&
+        run.services.isTestKit !== true && { check_ms: CONFIRM_AFTER }),
     })
   } catch (unstorableCarry) {
     return endOfFailure(run, unstorableCarry, state)

@@ -8,7 +8,7 @@ import { recordError } from '../../core/recorded-error.ts'
 import { storableText } from '../../core/text.ts'
 import { InvalidOptionError } from '../../errors.ts'
 import type { JournalEntry } from '../../jobs/job.ts'
-import type { CarryOf, JobKind, NameOf } from '../../jobs/define/kind.ts'
+import type { CarryOf, InputOf, JobKind, NameOf } from '../../jobs/define/kind.ts'
 import type { EnqueueOptions, InputArgs } from '../../jobs/define/options.ts'
 import type { DueTime } from '../settle/outcome.ts'
 import type { Transaction } from '../transaction/run-transaction.ts'
@@ -20,7 +20,7 @@ export type PauseUntil = OneOf<{ for: Duration } | { until: Date }>
 
 declare const paused: unique symbol
 
-/** What `run.pause` returns. A handler can return it. */
+/** What `run.pause` and `run.restart` return. A handler can return it. */
 export interface Paused {
   readonly [paused]: true
 }
@@ -89,6 +89,17 @@ export interface Run<K extends JobKind = JobKind> extends WorkflowRun<K> {
    * return run.pause({ for: '5m' })
    */
   pause(until: PauseUntil): Paused
+  /**
+   * When the handler returns, the job starts over with this input, an empty log, new idempotency keys and the first carry.
+   * It keeps its id, its options, its dedup key and unread signals. Unfinished children are cancelled. Use it for loops
+   * without an end. If the input is invalid, the job is dead.
+   *
+   * @example
+   * return run.restart({ ...input, month: input.month + 1 })
+   */
+  restart<I extends InputOf<K> = InputOf<K>>(
+    ...input: NoInfer<undefined extends I ? [input?: I] : [input: I]>
+  ): Paused
   /**
    * Enqueues a job together with the end of this run. The job exists only if the handler returns or
    * pauses, and is created in the same commit. Resolves when the input is validated; you need not

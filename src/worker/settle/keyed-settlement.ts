@@ -2,8 +2,11 @@ import type { Executor, Lane, Runner } from '../../database/connections/executor
 import type { LanePool } from '../../database/connections/lane-pool.ts'
 import { withShortLocks } from '../../database/connections/lock-wait.ts'
 import { withRetries } from '../../database/connections/with-retries.ts'
+import type { CancelledRow } from '../../jobs/change/cancel-statements.ts'
 import type { NewJob } from '../../jobs/enqueue/new-job.ts'
+import { emitCancelled } from '../../jobs/workflow/relatives.ts'
 import { createTransientCheck, whileHeld } from './batch-settler.ts'
+import { restart } from './restart.ts'
 import { settledRuns, settleRun } from './settle-statements.ts'
 import type { SettledRow } from './settle-statements.ts'
 import { updatesAt } from './settlement.ts'
@@ -14,7 +17,7 @@ import { emitSettled } from './run-events.ts'
  * Settles a run that enqueues jobs with dedup keys or with ids of the handler's. Such a job may
  * have to merge with another one, or to wait until another transaction commits or rolls back the
  * same key. So the run is settled in a transaction of its own and delays no batch. It waits for a
- * lock for a second at most, and then starts again.
+ * lock for a second at most, and then starts again. A run that restarts its job is settled in the same way.
  */
 export interface KeyedSettlementOptions {
   readonly worker: string
@@ -41,6 +44,7 @@ export function settleKeyed(
   }
 
   async function settle(lane: Lane): Promise<boolean> {
+    let children: readonly CancelledRow[] = []
     const settled = await withShortLocks(lane, async (runner) => {
       const [row] = await runner.run(settleRun, {
         ...updatesAt(executor.clock.now(), [settlement]),
@@ -50,12 +54,16 @@ export function settleKeyed(
       })
       // If the job was cancelled meanwhile, its pause does not apply, nor do the jobs
       // that it enqueued.
-      if (row?.outcome === update.outcome) await writeJobs(runner, followUps)
+      if (row?.outcome !== update.outcome) return row
+      const input = update.restart
+      if (input !== undefined) children = await restart(runner, { id, run, input })
+      if (followUps.length > 0) await writeJobs(runner, followUps)
       return row
     })
     if (settled === undefined) return false
     onSettled([settled])
     emitSettled(executor.events, [{ ...settled, update, ranMs: settlement.ranMs }])
+    emitCancelled(executor.events, children)
     return true
   }
 

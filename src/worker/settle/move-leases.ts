@@ -7,7 +7,8 @@ x as materialized (
   select *
   from json_to_recordset($fates::text::json) as x(
     id text, run int, worker text, outcome text, reason text, failures int, delay_ms float8, keep_ms float8,
-    cancelled_keep_ms float8, carry text, note text, attachment text, result text, error text, unstarted_claim int
+    cancelled_keep_ms float8, carry text, note text, attachment text, result text, error text, unstarted_claim int,
+    check_ms float8
   )
 )`
 
@@ -50,6 +51,7 @@ fate as materialized (
     coalesce(${NOW} + x.delay_ms * interval '1 millisecond', case when x.reason = 'suspend' then 'infinity' else g.due_at end) as due_at,
     ${NOW}
       + case when c.is_cancelled then x.cancelled_keep_ms else x.keep_ms end * interval '1 millisecond' as prune_at,
+    ${NOW} + x.check_ms * interval '1 millisecond' as check_at,
     not c.is_cancelled
       and x.outcome in ('paused', 'retried', 'released', 'stale-recovered')${unlessEnded} as goes_on
   from gone g

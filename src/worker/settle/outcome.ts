@@ -68,6 +68,12 @@ export function afterPause(
   }
 }
 
+/** The handler called `run.restart`. `input` is JSON. */
+export function afterRestart(job: RunOfJob, input: string): JobUpdate {
+  const paused = afterPause(job, { until: { delay_ms: 0 }, carry: undefined })
+  return { ...paused, failures: 0, note: paused.note ?? 'restarted', restart: input }
+}
+
 /** The handler threw. `carry`: only if it changed. */
 export function afterThrow(job: RunOfJob, error: unknown, carry?: string): JobUpdate {
   const control = controlErrorOf(error)

@@ -34,6 +34,10 @@ export interface JobUpdate {
   readonly attachment?: string | undefined
   readonly result?: string | undefined
   readonly error?: string
+  /** Only of a suspended run: its worker confirms it after this time (`suspensions.ts`). */
+  readonly check_ms?: number | undefined
+  /** Only with `paused`: the job starts over with this input, as JSON. */
+  readonly restart?: string | undefined
   /** Only if the handler was not called: the number of the claim to undo. */
   readonly unstarted_claim?: number
 }
@@ -103,6 +107,10 @@ gone as (
   returning ${GONE_COLUMNS}
 ),
 ${routes('null::text', BY_ITS_RUN)},
+watched as (
+  insert into millrace.suspensions (check_at, job_id, run, worker)
+  select check_at, job_id, run, worker from fate where goes_on and check_at < due_at
+),
 follow as materialized (
   select a.*
   from json_to_recordset($follow_ups::text::json) as a(after_id text, after_run int, ${NEW_JOB_COLUMNS}

@@ -55,7 +55,8 @@ export function updatesAt(
   settlements: readonly Settlement[],
 ): { readonly fates: string; readonly now: string } {
   const rows = settlements.map(({ id, run, update }): JobUpdateRow => {
-    const { due_ms } = update
+    const { due_ms, restart } = update
+    if (restart !== undefined) return { id, run, ...update, restart: undefined }
     if (due_ms === undefined) return { id, run, ...update }
     return { id, run, ...update, delay_ms: Math.max(0, due_ms - now) }
   })

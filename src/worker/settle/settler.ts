@@ -152,9 +152,10 @@ export function createSettler(options: SettlerOptions): Settler {
 /**
  * Settlements that may take long are written outside of the batch: those with very many jobs to
  * enqueue, and those with a job that has a dedup key or an id of the handler's, which may have to
- * wait for a lock.
+ * wait for a lock. A restart needs a transaction.
  */
-function mustGoAlone({ followUps }: Settlement): boolean {
+function mustGoAlone({ followUps, update }: Settlement): boolean {
+  if (update.restart !== undefined) return true
   if (followUps === undefined || followUps.length === 0) return false
   return followUps.length > MOST_TOGETHER || followUps.some((job) => job.hasGivenId || isKeyed(job))
 }

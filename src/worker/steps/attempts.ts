@@ -3,7 +3,7 @@ import { encodeJson } from '../../core/json.ts'
 import { recordError } from '../../core/recorded-error.ts'
 import type { RecordedError } from '../../core/recorded-error.ts'
 import { untilAborted } from '../../core/wait.ts'
-import { LeaseLostError, shown, ShutdownError } from '../../errors.ts'
+import { CancelledError, LeaseLostError, shown, ShutdownError } from '../../errors.ts'
 import { IN_PLACE_CURVE } from '../../jobs/define/step-options.ts'
 import type { AttemptSettings } from '../../jobs/define/step-options.ts'
 import { isFinal } from '../run/final-errors.ts'
@@ -86,7 +86,12 @@ async function attempt(attempts: Attempts, previous: StepRow, wasInDoubt: boolea
   })
   if (thrown === undefined) return undefined
   const { error } = thrown
-  if (endsRun(host, error)) throw error
+  if (endsRun(host, error)) {
+    // The hook of the job must find the step in the log: it may have taken effect.
+    if (host.stop.reason instanceof CancelledError && !isTransaction && !recorder.isOver)
+      await recorder.save({ ...row, value: errorText(error, true) })
+    throw error
+  }
   const isInDoubt = !isTransaction && (wasInDoubt || timeout?.aborted === true)
   const failed = { ...row, failures: number, value: errorText(error, isInDoubt) }
   const control = controlErrorOf(error)

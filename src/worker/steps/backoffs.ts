@@ -71,7 +71,7 @@ export class Backoffs {
     for (const backoff of this.#active()) {
       const { until, isInPlace, thrown } = backoff
       const needsRun = !isInPlace && thrown !== undefined
-      const isSkipped = isInPlace && host.services.skipsBackoff && until - now <= MAX_IN_PLACE
+      const isSkipped = isInPlace && host.services.isTestKit && until - now <= MAX_IN_PLACE
       const dueAt = needsRun
         ? until + MAX_OVERDUE
         : until - (thrown === undefined ? CLOCK_ERROR : 0)

@@ -26,7 +26,9 @@ export interface LateHandlersOptions {
 
 // In milliseconds.
 export const SUSPEND_AFTER = 10
-const LONGEST_PATIENCE = 120_000
+/** So long after its suspension a handler can still show itself. */
+export const CONFIRM_AFTER = 60_000
+const LONGEST_PATIENCE = 2 * CONFIRM_AFTER
 const RETRY_FOR = 60_000
 
 const MOST_REMEMBERED = 10_000

@@ -8,6 +8,8 @@ import type { Suspension } from './workflow-host.ts'
 export interface Wait {
   readonly step: Step
   readonly row: StepRow
+  /** The names of the signals that can end it. */
+  readonly signals?: readonly string[]
   /** The outcome to record for what has arrived. Default: as it is. */
   readonly accept?: (arrived: Outcome) => Promise<Outcome>
 }
@@ -30,6 +32,8 @@ export class OpenWaits {
   readonly #arrived = new Map<string, Arrival>()
   readonly #openingSignals = new Set<string>()
   readonly #heard = new Set<string>()
+  // Signals that waits have read, perhaps after the last read of the arrivals.
+  readonly #taken = new Set<number | null>()
   // Open waits, and those whose start is being written.
   #admitted = 0
   #lookedAt = Number.NEGATIVE_INFINITY
@@ -77,7 +81,8 @@ export class OpenWaits {
       arrived_value: value,
       arrived_order: order,
     } of rows) {
-      if (outcome !== null) this.#arrived.set(name, { outcome, value, order, at: at ?? sentAt })
+      if (outcome === null) this.#arrived.delete(name)
+      else this.#arrived.set(name, { outcome, value, order, at: at ?? sentAt })
     }
   }
 
@@ -89,6 +94,7 @@ export class OpenWaits {
     this.#openingSignals.delete(wait.step.name)
     services.signalListeners.set(id, this.#onSignal)
     this.#mustLook ||= mustLook
+    if (mustLook) this.#arrived.delete(wait.row.name)
     this.#changed()
   }
 
@@ -111,10 +117,8 @@ export class OpenWaits {
     }
     if (!this.#endArrived(waits, now)) return
     for (const wait of over.toSorted((a, b) => untilOf(a) - untilOf(b))) {
-      this.#end(wait, {
-        outcome: wait.row.type === 'sleep' ? 'completed' : 'timed-out',
-        value: null,
-      })
+      const isExpected = wait.row.type === 'sleep' || isReceive(wait)
+      this.#end(wait, { outcome: isExpected ? 'completed' : 'timed-out', value: null })
     }
     this.#cancelTimer?.()
     const next = this.nextEnd()
@@ -146,7 +150,9 @@ export class OpenWaits {
 
   // The worker reports a signal again and again, as long as the job runs.
   readonly #onSignal = (name: string, id: string): void => {
-    if (!this.#open.has(name) || this.#heard.has(id)) return
+    if (this.#heard.has(id)) return
+    const isFor = ({ signals }: Wait): boolean => signals?.includes(name) === true
+    if (!this.#open.has(name) && ![...this.#open.values()].some(isFor)) return
     this.#heard.add(id)
     this.#mustLook = true
     this.#changed()
@@ -177,20 +183,30 @@ export class OpenWaits {
     })
     const signals = arrivals.filter(({ order }) => order !== null)
     const [first, ...later] = signals
-      .filter(({ wait }) => !wait.step.promise.isIgnored || untilOf(wait) <= now)
+      .filter(({ wait }) => takesSignal(wait, now))
       .toSorted((a, b) => (a.order ?? 0) - (b.order ?? 0))
     this.#hasChanged = signals.length > 0
     if (first !== undefined && (this.#openingSignals.size > 0 || !this.#recorder.queue.isIdle))
       return false
+    if (first !== undefined && isReceive(first.wait) && this.#taken.has(first.order)) {
+      // Another wait has read this signal since, and has recorded that.
+      this.#taken.clear()
+      this.#mustLook = true
+      this.#changed()
+      return false
+    }
+    if (first !== undefined) this.#taken.add(first.order)
     const ending = arrivals.filter((each) => each.order === null || each === first)
-    for (const { wait, outcome, value } of ending.toSorted((a, b) => a.at - b.at)) {
-      this.#end(wait, wait.accept?.({ outcome, value }) ?? { outcome, value })
+    for (const { wait, outcome, value, order } of ending.toSorted((a, b) => a.at - b.at)) {
+      const arrived = { outcome, value, signal_id: order }
+      this.#end(wait, wait.accept?.(arrived) ?? arrived)
     }
     return later.length === 0
   }
 
   #end({ step, row }: Wait, outcome: Outcome | Promise<Outcome>): void {
     if (!this.#open.delete(row.name)) return
+    this.#arrived.delete(row.name)
     this.dismiss()
     this.#recorder.track(row.name, this.#recorder.record(step, row, outcome))
   }
@@ -200,6 +216,17 @@ export class OpenWaits {
     const next = Math.min(...[...this.#open.values()].map(untilOf))
     return Number.isFinite(next) ? next : null
   }
+}
+
+function isReceive({ row }: Wait): boolean {
+  return row.accepts !== null
+}
+
+/** A `receive` that has lost a race leaves the signal for the next one. */
+function takesSignal(wait: Wait, now: number): boolean {
+  const { promise } = wait.step
+  if (isReceive(wait) && promise.hasLost) return false
+  return !promise.isIgnored || untilOf(wait) <= now
 }
 
 function untilOf({ row }: Wait): number {

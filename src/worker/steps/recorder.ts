@@ -15,6 +15,8 @@ export interface StepRequest extends AskedStep {
   readonly resultOf: (row: StepRow) => unknown
   /** What the handler gets for a row that failed or timed out. */
   readonly errorOf: (row: StepRow) => Error
+  /** Only of `run.receive`: a JSON array of the names of its signals. */
+  readonly accepts?: string
   /** Whether a result reports a failure. Default: none does. */
   readonly isFailure?: (row: StepRow) => boolean
 }
@@ -26,7 +28,7 @@ export interface Step extends StepRequest {
   readonly reject: (error: unknown) => void
 }
 
-export type Outcome = Pick<StepRow, 'outcome' | 'value'>
+export type Outcome = Pick<StepRow, 'outcome' | 'value'> & Partial<Pick<StepRow, 'signal_id'>>
 
 interface Listeners {
   readonly onCaughtUp: () => void

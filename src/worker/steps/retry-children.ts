@@ -1,11 +1,11 @@
 import type { Executor } from '../../database/connections/executor.ts'
 import { LeaseLostError } from '../../errors.ts'
 import { CHUNK, idsText } from '../../jobs/change/bulk-chunks.ts'
-import { planJobs, retryPlanned } from '../../jobs/change/redrive.ts'
+import { planJobs, retryPlanned } from '../../jobs/change/planned-retries.ts'
 import { notifyParents } from '../../jobs/workflow/child-statements.ts'
 import { lockLease } from '../transaction/transaction-statements.ts'
-import { reopenChildren } from './step-statements.ts'
-import type { ReopenedRow, ReopenParams } from './step-statements.ts'
+import { reopenChildren } from './reopen-statements.ts'
+import type { ReopenedRow, ReopenParams } from './reopen-statements.ts'
 
 export type RetriedCall = Pick<ReopenParams, 'name' | 'retried_after' | 'after'>
 
@@ -24,7 +24,12 @@ interface RetryContext {
   readonly hintUntil: () => string
 }
 
-const RETRY = { states: '{dead,cancelled}', by: null, why: 'its parent was retried' }
+const RETRY = {
+  states: '{dead,cancelled}',
+  is_forced: false,
+  by: null,
+  why: 'its parent was retried',
+}
 
 /**
  * Retries the dead and cancelled children of a workflow that was retried by hand. They keep their ids,
@@ -43,7 +48,7 @@ export function retryChildren(
     const params = { ids: idsText(reopened.map((link) => link.child_id)), hint_until: hintUntil() }
     const jobs = await planJobs(runner, { ids: params.ids, states: RETRY.states })
     await retryPlanned(runner, jobs, { ...RETRY, hint_until: params.hint_until })
-    // Those that were retried by hand, and have completed since.
+    // Those that were retried by hand and have completed since, and those that a hook keeps from the retry.
     await runner.run(notifyParents, params)
     const deleted = links.filter(({ state }) => state === 'deleted')
     const moving = links.find(({ state }) => state === 'moving')

@@ -56,7 +56,7 @@ export function signalRequest(
       await parse(first)
       return first
     } catch {
-      const latest = { ...first, value: await host.services.steps.latestSignal(host, name) }
+      const latest = { ...first, ...(await host.services.steps.latestSignal(host, name)) }
       await parse(latest)
       return latest
     }
@@ -75,7 +75,7 @@ export function signalRequest(
   }
 }
 
-async function saveStart(
+export async function saveStart(
   { recorder }: Workflow,
   begun: StepRow,
   end: number | null,

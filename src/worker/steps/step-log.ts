@@ -9,13 +9,15 @@ export interface AskedStep {
   readonly renamedFrom?: string | undefined
 }
 
+// The name of the row that `restart_job` leaves. Its generation counts for all steps.
+const RESTART_ROW = ''
 const MOST_STEPS = 10_000
 // Each run reads the whole log.
 const MOST_BYTES = 8_000_000
 // So many steps may follow a failure beyond the limits, so that the handler can compensate.
 const RESERVE = { afterFailure: 100, steps: 1_000, bytes: 2_000_000 }
 export const MOVE_A_PART =
-  'Move a part of the work to another job, with run.call() or run.enqueue().'
+  'Move a part of the work to another job with run.call(), or start over with run.restart().'
 
 /** What earlier runs of a job have recorded, and the names that this run has used. Steps are found by name. */
 export class StepLog {
@@ -76,9 +78,10 @@ export class StepLog {
     return this.#rows.get(name) ?? this.#rows.get(renamedFrom)
   }
 
-  /** The idempotency key of a step. It changes only when a retry by hand repeats a completed step. */
+  /** The idempotency key of a step. It changes at a restart, and when a retry by hand repeats a completed step. */
   keyOf(jobId: string, { name, renamedFrom = name }: AskedStep): string {
     const generation = Math.max(
+      this.#generations.get(RESTART_ROW) ?? 0,
       this.#generations.get(name) ?? 0,
       this.#generations.get(renamedFrom) ?? 0,
     )
@@ -113,6 +116,8 @@ export class StepLog {
       generation: null,
       failures: null,
       is_last_attempt: null,
+      accepts: null,
+      signal_id: null,
       value: null,
     }
   }
@@ -136,7 +141,7 @@ export class StepLog {
 
 function cureForName(type: StepType, name: string): string {
   if (type === 'signal') {
-    return `To remind in between, wait once with the whole timeout, and race that promise with run.sleep(). For several signals, sender and handler use a suffix, such as \`${name}:\${id}\`.`
+    return `To remind in between, wait once with the whole timeout, and race that promise with run.sleep(). For several signals, use run.receive() with a new name each time.`
   }
   const example = `\`${name} \${id}\``
   return type === 'call' || type === 'call-many'

@@ -26,6 +26,10 @@ export interface StepRow {
   /** Of a step: its failed attempts. While it waits, `until` is the time of the next one, and `value` the last error. */
   readonly failures: number | null
   readonly is_last_attempt: boolean | null
+  /** Of `run.receive`: a JSON array of the names of its signals. */
+  readonly accepts: string | null
+  /** The signal that the wait has read. */
+  readonly signal_id: number | null
   /** JSON. Null: undefined. */
   readonly value: string | null
 }
@@ -36,7 +40,7 @@ export interface ReadStepRow extends StepRow {
   readonly arrived_as: 'completed' | 'failed' | null
   readonly arrived_at: number | null
   readonly arrived_value: string | null
-  /** Of a signal: its place in the order of sending. */
+  /** Of a signal: its id, which is its place in the order of sending. */
   readonly arrived_order: number | null
 }
 
@@ -49,10 +53,13 @@ const IS_OF_CALL = 'c.parent_id = s.job_id and c.name between s.name and s.name'
 export const readSteps: Statement<{ ids: string; whole: string }, ReadStepRow> = statement(
   'read_steps',
   `
+with taken as materialized (
+  select signal_id from millrace.steps where job_id = any ($ids::text[]) and signal_id is not null
+)
 select
   s.job_id, s.name, s.type, s.outcome, ${epoch('s.started_at')} as started_at, ${epoch('s.until')} as until,
   s.start_order, s.end_order, s.retried_after, s.children, s.is_starting, s.renamed_from, s.is_handled, s.generation,
-  s.failures, s.is_last_attempt, s.value::text as value,
+  s.failures, s.is_last_attempt, s.accepts::text as accepts, s.signal_id::float8 as signal_id, s.value::text as value,
   a.outcome as arrived_as, ${epoch('a.at')} as arrived_at, a.value::text as arrived_value,
   a.id::float8 as arrived_order
 from millrace.steps s
@@ -60,7 +67,26 @@ left join lateral (
   (
     select 'completed' as outcome, g.sent_at as at, g.value, g.id
     from millrace.signals g
-    where s.outcome = 'waiting' and s.type = 'signal' and g.job_id = s.job_id and g.name = s.name and not g.is_of_child
+    where s.outcome = 'waiting' and s.type = 'signal' and s.accepts is null
+      and g.job_id = s.job_id and g.name = s.name and not g.is_of_child
+    order by g.id
+    limit 1
+  )
+  union all
+  (
+    select
+      'completed', g.sent_at,
+      case when g.value is null then json_build_object('signal', n.name) else json_build_object('signal', n.name, 'data', g.value) end,
+      g.id
+    from json_array_elements_text(s.accepts) n (name)
+    cross join lateral (
+      select g.sent_at, g.value, g.id
+      from millrace.signals g
+      where g.job_id = s.job_id and g.name = n.name collate "C" and not g.is_of_child and g.id not in (select signal_id from taken)
+      order by g.id
+      limit 1
+    ) g
+    where s.outcome = 'waiting' and s.accepts is not null
     order by g.id
     limit 1
   )
@@ -92,16 +118,18 @@ where s.job_id = any ($ids::text[]) and (s.outcome = 'waiting' or s.job_id in (s
 )
 
 // For a run whose schema refuses the first signal of a name: a later one may correct it.
-export const latestSignal: Statement<{ id: string; name: string }, { value: string | null }> =
-  statement(
-    'latest_signal',
-    `
-select value::text as value
+export const latestSignal: Statement<
+  { id: string; name: string },
+  { signal_id: number; value: string | null }
+> = statement(
+  'latest_signal',
+  `
+select id::float8 as signal_id, value::text as value
 from millrace.signals
 where job_id = $id::text and name = $name::text and not is_of_child
 order by id desc
 limit 1`,
-  )
+)
 
 /** A row that is stored now. */
 export interface SavedRow {
@@ -112,7 +140,7 @@ export interface SavedRow {
 
 const INSERT = `insert into millrace.steps as s (
     job_id, name, type, outcome, started_at, finished_at, until, start_order, end_order, run, children, is_starting,
-    renamed_from, value, failures, is_last_attempt, is_handled
+    renamed_from, value, failures, is_last_attempt, accepts, signal_id, is_handled
   )`
 
 const unlessBegun = (column: string): string =>
@@ -125,7 +153,7 @@ const UNLESS_ENDED = `on conflict (job_id, name) do update
     outcome = excluded.outcome, finished_at = excluded.finished_at, end_order = excluded.end_order, run = excluded.run,
     children = greatest(s.children, excluded.children), is_starting = (s.is_starting or s.start_order = 0) and excluded.is_starting,
     failures = excluded.failures, is_last_attempt = excluded.is_last_attempt,
-    value = excluded.value, is_handled = coalesce(s.is_handled, excluded.is_handled),
+    accepts = excluded.accepts, signal_id = excluded.signal_id, value = excluded.value, is_handled = coalesce(s.is_handled, excluded.is_handled),
     ${['type', 'started_at', 'until', 'start_order'].map(unlessBegun).join(',\n    ')}
   where s.outcome = 'waiting' or (s.run = excluded.run and s.end_order = excluded.end_order)
   returning job_id, run, name`
@@ -137,7 +165,8 @@ x as materialized (
   select *
   from json_to_recordset($steps::text::json) as x(
     id text, run int, name text, type text, outcome text, started_at timestamptz, until timestamptz, start_order int,
-    end_order int, children int, is_starting boolean, renamed_from text, value text, failures int, is_last_attempt boolean
+    end_order int, children int, is_starting boolean, renamed_from text, value text, failures int, is_last_attempt boolean,
+    accepts text, signal_id bigint
   )
 ),
 held as materialized (
@@ -153,7 +182,7 @@ saved as (
   ${INSERT}
   select
     id, name, type, outcome, started_at, case when outcome <> 'waiting' then (select $now::text::timestamptz) end, until,
-    start_order, end_order, run, children, is_starting, renamed_from, value::json, failures, is_last_attempt,
+    start_order, end_order, run, children, is_starting, renamed_from, value::json, failures, is_last_attempt, accepts::json, signal_id,
     case when outcome <> 'waiting' then false end
   from x
   where ((id, run) in (select job_id, run from held)) is true
@@ -184,7 +213,8 @@ ${INSERT}
     job_id, $name::text, $type::text, $outcome::text, $started_at::text::timestamptz,
     case when $outcome::text <> 'waiting' then $now::text::timestamptz end, $until::text::timestamptz,
     $start_order::int, $end_order::int, run, $children::int, $is_starting::boolean, $renamed_from::text, $value::text::json,
-    $failures::int, $is_last_attempt::boolean, case when $outcome::text <> 'waiting' then false end
+    $failures::int, $is_last_attempt::boolean, $accepts::text::json, $signal_id::bigint,
+    case when $outcome::text <> 'waiting' then false end
   from millrace.leases
   where job_id = $id::text and run = $run::int and worker = $worker::text
   for key share
@@ -222,73 +252,4 @@ ${announced('children', 'linked')}
 select job_id, run, name
 from saved
 where (select sent from hints) + (select sent from announced) is not null`,
-)
-
-export type ReopenParams = {
-  readonly id: string
-  readonly run: number
-  readonly name: string
-  readonly retried_after: number
-  readonly after: number
-  readonly most: number
-}
-
-export interface ReopenedRow {
-  readonly child_id: string
-  readonly position: number
-  /** `moving`: it is being cancelled, retried or deleted, and is left as it is. `deleted`: it has no record, and lost its link. */
-  readonly state: 'live' | 'completed' | 'dead' | 'cancelled' | 'moving' | 'deleted'
-}
-
-// After a retry of the parent by hand: opens the links to its next children that did not complete. The caller has
-// locked the parent's lease, and retries the dead and cancelled ones in the same transaction. Their records are locked
-// before their links, as in redrive_jobs.
-export const reopenChildren: Statement<ReopenParams, ReopenedRow> = statement(
-  'reopen_children',
-  `
-with chosen as materialized (
-  select child_id, position
-  from millrace.children
-  where parent_id = $id::text and name = $name::text and position > $after::int
-    and run <= $retried_after::int and outcome is distinct from 'completed'
-  order by position
-  limit $most::int
-),
-ended as materialized (
-  select job_id
-  from millrace.finished
-  where job_id = any (array(select child_id from chosen))
-  for update skip locked
-),
-links as materialized (
-  select
-    c.child_id, c.position,
-    coalesce(
-      (
-        select case when f.job_id in (select job_id from ended) then f.state else 'moving' end
-        from millrace.finished f
-        where f.job_id = c.child_id
-      ),
-      (select 'live' from millrace.ready r where r.job_id = c.child_id),
-      (
-        select case when l.cancel_requested_at is null then 'live' else 'moving' end
-        from millrace.leases l
-        where l.job_id = c.child_id
-      ),
-      'deleted'
-    ) as state
-  from chosen c
-),
-reopened as (
-  update millrace.children
-  set outcome = null, finished_at = null, value = null, run = $run::int
-  where child_id = any (array(select child_id from links where state not in ('moving', 'deleted')))
-),
-unlinked as (
-  delete from millrace.children
-  where child_id = any (array(select child_id from links where state = 'deleted'))
-)
-select child_id, position, state
-from links
-order by position`,
 )

@@ -32,8 +32,11 @@ export interface StepStore {
   isCommitted(run: StepOwner, row: StepRow): Promise<boolean>
   /** Marks failures that the handler went on from. */
   markHandled(run: StepOwner, names: readonly string[]): Promise<boolean>
-  /** The data of the last signal of a name, as JSON. */
-  latestSignal(run: StepOwner, name: string): Promise<string | null>
+  /** The last signal of a name. */
+  latestSignal(
+    run: StepOwner,
+    name: string,
+  ): Promise<Pick<StepRow, 'signal_id' | 'value'> | undefined>
   /** Retries the next children of a call. Throws `LeaseLostError`. */
   retryChildren(run: StepOwner, call: RetriedCall): Promise<RetriedChildren>
 }
@@ -162,7 +165,7 @@ export function createStepStore(options: StepStoreOptions): StepStore {
     },
     async latestSignal(run, name) {
       const [row] = await persisting([{ run }], () => lane.run(latestSignal, { id: run.id, name }))
-      return row?.value ?? null
+      return row
     },
     retryChildren: (run, call) => persisting([{ run }], () => retryChildren(run, call, options)),
   }

@@ -15,8 +15,8 @@ export interface WorkflowServices {
   readonly lateHandlers: LateHandlers
   readonly onMistake: (kind: string, mistake: unknown) => void
   readonly maxPayload: number
-  /** In the testing kit the clock stands still during a run, so a step is retried in place at once. */
-  readonly skipsBackoff?: boolean | undefined
+  /** In the testing kit the clock stands still during a run, so a step is retried in place at once. It has no maintenance loop. */
+  readonly isTestKit?: boolean | undefined
   readonly traceStep?: JobTracing['step']
   /** The runs that have open waits, by job. The worker calls them with the name and id of each new signal. */
   readonly signalListeners: Map<string, (name: string, id: string) => void>

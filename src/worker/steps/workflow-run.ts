@@ -57,6 +57,24 @@ export interface WorkflowRun<K extends JobKind = JobKind> {
     options?: { timeout?: Duration | undefined },
   ): Promise<SignalOf<K, N>>
   /**
+   * Returns the oldest unread signal with one of these names, or null after `timeout` (default: none). Each signal is
+   * returned once. `name` is the name of this wait among the steps.
+   *
+   * @example
+   * const event = await run.receive(`event ${count}`, ['add', 'checkout'], { timeout: '1h' })
+   * if (event?.signal === 'add') items.push(event.data)
+   */
+  receive<N extends SignalName<K>>(
+    name: string,
+    signals: readonly N[],
+    options?: { timeout?: undefined },
+  ): Promise<ReceivedSignal<K, N>>
+  receive<N extends SignalName<K>>(
+    name: string,
+    signals: readonly N[],
+    options: { timeout?: Duration | undefined },
+  ): Promise<ReceivedSignal<K, N> | null>
+  /**
    * Starts a child job once, and returns its result. Throws `CallFailedError` if the child is dead or
    * was cancelled. When this job ends, its unfinished children are cancelled.
    *
@@ -77,6 +95,11 @@ export interface WorkflowRun<K extends JobKind = JobKind> {
     options?: CallOptions,
   ): Promise<CallCounts>
 }
+
+/** What `run.receive` returns. Check `signal` to get the type of `data`. */
+export type ReceivedSignal<K extends JobKind, N extends string> = N extends unknown
+  ? { readonly signal: N; readonly data: SignalOf<K, N> }
+  : never
 
 /** The function of a step. Its result is stored as JSON. */
 export type StepFunction<Args extends unknown[], T> = ((...args: Args) => T | Promise<T>) &

@@ -164,7 +164,7 @@ export class Workflow {
     if (this.#handler !== 'running') return
     const known = this.recorder.log.find(step)
     // The handler does not get this error: a worker of the other release can still run the job.
-    if (known !== undefined && known.type !== step.type) throw changedType(step, known)
+    if (known !== undefined && typeOf(known) !== typeOf(step)) throw changedType(step, known)
     if (known !== undefined && known.outcome !== 'waiting') return this.recorder.replay(step, known)
     let row: StepRow
     try {
@@ -255,7 +255,11 @@ function stepOf(request: StepRequest): Step {
   }
 }
 
-function changedType({ name, type }: Step, known: StepRow): InvalidOptionError {
-  const rule = `this job has recorded a ${known.type} of this name, and the handler now asks for a ${type}. Give it a new name.`
-  return new InvalidOptionError('name', name, rule)
+function typeOf({ type, accepts = null }: Step | StepRow): string {
+  return accepts === null ? type : 'receive'
+}
+
+function changedType(step: Step, known: StepRow): InvalidOptionError {
+  const rule = `this job has recorded a ${typeOf(known)} of this name, and the handler now asks for a ${typeOf(step)}. Give it a new name.`
+  return new InvalidOptionError('name', step.name, rule)
 }

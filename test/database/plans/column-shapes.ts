@@ -51,6 +51,7 @@ export const JOB = {
   finished_at: 'float8',
   prune_at: 'float8',
   decided_by: 'text',
+  hook_id: 'text',
   why: 'text',
   note: 'text',
   attachment: 'text',

@@ -260,11 +260,11 @@ export const SAMPLES: readonly PlanSample[] = [
   rare(lockLivingLease, { ...runOf, worker, now }, ['leases_pkey']),
   rare(settledRuns, { runs, worker }, ['finished_pkey', 'journal_job']),
   rare(placesOfJobs, { ids: ids('F') }, ['ready_pkey', 'leases_pkey', 'finished_pkey']),
-  rare(redriveJobs, { ids: ids('F'), states: '{dead,cancelled}', plans: '[]', ...said }, [
-    'finished_pkey',
-    'jobs_pkey',
-    'outbox_line_pkey',
-  ]),
+  rare(
+    redriveJobs,
+    { ids: ids('F'), states: '{dead,cancelled}', plans: '[]', is_forced: false, ...said },
+    ['finished_pkey', 'jobs_pkey', 'outbox_line_pkey'],
+  ),
   hot(cancelledRuns, { worker }, ['leases_cancel']),
   rare(matchingJobs, { ...list, asks_body: true }, [...PLACES, 'finished_rare', 'jobs_pkey']),
   rare(cancelJobs, { ...cancelled, ids: ids('R') }, CANCEL),

@@ -44,6 +44,8 @@ const STEP = {
   value: null,
   failures: null,
   is_last_attempt: null,
+  accepts: null,
+  signal_id: null,
 } as const
 const LIVE = ['ready_pkey', 'leases_pkey']
 
@@ -78,7 +80,7 @@ export const WORKFLOW_SAMPLES: readonly PlanSample[] = [
   ]),
   hot(
     sendSignals,
-    { ...shared, kind: 'greet', name: 'a', value: null, wakes: true, is_filtered: true },
+    { ...shared, kind: 'greet', name: 'a', value: null, wakes: true, is_filtered: true, key: 'a' },
     ['finished_pkey', 'children_pkey', 'jobs_key', ...LIVE, 'jobs_pkey', 'signals_pkey'],
   ),
   rare(wakeJobs, { ...shared, after: '0', gather_ms: 100 }, [

@@ -39,6 +39,7 @@ export const listColumns: readonly Described[] = [
     finished_at: 'float8',
     until: 'float8',
     value: 'text',
+    accepts: 'text',
     child: 'text',
     children: 'int4',
     unfinished: 'int4',

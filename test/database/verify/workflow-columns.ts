@@ -3,6 +3,12 @@ import { markHandled } from '../../../src/worker/steps/handled-failures.ts'
 import * as children from '../../../src/jobs/workflow/child-statements.ts'
 import { sendSignals, wakeAgain, wakeJobs } from '../../../src/jobs/workflow/signal-statements.ts'
 import * as steps from '../../../src/worker/steps/step-statements.ts'
+import {
+  checkSuspensions,
+  releaseSuspensions,
+} from '../../../src/worker/maintenance/suspensions.ts'
+import { restartJob } from '../../../src/worker/settle/restart.ts'
+import { reopenChildren } from '../../../src/worker/steps/reopen-statements.ts'
 import { columnsOf } from './columns-of.ts'
 import type { Described } from './columns-of.ts'
 
@@ -19,7 +25,14 @@ export const workflowColumns: readonly Described[] = [
     run: 'int4',
     error: 'text',
     steps: 'text',
+    hook_id: 'text',
+    hook_run: 'int4',
+    hook_state: 'text',
+    is_obsolete: 'bool',
   }),
+  columnsOf(restartJob, { child_id: 'text' }),
+  columnsOf(checkSuspensions, { deleted: 'int4', has_any: 'bool' }),
+  columnsOf(releaseSuspensions, {}),
   columnsOf(wakeAgain, { sent: 'int4' }),
   columnsOf(wakeJobs, {
     looked_at: 'int4',
@@ -63,15 +76,17 @@ export const workflowColumns: readonly Described[] = [
     generation: 'int4',
     failures: 'int4',
     is_last_attempt: 'bool',
+    accepts: 'text',
+    signal_id: 'float8',
     value: 'text',
     arrived_as: 'text',
     arrived_at: 'float8',
     arrived_value: 'text',
     arrived_order: 'float8',
   }),
-  columnsOf(steps.latestSignal, { value: 'text' }),
+  columnsOf(steps.latestSignal, { signal_id: 'float8', value: 'text' }),
   columnsOf(steps.saveStep, SAVED),
   columnsOf(steps.saveSteps, SAVED),
   columnsOf(steps.callJobs, SAVED),
-  columnsOf(steps.reopenChildren, { child_id: 'text', position: 'int4', state: 'text' }),
+  columnsOf(reopenChildren, { child_id: 'text', position: 'int4', state: 'text' }),
 ]

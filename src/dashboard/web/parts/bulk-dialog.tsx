@@ -10,6 +10,7 @@ import type { Steps } from '../store/run-steps.ts'
 import { numberText, someText } from '../text/numbers.ts'
 import { Dialog } from './dialog.tsx'
 import { MomentInput } from './moment-input.tsx'
+import { RetryPreview } from './retry-preview.tsx'
 
 export type BulkVerb = 'Retry' | 'Cancel' | 'Reschedule'
 
@@ -41,28 +42,39 @@ export function BulkDialog({ verb, which, words, close, changed }: BulkDialogPro
   const [fault, setFault] = useState<string | null>(null)
   const [why, setWhy] = useState('')
   const [at, setAt] = useState<number | null>(null)
+  const [isForced, setForced] = useState(false)
   const isCounted = useRef(false)
   const isStopped = useRef(false)
 
   const step =
     (more: object) =>
     async (cursor: string | null): Promise<ChangedAnswer> => {
-      const body = { ...which, ...more, ...(cursor === null ? {} : { cursor }) }
+      const body = {
+        ...which,
+        ...more,
+        ...(isForced && { force: true }),
+        ...(cursor === null ? {} : { cursor }),
+      }
       const { data } = await ask<ChangedAnswer>(PATHS[verb], { body })
       return data ?? { matched: 0, applied: 0, next: null }
     }
 
   useEffect(() => {
     const time = verb === 'Reschedule' ? { at: new Date(0).toISOString() } : {}
-    const control = { onStep: setCount, isStopped: () => isCounted.current }
+    let isStale = false
+    const control = {
+      onStep: (sum: Steps) => (isStale ? undefined : setCount(sum)),
+      isStopped: () => isStale || isCounted.current,
+    }
+    setCount(null)
     runSteps(step({ ...time, dryRun: true }), NONE, control).catch((error: unknown) => {
-      if (!isCounted.current) setFault(`They were not counted: ${faultText(error)}`)
+      if (!control.isStopped()) setFault(`They were not counted: ${faultText(error)}`)
     })
     return () => {
-      isCounted.current = true
+      isStale = true
       isStopped.current = true
     }
-  }, [])
+  }, [isForced])
 
   async function run(from: Steps): Promise<void> {
     // What is changed by this does not match any more, so a count that goes on would be wrong.
@@ -91,14 +103,7 @@ export function BulkDialog({ verb, which, words, close, changed }: BulkDialogPro
       <p>{words}</p>
       {phase === 'asking' ? (
         <>
-          <StepList
-            title="These completed steps run again, with new idempotency keys"
-            names={count?.repeated}
-          />
-          <StepList
-            title="These steps completed after the failure. The retry does not undo them"
-            names={count?.afterFailure}
-          />
+          <RetryPreview count={count} isForced={isForced} setForced={setForced} />
           {verb === 'Reschedule' ? <MomentInput label="Run at" at={at} set={setAt} /> : null}
           <label>
             Reason, kept in the history of each job
@@ -148,28 +153,6 @@ export function BulkDialog({ verb, which, words, close, changed }: BulkDialogPro
   )
 }
 
-function StepList({
-  title,
-  names,
-}: {
-  title: string
-  names: readonly string[] | undefined
-}): VNode | null {
-  if (names === undefined) return null
-  return (
-    <>
-      <p class="retrying">{title}:</p>
-      <ul class="step-names" aria-label={title}>
-        {names.map((name) => (
-          <li key={name}>
-            <bdi>{name}</bdi>
-          </li>
-        ))}
-      </ul>
-    </>
-  )
-}
-
 interface DoneLineProps {
   readonly verb: BulkVerb
   readonly done: Steps
@@ -185,7 +168,9 @@ function DoneLine({ verb, done, count }: DoneLineProps): VNode {
       )}
       <p role="status">
         {someText(done.applied, 'job')} {done.applied === 1 ? 'was' : 'were'} {DONE[verb]}.
-        {left > 0 ? ` ${numberText(left)} had another state.` : ''}
+        {left > 0
+          ? ` ${numberText(left)} ${done.blocked === undefined ? 'had another state' : 'did not change'}.`
+          : ''}
       </p>
     </>
   )

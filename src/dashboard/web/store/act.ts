@@ -30,8 +30,12 @@ export async function actOnJob(
   body: object,
   told: Told<ChangedAnswer>,
 ): Promise<void> {
-  const text = (answer: ChangedAnswer): string =>
-    answer.applied > 0 ? String(told.text) : 'Nothing changed: the job has another state by now.'
+  function text({ applied, blocked }: ChangedAnswer): string {
+    if (applied > 0) return String(told.text)
+    return blocked === undefined
+      ? 'Nothing changed: the job has another state by now.'
+      : 'Nothing changed: a hook keeps the job from the retry. Select it in the list of jobs to see the options.'
+  }
   await act<ChangedAnswer>(path, body, { ...told, text })
 }
 

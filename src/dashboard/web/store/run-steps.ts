@@ -3,6 +3,7 @@ import type { ChangedAnswer } from '../../answers/jobs.ts'
 export interface Steps {
   readonly repeated?: Names
   readonly afterFailure?: Names
+  readonly blocked?: ChangedAnswer['blocked']
   readonly matched: number
   readonly applied: number
   /** Where to go on; null: all is done. */
@@ -21,13 +22,14 @@ export async function runSteps(
 ): Promise<Steps> {
   let sum = from
   do {
-    const { matched, applied, next, repeated, afterFailure } = await step(sum.next)
+    const { matched, applied, next, repeated, afterFailure, blocked } = await step(sum.next)
     sum = {
       matched: sum.matched + matched,
       applied: sum.applied + applied,
       next,
       repeated: union(sum.repeated, repeated),
       afterFailure: union(sum.afterFailure, afterFailure),
+      blocked: blocked === undefined ? sum.blocked : [...(sum.blocked ?? []), ...blocked],
     }
     onStep(sum)
   } while (sum.next !== null && !isStopped())

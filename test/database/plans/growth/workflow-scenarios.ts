@@ -1,5 +1,6 @@
 import { z } from 'zod'
 import { defineJob, typed } from '../../../../src/index.ts'
+import type { HookInput } from '../../../../src/index.ts'
 import { gate } from '../../../support/gate.ts'
 import type { Scenarios } from './scenario.ts'
 
@@ -12,7 +13,35 @@ const flow = defineJob('flow', {
   retry: { failures: 1 },
 })
 
+const hook = defineJob('hook', { input: typed<HookInput<number>>() })
+const loop = defineJob('loop', {
+  input: typed<number>(),
+  signals: { next: z.number() },
+  whenCancelled: hook,
+})
+
 export const WORKFLOW_SCENARIOS: Scenarios = {
+  async 'received signals, restarts and a hook'({ mill, pass, drained }) {
+    const { id } = await mill.enqueue(loop, 1)
+    const worker = mill
+      .worker()
+      .handle(hook, () => {})
+      .handle(loop, async (_input, run) => {
+        const child = run.call(plain, 1)
+        const event = await Promise.race([run.receive('event', ['next']), child.then(() => null)])
+        return run.restart(event?.data ?? 0)
+      })
+    await worker.start()
+    await pass(1_000)
+    await mill.signal(loop, id, 'next', 2, { id: 'a' })
+    await pass(5_000)
+    await mill.jobs.cancel(id)
+    await drained()
+    await mill.jobs.retry(id, { force: true })
+    await pass(1_000)
+    await worker.stop()
+  },
+
   async 'steps, signals and children'({ mill, pass, drained }) {
     const { id } = await mill.enqueue(flow, 1)
     await mill

@@ -16,21 +16,26 @@ type Answer = Pick<JobPageAnswer, 'job' | 'explain'>
 const FULL = new Set(['no-worker', 'kind-at-cap', 'queue-at-cap', 'worker-full'])
 
 /** What can be done: first what removes the reason why it waits. */
-export function Actions({ job, explain, steps }: Answer & Pick<JobPageAnswer, 'steps'>): VNode {
+export function Actions({
+  job,
+  explain,
+  steps,
+  hasHook,
+}: Answer & Pick<JobPageAnswer, 'steps'> & { hasHook: boolean }): VNode {
   const { now } = useSeen()
   const [open, setOpen] = useState<'reschedule' | 'copy' | null>(null)
   const mayOperate = useMayOperate()
   const other = explain.reasons.find((reason) => reason.job !== null)?.job ?? null
-  const isEndedWorkflow = job.finishedAt !== null && steps.items.length > 0
+  const hasRetryDialog = job.finishedAt !== null && (steps.items.length > 0 || hasHook)
   const buttons =
-    mayOperate && !isEndedWorkflow ? buttonsOf({ job, explain }, new Date(now).toISOString()) : []
+    mayOperate && !hasRetryDialog ? buttonsOf({ job, explain }, new Date(now).toISOString()) : []
   const close = (): void => setOpen(null)
   return (
     <div class="acts">
       {mayOperate && job.finishedAt === null && steps.items.length > 0 ? (
         <SignalButton job={job} steps={steps.items} />
       ) : null}
-      {isEndedWorkflow ? <RetryButton job={job} /> : null}
+      {hasRetryDialog ? <RetryButton job={job} /> : null}
       {buttons.map(({ label, run }, at) => (
         <button
           key={label}

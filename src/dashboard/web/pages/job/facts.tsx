@@ -9,7 +9,11 @@ import { numberText, someText } from '../../text/numbers.ts'
 
 type Job = JobPageAnswer['job']
 
-export function Facts({ job, parent }: Pick<JobPageAnswer, 'job' | 'parent'>): VNode {
+export function Facts({
+  job,
+  parent,
+  hook,
+}: Pick<JobPageAnswer, 'job' | 'parent'> & { hook: JobPageAnswer['hook'] }): VNode {
   const links = useValue(session)?.links
   return (
     <section>
@@ -20,6 +24,16 @@ export function Facts({ job, parent }: Pick<JobPageAnswer, 'job' | 'parent'>): V
             <To page="jobs" of={parent.id}>
               <bdi>{parent.kind}</bdi>
             </To>
+          )}
+        </Fact>
+        <Fact name="Hook">
+          {hook === undefined ? null : (
+            <>
+              <To page="jobs" of={hook.id}>
+                <bdi>{hook.kind}</bdi>
+              </To>
+              , {hook.state}
+            </>
           )}
         </Fact>
         <Fact name="Queue">

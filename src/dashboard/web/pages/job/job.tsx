@@ -54,7 +54,16 @@ export function JobPage({ id }: { id: string }): VNode {
   )
 }
 
-function Known({ job, explain, journal, steps, signals, parent, kind }: JobPageAnswer): VNode {
+function Known({
+  job,
+  explain,
+  journal,
+  steps,
+  signals,
+  parent,
+  hook,
+  kind,
+}: JobPageAnswer): VNode {
   const { now } = useSeen()
   // The error of an earlier run says nothing about a job that runs or has completed.
   const isInTrouble = job.state === 'dead' || job.waiting === 'retrying'
@@ -74,7 +83,7 @@ function Known({ job, explain, journal, steps, signals, parent, kind }: JobPageA
         ) : null}
       </p>
       {job.progress === null ? null : <Progress of={job.progress} />}
-      <Actions job={job} explain={explain} steps={steps} />
+      <Actions job={job} explain={explain} steps={steps} hasHook={hook !== undefined} />
       <div class="cols">
         <div>
           {isWorkflow ? <Steps job={job} steps={steps} /> : null}
@@ -84,7 +93,7 @@ function Known({ job, explain, journal, steps, signals, parent, kind }: JobPageA
           <Documents job={job} />
         </div>
         <aside>
-          <Facts job={job} parent={parent} />
+          <Facts job={job} parent={parent} hook={hook} />
           {kind === null ? null : <KindFacts name={job.kind} of={kind} />}
           <section>
             <div class="h">

@@ -33,7 +33,7 @@ export function RetryButton({ job, from }: RetryProps): VNode | null {
           which={{ ids: [job.id], ...(from !== undefined && { from: from.entry }) }}
           words={
             from === undefined
-              ? 'The workflow repeats the failure that ended it. Completed steps and handled failures stay recorded.'
+              ? 'The job runs again. A workflow repeats the failure that ended it; completed steps and handled failures stay recorded.'
               : `The workflow forgets the step “${from.name}” and all later ones.`
           }
           close={close}

@@ -14,7 +14,7 @@ interface SignalProps {
 /** It is the main action while the workflow waits for a signal. */
 export function SignalButton({ job, steps }: SignalProps): VNode {
   const [isOpen, setOpen] = useState(false)
-  const isAwaited = job.waiting === 'suspended' && steps.some(({ signal }) => signal !== null)
+  const isAwaited = job.waiting === 'suspended' && awaitedSignals(steps).length > 0
   return (
     <>
       <button
@@ -30,15 +30,22 @@ export function SignalButton({ job, steps }: SignalProps): VNode {
   )
 }
 
+function awaitedSignals(steps: readonly StepAnswer[]): readonly string[] {
+  const open = steps.filter(({ outcome }) => outcome === 'waiting')
+  return [...new Set(open.flatMap(({ signal, signals }) => signals ?? signal ?? []))]
+}
+
 function SignalDialog({ job, steps, close }: SignalProps & { close: () => void }): VNode {
-  const awaited = steps.flatMap(({ signal }) => signal ?? [])
+  const awaited = awaitedSignals(steps)
   // Between `approved` and `rejected` the viewer must choose.
   const [name, setName] = useState(awaited.length === 1 ? (awaited[0] ?? '') : '')
   const [data, setData] = useState('')
   const hasData = data.trim() !== ''
   const fault = hasData ? jsonFault(data) : null
-  const wait = steps.find((step) => step.type === 'signal' && step.name === name)
-  const isEnded = wait !== undefined && wait.outcome !== 'waiting'
+  const isAwaited = awaited.includes(name)
+  const isEnded =
+    !isAwaited &&
+    steps.some((step) => step.type === 'signal' && step.signals === undefined && step.name === name)
   const send = (event: Event): void => {
     event.preventDefault()
     close()
@@ -56,8 +63,8 @@ function SignalDialog({ job, steps, close }: SignalProps & { close: () => void }
     <Dialog title={`Send a signal to ${job.kind}`} close={close}>
       <form onSubmit={send}>
         <p class="dim">
-          The first signal of a name counts, and you cannot take it back. This page cannot check
-          that the data is what the handler expects.
+          You cannot take a signal back. This page cannot check that the data is what the handler
+          expects.
         </p>
         <label>
           Name
@@ -76,7 +83,7 @@ function SignalDialog({ job, steps, close }: SignalProps & { close: () => void }
         </datalist>
         <p role="status" class="retrying">
           {isEnded ? 'This wait has ended, so the job would ignore the signal.' : null}
-          {wait === undefined && name !== ''
+          {!isAwaited && !isEnded && name !== ''
             ? 'No recent step waits for this name. The signal is kept until one does.'
             : null}
         </p>

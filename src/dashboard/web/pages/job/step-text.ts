@@ -46,22 +46,24 @@ const COMPLETED: Readonly<Record<StepAnswer['type'], string>> = {
   'call-many': 'ended after',
 }
 
-function completedText({ type, children }: StepAnswer, took: string): StepText {
+function completedText({ type, children, signals }: StepAnswer, took: string): StepText {
+  if (signals !== undefined) return { glyph: 'completed', text: `waited for ${took}` }
   if (children === null) return { glyph: 'completed', text: `${COMPLETED[type]} ${took}` }
   const text = `${someText(children.started, 'child job')} ${COMPLETED[type]} ${took}`
   const isWhole = children.ended?.completed === children.started
   return isWhole ? { glyph: 'completed', text } : { glyph: 'warn', tone: 'retrying', text }
 }
 
-function waitingText({ type, until, children }: StepAnswer, now: number): string {
+function waitingText({ type, until, children, signals }: StepAnswer, now: number): string {
+  const signal = signals === undefined ? 'the signal' : `the signal ${signals.join(' or ')}`
   if (children !== null) {
     return `waits for ${countText(children.unfinished)} of ${someText(children.started, 'child job')}`
   }
   if (type === 'call') return 'waits for the child job'
   if (until === null)
-    return type === 'step' ? 'has started an attempt' : 'waits for the signal, without a timeout'
+    return type === 'step' ? 'has started an attempt' : `waits for ${signal}, without a timeout`
   const left = Date.parse(until) - now
   const end = `until ${until}, ${left > 0 ? `${distanceText(left)} from now` : 'which has passed'}`
   if (type === 'step') return `waits for its next attempt ${end}`
-  return type === 'sleep' ? `sleeps ${end}` : `waits for the signal ${end}`
+  return type === 'sleep' ? `sleeps ${end}` : `waits for ${signal} ${end}`
 }

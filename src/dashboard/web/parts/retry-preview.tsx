@@ -1,0 +1,72 @@
+import type { VNode } from 'preact'
+import type { Steps } from '../store/run-steps.ts'
+
+interface RetryPreviewProps {
+  /** The result of the dry run. */
+  readonly count: Steps | null
+  readonly isForced: boolean
+  readonly setForced: (isForced: boolean) => void
+}
+
+/** What a retry means for workflows and hooks. It is empty for other changes. */
+export function RetryPreview({ count, isForced, setForced }: RetryPreviewProps): VNode {
+  const blocked = count?.blocked ?? []
+  const needsForce = isForced || blocked.some(({ reason }) => reason !== 'hook-unfinished')
+  return (
+    <>
+      <NameList
+        title="These completed steps run again, with new idempotency keys"
+        names={count?.repeated}
+      />
+      <NameList
+        title="These steps completed after the failure. The retry does not undo them"
+        names={count?.afterFailure}
+      />
+      {Object.entries(BLOCKED).map(([reason, title]) => (
+        <NameList
+          key={reason}
+          title={title}
+          names={blocked.flatMap((job) => (job.reason === reason ? job.id : []))}
+        />
+      ))}
+      {needsForce ? (
+        <label class="check">
+          <input
+            type="checkbox"
+            checked={isForced}
+            onChange={(event) => setForced(event.currentTarget.checked)}
+          />
+          Retry anyway: I have checked what the hooks did
+        </label>
+      ) : null}
+    </>
+  )
+}
+
+const BLOCKED = {
+  'hook-unfinished': 'These jobs are skipped until their hooks have ended',
+  'hook-has-run': 'These workflows are skipped, because a hook may have undone their steps',
+  'hook-obsolete': 'These hooks are skipped, because their jobs are retried',
+} as const
+
+function NameList({
+  title,
+  names,
+}: {
+  title: string
+  names: readonly string[] | undefined
+}): VNode | null {
+  if (names === undefined || names.length === 0) return null
+  return (
+    <>
+      <p class="retrying">{title}:</p>
+      <ul class="step-names" aria-label={title}>
+        {names.map((name) => (
+          <li key={name}>
+            <bdi>{name}</bdi>
+          </li>
+        ))}
+      </ul>
+    </>
+  )
+}

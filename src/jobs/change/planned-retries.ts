@@ -1,0 +1,83 @@
+import type { Runner } from '../../database/connections/executor.ts'
+import { documentOf, errorOf } from '../inspect/records.ts'
+import { planRetry } from '../workflow/retry-plan.ts'
+import type { HookState, RetryPlan, StepFacts } from '../workflow/retry-plan.ts'
+import { idsText } from './bulk-chunks.ts'
+import { redriveJobs, retriableJobs } from './redrive-statements.ts'
+import type { EndedRow, RedriveParams } from './redrive-statements.ts'
+
+/** A job that `retry` has skipped because of `whenDead` or `whenCancelled`. */
+export interface BlockedJob {
+  readonly id: string
+  /**
+   * - `hook-unfinished`: its hook, or that of a child, has not ended. Retry when it has.
+   * - `hook-has-run`: it is a workflow, or has one as a child, and the hook may have undone its steps. Needs `force`.
+   * - `hook-obsolete`: it is a hook itself, and its job was retried. Needs `force`.
+   */
+  readonly reason: NonNullable<HookState> | 'hook-obsolete'
+}
+
+export interface PlannedJob {
+  readonly row: EndedRow
+  readonly steps: readonly StepFacts[]
+  /** Null: it has no step named `from`. */
+  readonly plan: RetryPlan | null
+  readonly blockedBy: BlockedJob['reason'] | null
+}
+
+export function isRetriable({ plan, blockedBy }: PlannedJob): boolean {
+  return plan !== null && blockedBy === null
+}
+
+/** Reads those of the jobs that are dead or cancelled, and decides what a retry does to each. */
+export async function planJobs(
+  runner: Runner,
+  which: { readonly ids: string; readonly states: string },
+  { from, force = false }: { readonly from?: string | undefined; readonly force?: boolean } = {},
+): Promise<readonly PlannedJob[]> {
+  const rows = await runner.run(retriableJobs, which)
+  const jobs = rows.map((row): PlannedJob => {
+    const steps = documentOf<readonly StepFacts[]>(row.steps ?? '[]')
+    const plan = planRetry({ steps, error: errorOf(row.error) }, from)
+    const forgotten = new Set(plan?.forget)
+    const calls = steps.filter(({ name }) => forgotten.has(name))
+    const states = new Set([row.hook_state, ...calls.map(({ child_hook }) => child_hook)])
+    return { row, steps, plan, blockedBy: blockOf(states, row.is_obsolete, force) }
+  })
+  const obsolete = new Set(jobs.filter(isRetriable).map(({ row }) => row.hook_id))
+  return jobs.map((job) =>
+    obsolete.has(job.row.job_id) ? { ...job, blockedBy: 'hook-obsolete' } : job,
+  )
+}
+
+function blockOf(
+  states: ReadonlySet<HookState>,
+  isObsolete: boolean,
+  isForced: boolean,
+): PlannedJob['blockedBy'] {
+  if (states.has('hook-unfinished')) return 'hook-unfinished'
+  if (isForced) return null
+  if (states.has('hook-has-run')) return 'hook-has-run'
+  return isObsolete ? 'hook-obsolete' : null
+}
+
+/** Returns the ids of the jobs that are pending now. */
+export async function retryPlanned(
+  runner: Runner,
+  jobs: readonly PlannedJob[],
+  params: Omit<RedriveParams, 'ids' | 'plans'>,
+): Promise<readonly string[]> {
+  const chosen = jobs.filter(isRetriable)
+  if (chosen.length === 0) return []
+  const plans = chosen.flatMap(({ row: { job_id: id, run, hook_id, hook_run }, steps, plan }) =>
+    steps.length === 0 && hook_id === null
+      ? []
+      : { id, run, hook_id, hook_run, forget: plan?.forget, repeat: plan?.repeat },
+  )
+  const rows = await runner.run(redriveJobs, {
+    ...params,
+    ids: idsText(chosen.map(({ row }) => row.job_id)),
+    plans: JSON.stringify(plans),
+  })
+  return rows.map(({ job_id }) => job_id)
+}

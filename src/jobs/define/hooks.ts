@@ -1,0 +1,42 @@
+import type { RecordedError } from '../../core/recorded-error.ts'
+import type { DeadReason } from '../job.ts'
+import { joinOptions } from './trace-context.ts'
+
+/**
+ * The input of a `whenDead` or `whenCancelled` job: the job that has ended.
+ *
+ * @example
+ * const refund = defineJob('refund', { input: typed<HookInput<{ orderId: string }>>() })
+ * const order = defineJob('order', { input: typed<{ orderId: string }>(), whenDead: refund })
+ */
+export interface HookInput<Input = unknown, Reason = DeadReason | 'cancelled'> {
+  readonly id: string
+  readonly kind: string
+  /** As `enqueue` got it. Null if the job has no input. */
+  readonly input: Input
+  readonly reason: Reason
+  /** Null if the job has expired or was cancelled. */
+  readonly error: RecordedError | null
+}
+
+export const HOOK_OPTIONS = ['whenDead', 'whenCancelled'] as const
+
+export type HookOption = (typeof HOOK_OPTIONS)[number]
+
+/** What the trigger `enqueue_hook` needs to enqueue a hook. */
+export interface HookStamp {
+  readonly queue: string
+  readonly priority: number
+  readonly policyText: string | null
+}
+
+/** Adds a hook to the stored options of a job. */
+export function withHook(
+  options: string | null,
+  { option, kind }: { readonly option: HookOption; readonly kind: string },
+  { queue, priority, policyText }: HookStamp,
+): string {
+  const hook = JSON.stringify({ kind, queue, priority })
+  const stored = policyText === null ? hook : joinOptions(hook, `{"options":${policyText}}`)
+  return joinOptions(options, `{"${option}":${stored}}`)
+}

@@ -1,0 +1,121 @@
+import type { Runner } from '../../database/connections/executor.ts'
+import { NOW, statement } from '../../database/statement.ts'
+import type { Statement } from '../../database/statement.ts'
+import { DatabaseError } from '../../errors.ts'
+import { CHUNK, idsText } from '../../jobs/change/bulk-chunks.ts'
+import { placesOfJobs } from '../../jobs/change/bulk-statements.ts'
+import { cancelJobs } from '../../jobs/change/cancel-statements.ts'
+import type { CancelledRow } from '../../jobs/change/cancel-statements.ts'
+
+export type RestartParams = { readonly id: string; readonly run: number; readonly input: string }
+
+const CANCEL = { states: '{pending,running}', by: null, why: 'its parent has restarted' }
+
+/**
+ * Makes a job start over, and returns the children that this has cancelled. To be called in the transaction that has
+ * settled its run: no other session can claim the job until that commits.
+ */
+export async function restart(
+  runner: Runner,
+  job: RestartParams,
+): Promise<readonly CancelledRow[]> {
+  const open = (await runner.run(restartJob, job)).map(({ child_id }) => child_id)
+  const cancelled: CancelledRow[] = []
+  for (let start = 0; start < open.length; start += CHUNK)
+    cancelled.push(...(await cancelChildren(runner, open.slice(start, start + CHUNK))))
+  return cancelled
+}
+
+/** Their links are gone, so no scan would find a child that is skipped here. */
+async function cancelChildren(
+  runner: Runner,
+  ids: readonly string[],
+): Promise<readonly CancelledRow[]> {
+  const rows = await runner.run(cancelJobs, { ...CANCEL, ids: idsText(ids) })
+  const done = new Set(rows.map(({ job_id }) => job_id))
+  const others = await runner.run(placesOfJobs, { ids: idsText(ids.filter((id) => !done.has(id))) })
+  const locked = others.find(({ state }) => state === 'pending' || state === 'running')
+  if (locked === undefined) return rows
+  throw new DatabaseError(
+    `the child job ${locked.id} is locked, so its parent cannot restart yet.`,
+    {
+      sqlstate: '55P03',
+      statement: cancelJobs.name,
+      retryable: true,
+      outcomeUnknown: false,
+    },
+  )
+}
+
+// By primary key: ctid would miss a signal that wake_jobs updates at the same moment.
+const isUsed = (
+  condition: string,
+): string => `job_id = $id::text and name = any (array(select distinct name from used))
+    and id = any (array(select id from used where ${condition}))`
+
+// Leaves one step without a name, whose generation gives all steps new keys. Like any step it keeps merges away.
+// A waitFor has also used up the earlier signals of its name, which its schema refused. The key of a read signal stays
+// until the sender has stopped repeating it. Returns the open children.
+export const restartJob: Statement<RestartParams, { child_id: string }> = statement(
+  'restart_job',
+  `
+with forgotten as (
+  delete from millrace.steps
+  where job_id = $id::text and name > ''
+  returning name, type, outcome, accepts, signal_id
+),
+marked as (
+  insert into millrace.steps (job_id, name, type, outcome, started_at, start_order, run, is_starting, generation)
+  values ($id::text, '', 'step', 'waiting', $now::text::timestamptz, 0, $run::int, false, $run::int)
+  on conflict (job_id, name) do update set generation = excluded.generation
+),
+used as materialized (
+  select g.name, g.id, g.key
+  from forgotten s
+  cross join lateral (
+    select g.*
+    from json_array_elements_text(s.accepts) n (name)
+    cross join lateral (
+      select name, id, key from millrace.signals
+      where job_id = $id::text and name = n.name collate "C" and id = s.signal_id
+      limit 1
+    ) g
+    union all
+    (
+      select name, id, key from millrace.signals
+      where s.accepts is null and job_id = $id::text and name = s.name and not is_of_child
+        and id <= coalesce(s.signal_id, 9223372036854775807)
+      order by id
+      limit case when s.signal_id is null then 1 end
+    )
+  ) g
+  where s.type = 'signal' and s.outcome in ('completed', 'failed')
+),
+emptied as (
+  update millrace.signals
+  set
+    name = '', value = null, is_new = false,
+    prune_at = ${NOW} + case when starts_with(key, 'id:') then interval '7 days' else interval '1 minute' end
+  where ${isUsed('key is not null')}
+),
+dropped as (
+  delete from millrace.signals
+  where ${isUsed('key is null')}
+),
+pruned as (
+  delete from millrace.signals
+  where job_id = $id::text and prune_at < $now::text::timestamptz
+),
+uncarried as (
+  delete from millrace.carries where job_id = $id::text
+),
+replaced as (
+  update millrace.jobs set payload = $input::text::json where id = $id::text
+),
+unlinked as (
+  delete from millrace.children
+  where parent_id between $id::text and $id::text
+  returning child_id, outcome
+)
+select child_id from unlinked where outcome is null order by child_id`,
+)

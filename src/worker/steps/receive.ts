@@ -1,0 +1,77 @@
+import { milliseconds } from '../../core/duration.ts'
+import { encodeJson } from '../../core/json.ts'
+import { checkName, checkOptions } from '../../core/names.ts'
+import { recordError } from '../../core/recorded-error.ts'
+import type { RecordedError } from '../../core/recorded-error.ts'
+import { validate } from '../../core/schema.ts'
+import { InvalidOptionError } from '../../errors.ts'
+import { definitionOf } from '../../jobs/define/definition.ts'
+import { signalSchema } from '../../jobs/define/signals.ts'
+import { signalLabel } from '../../jobs/workflow/send-signal.ts'
+import type { Outcome } from './recorder.ts'
+import { saveStart } from './sleeps-and-signals.ts'
+import { StepFailedError } from './step-errors.ts'
+import { decodeValue } from './step-values.ts'
+import type { Request, Workflow } from './workflow.ts'
+
+interface Received {
+  readonly signal: string
+  readonly data?: unknown
+}
+
+const MAX_SIGNALS = 100
+
+/** `run.receive(name, signals, options)`. */
+export function receiveRequest(
+  workflow: Workflow,
+  [stepName, names, options = {}]: readonly unknown[],
+): Request {
+  const { host } = workflow
+  const definition = definitionOf(host.handled.kind)
+  const name = checkName('step name', stepName)
+  if (!Array.isArray(names) || names.length === 0 || names.length > MAX_SIGNALS) {
+    const rule = `pass an array of 1 to ${MAX_SIGNALS} signal names, as in run.receive('next event', ['add', 'checkout']).`
+    throw new InvalidOptionError('signals', names, rule)
+  }
+  for (const each of names) signalSchema(definition, each)
+  const signals = names.map(String)
+  const accepts = JSON.stringify(signals)
+  const { timeout } = checkOptions('run.receive()', options, ['timeout'])
+  const timeoutMs = timeout === undefined ? null : milliseconds('timeout', timeout, { zero: true })
+
+  async function parse({ value }: Outcome): Promise<Received | null> {
+    if (value === null) return null
+    const { signal, data } = decodeValue<Received>(value)
+    const schema = signalSchema(definition, signal)
+    return { signal, data: await validate(schema, signalLabel(definition.name, signal), data) }
+  }
+
+  /**
+   * Data that this release refuses fails the run, since the next release may accept it. At the last failure of the job
+   * the handler gets the error, and can go on with the next signal.
+   */
+  async function accept(arrived: Outcome): Promise<Outcome> {
+    try {
+      await parse(arrived)
+      return arrived
+    } catch (error) {
+      if (host.failures + 1 < host.policy.failures) throw error
+      return { ...arrived, outcome: 'failed', value: encodeJson(recordError(error)) }
+    }
+  }
+
+  return {
+    name,
+    type: 'signal',
+    accepts,
+    resultOf: parse,
+    errorOf: ({ value }) => new StepFailedError(name, decodeValue<RecordedError>(value)),
+    async work(step, begun, isNew) {
+      // A later release of the handler may accept other signals.
+      const hasChanged = begun.accepts !== accepts
+      const end = isNew && timeoutMs !== null ? begun.started_at + timeoutMs : begun.until
+      const row = hasChanged ? await saveStart(workflow, { ...begun, accepts }, end) : begun
+      workflow.waits.open({ step, row, signals, accept }, hasChanged)
+    },
+  }
+}

@@ -1,0 +1,165 @@
+import { expect, test } from 'vitest'
+import { z } from 'zod'
+import { defineHandlers, defineJob, StepFailedError, typed } from 'millrace'
+import { testMill } from 'millrace/testing'
+import { databaseOfFile } from '../support/file-database.ts'
+import { manualSetup, setup } from '../support/mill.ts'
+import { until } from '../support/until.ts'
+import { begin, endOf, fail, flow, stepsOf, untilSuspended, workOn } from './flows.ts'
+import type { FlowHandler } from './flows.ts'
+
+const collect: FlowHandler = async (run) => {
+  const items: unknown[] = []
+  for (;;) {
+    const event = await run.receive(`event ${items.length}`, ['go', 'other'])
+    if (event.signal === 'other') return items
+    items.push(event.data)
+  }
+}
+
+test.each(['before the first run', 'while it is suspended', 'while it runs'])(
+  'equal signals are each received once, in the order of sending: %s',
+  async (when) => {
+    await using at = await setup()
+    const { id } = await at.mill.enqueue(flow)
+    if (when !== 'before the first run') await workOn(at.mill, collect)
+    for (const [index, item] of ['tea', 'tea', null, 'rice'].entries()) {
+      if (when === 'while it is suspended') await untilSuspended(at.sql, id, index + 1)
+      await at.mill.signal(flow, id, 'go', item)
+    }
+    await at.mill.signal(flow, id, 'other')
+    await at.mill.signal(flow, id, 'go', 'too late')
+    if (when === 'before the first run') await workOn(at.mill, collect)
+
+    expect(await endOf(at, id)).toEqual(['tea', 'tea', null, 'rice'])
+  },
+)
+
+test('a signal whose transaction commits after a later one is not lost', async () => {
+  await using at = await setup()
+  const id = await begin(at.mill, collect)
+  await at.sql.query('begin')
+  await at.mill.in(at.sql).signal(flow, id, 'go', 'slow')
+  await at.mill.signal(flow, id, 'go', 'fast')
+  await until(async () => (await stepsOf(at.sql, id)).includes('event 0 completed'))
+  await at.sql.query('commit')
+  await at.mill.signal(flow, id, 'other')
+
+  expect(await endOf(at, id)).toEqual(['fast', 'slow'])
+})
+
+test('a job stores one signal per id, also from calls at the same time', async () => {
+  await using at = await setup()
+  const { id } = await at.mill.enqueue(flow)
+  await at.sql.query('begin')
+  await at.mill.in(at.sql).signal(flow, id, 'go', 1, { id: 'a' })
+  const again = at.mill.signal(flow, id, 'go', 2, { id: 'a' })
+  await at.sql.query('commit')
+  expect(await again).toEqual({ matched: 1, applied: 1 })
+  await at.mill.signal(flow, id, 'go', 3, { id: 'b' })
+  await at.mill.signal(flow, id, 'go', 4, { id: 'a' })
+  await at.mill.signal(flow, id, 'other')
+  await workOn(at.mill, collect)
+
+  expect(await endOf(at, id)).toEqual([1, 3])
+})
+
+test('receives that wait at the same time get different signals', async () => {
+  await using at = await setup()
+  const id = await begin(at.mill, async (run) => {
+    const events = await Promise.all(['a', 'b', 'c'].map((name) => run.receive(name, ['go'])))
+    return events.map(({ data }) => data)
+  })
+  await untilSuspended(at.sql, id)
+  await at.sql.query('begin')
+  for (const item of [1, 2, 3, 4]) await at.mill.in(at.sql).signal(flow, id, 'go', item)
+  await at.sql.query('commit')
+
+  expect(await endOf(at, id)).toEqual([1, 2, 3])
+})
+
+test('a receive that has lost a race leaves the signal for the next one', async () => {
+  await using at = await manualSetup()
+  const id = await begin(at.mill, async (run) => {
+    const loser = run.receive('loser', ['go'], { timeout: '1s' }).then((event) => event?.data)
+    await Promise.race([loser, run.step('winner', () => 1)])
+    await run.step('send', async () => void (await at.mill.signal(flow, id, 'go', 'kept')))
+    await run.sleep('past the timeout', '2s')
+    return run.receive('next', ['go'], { timeout: 0 })
+  })
+
+  expect(await endOf(at, id)).toEqual({ signal: 'go', data: 'kept' })
+})
+
+test('a receive returns null at its timeout, and a retry keeps that', async () => {
+  await using at = await manualSetup()
+  let isDown = true
+  const id = await begin(at.mill, async (run) => {
+    const event = await run.receive('event', ['go'], { timeout: '1s' })
+    return isDown ? fail() : { event }
+  })
+  expect(await endOf(at, id)).toBe('dead: Error: busy')
+  isDown = false
+  await at.mill.signal(flow, id, 'go', 1)
+  await at.mill.jobs.retry(id)
+  expect(await endOf(at, id)).toEqual({ event: null })
+})
+
+test('a signal wakes a receive, also if a step or a waitFor of its name has ended', async () => {
+  await using at = await setup()
+  const id = await begin(at.mill, async (run) => {
+    await run.step('other', () => 1)
+    const first = await run.waitFor('go')
+    return [first, await run.receive('a', ['go']), await run.receive('b', ['other'])]
+  })
+  for (const [index, name] of (['go', 'go', 'other'] as const).entries()) {
+    await untilSuspended(at.sql, id, index + 1)
+    await at.sql.query('begin')
+    await at.mill.in(at.sql).signal(flow, id, name, index)
+    await at.sql.query('commit')
+  }
+
+  expect(await endOf(at, id)).toEqual([0, { signal: 'go', data: 1 }, { signal: 'other', data: 2 }])
+})
+
+test('data that the schema refuses fails the run, and at the last failure reaches the handler', async () => {
+  await using mill = await testMill({ database: await databaseOfFile() })
+  const options = { result: typed<unknown>(), retry: { failures: 3 } }
+  const sender = defineJob('cart', { ...options, signals: { add: typed<unknown>() } })
+  const cart = defineJob('cart', { ...options, signals: { add: z.number() } })
+  const { id } = await mill.enqueue(cart)
+  await mill.signal(sender, id, 'add', 'seven')
+  await mill.signal(sender, id, 'add', 8)
+  const runs = await mill.drain(
+    defineHandlers().handle(cart, async (_input, run) => {
+      const first = await run.receive('first', ['add']).catch((error: unknown) => error)
+      return [first instanceof StepFailedError, await run.receive('second', ['add'])]
+    }),
+    { for: '1h' },
+  )
+
+  expect(runs.map(({ outcome }) => outcome)).toEqual(['retried', 'retried', 'completed'])
+  expect(runs.at(-1)?.result).toEqual([true, { signal: 'add', data: 8 }])
+})
+
+test('an open receive takes the names of a later release', async () => {
+  await using at = await setup()
+  const before = await workOn(at.mill, (run) => run.receive('event', ['go']))
+  const { id } = await at.mill.enqueue(flow)
+  await untilSuspended(at.sql, id)
+  await before.stop()
+  await workOn(at.mill, (run) => run.receive('event', ['go', 'other']))
+  await at.mill.signal(flow, id, 'other', 1)
+
+  expect(await endOf(at, id)).toEqual({ signal: 'other', data: 1 })
+})
+
+test.each([
+  ['go', /pass an array of 1 to 100 signal names/],
+  [[], /pass an array/],
+  [['typo'], /only these signals: go, other/],
+])('receive refuses the signals %j', async (signals, message) => {
+  await using at = await manualSetup()
+  const id = await begin(at.mill, (run) => Reflect.apply(run.receive, run, ['event', signals]))
+  expect(await endOf(at, id)).toMatch(message)
+})

@@ -1,0 +1,146 @@
+import { expect, test } from 'vitest'
+import { z } from 'zod'
+import { defineHandlers, defineJob, typed } from 'millrace'
+import { runHandler, testMill } from 'millrace/testing'
+import { databaseOfFile } from '../support/file-database.ts'
+import { manualSetup, setup } from '../support/mill.ts'
+import { until } from '../support/until.ts'
+import { begin, child, childrenOf, endOf, flow, stepsOf, untilSuspended } from './flows.ts'
+
+const loop = defineJob('loop', {
+  input: z.array(z.string()),
+  result: typed<unknown>(),
+  carry: 0,
+  dedup: 'the loop',
+  signals: { item: typed<string>() },
+})
+const notice = defineJob('notice', { input: typed<number>() })
+
+test('a restart has the new input, new keys and the first carry, and keeps id and unread signals', async () => {
+  await using mill = await testMill({ database: await databaseOfFile() })
+  const keys: string[] = []
+  const notices: number[] = []
+  const handlers = defineHandlers()
+    .handle(notice, (count) => void notices.push(count))
+    .handle(loop, async (items, run) => {
+      if (items.length === 3) return { items, carry: run.carry }
+      run.carry += 1
+      await run.checkpoint()
+      await run.step('work', (key) => void keys.push(key))
+      const { data } = await run.receive('next', ['item'])
+      await run.enqueue(notice, items.length)
+      return run.restart([...items, data])
+    })
+  const { id } = await mill.enqueue(loop, [])
+  for (const item of ['a', 'b', 'c']) await mill.signal(loop, id, 'item', item)
+  await mill.drain(handlers)
+
+  expect(await mill.jobs.get(id)).toMatchObject({ result: { items: ['a', 'b', 'c'], carry: 0 } })
+  expect(keys).toEqual([`${id}/work`, `${id}.1/work`, `${id}.2/work`])
+  expect(notices).toEqual([0, 1, 2])
+  expect((await mill.jobs.steps(id).page()).items).toEqual([])
+  expect((await mill.jobs.signals(id).page()).items).toEqual([])
+})
+
+test('a signal that waitFor has read is gone after a restart, and the next one counts', async () => {
+  await using mill = await testMill({ database: await databaseOfFile() })
+  const { id } = await mill.enqueue(loop, [])
+  for (const item of ['a', 'a', 'b']) await mill.signal(loop, id, 'item', item)
+  await mill.drain(
+    defineHandlers().handle(loop, async (items, run) =>
+      items.length === 3 ? items : run.restart([...items, await run.waitFor('item')]),
+    ),
+  )
+  expect(await mill.jobs.get(id)).toMatchObject({ result: ['a', 'a', 'b'] })
+})
+
+test('the id of a read signal counts for seven days after a restart, and then takes no space', async () => {
+  await using at = await manualSetup()
+  const received: unknown[] = []
+  const id = await begin(at.mill, async (run) => {
+    const { data } = await run.receive('next', ['go'])
+    await run.step('note', () => void received.push(data))
+    return run.restart()
+  })
+  async function send(data: string, signalId: string, count: number) {
+    await at.mill.signal(flow, id, 'go', data, { id: signalId })
+    await until(async () => {
+      at.clock.advance(50)
+      return received.length === count && (await stepsOf(at.sql, id)).join() === 'next waiting'
+    })
+  }
+  await send('first', 'a', 1)
+  at.clock.advance(6 * 86_400_000)
+  await send('again', 'a', 1)
+  await send('second', 'b', 2)
+  at.clock.advance(2 * 86_400_000)
+  await send('third', 'c', 3)
+
+  expect(received).toEqual(['first', 'second', 'third'])
+  const { rows } = await at.sql.query(
+    'select key, value from signals where not is_of_child order by key',
+  )
+  expect(rows).toEqual([
+    { key: 'id:b', value: null },
+    { key: 'id:c', value: null },
+  ])
+})
+
+test('a job that has restarted takes no merges, which would bring back its old keys', async () => {
+  await using at = await setup()
+  const worker = at.mill.worker().handle(loop, async (_items, run) => {
+    await at.mill.queues.pause('default')
+    return run.restart(['second'])
+  })
+  await worker.start()
+  const { id } = await at.mill.enqueue(loop, ['first'])
+  await until(async () => (await at.mill.jobs.get(loop, id))?.input[0] === 'second')
+
+  expect((await at.mill.enqueue(loop, ['third'])).id).not.toBe(id)
+})
+
+test('a restart cancels open children, and the same call starts a new one', async () => {
+  await using at = await setup()
+  const id = await begin(at.mill, async (run) => {
+    await Promise.race([run.call(child, 1), run.receive('next', ['go'])])
+    return run.restart()
+  })
+  const [first = ''] = await childrenOf(at.sql, id)
+  await untilSuspended(at.sql, id)
+  // While the child is locked it cannot be cancelled, and the restart must wait.
+  await at.sql.query('begin')
+  await at.sql.query('select from ready where job_id = $1 for update', [first])
+  await at.mill.signal(flow, id, 'go')
+  await until(async () => (await stepsOf(at.sql, id)).includes('next completed'))
+  await at.sql.query('commit')
+  await untilSuspended(at.sql, id, 3)
+
+  expect(await at.mill.jobs.get(first)).toMatchObject({ why: 'its parent has restarted' })
+  expect(await childrenOf(at.sql, id)).not.toContain(first)
+})
+
+test('a job that is cancelled during its last run keeps its log', async () => {
+  await using at = await setup()
+  const id = await begin(at.mill, async (run) => {
+    await run.step('charge', () => 1)
+    await at.mill.jobs.cancel(run.id)
+    return run.restart()
+  })
+  expect(await endOf(at, id)).toBe('cancelled')
+  expect(await stepsOf(at.sql, id)).toEqual(['charge completed'])
+})
+
+const restartWith = (input: string[]) =>
+  runHandler(
+    defineHandlers().handle(loop, (_items, run) => run.restart(input)),
+    loop,
+    [],
+  )
+
+test('runHandler reports a restart, and an invalid input makes the job dead', async () => {
+  expect(await restartWith(['a'])).toMatchObject({ outcome: 'paused', restart: { input: ['a'] } })
+  expect(await restartWith(JSON.parse('[7]'))).toMatchObject({
+    outcome: 'dead',
+    error: { name: 'InvalidInputError' },
+  })
+})
