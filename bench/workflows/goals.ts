@@ -27,21 +27,28 @@ interface Goal {
 }
 
 const GOALS: readonly Goal[] = [
-  { part: 'steps', peer: 'dbos', against: 'DBOS Transact', bound: atLeast(3) },
+  { part: 'steps', peer: 'dbos', against: 'DBOS Transact', bound: atLeast(10) },
   { part: 'steps', peer: 'absurd', against: 'Absurd', bound: atLeast(3) },
   { part: 'steps', peer: 'vercel', against: 'Vercel Workflow', bound: atLeast(5) },
   { part: 'commit', against: 'a commit of one row', bound: atMost(1.3) },
   { part: 'signal', against: 'enqueue to handler', bound: atMost(2.5) },
   { part: 'children', peer: 'bullmq', against: 'BullMQ on Redis', bound: atLeast(1.5) },
+  { part: 'restart', against: 'a hundredth of the iterations', bound: atMost(1.2) },
   { part: 'sleepers', against: 'without them', bound: atMost(1.05) },
 ]
 
-function titlesOf({ atOnce, children, sleepers }: Sizes): Readonly<Record<Part, string>> {
+function titlesOf({
+  atOnce,
+  children,
+  iterations,
+  sleepers,
+}: Sizes): Readonly<Record<Part, string>> {
   return {
     steps: `3 steps, ${atOnce} at once, workflows/s`,
     commit: 'end of step to next line, p50 ms',
     signal: 'signal to next line, p50 ms',
     children: `${cell(children, 'backlog')} children, children/s`,
+    restart: `iteration ${cell(iterations, 'backlog')} of a loop, p50 ms`,
     sleepers: `claims beside ${cell(sleepers, 'backlog')} sleepers, µs/job`,
   }
 }

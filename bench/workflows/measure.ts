@@ -44,7 +44,9 @@ export async function measure(
       options: { ...sizesOf(options), absurdSql: options.absurdSql, secondUrl: second?.url },
     }
     const signal = AbortSignal.timeout(
-      LIMIT_MS * Math.ceil(options.scale) * (second === null ? 1 : options.rounds),
+      LIMIT_MS *
+        Math.ceil(options.scale) *
+        (second === null && part !== 'restart' ? 1 : Math.max(3, options.rounds)),
     )
     const watched = watch(place)
     const result = await startProcess(

@@ -1,5 +1,5 @@
 /** The values of --only. */
-export const PARTS = ['steps', 'commit', 'signal', 'children', 'sleepers'] as const
+export const PARTS = ['steps', 'commit', 'signal', 'children', 'restart', 'sleepers'] as const
 export type Part = (typeof PARTS)[number]
 
 /** The values of --peers. Each peer is a module in the folder `peers`. */
@@ -12,6 +12,7 @@ const SYSTEMS_OF: Readonly<Record<Part, readonly System[]>> = {
   commit: ['millrace'],
   signal: ['millrace'],
   children: ['millrace', 'bullmq'],
+  restart: ['millrace'],
   sleepers: ['millrace'],
 }
 

@@ -10,13 +10,13 @@ export interface Turn {
 }
 
 /**
- * All measurements in their order. Creating the sleepers takes long, so that part comes once, and
- * its task has the rounds.
+ * All measurements in their order. Creating the sleepers and the old loop takes long, so those parts come once, and
+ * their tasks have the rounds.
  */
 export function planOf({ parts, systems, rounds }: WorkflowOptions): readonly Turn[] {
   return Array.from({ length: rounds }, (_, round) =>
     parts
-      .filter((part) => part !== 'sleepers' || round === rounds - 1)
+      .filter((part) => (part !== 'sleepers' && part !== 'restart') || round === rounds - 1)
       .flatMap((part) => turn(systemsIn(part, systems), round).map((system) => ({ part, system }))),
   ).flat()
 }
@@ -28,6 +28,7 @@ export interface Sizes {
   readonly commits: number
   readonly signals: number
   readonly children: number
+  readonly iterations: number
   readonly sleepers: number
   /** How many drains there are beside the sleepers, and as many without them. */
   readonly drains: number
@@ -42,6 +43,7 @@ export function sizesOf({ scale, rounds }: WorkflowOptions): Sizes {
     commits: scaled(1_000),
     signals: scaled(100),
     children: scaled(10_000),
+    iterations: scaled(10_000),
     sleepers: scaled(100_000),
     drains: 5 * rounds,
     jobsOfDrain: scaled(10_000),

@@ -90,5 +90,6 @@ const NOTES = `### How it was measured
 - commit: one workflow alternates between an empty step and a prepared insert into a table with a primary key.
 - signal: one process alternates between a signal to a suspended workflow and an enqueue. The worker is idle, in another process.
 - children: from the enqueue of the parent to its first line after the children. A crash of BullMQ's Redis loses what it acknowledged.
+- restart: an iteration is a receive, a step and a restart. Bursts of the old loop alternate with those of young ones.
 - sleepers: drains alternate between two vacuumed databases. One has the sleeping workflows, in the same queue. The figure is the server's time in the claim statements, from pg_stat_statements.
 - Machines are noisy: compare within one run only. "rounds" has the lowest and the highest ratio of a round.`

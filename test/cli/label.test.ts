@@ -1,8 +1,10 @@
 import { expect, test } from 'vitest'
-import { defineJob, open } from '../../src/index.ts'
+import { defineJob, open, typed } from '../../src/index.ts'
+import type { HookInput } from '../../src/index.ts'
 import { millrace, moduleFolder } from '../support/command-line.ts'
 import { freshDatabase } from '../support/database.ts'
 import { schemaOf, TEMPLATE } from '../support/migrated-template.ts'
+import { until } from '../support/until.ts'
 
 const schema = schemaOf(1)
 const mail = defineJob('mail')
@@ -68,4 +70,29 @@ test("relabelling cancels the jobs of an unlabelled copy on request, but never i
   const own = await copy.enqueue(mail)
   expect(JSON.parse((await millrace(label, { env })).out)).toMatchObject({ jobs: 0 })
   expect(await copy.jobs.get(own.id)).toMatchObject({ state: 'pending' })
+})
+
+test('--cancel-work fires no hook, also not that of a child', async () => {
+  await using database = await freshDatabase(TEMPLATE)
+  await using copy = await open(database.url, { schema, logger: false })
+  const refund = defineJob('refund', { input: typed<HookInput>() })
+  const order = defineJob('order', { whenCancelled: refund })
+  const { id } = await copy.enqueue(order)
+  // With so many the child is not in the chunk of its parent.
+  await copy.enqueueMany(
+    mail,
+    Array.from({ length: 500 }, () => undefined),
+  )
+  const worker = copy
+    .worker()
+    .handle(order, (_input, run) => run.call(order, undefined, { delay: '1h' }))
+  await worker.start()
+  await until(async () => (await copy.jobs.list({ parent: id }).page()).items.length)
+  await worker.stop()
+
+  const env = { DATABASE_URL: database.url, MILLRACE_SCHEMA: schema }
+  expect((await millrace(['migrate', 'label', 'staging', '--cancel-work'], { env })).out).toContain(
+    '502 jobs cancelled',
+  )
+  expect((await copy.jobs.list({ kind: 'refund' }).page()).items).toEqual([])
 })

@@ -2,7 +2,15 @@ import { expect, test } from 'vitest'
 import { GiveUp } from 'millrace'
 import { millrace } from '../support/command-line.ts'
 import { setup } from '../support/mill.ts'
-import { begin, child, childrenOf, endOf, fail, untilSuspended } from '../workflows/flows.ts'
+import {
+  begin,
+  child,
+  childrenOf,
+  endOf,
+  fail,
+  hookedWorkflow,
+  untilSuspended,
+} from '../workflows/flows.ts'
 import type { FlowHandler } from '../workflows/flows.ts'
 
 async function suspended(handler: FlowHandler) {
@@ -89,4 +97,32 @@ test('jobs retry names the steps that followed the failure, and repeats complete
     code: 0,
     out: 'enqueued again: 1 of 1\n',
   })
+})
+
+test('jobs signal knows the names of a receive, and can be repeated with an id', async () => {
+  await using at = await suspended(async (run) => [
+    await run.receive('first', ['go', 'other']),
+    await run.receive('second', ['go', 'other']),
+  ])
+  const { id, run } = at
+
+  expect((await run('jobs', 'signal', id, 'typo')).err).toContain('It waits for "go", "other".')
+  await untilSuspended(at.sql, id, 2)
+  expect(await run('jobs', 'signal', id, 'go', '1', '--signal-id', 'a')).toMatchObject({ err: '' })
+  await run('jobs', 'signal', id, 'go', '1', '--signal-id', 'a')
+  await run('jobs', 'signal', id, 'other')
+  expect(await endOf(at, id)).toEqual([{ signal: 'go', data: 1 }, { signal: 'other' }])
+})
+
+test('jobs retry says why a hook blocks a workflow, and --force retries it', async () => {
+  await using at = await setup()
+  const run = (...words: string[]) => millrace([...words, '-d', at.url, '-s', at.schema])
+  const id = await hookedWorkflow(at.mill)
+
+  expect((await run('jobs', 'show', id)).out).toMatch(/hook +\w{26}/)
+  expect(await run('jobs', 'retry', id)).toMatchObject({
+    code: 1,
+    err: expect.stringContaining('may have undone its steps. Check that, then add --force.'),
+  })
+  expect(await run('jobs', 'retry', id, '--force')).toMatchObject({ code: 0, err: '' })
 })

@@ -1,5 +1,6 @@
 import { randomUUID } from 'node:crypto'
 import { Readable, Writable } from 'node:stream'
+import { format } from 'node:util'
 
 /** The output and exit code of a program. */
 export interface ProgramResult {
@@ -44,6 +45,11 @@ async function run(
     stdout: out.stream,
     stderr: err.stream,
   })
+  // The test runner has its own console, which does not write to the streams.
+  const { log } = console
+  Object.assign(console, {
+    log: (...values: unknown[]) => out.stream.write(`${format(...values)}\n`),
+  })
   process.exitCode = undefined
   const listeners = new Set<unknown>(SIGNALS.flatMap((signal) => process.listeners(signal)))
   try {
@@ -54,6 +60,7 @@ async function run(
   } finally {
     removeListeners(listeners)
     restore()
+    Object.assign(console, { log })
     process.exitCode = exitCode
   }
 }

@@ -1,6 +1,15 @@
 import type { Client } from 'pg'
 import { defineJob, typed } from 'millrace'
-import type { EnqueueOptions, Handler, JobKind, Mill, Run, Schema, Worker } from 'millrace'
+import type {
+  EnqueueOptions,
+  Handler,
+  HookInput,
+  JobKind,
+  Mill,
+  Run,
+  Schema,
+  Worker,
+} from 'millrace'
 import type { ManualSetup, Setup } from '../support/mill.ts'
 import { until } from '../support/until.ts'
 
@@ -113,3 +122,18 @@ export const deleteChildren = ({ mill }: Setup): Promise<number> =>
   until(
     async () => (await mill.jobs.cleanup({ kind: 'child', finishedBefore: new Date() })).applied,
   )
+
+/** Returns the id of a dead workflow whose hook has completed. */
+export async function hookedWorkflow(mill: Mill): Promise<string> {
+  const refund = defineJob('refund', { input: typed<HookInput>() })
+  const order = defineJob('order', { whenDead: refund, retry: { failures: 1 } })
+  const worker = mill
+    .worker()
+    .handle(refund, () => undefined)
+    .handle(order, (_input, run) => run.step('ship', () => fail()))
+  await worker.start()
+  const { id } = await mill.enqueue(order)
+  await mill.jobs.wait((await mill.jobs.wait(id)).hook ?? '')
+  await worker.stop()
+  return id
+}

@@ -1,6 +1,7 @@
 // A task for each part of the bench. bench/contest/child.mjs runs one of them.
 import { children } from './children.mjs'
 import { commit } from './commit.mjs'
+import { restart } from './restart.mjs'
 import { signal } from './signal.mjs'
 import { sleepers } from './sleepers.mjs'
 import { steps } from './steps.mjs'
@@ -33,4 +34,4 @@ import { steps } from './steps.mjs'
 
 /** @typedef {Task<import('../millrace.mjs').Own>} OwnTask */
 
-export const tasks = { steps, commit, signal, children, sleepers }
+export const tasks = { steps, commit, signal, children, restart, sleepers }

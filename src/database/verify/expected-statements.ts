@@ -19,6 +19,7 @@ export const EXPECTED_STATEMENTS: Readonly<Record<string, string>> = {
   cancel_children: 'text, integer, text, text, text, text → text, text, text, integer, text',
   cancel_jobs: 'text, text, text, text, text → text, text, text, integer, text',
   cancelled_runs: 'text → text, integer, text, boolean',
+  check_suspensions: 'text, text, integer → integer, boolean',
   claim_handles:
     'text, text, text, integer, text, text, double precision, integer → text, integer, integer, text, text, integer, integer, double precision, double precision, double precision, text, text, text',
   claim_jobs:
@@ -70,7 +71,7 @@ export const EXPECTED_STATEMENTS: Readonly<Record<string, string>> = {
   forget_worker: 'text → text',
   free_refused: 'text, text, text, text, text → integer',
   get_job:
-    'text, text → text, text, text, integer, text, text, text, text, double precision, text, double precision, text, text, integer, integer, text, double precision, boolean, double precision, text, double precision, double precision, double precision, double precision, double precision, double precision, double precision, text, text, text, text, text, text',
+    'text, text → text, text, text, integer, text, text, text, text, double precision, text, double precision, text, text, integer, integer, text, double precision, boolean, double precision, text, double precision, double precision, double precision, double precision, double precision, double precision, double precision, text, text, text, text, text, text, text',
   get_schedule:
     'text → text, text, text, text, text, text, text, text, double precision, integer, boolean, integer, double precision, double precision, text, double precision',
   granted_privileges: 'text, text, text → text, text, boolean, text, text',
@@ -97,34 +98,34 @@ export const EXPECTED_STATEMENTS: Readonly<Record<string, string>> = {
   lapsed_leases:
     'text, text, integer → text, integer, text, integer, text, integer, boolean, double precision, double precision, text',
   last_fired_jobs:
-    'text, text → text, text, text, integer, text, text, text, text, double precision, text, double precision, text, text, integer, integer, text, double precision, boolean, double precision, text, double precision, double precision, double precision, double precision, double precision, double precision, double precision, text, text, text, text, text, text',
+    'text, text → text, text, text, integer, text, text, text, text, double precision, text, double precision, text, text, integer, integer, text, double precision, boolean, double precision, text, double precision, double precision, double precision, double precision, double precision, double precision, double precision, text, text, text, text, text, text, text',
   late_schedules: 'text, integer → text, text, boolean, double precision',
   later_jobs: 'text, integer → text, text, double precision',
-  latest_signal: 'text, text → text',
+  latest_signal: 'text, text → double precision, text',
   leave_lock: 'text, text → text',
   limit_lock_wait: '→ text',
   limit_migration: 'text → text',
   list_children_newest:
-    'text, text, text, text, integer, text, text, text, text, text, text, text, text, text, text, text, text, text, integer, boolean → text, integer, text, text, text, text, integer, text, text, text, text, double precision, text, double precision, text, text, integer, integer, text, double precision, boolean, double precision, text, double precision, double precision, double precision, double precision, double precision, double precision, double precision, text, text, text, text, text, text',
+    'text, text, text, text, integer, text, text, text, text, text, text, text, text, text, text, text, text, text, integer, boolean → text, integer, text, text, text, text, integer, text, text, text, text, double precision, text, double precision, text, text, integer, integer, text, double precision, boolean, double precision, text, double precision, double precision, double precision, double precision, double precision, double precision, double precision, text, text, text, text, text, text, text',
   list_children_oldest:
-    'text, text, text, text, integer, text, text, text, text, text, text, text, text, text, text, text, text, text, integer, boolean → text, integer, text, text, text, text, integer, text, text, text, text, double precision, text, double precision, text, text, integer, integer, text, double precision, boolean, double precision, text, double precision, double precision, double precision, double precision, double precision, double precision, double precision, text, text, text, text, text, text',
+    'text, text, text, text, integer, text, text, text, text, text, text, text, text, text, text, text, text, text, integer, boolean → text, integer, text, text, text, text, integer, text, text, text, text, double precision, text, double precision, text, text, integer, integer, text, double precision, boolean, double precision, text, double precision, double precision, double precision, double precision, double precision, double precision, double precision, text, text, text, text, text, text, text',
   list_consumers: 'text, text → text, double precision, double precision, text',
   list_dead:
-    'text, text, integer, text, text, text, text, integer, text → text, text, integer, text, integer, text, text, text, integer, text, text, text, text, double precision, text, double precision, text, text, integer, integer, text, double precision, boolean, double precision, text, double precision, double precision, double precision, double precision, double precision, double precision, double precision, text, text, text, text, text, text',
+    'text, text, integer, text, text, text, text, integer, text → text, text, integer, text, integer, text, text, text, integer, text, text, text, text, double precision, text, double precision, text, text, integer, integer, text, double precision, boolean, double precision, text, double precision, double precision, double precision, double precision, double precision, double precision, double precision, text, text, text, text, text, text, text',
   list_decisions:
     'text, text, text, integer → text, double precision, text, text, text, text, text',
   list_fired_newest:
-    'text, text, text, integer, text, text, text, text, text, text, text, text, text, text, text, text, text, integer, boolean → text, integer, text, text, text, text, integer, text, text, text, text, double precision, text, double precision, text, text, integer, integer, text, double precision, boolean, double precision, text, double precision, double precision, double precision, double precision, double precision, double precision, double precision, text, text, text, text, text, text',
+    'text, text, text, integer, text, text, text, text, text, text, text, text, text, text, text, text, text, integer, boolean → text, integer, text, text, text, text, integer, text, text, text, text, double precision, text, double precision, text, text, integer, integer, text, double precision, boolean, double precision, text, double precision, double precision, double precision, double precision, double precision, double precision, double precision, text, text, text, text, text, text, text',
   list_fired_oldest:
-    'text, text, text, integer, text, text, text, text, text, text, text, text, text, text, text, text, text, integer, boolean → text, integer, text, text, text, text, integer, text, text, text, text, double precision, text, double precision, text, text, integer, integer, text, double precision, boolean, double precision, text, double precision, double precision, double precision, double precision, double precision, double precision, double precision, text, text, text, text, text, text',
+    'text, text, text, integer, text, text, text, text, text, text, text, text, text, text, text, text, text, integer, boolean → text, integer, text, text, text, text, integer, text, text, text, text, double precision, text, double precision, text, text, integer, integer, text, double precision, boolean, double precision, text, double precision, double precision, double precision, double precision, double precision, double precision, double precision, text, text, text, text, text, text, text',
   list_jobs_newest:
-    'text, text, text, integer, text, text, text, text, text, boolean, text, text, text, text, integer, text, text, text, text, boolean → text, integer, text, text, text, text, integer, text, text, text, text, double precision, text, double precision, text, text, integer, integer, text, double precision, boolean, double precision, text, double precision, double precision, double precision, double precision, double precision, double precision, double precision, text, text, text, text, text, text',
+    'text, text, text, integer, text, text, text, text, text, boolean, text, text, text, text, integer, text, text, text, text, boolean → text, integer, text, text, text, text, integer, text, text, text, text, double precision, text, double precision, text, text, integer, integer, text, double precision, boolean, double precision, text, double precision, double precision, double precision, double precision, double precision, double precision, double precision, text, text, text, text, text, text, text',
   list_jobs_oldest:
-    'text, text, text, integer, text, text, text, text, text, boolean, text, text, text, text, integer, text, text, text, text, boolean → text, integer, text, text, text, text, integer, text, text, text, text, double precision, text, double precision, text, text, integer, integer, text, double precision, boolean, double precision, text, double precision, double precision, double precision, double precision, double precision, double precision, double precision, text, text, text, text, text, text',
+    'text, text, text, integer, text, text, text, text, text, boolean, text, text, text, text, integer, text, text, text, text, boolean → text, integer, text, text, text, text, integer, text, text, text, text, double precision, text, double precision, text, text, integer, integer, text, double precision, boolean, double precision, text, double precision, double precision, double precision, double precision, double precision, double precision, double precision, text, text, text, text, text, text, text',
   list_keyed_newest:
-    'text, text, text, integer, text, text, text, text, text, boolean, text, text, text, text, integer, text, text, text, text, boolean → text, integer, text, text, text, text, integer, text, text, text, text, double precision, text, double precision, text, text, integer, integer, text, double precision, boolean, double precision, text, double precision, double precision, double precision, double precision, double precision, double precision, double precision, text, text, text, text, text, text',
+    'text, text, text, integer, text, text, text, text, text, boolean, text, text, text, text, integer, text, text, text, text, boolean → text, integer, text, text, text, text, integer, text, text, text, text, double precision, text, double precision, text, text, integer, integer, text, double precision, boolean, double precision, text, double precision, double precision, double precision, double precision, double precision, double precision, double precision, text, text, text, text, text, text, text',
   list_keyed_oldest:
-    'text, text, text, integer, text, text, text, text, text, boolean, text, text, text, text, integer, text, text, text, text, boolean → text, integer, text, text, text, text, integer, text, text, text, text, double precision, text, double precision, text, text, integer, integer, text, double precision, boolean, double precision, text, double precision, double precision, double precision, double precision, double precision, double precision, double precision, text, text, text, text, text, text',
+    'text, text, text, integer, text, text, text, text, text, boolean, text, text, text, text, integer, text, text, text, text, boolean → text, integer, text, text, text, text, integer, text, text, text, text, double precision, text, double precision, text, text, integer, integer, text, double precision, boolean, double precision, text, double precision, double precision, double precision, double precision, double precision, double precision, double precision, text, text, text, text, text, text, text',
   list_locks:
     'text, text, integer → text, text, double precision, double precision, double precision, integer',
   list_outboxes:
@@ -134,10 +135,10 @@ export const EXPECTED_STATEMENTS: Readonly<Record<string, string>> = {
     '→ text, text, text, text, text, text, text, text, double precision, integer, boolean, integer, double precision, double precision, text, double precision',
   list_signals: 'text, text, integer, integer → text, text, double precision, boolean',
   list_steps:
-    'text, integer, integer, integer → integer, text, text, text, integer, integer, double precision, double precision, double precision, text, text, integer, integer, boolean',
+    'text, integer, integer, integer → integer, text, text, text, integer, integer, double precision, double precision, double precision, text, text, text, integer, integer, boolean',
   list_streams: '→ text, double precision, double precision, integer',
   list_workers:
-    'text, text, text → text, double precision, double precision, boolean, integer, integer, text, text, text, text, text, text, integer, text, text, text, text, double precision, text, double precision, text, text, integer, integer, text, double precision, boolean, double precision, text, double precision, double precision, double precision, double precision, double precision, double precision, double precision, text, text, text, text, text, text',
+    'text, text, text → text, double precision, double precision, boolean, integer, integer, text, text, text, text, text, text, integer, text, text, text, text, double precision, text, double precision, text, text, integer, integer, text, double precision, boolean, double precision, text, double precision, double precision, double precision, double precision, double precision, double precision, double precision, text, text, text, text, text, text, text',
   live_catalogue: 'text, json, text → text, text, text, boolean',
   lock_environments: 'text → text',
   lock_indexes: 'bigint → boolean',
@@ -175,7 +176,7 @@ export const EXPECTED_STATEMENTS: Readonly<Record<string, string>> = {
   next_due: 'text, text, text → double precision',
   next_due_by_queue: 'text, text, text → text, double precision',
   next_jobs:
-    'text, text, integer → text, text, text, integer, text, text, text, text, double precision, text, double precision, text, text, integer, integer, text, double precision, boolean, double precision, text, double precision, double precision, double precision, double precision, double precision, double precision, double precision, text, text, text, text, text, text',
+    'text, text, integer → text, text, text, integer, text, text, text, text, double precision, text, double precision, text, text, integer, integer, text, double precision, boolean, double precision, text, double precision, double precision, double precision, double precision, double precision, double precision, double precision, text, text, text, text, text, text, text',
   note_stall: 'text, text, integer, text →',
   notify_channel: 'text, text → integer',
   notify_events: 'text → integer',
@@ -207,11 +208,11 @@ export const EXPECTED_STATEMENTS: Readonly<Record<string, string>> = {
     'text, text, double precision, integer → double precision, text, text, text, double precision',
   read_queues: '→ text, double precision, text',
   read_steps:
-    'text[], text[] → text, text, text, text, double precision, double precision, integer, integer, integer, integer, boolean, text, boolean, integer, integer, boolean, text, text, double precision, text, double precision',
+    'text[], text[] → text, text, text, text, double precision, double precision, integer, integer, integer, integer, boolean, text, boolean, integer, integer, boolean, text, double precision, text, text, double precision, text, double precision',
   recent_runs: 'text → text, double precision, double precision',
   record_migration: 'integer, text, text, integer, timestamp with time zone, text →',
   recover_runs: 'text, text, text, text, text → text, integer, text, text, text, text, text',
-  redrive_jobs: 'text, text, text, text, text, text, text → text',
+  redrive_jobs: 'text, text, text, boolean, text, text, text, text → text',
   refusals_before: 'text[], text → text, integer',
   refused_inputs: 'text, text, text, text → text, text',
   register_schedule:
@@ -221,6 +222,7 @@ export const EXPECTED_STATEMENTS: Readonly<Record<string, string>> = {
   release_locks: 'text, text, boolean → text, text',
   release_reruns: 'text, text → integer, boolean',
   release_reruns_of: 'text, text, text → integer, boolean',
+  release_suspensions: 'text →',
   remove_schedule: 'text, text, text, text → text',
   renew_leases: 'text, text, text → text, integer, double precision',
   renew_locks: 'text, text → text, text, double precision',
@@ -228,22 +230,24 @@ export const EXPECTED_STATEMENTS: Readonly<Record<string, string>> = {
   reported_workers: 'integer → text, double precision, integer, text, text',
   reschedule_jobs:
     'text, text, text, text, double precision, integer, text, text, text → text, text, boolean',
+  restart_job: 'text, text, integer, text → text',
   resume_queue: 'text, text, text, text → text',
   resume_schedule: 'text, text, integer, text, text, text → text',
-  retriable_jobs: 'text, text → text, text, integer, text, text',
+  retriable_jobs: 'text, text → text, text, integer, text, text, text, integer, text, boolean',
   running_by_worker: 'text → text, text, text, integer',
   sample_clock: '→ double precision',
   save_carry: 'text, integer, text, text → text',
   save_offset: 'text, text, double precision → double precision, boolean',
   save_progress: 'text, text → text',
   save_step:
-    'text, text, text, text, text, text, integer, integer, integer, boolean, text, text, integer, boolean, text, integer, text → text, integer, text',
+    'text, text, text, text, text, text, integer, integer, integer, boolean, text, text, integer, boolean, text, bigint, text, integer, text → text, integer, text',
   save_steps: 'text, text, text → text, integer, text',
   scan_children: 'text, text, integer, integer → text, text, integer, text, text, integer',
   seek_queues:
     'text, text, integer, text, text → text, text, integer, boolean, integer, double precision, text, double precision',
   send_messages: 'text, text, text → text',
-  send_signals: 'text, boolean, text, text, text, boolean, text, text → integer, integer, integer',
+  send_signals:
+    'text, boolean, text, text, boolean, text, text, text, text → integer, integer, integer',
   sequence_events:
     'text, double precision, integer, text, boolean → integer, boolean, double precision, double precision, double precision',
   server_facts:

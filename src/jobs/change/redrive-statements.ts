@@ -34,7 +34,8 @@ const hookState = (row: string): string => `case
       ) then 'hook-has-run'
     end`
 
-// Those of the jobs that a retry can change, with what it needs to know of workflows.
+// Those of the jobs that a retry can change, with what it needs to know of workflows. Of two hook states `max` is the
+// stricter one.
 export const retriableJobs: Statement<{ ids: string; states: string }, EndedRow> = statement(
   'retriable_jobs',
   `

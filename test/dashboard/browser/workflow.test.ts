@@ -2,7 +2,15 @@ import axe from 'axe-core'
 import { defineJob, GiveUp } from 'millrace'
 import { describe, expect, test } from 'vitest'
 import { until } from '../../support/until.ts'
-import { begin, child, endOf, fail, untilSuspended, workOnChildren } from '../../workflows/flows.ts'
+import {
+  begin,
+  child,
+  endOf,
+  fail,
+  hookedWorkflow,
+  untilSuspended,
+  workOnChildren,
+} from '../../workflows/flows.ts'
 import { browsing } from './browsing.ts'
 import { hasNoBrowser } from './chromium.ts'
 import { faultsOf } from './every-page.ts'
@@ -115,6 +123,19 @@ describe.skipIf(hasNoBrowser)('a workflow', () => {
     await page.getByText(/^"long x/).waitFor()
     expect(await page.getByLabel('Steps').getByRole('listitem').count()).toBe(62)
     expect(await page.locator('.acts button').count()).toBe(0)
+  })
+
+  test('whose hook has run links to it, and is retried only after a confirmation', async () => {
+    const { mill, page, go } = await show()
+    const id = await hookedWorkflow(mill)
+    await go(`/jobs/${id}`)
+    await page.getByRole('link', { name: 'refund' }).waitFor()
+    await page.getByRole('button', { name: 'Retry', exact: true }).click()
+    await page.getByText('a hook may have undone their steps').waitFor()
+    await page.getByRole('checkbox', { name: 'Retry anyway' }).check()
+    await page.getByRole('button', { name: 'Retry 1 job' }).click()
+    await until(async () => (await mill.jobs.get(id))?.state === 'pending')
+    expect(await mill.jobs.get(id)).toMatchObject({ run: 1, failures: 0 })
   })
 
   test('with hostile names stays text, accessible and within the screen', async () => {

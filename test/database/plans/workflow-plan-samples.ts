@@ -63,7 +63,7 @@ export const READ_FOR_WORKFLOWS: Readonly<Record<string, readonly string[]>> = {
   get_job: ['children_pkey'],
   list_jobs_oldest: ['children_pkey'],
   list_jobs_newest: ['children_pkey'],
-  count_finished: OPEN,
+  count_finished: [...OPEN, 'jobs_pkey'],
   prune_jobs: REMOVED,
   clean_up_finished: REMOVED,
 }
@@ -81,7 +81,7 @@ export const WORKFLOW_SAMPLES: readonly PlanSample[] = [
   hot(
     sendSignals,
     { ...shared, kind: 'greet', name: 'a', value: null, wakes: true, is_filtered: true, key: 'a' },
-    ['finished_pkey', 'children_pkey', 'jobs_key', ...LIVE, 'jobs_pkey', 'signals_pkey'],
+    ['finished_pkey', 'children_pkey', 'jobs_key', ...LIVE, 'jobs_pkey', 'signals_key'],
   ),
   rare(wakeJobs, { ...shared, after: '0', gather_ms: 100 }, [
     ...LIVE,

@@ -77,6 +77,7 @@ describe.each(statements.map((each) => [each.name, each] as const))('%s', (name,
       'steps',
       'signals',
       'children',
+      'suspensions',
       ...sequencesOf(expectedCatalogue()).map((sequence) => sequence.name),
     ])
     expect(tables.map(([, table = '']) => table).filter((table) => !known.has(table))).toEqual([])
