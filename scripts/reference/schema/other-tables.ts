@@ -29,7 +29,8 @@ export const OTHER_TABLES: RelationTexts = {
     },
   },
   throttles: {
-    about: 'Dedup keys that are throttled at the moment.',
+    about:
+      'Dedup keys that are throttled at the moment. A key with scope `record` has a row for an hour, so that a transaction with an older snapshot cannot create a second job.',
     columns: {
       kind: 'The kind.',
       dedup_key: 'The dedup key.',

@@ -189,6 +189,7 @@ export const EXPECTED_STATEMENTS: Readonly<Record<string, string>> = {
   place_beside_workflows: 'text, text, text, text → text',
   place_independent: 'text, text, text, text → text',
   place_keyed: 'text, text, text, text → text',
+  place_unless_recorded: 'text, text, text, text → text, text, boolean, double precision',
   places_of_jobs: 'text → text, text',
   poll_all: 'text, text, text, text → double precision, text, double precision',
   prune_decisions: 'text, integer → integer',

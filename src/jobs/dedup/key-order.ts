@@ -1,6 +1,7 @@
 import type { Runner } from '../../database/connections/executor.ts'
 import { lockKeys } from './key-statements.ts'
 import type { LockRow } from './key-statements.ts'
+import { needsKeyLock } from './keyed-job.ts'
 import type { KeyedJob } from './keyed-job.ts'
 
 // The server has room for some 64 locks per connection, shared by all its sessions. A call that
@@ -8,14 +9,13 @@ import type { KeyedJob } from './keyed-job.ts'
 const MAX_KEY_LOCKS = 1_000
 
 /**
- * Locks the keys with scope `live` until the transaction ends, so that other clients wait. A call
+ * Locks the keys with scope `live` or `record` until the transaction ends, so that other clients wait. A call
  * locks each of its keys, and shares a lock on the kind with other calls. With very many keys it
  * locks the whole kind instead.
  */
-export async function lockLiveKeys(runner: Runner, jobs: readonly KeyedJob[]): Promise<void> {
+export async function lockKeysOf(runner: Runner, jobs: readonly KeyedJob[]): Promise<void> {
   const keysOfKind = new Map<string, Set<string>>()
-  for (const { kind, keyed } of jobs) {
-    if (keyed.mode.type !== 'live') continue
+  for (const { kind, keyed } of jobs.filter(needsKeyLock)) {
     const keys = keysOfKind.get(kind)
     if (keys === undefined) keysOfKind.set(kind, new Set([keyed.key]))
     else keys.add(keyed.key)

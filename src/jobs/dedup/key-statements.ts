@@ -9,7 +9,7 @@ export interface LockRow {
   readonly is_shared: boolean
 }
 
-// For keys with scope `live`: calls for the same key go one after another. This must be a statement
+// For keys with scope `live` or `record`: calls for the same key go one after another. This must be a statement
 // of its own, so that the next one sees what the call before has committed. The name of the channel
 // keeps namespaces apart.
 export const lockKeys: Statement<{ locks: string }, { locked: number }> = statement(

@@ -13,7 +13,7 @@ import { MAX_MET } from './keyed-bulk.ts'
 import type { KeyedTries } from './keyed-bulk.ts'
 import type { KeyedContext, Outcomes } from './keyed-context.ts'
 import { enqueueOneKeyed, writeKeyed } from './keyed-enqueue.ts'
-import { byKey, keyOf } from './keyed-job.ts'
+import { byKey, keyOf, needsKeyLock } from './keyed-job.ts'
 import type { KeyedJob } from './keyed-job.ts'
 import { hasMergeFunction } from './merge-decision.ts'
 
@@ -77,9 +77,8 @@ export function createKeyedBatches({
     // Callers who have just got their results call again in this turn of the event loop.
     await nextTurn()
     const calls = takeBatch()
-    // Only scope `live` locks the key, and needs a transaction for it.
-    const isLive = calls.some(needsTransaction)
-    if (calls.length > 0) await writeBatch(calls, isLive)
+    const isLocking = calls.some(needsTransaction)
+    if (calls.length > 0) await writeBatch(calls, isLocking)
     isRunning = false
     // Further batches must not run in the async context of the call that started the first one.
     if (calls.length > 0 && waiting.size > 0) runDetached(start)
@@ -89,7 +88,7 @@ export function createKeyedBatches({
   function takeBatch(): readonly Call[] {
     const batch = new Map<string, Call>()
     let [keys, bytes] = [0, 0]
-    let isLive: boolean | undefined
+    let isLocking: boolean | undefined
     for (const [key, calls] of waiting) {
       if (keys === MAX_MET || batch.size === MAX_CALLS || bytes >= MOST_BYTES) break
       if (busy.has(key)) continue
@@ -100,9 +99,9 @@ export function createKeyedBatches({
       }
       const before = batch.size
       for (const call of calls) {
-        isLive ??= needsTransaction(call)
+        isLocking ??= needsTransaction(call)
         const fits = batch.size < MAX_CALLS && bytes < MOST_BYTES && !batch.has(call.job.id)
-        if (!fits || needsTransaction(call) !== isLive || mayBeSlow(call)) break
+        if (!fits || needsTransaction(call) !== isLocking || mayBeSlow(call)) break
         batch.set(call.job.id, call)
         bytes += bytesOf(call.job)
       }
@@ -112,7 +111,7 @@ export function createKeyedBatches({
     return [...batch.values()]
   }
 
-  async function writeBatch(calls: readonly Call[], isLive: boolean): Promise<void> {
+  async function writeBatch(calls: readonly Call[], isLocking: boolean): Promise<void> {
     // A key with more calls goes to the end, so that it does not keep others waiting.
     for (const key of new Set(calls.map(({ job }) => keyOf(job)))) {
       const rest = waiting.get(key) ?? []
@@ -126,12 +125,12 @@ export function createKeyedBatches({
     const outcomes: Outcomes = new Map()
     let failure: Failure | undefined
     try {
-      await inTransactionIf(isLive, executor.lane(KEYED_BATCHES), (runner) =>
+      await inTransactionIf(isLocking, executor.lane(KEYED_BATCHES), (runner) =>
         writeKeyed(jobs, { ...context, runner, outcomes }),
       )
     } catch (error) {
       failure = { error, requestedAt }
-      if (isLive) outcomes.clear()
+      if (isLocking) outcomes.clear()
     }
     for (const { job, resolve, reject } of calls) {
       const outcome = outcomes.get(job.id)
@@ -224,7 +223,7 @@ function mayBeSlow({ job }: Call): boolean {
 }
 
 function needsTransaction({ job }: Call): boolean {
-  return job.keyed.mode.type === 'live'
+  return needsKeyLock(job)
 }
 
 function inTransactionIf<T>(

@@ -4,8 +4,8 @@ import { withSavepoint } from '../../database/connections/savepoint.ts'
 import { DatabaseError } from '../../errors.ts'
 import { bytesOf } from '../enqueue/insert.ts'
 import type { EnqueueResult } from '../job.ts'
-import { lockLiveKeys } from './key-order.ts'
-import { byKey, insertedResult, keyOf } from './keyed-job.ts'
+import { lockKeysOf } from './key-order.ts'
+import { byKey, insertedResult, keyOf, neverMerges } from './keyed-job.ts'
 import type { KeyedJob } from './keyed-job.ts'
 import { insertKeyed } from './keyed-enqueue.ts'
 import type { KeyedContext } from './keyed-context.ts'
@@ -57,7 +57,7 @@ export function createKeyedBulk({ hintUntil, keyed }: KeyedBulkOptions): KeyedBu
     { sorted, rounds }: Ordered,
     tries: KeyedTries,
   ): Promise<readonly IndexedResult[]> {
-    await lockLiveKeys(
+    await lockKeysOf(
       runner,
       sorted.map(({ job }) => job),
     )
@@ -84,7 +84,8 @@ export function createKeyedBulk({ hintUntil, keyed }: KeyedBulkOptions): KeyedBu
     { requestedAt }: KeyedTries,
   ): Promise<Results> {
     const results = new Map<string, EnqueueResult>()
-    for (const batch of batchesOf(jobs.filter(isNotThrottled), MOST_ROWS)) {
+    const merging = jobs.filter((job) => !neverMerges(job))
+    for (const batch of batchesOf(merging, MOST_ROWS)) {
       const inserted = await insertKeyed(batch, runner, { hintUntil, requestedAt })
       for (const job of batch) if (inserted.has(job.id)) results.set(job.id, insertedResult(job))
     }
@@ -137,11 +138,6 @@ function roundsOf(
   const rounds = Array.from({ length: count }, (): Numbered[] => [])
   for (const numbered of sorted) rounds[roundOf.get(numbered) ?? 0]?.push(numbered)
   return rounds
-}
-
-// A throttled key has a window, and its own statement.
-function isNotThrottled({ keyed: { mode } }: KeyedJob): boolean {
-  return mode.type !== 'throttle'
 }
 
 /** Splits the jobs into batches that fit a statement. */

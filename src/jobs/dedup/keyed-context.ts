@@ -12,7 +12,7 @@ export interface KeyedContext {
   readonly requestedAt: string
   /** An earlier try may have committed. Then there is a job with this id and the time `requestedAt`. */
   readonly isUncertain: boolean
-  /** The jobs were not inserted, because their keys are taken; live keys are locked already. */
+  /** The jobs were not inserted, because their keys are taken; keys that need a lock have it already. */
   readonly isMet?: boolean | undefined
   /** The keys are probably taken, so they are read before anything is inserted. */
   readonly areKeysTaken?: boolean | undefined

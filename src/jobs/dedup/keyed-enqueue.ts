@@ -1,15 +1,17 @@
 import type { Runner } from '../../database/connections/executor.ts'
 import { DatabaseError } from '../../errors.ts'
+import type { DedupMode } from '../define/dedup-options.ts'
 import type { EnqueueResult } from '../job.ts'
 import { mergeIntoKeys } from './dedup-statements.ts'
 import { meetExisting } from './existing-jobs.ts'
-import { lockLiveKeys } from './key-order.ts'
+import { lockKeysOf } from './key-order.ts'
 import { throttleAsk } from './key-statements.ts'
 import { timing } from './keyed-context.ts'
 import type { KeyedContext, KeyedWrite, KeyGroup, Outcomes } from './keyed-context.ts'
-import { existingResult, insertedResult, keyedRows, keyOf } from './keyed-job.ts'
+import { existingResult, insertedResult, keyedRows, keyOf, neverMerges } from './keyed-job.ts'
 import type { KeyedJob } from './keyed-job.ts'
 import { placeKeyed } from './place-statements.ts'
+import { placeUnlessRecorded } from './record-statements.ts'
 
 // Each further attempt means that another call or a worker has changed a job of the key.
 const MAX_ATTEMPTS = 100
@@ -27,7 +29,7 @@ export type Results = ReadonlyMap<string, EnqueueResult>
  */
 export async function writeKeyed(jobs: readonly KeyedJob[], write: KeyedWrite): Promise<void> {
   const { isMet = false } = write
-  if (!isMet) await lockLiveKeys(write.runner, jobs)
+  if (!isMet) await lockKeysOf(write.runner, jobs)
   let left = jobs
   // With scope `live` there is mostly a job already, so the first attempt does not try to insert.
   let mayInsert =
@@ -101,8 +103,9 @@ async function writeOnce(
   write: KeyedWrite,
   mayInsert: boolean,
 ): Promise<void> {
-  await writeThrottled(groups.filter(isThrottled), write)
-  const others = groups.filter((group) => !isThrottled(group))
+  await insertOrKeep(throttleAsk, groupsWith('throttle', groups), write)
+  await insertOrKeep(placeUnlessRecorded, groupsWith('record', groups), write)
+  const others = groups.filter(([first]) => !neverMerges(first))
   if (others.length === 0) return
   const firsts = others.map(([first]) => first)
   const inserted = mayInsert ? await insertKeyed(firsts, write.runner, write) : new Set()
@@ -115,18 +118,19 @@ async function writeOnce(
   if (met.length > 0) await meetExisting(met, write)
 }
 
-function isThrottled([first]: KeyGroup): boolean {
-  return first.keyed.mode.type === 'throttle'
+function groupsWith(type: DedupMode['type'], groups: readonly KeyGroup[]): readonly KeyGroup[] {
+  return groups.filter(([first]) => first.keyed.mode.type === type)
 }
 
-/**
- * Creates the first job of each key that has no window. The others get the job that the window belongs to. The
- * window is a row of its own, because it must outlive its job.
- */
-async function writeThrottled(groups: readonly KeyGroup[], write: KeyedWrite): Promise<void> {
+/** Creates the first job of each key that has no throttle window or record. The others get the job that has the key. */
+async function insertOrKeep(
+  statement: typeof throttleAsk,
+  groups: readonly KeyGroup[],
+  write: KeyedWrite,
+): Promise<void> {
   if (groups.length === 0) return
   const { runner, outcomes, isUncertain, requestedAt } = write
-  const rows = await runner.run(throttleAsk, {
+  const rows = await runner.run(statement, {
     asks: keyedRows(groups.map(([first]) => first)),
     ...timing(write),
   })
@@ -134,11 +138,11 @@ async function writeThrottled(groups: readonly KeyGroup[], write: KeyedWrite): P
   for (const [first, ...rest] of groups) {
     const row = rowOf.get(first.id)
     const id = row?.job_id ?? null
-    // Another call has just taken the window, and the statement did not see it.
+    // Another call has just taken the key, and the statement did not see it.
     if (row === undefined || id === null) continue
     const isOwn = row.is_new || (isUncertain && row.created_at === Date.parse(requestedAt))
     outcomes.set(first.id, isOwn ? insertedResult(first) : existingResult(first, id, 'kept'))
-    // A repeated id returns its own job, which says nothing about the window.
+    // A repeated id returns its own job, which says nothing about the key.
     if (row.created_at !== null || isUncertain) continue
     for (const job of rest)
       if (!job.hasGivenId) outcomes.set(job.id, existingResult(job, id, 'kept'))

@@ -14,6 +14,16 @@ export function isRerun({ keyed: { mode } }: KeyedJob): boolean {
   return mode.type === 'live' && mode.rerun
 }
 
+/** No unique index covers all jobs that count for these scopes, so calls lock the key in a transaction. */
+export function needsKeyLock({ keyed: { mode } }: KeyedJob): boolean {
+  return mode.type === 'live' || mode.type === 'record'
+}
+
+/** These modes keep the existing job as it is, and each has a statement of its own. */
+export function neverMerges({ keyed: { mode } }: KeyedJob): boolean {
+  return mode.type === 'throttle' || mode.type === 'record'
+}
+
 /** The same text for jobs that meet each other. The name of a kind cannot contain U+0000. */
 export function keyOf({ kind, keyed }: KeyedJob): string {
   return `${kind}\u0000${keyed.key}`

@@ -17,6 +17,8 @@ export type DedupKey<In> = string | ((input: In) => string | undefined)
  *   `merge`) and creates no other;
  * - `scope: 'live'`: a running job counts too. `enqueue` then changes nothing and returns its id.
  *   With `rerun: true` it creates a job that waits, and runs once after the current run;
+ * - `scope: 'record'`: a job in any state counts, until retention deletes its record. `enqueue` changes
+ *   nothing and returns its id. It cannot be combined with `merge`;
  * - `throttle`: at most one job per key in this time;
  * - `debounce`: the job runs when no call has come for this time, with the last input, and at the
  *   latest `atMost` after the first call. It never runs before the `delay` or `at` of the last call.
@@ -30,6 +32,7 @@ export type Dedup<In> =
   | OneOf<
       | { key: DedupKey<In>; scope?: 'pending' | undefined }
       | { key: DedupKey<In>; scope: 'live'; rerun?: boolean | undefined }
+      | { key: DedupKey<In>; scope: 'record' }
       | { key: DedupKey<In>; throttle: Duration }
       | { key: DedupKey<In>; debounce: Duration; atMost?: Duration | undefined }
     >
@@ -38,6 +41,7 @@ export type Dedup<In> =
 export type DedupMode =
   | { readonly type: 'pending' }
   | { readonly type: 'live'; readonly rerun: boolean }
+  | { readonly type: 'record' }
   | { readonly type: 'throttle'; readonly windowMs: number }
   | { readonly type: 'debounce'; readonly windowMs: number; readonly atMostMs: number | null }
 
@@ -106,8 +110,9 @@ function readMode(given: OptionsRead): DedupMode {
 
 function readScope(scope: unknown, rerun: unknown): DedupMode {
   if (scope === undefined || scope === 'pending') return PENDING
+  if (scope === 'record') return { type: 'record' }
   if (scope !== 'live') {
-    throw new InvalidOptionError('dedup.scope', scope, "give 'pending' or 'live'")
+    throw new InvalidOptionError('dedup.scope', scope, "give 'pending', 'live' or 'record'")
   }
   if (rerun !== undefined && typeof rerun !== 'boolean') {
     throw new InvalidOptionError('dedup.rerun', rerun, 'give true or false')

@@ -100,13 +100,14 @@ export function definitionFrom(name: string, options: object): Definition {
     else if (value !== undefined) Object.assign(settings, readOption(option, value))
   }
   const hooks = HOOK_OPTIONS.flatMap((option) => readHook(option, given[option]))
+  const dedup = given['dedup'] === undefined ? null : readDedup(given['dedup'])
   return Object.freeze({
     name,
     input: schemaIn('input', given),
     keepsResult: schemaIn('result', given) !== null,
     carry: carryIn(given),
-    dedup: given['dedup'] === undefined ? null : readDedup(given['dedup']),
-    merge: readMerge(given['merge']),
+    dedup,
+    merge: readMerge(given['merge'], dedup),
     signals: readSignals(given['signals']),
     steps: readAttemptOptions(checkOptions('steps', given['steps'] ?? {}, ATTEMPT_OPTIONS)),
     ...(hooks.length > 0 && { hooks }),

@@ -1,5 +1,6 @@
 import { InvalidOptionError } from '../../errors.ts'
 import type { JournalEntry } from '../job.ts'
+import type { DedupRule } from './dedup-options.ts'
 
 /** What a merge function gets of the new job. */
 export interface MergeSide<In, Carry> {
@@ -62,7 +63,16 @@ export type Decision = MergeWord | { readonly input: unknown; readonly carry: un
 const WORDS: ReadonlySet<unknown> = new Set(['keep', 'replace', 'independent'])
 
 /** Checks the `merge` option of a kind. Default `replace`. */
-export function readMerge(value: unknown): MergeRule {
+export function readMerge(value: unknown, dedup: DedupRule | null = null): MergeRule {
+  if (dedup?.mode.type === 'record') {
+    // Schedules store this. An older worker fires them with scope `pending`, and must not replace the input.
+    if (value === undefined) return 'keep'
+    throw new InvalidOptionError(
+      'merge',
+      value,
+      "with scope: 'record' an enqueue never changes the existing job. Remove merge, or use another scope.",
+    )
+  }
   if (value === undefined) return 'replace'
   if (isWord(value) || isFunction(value)) return value
   throw new InvalidOptionError(

@@ -76,6 +76,7 @@ function modeFrom(text: string): DedupMode {
   const stored: Readonly<Record<string, unknown>> = JSON.parse(text)
   const { type, rerun, windowMs, atMostMs } = stored
   if (type === 'live') return { type, rerun: rerun === true }
+  if (type === 'record') return { type }
   if (type === 'throttle' && typeof windowMs === 'number') return { type, windowMs }
   if (type === 'debounce' && typeof windowMs === 'number') {
     return { type, windowMs, atMostMs: typeof atMostMs === 'number' ? atMostMs : null }

@@ -24,6 +24,7 @@ import {
 } from '../../../src/jobs/inspect/inspect-statements.ts'
 import { pruneThrottles, throttleAsk } from '../../../src/jobs/dedup/key-statements.ts'
 import { placeIndependent, placeKeyed } from '../../../src/jobs/dedup/place-statements.ts'
+import { placeUnlessRecorded } from '../../../src/jobs/dedup/record-statements.ts'
 import { releaseReruns, releaseRerunsOf } from '../../../src/jobs/dedup/rerun-statements.ts'
 import {
   expiredJobs,
@@ -242,6 +243,7 @@ export const SAMPLES: readonly PlanSample[] = [
     ...hot(throttleAsk, { asks: keyedAsks, ...asked }, ['jobs_pkey', 'throttles_pkey']),
     mayRead: ['finished_pkey', 'leases_pkey', 'ready_key'],
   },
+  hot(placeUnlessRecorded, { asks: keyedAsks, ...asked }, ['jobs_pkey', 'jobs_key']),
   rare(pruneThrottles, { most: 1_000, now }, ['throttles_until']),
   rare(releaseReruns, { hint_until: now, now }, ['ready_rerun', 'leases_key']),
   rare(releaseRerunsOf, { keys: JSON.stringify([key]), hint_until: now, now }, [

@@ -6,6 +6,7 @@ import * as savepoints from '../../../src/database/connections/savepoint.ts'
 import { demandTransaction } from '../../../src/database/drivers/borrowed.ts'
 import { cancelJobs, forceCancelJobs } from '../../../src/jobs/change/cancel-statements.ts'
 import { cleanUpFinished, countFinished } from '../../../src/jobs/change/cleanup-statements.ts'
+import { placeUnlessRecorded } from '../../../src/jobs/dedup/record-statements.ts'
 import { explainJob } from '../../../src/jobs/inspect/explain-statements.ts'
 import { failureGroups } from '../../../src/jobs/inspect/failures-statements.ts'
 import { redriveJobs } from '../../../src/jobs/change/redrive-statements.ts'
@@ -160,12 +161,9 @@ export const COLUMNS: Readonly<Record<string, Readonly<Record<string, string>>>>
     columnsOf(newestJournals, ENTRY),
     columnsOf(dedup.mergedAsks, { id: 'text' }),
     columnsOf(keys.lockKeys, { locked: 'int4' }),
-    columnsOf(keys.throttleAsk, {
-      asked: 'text',
-      job_id: 'text',
-      is_new: 'bool',
-      created_at: 'float8',
-    }),
+    ...[keys.throttleAsk, placeUnlessRecorded].map((each) =>
+      columnsOf(each, { asked: 'text', job_id: 'text', is_new: 'bool', created_at: 'float8' }),
+    ),
     columnsOf(keys.pruneThrottles, { pruned: 'int4' }),
     columnsOf(reruns.announceRerun, { sent: 'int4' }),
     columnsOf(reruns.releaseReruns, { released: 'int4', waiting: 'bool' }),

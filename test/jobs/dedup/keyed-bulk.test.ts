@@ -232,7 +232,9 @@ test('the first jobs of many keys with live scope are inserted together, without
   expect(results.every(({ outcome }) => outcome === 'inserted')).toBe(true)
   expect(statements.count('place_keyed')).toBe(1)
   // The server has room for some thousands, for all its sessions together.
-  const { rowCount } = await held.query(`select from pg_locks where locktype = 'advisory'`)
+  const { rowCount } = await held.query(
+    `select from pg_locks where locktype = 'advisory' and pid = pg_backend_pid()`,
+  )
   expect(rowCount).toBeLessThan(10)
 
   const later = t.mill.enqueue(live, { key: 'key 7', n: 0 })

@@ -16,6 +16,7 @@ const merged = defineJob('merged', {
 const independent = defineJob('independent', { input, dedup: key, merge: 'independent' })
 const rerun = defineJob('rerun', { input, dedup: { key, scope: 'live', rerun: true } })
 const throttled = defineJob('throttled', { input, dedup: { key, throttle: '1m' } })
+const recorded = defineJob('recorded', { input, dedup: { key, scope: 'record' } })
 const debounced = defineJob('debounced', { input, dedup: { key, debounce: '1s' } })
 const message = defineOutbox('message', { message: input, key })
 
@@ -35,7 +36,7 @@ export const ENQUEUE_SCENARIOS: Scenarios = {
   async 'single keyed enqueues'({ mill, pass }) {
     await mill.enqueue(keyed, 1, { expires: '1s' })
     await pass(2_000)
-    for (const kind of [keyed, merged, independent, throttled, debounced]) {
+    for (const kind of [keyed, merged, independent, throttled, recorded, debounced]) {
       await mill.enqueue(kind, 1)
       await mill.enqueue(kind, 1)
     }
@@ -44,6 +45,7 @@ export const ENQUEUE_SCENARIOS: Scenarios = {
   async 'batches of keyed enqueues'({ mill }) {
     await mill.enqueueMany(keyed, BATCH)
     await mill.enqueueMany(keyed, BATCH)
+    await mill.enqueueMany(recorded, BATCH)
     await Promise.all([1, 2, 2, 3, 3, 3].map((number) => mill.enqueue(merged, number)))
   },
 
