@@ -39,6 +39,7 @@ import type { ClaimOptions } from './worker/handles/claim-options.ts'
 import type { JobHandle } from './worker/handles/handle.ts'
 import { createManualClaims } from './worker/handles/manual-claims.ts'
 import type { ManualClaims } from './worker/handles/manual-claims.ts'
+import { stepError } from './worker/inspect/step-error.ts'
 import { createWorkers } from './worker/inspect/workers.ts'
 import type { WorkerOptions } from './worker/options.ts'
 import { createEventOutlets } from './jobs/events/event-outlets.ts'
@@ -152,6 +153,7 @@ export class Client implements Mill {
       documents,
       maxPayload,
       sendSignal: this.#producers.own.signal,
+      stepError,
     })
     this.jobs = this.#jobs.jobs
     const beside = (): Lane => lane(this.#notifier.isMade ? 'maintenance' : 'enqueue')

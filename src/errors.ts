@@ -197,7 +197,7 @@ export class UnknownJobError extends MillraceError {
   }
 }
 
-/** The job did not end within the `timeout` of `jobs.wait()`, or a signal did not arrive within that of `run.waitFor()`. */
+/** The job did not end within the `timeout` of `jobs.wait()`, a step within that of `jobs.waitForStep()`, or a signal did not arrive within that of `run.waitFor()`. */
 export class WaitTimeoutError extends MillraceError {
   readonly code = 'WAIT_TIMEOUT'
   readonly id: string

@@ -209,6 +209,7 @@ export type { HookInput } from './jobs/define/hooks.ts'
 export type { KindStep, RetryOptions, RetryResult } from './jobs/change/redrive.ts'
 export type { Reschedule, RescheduleOptions } from './jobs/change/reschedule.ts'
 export type { WaitOptions } from './jobs/inspect/wait.ts'
+export type { WaitForStepOptions } from './jobs/inspect/wait-for-step.ts'
 
 // Migrate
 export { migrations } from './migrations.ts'
@@ -267,6 +268,7 @@ export type {
   SignalSender,
 } from './jobs/workflow/signal-sender.ts'
 export { CallFailedError, StepFailedError } from './worker/steps/step-errors.ts'
+export { StepNotReachedError } from './jobs/inspect/wait-errors.ts'
 export type {
   CallCounts,
   CallOptions,

@@ -32,6 +32,8 @@ import { listOfSignals } from './inspect/signals.ts'
 import { listOfSteps } from './inspect/steps.ts'
 import type { JobTexts } from './inspect/text-records.ts'
 import type { WaitOptions } from './inspect/wait.ts'
+import { createWaitForStep } from './inspect/wait-for-step.ts'
+import type { StepErrorFactory } from './inspect/wait-for-step.ts'
 import { warnOfFilter } from './inspect/filter.ts'
 import type { Jobs } from './jobs.ts'
 
@@ -49,6 +51,7 @@ export interface JobsOptions {
   readonly documents: Documents
   readonly maxPayload: number
   readonly sendSignal: Jobs['signal']
+  readonly stepError: StepErrorFactory
 }
 
 /** `mill.jobs`, and what the client calls when it closes: then all waits reject with `ClosedError`. */
@@ -119,6 +122,7 @@ export function createJobs(options: JobsOptions): JobsParts {
   const jobs: Jobs = {
     get,
     wait,
+    waitForStep: createWaitForStep({ ...options, watch: endWatch }),
     list,
     signal: options.sendSignal,
     dead(filter = {}, settings = {}) {

@@ -27,6 +27,7 @@ import type { Stats } from './inspect/stats.ts'
 import type { JobStep, StepListOptions } from './inspect/steps.ts'
 import type { JobTexts } from './inspect/text-records.ts'
 import type { WaitOptions } from './inspect/wait.ts'
+import type { WaitForStepOptions } from './inspect/wait-for-step.ts'
 import type { JobSignal } from './inspect/signals.ts'
 import type { SignalSender } from './workflow/signal-sender.ts'
 
@@ -109,6 +110,18 @@ export interface Jobs extends SignalSender<Ids | Omit<JobFilter, 'kind'>> {
    */
   wait(id: string, options?: WaitOptions): Promise<FinishedJob>
   wait<K extends JobKind>(kind: K, id: string, options?: WaitOptions): Promise<FinishedJob<K>>
+  /**
+   * Waits until a step of a workflow has completed, and returns its recorded result. The job goes on. The name
+   * may also be that of a call, a signal or a sleep. The client polls, every 20 ms at first and at least every 250 ms.
+   *
+   * Throws `StepFailedError` or `CallFailedError` if the step has failed for good; `StepNotReachedError` if the
+   * job has ended without it; `UnknownJobError`; `WaitTimeoutError` after `timeout` (default: none); or the
+   * reason of `signal`.
+   *
+   * @example
+   * const seat = await mill.jobs.waitForStep(id, 'reserve', { timeout: '5s' })
+   */
+  waitForStep(id: string, name: string, options?: WaitForStepOptions): Promise<unknown>
   /**
    * Cancels jobs. A pending job ends at once. A running job must stop itself: its `run.signal`
    * aborts with `CancelledError` within a second, in whatever process it runs. If its handler

@@ -10,6 +10,7 @@ export const EXPECTED_STATEMENTS: Readonly<Record<string, string>> = {
   announce_worker: 'text → integer',
   append_rollups: 'text, text → integer',
   await_schedule: 'text → text',
+  awaited_steps: 'text, integer → integer, boolean, text, text, text, text, text, text',
   begin_fire:
     'text → text, text, text, text, text, text, text, text, integer, double precision, double precision, text, double precision',
   bound_and_lock: 'text, text, integer, text → text, integer, text, boolean, text',

@@ -16,7 +16,10 @@ import {
   WaitTimeoutError,
   ClosedError,
   DatabaseError,
+  shown,
 } from '../../errors.ts'
+import { readAwaitedSteps } from './awaited-steps.ts'
+import type { AwaitedStep } from './awaited-steps.ts'
 import { announceWaits, endedJobs } from './wait-statements.ts'
 import type { FinishedJob, JobRecord } from '../define/kind.ts'
 
@@ -38,9 +41,31 @@ export interface WaitContext {
 export async function waitForEnd(
   id: unknown,
   options: WaitOptions,
-  { clock, watch, get }: WaitContext,
+  context: WaitContext,
 ): Promise<FinishedJob> {
   checkOptions('wait()', options, ['timeout', 'signal'])
+  async function read(checkedId: string): Promise<FinishedJob | undefined> {
+    const job = await context.get(checkedId)
+    if (job === null) throw new UnknownJobError(checkedId)
+    return hasEnded(job) ? job : undefined
+  }
+  return waitUntil({ id, read }, options, context)
+}
+
+interface Wait<T> {
+  readonly id: unknown
+  /** Default: the wait is for the end of the job. */
+  readonly step?: AwaitedStep
+  /** Undefined: the wait is not over. */
+  readonly read: (id: string) => Promise<T | undefined>
+}
+
+/** Reads at the start, whenever the watch reports an end, and a last time at the timeout. */
+export async function waitUntil<T>(
+  { id, step, read }: Wait<T>,
+  options: WaitOptions,
+  { clock, watch }: Omit<WaitContext, 'get'>,
+): Promise<T> {
   if (options.signal?.aborted === true) await pauseBriefly()
   if (!isId(id)) throw new InvalidOptionError('id', id, 'pass the id that enqueue() answered')
   const timeoutMs = options.timeout === undefined ? null : milliseconds('timeout', options.timeout)
@@ -51,15 +76,20 @@ export async function waitForEnd(
   try {
     for (;;) {
       signal?.throwIfAborted()
-      const job = await get(id)
-      if (job === null) throw new UnknownJobError(id)
-      if (hasEnded(job)) return job
-      if (over.signal.aborted) throw new WaitTimeoutError(id, timeoutMs ?? 0)
-      await watch.ended(id, either)
+      const found = await read(id)
+      if (found !== undefined) return found
+      if (over.signal.aborted) throw timeoutError(id, timeoutMs ?? 0, step)
+      await watch.ended(id, either, step)
     }
   } finally {
     stop?.()
   }
+}
+
+function timeoutError(id: string, ms: number, step: AwaitedStep | undefined): WaitTimeoutError {
+  if (step === undefined) return new WaitTimeoutError(id, ms)
+  const text = `the step ${shown(step.name)} of job ${id} had no result after ${ms} ms; the job goes on. Wait again, pass a longer \`timeout\`, or see why with jobs.steps() and jobs.explain().`
+  return new WaitTimeoutError(id, ms, text)
 }
 
 function hasEnded(job: JobRecord): job is FinishedJob {
@@ -72,10 +102,13 @@ function hasEnded(job: JobRecord): job is FinishedJob {
  * job that no client waits for costs nothing. Without a notification (after a cancel, a recovery or an expiry, or
  * if the worker missed the announcement) the client finds the end by polling: after 20 ms, then less and less
  * often, at last once a second. One statement checks all jobs that the client waits for.
+ *
+ * Recording a step sends no notification, so that it costs nothing extra. While a caller waits for a step, the
+ * client therefore polls more often, with one more statement for all such steps.
  */
 export interface EndWatch {
-  /** Resolves when the job has ended or `signal` aborts. Rejects when the client closes or the database refuses. */
-  ended(id: string, signal: AbortSignal): Promise<void>
+  /** Resolves when the job or its `step` has ended, or `signal` aborts. Rejects when the client closes or the database refuses. */
+  ended(id: string, signal: AbortSignal, step?: AwaitedStep): Promise<void>
   close(): void
 }
 
@@ -89,6 +122,7 @@ export interface EndWatchOptions {
 
 interface Waiter {
   readonly id: string
+  readonly step?: AwaitedStep | undefined
   readonly resolve: () => void
   readonly reject: (error: unknown) => void
 }
@@ -96,6 +130,9 @@ interface Waiter {
 const POLL_FAILED = 'jobs.wait() could not check its jobs. Millrace tries again.'
 const FIRST_PAUSE = 20
 const LONGEST_PAUSE = 1_000
+// With this factor a result is late by about a tenth of the time that the caller has waited.
+const STEP_PAUSE_FACTOR = 1.1
+const MAX_STEP_PAUSE = 250
 
 export function createEndWatch(options: EndWatchOptions): EndWatch {
   const { clock, runner } = options
@@ -118,7 +155,9 @@ export function createEndWatch(options: EndWatchOptions): EndWatch {
         else rejectAll(error)
       }
       if (waiters.size > 0) await sleeper.sleep(pause)
-      pause = Math.min(LONGEST_PAUSE, pause * 2)
+      pause = [...waiters].some(({ step }) => step !== undefined)
+        ? Math.min(MAX_STEP_PAUSE, Math.round(pause * STEP_PAUSE_FACTOR))
+        : Math.min(LONGEST_PAUSE, pause * 2)
     }
     isLooking = false
   }
@@ -130,7 +169,22 @@ export function createEndWatch(options: EndWatchOptions): EndWatch {
       newcomers = []
       await runner().run(announceWaits, { ids: arrayOf(ids), hint_until: options.hintUntil() })
     }
-    const rows = await runner().run(endedJobs, { ids: arrayOf([...waiters].map(({ id }) => id)) })
+    await checkSteps()
+    await checkJobs()
+  }
+
+  async function checkSteps(): Promise<void> {
+    const ofSteps = [...waiters].filter(({ step }) => step !== undefined)
+    if (ofSteps.length === 0) return
+    const steps = ofSteps.flatMap(({ step }) => step ?? [])
+    const rows = await readAwaitedSteps(runner(), steps)
+    for (const [index, each] of ofSteps.entries()) if (rows[index] !== undefined) each.resolve()
+  }
+
+  async function checkJobs(): Promise<void> {
+    const ids = [...waiters].flatMap(({ id, step }) => (step === undefined ? id : []))
+    if (ids.length === 0) return
+    const rows = await runner().run(endedJobs, { ids: arrayOf(ids) })
     const ended = new Set(rows.map(({ id }) => id))
     for (const each of waiters) if (ended.has(each.id)) each.resolve()
   }
@@ -152,11 +206,12 @@ export function createEndWatch(options: EndWatchOptions): EndWatch {
   }
 
   return {
-    ended(id, signal) {
+    ended(id, signal, step) {
       if (isClosed) return Promise.reject(new ClosedError())
       if (signal.aborted) return Promise.resolve()
       subscribe()
-      const { promise, waiter } = newWaiter(id, signal)
+      const { promise, waiter: ofJob } = newWaiter(id, signal)
+      const waiter = { ...ofJob, step }
       waiters.add(waiter)
       newcomers.push(id)
       pause = FIRST_PAUSE

@@ -1,4 +1,5 @@
 import { retriableJobs } from '../../../src/jobs/change/redrive-statements.ts'
+import { awaitedSteps } from '../../../src/jobs/inspect/wait-statements.ts'
 import { markHandled } from '../../../src/worker/steps/handled-failures.ts'
 import * as children from '../../../src/jobs/workflow/child-statements.ts'
 import { sendSignals, wakeAgain, wakeJobs } from '../../../src/jobs/workflow/signal-statements.ts'
@@ -18,6 +19,16 @@ const RELATIVES = { children: 'text', parents: 'text' } as const
 /** The columns of the statements that run workflows. */
 export const workflowColumns: readonly Described[] = [
   columnsOf(sendSignals, { matched: 'int4', applied: 'int4', stored: 'int4' }),
+  columnsOf(awaitedSteps, {
+    index: 'int4',
+    has_job: 'bool',
+    state: 'text',
+    outcome: 'text',
+    type: 'text',
+    value: 'text',
+    child_kind: 'text',
+    names: 'text',
+  }),
   columnsOf(markHandled, { job_id: 'text' }),
   columnsOf(retriableJobs, {
     job_id: 'text',

@@ -59,6 +59,8 @@ export const WORKFLOW_SCENARIOS: Scenarios = {
     await mill.enqueue(flow, 1)
     await mill.signal(flow, id, 'approved', 'yes')
     await drained()
+    await mill.jobs.waitForStep(id, 'a')
+    await mill.jobs.waitForStep(id, 'missing', { renamedFrom: 'gone' }).catch(() => null)
   },
 
   async 'a cancelled and retried parent'({ mill, pass, drained }) {

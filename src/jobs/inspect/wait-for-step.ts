@@ -1,0 +1,58 @@
+import { JsonText } from '../../core/json-text.ts'
+import type { Documents } from '../../core/json-text.ts'
+import { checkName, checkOptions } from '../../core/names.ts'
+import { createBatcher } from '../../database/connections/batcher.ts'
+import type { Runner } from '../../database/connections/executor.ts'
+import { UnknownJobError } from '../../errors.ts'
+import { readAwaitedSteps } from './awaited-steps.ts'
+import type { AwaitedStep } from './awaited-steps.ts'
+import { documentOf } from './records.ts'
+import { StepNotReachedError } from './wait-errors.ts'
+import type { AwaitedStepRow } from './wait-statements.ts'
+import { waitUntil } from './wait.ts'
+import type { WaitContext, WaitOptions } from './wait.ts'
+
+export interface WaitForStepOptions extends WaitOptions {
+  /** As in `run.step`: also finds the step in jobs that recorded it under this earlier name. */
+  renamedFrom?: string | undefined
+}
+
+/** The error for a step that failed or timed out. Its classes belong to the worker, which is a higher layer. */
+export type StepErrorFactory = (name: string, row: AwaitedStepRow) => Error
+
+interface StepWaitContext extends Omit<WaitContext, 'get'> {
+  readonly runner: () => Runner
+  readonly documents: Documents
+  readonly stepError: StepErrorFactory
+}
+
+const WAIT_BYTES = 500
+
+/** `jobs.waitForStep`. */
+export function createWaitForStep(
+  context: StepWaitContext,
+): (id: string, name: string, options?: WaitForStepOptions) => Promise<unknown> {
+  const reads = createBatcher<AwaitedStep, AwaitedStepRow | undefined>({
+    flush: (steps) => readAwaitedSteps(context.runner(), steps),
+    bytes: () => WAIT_BYTES,
+  })
+
+  return async (id, name, options = {}) => {
+    const { renamedFrom } = checkOptions('waitForStep()', options, OPTIONS)
+    const step = {
+      id,
+      name: checkName('step name', name),
+      oldName: renamedFrom === undefined ? null : checkName('step name', renamedFrom),
+    }
+    const row = await waitUntil({ id, step, read: () => reads.add(step) }, options, context)
+    if (!row.has_job) throw new UnknownJobError(id)
+    if (row.outcome === 'completed') {
+      const isText = context.documents === 'text'
+      return isText && row.value !== null ? new JsonText(row.value) : documentOf(row.value)
+    }
+    if (row.outcome !== null || row.state === null) throw context.stepError(name, row)
+    throw new StepNotReachedError(name, { id, state: row.state, steps: documentOf(row.names) })
+  }
+}
+
+const OPTIONS = ['timeout', 'signal', 'renamedFrom']
