@@ -88,12 +88,16 @@ export interface JobEvents {
   emit(event: JobEventName, job: EventJob): void
   /** Calls `listener` for each event of this client. The returned function ends the subscription. */
   subscribe(listener: (event: JobEventName, job: EventJob) => void): () => void
+  /** An attempt of a step has failed. It is not a `JobEventName`, since a new member would break exhaustive switches. */
+  emitStepFailure(job: EventJob): void
+  subscribeToStepFailures(listener: (job: EventJob) => void): () => void
 }
 
 export const jobChannel: Channel = channel('millrace:job')
 
 export function createJobEvents(origin: Origin, now: () => number): JobEvents {
   const listeners = new Set<(event: JobEventName, job: EventJob) => void>()
+  const stepListeners = new Set<(job: EventJob) => void>()
   return {
     emit(event, job) {
       for (const listener of listeners) listener(event, job)
@@ -102,6 +106,13 @@ export function createJobEvents(origin: Origin, now: () => number): JobEvents {
     subscribe(listener) {
       listeners.add(listener)
       return () => listeners.delete(listener)
+    },
+    emitStepFailure(job) {
+      for (const listener of stepListeners) listener(job)
+    },
+    subscribeToStepFailures(listener) {
+      stepListeners.add(listener)
+      return () => stepListeners.delete(listener)
     },
   }
 }

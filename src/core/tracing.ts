@@ -33,6 +33,8 @@ export interface JobTracing {
         work: () => Promise<T>,
       ) => Promise<T>)
     | undefined
+  /** An attempt of a step has thrown or timed out. */
+  readonly stepFailed?: ((job: TracedJob) => void) | undefined
   /** Jobs that `mill.claim` returned. `begunAt`: the value of `elapsed` at the call. */
   receive(jobs: readonly TracedRun[], begunAt: number): void
   /** A statement that records the outcomes of runs. Undefined: these have no spans. */

@@ -80,6 +80,14 @@ function ofRuns(kinds: readonly KindFacts[]): readonly Metric[] {
     },
     counter({ name: 'millrace_runs_lost_total', help: 'Runs whose lease expired.' }, kinds, 'lost'),
     counter({ name: 'millrace_jobs_dead_total', help: 'Jobs that died.' }, kinds, 'dead'),
+    counter(
+      {
+        name: 'millrace_step_failures_total',
+        help: 'Attempts of workflow steps that threw or timed out.',
+      },
+      kinds,
+      'stepFailures',
+    ),
     durations({ name: 'millrace_run_seconds', help: 'How long handlers ran.' }, kinds, 'runs'),
     durations(
       { name: 'millrace_wait_seconds', help: 'How long jobs were due before they ran.' },
@@ -134,7 +142,7 @@ function perKind(
 function counter(
   { name, help }: Named,
   kinds: readonly KindFacts[],
-  count: 'enqueued' | 'lost' | 'dead',
+  count: 'enqueued' | 'lost' | 'dead' | 'stepFailures',
 ): Metric {
   const samples = perKind(kinds, ({ totals }) => totals?.[count] ?? 0)
   return { name, help, type: 'counter', samples }

@@ -2,7 +2,7 @@ import { metrics } from '@opentelemetry/api'
 import type { Attributes } from '@opentelemetry/api'
 import { SCHEMA_URL } from './attributes.ts'
 
-/** The metrics of the conventions. Durations are in milliseconds here, and in seconds there. */
+/** The metrics of the conventions, and one for steps. Durations are in milliseconds here, and in seconds there. */
 export interface Instruments {
   sent(count: number, attributes: Attributes): void
   consumed(count: number, attributes: Attributes): void
@@ -10,6 +10,7 @@ export interface Instruments {
   operation(ms: number, attributes: Attributes): void
   /** How long a handler took. */
   processed(ms: number, attributes: Attributes): void
+  stepFailed(attributes: Attributes): void
 }
 
 /** Metrics go to the SDK that is registered by now. */
@@ -31,6 +32,10 @@ export function createInstruments(): Instruments {
     ...IN_SECONDS,
     description: 'Duration of runs, from the call of the handler to its end.',
   })
+  const stepFailures = meter.createCounter('messaging.millrace.step.failures', {
+    unit: '{attempt}',
+    description: 'Attempts of workflow steps that threw or timed out.',
+  })
   return {
     sent: (count, attributes) => {
       sent.add(count, attributes)
@@ -43,6 +48,9 @@ export function createInstruments(): Instruments {
     },
     processed: (ms, attributes) => {
       processed.record(ms / 1_000, attributes)
+    },
+    stepFailed: (attributes) => {
+      stepFailures.add(1, attributes)
     },
   }
 }

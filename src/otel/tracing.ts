@@ -181,6 +181,7 @@ function traceJobs(elapsed: () => number, { parent, settle }: TracingOptions): J
         span.end()
       }
     },
+    stepFailed: (job) => instruments.stepFailed(commonAttributes('process', job)),
     receive,
     settle: settle === true ? settleRuns : undefined,
   }

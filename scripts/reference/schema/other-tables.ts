@@ -81,7 +81,11 @@ export const OTHER_TABLES: RelationTexts = {
   },
   totals: {
     about: 'The sums of all `rollups` since the first one. They never fall.',
-    columns: { id: 'The order in which queues and kinds were first seen.', ...SUMMED },
+    columns: {
+      id: 'The order in which queues and kinds were first seen.',
+      ...SUMMED,
+      step_failures: 'Attempts of steps that threw or timed out. Clients add to it directly.',
+    },
   },
   schedules: {
     about: 'One row for each schedule, with everything needed to create its next job.',

@@ -234,4 +234,7 @@ export const EXPECTED_CATALOGUE: Readonly<Record<number, Readonly<Record<string,
     'table suspensions':
       'check_at timestamp with time zone not null; job_id text collate "C" not null; run integer not null; worker text not null',
   },
+  33: {
+    'column totals.step_failures': 'bigint default 0 not null',
+  },
 }

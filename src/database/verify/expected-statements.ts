@@ -91,7 +91,7 @@ export const EXPECTED_STATEMENTS: Readonly<Record<string, string>> = {
   job_stats:
     'text, text, text → text, text, double precision, double precision, double precision, double precision, double precision, double precision, double precision, double precision, double precision, double precision, double precision, double precision, double precision, boolean, boolean, boolean, double precision, double precision, double precision',
   job_totals:
-    'integer, text → text, text, double precision, double precision, double precision, double precision, double precision, double precision, double precision, text, text',
+    'integer, text → text, text, double precision, double precision, double precision, double precision, double precision, double precision, double precision, double precision, text, text',
   keep_consumer:
     'text, text, double precision, double precision, text, double precision → double precision',
   label_first: 'text, timestamp with time zone →',

@@ -12,8 +12,9 @@ const COMPLETED = 1
 const FAILED = 2
 const DEAD = 3
 const LOST = 4
+const STEP_FAILURES = 5
 // The sum of the durations, and behind it their histogram.
-const RUN_MS = 5
+const RUN_MS = 6
 const WAIT_MS: number = RUN_MS + 1 + BUCKET_COUNT
 const LENGTH: number = WAIT_MS + 1 + BUCKET_COUNT
 
@@ -45,6 +46,10 @@ export function countEvent(counts: Counts, event: JobEventName, job: EventJob): 
   else if (job.isLost === true) add(counts, LOST, 1)
 }
 
+export function countStepFailure(counts: Counts): void {
+  add(counts, STEP_FAILURES, 1)
+}
+
 function addDuration(counts: Counts, sum: number, milliseconds: number): void {
   // The clock may have been set back in between.
   if (milliseconds > 0) add(counts, sum, milliseconds)
@@ -65,6 +70,8 @@ export interface RollupRow {
   readonly failed: number
   readonly dead: number
   readonly lost: number
+  /** Added to `totals` directly. */
+  readonly step_failures: number
   readonly run_ms: number
   readonly wait_ms: number
   /** Left out if nothing was measured. */
@@ -82,6 +89,7 @@ export function rollupRow(queue: string, kind: string, counts: Counts): RollupRo
     failed: at(FAILED),
     dead: at(DEAD),
     lost: at(LOST),
+    step_failures: at(STEP_FAILURES),
     run_ms: at(RUN_MS),
     wait_ms: at(WAIT_MS),
     run_times: histogramAfter(counts, RUN_MS),

@@ -28,7 +28,11 @@ const ADDED = [
   ),
 ].join(',\n    ')
 
-// Rows are inserted and never updated, so that no client waits for another.
+const ZEROS = [...SUMMED.map(() => '0'), ...HISTOGRAMS.map(() => bucketsOf(() => '0'))].join(', ')
+
+// Rows are inserted and never updated, so that no client waits for another. Failures of steps are the exception: an older
+// worker that sums `rollups` would drop them, and the counter would fall. So they go to `totals` at once, which is locked
+// in the same order as by `sum_rollups`.
 export const appendRollups: Statement<{ rollups: string }, { appended: number }> = statement(
   'append_rollups',
   `
@@ -40,6 +44,14 @@ with added as (
     run_times int[], waits int[]
   )
   returning id
+),
+of_steps as (
+  insert into millrace.totals as kept (queue, kind, step_failures, ${COUNTED})
+  select queue, kind, step_failures, ${ZEROS}
+  from json_to_recordset($rollups::text::json) as x(queue text, kind text, step_failures int)
+  where step_failures > 0
+  order by queue collate "C", kind collate "C"
+  on conflict (queue, kind) do update set step_failures = kept.step_failures + excluded.step_failures
 )
 select count(*)::int4 as appended
 from added`,

@@ -3,7 +3,14 @@ import type { JobEvents } from '../../core/job-events.ts'
 import { runDetached } from '../../core/run-detached.ts'
 import type { Lane } from '../../database/connections/executor.ts'
 import { DatabaseError } from '../../errors.ts'
-import { addCounts, countEvent, countWait, emptyCounts, rollupRow } from './counts.ts'
+import {
+  addCounts,
+  countEvent,
+  countStepFailure,
+  countWait,
+  emptyCounts,
+  rollupRow,
+} from './counts.ts'
 import type { Counts } from './counts.ts'
 import { appendRollups } from './rollup-statements.ts'
 
@@ -54,6 +61,11 @@ export function createRollups({ clock, events, lane }: RollupsOptions): Rollups 
     cancelTimer ??= runDetached(clock.after, FLUSH_EVERY, flush)
   })
 
+  const unsubscribeFromSteps = events.subscribeToStepFailures(({ queue, kind }) => {
+    countStepFailure(countsOf(queue, kind))
+    cancelTimer ??= runDetached(clock.after, FLUSH_EVERY, flush)
+  })
+
   function countsOf(queue: string, kind: string): Counts {
     const known = byQueue.get(queue)?.get(kind)
     if (known !== undefined) return known
@@ -89,6 +101,7 @@ export function createRollups({ clock, events, lane }: RollupsOptions): Rollups 
   return {
     async close() {
       unsubscribe()
+      unsubscribeFromSteps()
       isClosed = true
       cancelTimer?.()
       if (byQueue.size > 0) flush()

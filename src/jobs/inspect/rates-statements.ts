@@ -82,6 +82,7 @@ export interface TotalsRow {
   readonly failed: number
   readonly dead: number
   readonly lost: number
+  readonly step_failures: number
   readonly run_ms: number
   readonly wait_ms: number
   readonly run_times: string
@@ -94,13 +95,13 @@ export const jobTotals: Statement<{ most: number; other: string }, TotalsRow> = 
   `
 with counts as (
   select
-    min(id) as id, queue, kind,
+    min(id) as id, queue, kind, sum(step_failures) as step_failures,
     ${SUMS}
   from (
-    select id, queue, kind, ${COUNTED}
+    select id, queue, kind, step_failures, ${COUNTED}
     from millrace.totals
     union all
-    select null, queue, kind, ${COUNTED}
+    select null, queue, kind, 0, ${COUNTED}
     from millrace.rollups
   ) counted
   group by queue, kind
@@ -109,7 +110,7 @@ named as (
   select
     case when number <= $most::int then queue else $other::text end as queue,
     case when number <= $most::int then kind else $other::text end as kind,
-    ${COUNTED}
+    step_failures, ${COUNTED}
   from (
     select *, row_number() over (order by id nulls last, queue, kind) as number
     from counts
@@ -122,6 +123,7 @@ select
   sum(failed)::float8 as failed,
   sum(dead)::float8 as dead,
   sum(lost)::float8 as lost,
+  sum(step_failures)::float8 as step_failures,
   sum(run_ms)::float8 as run_ms,
   sum(wait_ms)::float8 as wait_ms,
   array_to_string(${histogramSum('run_times')}, ',') as run_times,

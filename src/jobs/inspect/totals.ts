@@ -29,6 +29,8 @@ export interface JobTotals {
   readonly dead: number
   /** Runs whose lease expired. */
   readonly lost: number
+  /** Attempts of workflow steps that threw or timed out, also if they were retried in place. */
+  readonly stepFailures: number
   /** How long handlers ran. */
   readonly runs: DurationCounts
   /** How long jobs were due before they ran. */
@@ -40,8 +42,9 @@ const OTHER = 'other'
 
 export async function readTotals(runner: Runner): Promise<readonly JobTotals[]> {
   const rows = await runner.run(jobTotals, { most: MOST, other: OTHER })
-  return rows.map(({ run_ms, wait_ms, run_times, waits, ...counts }) => ({
+  return rows.map(({ step_failures, run_ms, wait_ms, run_times, waits, ...counts }) => ({
     ...counts,
+    stepFailures: step_failures,
     runs: { buckets: countsIn(run_times), sumMs: run_ms },
     waits: { buckets: countsIn(waits), sumMs: wait_ms },
   }))

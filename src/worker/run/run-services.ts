@@ -63,6 +63,10 @@ export function createRunServices(options: ServicesOptions): RunServices {
     maxPayload: context.maxPayload,
     isTestKit: context.isStepped,
     traceStep: context.tracing?.step,
+    countStepFailure(job) {
+      executor.events.emitStepFailure(job)
+      context.tracing?.stepFailed?.(job)
+    },
     readTexts: createTextReader(executor, warn),
     history: (id, limit) => readJournal(read(), id, limit),
     async saveCarry({ id, run }, carry) {

@@ -88,6 +88,7 @@ function hostOf(run: RunParts, state: RunState): WorkflowHost {
     get leaseEndsAt() {
       return run.leaseEndsAt
     },
+    onStepFailure: () => services.countStepFailure?.({ id, kind: row.kind, queue: row.queue }),
     abandon(why) {
       state.onAbandoned?.(why)
       // A timeout or a shutdown came first, and has decided how the run ends.

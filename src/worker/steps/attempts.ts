@@ -92,6 +92,7 @@ async function attempt(attempts: Attempts, previous: StepRow, wasInDoubt: boolea
       await recorder.save({ ...row, value: errorText(error, true) })
     throw error
   }
+  host.onStepFailure()
   const isInDoubt = !isTransaction && (wasInDoubt || timeout?.aborted === true)
   const failed = { ...row, failures: number, value: errorText(error, isInDoubt) }
   const control = controlErrorOf(error)

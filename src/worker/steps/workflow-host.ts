@@ -1,5 +1,5 @@
 import type { Clock } from '../../core/clock.ts'
-import type { JobTracing } from '../../core/tracing.ts'
+import type { JobTracing, TracedJob } from '../../core/tracing.ts'
 import type { JobKind } from '../../jobs/define/kind.ts'
 import type { Policy } from '../../jobs/define/policy.ts'
 import type { NewJob } from '../../jobs/enqueue/new-job.ts'
@@ -18,6 +18,8 @@ export interface WorkflowServices {
   /** In the testing kit the clock stands still during a run, so a step is retried in place at once. It has no maintenance loop. */
   readonly isTestKit?: boolean | undefined
   readonly traceStep?: JobTracing['step']
+  /** Counts a failed attempt of a step in the metrics. */
+  readonly countStepFailure?: (job: TracedJob) => void
   /** The runs that have open waits, by job. The worker calls them with the name and id of each new signal. */
   readonly signalListeners: Map<string, (name: string, id: string) => void>
   readonly prepareJob: (kind: JobKind, input: unknown, options: object) => NewJob | Promise<NewJob>
@@ -39,6 +41,7 @@ export interface WorkflowHost extends StepOwner {
   readonly options: string | null
   readonly stop: LazyAbortController
   readonly services: WorkflowServices
+  onStepFailure(): void
   /** Ends the run without its handler. No step is running any more. */
   abandon(why: Abandonment): void
 }

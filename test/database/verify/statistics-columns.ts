@@ -42,6 +42,7 @@ const TOTALS = {
   failed: 'float8',
   dead: 'float8',
   lost: 'float8',
+  step_failures: 'float8',
   run_ms: 'float8',
   wait_ms: 'float8',
   run_times: 'text',
