@@ -144,3 +144,18 @@ test('runHandler reports a restart, and an invalid input makes the job dead', as
     error: { name: 'InvalidInputError' },
   })
 })
+
+test('a restart resets the count of crashes', async () => {
+  await using mill = await testMill({ database: await databaseOfFile() })
+  const handlers = defineHandlers().handle(loop, (items, run) =>
+    items.length === 0 ? run.restart(['second']) : run.pause({ for: '1h' }),
+  )
+  const { id } = await mill.enqueue(loop, [], { retry: { crashes: 2 }, lease: '1s' })
+  await mill.claim({ kinds: [loop] })
+  await mill.drain(handlers, { for: '1m' })
+  mill.advance('1h')
+  expect(await mill.claim({ kinds: [loop] })).toHaveLength(1)
+  await mill.drain(handlers, { for: '1m' })
+
+  expect(await mill.jobs.get(id)).toMatchObject({ state: 'pending', input: ['second'] })
+})

@@ -145,12 +145,13 @@ cross join lateral (
     (count(*) filter (where e.is_spared))::int4 as spared
   from (
     select
-      outcome, id, error is null as is_spared,
+      outcome, id, run, error is null as is_spared,
       max(id) filter (where outcome = 'redriven' or decision = 'replace') over () as forgiven
     from millrace.journal
     where l.run > 1 and job_id = l.job_id and id < l.entry
   ) e
   where e.outcome = 'stale-recovered' and e.id > coalesce(e.forgiven, 0)
+    and e.run > coalesce((select s.generation from millrace.steps s where s.job_id = l.job_id and s.name = ''), 0)
 ) p`,
 )
 
