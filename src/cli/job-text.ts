@@ -20,15 +20,25 @@ export function jobTable(jobs: readonly JobSummary[]): string {
   )
 }
 
-export function jobFacts(job: JobRecord, waitsFor?: string): string {
+export interface RelatedFacts {
+  readonly waitsFor?: string | undefined
+  readonly unreadSignals?: string | undefined
+  readonly hook?: string | undefined
+}
+
+export function jobFacts(
+  job: JobRecord,
+  { waitsFor, unreadSignals, hook }: RelatedFacts = {},
+): string {
   return facts([
     ['id', job.id],
     ['kind', job.kind],
     ['queue', job.queue],
     ['state', stateText(job)],
     ['waits for', waitsFor],
+    ['unread signals', unreadSignals],
     ['parent', job.parent],
-    ['hook', 'hook' in job ? (job.hook ?? null) : null],
+    ['hook', hook],
     ['priority', job.priority],
     ['runs', job.run],
     ['failures', `${job.failures} of ${job.failureLimit}`],

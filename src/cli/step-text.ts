@@ -22,7 +22,9 @@ const MOST_NAMED = 5
 
 /** What a suspended job waits for, on one line. */
 export function openStepsText({ steps, open }: SuspendedReason): string {
-  const named = steps.slice(-MOST_NAMED).map(({ type, name }) => `${type} "${name}"`)
+  const named = steps
+    .slice(-MOST_NAMED)
+    .map(({ type, name, signals = [name] }) => `${type} "${signals.join('" or "')}"`)
   return named.join(', ') + (open > named.length ? ` and ${open - named.length} more` : '')
 }
 

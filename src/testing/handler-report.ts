@@ -28,7 +28,7 @@ export function reportOf<K extends JobKind>(written: Written, now: number): Hand
     note: update.note ?? null,
     attachment: decodeJson(update.attachment ?? 'null'),
     progress,
-    ...(update.restart !== undefined && { restart: { input: decodeJson(update.restart) } }),
+    ...(update.restart !== undefined && { restart: { input: decodeJson(update.restart.input) } }),
     enqueued: followUps.map(({ kind, payload, stamp }) => ({
       kind,
       input: decodeJson(payload),

@@ -148,7 +148,7 @@ function execute(
       lateHandlers: { patienceFor: () => SUSPEND_AFTER, wentOn: nothing },
       // The log is empty, and no later run reads it.
       steps: {
-        read: async () => [],
+        read: async () => ({ rows: [], lostRuns: [] }),
         save: async () => true,
         markHandled: async () => true,
         call: needsDatabase,

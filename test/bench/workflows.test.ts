@@ -38,11 +38,11 @@ test('a rate is compared with the median of each peer', () => {
   const samples = [
     ...[3_000, 900, 4_000].map((rate) => sample('steps', 'millrace', rate)),
     ...[1_000, 900, 1_000].map((rate) => sample('steps', 'dbos', rate)),
-    ...[1_500, 1_800, 1_000].map((rate) => sample('steps', 'absurd', rate)),
+    ...[750, 900, 500].map((rate) => sample('steps', 'absurd', rate)),
   ]
   expect(linesOf('steps', samples)).toEqual([
-    'DBOS Transact | 3 000 | 1 000 | 3.00 | 1.00 – 4.00 | ≥ 3 | met',
-    'Absurd | 3 000 | 1 500 | 2.00 | 0.50 – 4.00 | ≥ 3 | NOT MET',
+    'DBOS Transact | 3 000 | 1 000 | 3.00 | 1.00 – 4.00 | ≥ 10 | NOT MET',
+    'Absurd | 3 000 | 750 | 4.00 | 1.00 – 8.00 | ≥ 3 | met',
     'Vercel Workflow | 3 000 | – | – | – | ≥ 5 | not measured',
   ])
 })

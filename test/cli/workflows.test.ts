@@ -108,6 +108,9 @@ test('jobs signal knows the names of a receive, and can be repeated with an id',
 
   expect((await run('jobs', 'signal', id, 'typo')).err).toContain('It waits for "go", "other".')
   await untilSuspended(at.sql, id, 2)
+  expect((await run('jobs', 'show', id)).out).toMatch(
+    /waits for +signal "go" or "other"\nunread signals +1 × "typo"/,
+  )
   expect(await run('jobs', 'signal', id, 'go', '1', '--signal-id', 'a')).toMatchObject({ err: '' })
   await run('jobs', 'signal', id, 'go', '1', '--signal-id', 'a')
   await run('jobs', 'signal', id, 'other')
@@ -119,10 +122,16 @@ test('jobs retry says why a hook blocks a workflow, and --force retries it', asy
   const run = (...words: string[]) => millrace([...words, '-d', at.url, '-s', at.schema])
   const id = await hookedWorkflow(at.mill)
 
-  expect((await run('jobs', 'show', id)).out).toMatch(/hook +\w{26}/)
+  expect((await run('jobs', 'show', id)).out).toMatch(/hook +\w{26} \(refund, completed\)/)
   expect(await run('jobs', 'retry', id)).toMatchObject({
     code: 1,
-    err: expect.stringContaining('may have undone its steps. Check that, then add --force.'),
+    err: expect.stringContaining(
+      'may have undone their steps. To repeat those, add --force --from',
+    ),
   })
-  expect(await run('jobs', 'retry', id, '--force')).toMatchObject({ code: 0, err: '' })
+  expect(await run('jobs', 'retry', id, '--force')).toMatchObject({
+    code: 2,
+    err: expect.stringContaining('a refunded order would be shipped'),
+  })
+  expect(await run('jobs', 'retry', id, '--force', '--yes')).toMatchObject({ code: 0 })
 })

@@ -250,3 +250,11 @@ test.each<[unknown, RegExp]>([
 ])('defineJob refuses a hook that cannot work: %#', (whenDead, message) => {
   expect(() => Reflect.apply(defineJob, null, ['job', { whenDead }])).toThrow(message)
 })
+
+test('a cancel by filter skips hooks, unless the filter names their kind', async () => {
+  await using mill = await newMill()
+  await mill.enqueue(order, 'x')
+  expect(await mill.jobs.cancel({ state: 'pending' })).toMatchObject({ matched: 1, applied: 1 })
+  expect(await mill.jobs.cancel({ state: 'pending' })).toMatchObject({ matched: 1, applied: 0 })
+  expect(await mill.jobs.cancel({ kind: 'refund' })).toMatchObject({ matched: 1, applied: 1 })
+})

@@ -25,6 +25,7 @@ async function redrive(runner: Runner, id: string): Promise<number> {
     states: '{dead,cancelled}',
     plans: '[]',
     is_forced: false,
+    discards_signals: false,
     by: null,
     why: null,
     hint_until: now,

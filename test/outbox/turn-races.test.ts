@@ -186,6 +186,7 @@ test('a dead message that is retried just as it is skipped is not lost', async (
       states: '{dead}',
       plans: '[]',
       is_forced: false,
+      discards_signals: false,
       by: null,
       why: null,
       hint_until: '-infinity',

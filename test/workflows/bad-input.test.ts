@@ -27,7 +27,7 @@ test.each<[string, (run: Run<Flow>, mill: Mill) => unknown, RegExp]>([
   [
     'a second wait for a signal',
     (run) => Promise.all([run.waitFor('go'), run.waitFor('go')]),
-    /use a suffix/,
+    /use run.receive/,
   ],
   ['run.enqueue inside a step', (run) => run.step('a', () => run.enqueue(child, 1)), /tx\.enqueue/],
   [
@@ -166,6 +166,17 @@ test('the worker warns of a sleep that the handler has not awaited', async () =>
     await begin(at.mill, (run) => (void run.sleep('a day', '1d'), run.step('remind', one))),
   )
   expect(JSON.stringify(warn.mock.calls)).toMatch(/without awaiting ..a day/)
+})
+
+async function send(run: Run<Flow>, name: string): Promise<void> {
+  await run.step(name, one)
+}
+
+test('a handler that starts its steps with forEach gets a warning', async () => {
+  const warn = vi.fn<(...values: unknown[]) => void>()
+  await using at = await setup({ logger: { ...console, warn } })
+  await endOf(at, await begin(at.mill, (run) => ['a', 'b'].forEach((name) => void send(run, name))))
+  expect(JSON.stringify(warn.mock.calls)).toMatch(/before ..b.. had ended/)
 })
 
 test('a workflow method after the handler has returned is refused', async () => {

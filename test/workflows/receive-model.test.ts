@@ -26,8 +26,9 @@ function expectedReads(
   const inbox = signals
     .map((signal, number) => ({ ...signal, number }))
     .filter(
-      ({ id, number }) =>
-        id === undefined || signals.findIndex((each) => each.id === id) === number,
+      ({ id, number, name: own }) =>
+        id === undefined ||
+        signals.findIndex((each) => each.id === id && each.name === own) === number,
     )
   const numbers: number[] = []
   for (const { names } of reads) {

@@ -5,7 +5,17 @@ import { testMill } from 'millrace/testing'
 import { databaseOfFile } from '../support/file-database.ts'
 import { manualSetup, setup } from '../support/mill.ts'
 import { until } from '../support/until.ts'
-import { begin, endOf, fail, flow, stepsOf, untilSuspended, workOn } from './flows.ts'
+import {
+  begin,
+  child,
+  endOf,
+  fail,
+  flow,
+  stepsOf,
+  untilSuspended,
+  workOn,
+  workOnChildren,
+} from './flows.ts'
 import type { FlowHandler } from './flows.ts'
 
 const collect: FlowHandler = async (run) => {
@@ -48,7 +58,7 @@ test('a signal whose transaction commits after a later one is not lost', async (
   expect(await endOf(at, id)).toEqual(['fast', 'slow'])
 })
 
-test('a job stores one signal per id, also from calls at the same time', async () => {
+test('a job stores one signal per name and id, also from calls at the same time', async () => {
   await using at = await setup()
   const { id } = await at.mill.enqueue(flow)
   await at.sql.query('begin')
@@ -58,7 +68,7 @@ test('a job stores one signal per id, also from calls at the same time', async (
   expect(await again).toEqual({ matched: 1, applied: 1 })
   await at.mill.signal(flow, id, 'go', 3, { id: 'b' })
   await at.mill.signal(flow, id, 'go', 4, { id: 'a' })
-  await at.mill.signal(flow, id, 'other')
+  await at.mill.signal(flow, id, 'other', undefined, { id: 'a' })
   await workOn(at.mill, collect)
 
   expect(await endOf(at, id)).toEqual([1, 3])
@@ -162,4 +172,26 @@ test.each([
   await using at = await manualSetup()
   const id = await begin(at.mill, (run) => Reflect.apply(run.receive, run, ['event', signals]))
   expect(await endOf(at, id)).toMatch(message)
+})
+
+const racesChild: FlowHandler = async (run) => [
+  await Promise.race([run.receive('one', ['go']), run.call(child, 1)]),
+  await run.receive('two', ['go'], { timeout: 0 }),
+]
+
+test('a receive that finds its signal together with an earlier end of a child leaves it unread', async () => {
+  await using at = await manualSetup()
+  const worker = await workOn(at.mill, racesChild)
+  const { id } = await at.mill.enqueue(flow)
+  await untilSuspended(at.sql, id)
+  await worker.stop()
+  await workOnChildren(at.mill, () => 'child')
+  await until(
+    async () => (await at.sql.query('select from children where outcome is not null')).rowCount,
+  )
+  at.clock.advance(10)
+  await at.mill.signal(flow, id, 'go', 7)
+  await workOn(at.mill, racesChild)
+
+  expect(await endOf(at, id)).toEqual(['child', { signal: 'go', data: 7 }])
 })

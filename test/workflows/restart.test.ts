@@ -81,8 +81,8 @@ test('the id of a read signal counts for seven days after a restart, and then ta
     'select key, value from signals where not is_of_child order by key',
   )
   expect(rows).toEqual([
-    { key: 'id:b', value: null },
-    { key: 'id:c', value: null },
+    { key: 'id:2:go:b', value: null },
+    { key: 'id:2:go:c', value: null },
   ])
 })
 
@@ -159,3 +159,27 @@ test('a restart resets the count of crashes', async () => {
 
   expect(await mill.jobs.get(id)).toMatchObject({ state: 'pending', input: ['second'] })
 })
+
+test.each([
+  ['keeps', false, 'sent'],
+  ['deletes', true, null],
+])(
+  'a restart %s the signal of a waitFor that has lost a race, if awaited later: %s',
+  async (_what, isAwaited, expected) => {
+    await using at = await manualSetup()
+    let hasRestarted = false
+    const id = await begin(at.mill, async (run) => {
+      if (hasRestarted) return (await run.receive('left', ['go'], { timeout: 0 }))?.data ?? null
+      const cancel = run.waitFor('go')
+      await Promise.race([cancel.then(() => true), run.step('first', () => false)])
+      await run.step('mail', async () => {
+        await at.mill.signal(flow, run.id, 'go', 'sent')
+        await until(async () => (await stepsOf(at.sql, run.id)).includes('go completed'))
+      })
+      if (isAwaited) await cancel
+      hasRestarted = true
+      return run.restart()
+    })
+    expect(await endOf(at, id)).toBe(expected)
+  },
+)

@@ -20,7 +20,7 @@ test('a signal may arrive before the job has begun; the first of a name counts',
     return [await run.waitFor('go'), typeof (await run.waitFor('go:page 2')), run.number]
   })
   expect(await endOf(at, id)).toEqual(['first', 'undefined', 2])
-  expect((await at.sql.query('select from signals')).rowCount).toBe(3)
+  expect((await at.sql.query('select from signals')).rowCount).toBe(4)
 })
 
 test('a run gets a signal while one of its steps is running', async () => {

@@ -62,3 +62,14 @@ test('a short sleep needs no record', async () => {
   await untilSuspended(at.sql, id)
   expect((await at.sql.query('select from suspensions')).rowCount).toBe(0)
 })
+
+test('workers that live for less than a minute repeat a suspended run only three times', async () => {
+  await using at = await manualSetup()
+  const { id } = await at.mill.enqueue(flow)
+  for (const run of [1, 2, 3, 4]) {
+    const worker = await workOn(at.mill, (each) => each.waitFor('go'))
+    await untilSuspended(at.sql, id, run)
+    await worker.stop()
+  }
+  expect((await at.sql.query('select from suspensions')).rowCount).toBe(0)
+})

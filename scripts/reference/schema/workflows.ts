@@ -40,7 +40,7 @@ export const WORKFLOW_TABLES: RelationTexts = {
       is_of_child: 'The children of a call have ended. Such a row only wakes the parent.',
       is_new: 'A worker may still have to wake the job for it.',
       value: 'The data.',
-      key: 'A job stores one signal per key: `id:` and the option `id`, or a ULID for the retries of one call.',
+      key: 'A job stores one signal per key: `id:` with the name and the option `id`, or a ULID for the retries of one call.',
       prune_at:
         'The signal was read before a restart, and only its key is left. A restart after this time deletes it.',
     },

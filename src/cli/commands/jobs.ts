@@ -8,7 +8,7 @@ import { jobFacts, jobTable, journalTable } from '../job-text.ts'
 import { noJob } from '../no-job.ts'
 import type { Output } from '../output.ts'
 import { runReading } from '../run-command.ts'
-import { openStepsText } from '../step-text.ts'
+import { relatedFacts } from '../related-facts.ts'
 import { countOption, durationOption } from '../values.ts'
 import { warnIfGiven } from '../option-warnings.ts'
 import { addCancelCommand } from './cancel.ts'
@@ -167,11 +167,8 @@ function listOptionsOf({
 async function show(mill: Mill, output: Output, id: string): Promise<ExitCode> {
   const job = await mill.jobs.get(id)
   if (job === null) return noJob(output, id)
-  const isSuspended = job.state === 'pending' && job.suspended === true
-  const [reason] = isSuspended && !output.isJson ? (await mill.jobs.explain(id)).reasons : []
-  const suspended = reason?.code === 'not-due' ? reason.suspended : undefined
-  const waitsFor = suspended === undefined ? undefined : openStepsText(suspended)
-  output.document(job, () => jobFacts(job, waitsFor))
+  const related = output.isJson ? {} : await relatedFacts(mill, job)
+  output.document(job, () => jobFacts(job, related))
   return DONE
 }
 

@@ -10,6 +10,7 @@ interface RetryJobsFlags extends ChangeFlags {
   readonly from?: string
   readonly yes?: boolean
   readonly force?: boolean
+  readonly discardSignals?: boolean
 }
 
 export function addRetryCommand(group: Command): void {
@@ -19,62 +20,88 @@ export function addRetryCommand(group: Command): void {
       '--from <step>',
       'workflows: also repeat this step and all later ones, even completed ones',
     )
-    .option('--yes', 'with --from: do not ask for confirmation')
+    .option('--discard-signals', 'delete the signals that repeated waits had read')
     .option('--force', 'also retry workflows whose whenDead or whenCancelled job has run')
+    .option('--yes', 'with --from or --force: do not ask for confirmation')
     .action((ids: readonly string[], given: RetryJobsFlags, command: Command) =>
       runChange(command, { ids, given }, retryAfterPreview(given)),
     )
 }
 
-function retryAfterPreview({ from, force, yes, dryRun }: RetryJobsFlags): JobChange {
+function retryAfterPreview({
+  from,
+  force,
+  discardSignals,
+  yes,
+  dryRun,
+}: RetryJobsFlags): JobChange {
   return {
     done: 'enqueued again:',
-    apply: (mill, which, options) => mill.jobs.retry(which, { ...options, from, force }),
+    apply: (mill, which, options) =>
+      mill.jobs.retry(which, { ...options, from, force, discardSignals }),
     async confirm(mill, which, output) {
       const preview = await mill.jobs.retry(which, { from, force, dryRun: true })
       for (const line of linesOf(preview)) output.remark(line)
-      if (from === undefined || yes === true || dryRun === true || preview.matched === 0)
-        return true
-      return promptUser(from, output.isJson)
+      if (force === true && from === undefined) output.remark(FORCE_ALONE)
+      const isRisky =
+        (from !== undefined || force === true) && preview.matched > (preview.skipped ?? 0)
+      return !isRisky || yes === true || dryRun === true || promptUser(output.isJson)
     },
   }
 }
 
+const FORCE_ALONE =
+  'Completed steps do not run again, even if a hook has undone them: a refunded order would be shipped. Repeat them with --from <step>.'
+
+const BLOCKED: Readonly<Record<BlockedJob['reason'], string>> = {
+  'hook-unfinished': 'Skipped until their hooks, or those of their children, have ended:',
+  'hook-has-run':
+    'Skipped, because a hook may have undone their steps. To repeat those, add --force --from <step>:',
+  'hook-obsolete':
+    'Skipped, because they are hooks of jobs that were retried. To run them anyway, add --force:',
+}
+
+const MAX_IDS = 5
+
 function linesOf({
+  matched,
   repeated,
   afterFailure,
   blocked = [],
   skipped,
 }: RetryResult): readonly string[] {
+  const idsOf = (reason: string): readonly string[] => {
+    const ids = blocked.flatMap((job) => (job.reason === reason ? job.id : []))
+    return ids.length > MAX_IDS ? [...ids.slice(0, MAX_IDS), 'and more'] : ids
+  }
   return [
-    ...listOf('These completed steps run again, with new idempotency keys:', repeated),
+    ...listOf('These completed steps run again, with new idempotency keys:', namesOf(repeated)),
     ...listOf(
       'These steps completed after the failure. The retry does not undo them:',
-      afterFailure,
+      namesOf(afterFailure),
     ),
-    ...blocked.map(({ id, reason }) => `Job ${id} is skipped: ${BLOCKED[reason]}`),
-    ...((skipped ?? 0) > blocked.length
-      ? [`Jobs that are blocked or lack the step do not change: ${skipped}`]
-      : []),
+    ...Object.entries(BLOCKED).flatMap(([reason, heading]) => listOf(heading, idsOf(reason))),
+    ...(skipped === undefined
+      ? []
+      : [
+          `${skipped} of ${matched} jobs are skipped${blocked.length === 0 ? ': they have no such step' : ''}.`,
+        ]),
   ]
 }
 
-const BLOCKED: Readonly<Record<BlockedJob['reason'], string>> = {
-  'hook-unfinished': 'its hook, or that of a child, has not ended. Retry when it has.',
-  'hook-has-run': 'a hook has run, and may have undone its steps. Check that, then add --force.',
-  'hook-obsolete': 'it is a hook, and its job was retried. Add --force to run it anyway.',
+function namesOf(steps: readonly KindStep[] = []): readonly string[] {
+  return steps.map(({ kind, step }) => `${kind}: ${step}`)
 }
 
-function listOf(heading: string, steps: readonly KindStep[] | undefined): readonly string[] {
-  if (steps === undefined) return []
-  return [heading, ...steps.map(({ kind, step }) => printable(`  ${kind}: ${step}`))]
+function listOf(heading: string, items: readonly string[]): readonly string[] {
+  return items.length === 0 ? [] : [heading, ...items.map((item) => printable(`  ${item}`))]
 }
 
-async function promptUser(from: string, isJson: boolean): Promise<boolean> {
+async function promptUser(isJson: boolean): Promise<boolean> {
   if (isJson || !process.stdin.isTTY) {
     const rule =
-      'this can repeat completed steps, and nothing was retried. Check them with --dry-run, then add --yes.'
-    throw new InvalidOptionError('--from', from, rule)
+      'this retry needs a confirmation, so nothing was retried. Check it with --dry-run, then add --yes.'
+    throw new InvalidOptionError('--yes', undefined, rule)
   }
   const terminal = createInterface({ input: process.stdin, output: process.stderr })
   // Ctrl+C and Ctrl+D mean no.

@@ -77,10 +77,12 @@ export interface CopiedAnswer {
 /** `POST api/jobs/signal` */
 export interface SignalRequest {
   readonly id: string
-  /** The name in `run.waitFor`. */
+  /** The name in `run.waitFor` or `run.receive`. */
   readonly name: string
   /** The JSON text of the data. Without it the handler gets `undefined`. */
   readonly data?: string
+  /** Makes the request idempotent. */
+  readonly signalId?: string
 }
 
 /** `POST api/queues/pause`, `resume` and `defaults` */

@@ -58,9 +58,10 @@ function suspendedText({ steps, open }: SuspendedReason, shown: Shown): string {
   const [first] = steps
   if (first === undefined) return 'It is suspended.'
   if (open === 1 && first.type === 'sleep') return `It sleeps${untilText(first.until)}.`
-  const named = steps
-    .slice(-MOST_NAMED)
-    .map(({ type, name, until }) => `${AWAITED[type]} “${shown(name, 'step')}”${untilText(until)}`)
+  const named = steps.slice(-MOST_NAMED).map(({ type, name, until, signals = [name] }) => {
+    const names = signals.map((each) => `“${shown(each, 'step')}”`)
+    return `${AWAITED[type]} ${names.join(' or ')}${untilText(until)}`
+  })
   const more = open > named.length ? ` and ${open - named.length} more` : ''
   return `It waits for ${named.join(', ')}${more}.`
 }

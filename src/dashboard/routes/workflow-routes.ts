@@ -63,12 +63,13 @@ async function hasChildren(mill: Mill, { id, run }: JobSummary): Promise<boolean
 
 /** The dashboard does not know the signals of the kind. The worker checks the data when it reads it. */
 async function sendSignal({ parameters }: Call, { mill }: Board): Promise<ChangedAnswer> {
-  parameters.only('id', 'name', 'data')
+  parameters.only('id', 'name', 'data', 'signalId')
   const id = parameters.required('id')
   const name = parameters.required('name')
   const text = parameters.text('data')
   const [declared = ''] = name.split(':')
   const kind = defineJob(await kindOf(mill, id), { signals: { [declared]: typed<unknown>() } })
   const data = text === undefined ? undefined : new JsonText(text)
-  return { ...(await mill.jobs.signal(kind, id, name, data)), next: null }
+  const options = { id: parameters.text('signalId') }
+  return { ...(await mill.jobs.signal(kind, id, name, data, options)), next: null }
 }

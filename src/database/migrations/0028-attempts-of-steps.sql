@@ -8,4 +8,4 @@ alter table millrace.steps
   add column if not exists is_last_attempt boolean;
 
 comment on column millrace.steps.failures is 'Of a step: its failed attempts. While it waits, until is the time of the next one, and value the last error.';
-comment on column millrace.steps.is_last_attempt is 'The last attempt of the step has begun. If its run is lost or times out, the next run records the step as failed.';
+comment on column millrace.steps.is_last_attempt is 'An attempt has begun whose loss would end the step or the job. The job then gets another run, in which the handler can compensate.';

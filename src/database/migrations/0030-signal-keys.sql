@@ -10,7 +10,7 @@ alter table millrace.signals
 create unique index if not exists {{signals_key}} on millrace.signals (job_id, key) where key is not null;
 create index if not exists {{signals_prune}} on millrace.signals (job_id, prune_at) where prune_at is not null;
 
-comment on column millrace.signals.key is 'A job stores one signal per key: "id:" and the option id, or a ULID for the retries of one call.';
+comment on column millrace.signals.key is 'A job stores one signal per key: "id:" with the name and the option id, or a ULID for the retries of one call.';
 comment on column millrace.signals.prune_at is 'The signal was read before a restart, and only its key is left. The first restart after this time deletes it.';
 comment on index millrace.signals_key is 'send_signals stores a signal once.';
 comment on index millrace.signals_prune is 'restart_job finds old keys.';

@@ -79,6 +79,7 @@ export const EXPECTED_STATEMENTS: Readonly<Record<string, string>> = {
   halted_keys: 'text, integer → text, text, text, double precision, integer',
   held_leases: 'text, text → text, integer, double precision',
   held_locks: 'text, text → text, text, double precision',
+  hooks_among: 'text → text',
   idle_consumers: 'text, integer, integer → text, text, double precision, double precision',
   idle_slots: '→ text, double precision',
   index_states: 'text, text, text → text, boolean, boolean, boolean',
@@ -166,6 +167,8 @@ export const EXPECTED_STATEMENTS: Readonly<Record<string, string>> = {
     'text, text, text, integer, text, text, text, text, text, boolean, text, text, text, text, integer, text, text, text, text → text, text',
   matching_keyed:
     'text, text, text, integer, text, text, text, text, text, boolean, text, text, text, text, integer, text, text, text, text → text, text',
+  matching_receivers:
+    'text, text, text, integer, text, text, text, text, text, boolean, text, text, text, text, integer, text, text, text, text → text, text',
   merge_into_keys: 'text, text, text, text → text',
   merged_asks: 'text, text → text',
   migration_history: '→ integer, text, text, integer, double precision, text',
@@ -210,11 +213,11 @@ export const EXPECTED_STATEMENTS: Readonly<Record<string, string>> = {
     'text, text, double precision, integer → double precision, text, text, text, double precision',
   read_queues: '→ text, double precision, text',
   read_steps:
-    'text[], text[] → text, text, text, text, double precision, double precision, integer, integer, integer, integer, boolean, text, boolean, integer, integer, boolean, text, double precision, text, text, double precision, text, double precision',
+    'text[], text[] → text, text, integer, text, text, text, double precision, double precision, integer, integer, integer, integer, boolean, text, boolean, integer, integer, boolean, text, double precision, text, text, double precision, text, double precision',
   recent_runs: 'text → text, double precision, double precision',
   record_migration: 'integer, text, text, integer, timestamp with time zone, text →',
   recover_runs: 'text, text, text, text, text → text, integer, text, text, text, text, text',
-  redrive_jobs: 'text, text, text, boolean, text, text, text, text → text',
+  redrive_jobs: 'text, text, text, boolean, text, boolean, text, text, text → text',
   refusals_before: 'text[], text → text, integer',
   refused_inputs: 'text, text, text, text → text, text',
   register_schedule:
@@ -232,7 +235,7 @@ export const EXPECTED_STATEMENTS: Readonly<Record<string, string>> = {
   reported_workers: 'integer → text, double precision, integer, text, text',
   reschedule_jobs:
     'text, text, text, text, double precision, integer, text, text, text → text, text, boolean',
-  restart_job: 'text, text, integer, text → text',
+  restart_job: 'text, text, integer, text, text → text',
   resume_queue: 'text, text, text, text → text',
   resume_schedule: 'text, text, integer, text, text, text → text',
   retriable_jobs: 'text, text → text, text, integer, text, text, text, integer, text, boolean',

@@ -71,6 +71,8 @@ interface Search {
   readonly runner: () => Runner
   /** The size of a chunk. */
   readonly most: number
+  /** The statement for a filter by kind and key. */
+  readonly byKey?: typeof matchingKeyed
 }
 
 /**
@@ -80,14 +82,14 @@ interface Search {
 export async function* matchingChunks(
   filter: JobFilter,
   changeable: readonly JobState[],
-  { start, runner, most }: Search,
+  { start, runner, most, byKey = matchingKeyed }: Search,
 ): AsyncGenerator<Chunk, void> {
   const asked = statesOf(restricted(filter))
   const states = changeable.filter((state) => asked.includes(state))
   const params = filterParams({ ...filter, ...timesOf(filter, changeable, start), state: states })
   if (states.length === 0) return
   const matching =
-    params.parent !== null ? matchingChildren : isKeyed(params) ? matchingKeyed : matchingJobs
+    params.parent !== null ? matchingChildren : isKeyed(params) ? byKey : matchingJobs
   const { before } = ALL_IDS
   let { after } = start
   for (;;) {

@@ -1,7 +1,7 @@
 import { statement } from '../../database/statement.ts'
 import type { Statement } from '../../database/statement.ts'
 import type { JobState } from '../job.ts'
-import { foundJobs, KEYED_PLACES } from '../inspect/match-statements.ts'
+import { foundJobs, KEYED_PLACES, RECEIVER_PLACES } from '../inspect/match-statements.ts'
 import type { MatchParams } from '../inspect/match-statements.ts'
 import { foundChildren } from '../inspect/owned-statements.ts'
 
@@ -50,6 +50,11 @@ export const matchingJobs: Statement<MatchParams, MatchRow> = matching(
 export const matchingKeyed: Statement<MatchParams, MatchRow> = matching(
   'matching_keyed',
   foundJobs('asc', KEYED_PLACES),
+)
+
+export const matchingReceivers: Statement<MatchParams, MatchRow> = matching(
+  'matching_receivers',
+  foundJobs('asc', RECEIVER_PLACES),
 )
 
 /** The same for a filter by parent. */

@@ -156,3 +156,11 @@ select done.job_id, done.kind, done.queue, done.run, done.dedup_key
 from done
 where (select sent from hints) is not null`,
 )
+
+export const hooksAmong: Statement<{ ids: string }, { id: string }> = statement(
+  'hooks_among',
+  `
+select x.id
+from unnest($ids::text::text[]) x (id)
+where (select millrace.readable(j.options) -> 'isHook' is not null from millrace.jobs j where j.id = x.id limit 1)`,
+)

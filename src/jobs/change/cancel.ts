@@ -1,7 +1,8 @@
 import { checkOptions } from '../../core/names.ts'
-import { changeJobs, saidBy, STEP_OPTIONS } from './bulk.ts'
+import { idsText } from './bulk-chunks.ts'
+import { changeJobs, isIds, saidBy, STEP_OPTIONS } from './bulk.ts'
 import type { BulkContext, ChangedStep, Ids, StepOptions } from './bulk.ts'
-import { cancelJobs, forceCancelJobs } from './cancel-statements.ts'
+import { cancelJobs, forceCancelJobs, hooksAmong } from './cancel-statements.ts'
 import type { CancelledRow } from './cancel-statements.ts'
 import type { JobFilter } from '../inspect/list-options.ts'
 import { releaseRerunsOf } from '../dedup/rerun-statements.ts'
@@ -25,7 +26,28 @@ export function cancel(
   const { force = false } = options
   const said = saidBy(options)
 
-  async function apply(ids: string, states: string): Promise<readonly string[]> {
+  // The hooks of one cancel match the filter of the next, and their refunds must not get lost.
+  const sparesHooks = !isIds(which) && which?.kind === undefined && said.by !== BY_LABEL
+
+  async function withoutHooks(ids: string, skip: (id: string) => void): Promise<string> {
+    const hooks = new Set((await context.runner().run(hooksAmong, { ids })).map(({ id }) => id))
+    if (hooks.size === 0) return ids
+    for (const id of hooks) skip(id)
+    context.warn('cancel has skipped hooks. To cancel them too, name their kind or their ids.', {})
+    return idsText(
+      ids
+        .slice(1, -1)
+        .split(',')
+        .filter((id) => !hooks.has(id)),
+    )
+  }
+
+  async function apply(
+    all: string,
+    states: string,
+    skip: (id: string) => void,
+  ): Promise<readonly string[]> {
+    const ids = sparesHooks ? await withoutHooks(all, skip) : all
     const statement = force ? forceCancelJobs : cancelJobs
     const rows = await context.runner().run(statement, { ids, states, ...said })
     const ended = emitCancelled(context.events, rows)

@@ -35,7 +35,7 @@ const hookState = (row: string): string => `case
     end`
 
 // Those of the jobs that a retry can change, with what it needs to know of workflows. Of two hook states `max` is the
-// stricter one.
+// stricter one. A call that an earlier retry has forgotten comes last, as it will when it begins again.
 export const retriableJobs: Statement<{ ids: string; states: string }, EndedRow> = statement(
   'retriable_jobs',
   `
@@ -44,10 +44,10 @@ select
   f.hook_id, ${hookRun('f')} as hook_run, ${hookState('f')} as hook_state, f.is_obsolete is true as is_obsolete
 from millrace.finished f
 cross join lateral (
-  select json_agg(s order by s.entry)::text as steps
+  select json_agg(s order by s.is_forgotten, s.entry)::text as steps
   from (
     select
-      s.name, s.type, s.outcome, s.start_order as entry, s.is_handled,
+      s.name, s.type, s.outcome, s.start_order as entry, s.is_handled, (s.run <= s.retried_after) is true as is_forgotten,
       ${epoch('s.started_at')} as started_at, ${epoch('s.finished_at')} as finished_at,
       case
         when s.type = 'call-many' and s.outcome = 'completed' then (s.value ->> 'completed')::int < s.children
@@ -73,12 +73,12 @@ where f.job_id = any ($ids::text::text[])
   and (f.state = any ($states::text::text[]) and f.state in ('dead', 'cancelled')) is true`,
 )
 
-// Carries out the plans (`retry-plan.ts`). A step with a key of its own leaves a row for that key. A call is marked, and
-// the next run retries its children, or starts new ones for those that lost their link. A child counts as open again if
+// Carries out the plans (`retry-plan.ts`). A step leaves a hidden row with its key, and with its error unless it completed: it
+// may be in doubt. A call is marked, and the next run retries its children, or starts new ones for those that lost their link. A child counts as open again if
 // its parent still waits for it.
 const WORKFLOWS = `
 chosen as materialized (
-  select s.ctid as tid, s.job_id, s.name, s.type, s.name = any (p.repeat) as is_repeated, s.generation
+  select s.ctid as tid, s.job_id, s.name, s.type, s.name = any (p.repeat) as is_repeated, s.signal_id
   from plans p
   cross join lateral unnest(p.forget) n (name)
   cross join lateral (
@@ -88,18 +88,21 @@ chosen as materialized (
 ),
 forgotten as (
   delete from millrace.steps
-  where ctid = any (array(
-    select tid from chosen
-    where type in ('sleep', 'signal') or (type = 'step' and not is_repeated and generation is null)
-  ))
+  where ctid = any (array(select tid from chosen where type in ('sleep', 'signal')))
+),
+discarded as (
+  delete from millrace.signals
+  where $discards_signals::boolean and job_id = any (array(select job_id from chosen where signal_id is not null))
+    and (id in (select signal_id from chosen)) is true
 ),
 rekeyed as (
   update millrace.steps s
   set
-    outcome = 'waiting', start_order = 0, end_order = null, finished_at = null, value = null, is_handled = null,
-    until = null, failures = null, is_last_attempt = null,
+    outcome = 'waiting', start_order = 0, end_order = null, finished_at = null, is_handled = null,
+    until = null, is_last_attempt = null, value = case when outcome <> 'completed' then value end,
+    failures = case when outcome <> 'completed' and generation is null then 0 end,
     generation = case when outcome = 'completed' then (select g.run from gone g where g.job_id = s.job_id) else generation end
-  where s.ctid = any (array(select tid from chosen where type = 'step' and (is_repeated or generation is not null)))
+  where s.ctid = any (array(select tid from chosen where type = 'step'))
 ),
 recalled as (
   update millrace.steps s
@@ -135,6 +138,7 @@ export type RedriveParams = {
   /** JSON: for each job with steps or a hook its `id`, `run`, `hook_id` and `hook_run`, and `forget` and `repeat` of its plan. */
   readonly plans: string
   readonly is_forced: boolean
+  readonly discards_signals: boolean
   readonly by: string | null
   readonly why: string | null
   readonly hint_until: string

@@ -12,7 +12,12 @@ export interface RetryOptions extends StepOptions {
    * with new idempotency keys. Jobs without this step do not change.
    */
   from?: string | undefined
-  /** Also retries a workflow whose `whenDead` or `whenCancelled` job has run. Default false. */
+  /** Deletes the signals that forgotten waits had read, so that they get the next ones. Default false. */
+  discardSignals?: boolean | undefined
+  /**
+   * Also retries a workflow whose `whenDead` or `whenCancelled` job has run. Steps that the hook has undone stay recorded,
+   * so repeat them with `from`. Default false.
+   */
   force?: boolean | undefined
 }
 
@@ -46,10 +51,9 @@ export function redrive(
   options: RetryOptions,
   context: BulkContext,
 ): Promise<RetryResult> {
-  checkOptions('retry()', options, [...STEP_OPTIONS, 'from', 'force'])
-  const { force = false } = options
-  if (typeof force !== 'boolean')
-    throw new InvalidOptionError('force', force, 'pass true or false.')
+  checkOptions('retry()', options, [...STEP_OPTIONS, 'from', 'force', 'discardSignals'])
+  const force = checkFlag('force', options.force)
+  const discardSignals = checkFlag('discardSignals', options.discardSignals)
   const said = saidBy(options)
   const from = options.from === undefined ? undefined : checkName('step name', options.from)
   const summary = createSummary(from)
@@ -61,7 +65,13 @@ export function redrive(
     },
     async apply(ids, states, skip) {
       const jobs = await planJobs(context.runner(), { ids, states }, { from, force })
-      const params = { states, ...said, is_forced: force, hint_until: context.hintUntil() }
+      const params = {
+        states,
+        ...said,
+        is_forced: force,
+        discards_signals: discardSignals,
+        hint_until: context.hintUntil(),
+      }
       const retried = await retryPlanned(context.runner(), jobs, params)
       const done = new Set(retried)
       for (const job of jobs) {
@@ -75,6 +85,11 @@ export function redrive(
   return changeJobs(which, change, { options, context }).then((changed) =>
     summary.resultOf(changed, isFirst && changed.next === null),
   )
+}
+
+function checkFlag(option: string, value: unknown = false): boolean {
+  if (typeof value === 'boolean') return value
+  throw new InvalidOptionError(option, value, 'pass true or false.')
 }
 
 interface Summary {

@@ -140,7 +140,7 @@ export type MergeParams = {
 // Writes merges. A row of `ready` is updated even if no value changes: a claim with an older
 // snapshot then misses the row, and does not run the old input. Each row is locked first, in the
 // order of the keys, and only in the version that was read. If the job was merged, claimed or moved
-// in between, nothing is written, and the enqueue reads it again.
+// in between, nothing is written, and the enqueue reads it again. Steps in backoff follow the time and the failures of the job.
 export const mergeIntoKeys: Statement<MergeParams, { job_id: string }> = statement(
   'merge_into_keys',
   `
@@ -193,6 +193,14 @@ body as (
     select c.payload::json, c.queue, c.priority, c.options::json from changed c where c.job_id = j.id
   )
   where j.id = any (array(select job_id from changed where payload is not null))
+),
+attempts as (
+  update millrace.steps s
+  set (until, failures) = (
+    select least(s.until, c.due_at), case when c.is_replaced then 0 else s.failures end from changed c where c.job_id = s.job_id
+  )
+  where s.job_id = any (array(select job_id from changed where run > 0 and payload is not null))
+    and s.outcome = 'waiting' and s.failures > 0
 ),
 uncarried as (
   delete from millrace.carries

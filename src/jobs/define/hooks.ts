@@ -37,6 +37,6 @@ export function withHook(
   { queue, priority, policyText }: HookStamp,
 ): string {
   const hook = JSON.stringify({ kind, queue, priority })
-  const stored = policyText === null ? hook : joinOptions(hook, `{"options":${policyText}}`)
+  const stored = joinOptions(hook, `{"options":${joinOptions(policyText, '{"isHook":true}')}}`)
   return joinOptions(options, `{"${option}":${stored}}`)
 }

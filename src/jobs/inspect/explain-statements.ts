@@ -184,7 +184,7 @@ earlier as (
   ) e
 ),
 open_steps as (
-  select s.name, s.type, s.until, s.start_order, count(*) over () as total
+  select s.name, s.type, s.until, s.accepts, s.start_order, count(*) over () as total
   from millrace.steps s
   where (select reason = 'suspend' from job) and s.job_id = $id::text and s.outcome = 'waiting' and s.type <> 'step'
   order by s.start_order desc
@@ -204,7 +204,7 @@ select
   coalesce((select f.state = 'dead' from millrace.finished f where f.job_id = turn.job_id), false) as is_halted,
   (
     select json_agg(
-      json_build_object('name', name, 'type', type, 'until', extract(epoch from until) * 1000) order by start_order
+      json_build_object('name', name, 'type', type, 'until', extract(epoch from until) * 1000, 'accepts', accepts) order by start_order
     )::text
     from open_steps
   ) as open_steps,

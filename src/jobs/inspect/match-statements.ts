@@ -99,22 +99,30 @@ const ofKey = (table: string): string => `(
         ) r
       ) r`
 
-// Ended jobs have their key only in `jobs`.
-const ENDED_OF_KEY = `(
+/** The same for a filter by kind and key. */
+export const KEYED_PLACES: Places = {
+  ...PLACES,
+  pending: { ...PLACES.pending, rows: ofKey('ready') },
+  running: { ...PLACES.running, rows: ofKey('leases') },
+}
+
+// Ended jobs have their key only in `jobs`. The range leaves `jobs_key` as the only index with this order.
+const NEWEST_OF_KEY = `(
         select f.*
         from (select distinct unnest($kinds::text::text[]) as kind) k
         cross join lateral (
-          select id from millrace.jobs j where j.kind = k.kind and j.dedup_key = $dedup_key::text offset 0
+          select id from millrace.jobs j
+          where j.kind = k.kind and j.dedup_key between $dedup_key::text and $dedup_key::text
+          order by j.dedup_key desc, j.id desc
+          limit 1
         ) j
         cross join lateral (select * from millrace.finished f where f.job_id = j.id limit 1) f
       ) r`
 
-/** The same for a filter by kind and key. */
-export const KEYED_PLACES: Places = {
-  ...PLACES,
-  rare: { ...PLACES.rare, rows: ENDED_OF_KEY },
-  pending: { ...PLACES.pending, rows: ofKey('ready') },
-  running: { ...PLACES.running, rows: ofKey('leases') },
+/** The same for a signal, which a dead job gets only if it is the newest of its key. */
+export const RECEIVER_PLACES: Places = {
+  ...KEYED_PLACES,
+  rare: { ...PLACES.rare, rows: NEWEST_OF_KEY },
 }
 
 // A subquery is evaluated once, an expression for each job.

@@ -5,19 +5,26 @@ import type { JobStep } from './steps.ts'
 /** A workflow sleeps, or waits for a signal or a child. */
 export interface SuspendedReason {
   /** The latest 20 steps that are open, in order. The loser of a `Promise.race` is among them. */
-  readonly steps: readonly Pick<JobStep, 'name' | 'type' | 'until'>[]
+  readonly steps: readonly Pick<JobStep, 'name' | 'type' | 'until' | 'signals'>[]
   /** How many steps are open. */
   readonly open: number
   /** When it continues at the latest. Null: only a signal or the end of a child wakes it. */
   readonly dueAt: Date | null
 }
 
-type StoredStep = Pick<JobStep, 'name' | 'type'> & { readonly until: number | null }
+type StoredStep = Pick<JobStep, 'name' | 'type'> & {
+  readonly until: number | null
+  readonly accepts: readonly string[] | null
+}
 
 export function suspendedReason({ open_steps, open_count, due_at }: ExplainRow): SuspendedReason {
   const steps = documentOf<readonly StoredStep[]>(open_steps ?? '[]')
   return {
-    steps: steps.map((step) => ({ ...step, until: dateOrNull(step.until) })),
+    steps: steps.map(({ accepts, ...step }) => ({
+      ...step,
+      until: dateOrNull(step.until),
+      ...(accepts !== null && { signals: accepts }),
+    })),
     open: open_count,
     dueAt: Number.isFinite(due_at) ? dateOrNull(due_at) : null,
   }
@@ -36,9 +43,9 @@ const WORDS: Readonly<Record<JobStep['type'], string>> = {
 /** The reason as it follows "because". */
 export function suspendedText({ steps, open }: SuspendedReason): string {
   if (open === 0) return 'it is suspended'
-  const named = steps.slice(-MOST_NAMED).map(({ name, type, until }) => {
+  const named = steps.slice(-MOST_NAMED).map(({ name, type, until, signals = [name] }) => {
     const end = until === null ? '' : ` until ${until.toISOString()}`
-    return `${WORDS[type]} "${name}"${end}`
+    return `${WORDS[type]} "${signals.join('" or "')}"${end}`
   })
   const more = open > named.length ? ` and ${open - named.length} more` : ''
   return `it waits for ${named.join(', ')}${more}`

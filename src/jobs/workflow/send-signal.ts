@@ -15,6 +15,7 @@ import {
   startOf,
 } from '../change/bulk-chunks.ts'
 import type { Chunk } from '../change/bulk-chunks.ts'
+import { matchingReceivers } from '../change/bulk-statements.ts'
 import { isIds } from '../change/bulk.ts'
 import type { Ids } from '../change/bulk.ts'
 import { definitionOf } from '../define/definition.ts'
@@ -70,12 +71,17 @@ export function createSendSignal(options: SendSignalOptions): SendSignal {
         'the first argument is the kind. Leave it out of the filter.',
       )
     }
-    return matchingChunks({ ...which, kind }, RECEIVING, { start, runner: searcher, most: CHUNK })
+    return matchingChunks({ ...which, kind }, RECEIVING, {
+      start,
+      runner: searcher,
+      most: CHUNK,
+      byKey: matchingReceivers,
+    })
   }
 
-  function keyOf(callOptions: unknown): string | null {
+  function keyOf(name: string, callOptions: unknown): string | null {
     const { id } = checkOptions('signal()', callOptions, ['id'])
-    if (id !== undefined) return `id:${checkKey('signal id', id)}`
+    if (id !== undefined) return `id:${name.length}:${name}:${checkKey('signal id', id)}`
     return isOwn ? makeId(clock.now()) : null
   }
 
@@ -88,7 +94,7 @@ export function createSendSignal(options: SendSignalOptions): SendSignal {
     const schema = signalSchema(definitionOf(kind), name)
     const about = signalLabel(kind.name, String(name))
     const value = data === undefined ? null : encodeInput({ name: about }, data, maxPayload)
-    const key = keyOf(callOptions)
+    const key = keyOf(String(name), callOptions)
     const chunks = chunksOf(kind.name, which)
     const parsed = validate(schema, about, plainValue(data))
     // Awaited only if it is a promise, so that calls on one transaction keep their order.

@@ -26,7 +26,7 @@ type SignalArgs<K extends JobKind, N extends string> =
 
 export interface SignalOptions {
   /**
-   * Makes the call idempotent: a job stores one signal per id. Use the id of the event or request that caused the signal.
+   * Makes the call idempotent: a job stores one signal per name and id. Use the id of the event or request that caused the signal.
    * After `run.restart` the ids of read signals are kept for 7 days.
    */
   id?: string | undefined

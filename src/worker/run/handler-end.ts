@@ -68,7 +68,7 @@ export async function endOfReturnAfterWork(
   const { settlement } = run
   const { workflow } = state
   if (workflow?.handlerEnded() === false) return ignored(state)
-  workflow?.warnOfMistakes()
+  workflow?.mistakes.warn()
   // Steps and waits that are still open are ignored.
   if (workflow !== undefined) await workflow.close(overError)
   if (settlement.phase === 'open') await settlement.leftOpen()
@@ -78,7 +78,10 @@ export async function endOfReturnAfterWork(
   const update =
     state.restart === undefined
       ? updateOfReturn(run, value, state)
-      : afterRestart(run, await state.restart)
+      : afterRestart(run, {
+          input: await state.restart,
+          unused: [...(workflow?.recorder.unusedWaits ?? [])],
+        })
   return { type: 'update', update, followUps }
 }
 

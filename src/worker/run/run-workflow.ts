@@ -81,7 +81,7 @@ function hostOf(run: RunParts, state: RunState): WorkflowHost {
     services,
     leaseMs: row.lease_ms,
     options: row.options,
-    failuresAtStart: row.failures,
+    deadline: run.deadline,
     get failures() {
       return run.failures
     },
@@ -115,7 +115,7 @@ async function endOfAbandoned(
       reason: why.failures === undefined ? 'suspend' : 'retry',
       failures: why.failures ?? 0,
       ...(why.failures === undefined &&
-        run.services.isTestKit !== true && { check_ms: CONFIRM_AFTER }),
+        state.workflow?.needsConfirmation === true && { check_ms: CONFIRM_AFTER }),
     })
   } catch (unstorableCarry) {
     return endOfFailure(run, unstorableCarry, state)

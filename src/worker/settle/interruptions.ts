@@ -93,8 +93,14 @@ export function afterLapse(
     return { ...recovered, note }
   }
   const error = errorWith(lost)
-  // With this count the next run records the step as failed, and the handler can compensate.
-  if (hasLastAttempt) return { ...recovered, delay_ms: apartMs, failures: policy.failures, error }
+  // The next run counts the loss for the step. If that was its last attempt, the handler can compensate.
+  if (hasLastAttempt)
+    return {
+      ...recovered,
+      delay_ms: apartMs,
+      failures: Math.min(failures, policy.failures - 1),
+      error,
+    }
   return { ...(failures >= policy.failures ? dead(job, error) : recovered), failures, error }
 }
 

@@ -55,8 +55,7 @@ export function settleKeyed(
       // If the job was cancelled meanwhile, its pause does not apply, nor do the jobs
       // that it enqueued.
       if (row?.outcome !== update.outcome) return row
-      const input = update.restart
-      if (input !== undefined) children = await restart(runner, { id, run, input })
+      if (update.restart !== undefined) children = await restart(runner, settlement, update.restart)
       if (followUps.length > 0) await writeJobs(runner, followUps)
       return row
     })

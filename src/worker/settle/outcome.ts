@@ -6,7 +6,7 @@ import { storableText } from '../../core/text.ts'
 import { decodePolicy } from '../../jobs/define/policy.ts'
 import type { Policy } from '../../jobs/define/policy.ts'
 import { MOST_REFUSALS, NOT_CALLED } from '../unreadable/unreadable-statements.ts'
-import type { JobUpdate } from './settle-statements.ts'
+import type { JobUpdate, Restart } from './settle-statements.ts'
 import { controlErrorOf, GiveUp, RetryIn } from './control-errors.ts'
 import type { ClaimedRow } from '../claim/claim-statements.ts'
 
@@ -68,10 +68,10 @@ export function afterPause(
   }
 }
 
-/** The handler called `run.restart`. `input` is JSON. */
-export function afterRestart(job: RunOfJob, input: string): JobUpdate {
+/** The handler called `run.restart`. */
+export function afterRestart(job: RunOfJob, restart: Restart): JobUpdate {
   const paused = afterPause(job, { until: { delay_ms: 0 }, carry: undefined })
-  return { ...paused, failures: 0, note: paused.note ?? 'restarted', restart: input }
+  return { ...paused, failures: 0, note: paused.note ?? 'restarted', restart }
 }
 
 /** The handler threw. `carry`: only if it changed. */

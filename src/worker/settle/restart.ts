@@ -1,3 +1,4 @@
+import { arrayText } from '../../core/array-text.ts'
 import type { Runner } from '../../database/connections/executor.ts'
 import { NOW, statement } from '../../database/statement.ts'
 import type { Statement } from '../../database/statement.ts'
@@ -6,8 +7,14 @@ import { CHUNK, idsText } from '../../jobs/change/bulk-chunks.ts'
 import { placesOfJobs } from '../../jobs/change/bulk-statements.ts'
 import { cancelJobs } from '../../jobs/change/cancel-statements.ts'
 import type { CancelledRow } from '../../jobs/change/cancel-statements.ts'
+import type { Restart } from './settle-statements.ts'
 
-export type RestartParams = { readonly id: string; readonly run: number; readonly input: string }
+export type RestartParams = {
+  readonly id: string
+  readonly run: number
+  readonly input: string
+  readonly unused: string
+}
 
 const CANCEL = { states: '{pending,running}', by: null, why: 'its parent has restarted' }
 
@@ -17,9 +24,11 @@ const CANCEL = { states: '{pending,running}', by: null, why: 'its parent has res
  */
 export async function restart(
   runner: Runner,
-  job: RestartParams,
+  { id, run }: Pick<RestartParams, 'id' | 'run'>,
+  { input, unused }: Restart,
 ): Promise<readonly CancelledRow[]> {
-  const open = (await runner.run(restartJob, job)).map(({ child_id }) => child_id)
+  const params = { id, run, input, unused: arrayText(unused) }
+  const open = (await runner.run(restartJob, params)).map(({ child_id }) => child_id)
   const cancelled: CancelledRow[] = []
   for (let start = 0; start < open.length; start += CHUNK)
     cancelled.push(...(await cancelChildren(runner, open.slice(start, start + CHUNK))))
@@ -67,7 +76,7 @@ with forgotten as (
 marked as (
   insert into millrace.steps (job_id, name, type, outcome, started_at, start_order, run, is_starting, generation)
   values ($id::text, '', 'step', 'waiting', $now::text::timestamptz, 0, $run::int, false, $run::int)
-  on conflict (job_id, name) do update set generation = excluded.generation
+  on conflict (job_id, name) do update set generation = excluded.generation, run = excluded.run
 ),
 used as materialized (
   select g.name, g.id, g.key
@@ -89,7 +98,7 @@ used as materialized (
       limit case when s.signal_id is null then 1 end
     )
   ) g
-  where s.type = 'signal' and s.outcome in ('completed', 'failed')
+  where s.type = 'signal' and s.outcome in ('completed', 'failed') and s.name <> all ($unused::text::text[])
 ),
 emptied as (
   update millrace.signals

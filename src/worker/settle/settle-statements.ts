@@ -36,10 +36,17 @@ export interface JobUpdate {
   readonly error?: string
   /** Only of a suspended run: its worker confirms it after this time (`suspensions.ts`). */
   readonly check_ms?: number | undefined
-  /** Only with `paused`: the job starts over with this input, as JSON. */
-  readonly restart?: string | undefined
+  /** Only with `paused`: the job starts over. */
+  readonly restart?: Restart | undefined
   /** Only if the handler was not called: the number of the claim to undo. */
   readonly unstarted_claim?: number
+}
+
+export interface Restart {
+  /** JSON. */
+  readonly input: string
+  /** The names of waits whose signals stay unread, because the handler has not used them. */
+  readonly unused: readonly string[]
 }
 
 /** An update, and the run that it is for. */

@@ -3,7 +3,13 @@ import { encodeJson } from '../../core/json.ts'
 import { recordError } from '../../core/recorded-error.ts'
 import type { RecordedError } from '../../core/recorded-error.ts'
 import { untilAborted } from '../../core/wait.ts'
-import { CancelledError, LeaseLostError, shown, ShutdownError } from '../../errors.ts'
+import {
+  CancelledError,
+  LeaseLostError,
+  RunTimeoutError,
+  shown,
+  ShutdownError,
+} from '../../errors.ts'
 import { IN_PLACE_CURVE } from '../../jobs/define/step-options.ts'
 import type { AttemptSettings } from '../../jobs/define/step-options.ts'
 import { isFinal } from '../run/final-errors.ts'
@@ -13,7 +19,7 @@ import { isShutdown } from '../settle/interruptions.ts'
 import { isTableError } from '../settle/table-errors.ts'
 import type { Backoff } from './backoffs.ts'
 import type { Step } from './recorder.ts'
-import type { StepRow } from './step-statements.ts'
+import type { ReadStepRow, StepRow } from './step-statements.ts'
 import { decodeValue } from './step-values.ts'
 import type { WorkflowHost } from './workflow-host.ts'
 import type { Workflow } from './workflow.ts'
@@ -42,77 +48,127 @@ export interface StepErrorValue extends RecordedError {
 }
 
 /** Goes on from the row of the log. */
-export async function startAttempts(attempts: Attempts, row: StepRow): Promise<void> {
-  const { workflow, step, isTransaction } = attempts
-  const { host, recorder } = workflow
-  if (row.is_last_attempt === true && host.failuresAtStart >= host.policy.failures) {
-    const error = new Error(
-      'its last attempt did not end: the run timed out, or its worker was lost',
-    )
-    const failed = { ...row, failures: (row.failures ?? 0) + 1 }
-    return recorder.record(step, failed, {
-      outcome: 'failed',
-      value: errorText(error, !isTransaction),
-    })
-  }
-  // Runs that timed out or were lost could not count their failure in the log.
-  const counted = Math.min(recorder.log.maxFailures, host.policy.failures - 1)
-  const lost = Math.max(0, host.failures - counted)
-  const next = { ...row, failures: (row.failures ?? 0) + lost }
-  const isInDoubt = lost > 0 || decodeValue<StepErrorValue | undefined>(row.value)?.inDoubt === true
-  if (row.until === null) return attempt(attempts, next, isInDoubt)
-  return backOff(attempts, { row: next, isInDoubt, thrown: undefined })
+export async function startAttempts(attempts: Attempts, begun: StepRow): Promise<void> {
+  const { workflow, step } = attempts
+  const { recorder } = workflow
+  const earlier = recorder.log.findBegun(step)
+  const known = { ...begun, value: earlier?.value ?? null }
+  const afterLoss = afterLostRuns(attempts, known, earlier)
+  if (earlier === undefined && afterLoss === undefined) return attempt(attempts, begun)
+  const row = afterLoss ?? known
+  if ((row.failures ?? 0) >= limitOf(attempts))
+    return recorder.record(step, { ...row, until: null }, { outcome: 'failed', value: row.value })
+  if (afterLoss !== undefined) await recorder.save(row)
+  // Also without a backoff it waits for the replay, in which it may lose a race that the handler has gone on from.
+  return backOff(attempts, { row, thrown: undefined })
 }
 
-async function attempt(attempts: Attempts, previous: StepRow, wasInDoubt: boolean): Promise<void> {
-  const { workflow, step, settings, isTransaction } = attempts
+/** A lost run has recorded nothing of its attempts. Undefined: the step cannot have been running in one. */
+function afterLostRuns(
+  attempts: Attempts,
+  row: StepRow,
+  earlier: ReadStepRow | undefined,
+): StepRow | undefined {
+  const { workflow, settings, isTransaction } = attempts
   const { host, recorder } = workflow
-  const { clock } = host.services
+  if (earlier === undefined && recorder.isPastLog) return undefined
+  const lost = recorder.log.lostRunsOf(earlier)
+  if (lost.length === 0) return undefined
+  const limit = limitOf(attempts)
+  const isMarked = row.is_last_attempt === true
+  // A job with `retry.crashes` has a limit of its own for them, and a step that may fail only once must not begin twice.
+  const areCounted = host.policy.crashes === null || settings.failures !== undefined
+  const counted = areCounted ? lost.filter(({ is_counted }) => is_counted || limit === 1).length : 0
+  // A last attempt is marked before it begins.
+  const failures = Math.min((row.failures ?? 0) + counted, isMarked ? limit : limit - 1)
+  const error = new Error('an attempt did not end: its worker was lost')
+  return { ...row, failures, is_last_attempt: null, value: errorText(error, !isTransaction) }
+}
+
+function limitOf({ settings, workflow }: Attempts): number {
+  return settings.failures ?? workflow.host.policy.failures
+}
+
+async function attempt(attempts: Attempts, previous: StepRow): Promise<void> {
+  const { workflow, step } = attempts
+  const { host, recorder } = workflow
   recorder.mustGoOn()
   const number = (previous.failures ?? 0) + 1
-  const isLast = number >= (settings.failures ?? host.policy.failures)
-  const isMarked = isLast || host.failures + 1 >= host.policy.failures
-  const row = { ...previous, started_at: clock.now(), until: null, is_last_attempt: null }
-  // Only an attempt whose loss would end the job costs this write.
-  if (isMarked) {
-    await recorder.save({ ...row, is_last_attempt: true })
-    recorder.mustGoOn()
-    workflow.lastAttempts.add(step)
+  const isLast = number >= limitOf(attempts)
+  const row = {
+    ...previous,
+    started_at: host.services.clock.now(),
+    until: null,
+    is_last_attempt: null,
   }
+  // Only an attempt whose loss would end the step or the job costs this write.
+  if (isLast || host.failures + 1 >= host.policy.failures) {
+    await recorder.save({ ...row, failures: number - 1, is_last_attempt: true })
+    recorder.mustGoOn()
+  }
+  const recordCutOff = (error: unknown): Promise<void> =>
+    recorder.save(afterCutOff(attempts, row, error))
   const { timeout, cancel } = startTimeout(attempts)
+  const retryAt = (): number =>
+    host.services.clock.now() + (isLast ? 0 : backoffOf(attempts, number))
+  recorder.attempts.set(step.name, { recordCutOff, retryAt })
   const thrown = await attempts.perform({ row, number, timeout }).finally(() => {
     cancel()
-    workflow.lastAttempts.delete(step)
+    recorder.attempts.delete(step.name)
   })
-  if (thrown === undefined) return undefined
+  if (thrown === undefined || recorder.isOver) return undefined
   const { error } = thrown
   if (endsRun(host, error)) {
-    // The hook of the job must find the step in the log: it may have taken effect.
-    if (host.stop.reason instanceof CancelledError && !isTransaction && !recorder.isOver)
-      await recorder.save({ ...row, value: errorText(error, true) })
+    const { reason } = host.stop
+    if (reason instanceof CancelledError || reason instanceof ShutdownError)
+      await recordCutOff(error)
     throw error
   }
+  const failed = afterFailure(attempts, row, { error, isCutOff: timeout?.aborted === true })
+  if (isLast || isFinal(error) || controlErrorOf(error) instanceof GiveUp)
+    return recorder.record(
+      step,
+      { ...failed, until: null },
+      { outcome: 'failed', value: failed.value },
+    )
+  await recorder.save(failed)
+  return backOff(attempts, { row: failed, thrown })
+}
+
+/** The run has ended during the attempt. Only its timeout uses the attempt up. */
+function afterCutOff(attempts: Attempts, row: StepRow, error: unknown): StepRow {
+  if (!isOne(error, RunTimeoutError))
+    return { ...row, failures: row.failures ?? 0, value: errorText(error, !attempts.isTransaction) }
+  return afterFailure(attempts, row, { error, isCutOff: true })
+}
+
+function afterFailure(
+  attempts: Attempts,
+  row: StepRow,
+  { error, isCutOff }: { readonly error: unknown; readonly isCutOff: boolean },
+): StepRow {
+  const { host } = attempts.workflow
   host.onStepFailure()
-  const isInDoubt = !isTransaction && (wasInDoubt || timeout?.aborted === true)
-  const failed = { ...row, failures: number, value: errorText(error, isInDoubt) }
+  const failures = (row.failures ?? 0) + 1
+  const wasInDoubt = decodeValue<StepErrorValue | undefined>(row.value)?.inDoubt === true
   const control = controlErrorOf(error)
-  if (isLast || isFinal(error) || control instanceof GiveUp)
-    return recorder.record(step, failed, { outcome: 'failed', value: failed.value })
+  const delay = control instanceof RetryIn ? control.delayMs : backoffOf(attempts, failures)
+  return {
+    ...row,
+    failures,
+    until: host.services.clock.now() + Math.floor(delay),
+    value: errorText(error, !attempts.isTransaction && (wasInDoubt || isCutOff)),
+  }
+}
+
+function backoffOf({ workflow: { host }, settings }: Attempts, failures: number): number {
   const curve = settings.backoff ?? (settings.isInPlace ? IN_PLACE_CURVE : host.policy.backoff)
-  const delay = control instanceof RetryIn ? control.delayMs : retryDelay(curve, host.id, number)
-  const waiting = { ...failed, until: clock.now() + Math.floor(delay) }
-  if (recorder.isOver) return undefined
-  await recorder.save(waiting)
-  return backOff(attempts, { row: waiting, isInDoubt, thrown })
+  return Math.floor(retryDelay(curve, host.id, failures))
 }
 
 function backOff(
   attempts: Attempts,
-  {
-    row,
-    isInDoubt,
-    thrown,
-  }: { readonly row: StepRow; readonly isInDoubt: boolean } & Pick<Backoff, 'thrown'>,
+  { row, thrown }: { readonly row: StepRow } & Pick<Backoff, 'thrown'>,
 ): void {
   const { workflow, step, settings } = attempts
   workflow.backoffs.add({
@@ -121,7 +177,7 @@ function backOff(
     failures: row.failures ?? 0,
     isInPlace: settings.isInPlace === true,
     thrown,
-    attempt: () => attempt(attempts, row, isInDoubt),
+    attempt: () => attempt(attempts, row),
   })
 }
 

@@ -43,8 +43,11 @@ export class Backoffs {
 
   /** Whether the run keeps its slot for an attempt. */
   get holdsRun(): boolean {
-    const now = this.#recorder.host.services.clock.now()
-    return this.#active().some(({ isInPlace, until }) => isInPlace && until - now <= MAX_IN_PLACE)
+    const { services, deadline } = this.#recorder.host
+    const now = services.clock.now()
+    // The attempt should have at least as much time as the run has waited for it.
+    const latest = now + Math.min(MAX_IN_PLACE, ((deadline ?? Infinity) - now) / 2)
+    return this.#active().some(({ isInPlace, until }) => isInPlace && until <= latest)
   }
 
   get isAwaited(): boolean {
@@ -96,10 +99,10 @@ export class Backoffs {
     if (first === undefined) return undefined
     const { policy, failures: before } = this.#recorder.host
     const until = Math.min(waitsUntil ?? Infinity, ...active.map((each) => each.until))
-    // The job's count shows the step that has failed most. Only the step's own limit ends its attempts.
+    // The job's count shows the step without `retry` that has failed most. Only the step's own limit ends its attempts.
     const failures = Math.min(
       policy.failures - 1,
-      Math.max(before, ...active.map((each) => each.failures)),
+      Math.max(before, ...active.map((each) => (each.isInPlace ? 0 : each.failures))),
     )
     const failed = active.find(({ thrown }) => thrown !== undefined)
     if (failed === undefined)

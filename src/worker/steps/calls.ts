@@ -112,6 +112,7 @@ async function start(
       return { position, job: id === undefined ? job : { ...job, id } }
     })
     await recorder.applied(host.services.steps.call(host, row, children))
+    recorder.log.lastRun = host.run
   }
   // Children of an earlier chunk or run may all have ended before the last one was written.
   waits.open({ step, row }, !isNew || row.type === 'call-many')

@@ -132,7 +132,9 @@ export class OpenWaits {
     if (awaited.length === 0) return undefined
     const names = awaited
       .slice(0, MOST_NAMED)
-      .map(({ row }) => `${WORDS[row.type]} ${shown(row.name)}`)
+      .map(
+        ({ row, signals = [row.name] }) => `${WORDS[row.type]} ${signals.map(shown).join(' or ')}`,
+      )
     const more = awaited.length > MOST_NAMED ? ` and ${awaited.length - MOST_NAMED} more` : ''
     return {
       type: 'suspended',
@@ -167,7 +169,7 @@ export class OpenWaits {
     const { host } = this.#recorder
     this.#mustLook = false
     this.#isLooking = true
-    this.learn(await host.services.steps.read(host, 'waits'), now)
+    this.learn((await host.services.steps.read(host, 'waits')).rows, now)
     this.#isLooking = false
     this.#changed()
   }
@@ -195,13 +197,16 @@ export class OpenWaits {
       this.#changed()
       return false
     }
-    if (first !== undefined) this.#taken.add(first.order)
-    const ending = arrivals.filter((each) => each.order === null || each === first)
+    const calls = arrivals.filter(({ order }) => order === null)
+    // A call that ended earlier may decide the race, and then the signal must stay unread.
+    const isNext = first !== undefined && calls.every(({ at }) => at > first.at)
+    if (isNext) this.#taken.add(first.order)
+    const ending = isNext ? [first, ...calls] : calls
     for (const { wait, outcome, value, order } of ending.toSorted((a, b) => a.at - b.at)) {
       const arrived = { outcome, value, signal_id: order }
       this.#end(wait, wait.accept?.(arrived) ?? arrived)
     }
-    return later.length === 0
+    return first === undefined || (isNext && later.length === 0)
   }
 
   #end({ step, row }: Wait, outcome: Outcome | Promise<Outcome>): void {

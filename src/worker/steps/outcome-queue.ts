@@ -20,6 +20,8 @@ const FOR_EARLIER = 250
  * handler may also be on its way to one. So before the first is skipped, it gets a moment to ask.
  */
 export class OutcomeQueue {
+  /** How many outcomes the handler has got. */
+  delivered = 0
   readonly #entries: Entry[] = []
   readonly #onCaughtUp: () => void
   // Recorded outcomes that the handler has not asked for, the earliest last.
@@ -83,6 +85,7 @@ export class OutcomeQueue {
     this.#cancelHold?.()
     this.#cancelHold = undefined
     this.#entries.shift()
+    this.delivered += 1
     next.deliver()
     this.nextTurn()
   }

@@ -30,6 +30,13 @@ export interface Step extends StepRequest {
 
 export type Outcome = Pick<StepRow, 'outcome' | 'value'> & Partial<Pick<StepRow, 'signal_id'>>
 
+export interface RunningAttempt {
+  /** Records that the run has ended before the attempt. */
+  readonly recordCutOff: (reason: Error) => Promise<void>
+  /** When the step goes on if this attempt fails now. */
+  readonly retryAt: () => number
+}
+
 interface Listeners {
   readonly onCaughtUp: () => void
   readonly onFailure: (failure: StepFailure) => void
@@ -44,6 +51,12 @@ export class Recorder implements WorkflowFacts {
     this.applied(this.host.services.steps.markHandled(this.host, names)),
   )
   hasProgressed = false
+  /** The handler has got an outcome of this run, so no earlier run has come this far. */
+  isPastLog = false
+  /** Attempts whose functions are running, by the name of the step. */
+  readonly attempts: Map<string, RunningAttempt> = new Map()
+  /** Waits for signals that had lost a race when they ended, and that the handler has not used since. */
+  readonly unusedWaits: Set<string> = new Set()
   /** The run is decided: nothing more is written. */
   isOver = false
   readonly #onFailure: Listeners['onFailure']
@@ -109,12 +122,15 @@ export class Recorder implements WorkflowFacts {
 
   save(row: StepRow): Promise<void> {
     const { host } = this
-    const deadline = host.beganAt + (host.policy.timeoutMs ?? Number.POSITIVE_INFINITY)
-    return this.applied(host.services.steps.save(host, row, deadline))
+    this.log.lastRun = host.run
+    return this.applied(
+      host.services.steps.save(host, row, host.deadline ?? Number.POSITIVE_INFINITY),
+    )
   }
 
   /** Records an outcome. It takes its place in the order now, even if it is not known yet. */
   async record(step: Step, begun: StepRow, outcome: Outcome | Promise<Outcome>): Promise<void> {
+    this.attempts.delete(step.name)
     const end_order = this.log.nextEnd()
     const slot = this.queue.reserve(end_order)
     const row = {
@@ -132,8 +148,14 @@ export class Recorder implements WorkflowFacts {
   /** To be called when this run has stored the row. */
   recorded(step: Step, row: StepRow, slot: Slot): Promise<void> {
     this.hasProgressed = true
+    this.log.lastRun = this.host.run
     this.log.count(row)
-    return this.#deliver(step, row, slot)
+    return this.#deliver(step, row, (deliver) =>
+      slot(() => {
+        this.isPastLog = true
+        deliver()
+      }),
+    )
   }
 
   /** Gives the handler an outcome of an earlier run. */
@@ -150,6 +172,7 @@ export class Recorder implements WorkflowFacts {
       const value = await step.resultOf(row)
       slot(() => {
         if (step.isFailure?.(row) === true) failed()
+        if (step.type === 'signal' && step.promise.hasLost) this.unusedWaits.add(step.name)
         step.resolve(value)
       })
     } else {

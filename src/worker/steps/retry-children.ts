@@ -27,6 +27,7 @@ interface RetryContext {
 const RETRY = {
   states: '{dead,cancelled}',
   is_forced: false,
+  discards_signals: false,
   by: null,
   why: 'its parent was retried',
 }

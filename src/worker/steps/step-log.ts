@@ -1,6 +1,7 @@
 import { byteLength } from '../../core/text.ts'
 import { InvalidOptionError, shown } from '../../errors.ts'
-import type { StepRow, StepType } from './step-statements.ts'
+import type { LostRun, ReadStepRow, StepRow, StepType } from './step-statements.ts'
+import type { StoredLog } from './step-store.ts'
 
 /** What the handler asks for. */
 export interface AskedStep {
@@ -22,25 +23,33 @@ export const MOVE_A_PART =
 /** What earlier runs of a job have recorded, and the names that this run has used. Steps are found by name. */
 export class StepLog {
   hasChildren = false
-  /** The most failures of a step that waited for its next attempt when the run began. */
-  maxFailures = 0
-  readonly #rows = new Map<string, StepRow>()
+  /** The last run that has written a row. */
+  lastRun = 0
+  readonly #rows = new Map<string, ReadStepRow>()
+  // Hidden rows of steps that a retry by hand has forgotten.
+  readonly #forgotten = new Map<string, ReadStepRow>()
+  #lostRuns: readonly LostRun[] = []
   readonly #generations = new Map<string, number>()
   readonly #used = new Set<string>()
   #duplicate: InvalidOptionError | undefined
+  #loadedRun = 0
   #steps = 0
   #bytes = 0
   #starts = 0
   #ends = 0
   #failedAt = Number.NEGATIVE_INFINITY
 
-  load(all: readonly StepRow[]): void {
-    for (const { name, renamed_from, generation } of all) {
+  load({ rows: all, lostRuns }: StoredLog): void {
+    this.#lostRuns = lostRuns
+    for (const row of all) {
+      const { name, renamed_from, generation } = row
       if (generation !== null)
         this.#generations.set(name, generation).set(renamed_from ?? name, generation)
+      if (isHidden(row)) this.#forgotten.set(name, row).set(renamed_from ?? name, row)
+      this.lastRun = Math.max(this.lastRun, row.run)
     }
-    // The other rows only hold the keys of forgotten steps.
-    const rows = all.filter(({ start_order, outcome }) => start_order > 0 || outcome !== 'waiting')
+    this.#loadedRun = this.lastRun
+    const rows = all.filter((row) => !isHidden(row))
     // During a deployment the earlier release may ask for a step that the later one has recorded.
     for (const row of rows) if (row.renamed_from !== null) this.#rows.set(row.renamed_from, row)
     for (const row of rows) {
@@ -48,8 +57,6 @@ export class StepLog {
       this.#starts = Math.max(this.#starts, row.start_order)
       this.#ends = Math.max(this.#ends, row.end_order ?? 0)
       this.hasChildren ||= row.children !== null
-      if (row.outcome === 'waiting')
-        this.maxFailures = Math.max(this.maxFailures, row.failures ?? 0)
       this.count(row)
     }
     this.#steps = rows.length
@@ -74,8 +81,27 @@ export class StepLog {
     this.#used.add(name).add(renamedFrom)
   }
 
-  find({ name, renamedFrom = name }: AskedStep): StepRow | undefined {
+  find({ name, renamedFrom = name }: AskedStep): ReadStepRow | undefined {
     return this.#rows.get(name) ?? this.#rows.get(renamedFrom)
+  }
+
+  /** The row of a step without an outcome, also if a retry by hand has forgotten it. */
+  findBegun(step: AskedStep): ReadStepRow | undefined {
+    const { name, renamedFrom = name } = step
+    return this.find(step) ?? this.#forgotten.get(name) ?? this.#forgotten.get(renamedFrom)
+  }
+
+  /** The lost runs in which the step of this row may have been running. Without a row: a step that follows the log. */
+  lostRunsOf(row: ReadStepRow | undefined): readonly LostRun[] {
+    const since = row?.run ?? this.#loadedRun
+    return this.#lostRuns.filter(({ run, at }) => run >= since && at >= (row?.until ?? 0))
+  }
+
+  /** A call that a retry by hand has forgotten takes a new place in the order, as a forgotten step does. */
+  resume(row: ReadStepRow, now: number): StepRow {
+    if (row.run > (row.retried_after ?? 0)) return row
+    this.#starts += 1
+    return { ...row, start_order: this.#starts, started_at: now }
   }
 
   /** The idempotency key of a step. It changes at a restart, and when a retry by hand repeats a completed step. */
@@ -137,6 +163,10 @@ export class StepLog {
   count({ value }: StepRow): void {
     if (value !== null) this.#bytes += byteLength(value)
   }
+}
+
+function isHidden({ start_order, outcome }: StepRow): boolean {
+  return start_order === 0 && outcome === 'waiting'
 }
 
 function cureForName(type: StepType, name: string): string {

@@ -37,6 +37,8 @@ export interface StepRow {
 /** A row of the log, and what has arrived for it if it waits: a signal, or the end of its children. */
 export interface ReadStepRow extends StepRow {
   readonly job_id: string
+  /** The run that wrote it last. */
+  readonly run: number
   readonly arrived_as: 'completed' | 'failed' | null
   readonly arrived_at: number | null
   readonly arrived_value: string | null
@@ -44,25 +46,61 @@ export interface ReadStepRow extends StepRow {
   readonly arrived_order: number | null
 }
 
+/** A run of the job that ended without a settlement. */
+export interface LostRun {
+  readonly run: number
+  /** When it was recovered. */
+  readonly at: number
+  /** It counted as a failure or a crash, and the job was not retried by hand since. */
+  readonly is_counted: boolean
+}
+
+/** Each row has the lost runs of its job as a JSON array, if there are any. A job without steps has one row without a name. */
+export type LogRow = (ReadStepRow | { readonly job_id: string; readonly name: null }) & {
+  readonly lost_runs: string | null
+}
+
 const epoch = (column: string): string => `(extract(epoch from ${column}) * 1000)::float8`
 
 // For a range the planner expects few children. For `=` it expects the whole table if one call has nearly all of them.
 const IS_OF_CALL = 'c.parent_id = s.job_id and c.name between s.name and s.name'
 
-// The logs of the jobs in $ids: whole for those that are in $whole too, else only the waits.
-export const readSteps: Statement<{ ids: string; whole: string }, ReadStepRow> = statement(
+// The logs of the jobs in $ids: whole for those that are in $whole too, else only the waits. The run after a lost one
+// writes what it has learned to the log, so the newest entries of the journal are enough.
+export const readSteps: Statement<{ ids: string; whole: string }, LogRow> = statement(
   'read_steps',
   `
 with taken as materialized (
   select signal_id from millrace.steps where job_id = any ($ids::text[]) and signal_id is not null
 )
 select
-  s.job_id, s.name, s.type, s.outcome, ${epoch('s.started_at')} as started_at, ${epoch('s.until')} as until,
+  j.job_id, lost.runs as lost_runs, s.run, s.name, s.type, s.outcome, ${epoch('s.started_at')} as started_at, ${epoch('s.until')} as until,
   s.start_order, s.end_order, s.retried_after, s.children, s.is_starting, s.renamed_from, s.is_handled, s.generation,
   s.failures, s.is_last_attempt, s.accepts::text as accepts, s.signal_id::float8 as signal_id, s.value::text as value,
   a.outcome as arrived_as, ${epoch('a.at')} as arrived_at, a.value::text as arrived_value,
   a.id::float8 as arrived_order
-from millrace.steps s
+from (select distinct id collate "C" as job_id, id = any ($whole::text[]) as is_whole from unnest($ids::text[]) id) j
+cross join lateral (
+  select json_agg(json_build_object('run', run, 'at', ${epoch('at')}, 'is_counted', is_counted))::text as runs
+  from (
+    select
+      run, at, outcome = 'stale-recovered' or recovered_by is not null as is_lost,
+      outcome = 'stale-recovered' and has_error and not bool_or(is_reset) over (order by id desc) as is_counted
+    from (
+      select
+        id, run, at, outcome, recovered_by, error is not null as has_error,
+        (outcome = 'redriven' or decision = 'replace') is true as is_reset
+      from millrace.journal e
+      where j.is_whole and e.job_id = j.job_id
+      order by e.id desc
+      limit 16
+    ) newest
+  ) e
+  where is_lost
+) lost
+left join lateral (
+  select * from millrace.steps s where s.job_id = j.job_id and (j.is_whole or s.outcome = 'waiting') offset 0
+) s on true
 left join lateral (
   (
     select 'completed' as outcome, g.sent_at as at, g.value, g.id
@@ -113,8 +151,7 @@ left join lateral (
   where s.outcome = 'waiting' and s.type = 'call-many' and not s.is_starting
     and not ${callHasOpenChild('s')}
   offset 0)
-) a on true
-where s.job_id = any ($ids::text[]) and (s.outcome = 'waiting' or s.job_id in (select unnest($whole::text[])))`,
+) a on true`,
 )
 
 // For a run whose schema refuses the first signal of a name: a later one may correct it.
@@ -144,7 +181,7 @@ const INSERT = `insert into millrace.steps as s (
   )`
 
 const unlessBegun = (column: string): string =>
-  `${column} = case when s.start_order = 0 or s.type = 'step' then excluded.${column} else s.${column} end`
+  `${column} = case when s.start_order = 0 or s.type = 'step' or s.run <= s.retried_after then excluded.${column} else s.${column} end`
 
 // An outcome is never overwritten, except by the same write again after a lost response. A row with start_order 0
 // only holds the key of a forgotten step, which begins anew.

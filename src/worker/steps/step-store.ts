@@ -14,14 +14,22 @@ import { markHandled } from './handled-failures.ts'
 import { retryChildren } from './retry-children.ts'
 import type { RetriedCall, RetriedChildren } from './retry-children.ts'
 import { callJobs, latestSignal, readSteps, saveStep, saveSteps } from './step-statements.ts'
-import type { ReadStepRow, SavedRow, StepRow, WrittenStep } from './step-statements.ts'
+import type {
+  LogRow,
+  LostRun,
+  ReadStepRow,
+  SavedRow,
+  StepRow,
+  WrittenStep,
+} from './step-statements.ts'
+import { decodeValue } from './step-values.ts'
 
 /**
  * Reads and writes the logs of workflows, in batches for all runs of a worker. Every write is safe to
  * repeat, and is repeated until the lease ends. False: the lease is lost, and nothing was written.
  */
 export interface StepStore {
-  read(run: StepOwner, what: 'whole' | 'waits'): Promise<readonly ReadStepRow[]>
+  read(run: StepOwner, what: 'whole' | 'waits'): Promise<StoredLog>
   /** Also retries after a table error, until shortly before the run's deadline, so that the step does not run twice. */
   save(run: StepOwner, row: StepRow, deadline: number): Promise<boolean>
   /** Saves the row of a call, and starts those of the children that were not started before. */
@@ -39,6 +47,12 @@ export interface StepStore {
   ): Promise<Pick<StepRow, 'signal_id' | 'value'> | undefined>
   /** Retries the next children of a call. Throws `LeaseLostError`. */
   retryChildren(run: StepOwner, call: RetriedCall): Promise<RetriedChildren>
+}
+
+export interface StoredLog {
+  readonly rows: readonly ReadStepRow[]
+  /** Only of a whole log. */
+  readonly lostRuns: readonly LostRun[]
 }
 
 export interface StepOwner {
@@ -94,14 +108,20 @@ export function createStepStore(options: StepStoreOptions): StepStore {
     return withRetries({ clock, until, isTransient: createTransientCheck(), signal }, work)
   }
 
-  async function read(items: readonly Read[]): Promise<readonly (readonly ReadStepRow[])[]> {
-    const logs = new Map(items.map(({ run }): [string, ReadStepRow[]] => [run.id, []]))
+  async function read(items: readonly Read[]): Promise<readonly StoredLog[]> {
+    const logs = new Map(items.map(({ run }): [string, LogRow[]] => [run.id, []]))
     const whole = items.flatMap(({ run, what }) => (what === 'whole' ? run.id : []))
     const params = { ids: idsText(logs.keys()), whole: idsText(whole) }
     for (const row of await persisting(items, () => lane.run(readSteps, params))) {
       logs.get(row.job_id)?.push(row)
     }
-    return items.map(({ run }) => logs.get(run.id) ?? [])
+    return items.map(({ run }) => {
+      const rows = logs.get(run.id) ?? []
+      return {
+        rows: rows.filter((row) => row.name !== null),
+        lostRuns: decodeValue<readonly LostRun[]>(rows[0]?.lost_runs ?? '[]'),
+      }
+    })
   }
 
   async function save(runner: Runner, items: readonly Write[]): Promise<readonly boolean[]> {
@@ -154,7 +174,7 @@ export function createStepStore(options: StepStoreOptions): StepStore {
       }
       await persisting([begun], () => save(executor.lane('settle alone'), [begun]))
       const log = await reads.add({ run, what: 'whole' })
-      return log.some(
+      return log.rows.some(
         ({ name, end_order, value }) =>
           name === row.name && end_order === row.end_order && value === row.value,
       )

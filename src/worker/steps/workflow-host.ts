@@ -33,8 +33,8 @@ export interface WorkflowHost extends StepOwner {
   readonly policy: Policy
   /** Failures of the job since it last recorded an outcome. */
   readonly failures: number
-  /** The same when the run began. */
-  readonly failuresAtStart: number
+  /** When the run times out. */
+  readonly deadline: number | null
   readonly leaseMs: number
   readonly beganAt: number
   /** The stored options of the job. */

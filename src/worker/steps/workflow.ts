@@ -7,11 +7,12 @@ import {
   sectionOf,
 } from '../../core/run-scope.ts'
 import type { RunScope } from '../../core/run-scope.ts'
-import { InvalidOptionError, RunTimeoutError, shown } from '../../errors.ts'
+import { InvalidOptionError, RunTimeoutError, ShutdownError } from '../../errors.ts'
 import { asFinal } from '../run/final-errors.ts'
 import { LazyAbortController } from '../run/lazy-abort-controller.ts'
 import { isOne } from '../run/run-values.ts'
 import { Backoffs } from './backoffs.ts'
+import { Mistakes } from './mistakes.ts'
 import { OpenWaits } from './open-waits.ts'
 import { OutcomePromise } from './outcome-promise.ts'
 import { Recorder } from './recorder.ts'
@@ -28,6 +29,9 @@ export interface Request extends StepRequest {
 // In milliseconds.
 const LOCKS_CHECKED_EVERY = 1_000
 
+// Otherwise workers that live for less than a minute would run each suspended job again at every start.
+const MAX_EMPTY_RUNS = 3
+
 /**
  * A run whose handler has used a workflow method. The handler is `running` until it returns or throws
  * (`ended`), or until it is `abandoned`: at a wait, after a step has failed, or when the worker ends the
@@ -38,14 +42,12 @@ export class Workflow {
   readonly recorder: Recorder
   readonly waits: OpenWaits
   readonly backoffs: Backoffs
-  /** Running steps that are marked as being at their last attempt. */
-  readonly lastAttempts: Set<Step> = new Set()
   readonly scope: RunScope
   /** Aborts when the run is decided: open transactions are rolled back. */
   readonly rollback: LazyAbortController = new LazyAbortController()
   /** Steps that are in a transaction. Each has locked the lease. */
   readonly transactions: Set<Promise<unknown>> = new Set()
-  readonly #unawaited = new Set<string>()
+  readonly mistakes: Mistakes
   readonly #isScoped: boolean
   readonly #patienceMs: number
   #suspendedAt: number | undefined
@@ -67,6 +69,15 @@ export class Workflow {
     })
     this.waits = new OpenWaits(this.recorder)
     this.backoffs = new Backoffs(this.recorder)
+    this.mistakes = new Mistakes(this.recorder)
+  }
+
+  /** Whether the job must run again if this process ends soon after its suspension (`suspensions.ts`). */
+  get needsConfirmation(): boolean {
+    const { run, failures, services } = this.host
+    return (
+      services.isTestKit !== true && run - this.recorder.log.lastRun - failures < MAX_EMPTY_RUNS
+    )
   }
 
   /** Whether the calling code is an abandoned handler. Its steps that still run get answers, since the run waits for them. */
@@ -81,9 +92,10 @@ export class Workflow {
     this.#mustBeOutside(request.name)
     this.recorder.log.use(request)
     const step = stepOf(request)
-    this.#unawaited.add(step.name)
+    this.mistakes.requested(step)
     step.promise.onAwaited = () => {
-      this.#unawaited.delete(step.name)
+      this.mistakes.awaited(step)
+      this.recorder.unusedWaits.delete(step.name)
       this.#mustBeOutside(step.name)
       if (this.ignoresCaller()) this.wentOn()
       else if (step.type !== 'step' || this.backoffs.size > 0) this.recorder.queue.nextTurn()
@@ -106,10 +118,16 @@ export class Workflow {
 
   /** If the run fails with this error because of a step, the job goes on whatever its count of failures. */
   retryAfter(error: unknown): StepRetry | undefined {
-    const { policy, services } = this.host
-    // With this count the next run records those steps as failed.
-    if (this.lastAttempts.size > 0 && isOne(error, RunTimeoutError))
-      return { failures: policy.failures, at: services.clock.now() }
+    const { policy, failures } = this.host
+    const attempts = [...this.recorder.attempts.values()]
+    // The timeout counts for the steps that it cuts off.
+    if (attempts.length > 0 && isOne(error, RunTimeoutError)) {
+      const at = Math.min(
+        this.waits.nextEnd() ?? Infinity,
+        ...attempts.map(({ retryAt }) => retryAt()),
+      )
+      return { failures: Math.min(failures + 1, policy.failures - 1), at }
+    }
     const why = this.#abandonment
     return why?.type === 'failed' && why.error === error ? why.retry : undefined
   }
@@ -120,30 +138,24 @@ export class Workflow {
     return this.#handler === 'ended'
   }
 
-  /** To be called when the handler has returned. Warns of mistakes that did not make the run fail. */
-  warnOfMistakes(): void {
-    const { handled, services } = this.host
-    const [forgotten] = this.#unawaited
-    const { duplicate } = this.recorder.log
-    if (duplicate !== undefined) services.onMistake(handled.kind.name, duplicate)
-    else if (forgotten !== undefined) {
-      services.onMistake(
-        handled.kind.name,
-        `it returned without awaiting ${shown(forgotten)}. Add the await.`,
-      )
-    }
-  }
-
   /**
    * Ends all work: nothing more is recorded. Open transactions are told to roll back, since their locks
-   * would block the settlement. Resolves when they have ended; undefined if there are none.
+   * would block the settlement. At a timeout or a shutdown, running attempts are recorded as cut off.
+   * Resolves when all that is done; undefined if there is nothing to wait for.
    */
   close(reason: () => Error): Promise<unknown> | undefined {
     if (this.#handler === 'running') this.#abandon({ type: 'failed', error: reason(), note: '' })
     this.recorder.isOver = true
-    if (this.transactions.size === 0) return undefined
-    this.rollback.abort(reason())
-    return Promise.allSettled(this.transactions)
+    const attempts = [...this.recorder.attempts.values()]
+    this.recorder.attempts.clear()
+    if (this.transactions.size + attempts.length === 0) return undefined
+    const error = reason()
+    this.rollback.abort(error)
+    const cutOff =
+      error instanceof RunTimeoutError || error instanceof ShutdownError ? attempts : []
+    return Promise.allSettled(this.transactions).then(() =>
+      Promise.allSettled(cutOff.map(({ recordCutOff }) => recordCutOff(error))),
+    )
   }
 
   /** Later runs leave a step out with all that is in it. And the run waits for its steps, also when it gives no more outcomes. */
@@ -168,7 +180,11 @@ export class Workflow {
     if (known !== undefined && known.outcome !== 'waiting') return this.recorder.replay(step, known)
     let row: StepRow
     try {
-      row = known ?? this.recorder.log.begin(step, this.host.services.clock.now())
+      const now = this.host.services.clock.now()
+      row =
+        known === undefined
+          ? this.recorder.log.begin(step, now)
+          : this.recorder.log.resume(known, now)
       if (step.type !== 'step') this.waits.admit(step)
     } catch (limit) {
       this.recorder.refuse(step, asFinal(limit))
@@ -182,8 +198,9 @@ export class Workflow {
     const { host } = this
     if (host.run === 1) return
     const sentAt = host.services.clock.now()
-    const rows = await host.services.steps.read(host, 'whole')
-    this.recorder.log.load(rows)
+    const stored = await host.services.steps.read(host, 'whole')
+    const { rows } = stored
+    this.recorder.log.load(stored)
     this.recorder.queue.expect(rows.flatMap(({ end_order }) => end_order ?? []))
     this.waits.learn(rows, sentAt)
   }

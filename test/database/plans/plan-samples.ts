@@ -264,7 +264,14 @@ export const SAMPLES: readonly PlanSample[] = [
   rare(placesOfJobs, { ids: ids('F') }, ['ready_pkey', 'leases_pkey', 'finished_pkey']),
   rare(
     redriveJobs,
-    { ids: ids('F'), states: '{dead,cancelled}', plans: '[]', is_forced: false, ...said },
+    {
+      ids: ids('F'),
+      states: '{dead,cancelled}',
+      plans: '[]',
+      is_forced: false,
+      discards_signals: false,
+      ...said,
+    },
     ['finished_pkey', 'jobs_pkey', 'outbox_line_pkey'],
   ),
   hot(cancelledRuns, { worker }, ['leases_cancel']),

@@ -59,7 +59,7 @@ export const READ_FOR_WORKFLOWS: Readonly<Record<string, readonly string[]>> = {
   lapsed_leases: ['steps_pkey'],
   release_reruns: ['steps_pkey', 'ready_key'],
   release_reruns_of: ['steps_pkey', 'ready_key'],
-  redrive_jobs: ['steps_pkey', 'children_pkey', 'children_position'],
+  redrive_jobs: ['steps_pkey', 'signals_pkey', 'children_pkey', 'children_position'],
   get_job: ['children_pkey'],
   list_jobs_oldest: ['children_pkey'],
   list_jobs_newest: ['children_pkey'],

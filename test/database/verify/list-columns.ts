@@ -2,6 +2,7 @@ import {
   matchingChildren,
   matchingJobs,
   matchingKeyed,
+  matchingReceivers,
   placesOfJobs,
 } from '../../../src/jobs/change/bulk-statements.ts'
 import { listDead } from '../../../src/jobs/inspect/dead-statements.ts'
@@ -57,5 +58,6 @@ export const listColumns: readonly Described[] = [
   columnsOf(placesOfJobs, { id: 'text', state: 'text' }),
   columnsOf(matchingJobs, { id: 'text', looked_until: 'text' }),
   columnsOf(matchingChildren, { id: 'text', looked_until: 'text' }),
+  columnsOf(matchingReceivers, { id: 'text', looked_until: 'text' }),
   columnsOf(matchingKeyed, { id: 'text', looked_until: 'text' }),
 ]

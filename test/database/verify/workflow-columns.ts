@@ -1,3 +1,4 @@
+import { hooksAmong } from '../../../src/jobs/change/cancel-statements.ts'
 import { retriableJobs } from '../../../src/jobs/change/redrive-statements.ts'
 import { awaitedSteps } from '../../../src/jobs/inspect/wait-statements.ts'
 import { markHandled } from '../../../src/worker/steps/handled-failures.ts'
@@ -41,6 +42,7 @@ export const workflowColumns: readonly Described[] = [
     hook_state: 'text',
     is_obsolete: 'bool',
   }),
+  columnsOf(hooksAmong, { id: 'text' }),
   columnsOf(restartJob, { child_id: 'text' }),
   columnsOf(checkSuspensions, { deleted: 'int4', has_any: 'bool' }),
   columnsOf(releaseSuspensions, {}),
@@ -72,6 +74,8 @@ export const workflowColumns: readonly Described[] = [
   columnsOf(children.pruneLeftovers, { pruned: 'int4', last: 'text' }),
   columnsOf(steps.readSteps, {
     job_id: 'text',
+    lost_runs: 'text',
+    run: 'int4',
     name: 'text',
     type: 'text',
     outcome: 'text',

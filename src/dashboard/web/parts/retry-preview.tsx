@@ -36,7 +36,7 @@ export function RetryPreview({ count, isForced, setForced }: RetryPreviewProps):
             checked={isForced}
             onChange={(event) => setForced(event.currentTarget.checked)}
           />
-          Retry anyway: I have checked what the hooks did
+          Retry anyway. Steps that a hook has undone run again only with “Retry from here”
         </label>
       ) : null}
     </>

@@ -17,6 +17,7 @@ const hook = defineJob('hook', { input: typed<HookInput<number>>() })
 const loop = defineJob('loop', {
   input: typed<number>(),
   signals: { next: z.number() },
+  dedup: 'loop',
   whenCancelled: hook,
 })
 
@@ -33,9 +34,9 @@ export const WORKFLOW_SCENARIOS: Scenarios = {
       })
     await worker.start()
     await pass(1_000)
-    await mill.signal(loop, id, 'next', 2, { id: 'a' })
+    await mill.signal(loop, { dedupKey: 'loop' }, 'next', 2, { id: 'a' })
     await pass(5_000)
-    await mill.jobs.cancel(id)
+    await mill.jobs.cancel({ dedupKey: 'loop' })
     await drained()
     await mill.jobs.retry(id, { force: true })
     await pass(1_000)

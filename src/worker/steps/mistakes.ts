@@ -1,0 +1,40 @@
+import { shown } from '../../errors.ts'
+import type { Recorder, Step } from './recorder.ts'
+
+/** Finds mistakes of a handler that do not make its run fail. */
+export class Mistakes {
+  readonly #recorder: Recorder
+  readonly #unawaited = new Set<string>()
+  #lastStep: { readonly step: Step; readonly delivered: number } | undefined
+
+  constructor(recorder: Recorder) {
+    this.#recorder = recorder
+  }
+
+  requested(step: Step): void {
+    this.#unawaited.add(step.name)
+    if (step.type === 'step') this.#lastStep = { step, delivered: this.#recorder.queue.delivered }
+  }
+
+  awaited({ name }: Step): void {
+    this.#unawaited.delete(name)
+  }
+
+  /** To be called when the handler has returned. */
+  warn(): void {
+    const { host, log } = this.#recorder
+    const mistake = log.duplicate ?? this.#missingAwait()
+    if (mistake !== undefined) host.services.onMistake(host.handled.kind.name, mistake)
+  }
+
+  #missingAwait(): string | undefined {
+    const [forgotten] = this.#unawaited
+    if (forgotten !== undefined)
+      return `it returned without awaiting ${shown(forgotten)}. Add the await.`
+    // No outcome has arrived since this step began, so it has not lost a race to one.
+    if (this.#lastStep?.delivered !== this.#recorder.queue.delivered) return undefined
+    const { name, promise } = this.#lastStep.step
+    if (!promise.isAwaited) return undefined
+    return `it returned before ${shown(name)} had ended. Await the function that calls it: use Promise.all with map, not forEach.`
+  }
+}

@@ -1,0 +1,180 @@
+import { expect, test } from 'vitest'
+import { defineJob, StepFailedError, typed } from 'millrace'
+import { manualSetup, setup } from '../support/mill.ts'
+import type { ManualSetup } from '../support/mill.ts'
+import { until } from '../support/until.ts'
+import { begin, endOf, fail, flow, workOn } from './flows.ts'
+import type { FlowHandler } from './flows.ts'
+
+const fixed = (base: number, failures: number) =>
+  ({ failures, backoff: { type: 'fixed', base, jitter: 0 } }) as const
+const hang = () => new Promise<never>(() => undefined)
+const inDoubt = (error: unknown) => error instanceof StepFailedError && { inDoubt: error.inDoubt }
+
+async function loseWorker(at: ManualSetup, handler: FlowHandler): Promise<void> {
+  await at.sql.query(
+    `update leases set worker = 'gone', lease_ends_at = lease_ends_at - interval '90s'`,
+  )
+  await workOn(at.mill, handler)
+}
+
+/** A step whose first attempt hangs, and whose later ones throw. */
+function hangsOnce(failures: number, first: (signal: AbortSignal) => Promise<never> = hang) {
+  const attempts = new Map<string, number[]>()
+  const handler: FlowHandler = (run) =>
+    run
+      .step(
+        'ship',
+        (_key, { attempt, signal }) => {
+          attempts.set(run.id, [...(attempts.get(run.id) ?? []), attempt])
+          return attempts.get(run.id)?.length === 1 ? first(signal) : fail()
+        },
+        { retry: fixed(1, failures) },
+      )
+      .catch(inDoubt)
+  return { attempts, handler }
+}
+
+test.each([
+  [2, [1, 1, 2]],
+  [1, [1]],
+])(
+  'after a crash that is not charged to the job, a step with %i failures is in doubt',
+  async (failures, expected) => {
+    await using at = await manualSetup()
+    const { attempts, handler } = hangsOnce(failures)
+    const ids = [await begin(at.mill, handler), (await at.mill.enqueue(flow)).id]
+    await until(() => (at.clock.advance(10), attempts.size === 2))
+    await loseWorker(at, handler)
+
+    for (const id of ids) {
+      expect(await endOf(at, id)).toEqual({ inDoubt: true })
+      expect(attempts.get(id)).toEqual(expected)
+    }
+  },
+)
+
+test.each([
+  ['ignores', hang],
+  [
+    'obeys',
+    (signal: AbortSignal) =>
+      new Promise<never>((_, reject) =>
+        signal.addEventListener('abort', () => reject(signal.reason)),
+      ),
+  ],
+])('an attempt that %s a shutdown is in doubt, and is not counted', async (_how, first) => {
+  await using at = await setup()
+  const { attempts, handler } = hangsOnce(2, first)
+  const worker = await workOn(at.mill, handler)
+  const { id } = await at.mill.enqueue(flow)
+  await until(() => attempts.size)
+  await worker.stop()
+  await workOn(at.mill, handler)
+
+  expect(await endOf(at, id)).toEqual({ inDoubt: true })
+  expect(attempts.get(id)).toEqual([1, 1, 2])
+})
+
+test('a step stays in doubt after a retry by hand', async () => {
+  await using at = await setup()
+  let isRetried = false
+  const id = await begin(at.mill, (run) =>
+    run
+      .step('ship', () => (isRetried ? fail() : hang()), { timeout: 20, retry: fixed(1, 1) })
+      .catch((error: unknown) => (isRetried ? inDoubt(error) : Promise.reject(error))),
+  )
+  expect(await endOf(at, id)).toMatch(/^dead/)
+  isRetried = true
+  await at.mill.jobs.retry(id)
+  expect(await endOf(at, id)).toEqual({ inDoubt: true })
+})
+
+test('the timeout of a run counts only for the step that it cuts off', async () => {
+  await using at = await manualSetup()
+  const attempts: number[] = []
+  const id = await begin(
+    at.mill,
+    (run) =>
+      Promise.all([
+        run.step('hangs', hang, { retry: { failures: 1 } }).catch(inDoubt),
+        run.step('flaky', (_key, { attempt }) => attempts.push(attempt) > 2 || fail(), {
+          retry: fixed(3_000, 8),
+        }),
+      ]),
+    { timeout: '2s' },
+  )
+  expect(await endOf(at, id)).toEqual([{ inDoubt: true }, true])
+  expect(attempts).toEqual([1, 2, 3])
+})
+
+test('backoffs in place do not make the run time out, so the step reaches its own limit', async () => {
+  await using at = await manualSetup()
+  const attempts: number[] = []
+  const id = await begin(
+    at.mill,
+    (run) =>
+      run
+        .step('ship', (_key, { attempt }) => attempts.push(attempt) && fail(), {
+          retry: fixed(3_000, 5),
+        })
+        .catch(() => 'refunded'),
+    { timeout: '4s', retry: fixed(1, 2) },
+  )
+  expect(await endOf(at, id)).toBe('refunded')
+  expect(attempts).toEqual([1, 2, 3, 4, 5])
+})
+
+test('errors outside of steps and failures of a step are counted apart', async () => {
+  await using at = await manualSetup()
+  const attempts: number[] = []
+  const id = await begin(at.mill, (run) => {
+    if (run.number === 1 || run.number === 4) fail()
+    return run
+      .step('poll', (_key, { attempt }) => attempts.push(attempt) && fail(), {
+        retry: fixed(100_000, 4),
+      })
+      .catch(inDoubt)
+  })
+  await until(() => (at.clock.leap(5_000), attempts.length === 4))
+
+  expect(await endOf(at, id)).toEqual({ inDoubt: false })
+  expect(attempts).toEqual([1, 2, 3, 4])
+})
+
+test('a step that had lost a race when its worker crashed is not called again', async () => {
+  await using at = await manualSetup()
+  const calls: string[] = []
+  const handler: FlowHandler = async (run) => {
+    await Promise.race([
+      run.step('card', () => calls.push('card') && hang()),
+      run.step('deadline', () => 1),
+    ])
+    return run.step('debit', () => calls.push('debit') > 2 || hang())
+  }
+  const id = await begin(at.mill, handler)
+  await until(() => calls.length === 2)
+  await loseWorker(at, handler)
+
+  expect(await endOf(at, id)).toBe(true)
+  expect(calls).toEqual(['card', 'debit', 'debit'])
+})
+
+test('a new input replaces the backoff and the failures of a step', async () => {
+  await using at = await setup()
+  const sync = defineJob('sync', {
+    input: typed<number>(),
+    dedup: 'key',
+    retry: fixed(3_600_000, 3),
+  })
+  await at.mill
+    .worker()
+    .handle(sync, (input, run) => run.step('push', () => input === 2 || fail()))
+    .start()
+  const { id } = await at.mill.enqueue(sync, 1)
+  await until(async () => (await at.sql.query(`select from ready where reason = 'retry'`)).rowCount)
+  await at.mill.enqueue(sync, 2)
+
+  expect(await at.mill.jobs.wait(id)).toMatchObject({ state: 'completed' })
+  expect((await at.mill.jobs.steps(id).page()).items[0]?.failures).toBeUndefined()
+})
