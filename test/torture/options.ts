@@ -38,11 +38,12 @@ outbox: eight senders whose transactions commit in any order, and workers killed
   --workers <n>     processes (4)
   --seed <n>        what happens (of the clock)
 
-workflows: random workflows against a model, while workers and senders are killed, frozen and shut down
+workflows: random workflows against a model and orders against a ledger, while workers and senders are killed, frozen and shut down
 
   --minutes <n>     how long (10)
   --workers <n>     worker processes, beside two senders (3)
   --rate <n>        workflows a second (10)
+  --orders <n>      orders a second, and as many signals to long-lived jobs (4)
   --seed <n>        which workflows, and which faults (of the clock)
 
 migrations: from each earlier version of the tables, while workers of that version are at work
@@ -118,6 +119,7 @@ const OPTIONS = {
   workers: { type: 'string' },
   connections: { type: 'string' },
   rate: { type: 'string' },
+  orders: { type: 'string' },
   lease: { type: 'string' },
   sequences: { type: 'string' },
   kills: { type: 'string' },

@@ -17,7 +17,7 @@ export interface TortureProcess {
   thaw(): void
   /** Sets its wall clock wrong from now on: by so much, in milliseconds. For those begun with one. */
   shiftClock(ms: number): void
-  /** Resolves at its end; rejects when that was by itself and not with code 0. */
+  /** Resolves at its end; rejects when that was by itself and not with code 0. The `cause` is the signal. */
   readonly ended: Promise<void>
 }
 
@@ -64,7 +64,8 @@ export async function startProcess(
 
   async function end(): Promise<void> {
     const code = await exit
-    if (code !== 0 && !isKilled) throw new Error(`${program} ${name} ended with ${code}`)
+    if (code === 0 || isKilled) return
+    throw new Error(`${program} ${name} ended with ${code}`, { cause: child.signalCode })
   }
 
   const ended = end()

@@ -21,7 +21,7 @@ export const OUTAGE = 'the service is down'
 /** The workflows that the senders retry. One that died of anything else stays dead, for the checker. */
 export const TO_RETRY: string = `
 select job_id from millrace.finished f
-where (state = 'cancelled' or (state = 'dead' and error::text like '%${OUTAGE}%'))
+where kind = 'planned' and (state = 'cancelled' or (state = 'dead' and error::text like '%${OUTAGE}%'))
   and not exists (select from millrace.children where child_id = f.job_id)`
 
 export type Planned = JobKind<{

@@ -35,7 +35,8 @@ select j.id, j.payload ->> 'name' as name, f.state, f.result, coalesce(
   (select string_agg(type || ' ' || name, ', ') from millrace.job_steps where job_id = j.id and outcome = 'waiting')
 ) as detail
 from millrace.jobs j
-left join millrace.finished f on f.job_id = j.id`
+left join millrace.finished f on f.job_id = j.id
+where j.kind = 'planned'`
 
 const UNFINISHED = `
 select job_id from millrace.ready union all select job_id from millrace.leases union all ${TO_RETRY} limit 1`

@@ -8,23 +8,33 @@ const OUTCOMES = `
 select string_agg(count || ' ' || outcome, ', ' order by outcome) as text
 from (select outcome, count(*) from millrace.timeline group by outcome) counted`
 
-/** Resolves to whether all workflows ended as the model says. */
+/** Resolves to whether all workflows ended as the model says, and the ledger balances. */
 export async function workflowsScenario(
   words: TortureWords,
   say: (line: string) => void,
 ): Promise<boolean> {
   const [seed, minutes] = [words.number('seed', Date.now() % 1e6), words.number('minutes', 10)]
-  const load = { workers: words.number('workers', 3), perSecond: words.number('rate', 10) }
+  const load = {
+    workers: words.number('workers', 3),
+    perSecond: words.number('rate', 10),
+    ordersPerSecond: words.number('orders', 4),
+  }
   say(`torture: workflows, seed ${seed}, ${minutes} minutes`)
   await using server = await startServer({ settings: { max_connections: '300' } })
   const url = await server.createDatabase('torture')
   const options = { seed, forMs: minutes * 60_000, faultWithin: 10_000, ...load }
-  const { started, jobs, effects, violations, ...report } = await stormWorkflows(url, options)
+  const { started, jobs, effects, ledger, violations, ...report } = await stormWorkflows(
+    url,
+    options,
+  )
   const distinct = new Set(effects.map(({ name }) => name)).size
   const transactions = effects.filter(({ key }) => key === null).length
   const [outcomes] = await runSql(url, OUTCOMES)
   say(`${started.length} workflows with ${jobs.length - started.length} children`)
   say(`${distinct} effects, ${transactions} in transactions; ${effects.length - distinct} repeats`)
+  const counts = Object.entries(ledger.counts).map(([name, count]) => `${count} ${name}`)
+  say(`ledger: ${ledger.placed.length} orders, ${counts.join(', ')}`)
+  say(`operator: ${counted(ledger.operations)}`)
   say(`faults: ${counted(report.faults)}`)
   say(`journal: ${String(outcomes?.['text'])}`)
   say(`failed statements: ${counted(report.failedStatements)}`)

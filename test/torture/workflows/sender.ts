@@ -20,12 +20,24 @@ delete from requests where ctid = (
 )
 returning job_id, name`
 
+/** Returns whether there was something to do. */
+type Task = (application: Application) => Promise<boolean>
+
 /** Sends the signals that workflows ask for, cancels workflows and retries them, until `signal` aborts. */
-export async function send(application: Application, signal: AbortSignal): Promise<void> {
-  async function repeat(work: typeof retry, idleMs: number): Promise<void> {
+export async function send(
+  application: Application,
+  signal: AbortSignal,
+  otherTasks: readonly Task[] = [],
+): Promise<void> {
+  async function repeat(work: Task, idleMs: number): Promise<void> {
     while (!signal.aborted) if (!(await work(application).catch(unlessLasting))) await pause(idleMs)
   }
-  await Promise.all([repeat(answerNext, 30), repeat(answerNext, 50), repeat(retry, 200)])
+  await Promise.all([
+    repeat(answerNext, 30),
+    repeat(answerNext, 50),
+    repeat(retry, 200),
+    ...otherTasks.map((task) => repeat(task, 100)),
+  ])
 }
 
 /** A statement may time out while its process is frozen. The work is then still to do. */

@@ -4,12 +4,15 @@ import { join } from 'node:path'
 import { setTimeout as pause } from 'node:timers/promises'
 import { open } from 'millrace'
 import { until } from '../../support/until.ts'
+import { ledgerViolations } from '../ledger/check.ts'
+import type { Ledger } from '../ledger/evidence.ts'
+import { createLedgerWorkload } from '../ledger/workload.ts'
 import { startProcess } from '../process.ts'
 import { between, pick, seededRandom } from '../random.ts'
 import { createPool, LEASE_MS, start, TABLES } from './application.ts'
 import type { Application, Started } from './application.ts'
 import { violationsOf } from './check.ts'
-import { isDrained, readEvidence } from './evidence.ts'
+import { readEvidence } from './evidence.ts'
 import type { Evidence } from './evidence.ts'
 import { randomPlan } from './plan.ts'
 import type { RoleSettings } from './role-process.ts'
@@ -19,11 +22,13 @@ export interface WorkflowStorm {
   readonly forMs: number
   readonly workers: number
   readonly perSecond: number
+  readonly ordersPerSecond: number
   /** Milliseconds between two faults of a process, at most. */
   readonly faultWithin: number
 }
 
 export interface WorkflowReport extends Evidence {
+  readonly ledger: Ledger
   readonly faults: readonly string[]
   readonly failedStatements: readonly string[]
   readonly violations: readonly string[]
@@ -44,23 +49,36 @@ const FAULTS = [
   ['shut down', 1],
 ] as const
 
-/** Runs random workflows on an empty database, while workers and senders are killed, frozen and shut down. */
+/** Runs random workflows and orders on an empty database, while workers and senders are killed, frozen and shut down. */
 export async function stormWorkflows(url: string, options: WorkflowStorm): Promise<WorkflowReport> {
-  const { seed, workers, faultWithin } = options
+  const { seed, forMs, workers, faultWithin } = options
   await using pool = createPool(url)
   await using mill = await open(url, { migrate: 'auto', logger: false })
   await pool.query(TABLES)
+  const workload = await createLedgerWorkload({ mill, pool }, seed)
   const folder = await mkdtemp(join(tmpdir(), 'millrace-workflows-'))
   await using _folder = { [Symbol.asyncDispose]: () => rm(folder, { recursive: true }) }
   const log = join(folder, 'statements.log')
   const faults: string[] = []
+  const timeouts: string[] = []
   const calm = new AbortController()
 
+  async function startBoth(): Promise<Started[]> {
+    // On a busy machine the processes may take longer to start than a short storm lasts.
+    await until(() => faults.includes('worker killed'), { ms: DRAIN_WITHIN })
+    const [started] = await Promise.all([
+      startAll({ mill, pool, random: seededRandom(seed) }, options),
+      workload.run({ forMs, perSecond: options.ordersPerSecond }),
+    ])
+    return started
+  }
+
   async function load(): Promise<Evidence> {
-    const application = { mill, pool, random: seededRandom(seed) }
-    const started = await startAll(application, options, faults).finally(() => calm.abort())
+    const started = await startBoth().finally(() => calm.abort())
     // The checker names the jobs that are left.
-    await until(() => isDrained(pool), { ms: DRAIN_WITHIN, every: 250 }).catch(() => undefined)
+    await until(workload.settle, { ms: DRAIN_WITHIN, every: 250 }).catch(() => {
+      timeouts.push(`jobs were still running or being retried after ${DRAIN_WITHIN} ms`)
+    })
     return readEvidence(pool, started)
   }
 
@@ -78,17 +96,20 @@ export async function stormWorkflows(url: string, options: WorkflowStorm): Promi
   const crashes = (await processes).flatMap((end) => ('reason' in end ? String(end.reason) : []))
   const logged = await readFile(log, { encoding: 'utf8', flag: 'a+' })
   const failedStatements = logged.split('\n').slice(0, -1)
-  const violations = [...crashes, ...violationsOf(evidence)]
-  return { ...evidence, faults, failedStatements, violations }
+  const ledger = await workload.read()
+  const violations = [
+    ...crashes,
+    ...timeouts,
+    ...violationsOf(evidence),
+    ...ledgerViolations(ledger),
+  ]
+  return { ...evidence, ledger, faults, failedStatements, violations }
 }
 
 async function startAll(
   application: Application,
   { forMs, perSecond }: WorkflowStorm,
-  faults: readonly string[],
 ): Promise<Started[]> {
-  // On a busy machine the processes may take longer to start than a short storm lasts.
-  await until(() => faults.includes('worker killed'), { ms: DRAIN_WITHIN })
   const started: Started[] = []
   const end = performance.now() + forMs
   while (performance.now() < end) {
@@ -99,21 +120,26 @@ async function startAll(
   return started
 }
 
-/** Starts one process after another. The last one stays until all has ended. Rejects if one crashes by itself. */
+/** Starts one process after another. The last one stays until all has ended. Rejects if one crashes unplanned. */
 async function supervise(
   { seed, ...rest }: RoleSettings,
   { faultWithin, faults, calm, drained }: Supervision,
 ): Promise<void> {
   const random = seededRandom(seed)
   const startNext = () => {
-    const settings: RoleSettings = { ...rest, seed: between(random, 0, 1e9) }
+    const settings: RoleSettings = { ...rest, hasLedger: true, seed: between(random, 0, 1e9) }
     return startProcess('workflows/role-process.ts', settings)
   }
   let process = await startNext()
   try {
     for (;;) {
       const waited = pause(between(random, 0, faultWithin), undefined, { signal: calm })
-      await Promise.race([waited.catch(() => drained), process.ended])
+      const crash = process.ended.catch(toPlannedCrash)
+      if ((await Promise.race([waited.catch(() => drained), crash])) === 'crashed') {
+        faults.push(`${rest.role} crashed`)
+        process = await startNext()
+        continue
+      }
       if (calm.aborted) return
       const fault = pick(random, FAULTS)
       faults.push(`${rest.role} ${fault}`)
@@ -122,11 +148,17 @@ async function supervise(
         await pause(between(random, 0, 3 * LEASE_MS))
         process.thaw()
       } else {
-        await (fault === 'killed' ? process.kill() : process.terminate())
+        await (fault === 'killed' ? process.kill() : process.terminate().catch(toPlannedCrash))
         process = await startNext()
       }
     }
   } finally {
     await process.kill()
   }
+}
+
+/** Some steps of orders kill their own process. */
+function toPlannedCrash(error: unknown): 'crashed' {
+  if (error instanceof Error && error.cause === 'SIGKILL') return 'crashed'
+  throw error
 }
