@@ -55,6 +55,8 @@ const REMOVED = [...OPEN, 'steps_pkey', 'signals_pkey', 'children_position', 'fi
 /** What other statements read because of workflows. */
 export const READ_FOR_WORKFLOWS: Readonly<Record<string, readonly string[]>> = {
   reschedule_jobs: ['steps_pkey'],
+  merge_into_keys: ['steps_pkey'],
+  read_steps: ['journal_job'],
   send_signals: ['steps_pkey'],
   lapsed_leases: ['steps_pkey'],
   release_reruns: ['steps_pkey', 'ready_key'],

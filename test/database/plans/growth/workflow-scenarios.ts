@@ -36,7 +36,7 @@ export const WORKFLOW_SCENARIOS: Scenarios = {
     await pass(1_000)
     await mill.signal(loop, { dedupKey: 'loop' }, 'next', 2, { id: 'a' })
     await pass(5_000)
-    await mill.jobs.cancel({ dedupKey: 'loop' })
+    await mill.jobs.cancel(id)
     await drained()
     await mill.jobs.retry(id, { force: true })
     await pass(1_000)
