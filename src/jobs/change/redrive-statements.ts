@@ -173,7 +173,8 @@ gone as (
   where job_id = any (array(
     select job_id
     from locked
-    where job_id = any ($ids::text::text[]) and state = any ($states::text::text[]) and state in ('dead', 'cancelled')
+    where (job_id in (select unnest($ids::text::text[]))) is true
+      and state = any ($states::text::text[]) and state in ('dead', 'cancelled')
       and (is_obsolete is not true or $is_forced::boolean)
       and (
         (hook_id is null and job_id not in (select id from plans))

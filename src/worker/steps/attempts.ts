@@ -48,7 +48,13 @@ export interface StepErrorValue extends RecordedError {
 }
 
 /** Goes on from the row of the log. */
-export async function startAttempts(attempts: Attempts, begun: StepRow): Promise<void> {
+export function startAttempts(attempts: Attempts, begun: StepRow): Promise<void> {
+  return attempts.workflow.host.run === 1
+    ? attempt(attempts, begun)
+    : resumeAttempts(attempts, begun)
+}
+
+async function resumeAttempts(attempts: Attempts, begun: StepRow): Promise<void> {
   const { workflow, step } = attempts
   const { recorder } = workflow
   const earlier = recorder.log.findBegun(step)
@@ -112,10 +118,13 @@ async function attempt(attempts: Attempts, previous: StepRow): Promise<void> {
   const retryAt = (): number =>
     host.services.clock.now() + (isLast ? 0 : backoffOf(attempts, number))
   recorder.attempts.set(step.name, { recordCutOff, retryAt })
-  const thrown = await attempts.perform({ row, number, timeout }).finally(() => {
+  let thrown: Backoff['thrown']
+  try {
+    thrown = await attempts.perform({ row, number, timeout })
+  } finally {
     cancel()
     recorder.attempts.delete(step.name)
-  })
+  }
   if (thrown === undefined || recorder.isOver) return undefined
   const { error } = thrown
   if (endsRun(host, error)) {

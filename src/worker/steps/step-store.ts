@@ -192,7 +192,33 @@ export function createStepStore(options: StepStoreOptions): StepStore {
 }
 
 function stepsText(items: readonly Write[]): string {
-  return JSON.stringify(items.map(writtenStep))
+  return JSON.stringify(items.map(sparseStep))
+}
+
+/** Leaves out null fields, which is most of them: the server parses this text for every step. */
+function sparseStep({
+  run,
+  row,
+}: Write): Record<Exclude<keyof WrittenStep, 'retried_after'>, unknown> {
+  return {
+    id: run.id,
+    run: run.run,
+    name: row.name,
+    type: row.type,
+    outcome: row.outcome,
+    started_at: instantText(row.started_at),
+    until: row.until === null ? undefined : instantText(row.until),
+    start_order: row.start_order,
+    end_order: row.end_order ?? undefined,
+    children: row.children ?? undefined,
+    is_starting: row.is_starting,
+    renamed_from: row.renamed_from ?? undefined,
+    failures: row.failures ?? undefined,
+    is_last_attempt: row.is_last_attempt ?? undefined,
+    accepts: row.accepts ?? undefined,
+    signal_id: row.signal_id ?? undefined,
+    value: row.value ?? undefined,
+  }
 }
 
 function writtenStep({ run, row }: Write): WrittenStep {

@@ -140,12 +140,14 @@ function skip(): void {}
 function requestOf(
   { host }: Workflow,
   method: string,
-  [name, options = {}]: readonly unknown[],
+  [name, options]: readonly unknown[],
 ): { readonly request: StepRequest; readonly settings: AttemptSettings } {
   const checked = checkName('step name', name)
-  const { renamedFrom, ...given } = checkOptions(method, options, OPTIONS)
+  const { steps: defaults = {} } = definitionOf(host.handled.kind)
+  const own = options === undefined ? undefined : checkOptions(method, options, OPTIONS)
+  const renamedFrom = own?.['renamedFrom']
   return {
-    settings: { ...definitionOf(host.handled.kind).steps, ...readAttemptOptions(given) },
+    settings: own === undefined ? defaults : { ...defaults, ...readAttemptOptions(own) },
     request: {
       name: checked,
       type: 'step',
