@@ -18,6 +18,16 @@ async function loseWorker(at: ManualSetup, handler: FlowHandler): Promise<void> 
   await workOn(at.mill, handler)
 }
 
+/** Moves the clock only between runs, so that none times out. */
+async function endBetweenRuns(at: ManualSetup, id: string): Promise<unknown> {
+  await until(async () => {
+    const job = await at.mill.jobs.get(id)
+    if (job?.state === 'pending') at.clock.leap(Math.max(0, job.dueAt.getTime() - at.clock.now()))
+    return job !== null && 'finishedAt' in job
+  })
+  return endOf(at, id)
+}
+
 /** A step whose first attempt hangs, and whose later ones throw. */
 function hangsOnce(failures: number, first: (signal: AbortSignal) => Promise<never> = hang) {
   const attempts = new Map<string, number[]>()
@@ -99,12 +109,15 @@ test('the timeout of a run counts only for the step that it cuts off', async () 
       Promise.all([
         run.step('hangs', hang, { retry: { failures: 1 } }).catch(inDoubt),
         run.step('flaky', (_key, { attempt }) => attempts.push(attempt) > 2 || fail(), {
-          retry: fixed(3_000, 8),
+          retry: fixed(30_000, 8),
         }),
       ]),
     { timeout: '2s' },
   )
-  expect(await endOf(at, id)).toEqual([{ inDoubt: true }, true])
+  await until(async () => (await at.sql.query('select from steps')).rowCount === 2)
+  at.clock.advance(2_000)
+
+  expect(await endBetweenRuns(at, id)).toEqual([{ inDoubt: true }, true])
   expect(attempts).toEqual([1, 2, 3])
 })
 
@@ -121,7 +134,7 @@ test('backoffs in place do not make the run time out, so the step reaches its ow
         .catch(() => 'refunded'),
     { timeout: '4s', retry: fixed(1, 2) },
   )
-  expect(await endOf(at, id)).toBe('refunded')
+  expect(await endBetweenRuns(at, id)).toBe('refunded')
   expect(attempts).toEqual([1, 2, 3, 4, 5])
 })
 
@@ -136,9 +149,7 @@ test('errors outside of steps and failures of a step are counted apart', async (
       })
       .catch(inDoubt)
   })
-  await until(() => (at.clock.leap(5_000), attempts.length === 4))
-
-  expect(await endOf(at, id)).toEqual({ inDoubt: false })
+  expect(await endBetweenRuns(at, id)).toEqual({ inDoubt: false })
   expect(attempts).toEqual([1, 2, 3, 4])
 })
 
