@@ -2,7 +2,7 @@ import { expect, test } from 'vitest'
 import { manualSetup } from '../support/mill.ts'
 import type { ManualSetup } from '../support/mill.ts'
 import { until } from '../support/until.ts'
-import { endOf, flow, untilSuspended, workOn } from './flows.ts'
+import { endOf, flow, untilSuspended, workOn, workOnChildren } from './flows.ts'
 import type { FlowHandler } from './flows.ts'
 
 const racing =
@@ -72,4 +72,19 @@ test('workers that live for less than a minute repeat a suspended run only three
     await worker.stop()
   }
   expect((await at.sql.query('select from suspensions')).rowCount).toBe(0)
+})
+
+test('a worker of other kinds leaves the job suspended, and deletes the record of one that has ended', async () => {
+  await using at = await manualSetup()
+  const first = await workOn(at.mill, (run) => run.waitFor('go'))
+  const [waiting, cancelled] = [await at.mill.enqueue(flow), await at.mill.enqueue(flow)]
+  for (const { id } of [waiting, cancelled]) await untilSuspended(at.sql, id)
+  await first.stop()
+  await at.mill.jobs.cancel(cancelled.id)
+  await workOnChildren(at.mill, () => 1)
+  const recorded = async () => (await at.sql.query('select job_id from suspensions')).rows
+  await until(async () => (await recorded()).length < 2)
+
+  expect(await recorded()).toEqual([{ job_id: waiting.id }])
+  expect(await at.mill.jobs.get(waiting.id)).toMatchObject({ suspended: true })
 })

@@ -52,12 +52,13 @@ export const WORKFLOW_TABLES: RelationTexts = {
   },
   suspensions: {
     about:
-      'Runs that were suspended in the last minute. Their workers delete the rows. If a worker has stopped or died before, another one wakes the job.',
+      'Runs that were suspended in the last minute. Their workers delete the rows. If a worker has stopped or died before, another one with a handler for the kind wakes the job.',
     columns: {
       check_at: 'When the worker deletes the row. `-infinity`: it has stopped.',
       job_id: 'The job.',
       run: 'The run that was suspended.',
       worker: 'The worker of the run.',
+      kind: 'The kind of the job.',
     },
   },
   children: {

@@ -232,7 +232,7 @@ export const EXPECTED_CATALOGUE: Readonly<Record<number, Readonly<Record<string,
   32: {
     'index suspensions_pkey': 'primary key on suspensions using btree (check_at, job_id, run)',
     'table suspensions':
-      'check_at timestamp with time zone not null; job_id text collate "C" not null; run integer not null; worker text not null',
+      'check_at timestamp with time zone not null; job_id text collate "C" not null; run integer not null; worker text not null; kind text collate "C" not null',
   },
   33: {
     'column totals.step_failures': 'bigint default 0 not null',

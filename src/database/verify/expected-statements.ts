@@ -20,7 +20,7 @@ export const EXPECTED_STATEMENTS: Readonly<Record<string, string>> = {
   cancel_children: 'text, integer, text, text, text, text → text, text, text, integer, text',
   cancel_jobs: 'text, text, text, text, text → text, text, text, integer, text',
   cancelled_runs: 'text → text, integer, text, boolean',
-  check_suspensions: 'text, text, integer → integer, boolean',
+  check_suspensions: 'text, text, text, boolean, integer → integer, boolean',
   claim_handles:
     'text, text, text, integer, text, text, double precision, integer → text, integer, integer, text, text, integer, integer, double precision, double precision, double precision, text, text, text',
   claim_jobs:

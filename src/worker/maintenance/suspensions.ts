@@ -11,19 +11,29 @@ const BATCH_SIZE = 5_000
 // A live worker checks every five seconds.
 const OVERDUE = "interval '30 seconds'"
 
+const IS_HANDLED = 'kind = any ((select $kinds::text::text[])::text[])'
+
 const isStillSuspended = (row: string): string =>
   `(select r.reason = 'suspend' and r.run = ${row}.run from millrace.ready r where r.job_id = ${row}.job_id limit 1)`
 
-/** Deletes the worker's own records that are due, and sends a signal to the jobs of overdue ones. Returns whether any records are left. */
-export async function checkSuspensionsOf(runner: Runner, worker: string): Promise<boolean> {
+export type SuspensionCheck = {
+  readonly worker: string
+  /** The kinds that it has handlers for, as an array literal. Other jobs would only be due, with no worker to run them. */
+  readonly kinds: string
+  /** Also deletes needless records of other kinds, and finds out whether any of its kinds are left. That may read all. */
+  readonly is_thorough: boolean
+}
+
+/** Deletes the worker's own records that are due, and sends a signal to the jobs of overdue ones. Returns whether records are left. */
+export async function checkSuspensionsOf(runner: Runner, check: SuspensionCheck): Promise<boolean> {
   for (;;) {
-    const [row] = await runner.run(checkSuspensions, { worker, most: BATCH_SIZE })
+    const [row] = await runner.run(checkSuspensions, { ...check, most: BATCH_SIZE })
     if (row === undefined || row.deleted < BATCH_SIZE) return row?.has_any === true
   }
 }
 
 export const checkSuspensions: Statement<
-  { worker: string; most: number },
+  SuspensionCheck & { most: number },
   { deleted: number; has_any: boolean }
 > = statement(
   'check_suspensions',
@@ -31,8 +41,12 @@ export const checkSuspensions: Statement<
 with due as materialized (
   ${firstRows(`
     select ctid as tid
-    from millrace.suspensions
-    where check_at <= $now::text::timestamptz and (worker = $worker::text or check_at <= ${NOW} - ${OVERDUE})
+    from millrace.suspensions s
+    where check_at <= $now::text::timestamptz and (
+      worker = $worker::text
+      or check_at <= ${NOW} - ${OVERDUE}
+        and (${IS_HANDLED} or $is_thorough::boolean and ${isStillSuspended('s')} is not true)
+    )
     order by check_at
     for update skip locked`)}
 ),
@@ -49,7 +63,9 @@ stored as (
 )
 select
   (select count(*) from gone)::int4 as deleted,
-  (select true from millrace.suspensions order by check_at desc limit 1) is true as has_any`,
+  (
+    select true from millrace.suspensions where $is_thorough::boolean and ${IS_HANDLED} order by check_at desc limit 1
+  ) is true as has_any`,
 )
 
 // For a worker that stops. Its process may end at any moment, so the next check of another worker wakes its jobs.

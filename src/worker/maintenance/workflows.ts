@@ -1,3 +1,4 @@
+import { arrayText } from '../../core/array-text.ts'
 import { createBackgroundLoop } from '../../core/background-loop.ts'
 import { createBatcher, MOST_BYTES } from '../../database/connections/batcher.ts'
 import type { Batcher } from '../../database/connections/batcher.ts'
@@ -72,17 +73,11 @@ export function createWorkflows(options: WorkflowsOptions): Workflows {
   let hasSuspensions = false
   let hasRunWorkflows = false
   let checkedAt = Number.NEGATIVE_INFINITY
+  let checkedThoroughlyAt = Number.NEGATIVE_INFINITY
 
   async function wake(): Promise<number> {
     mayHaveKept = true
-    if (
-      clock.elapsed() - checkedAt >=
-      (hasWorkflows || hasSuspensions ? WHILE_IN_USE : NOW_AND_THEN)
-    ) {
-      const startedAt = clock.elapsed()
-      hasSuspensions = await checkSuspensionsOf(shared.runner, worker)
-      checkedAt = startedAt
-    }
+    await checkSuspensions()
     const found = await wakeSuspended({ ...shared, worker, gatherMs: GATHER })
     mayHaveKept = found.forRuns.length > 0
     for (const [job, name, id] of found.forRuns) signalListeners.get(job)?.(name, id)
@@ -92,6 +87,16 @@ export function createWorkflows(options: WorkflowsOptions): Workflows {
     const isInUse = hasWorkflows || hasChildren || hasSuspensions
     if (found.kept > 0 || (isInUse && !isListening())) return WHILE_NEW
     return isInUse || !isListening() ? WHILE_IN_USE : NOW_AND_THEN
+  }
+
+  async function checkSuspensions(): Promise<void> {
+    const now = clock.elapsed()
+    if (now - checkedAt < (hasWorkflows || hasSuspensions ? WHILE_IN_USE : NOW_AND_THEN)) return
+    const is_thorough = !hasWorkflows || now - checkedThoroughlyAt >= NOW_AND_THEN
+    const kinds = arrayText(options.kinds.map(({ name }) => name))
+    hasSuspensions = await checkSuspensionsOf(shared.runner, { worker, kinds, is_thorough })
+    checkedAt = now
+    if (is_thorough) checkedThoroughlyAt = now
   }
 
   async function scan(): Promise<number> {

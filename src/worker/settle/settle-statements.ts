@@ -115,8 +115,8 @@ gone as (
 ),
 ${routes('null::text', BY_ITS_RUN)},
 watched as (
-  insert into millrace.suspensions (check_at, job_id, run, worker)
-  select check_at, job_id, run, worker from fate where goes_on and check_at < due_at
+  insert into millrace.suspensions (check_at, job_id, run, worker, kind)
+  select check_at, job_id, run, worker, kind from fate where goes_on and check_at < due_at
 ),
 follow as materialized (
   select a.*
