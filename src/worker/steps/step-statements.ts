@@ -66,12 +66,13 @@ const epoch = (column: string): string => `(extract(epoch from ${column}) * 1000
 const IS_OF_CALL = 'c.parent_id = s.job_id and c.name between s.name and s.name'
 
 // The logs of the jobs in $ids: whole for those that are in $whole too, else only the waits. The run after a lost one
-// writes what it has learned to the log, so the newest entries of the journal are enough.
+// writes what it has learned to the log, so the newest entries of the journal are enough. The subqueries hide the number of
+// ids, or the server would plan the statement again for each call with one id.
 export const readSteps: Statement<{ ids: string; whole: string }, LogRow> = statement(
   'read_steps',
   `
 with taken as materialized (
-  select signal_id from millrace.steps where job_id = any ($ids::text[]) and signal_id is not null
+  select signal_id from millrace.steps where job_id = any ((select $ids::text[])::text[]) and signal_id is not null
 )
 select
   j.job_id, lost.runs as lost_runs, s.run, s.name, s.type, s.outcome, ${epoch('s.started_at')} as started_at, ${epoch('s.until')} as until,
@@ -79,7 +80,7 @@ select
   s.failures, s.is_last_attempt, s.accepts::text as accepts, s.signal_id::float8 as signal_id, s.value::text as value,
   a.outcome as arrived_as, ${epoch('a.at')} as arrived_at, a.value::text as arrived_value,
   a.id::float8 as arrived_order
-from (select distinct id collate "C" as job_id, id = any ($whole::text[]) as is_whole from unnest($ids::text[]) id) j
+from (select distinct id collate "C" as job_id, id = any ($whole::text[]) as is_whole from unnest((select $ids::text[])) id) j
 cross join lateral (
   select json_agg(json_build_object('run', run, 'at', ${epoch('at')}, 'is_counted', is_counted))::text as runs
   from (
