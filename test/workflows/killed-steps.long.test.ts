@@ -40,7 +40,9 @@ test.each([
   async (_title, killAt, refunds) => {
     await using at = await setup()
     const { id } = await at.mill.enqueue(flow)
-    const before = await runProcess(at, { handler: 'compensation', killAt })
+    // Before its outcome the step writes two failed attempts, and the start of the last one.
+    const times = killAt === 'after save_step' ? 4 : 1
+    const before = await runProcess(at, { handler: 'compensation', killAt, times })
     const after = await runProcess(at, { handler: 'compensation' }, () => endOf(at, id))
 
     expect([...before, ...after]).toEqual(['ship', 'ship', 'ship', ...refunds])

@@ -22,6 +22,8 @@ export async function sleepers(own, options) {
   await worker.start()
   await untilSuspended(own, count)
   await worker.stop()
+  // As if that worker had lived for another minute. Otherwise the next one would run each sleeper once more.
+  await own.pool.query('truncate millrace.suspensions')
 
   const sides = []
   for (const url of [own.url, secondUrl]) {
