@@ -65,7 +65,9 @@ export async function startProcess(
   async function end(): Promise<void> {
     const code = await exit
     if (code === 0 || isKilled) return
-    throw new Error(`${program} ${name} ended with ${code}`, { cause: child.signalCode })
+    throw new Error(`${program} ${name} ended with ${code ?? child.signalCode}`, {
+      cause: child.signalCode,
+    })
   }
 
   const ended = end()
