@@ -2,7 +2,15 @@ import { expect, test } from 'vitest'
 import { GiveUp } from 'millrace'
 import { setup } from '../support/mill.ts'
 import { until } from '../support/until.ts'
-import { begin, child, endOf, fail, untilSuspended, workOnChildren } from '../workflows/flows.ts'
+import {
+  begin,
+  child,
+  endOf,
+  fail,
+  hookedWorkflow,
+  untilSuspended,
+  workOnChildren,
+} from '../workflows/flows.ts'
 import { boardOf } from './board.ts'
 
 test('values, errors and names of steps obey payloads and redact', async () => {
@@ -48,4 +56,29 @@ test('an operator sends a signal; a viewer, bad data and an unknown job are refu
   expect((await send({ data: '[7]' })).json).toMatchObject({ applied: 1 })
   expect(await endOf(at, id)).toEqual([7])
   expect((await send({})).json).toMatchObject({ matched: 1, applied: 0 })
+})
+
+test('a signal that is sent again with its signalId is stored once', async () => {
+  await using at = await setup()
+  const id = await begin(at.mill, (run) => run.sleep('a day', '1d'))
+  const board = boardOf(at.mill, { access: () => 'operate' })
+  const send = (signalId: string) => board.post('api/jobs/signal', { id, name: 'go', signalId })
+
+  for (const signalId of ['a', 'a', 'b']) expect((await send(signalId)).status).toBe(200)
+  expect((await send('a\0')).status).toBe(400)
+  expect((await at.mill.jobs.signals(id).page()).items).toHaveLength(2)
+})
+
+test('a retry reports a workflow whose hook has run, and takes force and from together', async () => {
+  await using at = await setup()
+  const id = await hookedWorkflow(at.mill)
+  const board = boardOf(at.mill, { access: () => 'operate' })
+  const retry = (more: object) => board.post('api/jobs/retry', { ids: [id], ...more })
+
+  expect((await retry({ from: 1 })).json).toMatchObject({
+    applied: 0,
+    blocked: [{ id, reason: 'hook-has-run' }],
+  })
+  expect((await retry({ from: 99, force: true })).status).toBe(400)
+  expect((await retry({ from: 1, force: true })).json).toMatchObject({ applied: 1 })
 })

@@ -1,7 +1,7 @@
 import { statement } from '../../database/statement.ts'
 import type { Statement } from '../../database/statement.ts'
 import type { JobState } from '../job.ts'
-import { foundJobs, KEYED_PLACES, RECEIVER_PLACES } from '../inspect/match-statements.ts'
+import { foundJobs, KEYED_PLACES, SIGNAL_RECEIVER_SOURCES } from '../inspect/match-statements.ts'
 import type { MatchParams } from '../inspect/match-statements.ts'
 import { foundChildren } from '../inspect/owned-statements.ts'
 
@@ -54,7 +54,7 @@ export const matchingKeyed: Statement<MatchParams, MatchRow> = matching(
 
 export const matchingReceivers: Statement<MatchParams, MatchRow> = matching(
   'matching_receivers',
-  foundJobs('asc', RECEIVER_PLACES),
+  foundJobs('asc', SIGNAL_RECEIVER_SOURCES),
 )
 
 /** The same for a filter by parent. */

@@ -26,7 +26,7 @@ export interface AttemptSettings {
 }
 
 export const ATTEMPT_OPTIONS: readonly string[] = ['retry', 'timeout']
-export const IN_PLACE_CURVE: Curve = Object.freeze({ ...DEFAULT_CURVE, capMs: 30_000 })
+export const DEFAULT_STEP_BACKOFF: Curve = Object.freeze({ ...DEFAULT_CURVE, capMs: 30_000 })
 
 /** Throws `InvalidOptionError`. */
 export function readAttemptOptions({ retry, timeout }: OptionsRead): AttemptSettings {

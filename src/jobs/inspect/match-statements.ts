@@ -120,7 +120,7 @@ const NEWEST_OF_KEY = `(
       ) r`
 
 /** The same for a signal, which a dead job gets only if it is the newest of its key. */
-export const RECEIVER_PLACES: Places = {
+export const SIGNAL_RECEIVER_SOURCES: Places = {
   ...KEYED_PLACES,
   rare: { ...PLACES.rare, rows: NEWEST_OF_KEY },
 }

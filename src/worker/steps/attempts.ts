@@ -10,7 +10,7 @@ import {
   shown,
   ShutdownError,
 } from '../../errors.ts'
-import { IN_PLACE_CURVE } from '../../jobs/define/step-options.ts'
+import { DEFAULT_STEP_BACKOFF } from '../../jobs/define/step-options.ts'
 import type { AttemptSettings } from '../../jobs/define/step-options.ts'
 import { isFinal } from '../run/final-errors.ts'
 import { isOne } from '../run/run-values.ts'
@@ -171,7 +171,8 @@ function afterFailure(
 }
 
 function backoffOf({ workflow: { host }, settings }: Attempts, failures: number): number {
-  const curve = settings.backoff ?? (settings.isInPlace ? IN_PLACE_CURVE : host.policy.backoff)
+  const curve =
+    settings.backoff ?? (settings.isInPlace ? DEFAULT_STEP_BACKOFF : host.policy.backoff)
   return Math.floor(retryDelay(curve, host.id, failures))
 }
 

@@ -15,7 +15,7 @@ export interface Backoff {
 }
 
 // All in milliseconds.
-const MAX_IN_PLACE = 60_000
+const MAX_IN_RUN_BACKOFF_MS = 60_000
 // So long a step that needs a new run waits for other steps that keep starting.
 const MAX_OVERDUE = 5_000
 // The worker that set the time may have a slightly different clock.
@@ -46,7 +46,7 @@ export class Backoffs {
     const { services, deadline } = this.#recorder.host
     const now = services.clock.now()
     // The attempt should have at least as much time as the run has waited for it.
-    const latest = now + Math.min(MAX_IN_PLACE, ((deadline ?? Infinity) - now) / 2)
+    const latest = now + Math.min(MAX_IN_RUN_BACKOFF_MS, ((deadline ?? Infinity) - now) / 2)
     return this.#active().some(({ isInPlace, until }) => isInPlace && until <= latest)
   }
 
@@ -74,7 +74,7 @@ export class Backoffs {
     for (const backoff of this.#active()) {
       const { until, isInPlace, thrown } = backoff
       const needsRun = !isInPlace && thrown !== undefined
-      const isSkipped = isInPlace && host.services.isTestKit && until - now <= MAX_IN_PLACE
+      const isSkipped = isInPlace && host.services.isTestKit && until - now <= MAX_IN_RUN_BACKOFF_MS
       const dueAt = needsRun
         ? until + MAX_OVERDUE
         : until - (thrown === undefined ? CLOCK_ERROR : 0)

@@ -28,7 +28,7 @@ export interface LateHandlersOptions {
 export const SUSPEND_AFTER = 10
 /** So long after its suspension a handler can still show itself. */
 export const CONFIRM_AFTER = 60_000
-const LONGEST_PATIENCE = 2 * CONFIRM_AFTER
+const MAX_SUSPEND_DELAY_MS = 2 * CONFIRM_AFTER
 const RETRY_FOR = 60_000
 
 const MOST_REMEMBERED = 10_000
@@ -51,7 +51,7 @@ export function createLateHandlers({
     patienceFor: (id) => patience.get(id) ?? SUSPEND_AFTER,
     wentOn({ id, kind }, afterMs) {
       warnOf(kind, `job ${id} took ${Math.round(afterMs)} ms outside of steps`)
-      if (2 * afterMs > LONGEST_PATIENCE) return
+      if (2 * afterMs > MAX_SUSPEND_DELAY_MS) return
       patience.set(id, 2 * afterMs)
       const [oldest = ''] = patience.keys()
       if (patience.size > MOST_REMEMBERED) patience.delete(oldest)

@@ -181,7 +181,7 @@ const INSERT = `insert into millrace.steps as s (
     renamed_from, value, failures, is_last_attempt, accepts, signal_id, is_handled
   )`
 
-const unlessBegun = (column: string): string =>
+const updateOnNewStart = (column: string): string =>
   `${column} = case when s.start_order = 0 or s.type = 'step' or s.run <= s.retried_after then excluded.${column} else s.${column} end`
 
 // An outcome is never overwritten, except by the same write again after a lost response. A row with start_order 0
@@ -192,7 +192,7 @@ const UNLESS_ENDED = `on conflict (job_id, name) do update
     children = greatest(s.children, excluded.children), is_starting = (s.is_starting or s.start_order = 0) and excluded.is_starting,
     failures = excluded.failures, is_last_attempt = excluded.is_last_attempt,
     accepts = excluded.accepts, signal_id = excluded.signal_id, value = excluded.value, is_handled = coalesce(s.is_handled, excluded.is_handled),
-    ${['type', 'started_at', 'until', 'start_order'].map(unlessBegun).join(',\n    ')}
+    ${['type', 'started_at', 'until', 'start_order'].map(updateOnNewStart).join(',\n    ')}
   where s.outcome = 'waiting' or (s.run = excluded.run and s.end_order = excluded.end_order)
   returning job_id, run, name`
 
