@@ -125,13 +125,26 @@ test('jobs retry says why a hook blocks a workflow, and --force retries it', asy
   expect((await run('jobs', 'show', id)).out).toMatch(/hook +\w{26} \(refund, completed\)/)
   expect(await run('jobs', 'retry', id)).toMatchObject({
     code: 1,
-    err: expect.stringContaining(
-      'may have undone their steps. To repeat those, add --force --from',
-    ),
+    err: expect.stringContaining('Check what it did. To repeat the steps, add --force --from'),
   })
   expect(await run('jobs', 'retry', id, '--force')).toMatchObject({
     code: 2,
     err: expect.stringContaining('a refunded order would be shipped'),
   })
   expect(await run('jobs', 'retry', id, '--force', '--yes')).toMatchObject({ code: 0 })
+})
+
+test('jobs signal stores a signal for a dead workflow, and warns of a misspelled name', async () => {
+  await using at = await setup()
+  const id = await begin(at.mill, (each) => each.waitFor('go', { timeout: 1 }))
+  await endOf(at, id)
+  const send = (name: string) =>
+    millrace(['jobs', 'signal', id, name, '-d', at.url, '-s', at.schema])
+
+  expect(await send('go')).toMatchObject({
+    code: 1,
+    out: expect.stringMatching(/^stored/),
+    err: '',
+  })
+  expect((await send('og')).err).toContain('It waits for "go".')
 })

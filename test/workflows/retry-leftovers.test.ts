@@ -1,5 +1,6 @@
 import { expect, test } from 'vitest'
-import { GiveUp } from 'millrace'
+import { z } from 'zod'
+import { defineJob, GiveUp, typed } from 'millrace'
 import { manualSetup, setup } from '../support/mill.ts'
 import { until } from '../support/until.ts'
 import { begin, child, endOf, fail, flow, stepsOf, workOnChildren } from './flows.ts'
@@ -98,3 +99,48 @@ test.each(['waitFor', 'receive'])(
     expect(await endOf(at, id)).toBe('good')
   },
 )
+
+test.each([
+  { goesOn: false, end: 'late' },
+  { goesOn: true, end: 'dead: GiveUp: not approved' },
+])('a retry repeats the timeout of receive unless the handler went on: %o', async (row) => {
+  await using at = await manualSetup()
+  const id = await begin(at.mill, async (run) => {
+    const event = await run.receive('approval', ['go'], { timeout: 100 })
+    if (event !== null) return event.data
+    if (row.goesOn) await run.step('refund', () => 1)
+    throw new GiveUp('not approved')
+  })
+  await endOf(at, id)
+  await at.mill.signal(flow, id, 'go', 'late')
+  await at.mill.jobs.retry(id)
+
+  expect(await endOf(at, id)).toBe(row.end)
+})
+
+test('a signal that the schema refuses names discardSignals, which skips it', async () => {
+  const cart = defineJob('cart', { signals: { add: z.number() }, retry: { failures: 1 } })
+  await using at = await setup()
+  const items: number[] = []
+  const worker = at.mill.worker().handle(cart, async (_input, run) => {
+    items.push((await run.receive('event', ['add'])).data)
+  })
+  await worker.start()
+  const { id } = await at.mill.enqueue(cart)
+  await at.mill.signal(defineJob('cart', { signals: { add: typed<string>() } }), id, 'add', 'tea')
+  expect(await endOf(at, id)).toMatch(/^dead: StepFailedError.*retry with discardSignals/s)
+  await at.mill.signal(cart, id, 'add', 2)
+  await at.mill.jobs.retry(id, { discardSignals: true })
+  await endOf(at, id)
+
+  expect(items).toEqual([2])
+})
+
+test('restart refuses options', async () => {
+  await using at = await setup()
+  const id = await begin(at.mill, (run) =>
+    Reflect.apply(run.restart, run, [undefined, { delay: 1 }]),
+  )
+
+  expect(await endOf(at, id)).toMatch(/^dead: InvalidOptionError.*takes only the input/)
+})

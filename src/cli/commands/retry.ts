@@ -45,7 +45,7 @@ function retryAfterPreview({
       if (force === true && from === undefined) output.remark(FORCE_ALONE)
       const isRisky =
         (from !== undefined || force === true) && preview.matched > (preview.skipped ?? 0)
-      return !isRisky || yes === true || dryRun === true || promptUser(output.isJson)
+      return !isRisky || yes === true || dryRun === true || promptUser(output.isJson, from)
     },
   }
 }
@@ -56,7 +56,7 @@ const FORCE_ALONE =
 const BLOCKED: Readonly<Record<BlockedJob['reason'], string>> = {
   'hook-unfinished': 'Skipped until their hooks, or those of their children, have ended:',
   'hook-has-run':
-    'Skipped, because a hook may have undone their steps. To repeat those, add --force --from <step>:',
+    'Skipped, because a hook may have undone their steps. Check what it did. To repeat the steps, add --force --from <step>. If the hook is that of a child, retry the child first:',
   'hook-obsolete':
     'Skipped, because they are hooks of jobs that were retried. To run them anyway, add --force:',
 }
@@ -75,7 +75,7 @@ function linesOf({
     return ids.length > MAX_IDS ? [...ids.slice(0, MAX_IDS), 'and more'] : ids
   }
   return [
-    ...listOf('These completed steps run again, with new idempotency keys:', namesOf(repeated)),
+    ...listOf('These steps run again, with new idempotency keys:', namesOf(repeated)),
     ...listOf(
       'These steps completed after the failure. The retry does not undo them:',
       namesOf(afterFailure),
@@ -97,11 +97,12 @@ function listOf(heading: string, items: readonly string[]): readonly string[] {
   return items.length === 0 ? [] : [heading, ...items.map((item) => printable(`  ${item}`))]
 }
 
-async function promptUser(isJson: boolean): Promise<boolean> {
+async function promptUser(isJson: boolean, from: string | undefined): Promise<boolean> {
   if (isJson || !process.stdin.isTTY) {
+    const [flag, value] = from === undefined ? ['--force', true] : ['--from', from]
     const rule =
-      'this retry needs a confirmation, so nothing was retried. Check it with --dry-run, then add --yes.'
-    throw new InvalidOptionError('--yes', undefined, rule)
+      'it needs a confirmation, so nothing was retried. Check it with --dry-run, then add --yes.'
+    throw new InvalidOptionError(flag, value, rule)
   }
   const terminal = createInterface({ input: process.stdin, output: process.stderr })
   // Ctrl+C and Ctrl+D mean no.

@@ -1,6 +1,6 @@
 import type { Command } from 'commander'
 import { defineJob, typed } from '../../index.ts'
-import type { Mill } from '../../index.ts'
+import type { JobRecord, Mill } from '../../index.ts'
 import { DONE, NO } from '../exit-code.ts'
 import type { ExitCode } from '../exit-code.ts'
 import { inputOf } from '../json-input.ts'
@@ -52,27 +52,33 @@ async function send(
   if (job === null) return noJob(output, id)
   const [declared = ''] = name.split(':')
   const kind = defineJob(job.kind, { signals: { [declared]: typed<unknown>() } })
-  const warning = output.isJson ? null : await warningOf(mill, id, name)
+  const warning = output.isJson ? null : await warningOf(mill, job, name)
   const sent = await mill.jobs.signal(kind, id, name, data, { id: signalId })
   const notSent =
     sent.stored === undefined
       ? `not sent: job ${id} has ended`
       : `stored: job ${id} has ended, and gets the signal if it is retried`
   output.document(sent, () => (sent.applied === 0 ? notSent : 'sent'))
-  if (sent.applied === 0) return NO
-  if (warning !== null) output.remark(printable(warning))
-  return DONE
+  if (warning !== null && (sent.applied > 0 || sent.stored !== undefined))
+    output.remark(printable(warning))
+  return sent.applied === 0 ? NO : DONE
 }
 
 const MOST_NAMED = 5
 
 /** The command does not know the signals of the kind, so only the log can show a misspelled name. */
-async function warningOf(mill: Mill, id: string, name: string): Promise<string | null> {
+async function warningOf(
+  mill: Mill,
+  { id, state }: JobRecord,
+  name: string,
+): Promise<string | null> {
   const open: string[] = []
   let hasEnded = false
   for await (const step of mill.jobs.steps(id, { order: 'newest', text: true })) {
     if (step.type !== 'signal') continue
-    const isOpen = step.outcome === 'waiting'
+    // A retry may repeat a wait that has timed out, and a `receive` is usually followed by another.
+    const mayRepeat = step.outcome !== 'completed' || step.signals !== undefined
+    const isOpen = step.outcome === 'waiting' || (state === 'dead' && mayRepeat)
     const names = step.signals ?? [step.name]
     if (isOpen && names.includes(name)) return null
     hasEnded ||= step.signals === undefined && step.name === name

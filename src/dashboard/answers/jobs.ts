@@ -167,7 +167,7 @@ export interface ChangedAnswer {
   readonly matched: number
   readonly applied: number
   readonly next: string | null
-  /** Of a retry: completed steps that run again. */
+  /** Of a retry: steps whose work is done again. */
   readonly repeated?: readonly string[]
   /** Of a retry: steps that completed after the failure, and are not undone. */
   readonly afterFailure?: readonly string[]

@@ -238,7 +238,8 @@ export const EXPECTED_STATEMENTS: Readonly<Record<string, string>> = {
   restart_job: 'text, text, integer, text, text → text',
   resume_queue: 'text, text, text, text → text',
   resume_schedule: 'text, text, integer, text, text, text → text',
-  retriable_jobs: 'text, text → text, text, integer, text, text, text, integer, text, boolean',
+  retriable_jobs:
+    'text, text → text, text, integer, text, text, text, integer, text, boolean, boolean',
   running_by_worker: 'text → text, text, text, integer',
   sample_clock: '→ double precision',
   save_carry: 'text, integer, text, text → text',

@@ -38,7 +38,10 @@ export async function planJobs(
   const rows = await runner.run(retriableJobs, which)
   const jobs = rows.map((row): PlannedJob => {
     const steps = documentOf<readonly StepFacts[]>(row.steps ?? '[]')
-    const plan = planRetry({ steps, error: errorOf(row.error) }, from)
+    const plan = planRetry(
+      { steps, error: errorOf(row.error), isCleanedUp: row.is_cleaned_up },
+      from,
+    )
     const forgotten = new Set(plan?.forget)
     const calls = steps.filter(({ name }) => forgotten.has(name))
     const states = new Set([row.hook_state, ...calls.map(({ child_hook }) => child_hook)])
@@ -72,7 +75,15 @@ export async function retryPlanned(
   const plans = chosen.flatMap(({ row: { job_id: id, run, hook_id, hook_run }, steps, plan }) =>
     steps.length === 0 && hook_id === null
       ? []
-      : { id, run, hook_id, hook_run, forget: plan?.forget, repeat: plan?.repeat },
+      : {
+          id,
+          run,
+          hook_id,
+          hook_run,
+          forget: plan?.forget,
+          repeat: plan?.repeat,
+          renews_keys: plan?.renewsKeys,
+        },
   )
   const rows = await runner.run(redriveJobs, {
     ...params,

@@ -17,6 +17,8 @@ export interface EndedRow {
   readonly hook_run: number | null
   readonly hook_state: HookState
   readonly is_obsolete: boolean
+  /** Its hook has completed, or has no record any more. */
+  readonly is_cleaned_up: boolean
 }
 
 const epoch = (column: string): string => `floor(extract(epoch from ${column}) * 1000)`
@@ -41,7 +43,10 @@ export const retriableJobs: Statement<{ ids: string; states: string }, EndedRow>
   `
 select
   f.job_id, f.kind, f.run, case when log.steps is not null then f.error::text end as error, log.steps,
-  f.hook_id, ${hookRun('f')} as hook_run, ${hookState('f')} as hook_state, f.is_obsolete is true as is_obsolete
+  f.hook_id, ${hookRun('f')} as hook_run, ${hookState('f')} as hook_state, f.is_obsolete is true as is_obsolete,
+  f.hook_id is not null and (
+    select h.state = 'completed' from millrace.finished h where h.job_id = f.hook_id limit 1
+  ) is not false as is_cleaned_up
 from millrace.finished f
 cross join lateral (
   select json_agg(s order by s.is_forgotten, s.entry)::text as steps
@@ -51,6 +56,7 @@ cross join lateral (
       ${epoch('s.started_at')} as started_at, ${epoch('s.finished_at')} as finished_at,
       case
         when s.type = 'call-many' and s.outcome = 'completed' then (s.value ->> 'completed')::int < s.children
+        when s.accepts is not null and s.outcome = 'completed' then s.value is null
         else s.outcome in ('failed', 'timed-out')
       end as is_failure,
       (
@@ -75,7 +81,7 @@ where f.job_id = any ($ids::text::text[])
 
 // Carries out the plans (`retry-plan.ts`). A step leaves a hidden row with its key, and with its error unless it completed: it
 // may be in doubt. A call is marked, and the next run retries its children, or starts new ones for those that lost their link. A child counts as open again if
-// its parent still waits for it.
+// its parent still waits for it. The row without a name gives all steps new keys, as after a restart.
 const WORKFLOWS = `
 chosen as materialized (
   select s.ctid as tid, s.job_id, s.name, s.type, s.name = any (p.repeat) as is_repeated, s.signal_id
@@ -103,6 +109,13 @@ rekeyed as (
     failures = case when outcome <> 'completed' and generation is null then 0 end,
     generation = case when outcome = 'completed' then (select g.run from gone g where g.job_id = s.job_id) else generation end
   where s.ctid = any (array(select tid from chosen where type = 'step'))
+),
+renewed as (
+  insert into millrace.steps (job_id, name, type, outcome, started_at, start_order, run, is_starting, generation)
+  select job_id, '', 'step', 'waiting', $now::text::timestamptz, 0, run, false, run
+  from gone
+  where job_id in (select id from plans where renews_keys)
+  on conflict (job_id, name) do update set generation = excluded.generation
 ),
 recalled as (
   update millrace.steps s
@@ -135,7 +148,7 @@ reopened as (
 export type RedriveParams = {
   readonly ids: string
   readonly states: string
-  /** JSON: for each job with steps or a hook its `id`, `run`, `hook_id` and `hook_run`, and `forget` and `repeat` of its plan. */
+  /** JSON: for each job with steps or a hook its `id`, `run`, `hook_id` and `hook_run`, and `forget`, `repeat` and `renews_keys` of its plan. */
   readonly plans: string
   readonly is_forced: boolean
   readonly discards_signals: boolean
@@ -153,7 +166,9 @@ export const redriveJobs: Statement<RedriveParams, { job_id: string }> = stateme
   'redrive_jobs',
   `
 with plans as materialized (
-  select * from json_to_recordset($plans::text::json) as p(id text, run int, forget text[], repeat text[], hook_id text, hook_run int)
+  select * from json_to_recordset($plans::text::json) as p(
+    id text, run int, forget text[], repeat text[], renews_keys boolean, hook_id text, hook_run int
+  )
 ),
 locked as materialized (
   select job_id, run, state, hook_id, is_obsolete

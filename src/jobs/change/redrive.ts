@@ -16,7 +16,7 @@ export interface RetryOptions extends StepOptions {
   discardSignals?: boolean | undefined
   /**
    * Also retries a workflow whose `whenDead` or `whenCancelled` job has run. Steps that the hook has undone stay recorded,
-   * so repeat them with `from`. Default false.
+   * so repeat them with `from`. After a completed hook, failed steps then get new idempotency keys too. Default false.
    */
   force?: boolean | undefined
 }
@@ -29,7 +29,7 @@ export interface KindStep {
 
 /** The result of `retry`, also of a dry run. An array has up to 100 entries, and is left out if it is empty. */
 export interface RetryResult extends ChangedStep {
-  /** With `from`: the completed steps that run again. */
+  /** With `from`: the steps whose work is done again. */
   readonly repeated?: readonly KindStep[]
   /**
    * Steps that completed after a failure which the handler threw again. The failed step runs again, but these are not

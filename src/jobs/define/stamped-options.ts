@@ -175,7 +175,7 @@ function readLimit(name: keyof typeof LIMITS, value: unknown): number {
   throw new InvalidOptionError(
     `retry.${name}`,
     value,
-    `the job is dead at this ${event}. Give a whole number from 1 (${one}) to ${max}.`,
+    `no retry follows this ${event}. Pass an integer from 1 (${one}) to ${max}.`,
   )
 }
 

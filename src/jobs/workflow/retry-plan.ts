@@ -12,7 +12,7 @@ export interface StepFacts {
   readonly entry: number
   readonly started_at: number
   readonly finished_at: number | null
-  /** It failed or timed out, or is a `callMany` of which a child did not complete. */
+  /** It failed or timed out (also a `receive`), or is a `callMany` of which a child did not complete. */
   readonly is_failure: boolean
   /** Null: an earlier release recorded the outcome. */
   readonly is_handled: boolean | null
@@ -25,19 +25,24 @@ export interface EndedWorkflow {
   /** In the order in which the handler began them. */
   readonly steps: readonly StepFacts[]
   readonly error: RecordedError | null
+  /** Its hook has completed. */
+  readonly isCleanedUp: boolean
 }
 
 /** What a retry by hand does to the steps of a workflow (docs/adr/0030). All are names. */
 export interface RetryPlan {
   readonly forget: readonly string[]
-  /** Those of them whose completed work is done again. */
+  /** Those of them whose work is done again, with new keys or new children. */
   readonly repeat: readonly string[]
+  /** All steps get new keys, also those without a record: the hook has undone whatever took effect. */
+  readonly renewsKeys: boolean
   /** Completed steps that stay recorded, although they followed a failure that is forgotten. */
   readonly afterFailure: readonly string[]
 }
 
 /** Null: the workflow has no step named `from`. */
-export function planRetry({ steps, error }: EndedWorkflow, from?: string): RetryPlan | null {
+export function planRetry(workflow: EndedWorkflow, from?: string): RetryPlan | null {
+  const { steps, error, isCleanedUp } = workflow
   const first = from === undefined ? steps.length : steps.findIndex(({ name }) => name === from)
   if (first === -1) return null
   const [earlier, later] = [steps.slice(0, first), steps.slice(first)]
@@ -57,11 +62,17 @@ export function planRetry({ steps, error }: EndedWorkflow, from?: string): Retry
       step.started_at >= failedAt &&
       step.entry > (caught[0]?.entry ?? 0),
   )
+  const renewsKeys = isCleanedUp && from !== undefined
+  const getsNewKey = ({ type }: StepFacts): boolean => renewsKeys && type === 'step'
   return {
     forget: [...failures, ...open, ...later].map(nameOf),
-    repeat: later
-      .filter((step) => step.outcome === 'completed' || step.type === 'call-many')
-      .map(nameOf),
+    repeat: [
+      ...[...failures, ...open].filter(getsNewKey),
+      ...later.filter(
+        (step) => step.outcome === 'completed' || step.type === 'call-many' || getsNewKey(step),
+      ),
+    ].map(nameOf),
+    renewsKeys,
     afterFailure: afterFailure.map(nameOf),
   }
 }

@@ -3,7 +3,7 @@ import { InvalidOptionError, LeaseLostError } from '../../errors.ts'
 import type { NewJob } from '../../jobs/enqueue/new-job.ts'
 import type { JobKind } from '../../jobs/define/kind.ts'
 import { callDeferred } from './deferred.ts'
-import { enqueueError } from './final-errors.ts'
+import { asFinal, enqueueError } from './final-errors.ts'
 import { noteText, dueTimeOf, pausedValue } from './run.ts'
 import type { Run } from './run.ts'
 import { ONE_OF_BOTH, requestRestart, transact } from './run-endings.ts'
@@ -140,7 +140,11 @@ class HandlerRun implements Run, Stamped, Abandonable {
   }
 
   get restart(): Run['restart'] {
-    return (input?: unknown) => {
+    return (input?: unknown, ...options: readonly unknown[]) => {
+      if (options[0] !== undefined) {
+        const rule = 'run.restart() takes only the input. For a delay, await run.sleep() before it.'
+        throw asFinal(new InvalidOptionError('options', options[0], rule))
+      }
       requestRestart(this.#parts, this.#state, input)
       return pausedValue()
     }

@@ -10,7 +10,7 @@ import { signalSchema } from '../../jobs/define/signals.ts'
 import { signalLabel } from '../../jobs/workflow/send-signal.ts'
 import type { Outcome } from './recorder.ts'
 import { saveStart } from './sleeps-and-signals.ts'
-import { StepFailedError } from './step-errors.ts'
+import { StepFailedError, withAdvice } from './step-errors.ts'
 import { decodeValue } from './step-values.ts'
 import type { Request, Workflow } from './workflow.ts'
 
@@ -20,6 +20,8 @@ interface Received {
 }
 
 const MAX_SIGNALS = 100
+const DISCARD_SIGNAL =
+  'A retry of the job reads the same signal again. To skip it, retry with discardSignals, or catch StepFailedError.'
 
 /** `run.receive(name, signals, options)`. */
 export function receiveRequest(
@@ -28,11 +30,11 @@ export function receiveRequest(
 ): Request {
   const { host } = workflow
   const definition = definitionOf(host.handled.kind)
-  const name = checkName('step name', stepName)
   if (!Array.isArray(names) || names.length === 0 || names.length > MAX_SIGNALS) {
-    const rule = `pass an array of 1 to ${MAX_SIGNALS} signal names, as in run.receive('next event', ['add', 'checkout']).`
+    const rule = `after the step name, pass an array of 1 to ${MAX_SIGNALS} signal names, as in run.receive('next event', ['add', 'checkout']).`
     throw new InvalidOptionError('signals', names, rule)
   }
+  const name = checkName('step name', stepName)
   for (const each of names) signalSchema(definition, each)
   const signals = names.map(String)
   const accepts = JSON.stringify(signals)
@@ -65,7 +67,12 @@ export function receiveRequest(
     type: 'signal',
     accepts,
     resultOf: parse,
-    errorOf: ({ value }) => new StepFailedError(name, decodeValue<RecordedError>(value)),
+    // A retry by hand repeats a timeout, unless the handler went on from it.
+    isFailure: ({ value }) => value === null,
+    errorOf({ value }) {
+      const cause = decodeValue<RecordedError>(value)
+      return withAdvice(new StepFailedError(name, cause), DISCARD_SIGNAL)
+    },
     async work(step, begun, isNew) {
       // A later release of the handler may accept other signals.
       const hasChanged = begun.accepts !== accepts

@@ -3,6 +3,9 @@ import type { RecordedError } from '../../core/recorded-error.ts'
 import { MillraceError, shown } from '../../errors.ts'
 import { controlErrorOf, GiveUp } from '../settle/control-errors.ts'
 
+const STEP_ADVICE =
+  'A retry of the job calls the step again, so check first that nothing has compensated it. To compensate, catch StepFailedError and end with GiveUp.'
+
 /** A step has failed for good. Every later run gets this error. */
 export class StepFailedError extends MillraceError {
   readonly code = 'STEP_FAILED'
@@ -17,13 +20,18 @@ export class StepFailedError extends MillraceError {
     cause: RecordedError,
     options: { readonly inDoubt?: boolean | undefined } = {},
   ) {
-    super(
-      `the step ${shown(step)} has failed for good: ${cause.message}\nA retry of the job calls the step again, so check first that nothing has compensated it. To compensate, catch StepFailedError and end with GiveUp.`,
-      { cause: asError(cause) },
-    )
+    super(`the step ${shown(step)} has failed for good: ${cause.message}\n${STEP_ADVICE}`, {
+      cause: asError(cause),
+    })
     this.step = step
     this.inDoubt = options.inDoubt === true
   }
+}
+
+/** Replaces the last sentences of the message, for a failure that needs no compensation. */
+export function withAdvice(error: StepFailedError, advice: string): StepFailedError {
+  const message = error.message.slice(0, -STEP_ADVICE.length) + advice
+  return Object.assign(error, { message, stack: error.stack?.replace(STEP_ADVICE, advice) })
 }
 
 /** A child that did not complete. */

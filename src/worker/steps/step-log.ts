@@ -10,7 +10,7 @@ export interface AskedStep {
   readonly renamedFrom?: string | undefined
 }
 
-// The name of the row that `restart_job` leaves. Its generation counts for all steps.
+// The name of the row that `restart_job` leaves, and a retry after a hook. Its generation counts for all steps.
 const RESTART_ROW = ''
 const MOST_STEPS = 10_000
 // Each run reads the whole log.

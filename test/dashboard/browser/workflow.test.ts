@@ -73,7 +73,7 @@ describe.skipIf(hasNoBrowser)('a workflow', () => {
     await page.getByRole('dialog').getByRole('button', { name: 'Close' }).click()
 
     await page.getByRole('button', { name: 'Retry from here' }).first().click()
-    const repeated = page.getByLabel('These completed steps run again').getByRole('listitem')
+    const repeated = page.getByLabel('These steps run again').getByRole('listitem')
     await expect.poll(() => repeated.allInnerTexts()).toEqual(['charge', 'notify'])
     await page.evaluate(axe.source)
     expect(await faultsOf(page)).toEqual([])

@@ -41,6 +41,7 @@ export const workflowColumns: readonly Described[] = [
     hook_run: 'int4',
     hook_state: 'text',
     is_obsolete: 'bool',
+    is_cleaned_up: 'bool',
   }),
   columnsOf(hooksAmong, { id: 'text' }),
   columnsOf(restartJob, { child_id: 'text' }),

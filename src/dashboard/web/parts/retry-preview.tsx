@@ -14,10 +14,7 @@ export function RetryPreview({ count, isForced, setForced }: RetryPreviewProps):
   const needsForce = isForced || blocked.some(({ reason }) => reason !== 'hook-unfinished')
   return (
     <>
-      <NameList
-        title="These completed steps run again, with new idempotency keys"
-        names={count?.repeated}
-      />
+      <NameList title="These steps run again, with new idempotency keys" names={count?.repeated} />
       <NameList
         title="These steps completed after the failure. The retry does not undo them"
         names={count?.afterFailure}
