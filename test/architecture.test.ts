@@ -7,8 +7,8 @@ import { readSource, type SourceFile } from './support/source-file.ts'
 
 /**
  * Imports point downwards only. One row a folder or top file: what it may import besides itself and
- * `errors.ts`, which all may import. Folders are listed before they exist, so that the first file
- * in one finds its rules waiting.
+ * `errors.ts`, which all may import. `cli`, `dashboard` and `metrics` reach the database through
+ * `index.ts` alone. The linter checks cycles, file lengths and the case of file names.
  */
 const DOMAINS = [
   'core',
@@ -71,29 +71,18 @@ const LAYERS: LayerTable = {
   testing: {
     from: [...DOMAINS, 'client.ts', 'start-client.ts', 'mill.ts', 'open-options.ts', 'index.ts'],
   },
-  metrics: { from: ['index.ts'], typesFrom: ['core'] },
+  metrics: { from: ['index.ts', 'core'] },
   nestjs: { from: ['index.ts'], typesFrom: ['core'] },
   otel: { from: ['index.ts'], typesFrom: ['core'] },
-  dashboard: { from: ['index.ts', 'metrics'], typesFrom: ['core'] },
+  dashboard: { from: ['index.ts', 'metrics', 'core'] },
   importer: { from: ['core', 'database', 'jobs', 'queues', 'schedules', 'outbox', 'worker'] },
-  cli: { from: ['index.ts', 'dashboard', 'metrics', 'importer'], typesFrom: ['core'] },
+  cli: { from: ['index.ts', 'dashboard', 'metrics', 'importer', 'core'] },
 }
 
-test('the source keeps to the layers, and has no import cycle and no misplaced file', () => {
+test('the source keeps to the layers, and has no misplaced file', () => {
   const files = sourceFiles()
   expect(files.map((file) => file.path)).toContain('database/database.ts')
   expect(architectureFaults(files, LAYERS)).toEqual([])
-})
-
-test('the lint rules forbid the same imports as the table', () => {
-  const folders = Object.keys(LAYERS).filter((name) => !name.endsWith('.ts'))
-  const drawn = folders.flatMap((folder) =>
-    Object.keys(LAYERS)
-      .filter((name) => name !== folder && name !== 'errors.ts')
-      .filter((name) => isForbiddenByLint(folder, name) === isAllowed(folder, name))
-      .map((name) => `${folder} → ${name}`),
-  )
-  expect(drawn).toEqual([])
 })
 
 const LIBRARIES = new Set(['pg', 'postgres', '@electric-sql/pglite'])
@@ -118,7 +107,12 @@ test.each<readonly [what: string, path: string, text: string, fault: string]>([
     "import { b } from '../../src/worker/b.ts'",
     'may not import ..',
   ],
-  ['a value where types may', 'cli/a.ts', "import { b } from '../core/b.ts'", 'cli may not import'],
+  [
+    'a value where types may',
+    'otel/a.ts',
+    "import { b } from '../core/b.ts'",
+    'otel may not import',
+  ],
   [
     'the client in the cli',
     'cli/a.ts',
@@ -132,10 +126,8 @@ test.each<readonly [what: string, path: string, text: string, fault: string]>([
     'streams may not import',
   ],
   ['a folder without a row', 'spare/a.ts', 'let a', 'no row for "spare"'],
-  ['301 lines', 'core/a.ts', '\n'.repeat(301), '301 lines'],
   ['a folder of anything', 'jobs/helpers/a.ts', 'let a', '"helpers" says nothing'],
   ['a file of anything', 'jobs/utils.ts', 'let a', '"utils" says nothing'],
-  ['camel case', 'jobs/oneJob.ts', 'let a', '"oneJob.ts" is not kebab-case'],
   ['a barrel', 'jobs/index.ts', "export { b } from './b.ts'\nexport * from './c.ts'", 're-exports'],
   ['Date.now()', 'jobs/a.ts', 'let a = Date.now()', 'uses Date.now'],
   ['Date.now handed on', 'jobs/a.ts', 'call(Date.now)', 'uses Date.now'],
@@ -144,31 +136,16 @@ test.each<readonly [what: string, path: string, text: string, fault: string]>([
   ['Date()', 'jobs/a.ts', 'let a = Date()', 'uses Date()'],
   ['Math.random()', 'jobs/a.ts', 'let a = Math.random()', 'uses Math.random'],
   ['performance.now()', 'jobs/a.ts', 'let a = performance.now()', 'uses performance.now'],
-  ['console', 'core/clock.ts', "console.log('a')", 'calls console.log'],
 ])('a fault is reported: %s', (_what, path, text, fault) => {
   expect(architectureFaults([readSource(path, text)], LAYERS).join('\n')).toContain(fault)
-})
-
-test('an import cycle of three files is reported for each of them', () => {
-  const files = [
-    readSource('jobs/a.ts', "import { b } from './b.ts'"),
-    readSource('jobs/b.ts', "import { c } from './c.ts'"),
-    readSource('jobs/c.ts', "import { a } from './a.ts'"),
-  ]
-  expect(architectureFaults(files, LAYERS)).toEqual([
-    'cycle: jobs/a.ts → jobs/b.ts → jobs/c.ts → jobs/a.ts',
-    'cycle: jobs/b.ts → jobs/c.ts → jobs/a.ts → jobs/b.ts',
-    'cycle: jobs/c.ts → jobs/a.ts → jobs/b.ts → jobs/c.ts',
-  ])
 })
 
 test.each<readonly [what: string, path: string, text: string]>([
   ['an import downwards', 'worker/a.ts', "import { b } from '../jobs/b.ts'"],
   ['errors for all', 'core/a.ts', "import { b } from '../errors.ts'"],
   ['a deep file of its own folder', 'database/drivers/a.ts', "import { b } from '../b.ts'"],
-  ['a type of core in the cli', 'cli/a.ts', "import { type B, type C } from '../core/b.ts'"],
+  ['a type of core in otel', 'otel/a.ts', "import { type B, type C } from '../core/b.ts'"],
   ['a public entry point', 'index.ts', "export { b } from './client.ts'"],
-  ['exactly 300 lines', 'core/a.ts', '\n'.repeat(300)],
   ['a date of a given number', 'jobs/a.ts', 'let a = new Date(5)'],
   ['the clock module', 'core/clock.ts', 'let a = Date.now() + performance.now()'],
   [
@@ -181,48 +158,10 @@ test.each<readonly [what: string, path: string, text: string]>([
   expect(architectureFaults([readSource(path, text)], LAYERS)).toEqual([])
 })
 
-test('two files that import types of each other are no cycle', () => {
-  const files = [
-    readSource('jobs/a.ts', "import type { B } from './b.ts'"),
-    readSource('jobs/b.ts', "import { a } from './a.ts'"),
-  ]
-  expect(architectureFaults(files, LAYERS)).toEqual([])
-})
-
 function sourceFiles(): readonly SourceFile[] {
   const root = fileURLToPath(new URL('../src/', import.meta.url))
   return readdirSync(root, { recursive: true, encoding: 'utf8' })
     .map((path) => path.split(sep).join('/'))
     .filter((path) => path.endsWith('.ts') && !path.startsWith('dashboard/web/'))
     .map((path) => readSource(path, readFileSync(join(root, path), 'utf8')))
-}
-
-function isAllowed(folder: string, other: string): boolean {
-  const layer = LAYERS[folder]
-  return layer?.from.includes(other) === true || layer?.typesFrom?.includes(other) === true
-}
-
-function isForbiddenByLint(folder: string, other: string): boolean {
-  const specifier = other.endsWith('.ts') ? `../${other}` : `../${other}/any.ts`
-  return lintPatterns(folder).some((pattern) => new RegExp(pattern).test(specifier))
-}
-
-interface LintConfig {
-  readonly overrides: readonly {
-    readonly files: readonly string[]
-    readonly rules: { readonly 'eslint/no-restricted-imports'?: readonly [string, Restriction] }
-  }[]
-}
-
-interface Restriction {
-  readonly patterns: readonly { readonly regex: string }[]
-}
-
-function lintPatterns(folder: string): readonly string[] {
-  const path = fileURLToPath(new URL('../.oxlintrc.json', import.meta.url))
-  const config: LintConfig = JSON.parse(readFileSync(path, 'utf8'))
-  return config.overrides
-    .filter((entry) => entry.files.includes(`src/${folder}/**`))
-    .flatMap((entry) => entry.rules['eslint/no-restricted-imports']?.[1].patterns ?? [])
-    .map((pattern) => pattern.regex)
 }

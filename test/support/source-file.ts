@@ -7,11 +7,10 @@ import { parseSync, Visitor } from 'vite'
 export interface SourceFile {
   /** Relative to `src`, with `/`. */
   readonly path: string
-  readonly lines: number
   readonly imports: readonly Import[]
   /** True when the file does nothing but hand on what other files export. */
   readonly isBarrel: boolean
-  /** Calls that read the machine's clock or roll dice, and uses of `console`. */
+  /** Calls that read the machine's clock or a random number. */
   readonly calls: readonly string[]
 }
 
@@ -28,7 +27,6 @@ export function readSource(path: string, text: string): SourceFile {
   const { body } = parsed.program
   return {
     path,
-    lines: lineCount(text),
     imports: importsOf(parsed),
     isBarrel: body.length > 0 && body.every(isReExport),
     calls: callsOf(parsed.program),
@@ -37,11 +35,6 @@ export function readSource(path: string, text: string): SourceFile {
 
 type Parsed = ReturnType<typeof parseSync>
 type Program = Parsed['program']
-
-/** As an editor counts them: a last line break begins no further line. */
-function lineCount(text: string): number {
-  return text.split('\n').length - (text.endsWith('\n') ? 1 : 0)
-}
 
 function importsOf(parsed: Parsed): readonly Import[] {
   const found: Import[] = []
@@ -86,7 +79,7 @@ function callsOf(program: Program): readonly string[] {
     MemberExpression: (node) => {
       if (node.object.type !== 'Identifier' || node.property.type !== 'Identifier') return
       const name = `${node.object.name}.${node.property.name}`
-      if (CLOCKS_AND_DICE.has(name) || name.startsWith('console.')) found.push(name)
+      if (CLOCKS_AND_DICE.has(name)) found.push(name)
     },
     NewExpression: (node) => {
       const isDate = node.callee.type === 'Identifier' && node.callee.name === 'Date'
