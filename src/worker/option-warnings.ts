@@ -1,7 +1,7 @@
 import { definitionOf } from '../jobs/define/definition.ts'
 import type { Definition } from '../jobs/define/definition.ts'
 import { DEFAULT_POLICY } from '../jobs/define/policy.ts'
-import { isPattern, testOf } from './claim/queues/queue-patterns.ts'
+import { isPattern, testOf } from '../core/queue-patterns.ts'
 import type { CheckedWorkerOptions, WorkerSetup } from './options.ts'
 
 /** Says which options of a worker have no effect, for a warning at its start. */

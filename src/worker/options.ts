@@ -10,7 +10,7 @@ import { checkAbortMode } from './handlers.ts'
 import type { AbortMode, HandledKind } from './handlers.ts'
 import { checkMiddleware } from './middleware.ts'
 import type { Middleware } from './middleware.ts'
-import { textFor } from './claim/queues/queue-patterns.ts'
+import { textFor } from '../core/queue-patterns.ts'
 import { queueCapsOf, servedQueues } from './claim/queues/served-queues.ts'
 import type { QueueCaps, ServedQueues } from './claim/queues/served-queues.ts'
 

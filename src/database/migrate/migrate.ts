@@ -24,7 +24,7 @@ import { buildIndexes, dropInvalid, indexesToBuild } from './new-indexes.ts'
 import type { NewIndex } from './new-indexes.ts'
 import { quoted } from '../namespace.ts'
 import type { Namespace } from '../namespace.ts'
-import { RELEASE } from '../packed-release.ts'
+import { RELEASE } from '../../core/packed-release.ts'
 import { bind } from '../statement.ts'
 
 /**

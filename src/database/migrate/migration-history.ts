@@ -4,7 +4,7 @@ import { installCommand, migrationCommand } from './migration-command.ts'
 import type { Migration } from '../migration-files.ts'
 import { migrationHistory } from './migration-statements.ts'
 import type { Namespace } from '../namespace.ts'
-import { RELEASE } from '../packed-release.ts'
+import { RELEASE } from '../../core/packed-release.ts'
 import { bind } from '../statement.ts'
 
 /**

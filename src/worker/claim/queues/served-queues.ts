@@ -1,4 +1,4 @@
-import { beginningOf, isPattern, queueNamed, testOf } from './queue-patterns.ts'
+import { beginningOf, isPattern, queueNamed, testOf } from '../../../core/queue-patterns.ts'
 
 /**
  * The queues that a worker claims from. If they are few names, each claim asks all of them. Otherwise the

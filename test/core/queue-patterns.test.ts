@@ -1,14 +1,14 @@
 import * as fc from 'fast-check'
 import { expect, test } from 'vitest'
-import { defineJob } from '../../../../src/index.ts'
+import { defineJob } from '../../src/index.ts'
 import {
   beginningOf,
   isPattern,
   testOf,
   textFor,
-} from '../../../../src/worker/claim/queues/queue-patterns.ts'
-import { queueCapsOf, servedQueues } from '../../../../src/worker/claim/queues/served-queues.ts'
-import { setup } from '../../../support/mill.ts'
+} from '../../src/core/queue-patterns.ts'
+import { queueCapsOf, servedQueues } from '../../src/worker/claim/queues/served-queues.ts'
+import { setup } from '../support/mill.ts'
 
 const MATCHES: readonly (readonly [text: string, served: string, others: string])[] = [
   ['mail', 'mail', 'mail2 Mail'],
