@@ -27,8 +27,8 @@ import { applyEnvFile } from './env-defaults.ts'
 import { exitCodeOf } from './exit-code.ts'
 import { refuseFlagsAsValues, warnOfRepeats } from './option-warnings.ts'
 import { printError, printJsonError } from './output.ts'
-import { RELEASE } from './packed-release.ts'
 import { checkArguments } from './standard-input.ts'
+import { RELEASE } from '../core/packed-release.ts'
 
 /** Runs a command line and sets the exit code of the process. Never throws. */
 export async function runProgram(words: readonly string[]): Promise<void> {

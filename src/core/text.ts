@@ -26,6 +26,11 @@ export function storableText(text: string, maxBytes: number): StorableText {
   return { text: safe.slice(0, read) + mark, truncated: true }
 }
 
+/** Quotes a string as one word for a POSIX shell. */
+export function shellWord(text: string): string {
+  return /^[\w./:@-]+$/.test(text) ? text : `'${text.replaceAll("'", "'\\''")}'`
+}
+
 export interface StorableText {
   readonly text: string
   readonly truncated: boolean

@@ -1,7 +1,7 @@
 import type { ServerResponse } from 'node:http'
+import { contextOf } from '../core/client-context.ts'
 import type { Mill } from '../index.ts'
 import { metrics } from '../metrics/index.ts'
-import { contextOf } from './client-context.ts'
 import { createHandler } from './handler.ts'
 import { createLooks } from './looks.ts'
 import { createNumbers } from './numbers.ts'
@@ -53,7 +53,7 @@ export function dashboard<Context = unknown>(
   mill: Mill,
   options: DashboardOptions<Context>,
 ): Dashboard<Context> {
-  const context = contextOf(mill)
+  const context = contextOf(mill, 'dashboard(await open(database), { access })')
   const { access, ...settings } = dashboardSettings(options)
   const board = {
     mill,

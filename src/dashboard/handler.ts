@@ -1,7 +1,7 @@
+import { notice } from '../core/telemetry.ts'
 import { viewerFrom } from './access.ts'
 import type { AccessCheck, Viewer } from './access.ts'
 import { answerApi } from './api.ts'
-import { log } from './client-context.ts'
 import { healthResponse } from './health.ts'
 import { fileResponse, pageResponse } from './page-files.ts'
 import { Refusal, refusalOf } from './refusal.ts'
@@ -53,7 +53,12 @@ export function createHandler<Context>(
   function report(route: string, error: unknown): void {
     const { name, message, stack } = error instanceof Error ? error : new Error(String(error))
     const facts = { route, error: `${name}: ${message}`, stack }
-    log(board.context, { level: 'error', message: 'the dashboard could not answer', facts })
+    notice({
+      origin: board.context.origin,
+      level: 'error',
+      message: 'the dashboard could not answer',
+      facts,
+    })
   }
 
   return async (request, context) => {
@@ -70,4 +75,4 @@ export function createHandler<Context>(
   }
 }
 
-const FAILED = new Refusal(500, 'FAILED', 'Something failed. The log of this server says what.')
+const FAILED = new Refusal(500, 'FAILED', 'Something failed. The notice of this server says what.')

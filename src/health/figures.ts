@@ -1,12 +1,10 @@
-/** Numbers and durations in the sentences of findings. */
+import { formatNumber } from '../core/numbers.ts'
 
-export function numberText(value: number): string {
-  return value.toLocaleString('en-US')
-}
+/** Numbers and durations in the sentences of findings. */
 
 /** `1 job`, `2,704 jobs`. */
 export function counted(value: number, one: string, several = `${one}s`): string {
-  return `${numberText(value)} ${value === 1 ? one : several}`
+  return `${formatNumber(value)} ${value === 1 ? one : several}`
 }
 
 const UNITS = [
@@ -33,7 +31,7 @@ export function ageText(ms: number): string {
 export function namesText(names: readonly string[]): string {
   const shown = names.slice(0, MOST_NAMES)
   const more = names.length - shown.length
-  if (more > 0) return `${shown.join(', ')} and ${numberText(more)} more`
+  if (more > 0) return `${shown.join(', ')} and ${formatNumber(more)} more`
   const last = shown.pop() ?? ''
   return shown.length === 0 ? last : `${shown.join(', ')} and ${last}`
 }

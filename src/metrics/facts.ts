@@ -1,4 +1,4 @@
-import { claimingWorkers, defineStream, typed } from '../index.ts'
+import { defineStream, typed } from '../index.ts'
 import type {
   HaltedKey,
   JobTotals,
@@ -8,6 +8,8 @@ import type {
   ScheduleRecord,
   Stats,
 } from '../index.ts'
+import { keyOf, readWorkerCounter } from './worker-counts.ts'
+import type { WorkerCounter } from './worker-counts.ts'
 
 /** What the metrics are made of. Each statement is bounded, also with millions of jobs. */
 export interface Facts {
@@ -36,7 +38,7 @@ const ANY = { data: typed<unknown>() }
 export async function readFacts(mill: Mill): Promise<Facts> {
   const stats = await mill.jobs.stats()
   const totals = await mill.jobs.totals()
-  const workers = claimingWorkers(await mill.workers.list())
+  const workers = await readWorkerCounter(mill, stats, await mill.workers.list())
   const queues = await mill.queues.list()
   const schedules = await mill.schedules.list()
   const halted = await mill.outboxes.halted()
@@ -52,7 +54,7 @@ export async function readFacts(mill: Mill): Promise<Facts> {
 function kindsOf(
   stats: Stats,
   totals: readonly JobTotals[],
-  claiming: (queue: string, kind: string) => number,
+  claiming: WorkerCounter,
 ): readonly KindFacts[] {
   const kinds = new Map<string, KindFacts & { jobs: QueueStats[]; workers: number }>()
   for (const each of totals) {
@@ -63,8 +65,7 @@ function kindsOf(
   for (const each of stats.queues) {
     const isNamed = kinds.has(keyOf(each.queue, each.kind)) || kinds.size < MOST_KINDS
     const [queue, kind] = isNamed ? [each.queue, each.kind] : [OTHER, OTHER]
-    // A program that calls `mill.claim` does not report, but it holds a job.
-    const workers = Math.max(claiming(each.queue, each.kind), each.running > 0 ? 1 : 0)
+    const workers = claiming(each.queue, each.kind)
     const known = kinds.get(keyOf(queue, kind))
     if (known === undefined) {
       kinds.set(keyOf(queue, kind), { queue, kind, jobs: [each], totals: undefined, workers })
@@ -75,8 +76,4 @@ function kindsOf(
     }
   }
   return [...kinds.values()]
-}
-
-function keyOf(queue: string, kind: string): string {
-  return JSON.stringify([queue, kind])
 }

@@ -1,3 +1,4 @@
+import { sum } from '../core/numbers.ts'
 import type { Count, DurationCounts } from '../index.ts'
 import type { Facts, KindFacts } from './facts.ts'
 import type { Histogram, Metric, Sample } from './text-format.ts'
@@ -171,8 +172,4 @@ function secondsSince(since: Date | null, at: Date): number {
 
 function valueOf(count: Count | number): number {
   return typeof count === 'number' ? count : count.value
-}
-
-function sum(values: readonly number[]): number {
-  return values.reduce((total, value) => total + value, 0)
 }

@@ -1,6 +1,6 @@
 import type { IncomingMessage, ServerResponse } from 'node:http'
+import { contextOf } from '../core/client-context.ts'
 import type { Mill } from '../index.ts'
-import { clockOf } from './client-clock.ts'
 import { readFacts } from './facts.ts'
 import { metricsOf } from './families.ts'
 import { CONTENT_TYPE, textOf } from './text-format.ts'
@@ -36,7 +36,7 @@ const KEPT_FOR = 10_000
  * createServer(metrics(mill).node).listen(9464, '127.0.0.1')
  */
 export function metrics(mill: Mill): Metrics {
-  const clock = clockOf(mill)
+  const { clock } = contextOf(mill, 'metrics(await open(database))')
   let last: Promise<string> | undefined
   let readAt = 0
 

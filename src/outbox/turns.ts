@@ -1,5 +1,5 @@
+import { createBackgroundLoop } from '../core/background-loop.ts'
 import type { Clock } from '../core/clock.ts'
-import { createSleeper } from '../core/wait.ts'
 import type { Lane } from '../database/connections/executor.ts'
 import type { WakeHint } from '../database/notifier/hint.ts'
 import { decodeJson } from '../core/json.ts'
@@ -61,18 +61,17 @@ const SLICE = 5_000
 
 export function createOutboxTurns(options: TurnsOptions): OutboxTurns {
   const { clock, lane, outboxes, hintUntil } = options
-  const sleeper = createSleeper(clock)
+  const loop = createBackgroundLoop(clock, runOnce)
   const freeKeys = new Map<string, Key>()
   const endedHeadScan = createEndedHeadScan(lane)
   const placeCleaner = createPlaceCleaner(lane)
   let isBusy = false
-  let stopped = false
   let retry = FIRST_RETRY
   let nextLookAt = Number.NEGATIVE_INFINITY
   let nextCleanAt = Number.NEGATIVE_INFINITY
 
   async function run(): Promise<void> {
-    while (!stopped) await sleeper.sleep(await runOnce())
+    await loop.run()
     // Keys of the messages that were settled last: there may be no other worker that looks for
     // them.
     if (freeKeys.size > 0) await giveTurns().catch(options.onFailure)
@@ -159,7 +158,7 @@ export function createOutboxTurns(options: TurnsOptions): OutboxTurns {
     run,
     onHint({ type }) {
       if (type === 'resync') nextLookAt = Number.NEGATIVE_INFINITY
-      if (type === 'outbox' || type === 'resync') sleeper.wake()
+      if (type === 'outbox' || type === 'resync') loop.wake()
     },
     ended(runs) {
       if (outboxes.size === 0) return
@@ -168,12 +167,9 @@ export function createOutboxTurns(options: TurnsOptions): OutboxTurns {
       )
       if (keys.length === 0) return
       markFree(keys)
-      sleeper.wake()
+      loop.wake()
     },
-    stop() {
-      stopped = true
-      sleeper.wake()
-    },
+    stop: loop.stop,
   }
 }
 

@@ -1,12 +1,7 @@
 import * as fc from 'fast-check'
 import { expect, test } from 'vitest'
 import { defineJob } from '../../src/index.ts'
-import {
-  beginningOf,
-  isPattern,
-  testOf,
-  textFor,
-} from '../../src/core/queue-patterns.ts'
+import { beginningOf, isPattern, testOf, textFor } from '../../src/core/queue-patterns.ts'
 import { queueCapsOf, servedQueues } from '../../src/worker/claim/queues/served-queues.ts'
 import { setup } from '../support/mill.ts'
 

@@ -41,12 +41,6 @@ export function millisecondsEach({ jobs, elapsedMs }: Phase): number {
   return elapsedMs / Math.max(jobs, 1)
 }
 
-/** The percentile of the values; 0 if there are none. */
-export function percentile(values: readonly number[], share: number): number {
-  const sorted = values.toSorted((a, b) => a - b)
-  return sorted[Math.max(0, Math.ceil(share * sorted.length) - 1)] ?? 0
-}
-
 // Avoids a division by zero.
 const SHORTEST = 0.001
 

@@ -1,9 +1,9 @@
 import { setTimeout as pause } from 'node:timers/promises'
 import type { Bench } from './enqueue-phases.ts'
-import { percentile } from './figures.ts'
 import type { Latency } from './figures.ts'
 import { NOOP } from './noop.ts'
 import { elapsedSince } from './stopwatch.ts'
+import { percentile } from '../../core/numbers.ts'
 
 /** Enqueues one job at a time, so that the worker is idle each time. */
 export async function measureLatency(bench: Bench, jobs: number): Promise<Latency> {

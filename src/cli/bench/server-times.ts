@@ -1,7 +1,7 @@
 import type pg from 'pg'
-import { percentile } from './figures.ts'
 import type { Figures, ServerFacts } from './figures.ts'
 import { elapsedSince } from './stopwatch.ts'
+import { percentile } from '../../core/numbers.ts'
 
 /**
  * Measures the network and the disk of the server without Millrace: the time of a round trip and of a

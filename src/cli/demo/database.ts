@@ -7,6 +7,7 @@ import { embeddedApplication, serverApplication } from './application.ts'
 import type { Application } from './application.ts'
 import { schemasOf } from './schemas.ts'
 import type { DemoSchemas } from './schemas.ts'
+import { shellWord } from '../../core/text.ts'
 
 /**
  * The database of a demo: two schemas on a server, or an embedded database in a new directory. An
@@ -82,8 +83,4 @@ function optionsText(database: string | null, { schema, prefix }: DemoSchemas): 
     schema === OWN_SCHEMA ? '' : ` --schema ${shellWord(schema)}`,
     prefix === '' ? '' : ` --prefix ${shellWord(prefix)}`,
   ].join('')
-}
-
-function shellWord(text: string): string {
-  return /^[\w@%+=:,./-]+$/.test(text) ? text : `'${text.replaceAll("'", String.raw`'\''`)}'`
 }

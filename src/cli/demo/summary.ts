@@ -1,3 +1,4 @@
+import { percentile } from '../../core/numbers.ts'
 import type { JobRecord, JournalEntry, Mill } from '../../index.ts'
 import type { Application } from './application.ts'
 import { withNames } from './schemas.ts'
@@ -107,7 +108,7 @@ function byKind(runs: readonly RunOfKind[]): ReadonlyMap<string, readonly RunOfK
 }
 
 function summarise(kind: string, runs: readonly RunOfKind[]): KindSummary {
-  const times = runs.map(({ took }) => took).toSorted((a, b) => a - b)
+  const times = runs.map(({ took }) => took)
   return {
     kind,
     jobs: new Set(runs.map(({ job }) => job)).size,
@@ -116,11 +117,6 @@ function summarise(kind: string, runs: readonly RunOfKind[]): KindSummary {
     p50: percentile(times, 0.5),
     p95: percentile(times, 0.95),
   }
-}
-
-/** The percentile of sorted times. */
-function percentile(times: readonly number[], share: number): number {
-  return times[Math.max(0, Math.ceil(share * times.length) - 1)] ?? 0
 }
 
 async function readExamples(sources: Sources): Promise<Pick<Summary, 'retried' | 'gaveUp'>> {

@@ -1,7 +1,7 @@
+import { sum } from '../../core/numbers.ts'
 import { errorKey } from '../../index.ts'
 import type { EntryAnswer, JobAnswer, JobPageAnswer } from '../answers/jobs.ts'
 import type { Board } from '../route.ts'
-import { sum } from './kind-answers.ts'
 
 /** How the kind of a job did in the last hour; null if it did not run. */
 export async function kindInLastHour(

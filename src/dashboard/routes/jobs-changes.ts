@@ -128,8 +128,7 @@ async function which(call: Call, board: Board): Promise<readonly string[] | JobF
       'it would match every job. Pass a value, or leave it out.',
     )
   }
-  const filter = await jobsWanted({ ...call, parameters: members }, board)
-  return Object.fromEntries(Object.entries(filter).filter(([, value]) => value !== undefined))
+  return jobsWanted({ ...call, parameters: members }, board)
 }
 
 function priorityOf(parameters: Parameters): Priority | undefined {

@@ -1,3 +1,4 @@
+import { AS_COUNTED } from '../../core/counted-filter.ts'
 import { InvalidOptionError } from '../../errors.ts'
 import type { ErrorKey, JobFilter, JobState } from '../../index.ts'
 import type { WaitingName } from '../answers/jobs.ts'
@@ -44,7 +45,7 @@ export async function jobsWanted(
   const waiting = names?.filter((name) => isIn(WAITING, name)) ?? []
   const isPart = waiting.length > 0 && states?.includes('pending') !== true
   const state = isPart ? [...(states ?? []), 'pending' as const] : states
-  return {
+  const filter: JobFilter = {
     state,
     waiting: isPart ? waiting : undefined,
     kind: parameters.texts('kind'),
@@ -59,6 +60,9 @@ export async function jobsWanted(
     text: parameters.text('text'),
     error: await errorWanted(parameters, board),
   }
+  // A change warns of undefined fields.
+  const fields = Object.entries(filter).filter(([, value]) => value !== undefined)
+  return Object.fromEntries([...fields, [AS_COUNTED, true]])
 }
 
 async function errorWanted(parameters: Parameters, board: Board): Promise<ErrorKey | undefined> {

@@ -1,4 +1,7 @@
-import type { QueueStats, Rates, Stats, WorkerRecord } from '../../index.ts'
+import { failsOften } from '../../core/failure-rate.ts'
+import { sum } from '../../core/numbers.ts'
+import type { QueueStats, Rates, Stats } from '../../index.ts'
+import { keyOf } from '../../metrics/worker-counts.ts'
 import type { KindAnswer, NumbersAnswer } from '../answers/overview.ts'
 import type { Numbers } from '../numbers.ts'
 import { timeOrNull } from './job-answer.ts'
@@ -8,18 +11,22 @@ type KindRates = Rates['kinds'][number]
 /** The numbers of each queue and kind: jobs of now, and runs of the last hour. */
 export async function kindAnswers(numbers: Numbers): Promise<readonly KindAnswer[]> {
   const stats = await numbers.stats.get()
-  const [rates, workers] = await Promise.all([numbers.rates.get(), numbers.workers.get()])
-  const alive = workers.filter(({ isAlive }) => isAlive)
-  const ratesOf = new Map(rates.kinds.map((each) => [keyOf(each), each]))
-  const known = new Set(stats.queues.map((each) => keyOf(each)))
+  const [rates, countWorkers] = await Promise.all([
+    numbers.rates.get(),
+    numbers.workerCounter.get(),
+  ])
+  const ratesOf = new Map(rates.kinds.map((each) => [keyOf(each.queue, each.kind), each]))
+  const known = new Set(stats.queues.map((each) => keyOf(each.queue, each.kind)))
   // A kind may have run within the hour and have no jobs left that wait or are dead.
-  const idle = rates.kinds.filter((each) => !known.has(keyOf(each))).map((each) => idleKind(each))
+  const idle = rates.kinds
+    .filter((each) => !known.has(keyOf(each.queue, each.kind)))
+    .map((each) => idleKind(each))
   return [...stats.queues, ...idle].map((each) => ({
     ...numbersAnswer(each),
     queue: each.queue,
     kind: each.kind,
-    workers: alive.filter((worker) => claims(worker, each)).length,
-    ...lastHour(ratesOf.get(keyOf(each))),
+    workers: countWorkers(each.queue, each.kind),
+    ...lastHour(ratesOf.get(keyOf(each.queue, each.kind))),
   }))
 }
 
@@ -28,14 +35,6 @@ export function numbersAnswer(numbers: Stats['total']): NumbersAnswer {
     numbers
   const counts = { due, scheduled, retrying, paused, suspended, running, dead, perMinute }
   return { ...counts, oldestDueAt: timeOrNull(oldestDueAt) }
-}
-
-export function sum(values: readonly number[]): number {
-  return values.reduce((total, value) => total + value, 0)
-}
-
-function keyOf({ queue, kind }: { readonly queue: string; readonly kind: string }): string {
-  return JSON.stringify([queue, kind])
 }
 
 function idleKind({ queue, kind }: KindRates): QueueStats {
@@ -57,10 +56,6 @@ function idleKind({ queue, kind }: KindRates): QueueStats {
   }
 }
 
-/** The limits of the finding `runs-fail`: one failure of three runs is no reason to act. */
-const FEWEST_FAILED = 50
-const FAILED_SHARE = 0.05
-
 type LastHour = Pick<KindAnswer, 'failedShare' | 'failsOften' | 'runMs' | 'waitMs' | 'trend'>
 
 const NOTHING_RAN: LastHour = {
@@ -78,7 +73,7 @@ function lastHour(rates: KindRates | undefined): LastHour {
   const { runMs, waitMs, completed } = rates
   return {
     failedShare: runs === 0 ? null : failed / runs,
-    failsOften: failed >= FEWEST_FAILED && failed >= FAILED_SHARE * runs,
+    failsOften: failsOften(failed, runs),
     runMs,
     waitMs,
     trend: inPairs(completed),
@@ -89,15 +84,5 @@ function lastHour(rates: KindRates | undefined): LastHour {
 function inPairs(minutes: readonly number[]): readonly number[] {
   return minutes.flatMap((value, index) =>
     index % 2 === 0 ? value + (minutes[index + 1] ?? 0) : [],
-  )
-}
-
-/** Whether a worker takes this kind from this queue. Its queues may be patterns, such as `tenant-*`. */
-function claims(worker: WorkerRecord, { queue, kind }: QueueStats): boolean {
-  return (
-    worker.kinds.some(({ name }) => name === kind) &&
-    worker.queues.some(({ name }) =>
-      name.endsWith('*') ? queue.startsWith(name.slice(0, -1)) : name === queue,
-    )
   )
 }

@@ -1,10 +1,11 @@
+import { sum } from '../../core/numbers.ts'
 import type { OverviewAnswer, RatesAnswer } from '../answers/overview.ts'
 import type { Rates } from '../../index.ts'
 import type { Board, Routes } from '../route.ts'
 import { failureAnswer } from './failures-routes.ts'
 import { findingAnswer } from './finding-answer.ts'
 import { timeOrNull } from './job-answer.ts'
-import { kindAnswers, numbersAnswer, sum } from './kind-answers.ts'
+import { kindAnswers, numbersAnswer } from './kind-answers.ts'
 
 export const overviewRoutes: Routes = {
   'GET overview': {

@@ -1,4 +1,5 @@
-import type { ExplainReason, JobStep, SuspendedReason } from '../../index.ts'
+import { STEP_LABELS } from '../../core/step-labels.ts'
+import type { ExplainReason, SuspendedReason } from '../../index.ts'
 import type { ReasonAnswer } from '../answers/jobs.ts'
 
 /** Hides secrets in the error of the last run, or in the name of a step. */
@@ -46,21 +47,13 @@ function textOf(reason: ExplainReason, shown: Shown): string {
 
 const MOST_NAMED = 3
 
-const AWAITED: Readonly<Record<JobStep['type'], string>> = {
-  step: 'the step',
-  sleep: 'the sleep',
-  signal: 'the signal',
-  call: 'the child job',
-  'call-many': 'the child jobs',
-}
-
 function suspendedText({ steps, open }: SuspendedReason, shown: Shown): string {
   const [first] = steps
   if (first === undefined) return 'It is suspended.'
   if (open === 1 && first.type === 'sleep') return `It sleeps${untilText(first.until)}.`
   const named = steps.slice(-MOST_NAMED).map(({ type, name, until, signals = [name] }) => {
     const names = signals.map((each) => `“${shown(each, 'step')}”`)
-    return `${AWAITED[type]} ${names.join(' or ')}${untilText(until)}`
+    return `${STEP_LABELS[type]} ${names.join(' or ')}${untilText(until)}`
   })
   const more = open > named.length ? ` and ${open - named.length} more` : ''
   return `It waits for ${named.join(', ')}${more}.`

@@ -1,3 +1,4 @@
+import { shellWord } from '../../core/text.ts'
 import { DatabaseError, NotMigratedError } from '../../errors.ts'
 import type { Queryable, Session } from '../database.ts'
 import { WrongEnvironmentError } from './environment-errors.ts'
@@ -8,7 +9,7 @@ import {
   lockEnvironments,
   relabel,
 } from './environment-statements.ts'
-import { flag, migrationCommand, shellWord } from '../migrate/migration-command.ts'
+import { flag, migrationCommand } from '../migrate/migration-command.ts'
 import type { Namespace } from '../namespace.ts'
 import { bind } from '../statement.ts'
 

@@ -1,3 +1,4 @@
+import { shellWord } from '../../core/text.ts'
 import type { Namespace } from '../namespace.ts'
 
 /**
@@ -38,9 +39,4 @@ const VERSION = /^\d+\.\d+\.\d+(?:-[\w.-]+)?$/
  */
 export function flag(name: string, value: string): string {
   return `${name}${value.startsWith('-') ? '=' : ' '}${shellWord(value)}`
-}
-
-/** Quotes any text as one word for a POSIX shell. */
-export function shellWord(text: string): string {
-  return /^[\w./:@-]+$/.test(text) ? text : `'${text.replaceAll("'", "'\\''")}'`
 }

@@ -1,3 +1,4 @@
+import { sum } from '../../core/numbers.ts'
 import { queueCapsOf, servedQueues } from '../../worker/claim/queues/served-queues.ts'
 import type { RunningRow, WorkerRow } from './facts-statements.ts'
 
@@ -107,8 +108,4 @@ const limited = (name: string, cap: number | null): readonly (readonly [string, 
 function limitsIn(text: string): ReadonlyMap<string, number | null> {
   const limits: Readonly<Record<string, number | null>> = JSON.parse(text)
   return new Map(Object.entries(limits))
-}
-
-function sum(values: readonly number[]): number {
-  return values.reduce((total, value) => total + value, 0)
 }

@@ -1,5 +1,7 @@
-import { flag, shellWord } from '../../database/migrate/migration-command.ts'
-import { ageText, counted, namesText, numberText } from '../figures.ts'
+import { formatNumber } from '../../core/numbers.ts'
+import { shellWord } from '../../core/text.ts'
+import { flag } from '../../database/migrate/migration-command.ts'
+import { ageText, counted, namesText } from '../figures.ts'
 import type { Finding } from '../finding.ts'
 import type { Claims } from './claimers.ts'
 import type { DueRow } from './facts-statements.ts'
@@ -77,7 +79,7 @@ export function withoutFreeSlot(facts: Facts): readonly Finding[] {
       code: 'workers-full',
       level: 'warning',
       subject: queue,
-      message: `all ${numberText(slots)} slots of its ${counted(workers, 'worker')} are busy, and a due job has waited for ${ageText(facts.now - since)}.${more}`,
+      message: `all ${formatNumber(slots)} slots of its ${counted(workers, 'worker')} are busy, and a due job has waited for ${ageText(facts.now - since)}.${more}`,
       cure: `Start more workers, or raise the concurrency of these: ${facts.command('work <module> --concurrency <number>')}`,
       since: new Date(since),
     },
@@ -132,6 +134,6 @@ function oldestOf(due: readonly DueJobs[]): number {
 /** `1 job is`, `2,410 jobs are`, `more than 10,000 jobs are`. */
 function jobsText(due: readonly Pick<DueJobs, 'jobs'>[]): string {
   const number = due.reduce((total, { jobs }) => total + jobs.due, 0)
-  if (due.some(({ jobs }) => jobs.has_more)) return `more than ${numberText(number - 1)} jobs are`
+  if (due.some(({ jobs }) => jobs.has_more)) return `more than ${formatNumber(number - 1)} jobs are`
   return `${counted(number, 'job')} ${number === 1 ? 'is' : 'are'}`
 }

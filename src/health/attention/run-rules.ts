@@ -1,10 +1,11 @@
-import { flag, shellWord } from '../../database/migrate/migration-command.ts'
-import { ageText, counted, numberText } from '../figures.ts'
+import { failsOften } from '../../core/failure-rate.ts'
+import { formatNumber } from '../../core/numbers.ts'
+import { shellWord } from '../../core/text.ts'
+import { flag } from '../../database/migrate/migration-command.ts'
+import { ageText, counted } from '../figures.ts'
 import type { Finding } from '../finding.ts'
 import type { Facts } from './facts.ts'
 
-const FEWEST_FAILED = 50
-const FAILED_SHARE = 0.05
 const MOST_LOST = 5
 
 /** Kinds of which many runs failed, the most failures first. */
@@ -13,13 +14,13 @@ export function failingRuns({
   command,
 }: Pick<Facts, 'runs' | 'command'>): readonly Finding[] {
   return runs
-    .filter(({ failed, runs: all }) => failed >= FEWEST_FAILED && failed >= FAILED_SHARE * all)
+    .filter(({ failed, runs: all }) => failsOften(failed, all))
     .toSorted((one, other) => other.failed - one.failed)
     .map(({ kind, failed, runs: all }) => ({
       code: 'runs-fail',
       level: 'error',
       subject: kind,
-      message: `${counted(failed, 'run')} failed in the last hour, ${Math.floor((failed / all) * 100)} % of all ${numberText(all)}.`,
+      message: `${counted(failed, 'run')} failed in the last hour, ${Math.floor((failed / all) * 100)} % of all ${formatNumber(all)}.`,
       cure: `This shows the errors: ${command(`jobs list --state dead ${flag('--kind', kind)}`)}. When the cause is gone: ${command(`jobs retry --state dead ${flag('--kind', kind)}`)}`,
       since: null,
     }))

@@ -1,8 +1,9 @@
 import { instantText } from '../../core/instant-text.ts'
+import { formatNumber } from '../../core/numbers.ts'
 import { quoted } from '../../database/namespace.ts'
 import { ALIVE_FOR } from '../../jobs/inspect/stats.ts'
 import { workerConnections } from '../../worker/maintenance/heartbeat-statements.ts'
-import { counted, numberText } from '../figures.ts'
+import { counted } from '../figures.ts'
 import type { Finding } from '../finding.ts'
 import type { Outcome, Patient } from './check.ts'
 import { connectionCounts } from './server-statements.ts'
@@ -57,7 +58,7 @@ export async function checkConnections(
     needed,
     with_transactions: max,
   } = live === undefined || live.workers === 0 ? ONE_WORKER : live
-  const more = max > needed ? `, and ${numberText(max)} with run.transaction in every slot` : ''
+  const more = max > needed ? `, and ${formatNumber(max)} with run.transaction in every slot` : ''
   const findings = limits.flatMap(({ of, limit, used, cure }): readonly Finding[] => {
     if (limit < 0 || (limit >= needed && used < limit * USED_UP)) return []
     return [
@@ -65,13 +66,13 @@ export async function checkConnections(
         code: 'few-connections',
         level: 'warning',
         subject: of,
-        message: `${numberText(used)} of ${counted(limit, 'connection')} are in use. ${counted(workers, 'worker')} may open ${numberText(needed)}${more}; if there are fewer, Millrace shares them, and jobs wait for each other. open({ connections }) sets a limit for each client.`,
+        message: `${formatNumber(used)} of ${counted(limit, 'connection')} are in use. ${counted(workers, 'worker')} may open ${formatNumber(needed)}${more}; if there are fewer, Millrace shares them, and jobs wait for each other. open({ connections }) sets a limit for each client.`,
         cure: cure(roundUp(Math.max(limit, used) + needed)),
         since: null,
       },
     ]
   })
-  const text = `${numberText(row.server_used)} of ${counted(row.server_limit, 'connection')} are in use, ${numberText(row.own)} by Millrace; ${counted(workers, 'worker')} may open ${numberText(needed)}${more}`
+  const text = `${formatNumber(row.server_used)} of ${counted(row.server_limit, 'connection')} are in use, ${formatNumber(row.own)} by Millrace; ${counted(workers, 'worker')} may open ${formatNumber(needed)}${more}`
   return { findings, passed: findings.length === 0 ? [text] : [] }
 }
 

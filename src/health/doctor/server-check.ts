@@ -1,6 +1,7 @@
+import { formatNumber } from '../../core/numbers.ts'
 import type { Query } from '../../database/database.ts'
 import { quoted } from '../../database/namespace.ts'
-import { ageText, numberText } from '../figures.ts'
+import { ageText } from '../figures.ts'
 import type { Finding } from '../finding.ts'
 import type { Outcome, Patient } from './check.ts'
 
@@ -102,7 +103,7 @@ export async function checkCheckpoints(patient: Patient): Promise<Outcome> {
         code: 'early-checkpoints',
         level: 'warning',
         subject: 'max_wal_size',
-        message: `${numberText(early)} of ${numberText(early + timed)} checkpoints came early, mostly since the log had reached ${server.max_wal_size}. After each one, the first change of a page writes the whole page.`,
+        message: `${formatNumber(early)} of ${formatNumber(early + timed)} checkpoints came early, mostly since the log had reached ${server.max_wal_size}. After each one, the first change of a page writes the whole page.`,
         cure: "alter system set max_wal_size = '4GB'; alter system set checkpoint_timeout = '15min'; select pg_reload_conf()",
         since: null,
       },

@@ -1,5 +1,5 @@
+import { formatNumber } from '../../core/numbers.ts'
 import { quoted } from '../../database/namespace.ts'
-import { numberText } from '../figures.ts'
 import type { Finding } from '../finding.ts'
 import type { Outcome, Patient } from './check.ts'
 import { forText, sinceAge } from './server-check.ts'
@@ -32,7 +32,7 @@ export async function checkSnapshots(patient: Patient): Promise<Outcome> {
         code: 'old-snapshot',
         level: 'warning',
         subject: `${WORDS[what]} ${name}`,
-        message: `${holderText(row)} holds a snapshot${forText(row.age)}. ${numberText(row.transactions)} transactions have begun since, and the server cannot remove the rows that they deleted.`,
+        message: `${holderText(row)} holds a snapshot${forText(row.age)}. ${formatNumber(row.transactions)} transactions have begun since, and the server cannot remove the rows that they deleted.`,
         cure: CURES[what](name),
         ...sinceAge(now, row.age),
       }
@@ -66,7 +66,7 @@ export async function checkSlots({ runner, server, limits }: Patient): Promise<O
       code: 'slot-keeps-log',
       level: 'warning',
       subject: `replication slot ${name}`,
-      message: `nothing reads it, and the server keeps ${numberText(Math.round(kept / 1_024 ** 2))} MB of log for it. The disk will be full one day.`,
+      message: `nothing reads it, and the server keeps ${formatNumber(Math.round(kept / 1_024 ** 2))} MB of log for it. The disk will be full one day.`,
       cure: CURES.slot(name),
       since: null,
     })),

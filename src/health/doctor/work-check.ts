@@ -1,6 +1,7 @@
 import { instantText } from '../../core/instant-text.ts'
+import { formatNumber } from '../../core/numbers.ts'
 import { flag, millraceCommand } from '../../database/migrate/migration-command.ts'
-import { ageText, counted, numberText } from '../figures.ts'
+import { ageText, counted } from '../figures.ts'
 import type { Finding } from '../finding.ts'
 import type { Facts } from '../attention/facts.ts'
 import { laterJobs } from '../attention/facts-statements.ts'
@@ -139,7 +140,7 @@ export async function checkDeadRows({
         code: 'dead-rows',
         level: 'warning',
         subject: name,
-        message: `it has ${numberText(dead)} dead rows beside ${numberText(live)} living ones. An old snapshot keeps them, or autovacuum does not keep up.`,
+        message: `it has ${formatNumber(dead)} dead rows beside ${formatNumber(live)} living ones. An old snapshot keeps them, or autovacuum does not keep up.`,
         cure: `End what holds an old snapshot, then: vacuum ${name}`,
         since: null,
       })),

@@ -28,6 +28,8 @@ export interface ExplainRow {
   /** How many workers take its kind from its queue. */
   readonly alive: number
   readonly last_seen_at: number | null
+  /** A program that does not report, as with `mill.claim`, holds a valid lease of its queue and kind. */
+  readonly has_manual_claim: boolean
   /** How many more such jobs they could take now. */
   readonly free: number
   /** The sums over those workers that are at a limit: jobs that run, and the limit. */
@@ -222,6 +224,11 @@ select
   (select (extract(epoch from q.paused_at) * 1000)::float8 from millrace.queues q where q.queue = job.queue) as paused_at,
   slots.alive::float8 as alive,
   (select (extract(epoch from max(seen_at)) * 1000)::float8 from able) as last_seen_at,
+  job.state = 'pending' and slots.alive = 0 and exists (
+    select from millrace.leases l
+    where l.queue = job.queue and l.kind = job.kind and l.lease_ends_at > $now::text::timestamptz
+      and l.worker not in (select worker from millrace.workers)
+  ) as has_manual_claim,
   slots.free::float8 as free,
   slots.full_running::float8 as full_running,
   slots.full_cap::float8 as full_cap,

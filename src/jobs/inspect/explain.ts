@@ -13,7 +13,7 @@ import type { JobState } from '../job.ts'
 
 /**
  * Why a pending job is not running, by the conditions of the claim itself. Workers report once a minute, so one
- * that was killed counts for up to two minutes more. Applications that claim by hand (`mill.claim`) do not report.
+ * that was killed counts for up to two minutes more. A program that calls `mill.claim` counts only while it holds a job.
  */
 export type ExplainReason =
   | {
@@ -128,6 +128,7 @@ function causeOf(reason: string | null): 'scheduled' | 'retrying' | 'paused' {
 
 function workersOf(row: ExplainRow): readonly ExplainReason[] {
   const { queue, kind, last_seen_at: seen } = row
+  if (row.has_manual_claim) return []
   if (row.alive === 0) {
     return [{ code: 'no-worker', queue, kind, lastSeenAt: seen === null ? null : dateFrom(seen) }]
   }

@@ -1,4 +1,5 @@
 import { arrayText } from '../../core/array-text.ts'
+import { AS_COUNTED } from '../../core/counted-filter.ts'
 import { idTime, isId } from '../../core/id.ts'
 import { instantText } from '../../core/instant-text.ts'
 import { instant } from '../../core/instant.ts'
@@ -9,6 +10,7 @@ import { errorKeyOption } from './error-key.ts'
 import type { JobFilter } from './list-options.ts'
 import type { JobState } from '../job.ts'
 import type { FilterParams } from './match-statements.ts'
+import { COUNTED_PREFIX } from './waiting-statements.ts'
 
 export const STATES: readonly JobState[] = ['pending', 'running', 'completed', 'dead', 'cancelled']
 
@@ -47,7 +49,7 @@ export function filterParams(filter: JobFilter): FilterParams {
     states: arrayText(statesOf(filter)),
     kinds: namesOrNull('kind', filter.kind),
     queues: namesOrNull('queue', filter.queue),
-    waiting: waitingOrNull(filter.waiting),
+    waiting: waitingOrNull(filter),
     finished_after: instantOrNull('finishedAfter', filter.finishedAfter),
     finished_before: instantOrNull('finishedBefore', filter.finishedBefore),
     asks_body: Object.values(ofBody).some((value) => value !== null),
@@ -143,10 +145,12 @@ function isList<T>(value: T | readonly T[]): value is readonly T[] {
 
 const WAITING: readonly unknown[] = ['due', 'scheduled', 'retrying', 'paused', 'suspended']
 
-function waitingOrNull(given: JobFilter['waiting']): string | null {
-  const names = listOf(given)
+function waitingOrNull(filter: JobFilter): string | null {
+  const names = listOf(filter.waiting)
+  const prefix = AS_COUNTED in filter ? COUNTED_PREFIX : ''
   const wrong = names?.find((name) => !WAITING.includes(name))
-  if (wrong === undefined) return names === undefined ? null : arrayText(names)
+  if (wrong === undefined)
+    return names === undefined ? null : arrayText(names.map((name) => prefix + name))
   throw new InvalidOptionError('waiting', wrong, `give one of ${WAITING.join(', ')}`)
 }
 

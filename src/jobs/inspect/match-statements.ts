@@ -80,7 +80,7 @@ const PLACES = {
     rows: 'millrace.ready',
     here: `'pending' = any ($states::text::text[])`,
     among: waitingMatches,
-    columns: 'null::timestamptz as finished_at, reason, due_at',
+    columns: 'null::timestamptz as finished_at, reason, due_at, expires_at',
   },
   running: {
     rows: 'millrace.leases',

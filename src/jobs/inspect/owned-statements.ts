@@ -23,11 +23,12 @@ found as materialized (
   from (select job_id from owned where may_match order by job_id ${order} offset 0) owned
   cross join lateral (select * from millrace.jobs j where j.id = owned.job_id limit 1) j
   cross join lateral (
-    select 'pending' as state, kind, queue, null::timestamptz as finished_at, reason, due_at from millrace.ready r where r.job_id = owned.job_id
+    select 'pending' as state, kind, queue, null::timestamptz as finished_at, reason, due_at, expires_at
+    from millrace.ready r where r.job_id = owned.job_id
     union all
-    select 'running', kind, queue, null, null, null from millrace.leases l where l.job_id = owned.job_id
+    select 'running', kind, queue, null, null, null, null from millrace.leases l where l.job_id = owned.job_id
     union all
-    select state, kind, queue, finished_at, null, null from millrace.finished f where f.job_id = owned.job_id
+    select state, kind, queue, finished_at, null, null, null from millrace.finished f where f.job_id = owned.job_id
     limit 1
   ) s
   where s.state = any ((select $states::text::text[])::text[])

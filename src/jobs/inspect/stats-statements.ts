@@ -1,5 +1,6 @@
 import { statement } from '../../database/statement.ts'
 import type { Statement } from '../../database/statement.ts'
+import { IS_RETRYING, IS_SCHEDULED } from './waiting-statements.ts'
 
 /** The numbers of a queue and kind. Without any job there is one row, in which both are null. */
 export interface StatsRow {
@@ -45,9 +46,6 @@ const NONE = {
   completed: '0',
   failed: '0',
 }
-
-const IS_SCHEDULED = `reason is null or reason not in ('retry', 'recover', 'pause', 'suspend')`
-const IS_RETRYING = `reason in ('retry', 'recover')`
 
 /** A part of the union: the columns that it counts, and 0 for the others. */
 const counting = (counted: Partial<typeof NONE>): string =>

@@ -1,3 +1,4 @@
+import { STEP_LABELS } from '../../core/step-labels.ts'
 import type { ExplainRow } from './explain-statements.ts'
 import { dateOrNull, documentOf } from './records.ts'
 import type { JobStep } from './steps.ts'
@@ -32,20 +33,12 @@ export function suspendedReason({ open_steps, open_count, due_at }: ExplainRow):
 
 const MOST_NAMED = 3
 
-const WORDS: Readonly<Record<JobStep['type'], string>> = {
-  step: 'the step',
-  sleep: 'the sleep',
-  signal: 'the signal',
-  call: 'the child job',
-  'call-many': 'the child jobs',
-}
-
 /** The reason as it follows "because". */
 export function suspendedText({ steps, open }: SuspendedReason): string {
   if (open === 0) return 'it is suspended'
   const named = steps.slice(-MOST_NAMED).map(({ name, type, until, signals = [name] }) => {
     const end = until === null ? '' : ` until ${until.toISOString()}`
-    return `${WORDS[type]} "${signals.join('" or "')}"${end}`
+    return `${STEP_LABELS[type]} "${signals.join('" or "')}"${end}`
   })
   const more = open > named.length ? ` and ${open - named.length} more` : ''
   return `it waits for ${named.join(', ')}${more}`

@@ -1,5 +1,5 @@
 import { arrayText } from '../../core/array-text.ts'
-import { createSleeper } from '../../core/wait.ts'
+import { createBackgroundLoop } from '../../core/background-loop.ts'
 import type { Lane } from '../../database/connections/executor.ts'
 import { bisectBatch } from '../../database/connections/bisect-batch.ts'
 import type { Notifier } from '../../database/notifier/notifier.ts'
@@ -50,27 +50,26 @@ const WHILE_HELD = 50
 export function createFireLoop(options: FireLoopOptions): FireLoop {
   const { executor, lane, notifier, kinds, onFailure } = options
   const { clock } = executor
-  const sleeper = createSleeper(clock)
+  const loop = createBackgroundLoop(
+    clock,
+    async () => untilPolledFire() || fireDue().catch(pauseAfterFailure),
+  )
   const names = arrayText([...kinds.keys()])
   const keyed = createKeyedFires({
     ...options,
-    onDone: sleeper.wake,
+    onDone: loop.wake,
     onFailure: reportFailure,
     pauseMs: { held: WHILE_HELD, failed: POLL_EVERY },
   })
-  let stopped = false
   let polled: PolledFire | undefined
 
   async function run(): Promise<void> {
     const unsubscribe = notifier.subscribe(({ type }) => {
       if (type !== 'schedules' && type !== 'resync') return
       polled = undefined
-      sleeper.wake()
+      loop.wake()
     })
-    while (!stopped) {
-      const pause = untilPolledFire() || (await fireDue().catch(pauseAfterFailure))
-      if (!stopped) await sleeper.sleep(pause)
-    }
+    await loop.run()
     unsubscribe()
     await keyed.idle()
   }
@@ -157,12 +156,11 @@ export function createFireLoop(options: FireLoopOptions): FireLoop {
     run,
     onPolled(fire) {
       polled = fire
-      sleeper.wake()
+      loop.wake()
     },
     stop() {
-      stopped = true
       keyed.stop()
-      sleeper.wake()
+      loop.stop()
     },
   }
 }

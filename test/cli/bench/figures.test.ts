@@ -1,5 +1,6 @@
 import { expect, test } from 'vitest'
-import { jobsPerSecond, percentile, sizesOf } from '../../../src/cli/bench/figures.ts'
+import { jobsPerSecond, sizesOf } from '../../../src/cli/bench/figures.ts'
+import { percentile } from '../../../src/core/numbers.ts'
 
 const phase = { name: 'bulk', title: 'enqueue, in bulk', jobs: 500, nodeMs: 10 } as const
 

@@ -5,7 +5,6 @@ import { runSteps } from '../../../src/dashboard/web/store/run-steps.ts'
 import type { Steps } from '../../../src/dashboard/web/store/run-steps.ts'
 import { cronText } from '../../../src/dashboard/web/text/cron-text.ts'
 import { idTime } from '../../../src/dashboard/web/text/id-time.ts'
-import { claimsFrom } from '../../../src/dashboard/web/text/queue-pattern.ts'
 
 const job = (id: string, run = 1): JobAnswer => ({
   id,
@@ -71,19 +70,6 @@ test.each([
   ['* * * * * *', null],
 ])('the pattern %s is %s in words', (cron, words) => {
   expect(cronText(cron)).toBe(words)
-})
-
-test.each([
-  ['mail', 'mail', true],
-  ['mail', 'mails', false],
-  ['tenant-*', 'tenant-7', true],
-  ['*-low', 'mail-low', true],
-  ['a*a', 'a', false],
-  ['tenant-[*]', 'tenant-*', true],
-  ['tenant-[*]', 'tenant-7', false],
-  ['all', 'mail', true],
-])('a worker on %s takes jobs from %s: %s', (pattern, queue, expected) => {
-  expect(claimsFrom(pattern, queue)).toBe(expected)
 })
 
 test('an id has its time', () => {

@@ -135,6 +135,7 @@ export const EXPLAINED = {
   paused_at: 'float8',
   alive: 'float8',
   last_seen_at: 'float8',
+  has_manual_claim: 'bool',
   free: 'float8',
   full_running: 'float8',
   full_cap: 'float8',

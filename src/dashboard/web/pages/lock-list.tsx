@@ -1,5 +1,6 @@
 import type { VNode } from 'preact'
 import { useState } from 'preact/hooks'
+import { formatNumber } from '../../../core/numbers.ts'
 import type { LockAnswer, LocksAnswer } from '../../answers/operations.ts'
 import { Page } from '../frame/page.tsx'
 import type { PageProps } from '../frame/page.tsx'
@@ -10,7 +11,6 @@ import { Count, Name } from '../parts/words.tsx'
 import { act } from '../store/act.ts'
 import { looks, useLook } from '../store/page-looks.ts'
 import { useMayOperate } from '../store/session.ts'
-import { numberText } from '../text/numbers.ts'
 
 // The server lists no more.
 const MOST = 1_000
@@ -71,7 +71,7 @@ export function LocksPage({ place }: PageProps): VNode {
         </Table>
       )}
       {locks.length < MOST ? null : (
-        <p class="list-end dim">These are the first {numberText(MOST)} locks by their names.</p>
+        <p class="list-end dim">These are the first {formatNumber(MOST)} locks by their names.</p>
       )}
       {released === null ? null : <Release lock={released} close={() => release(null)} />}
     </Page>

@@ -1,5 +1,6 @@
 import type { VNode } from 'preact'
 import { useEffect, useRef, useState } from 'preact/hooks'
+import { formatNumber } from '../../../core/numbers.ts'
 import type { ChangedAnswer } from '../../answers/jobs.ts'
 import type { RetryRequest } from '../../answers/requests.ts'
 import { faultText } from '../store/act.ts'
@@ -7,7 +8,7 @@ import { ask } from '../store/ask.ts'
 import { looks } from '../store/page-looks.ts'
 import { runSteps } from '../store/run-steps.ts'
 import type { Steps } from '../store/run-steps.ts'
-import { numberText, someText } from '../text/numbers.ts'
+import { someText } from '../text/numbers.ts'
 import { Dialog } from './dialog.tsx'
 import { MomentInput } from './moment-input.tsx'
 import { RetryPreview } from './retry-preview.tsx'
@@ -169,7 +170,7 @@ function DoneLine({ verb, done, count }: DoneLineProps): VNode {
       <p role="status">
         {someText(done.applied, 'job')} {done.applied === 1 ? 'was' : 'were'} {DONE[verb]}.
         {left > 0
-          ? ` ${numberText(left)} ${done.blocked === undefined ? 'had another state' : 'did not change'}.`
+          ? ` ${formatNumber(left)} ${done.blocked === undefined ? 'had another state' : 'did not change'}.`
           : ''}
       </p>
     </>

@@ -1,8 +1,8 @@
 import type { VNode } from 'preact'
 import { useState } from 'preact/hooks'
+import { formatNumber } from '../../../core/numbers.ts'
 import type { RatesAnswer } from '../../answers/overview.ts'
 import { minuteText } from '../text/moment.ts'
-import { numberText } from '../text/numbers.ts'
 import { topOf } from '../text/scale.ts'
 import { Table } from './table.tsx'
 import { useSeen } from './time.tsx'
@@ -38,8 +38,8 @@ export function RunColumns({ rates }: { rates: RatesAnswer }): VNode {
                 <th scope="row" class="main">
                   {at(step)}
                 </th>
-                <td class="n side">{numberText(rates.completed[step] ?? 0)}</td>
-                <td class="n side">{numberText(rates.failed[step] ?? 0)}</td>
+                <td class="n side">{formatNumber(rates.completed[step] ?? 0)}</td>
+                <td class="n side">{formatNumber(rates.failed[step] ?? 0)}</td>
               </tr>
             ))}
           </Table>
@@ -70,12 +70,12 @@ function Columns({ label, values, height, at }: ColumnsProps): VNode {
   const top = topOf(values)
   const sum = values.reduce((all, value) => all + value, 0)
   const most = Math.max(0, ...values)
-  const when = most === 0 ? '' : `, most at ${at(values.indexOf(most))}: ${numberText(most)}`
+  const when = most === 0 ? '' : `, most at ${at(values.indexOf(most))}: ${formatNumber(most)}`
   return (
     <figure class="plot">
       <figcaption>
         <span>{label}</span>
-        <span class="faint">{values.length === 0 ? '' : numberText(top)}</span>
+        <span class="faint">{values.length === 0 ? '' : formatNumber(top)}</span>
       </figcaption>
       <svg
         class={label.toLowerCase()}
@@ -83,12 +83,12 @@ function Columns({ label, values, height, at }: ColumnsProps): VNode {
         height={height}
         preserveAspectRatio="none"
         role="img"
-        aria-label={`${label}: ${numberText(sum)} runs in ${values.length} minutes${when}`}
+        aria-label={`${label}: ${formatNumber(sum)} runs in ${values.length} minutes${when}`}
       >
         {values.map((value, step) => {
           // What happened is visible, however little it is.
           const size = value === 0 ? 0 : Math.max(1.5, (value / top) * height)
-          const title = `${at(step)}: ${numberText(value)} ${label.toLowerCase()}`
+          const title = `${at(step)}: ${formatNumber(value)} ${label.toLowerCase()}`
           return (
             <g key={step}>
               <rect class="hit" x={step * 10} y="0" width="10" height={height}>

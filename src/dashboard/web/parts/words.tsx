@@ -1,10 +1,11 @@
 import type { ComponentChildren, VNode } from 'preact'
+import { formatNumber } from '../../../core/numbers.ts'
 import type { PageName } from '../../answers/overview.ts'
 import type { CountAnswer } from '../../answers/values.ts'
 import { go } from '../store/place.ts'
 import type { Hidden } from '../store/place.ts'
 import { fragmentOf } from '../text/fragment.ts'
-import { countText, numberText } from '../text/numbers.ts'
+import { countText } from '../text/numbers.ts'
 import { capitalized } from '../text/states.ts'
 import type { Doing } from '../text/states.ts'
 import { Glyph } from './glyph.tsx'
@@ -22,8 +23,8 @@ export function Name({ children }: { children: string }): VNode {
 export function Count({ of }: { of: number | CountAnswer }): VNode {
   const count = typeof of === 'number' ? { value: of, exact: true } : of
   if (count.value === 0) return <span class="faint">0</span>
-  if (count.exact) return <>{numberText(count.value)}</>
-  const title = `There are more: counted up to ${numberText(count.value)}.`
+  if (count.exact) return <>{formatNumber(count.value)}</>
+  const title = `There are more: counted up to ${formatNumber(count.value)}.`
   return <span title={title}>{countText(count)}</span>
 }
 

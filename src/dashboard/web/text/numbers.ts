@@ -1,15 +1,9 @@
+import { formatNumber } from '../../../core/numbers.ts'
 import type { CountAnswer } from '../../answers/values.ts'
-
-const GROUPED = new Intl.NumberFormat('en-US', { maximumFractionDigits: 0 })
-
-/** `126,410` */
-export function numberText(value: number): string {
-  return GROUPED.format(value)
-}
 
 /** `100,000+` if there are at least so many. */
 export function countText({ value, exact }: CountAnswer): string {
-  return `${numberText(value)}${exact ? '' : '+'}`
+  return `${formatNumber(value)}${exact ? '' : '+'}`
 }
 
 /** `1 job`, `2 jobs` */

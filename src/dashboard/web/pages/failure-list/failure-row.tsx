@@ -1,12 +1,13 @@
 import type { VNode } from 'preact'
 import { useState } from 'preact/hooks'
+import { formatNumber } from '../../../../core/numbers.ts'
 import type { FailureAnswer } from '../../../answers/overview.ts'
 import { BulkDialog } from '../../parts/bulk-dialog.tsx'
 import { Moment } from '../../parts/time.tsx'
 import { Steps } from '../../parts/trend.tsx'
 import { Count, Name, To } from '../../parts/words.tsx'
 import { useMayOperate } from '../../store/session.ts'
-import { numberText, someText } from '../../text/numbers.ts'
+import { someText } from '../../text/numbers.ts'
 
 interface FailureRowProps {
   readonly group: FailureAnswer
@@ -32,7 +33,7 @@ export function FailureRow({ group, isComplete, isOpen, toggle }: FailureRowProp
             </span>
           </button>
         </td>
-        <td class="n b">{numberText(runs)}</td>
+        <td class="n b">{formatNumber(runs)}</td>
         <td class="n w">
           <Count of={dead} />
         </td>

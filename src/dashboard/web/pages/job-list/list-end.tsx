@@ -1,7 +1,8 @@
 import type { VNode } from 'preact'
+import { formatNumber } from '../../../../core/numbers.ts'
 import { MomentInput } from '../../parts/moment-input.tsx'
 import { Moment } from '../../parts/time.tsx'
-import { numberText, someText } from '../../text/numbers.ts'
+import { someText } from '../../text/numbers.ts'
 import { filterWords } from './jobs-wanted.ts'
 import type { Wanted } from './jobs-wanted.ts'
 import { PAGE } from './use-jobs.ts'
@@ -30,7 +31,7 @@ export function ListEnd({ wanted, jobs, data, trail, show }: ListEndProps): VNod
           `${someText(items.length, 'job')} ${items.length === 1 ? 'matches' : 'match'}.`
         ) : looked === null || !isFiltered ? null : (
           <>
-            {numberText(items.length)} of {numberText(looked.count)} jobs match
+            {formatNumber(items.length)} of {formatNumber(looked.count)} jobs match
             {looked.until === null ? null : (
               <>
                 , back to <Moment at={looked.until} />

@@ -1,11 +1,12 @@
 import type { ComponentChildren, VNode } from 'preact'
+import { formatNumber } from '../../../../core/numbers.ts'
 import type { JobPageAnswer } from '../../../answers/jobs.ts'
 import { Distance, Moment } from '../../parts/time.tsx'
 import { Name, To } from '../../parts/words.tsx'
 import { session } from '../../store/session.ts'
 import { useValue } from '../../store/value.ts'
 import { durationText } from '../../text/duration.ts'
-import { numberText, someText } from '../../text/numbers.ts'
+import { someText } from '../../text/numbers.ts'
 
 type Job = JobPageAnswer['job']
 
@@ -58,7 +59,7 @@ export function Facts({
         <Fact name="Created">
           <Moment at={job.createdAt} />, <Distance at={job.createdAt} />
         </Fact>
-        <Fact name="Runs">{numberText(job.run)}</Fact>
+        <Fact name="Runs">{formatNumber(job.run)}</Fact>
         <Fact name="Failures">
           {job.failures} of {job.failureLimit}
         </Fact>
@@ -102,7 +103,7 @@ export function KindFacts({
       </h2>
       <dl class="facts">
         <Fact name="Runs">
-          {numberText(of.completed)} completed, {numberText(of.failed)} failed
+          {formatNumber(of.completed)} completed, {formatNumber(of.failed)} failed
         </Fact>
         <Fact name="Run time">
           {of.runMs === null
@@ -119,7 +120,7 @@ export function Progress({ of }: { of: NonNullable<Job['progress']> }): VNode {
   const text =
     of.total === null
       ? someText(of.done, 'step')
-      : `${numberText(of.done)} of ${numberText(of.total)}`
+      : `${formatNumber(of.done)} of ${formatNumber(of.total)}`
   return (
     <p class="progress">
       {of.total === null ? null : <progress value={of.done} max={of.total} aria-label="Progress" />}

@@ -1,4 +1,5 @@
 import type { VNode } from 'preact'
+import { formatNumber } from '../../../../core/numbers.ts'
 import type { DocumentAnswer, JobDetailsAnswer, JobPageAnswer } from '../../../answers/jobs.ts'
 import { Page } from '../../frame/page.tsx'
 import { CopyButton } from '../../parts/copy-button.tsx'
@@ -9,7 +10,6 @@ import { ask } from '../../store/ask.ts'
 import { looks, useLook } from '../../store/page-looks.ts'
 import { session } from '../../store/session.ts'
 import { useValue } from '../../store/value.ts'
-import { numberText } from '../../text/numbers.ts'
 import { doingOf } from '../../text/states.ts'
 import { Actions } from './actions.tsx'
 import { Children } from './children.tsx'
@@ -76,7 +76,7 @@ function Known({
         {kind !== null && kind.sameError > 1 && isInTrouble ? (
           <>
             <To page="failures" query={{ kind: job.kind }}>
-              {numberText(kind.sameError)} runs of this kind
+              {formatNumber(kind.sameError)} runs of this kind
             </To>{' '}
             had the same error in the last hour.
           </>

@@ -1,5 +1,6 @@
 import type { VNode } from 'preact'
 import { useState } from 'preact/hooks'
+import { formatNumber } from '../../../../core/numbers.ts'
 import type { DocumentAnswer, JobAnswer, StepAnswer } from '../../../answers/jobs.ts'
 import type { PageAnswer } from '../../../answers/values.ts'
 import { Json } from '../../parts/document.tsx'
@@ -10,7 +11,7 @@ import { To } from '../../parts/words.tsx'
 import { faultText } from '../../store/act.ts'
 import { ask } from '../../store/ask.ts'
 import { notice } from '../../store/notice.ts'
-import { bytesText, numberText } from '../../text/numbers.ts'
+import { bytesText } from '../../text/numbers.ts'
 import { RetryButton } from './retry-button.tsx'
 import { stepText } from './step-text.ts'
 
@@ -50,7 +51,7 @@ export function Step({ job, step, fullPath }: StepProps): VNode {
             .filter(([, count]) => count > 0)
             .map(([state, count]) => (
               <To key={state} page="jobs" query={{ parent: job.id, state }}>
-                {numberText(count)} {state}
+                {formatNumber(count)} {state}
               </To>
             ))}
         </p>

@@ -1,8 +1,8 @@
 import type { VNode } from 'preact'
+import { formatNumber } from '../../../../core/numbers.ts'
 import type { FailureAnswer } from '../../../answers/overview.ts'
 import { Empty } from '../../parts/table.tsx'
 import { To } from '../../parts/words.tsx'
-import { numberText } from '../../text/numbers.ts'
 
 /** The most frequent errors. Null: not known yet. */
 export function Causes({ of }: { of: readonly FailureAnswer[] | null }): VNode {
@@ -22,7 +22,7 @@ export function Causes({ of }: { of: readonly FailureAnswer[] | null }): VNode {
                 <To page="failures" query={{ kind }}>
                   <bdi>{kind}</bdi>
                 </To>
-                <span>{numberText(runs)}</span>
+                <span>{formatNumber(runs)}</span>
                 <small title={text}>{text}</small>
               </li>
             )

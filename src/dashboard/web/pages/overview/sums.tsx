@@ -1,10 +1,11 @@
 import type { ComponentChildren, VNode } from 'preact'
+import { formatNumber } from '../../../../core/numbers.ts'
 import type { OverviewAnswer } from '../../../answers/overview.ts'
 import type { CountAnswer } from '../../../answers/values.ts'
 import { Glyph } from '../../parts/glyph.tsx'
 import { Distance, Moment, Since } from '../../parts/time.tsx'
 import { To } from '../../parts/words.tsx'
-import { countText, numberText, someText } from '../../text/numbers.ts'
+import { countText, someText } from '../../text/numbers.ts'
 import { capitalized } from '../../text/states.ts'
 import type { Doing } from '../../text/states.ts'
 
@@ -80,7 +81,7 @@ function Sum({ name, count, children }: SumProps): VNode {
           '\u00A0'
         ) : (
           <To page="jobs" query={{ state: name }}>
-            {typeof count === 'number' ? numberText(count) : countText(count)}
+            {typeof count === 'number' ? formatNumber(count) : countText(count)}
           </To>
         )}
       </dd>

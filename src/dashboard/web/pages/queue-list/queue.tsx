@@ -1,5 +1,6 @@
 import type { VNode } from 'preact'
 import { useState } from 'preact/hooks'
+import { testOf } from '../../../../core/queue-patterns.ts'
 import type {
   NextAnswer,
   QueueAnswer,
@@ -15,7 +16,6 @@ import { Moment } from '../../parts/time.tsx'
 import { Name, To } from '../../parts/words.tsx'
 import { looks, useLook } from '../../store/page-looks.ts'
 import { useMayOperate } from '../../store/session.ts'
-import { claimsFrom } from '../../text/queue-pattern.ts'
 import { resumeQueue } from '../job/job-actions.ts'
 import { DefaultsDialog } from './defaults-dialog.tsx'
 import { NextRows } from './next-rows.tsx'
@@ -124,7 +124,7 @@ function Actions({ queue, known, isPaused }: ActionsProps): VNode | null {
 function Workers({ queue }: { queue: string }): VNode {
   const { data } = useLook<WorkersAnswer>('workers')
   const workers = (data?.workers ?? []).filter(
-    ({ isAlive, queues }) => isAlive && queues.some(({ name }) => claimsFrom(name, queue)),
+    ({ isAlive, queues }) => isAlive && queues.some(({ name }) => testOf(name)(queue)),
   )
   return (
     <section>

@@ -1,11 +1,12 @@
 import type { VNode } from 'preact'
 import { useState } from 'preact/hooks'
+import { formatNumber } from '../../../../core/numbers.ts'
 import type { EventsAnswer } from '../../../answers/operations.ts'
 import { Json } from '../../parts/document.tsx'
 import { Empty } from '../../parts/table.tsx'
 import { Moment } from '../../parts/time.tsx'
 import { useLook } from '../../store/page-looks.ts'
-import { bytesText, numberText } from '../../text/numbers.ts'
+import { bytesText } from '../../text/numbers.ts'
 
 const ROWS = 50
 
@@ -26,7 +27,7 @@ export function Events({ stream, head }: { stream: string; head: number }): VNod
         <ol class="events">
           {events.toReversed().map((event) => (
             <li key={event.offset}>
-              <span class="n">{numberText(event.offset)}</span>
+              <span class="n">{formatNumber(event.offset)}</span>
               <span class="faint">
                 <Moment at={event.publishedAt} exact />
               </span>

@@ -1,4 +1,5 @@
 import type { VNode } from 'preact'
+import { formatNumber } from '../../../../core/numbers.ts'
 import type { ConsumerAnswer, StreamAnswer, StreamsAnswer } from '../../../answers/operations.ts'
 import { Page } from '../../frame/page.tsx'
 import type { PageProps } from '../../frame/page.tsx'
@@ -6,7 +7,6 @@ import { Glyph } from '../../parts/glyph.tsx'
 import { Empty, Table } from '../../parts/table.tsx'
 import { Count, Name, To } from '../../parts/words.tsx'
 import { looks, useLook } from '../../store/page-looks.ts'
-import { numberText } from '../../text/numbers.ts'
 import { Events } from './events.tsx'
 
 /** Does every consumer keep up? */
@@ -88,10 +88,10 @@ function StreamCells({ stream, rows }: { stream: StreamAnswer; rows: number }): 
         ) : null}
       </th>
       <td class="n w" rowSpan={rows}>
-        {numberText(stream.events)}
+        {formatNumber(stream.events)}
       </td>
       <td class="n w" rowSpan={rows}>
-        {numberText(stream.head)}
+        {formatNumber(stream.head)}
       </td>
     </>
   )
@@ -109,7 +109,7 @@ function ConsumerCells({ as, offset, lag, holder }: ConsumerAnswer): VNode {
           </span>
         ) : null}
       </td>
-      <td class="n w">{numberText(offset)}</td>
+      <td class="n w">{formatNumber(offset)}</td>
       <td class={`n behind ${isStopped ? 'dead b' : ''}`}>
         <Count of={lag} />
       </td>

@@ -1,12 +1,13 @@
 import type { VNode } from 'preact'
 import { useState } from 'preact/hooks'
+import { formatNumber } from '../../../../core/numbers.ts'
 import type { WorkerAnswer, WorkersAnswer } from '../../../answers/operations.ts'
 import { Page } from '../../frame/page.tsx'
 import type { PageProps } from '../../frame/page.tsx'
 import { Empty, Table } from '../../parts/table.tsx'
 import type { Column } from '../../parts/table.tsx'
 import { looks, useLook } from '../../store/page-looks.ts'
-import { numberText, someText } from '../../text/numbers.ts'
+import { someText } from '../../text/numbers.ts'
 import { WorkerRow } from './worker-row.tsx'
 
 const COLUMNS: readonly Column[] = [
@@ -68,5 +69,5 @@ function sumText(workers: readonly WorkerAnswer[]): string {
   const busy = workers.reduce((sum, worker) => sum + worker.busy, 0)
   const slots = workers.reduce((sum, worker) => sum + worker.concurrency, 0)
   const full = busy >= slots ? ' All are busy.' : ''
-  return `${numberText(busy)} of ${someText(slots, 'slot')} of ${someText(workers.length, 'live worker')} busy.${full}`
+  return `${formatNumber(busy)} of ${someText(slots, 'slot')} of ${someText(workers.length, 'live worker')} busy.${full}`
 }
