@@ -1,6 +1,6 @@
-import { median } from '../report.ts'
 import { contenderName } from './contenders.ts'
 import type { Contender } from './contenders.ts'
+import { median } from '../median.ts'
 
 /** One measurement of one contender. A figure that it does not have is null. */
 export interface Sample {

@@ -1,7 +1,7 @@
 import { verdictOn } from '../contest/goals.ts'
 import type { Bound, Verdict } from '../contest/goals.ts'
 import { markdown } from '../contest/tables.ts'
-import { median } from '../report.ts'
+import { median } from '../median.ts'
 import { HEADS } from './case.ts'
 import type { Case, Figure, Lookup, Sample } from './case.ts'
 import { BEFORE } from './options.ts'

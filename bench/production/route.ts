@@ -1,9 +1,9 @@
 import { subscribe, unsubscribe } from 'node:diagnostics_channel'
 import { Socket } from 'node:net'
 import { Client } from 'pg'
+import { median } from '../median.ts'
 import { startPgBouncer } from '../../test/support/pgbouncer.ts'
 import { proxyTo } from '../../test/support/proxy.ts'
-import { median } from '../report.ts'
 import type { Variant } from './case.ts'
 
 /** How the clients of a measurement reach the server. */

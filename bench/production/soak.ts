@@ -1,4 +1,4 @@
-import { median } from '../report.ts'
+import { median } from '../median.ts'
 import { atMost, divide, HEADS } from './case.ts'
 import type { Case, Figure, Goal, Lookup, Sample } from './case.ts'
 

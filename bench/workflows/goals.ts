@@ -1,7 +1,7 @@
 import { atLeast, atMost, verdictOn } from '../contest/goals.ts'
 import type { Bound } from '../contest/goals.ts'
 import { cell, markdown } from '../contest/tables.ts'
-import { median } from '../report.ts'
+import { median } from '../median.ts'
 import type { Sample } from './measure.ts'
 import type { WorkflowOptions } from './options.ts'
 import type { Part, System } from './parts.ts'

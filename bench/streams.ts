@@ -1,12 +1,12 @@
 import { setTimeout as pause } from 'node:timers/promises'
+import { parseArgs } from 'node:util'
 import { defineJob, defineStream, open, typed } from 'millrace'
 import type { JobKind, Mill, StreamDefinition } from 'millrace'
 import { Client } from 'pg'
-import type { TestServer } from '../../test/support/postgres-server.ts'
-import { atFreshPlace } from '../place.ts'
+import { startMeasuredServer } from './measured-server.ts'
 
 /** Events a second beside the bare statements in the same round, and delivery beside that of a job. */
-export interface StreamsResult {
+interface StreamsResult {
   readonly events: number
   readonly publish: number
   readonly plainInsert: number
@@ -48,25 +48,61 @@ const SINGLES = 300
 // Waits until the listener works and the statements are prepared.
 const WARM_UP = 25
 
-export function measureStreams(server: TestServer, events: number): Promise<StreamsResult> {
-  return atFreshPlace(server, async ({ url }) => {
-    const mill = await open(url, { migrate: 'auto' })
-    // Its plans are pinned like Millrace's. Otherwise a growing table is sorted as a whole.
-    const options = '-c enable_seqscan=off -c enable_bitmapscan=off'
-    const plain = new Client({ connectionString: url, options })
-    await plain.connect()
-    try {
-      await plain.query(
-        'create table plain (n bigint generated always as identity, id text, data json, primary key (n))',
-      )
-      // The parts take turns, so that other load on the machine affects all of them.
-      const rates = await ratesOf(mill, plain, events)
-      return { events, ...rates, ...(await delivery(mill)) }
-    } finally {
-      await plain.end()
-      await mill.close()
-    }
+export const STREAMS_USAGE = `usage: npm run bench -- streams [--jobs <events>] [--rounds <n>] [--json]
+`
+
+/** Compares streams with plain SQL. Each round has a new database. */
+export async function benchStreams(args: readonly string[]): Promise<void> {
+  const { values } = parseArgs({
+    args: [...args],
+    options: {
+      jobs: { type: 'string', default: '100000' },
+      rounds: { type: 'string', default: '1' },
+      json: { type: 'boolean', default: false },
+    },
   })
+  const options = {
+    jobs: parseCount('--jobs', values.jobs),
+    rounds: parseCount('--rounds', values.rounds),
+  }
+  const server = await startMeasuredServer()
+  try {
+    const rounds: StreamsResult[] = []
+    while (rounds.length < options.rounds) {
+      const url = await server.createDatabase(`bench_${rounds.length}`)
+      rounds.push(await measureStreams(url, options.jobs))
+    }
+    process.stdout.write(
+      `${values.json ? JSON.stringify({ options, rounds }) : streamsText(rounds)}\n`,
+    )
+  } finally {
+    await server.close()
+  }
+}
+
+function parseCount(option: string, text: string): number {
+  const value = Number(text)
+  if (Number.isInteger(value) && value > 0) return value
+  throw new RangeError(`${option} got "${text}": expected a positive integer`)
+}
+
+async function measureStreams(url: string, events: number): Promise<StreamsResult> {
+  const mill = await open(url, { migrate: 'auto' })
+  // Its plans are pinned like Millrace's. Otherwise a growing table is sorted as a whole.
+  const options = '-c enable_seqscan=off -c enable_bitmapscan=off'
+  const plain = new Client({ connectionString: url, options })
+  await plain.connect()
+  try {
+    await plain.query(
+      'create table plain (n bigint generated always as identity, id text, data json, primary key (n))',
+    )
+    // The parts take turns, so that other load on the machine affects all of them.
+    const rates = await ratesOf(mill, plain, events)
+    return { events, ...rates, ...(await delivery(mill)) }
+  } finally {
+    await plain.end()
+    await mill.close()
+  }
 }
 
 async function ratesOf(
@@ -211,7 +247,7 @@ function at(waits: readonly number[], share: number): number {
 }
 
 /** The block of one run: medians of the rounds, with the ratios that the goals are about. */
-export function streamsText(rounds: readonly StreamsResult[]): string {
+function streamsText(rounds: readonly StreamsResult[]): string {
   const median = (of: (round: StreamsResult) => number): number =>
     rounds.map(of).toSorted((a, b) => a - b)[Math.floor(rounds.length / 2)] ?? 0
   const rate = (of: (round: StreamsResult) => number): string => `${Math.round(median(of))}/s`
