@@ -1,7 +1,5 @@
 import type { Clock } from '../core/clock.ts'
 import type { Failures, Finding, Mill, Rates, Stats, WorkerRecord } from '../index.ts'
-import { readWorkerCounter } from '../metrics/worker-counts.ts'
-import type { WorkerCounter } from '../metrics/worker-counts.ts'
 import type { DashboardSettings } from './options.ts'
 import { createShared, LEAST } from './shared.ts'
 import type { Shared } from './shared.ts'
@@ -12,7 +10,6 @@ import type { Shared } from './shared.ts'
 export interface Numbers {
   readonly stats: Shared<Stats>
   readonly workers: Shared<readonly WorkerRecord[]>
-  readonly workerCounter: Shared<WorkerCounter>
   /** Of the last hour, by minute. */
   readonly rates: Shared<Rates>
   /** Of the last hour. */
@@ -29,14 +26,9 @@ export function createNumbers(
 ): Numbers {
   const share = <T>(least: number, read: () => Promise<T>): Shared<T> =>
     createShared({ clock, least, read, finish: (value) => value })
-  const stats = share(LEAST, () => mill.jobs.stats())
-  const workers = share(LEAST, () => mill.workers.list())
   return {
-    stats,
-    workers,
-    workerCounter: share(LEAST, async () =>
-      readWorkerCounter(mill, await stats.get(), await workers.get()),
-    ),
+    stats: share(LEAST, () => mill.jobs.stats()),
+    workers: share(LEAST, () => mill.workers.list()),
     rates: share(SELDOM, () => mill.jobs.rates({ last: '1h', every: '1m' })),
     failures: share(SELDOM, () => mill.jobs.failures()),
     attention: share(SELDOM, () => mill.health.attention({ targets })),

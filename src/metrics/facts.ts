@@ -8,7 +8,7 @@ import type {
   ScheduleRecord,
   Stats,
 } from '../index.ts'
-import { keyOf, readWorkerCounter } from './worker-counts.ts'
+import { createWorkerCounter, keyOf } from './worker-counts.ts'
 import type { WorkerCounter } from './worker-counts.ts'
 
 /** What the metrics are made of. Each statement is bounded, also with millions of jobs. */
@@ -38,7 +38,7 @@ const ANY = { data: typed<unknown>() }
 export async function readFacts(mill: Mill): Promise<Facts> {
   const stats = await mill.jobs.stats()
   const totals = await mill.jobs.totals()
-  const workers = await readWorkerCounter(mill, stats, await mill.workers.list())
+  const workers = createWorkerCounter(await mill.workers.list(), stats)
   const queues = await mill.queues.list()
   const schedules = await mill.schedules.list()
   const halted = await mill.outboxes.halted()

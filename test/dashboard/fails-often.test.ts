@@ -60,7 +60,6 @@ function numbersOf(failed: number, completed: number): Numbers {
     stats: shared(stats),
     rates: shared(rates),
     workers: shared([]),
-    workerCounter: shared(() => 0),
     failures: shared({ from: at, until: at, isComplete: true, groups: [] }),
     attention: shared([]),
   }

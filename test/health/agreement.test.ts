@@ -26,18 +26,21 @@ function reportedWorker(queues: 'all' | readonly string[], kind = 'send'): Arran
   }
 }
 
-function manualClaim(leaseMs: number, elapsedMs: number): Arrange {
+function manualClaim(leaseMs: number, limit = 1): Arrange {
   return async ({ mill, clock }) => {
-    await mill.enqueue(send)
-    await mill.claim({ kinds: [send], lease: leaseMs })
-    clock.advance(elapsedMs)
+    await mill.enqueueMany(
+      send,
+      Array.from({ length: limit }, () => undefined),
+    )
+    await mill.claim({ kinds: [send], lease: leaseMs, limit })
+    clock.advance(3 * MINUTE)
   }
 }
 
 function crashedWorker(leaseMs: number): Arrange {
   return async (at) => {
     await reportedWorker([QUEUE])(at)
-    await manualClaim(leaseMs, 3 * MINUTE)(at)
+    await manualClaim(leaseMs)(at)
     await at.sql.query('update leases set worker = (select worker from workers)')
   }
 }
@@ -68,8 +71,10 @@ describe('whether a worker serves the queue', () => {
     ['a worker for another kind', false, reportedWorker([QUEUE], 'other')],
     ['a crashed worker with an expired lease', false, crashedWorker(MINUTE)],
     ['a crashed worker with a valid lease', false, crashedWorker(10 * MINUTE)],
-    ['mill.claim with a valid lease', true, manualClaim(10 * MINUTE, 3 * MINUTE)],
-    ['mill.claim with an expired lease', false, manualClaim(MINUTE, 3 * MINUTE)],
+    ['mill.claim with a valid lease', true, manualClaim(10 * MINUTE)],
+    ['mill.claim with more jobs than are listed', true, manualClaim(10 * MINUTE, 101)],
+    ['mill.claim with an expired lease', false, manualClaim(MINUTE)],
+    ['mill.claim with many expired leases', false, manualClaim(MINUTE, 101)],
   ])('%s: %s', async (_situation, isServed, arrange) => {
     await using at = await manualSetup()
     await arrange(at)

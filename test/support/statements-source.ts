@@ -1,4 +1,4 @@
-/** The text of `src/database/expected-statements.ts`, as the formatter would leave it. */
+/** The text of `src/database/verify/expected-statements.ts`, as the formatter would leave it. */
 export function statementsSource(
   lines: readonly (readonly [name: string, types: string])[],
 ): string {
@@ -8,7 +8,7 @@ export function statementsSource(
 const OPENING = [
   '/**',
   " * The types of every statement's parameters and columns, as the server describes them on what the",
-  ' * migrations make. Written by `npx vitest run test/database/verify.test.ts -u`, never by hand.',
+  ' * migrations make. Written by `npx vitest run test/database/verify/verify.test.ts -u`, never by hand.',
   ' */',
   'export const EXPECTED_STATEMENTS: Readonly<Record<string, string>> = {',
 ]

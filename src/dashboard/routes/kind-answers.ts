@@ -1,7 +1,7 @@
 import { failsOften } from '../../core/failure-rate.ts'
 import { sum } from '../../core/numbers.ts'
 import type { QueueStats, Rates, Stats } from '../../index.ts'
-import { keyOf } from '../../metrics/worker-counts.ts'
+import { createWorkerCounter, keyOf } from '../../metrics/worker-counts.ts'
 import type { KindAnswer, NumbersAnswer } from '../answers/overview.ts'
 import type { Numbers } from '../numbers.ts'
 import { timeOrNull } from './job-answer.ts'
@@ -11,10 +11,8 @@ type KindRates = Rates['kinds'][number]
 /** The numbers of each queue and kind: jobs of now, and runs of the last hour. */
 export async function kindAnswers(numbers: Numbers): Promise<readonly KindAnswer[]> {
   const stats = await numbers.stats.get()
-  const [rates, countWorkers] = await Promise.all([
-    numbers.rates.get(),
-    numbers.workerCounter.get(),
-  ])
+  const [rates, workers] = await Promise.all([numbers.rates.get(), numbers.workers.get()])
+  const countWorkers = createWorkerCounter(workers, stats)
   const ratesOf = new Map(rates.kinds.map((each) => [keyOf(each.queue, each.kind), each]))
   const known = new Set(stats.queues.map((each) => keyOf(each.queue, each.kind)))
   // A kind may have run within the hour and have no jobs left that wait or are dead.

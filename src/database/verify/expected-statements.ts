@@ -59,7 +59,7 @@ export const EXPECTED_STATEMENTS: Readonly<Record<string, string>> = {
   expired_jobs: 'text, integer → text, text',
   expired_leases: 'text, integer → integer, double precision',
   explain_job:
-    'text, text, text → text, text, text, text, double precision, double precision, text, text, text, boolean, text, integer, text, text, double precision, double precision, double precision, double precision, double precision, double precision, double precision, double precision, double precision, double precision, double precision, double precision, double precision, double precision',
+    'text, text, text → text, text, text, text, double precision, double precision, text, text, text, boolean, text, integer, text, text, double precision, double precision, double precision, double precision, double precision, boolean, double precision, double precision, double precision, double precision, double precision, double precision, double precision, double precision, double precision',
   extend_lease: 'text, double precision, text, integer, text → double precision',
   failure_groups:
     'text, integer, text, text, integer → text, text, text, integer, integer, integer, double precision, double precision, text, text, text, double precision',
