@@ -25,7 +25,7 @@ const config: ViteUserConfig = defineConfig({
     globalSetup: ['test/support/global-setup.ts'],
     pool: 'forks',
     // Files that run in one process load the package once. One with `vi.mock` for a module of the package
-    // calls `vi.resetModules()` first: see test/drivers/new-database.test.ts.
+    // calls `vi.resetModules()` first: see test/database/drivers/new-database.test.ts.
     isolate: false,
     // Twice as many as CI has cores: many tests wait for time to pass, or for the server.
     maxWorkers: 4,

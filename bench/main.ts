@@ -1,5 +1,5 @@
-import { contest } from './contest/contest.ts'
-import { CONTEST_USAGE, contestOptions } from './contest/options.ts'
+import { contest } from './compare/contest.ts'
+import { CONTEST_USAGE, contestOptions } from './compare/options.ts'
 import { PRODUCTION_USAGE, productionOptions } from './production/options.ts'
 import { benchProduction } from './production/production.ts'
 import { benchStreams, STREAMS_USAGE } from './streams.ts'

@@ -5,7 +5,7 @@
  */
 export { connect } from '../src/start-client.ts'
 export { SEPARATOR } from '../src/core/json.ts'
-export { createManualClock as manualClock } from '../src/core/manual-clock.ts'
+export { createManualClock as manualClock } from '../src/core/time/manual-clock.ts'
 export { createEngine as engineFor } from '../src/database/connect.ts'
 export { PLAN_SETTINGS } from '../src/database/database.ts'
 export { KEEP_MEMORY } from '../src/database/drivers/session-settings.ts'

@@ -18,13 +18,13 @@ const OF_VERSION = [
   'test/database/migrate/',
   'test/database/plans/',
   'test/database/verify/',
-  'test/drivers/node-postgres.test.ts',
-  'test/places/server.test.ts',
+  'test/database/drivers/node-postgres.test.ts',
+  'test/environments/server.test.ts',
 ]
 // PGlite is the same whatever the server: it runs once.
 const NO_PGLITE = [
-  '--exclude=test/drivers/pglite*.test.ts',
-  '--exclude=test/places/embedded*.test.ts',
+  '--exclude=test/database/drivers/pglite*.test.ts',
+  '--exclude=test/environments/embedded*.test.ts',
 ]
 const LONG = '--config=vitest.long.config.ts'
 const matrixFolder = join(packageFolder, 'test', 'matrix')
@@ -36,13 +36,13 @@ for (const name of SERVERS) {
   const native = nativeOf(name)
   if (isShort) testOn(name, native, OF_VERSION)
   else {
-    testOn(name, native, ['test/drivers', 'test/database', 'test/places', ...NO_PGLITE])
-    testOn(`${name}-long`, native, [LONG, 'test/places', ...NO_PGLITE])
+    testOn(name, native, ['test/database', 'test/environments', ...NO_PGLITE])
+    testOn(`${name}-long`, native, [LONG, 'test/environments', ...NO_PGLITE])
   }
 }
 if (!isShort) {
-  testOn('postgres-18-places', undefined, ['test/places'])
-  testOn('postgres-18-long', undefined, [LONG, 'test/places'])
+  testOn('postgres-18-places', undefined, ['test/environments'])
+  testOn('postgres-18-long', undefined, [LONG, 'test/environments'])
 }
 for (const { name, binary } of nodes()) liveOn(name, binary)
 if (!isShort) testOnLowest()
@@ -90,11 +90,11 @@ function testOnLowest() {
   process.stdout.write(`\n${place}\n`)
   const begun = process.uptime()
   const suites = [
-    'test/drivers',
+    'test/database/drivers',
     'test/core',
     'test/schedules',
     'test/cli',
-    'test/places/embedded.test.ts',
+    'test/environments/embedded.test.ts',
   ]
   const isPassed = tryRun('npx', ['vitest', 'run', ...suites], { cwd: lowestFolder() }) === 0
   const [passed, failed] = isPassed ? [1, 0] : [0, 1]
@@ -134,7 +134,7 @@ function liveOn(name, binary) {
   process.stdout.write(`\n${name}: ${binary}\n`)
   const begun = process.uptime()
   const programs = [
-    [join('scripts', 'run.mjs'), join('test', 'places', 'main.ts')],
+    [join('scripts', 'run.mjs'), join('test', 'environments', 'main.ts')],
     ...(isShort ? [] : [[join('dist', 'cli', 'main.js'), 'demo', '--json']]),
   ]
   const failed = programs.filter((words) => tryRun(binary, words) !== 0).length

@@ -6,7 +6,7 @@ export { defineJob } from './jobs/define/kind.ts'
 export { defineStream } from './streams/stream.ts'
 export { defineOutbox } from './outbox/outbox.ts'
 export { typed } from './core/schema.ts'
-export { duration } from './core/duration.ts'
+export { duration } from './core/time/duration.ts'
 export { InvalidNameError, InvalidOptionError, MillraceError } from './errors.ts'
 
 export type {
@@ -35,17 +35,22 @@ export type {
   StampedOptions,
 } from './jobs/define/stamped-options.ts'
 export type { DeadReason, JobState } from './jobs/job.ts'
-export type { DataOf, EventIn, StreamDefinition, StreamTypes } from './core/event-producer.ts'
+export type {
+  DataOf,
+  EventIn,
+  StreamDefinition,
+  StreamTypes,
+} from './core/contracts/event-producer.ts'
 export type {
   MessageIn,
   MessageOf,
   MessageTypes,
   OutboxDefinition,
-} from './core/message-producer.ts'
+} from './core/contracts/message-producer.ts'
 export type { OutboxOptions } from './outbox/outbox.ts'
 export type { StreamOptions } from './streams/stream.ts'
 export type { Backoff, BackoffType } from './core/backoff.ts'
-export type { Duration, Unit } from './core/duration.ts'
+export type { Duration, Unit } from './core/time/duration.ts'
 export type { Json, JsonSafe, MustBeJson } from './core/json.ts'
 export type { RecordedError } from './core/recorded-error.ts'
 export type { Schema, SchemaIn, SchemaIssue, SchemaOut, SchemaResult } from './core/schema.ts'

@@ -7,7 +7,7 @@ export type { Mill } from './mill.ts'
 export type { Database, Embedded, PgPool, PostgresJs } from './database/connect.ts'
 export type { OwnTransaction, Tx } from './database/transaction-types.ts'
 export type { Logger } from './telemetry/logger.ts'
-export type { Tracing, TraceContext } from './core/tracing.ts'
+export type { Tracing, TraceContext } from './core/contracts/tracing.ts'
 
 // Define kinds
 export { defineJob } from './jobs/define/kind.ts'
@@ -41,8 +41,8 @@ export { typed } from './core/schema.ts'
 export type { Schema, SchemaIn, SchemaIssue, SchemaOut, SchemaResult } from './core/schema.ts'
 export { JsonText } from './core/json-text.ts'
 export type { Json, JsonSafe, MustBeJson } from './core/json.ts'
-export { duration } from './core/duration.ts'
-export type { Duration, Unit } from './core/duration.ts'
+export { duration } from './core/time/duration.ts'
+export type { Duration, Unit } from './core/time/duration.ts'
 export type { Backoff, BackoffType } from './core/backoff.ts'
 export type { OneOf } from './core/one-of.ts'
 
@@ -136,7 +136,7 @@ export type {
   PublishOptions,
   StreamDefinition,
   StreamTypes,
-} from './core/event-producer.ts'
+} from './core/contracts/event-producer.ts'
 export type { StreamEvent } from './streams/event.ts'
 export type { ConsumeOptions, SubscribeOptions } from './streams/options.ts'
 export type { From } from './streams/consume/position.ts'
@@ -156,24 +156,24 @@ export type {
   OutboxDefinition,
   SendOptions,
   Sent,
-} from './core/message-producer.ts'
+} from './core/contracts/message-producer.ts'
 export type { HaltedKey, Outboxes, OutboxNumbers } from './outbox/outboxes.ts'
 export type { Deliver, Delivery } from './worker/deliver.ts'
 
 // Inspect jobs
 export type { Jobs } from './jobs/jobs.ts'
 export type { ExplainReason, ExplainReport } from './jobs/inspect/explain.ts'
-export type { Percentiles } from './core/duration-buckets.ts'
-export type { Rates, RateSeries, RatesOptions } from './jobs/inspect/rates.ts'
-export type { DurationCounts, JobTotals } from './jobs/inspect/totals.ts'
-export type { Count, QueueStats, Stats } from './jobs/inspect/stats.ts'
+export type { Percentiles } from './core/time/duration-buckets.ts'
+export type { Rates, RateSeries, RatesOptions } from './jobs/stats/rates.ts'
+export type { DurationCounts, JobTotals } from './jobs/stats/totals.ts'
+export type { Count, QueueStats, Stats } from './jobs/stats/stats.ts'
 export type { EventsOptions, JobNews } from './jobs/events/event-stream.ts'
 export type { SentEvent } from './jobs/events/event-text.ts'
-export type { JobEvent, JobEventName } from './core/job-events.ts'
-export type { Notice, Origin, RunContext, StatementContext } from './core/telemetry.ts'
+export type { JobEvent, JobEventName } from './core/contracts/job-events.ts'
+export type { Notice, Origin, RunContext, StatementContext } from './core/contracts/telemetry.ts'
 export { errorKey } from './jobs/inspect/error-key.ts'
 export type { ErrorKey } from './jobs/inspect/error-key.ts'
-export type { FailureGroup, Failures, FailuresOptions } from './jobs/inspect/failures.ts'
+export type { FailureGroup, Failures, FailuresOptions } from './jobs/stats/failures.ts'
 export type {
   Cursor,
   DeadFilter,

@@ -1,6 +1,6 @@
 import type { Listener } from './channels/listener.ts'
 import type { ListenOptions } from './channels/channels.ts'
-import type { DataOf, StreamDefinition } from './core/event-producer.ts'
+import type { DataOf, StreamDefinition } from './core/contracts/event-producer.ts'
 import type { OwnTransaction, Tx } from './database/transaction-types.ts'
 import type { Health } from './health/health.ts'
 import type { Decisions } from './jobs/inspect/decisions.ts'

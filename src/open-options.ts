@@ -1,6 +1,6 @@
 import type { Documents } from './core/json-text.ts'
 import { checkName, checkOptions } from './core/names.ts'
-import type { Tracing } from './core/tracing.ts'
+import type { Tracing } from './core/contracts/tracing.ts'
 import { InvalidOptionError } from './errors.ts'
 import { stderrLogger } from './telemetry/logger.ts'
 import type { Logger } from './telemetry/logger.ts'

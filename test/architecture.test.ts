@@ -147,7 +147,7 @@ test.each<readonly [what: string, path: string, text: string]>([
   ['a type of core in otel', 'otel/a.ts', "import { type B, type C } from '../core/b.ts'"],
   ['a public entry point', 'index.ts', "export { b } from './client.ts'"],
   ['a date of a given number', 'jobs/a.ts', 'let a = new Date(5)'],
-  ['the clock module', 'core/clock.ts', 'let a = Date.now() + performance.now()'],
+  ['the clock module', 'core/time/clock.ts', 'let a = Date.now() + performance.now()'],
   [
     'words in strings and comments',
     'core/a.ts',

@@ -8,7 +8,7 @@ import { readSource } from './support/source-file.ts'
 test('millrace/define imports nothing from Node, and only these packages', () => {
   const { files, packages } = reachedFrom('define.ts')
   expect(files).toContain('jobs/define/kind.ts')
-  expect(files).toContain('core/duration.ts')
+  expect(files).toContain('core/time/duration.ts')
   expect([...packages].toSorted()).toEqual(['fastest-levenshtein', 'ms'])
 })
 

@@ -1,4 +1,4 @@
-import type { Bound } from '../contest/goals.ts'
+import type { Bound } from '../compare/goals.ts'
 
 export const SYSTEMS = ['millrace', 'graphile-worker', 'pg-boss'] as const
 export type System = (typeof SYSTEMS)[number]

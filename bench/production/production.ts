@@ -1,5 +1,5 @@
-import { installPeers } from '../contest/install.ts'
-import { environmentText } from '../contest/tables.ts'
+import { installPeers } from '../compare/install.ts'
+import { environmentText } from '../compare/tables.ts'
 import { environmentOf } from '../environment.ts'
 import { startMeasuredServer } from '../measured-server.ts'
 import type { ProductionOptions } from './options.ts'

@@ -1,7 +1,7 @@
 import { statSync } from 'node:fs'
 import { resolve } from 'node:path'
 import { parseArgs } from 'node:util'
-import { count, list, positive } from '../contest/options.ts'
+import { count, list, positive } from '../compare/options.ts'
 import { PARTS, SYSTEMS } from './parts.ts'
 import type { Part, System } from './parts.ts'
 

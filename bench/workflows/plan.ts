@@ -1,4 +1,4 @@
-import { turn } from '../contest/run.ts'
+import { turn } from '../compare/run.ts'
 import type { WorkflowOptions } from './options.ts'
 import { systemsIn } from './parts.ts'
 import type { Part, System } from './parts.ts'

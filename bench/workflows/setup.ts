@@ -1,7 +1,7 @@
 import { execFileSync, spawnSync } from 'node:child_process'
 import { existsSync, readFileSync, writeFileSync } from 'node:fs'
 import { fileURLToPath } from 'node:url'
-import { install } from '../contest/install.ts'
+import { install } from '../compare/install.ts'
 import type { WorkflowOptions } from './options.ts'
 import type { System } from './parts.ts'
 

@@ -1,5 +1,5 @@
-import { redisLine } from '../contest/contest.ts'
-import { cell, countedRounds, environmentText } from '../contest/tables.ts'
+import { redisLine } from '../compare/contest.ts'
+import { cell, countedRounds, environmentText } from '../compare/tables.ts'
 import { environmentOf } from '../environment.ts'
 import { startMeasuredServer } from '../measured-server.ts'
 import { goalsText } from './goals.ts'

@@ -34,7 +34,7 @@ const FILES: readonly (readonly [name: string, title: string])[] = [
 ]
 
 function typesIn(name: string): string {
-  const path = new URL(`../../src/dashboard/answers/${name}.ts`, import.meta.url)
+  const path = new URL(`../../src/dashboard/api-types/${name}.ts`, import.meta.url)
   const text = readFileSync(fileURLToPath(path), 'utf8')
   return text.replaceAll(/^import .*\n/gm, '').trim()
 }

@@ -1,5 +1,5 @@
 import { checkOptions } from '../core/names.ts'
-import { throwClosed } from '../core/closed.ts'
+import { throwClosed } from '../core/async/closed.ts'
 import type { Executor } from '../database/connections/executor.ts'
 import { isFullQueue } from '../database/notifier/notification-queue.ts'
 import { withRetries } from '../database/connections/with-retries.ts'

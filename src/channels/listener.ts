@@ -1,4 +1,4 @@
-import { pauseBriefly, rejectClosed } from '../core/closed.ts'
+import { pauseBriefly, rejectClosed } from '../core/async/closed.ts'
 import type { ChannelListener } from '../database/notifier/channel-listeners.ts'
 import { NotListeningError } from '../database/notifier/notifier.ts'
 import { DatabaseError } from '../errors.ts'

@@ -1,6 +1,6 @@
 import { setTimeout as pause } from 'node:timers/promises'
 import type { Worker } from '../index.ts'
-import type { Output } from './output.ts'
+import type { Output } from './output/output.ts'
 
 /**
  * Hands jobs back if an error is about to end the process, which most often is an unhandled

@@ -1,11 +1,11 @@
 import type { Command } from 'commander'
 import { open } from '../index.ts'
 import type { Mill, OpenOptions } from '../index.ts'
-import { configOf, requireDatabase, requireExistingDatabase } from './config.ts'
-import type { Config } from './config.ts'
+import { configOf, requireDatabase, requireExistingDatabase } from './input/config.ts'
+import type { Config } from './input/config.ts'
 import type { ExitCode } from './exit-code.ts'
-import { outputFor } from './output.ts'
-import type { Output } from './output.ts'
+import { outputFor } from './output/output.ts'
+import type { Output } from './output/output.ts'
 
 /** The options of every command, and the output. */
 export interface Invocation {

@@ -1,6 +1,6 @@
 import { InvalidOptionError } from '../errors.ts'
-import type { Duration } from './duration.ts'
-import { milliseconds } from './duration.ts'
+import type { Duration } from './time/duration.ts'
+import { milliseconds } from './time/duration.ts'
 import { halvesOf } from './id-halves.ts'
 import { checkOptions } from './names.ts'
 

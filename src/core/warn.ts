@@ -1,6 +1,6 @@
-import type { Clock } from './clock.ts'
-import { notice } from './telemetry.ts'
-import type { Notice, Origin } from './telemetry.ts'
+import type { Clock } from './time/clock.ts'
+import { notice } from './contracts/telemetry.ts'
+import type { Notice, Origin } from './contracts/telemetry.ts'
 
 /** Logs a warning. The same message is logged once in ten minutes, since each call of a loop may cause it. */
 export type Warn = (message: string, facts?: Notice['facts']) => void

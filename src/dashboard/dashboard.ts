@@ -1,5 +1,5 @@
 import type { ServerResponse } from 'node:http'
-import { contextOf } from '../core/client-context.ts'
+import { contextOf } from '../core/contracts/client-context.ts'
 import type { Mill } from '../index.ts'
 import { metrics } from '../metrics/index.ts'
 import { createHandler } from './handler.ts'

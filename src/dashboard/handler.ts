@@ -1,4 +1,4 @@
-import { notice } from '../core/telemetry.ts'
+import { notice } from '../core/contracts/telemetry.ts'
 import { viewerFrom } from './access.ts'
 import type { AccessCheck, Viewer } from './access.ts'
 import { answerApi } from './api.ts'

@@ -1,6 +1,6 @@
 import { createHash } from 'node:crypto'
-import type { Clock } from '../core/clock.ts'
-import type { Look, Time } from './answers/values.ts'
+import type { Clock } from '../core/time/clock.ts'
+import type { Look, Time } from './api-types/values.ts'
 import { createShared, LEAST } from './shared.ts'
 import type { Shared } from './shared.ts'
 

@@ -1,4 +1,4 @@
-import type { Clock } from '../core/clock.ts'
+import type { Clock } from '../core/time/clock.ts'
 import type { Failures, Finding, Mill, Rates, Stats, WorkerRecord } from '../index.ts'
 import type { DashboardSettings } from './options.ts'
 import { createShared, LEAST } from './shared.ts'

@@ -1,4 +1,4 @@
-import type { FaultAnswer } from './answers/requests.ts'
+import type { FaultAnswer } from './api-types/requests.ts'
 import type { Refusal } from './refusal.ts'
 import type { Target } from './target.ts'
 

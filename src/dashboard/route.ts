@@ -1,4 +1,4 @@
-import type { ClientContext } from '../core/client-context.ts'
+import type { ClientContext } from '../core/contracts/client-context.ts'
 import type { DecisionOptions, Mill } from '../index.ts'
 import type { Metrics } from '../metrics/index.ts'
 import type { Viewer } from './access.ts'

@@ -1,4 +1,4 @@
-import type { Clock } from '../core/clock.ts'
+import type { Clock } from '../core/time/clock.ts'
 import { Refusal, refusalOf } from './refusal.ts'
 
 /** Something that is read from the database once for all who want it. */

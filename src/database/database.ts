@@ -3,7 +3,7 @@ import type { NotifyQueue } from './notifier/notification-queue.ts'
 /**
  * What Millrace needs of a database library: sessions that run one query after another,
  * transactions on them, and LISTEN. The rest of Millrace is the same for node-postgres, postgres.js
- * and PGlite. `test/drivers/conformance.ts` tests all three against these interfaces.
+ * and PGlite. `test/database/drivers/conformance.ts` tests all three against these interfaces.
  *
  * Libraries disagree about how they encode anything richer than text, numbers, booleans and null
  * (postgres.js encodes json strings twice). So times are sent as ISO text, lists and documents as

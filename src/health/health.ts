@@ -1,5 +1,5 @@
-import { machineTime } from '../core/clock.ts'
-import type { Duration } from '../core/duration.ts'
+import { machineTime } from '../core/time/clock.ts'
+import type { Duration } from '../core/time/duration.ts'
 import { checkOptions } from '../core/names.ts'
 import type { Executor, Runner } from '../database/connections/executor.ts'
 import { attention } from './attention/attention.ts'

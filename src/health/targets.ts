@@ -1,5 +1,5 @@
-import { milliseconds } from '../core/duration.ts'
-import type { Duration } from '../core/duration.ts'
+import { milliseconds } from '../core/time/duration.ts'
+import type { Duration } from '../core/time/duration.ts'
 import { InvalidOptionError } from '../errors.ts'
 import { queueCapsOf } from '../worker/claim/queues/served-queues.ts'
 

@@ -1,4 +1,4 @@
-import type { OutboxDefinition } from '../core/message-producer.ts'
+import type { OutboxDefinition } from '../core/contracts/message-producer.ts'
 import { typed } from '../core/schema.ts'
 import { InvalidOptionError } from '../errors.ts'
 import { definition } from '../jobs/define/definition.ts'

@@ -1,4 +1,4 @@
-import { instantText } from '../core/instant-text.ts'
+import { instantText } from '../core/time/instant-text.ts'
 import type { Runner } from '../database/connections/executor.ts'
 import { prepareSchedule } from '../schedules/register.ts'
 import type { Registration } from '../schedules/register.ts'

@@ -1,4 +1,4 @@
-import type { Clock } from '../core/clock.ts'
+import type { Clock } from '../core/time/clock.ts'
 import { createEngine } from '../database/connect.ts'
 import { createExecutor } from '../database/connections/executor.ts'
 import type { Runner } from '../database/connections/executor.ts'

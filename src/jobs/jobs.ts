@@ -5,7 +5,7 @@ import type { CopyOptions } from './change/copy.ts'
 import type { EventsOptions, JobNews } from './events/event-stream.ts'
 import type { ExplainReport } from './inspect/explain.ts'
 import type { FinishedJob, JobRecord, JobKind } from './define/kind.ts'
-import type { Failures, FailuresOptions } from './inspect/failures.ts'
+import type { Failures, FailuresOptions } from './stats/failures.ts'
 import type {
   DeadFilter,
   DeadListOptions,
@@ -21,9 +21,9 @@ import type {
 import type { JournalEntry } from './job.ts'
 import type { RetryOptions, RetryResult } from './change/redrive.ts'
 import type { Reschedule, RescheduleOptions } from './change/reschedule.ts'
-import type { Rates, RatesOptions } from './inspect/rates.ts'
-import type { JobTotals } from './inspect/totals.ts'
-import type { Stats } from './inspect/stats.ts'
+import type { Rates, RatesOptions } from './stats/rates.ts'
+import type { JobTotals } from './stats/totals.ts'
+import type { Stats } from './stats/stats.ts'
 import type { JobStep, StepListOptions } from './inspect/steps.ts'
 import type { JobTexts } from './inspect/text-records.ts'
 import type { WaitOptions } from './inspect/wait.ts'

@@ -1,5 +1,5 @@
-import type { Duration } from '../core/duration.ts'
-import { leaseMilliseconds, milliseconds } from '../core/duration.ts'
+import type { Duration } from '../core/time/duration.ts'
+import { leaseMilliseconds, milliseconds } from '../core/time/duration.ts'
 import { checkName, checkOptions } from '../core/names.ts'
 import { InvalidOptionError } from '../errors.ts'
 

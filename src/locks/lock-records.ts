@@ -1,4 +1,4 @@
-import { dateFrom } from '../core/instant-text.ts'
+import { dateFrom } from '../core/time/instant-text.ts'
 import { checkName, checkOptions } from '../core/names.ts'
 import type { Runner } from '../database/connections/executor.ts'
 import { decisionParams } from '../journal/decisions.ts'

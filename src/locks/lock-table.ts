@@ -1,5 +1,5 @@
 import { hostname } from 'node:os'
-import { instantText } from '../core/instant-text.ts'
+import { instantText } from '../core/time/instant-text.ts'
 import type { Executor, Lane } from '../database/connections/executor.ts'
 import type { RecentClockJump } from './recent-clock-jump.ts'
 import type { KeptLock } from './lock-renewal.ts'

@@ -1,4 +1,4 @@
-import type { Clock } from '../core/clock.ts'
+import type { Clock } from '../core/time/clock.ts'
 import type { Warn } from '../core/warn.ts'
 import type { Notifier } from '../database/notifier/notifier.ts'
 import { LockWaitError } from './lock-errors.ts'

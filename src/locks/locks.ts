@@ -1,6 +1,6 @@
 import { makeId } from '../core/id.ts'
-import { pauseBriefly, rejectClosed } from '../core/closed.ts'
-import { notice } from '../core/telemetry.ts'
+import { pauseBriefly, rejectClosed } from '../core/async/closed.ts'
+import { notice } from '../core/contracts/telemetry.ts'
 import type { Executor } from '../database/connections/executor.ts'
 import { withRetries } from '../database/connections/with-retries.ts'
 import type { Notifier } from '../database/notifier/notifier.ts'

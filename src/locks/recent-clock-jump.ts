@@ -1,5 +1,5 @@
-import type { Clock } from '../core/clock.ts'
-import { instantText } from '../core/instant-text.ts'
+import type { Clock } from '../core/time/clock.ts'
+import { instantText } from '../core/time/instant-text.ts'
 
 /**
  * When this client's clock last jumped, because the process was stopped, the machine was suspended,

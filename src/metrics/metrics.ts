@@ -1,5 +1,5 @@
 import type { IncomingMessage, ServerResponse } from 'node:http'
-import { contextOf } from '../core/client-context.ts'
+import { contextOf } from '../core/contracts/client-context.ts'
 import type { Mill } from '../index.ts'
 import { readFacts } from './facts.ts'
 import { metricsOf } from './families.ts'

@@ -1,6 +1,6 @@
 import { createTraceState, isSpanContextValid } from '@opentelemetry/api'
 import type { Link, Span, SpanContext } from '@opentelemetry/api'
-import type { TraceContext } from '../core/tracing.ts'
+import type { TraceContext } from '../core/contracts/tracing.ts'
 
 // W3C allows longer ones to be dropped.
 const LONGEST_TRACESTATE = 512

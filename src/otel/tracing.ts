@@ -9,7 +9,7 @@ import type {
   SettledRun,
   TracedRun,
   Tracing,
-} from '../core/tracing.ts'
+} from '../core/contracts/tracing.ts'
 import { InvalidOptionError } from '../errors.ts'
 import { commonAttributes, commonValue, SCHEMA_URL, spanName } from './attributes.ts'
 import { createInstruments } from './instruments.ts'

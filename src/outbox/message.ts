@@ -1,4 +1,4 @@
-import type { OutboxDefinition, SendOptions } from '../core/message-producer.ts'
+import type { OutboxDefinition, SendOptions } from '../core/contracts/message-producer.ts'
 import { checkKey, checkOptions } from '../core/names.ts'
 import type { Warn } from '../core/warn.ts'
 import type { NewJob } from '../jobs/enqueue/new-job.ts'

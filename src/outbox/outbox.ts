@@ -1,6 +1,6 @@
 import { shareWithAllCopies } from '../core/copies.ts'
 import type { MustBeJson } from '../core/json.ts'
-import type { OutboxDefinition } from '../core/message-producer.ts'
+import type { OutboxDefinition } from '../core/contracts/message-producer.ts'
 import { checkName, checkOptions } from '../core/names.ts'
 import { isSchema } from '../core/schema.ts'
 import type { Schema, SchemaIn, SchemaOut } from '../core/schema.ts'

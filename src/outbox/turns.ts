@@ -1,5 +1,5 @@
-import { createBackgroundLoop } from '../core/background-loop.ts'
-import type { Clock } from '../core/clock.ts'
+import { createBackgroundLoop } from '../core/async/background-loop.ts'
+import type { Clock } from '../core/time/clock.ts'
 import type { Lane } from '../database/connections/executor.ts'
 import type { WakeHint } from '../database/notifier/hint.ts'
 import { decodeJson } from '../core/json.ts'

@@ -1,5 +1,5 @@
-import type { Clock } from '../core/clock.ts'
-import { createSleeper, wait } from '../core/wait.ts'
+import type { Clock } from '../core/time/clock.ts'
+import { createSleeper, wait } from '../core/async/wait.ts'
 import type { Runner } from '../database/connections/executor.ts'
 import { withRetries } from '../database/connections/with-retries.ts'
 import type { Notifier } from '../database/notifier/notifier.ts'

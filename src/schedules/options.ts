@@ -1,4 +1,4 @@
-import type { Duration } from '../core/duration.ts'
+import type { Duration } from '../core/time/duration.ts'
 import { checkOptions } from '../core/names.ts'
 import type { OptionsRead } from '../core/names.ts'
 import type { OneOf } from '../core/one-of.ts'

@@ -1,4 +1,4 @@
-import { dateFrom } from '../core/instant-text.ts'
+import { dateFrom } from '../core/time/instant-text.ts'
 import type { ScheduleRow } from './statements.ts'
 import { UTC } from './time/timing.ts'
 import type { Timing } from './time/timing.ts'

@@ -1,4 +1,4 @@
-import { instantText } from '../core/instant-text.ts'
+import { instantText } from '../core/time/instant-text.ts'
 import { checkName } from '../core/names.ts'
 import type { Executor, Runner } from '../database/connections/executor.ts'
 import { DatabaseError, InvalidOptionError } from '../errors.ts'

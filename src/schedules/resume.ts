@@ -1,4 +1,4 @@
-import { instantText } from '../core/instant-text.ts'
+import { instantText } from '../core/time/instant-text.ts'
 import { DatabaseError } from '../errors.ts'
 import type { DecisionParams } from '../journal/decisions.ts'
 import { timingOf } from './record.ts'

@@ -1,4 +1,4 @@
-import type { PublishOptions, StreamDefinition } from '../core/event-producer.ts'
+import type { PublishOptions, StreamDefinition } from '../core/contracts/event-producer.ts'
 import { isId, makeId } from '../core/id.ts'
 import { decodeJson, encodeJson, UnencodableError } from '../core/json.ts'
 import { plainValue } from '../core/json-text.ts'

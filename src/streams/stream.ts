@@ -1,4 +1,4 @@
-import type { StreamDefinition, StreamSource } from '../core/event-producer.ts'
+import type { StreamDefinition, StreamSource } from '../core/contracts/event-producer.ts'
 import type { MustBeJson } from '../core/json.ts'
 import { checkName, checkOptions } from '../core/names.ts'
 import { isSchema } from '../core/schema.ts'

@@ -1,9 +1,14 @@
 import ms from 'ms'
-import type { Clock } from '../core/clock.ts'
-import type { JobEventName, JobEvents, EventOutcome, EventJob } from '../core/job-events.ts'
+import type { Clock } from '../core/time/clock.ts'
+import type {
+  JobEventName,
+  JobEvents,
+  EventOutcome,
+  EventJob,
+} from '../core/contracts/job-events.ts'
 import type { RecordedError } from '../core/recorded-error.ts'
-import { notice, noticeChannel } from '../core/telemetry.ts'
-import type { Notice, Origin } from '../core/telemetry.ts'
+import { notice, noticeChannel } from '../core/contracts/telemetry.ts'
+import type { Notice, Origin } from '../core/contracts/telemetry.ts'
 
 /**
  * Publishes a warning for each failed run, and an error for each dead job. The process that recorded

@@ -1,5 +1,5 @@
-import { noticeChannel } from '../core/telemetry.ts'
-import type { Notice, Origin } from '../core/telemetry.ts'
+import { noticeChannel } from '../core/contracts/telemetry.ts'
+import type { Notice, Origin } from '../core/contracts/telemetry.ts'
 
 /** A logger with the interface of pino: first an object with facts, then the message. */
 export interface Logger {

@@ -12,7 +12,7 @@ import type {
   PendingJob,
   StreamDefinition,
 } from '../index.ts'
-import type { MessageIn } from '../core/message-producer.ts'
+import type { MessageIn } from '../core/contracts/message-producer.ts'
 import type { Leak, LeakType, RunReport } from './reports.ts'
 
 export interface TestMillOptions extends Pick<OpenOptions, 'maxPayload' | 'tracing' | 'events'> {

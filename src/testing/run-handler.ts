@@ -1,5 +1,5 @@
-import { createDatabaseClock, machineTime } from '../core/clock.ts'
-import { instant } from '../core/instant.ts'
+import { createDatabaseClock, machineTime } from '../core/time/clock.ts'
+import { instant } from '../core/time/instant.ts'
 import { checkOptions } from '../core/names.ts'
 import { InvalidOptionError, LeaseLostError, UnknownKindError } from '../errors.ts'
 import { definitionOf } from '../jobs/define/definition.ts'

@@ -1,5 +1,5 @@
 import { decodeJson } from '../core/json.ts'
-import type { MessageOf, OutboxDefinition } from '../core/message-producer.ts'
+import type { MessageOf, OutboxDefinition } from '../core/contracts/message-producer.ts'
 import { InvalidOptionError } from '../errors.ts'
 import type { JobKind } from '../jobs/define/kind.ts'
 import { STAMPED_KEY } from '../outbox/message.ts'

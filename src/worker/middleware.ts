@@ -1,7 +1,7 @@
 import { InvalidOptionError } from '../errors.ts'
+import { isInstance } from './is-instance.ts'
 import { pausedValue } from './run/run.ts'
 import type { Run } from './run/run.ts'
-import { isOne } from './run/run-values.ts'
 import { orAbandoned } from './run/abandonment.ts'
 
 /** The arguments that the handler is about to get. */
@@ -68,7 +68,7 @@ async function callHandler(
 ): Promise<unknown> {
   const returned = await orAbandoned(run, handler(input, run))
   // The worker counts a returned error as a failure, so middleware must see one too.
-  if (isOne(returned, Error)) throw returned
+  if (isInstance(returned, Error)) throw returned
   return returned
 }
 

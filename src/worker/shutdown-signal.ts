@@ -1,6 +1,6 @@
 import { setImmediate, setTimeout } from 'node:timers'
 import { setTimeout as pause } from 'node:timers/promises'
-import { stopping } from '../core/closing.ts'
+import { stopping } from '../core/async/closing.ts'
 import { outlivesTerminal } from './hangup.ts'
 
 /**

@@ -1,6 +1,6 @@
-import type { Clock } from '../core/clock.ts'
-import { notice } from '../core/telemetry.ts'
-import type { Origin } from '../core/telemetry.ts'
+import type { Clock } from '../core/time/clock.ts'
+import { notice } from '../core/contracts/telemetry.ts'
+import type { Origin } from '../core/contracts/telemetry.ts'
 
 /**
  * Reports failures that repeat without flooding the log: while a database is away, four loops of every

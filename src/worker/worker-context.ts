@@ -1,5 +1,5 @@
 import { hostname } from 'node:os'
-import type { JobTracing } from '../core/tracing.ts'
+import type { JobTracing } from '../core/contracts/tracing.ts'
 import type { Executor, Runner } from '../database/connections/executor.ts'
 import type { Queryable } from '../database/database.ts'
 import type { Notifier } from '../database/notifier/notifier.ts'

@@ -1,4 +1,4 @@
-import { wait } from '../core/wait.ts'
+import { wait } from '../core/async/wait.ts'
 import { createLargeLane } from '../database/connections/large-lane.ts'
 import { createPrefetch } from './claim/prefetch.ts'
 import type { ClaimedRow } from './claim/claim-statements.ts'

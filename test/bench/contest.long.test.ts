@@ -1,11 +1,11 @@
 import { startServer } from '../support/postgres-server.ts'
 import { afterAll, beforeAll, expect, test } from 'vitest'
 import type { TestServer } from '../support/postgres-server.ts'
-import { contestOptions } from '../../bench/contest/options.ts'
-import { measureIdle } from '../../bench/contest/phases/idle.ts'
-import { runContest } from '../../bench/contest/run.ts'
-import { medianOf } from '../../bench/contest/samples.ts'
-import type { Sample } from '../../bench/contest/samples.ts'
+import { contestOptions } from '../../bench/compare/options.ts'
+import { measureIdle } from '../../bench/compare/phases/idle.ts'
+import { runContest } from '../../bench/compare/run.ts'
+import { medianOf } from '../../bench/compare/samples.ts'
+import type { Sample } from '../../bench/compare/samples.ts'
 
 // Uses the built package in separate processes, like the bench itself. No peer is installed for it.
 let server: TestServer

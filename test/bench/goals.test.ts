@@ -1,12 +1,12 @@
 import { expect, test } from 'vitest'
-import { contestOptions } from '../../bench/contest/options.ts'
-import type { Part } from '../../bench/contest/options.ts'
-import { GOALS, goalsText, verdictOn } from '../../bench/contest/goals.ts'
-import { contendersOf } from '../../bench/contest/parts.ts'
-import { contenderName } from '../../bench/contest/contenders.ts'
-import { medianOf } from '../../bench/contest/samples.ts'
-import type { Figures, Phase, Sample } from '../../bench/contest/samples.ts'
-import { tablesText } from '../../bench/contest/tables.ts'
+import { contestOptions } from '../../bench/compare/options.ts'
+import type { Part } from '../../bench/compare/options.ts'
+import { GOALS, goalsText, verdictOn } from '../../bench/compare/goals.ts'
+import { contendersOf } from '../../bench/compare/parts.ts'
+import { contenderName } from '../../bench/compare/contenders.ts'
+import { medianOf } from '../../bench/compare/samples.ts'
+import type { Figures, Phase, Sample } from '../../bench/compare/samples.ts'
+import { tablesText } from '../../bench/compare/tables.ts'
 
 function sample(phase: Phase, contender: string, figures: Figures): Sample {
   return { phase, contender, figures }

@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest'
-import { waitsInSlices } from '../../bench/contest/waits.mjs'
+import { waitsInSlices } from '../../bench/compare/waits.mjs'
 
 /** Whole milliseconds from 1 up to this many. */
 function upTo(most: number): readonly number[] {

@@ -2,8 +2,8 @@ import { existsSync, mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { afterEach, beforeEach, expect, test } from 'vitest'
-import { readEnvFile } from '../../src/cli/env-file.ts'
-import { withoutPassword } from '../../src/cli/server-url.ts'
+import { readEnvFile } from '../../src/cli/input/env-file.ts'
+import { withoutPassword } from '../../src/cli/input/server-url.ts'
 import { millrace } from '../support/command-line.ts'
 import { freshDatabase } from '../support/database.ts'
 

@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest'
-import { hostOption } from '../../src/cli/values.ts'
+import { hostOption } from '../../src/cli/input/values.ts'
 import { millrace } from '../support/command-line.ts'
 import { freshPlace } from './place.ts'
 

@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest'
-import { shownUrl } from '../../src/cli/server-url.ts'
+import { shownUrl } from '../../src/cli/input/server-url.ts'
 import { millrace } from '../support/command-line.ts'
 import { freshDatabase } from '../support/database.ts'
 

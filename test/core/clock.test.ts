@@ -1,7 +1,7 @@
 import * as fc from 'fast-check'
 import { describe, expect, test, vi } from 'vitest'
-import { offsetOf, shortest } from '../../src/core/clock.ts'
-import type { ClockSample } from '../../src/core/clock.ts'
+import { offsetOf, shortest } from '../../src/core/time/clock.ts'
+import type { ClockSample } from '../../src/core/time/clock.ts'
 import { machine } from '../support/machine.ts'
 import { NOON } from '../support/mill.ts'
 

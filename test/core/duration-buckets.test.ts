@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest'
-import { bucketOf, DURATION_BUCKETS } from '../../src/core/duration-buckets.ts'
+import { bucketOf, DURATION_BUCKETS } from '../../src/core/time/duration-buckets.ts'
 
 test('the longest duration of a bucket is in it, and anything longer in the next', () => {
   for (const [bucket, longest] of DURATION_BUCKETS.entries()) {

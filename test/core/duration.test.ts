@@ -1,5 +1,5 @@
 import { describe, expect, test } from 'vitest'
-import { duration, milliseconds } from '../../src/core/duration.ts'
+import { duration, milliseconds } from '../../src/core/time/duration.ts'
 import { InvalidOptionError } from '../../src/errors.ts'
 
 test.each([

@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest'
-import { instant } from '../../src/core/instant.ts'
+import { instant } from '../../src/core/time/instant.ts'
 import { InvalidOptionError } from '../../src/errors.ts'
 
 test('an instant is a Date, in epoch milliseconds', () => {

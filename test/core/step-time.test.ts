@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest'
-import { createManualClock } from '../../src/core/manual-clock.ts'
-import { createStepTime } from '../../src/core/step-time.ts'
+import { createManualClock } from '../../src/core/time/manual-clock.ts'
+import { createStepTime } from '../../src/core/time/step-time.ts'
 
 test('no step begins that would end too late, if it takes as long as the last one', () => {
   const clock = createManualClock(0)

@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest'
-import { instantText } from '../../src/core/instant-text.ts'
+import { instantText } from '../../src/core/time/instant-text.ts'
 import type { Runner } from '../../src/database/connections/executor.ts'
 import { typed } from '../../src/core/schema.ts'
 import { redriveJobs } from '../../src/jobs/change/redrive-statements.ts'

@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest'
 import { LockLostError } from '../../src/index.ts'
-import { createManualClock } from '../../src/core/manual-clock.ts'
+import { createManualClock } from '../../src/core/time/manual-clock.ts'
 import type { Lane } from '../../src/database/connections/executor.ts'
 import { createRecentClockJump } from '../../src/locks/recent-clock-jump.ts'
 import { createLocking } from '../../src/locks/locks.ts'

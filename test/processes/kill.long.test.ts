@@ -2,9 +2,9 @@ import { expect, test } from 'vitest'
 import { freshDatabase } from '../support/database.ts'
 import { runSql } from '../support/sql.ts'
 import { until } from '../support/until.ts'
-import { isRecovered, violationsOf } from '../torture/check.ts'
+import { isRecovered, violationsOf } from '../torture/processes/check.ts'
 import { faultsOf } from '../torture/history/faults.ts'
-import { processes } from '../torture/processes.ts'
+import { processes } from '../torture/processes/processes.ts'
 
 const JOBS = 20_000
 // A tenth of the enqueues is rolled back.

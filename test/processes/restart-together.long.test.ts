@@ -10,8 +10,8 @@ import { until } from '../support/until.ts'
 import { startProcess } from '../torture/process.ts'
 import type { TortureProcess } from '../torture/process.ts'
 import { seededRandom } from '../torture/random.ts'
-import { plainTask, task } from '../torture/task.ts'
-import type { WorkerSettings } from '../torture/worker-process.ts'
+import { plainTask, task } from '../torture/processes/task.ts'
+import type { WorkerSettings } from '../torture/processes/worker-process.ts'
 
 const PROCESSES = 6
 const SLOTS = 50
@@ -75,7 +75,7 @@ test('six processes of 50 slots that restart together on 100 connections use a f
   }
 })
 
-const PROGRAM = 'worker-process.ts'
+const PROGRAM = 'processes/worker-process.ts'
 
 /** How many workers have ended a job. */
 async function workersAtWork(url: string): Promise<number> {

@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest'
 import { freshDatabase } from '../support/database.ts'
-import { scheduleDay } from '../torture/schedule-day.ts'
+import { scheduleDay } from '../torture/schedules/day.ts'
 
 test('while workers are killed for half a virtual hour, each scheduled time fires exactly once', async () => {
   await using database = await freshDatabase()

@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest'
 import { freshDatabase } from '../support/database.ts'
-import { killTransactions } from '../torture/transaction-kills.ts'
+import { killTransactions } from '../torture/transaction/kills.ts'
 
 test('when processes are killed between an effect and its commit, each effect happens exactly once', async () => {
   await using database = await freshDatabase()

@@ -1,7 +1,7 @@
 import { Client } from 'pg'
 import { connect } from '../../src/start-client.ts'
 import type { Mill } from '../../src/mill.ts'
-import type { Clock } from '../../src/core/clock.ts'
+import type { Clock } from '../../src/core/time/clock.ts'
 import { createEngine } from '../../src/database/connect.ts'
 import { createExecutor } from '../../src/database/connections/executor.ts'
 import type { Executor } from '../../src/database/connections/executor.ts'

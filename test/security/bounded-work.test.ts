@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest'
-import { milliseconds } from '../../src/core/duration.ts'
+import { milliseconds } from '../../src/core/time/duration.ts'
 import { encodeJson } from '../../src/core/json.ts'
 import { checkKey, checkName, checkOptions } from '../../src/core/names.ts'
 import { recordError } from '../../src/core/recorded-error.ts'

@@ -31,7 +31,7 @@ export function layerOf(path: string): string {
 }
 
 const NAMELESS = new Set(['utils', 'util', 'helpers', 'common', 'lib', 'types', 'manager', 'misc'])
-const MAY_READ_CLOCKS = new Set(['core/clock.ts', 'core/id.ts'])
+const MAY_READ_CLOCKS = new Set(['core/time/clock.ts', 'core/id.ts'])
 const SUBPATHS = new Set(['testing', 'dashboard', 'metrics', 'otel', 'nestjs'])
 const PUBLIC_DOORS = new Set(['index.ts', 'define.ts'])
 

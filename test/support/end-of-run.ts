@@ -1,5 +1,5 @@
-import { createManualClock } from '../../src/core/manual-clock.ts'
-import type { ManualClock } from '../../src/core/manual-clock.ts'
+import { createManualClock } from '../../src/core/time/manual-clock.ts'
+import type { ManualClock } from '../../src/core/time/manual-clock.ts'
 import type { JobKind, Run } from '../../src/index.ts'
 import type { ActiveRun } from '../../src/worker/run/active-run.ts'
 import { APART } from '../../src/worker/claim/claim-statements.ts'

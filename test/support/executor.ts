@@ -1,5 +1,5 @@
-import { createManualClock } from '../../src/core/manual-clock.ts'
-import type { Clock } from '../../src/core/clock.ts'
+import { createManualClock } from '../../src/core/time/manual-clock.ts'
+import type { Clock } from '../../src/core/time/clock.ts'
 import { createEngine } from '../../src/database/connect.ts'
 import { createExecutor } from '../../src/database/connections/executor.ts'
 import type { Executor } from '../../src/database/connections/executor.ts'

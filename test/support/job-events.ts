@@ -1,5 +1,5 @@
-import { jobChannel } from '../../src/core/job-events.ts'
-import type { JobEvent } from '../../src/core/job-events.ts'
+import { jobChannel } from '../../src/core/contracts/job-events.ts'
+import type { JobEvent } from '../../src/core/contracts/job-events.ts'
 
 /** The job events of one client, in order. */
 export interface WatchedEvents extends Disposable {

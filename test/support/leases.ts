@@ -1,6 +1,6 @@
 import type { Client } from 'pg'
 import { makeId } from '../../src/core/id.ts'
-import { instantText } from '../../src/core/instant-text.ts'
+import { instantText } from '../../src/core/time/instant-text.ts'
 import { NOON } from './mill.ts'
 
 /** A running job as another worker left it. */

@@ -4,7 +4,7 @@ import type { TestSpecification } from 'vitest/node'
 // Where nothing is known of an earlier run, vitest begins with the largest files: those of a few
 // lines that start processes would come last, one after the other beside nothing.
 const LONG = [
-  /\/test\/(docs|drivers|processes|torture|properties|worker\/transaction)\//,
+  /\/test\/(docs|database\/drivers|processes|torture|properties|worker\/transaction)\//,
   /\/test\/(worker\/claim\/wake-up|outbox\/endings|database\/connections\/dead-connections)\./,
 ]
 

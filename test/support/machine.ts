@@ -1,7 +1,7 @@
 import os from 'node:os'
 import { afterEach, beforeEach, vi } from 'vitest'
-import { createDatabaseClock } from '../../src/core/clock.ts'
-import type { DatabaseClock } from '../../src/core/clock.ts'
+import { createDatabaseClock } from '../../src/core/time/clock.ts'
+import type { DatabaseClock } from '../../src/core/time/clock.ts'
 import { NOON } from './mill.ts'
 
 /** The clocks of a machine, moved by hand, and the client's clock on them: anew for each test of a file. */

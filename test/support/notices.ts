@@ -1,4 +1,4 @@
-import { noticeChannel } from '../../src/core/telemetry.ts'
+import { noticeChannel } from '../../src/core/contracts/telemetry.ts'
 
 /** The notices that the clients of a schema published, in order. */
 export interface Notices extends Disposable {

@@ -1,6 +1,6 @@
 import { setTimeout as pause } from 'node:timers/promises'
 import type { ChannelListener } from 'node:diagnostics_channel'
-import { statementChannel } from '../../src/core/telemetry.ts'
+import { statementChannel } from '../../src/core/contracts/telemetry.ts'
 
 /** The statements of one client, in the order they were sent, as it publishes them itself. */
 export interface Statements extends Disposable {

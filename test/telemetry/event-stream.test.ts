@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest'
-import { createManualClock } from '../../src/core/manual-clock.ts'
+import { createManualClock } from '../../src/core/time/manual-clock.ts'
 import type { WakeHint } from '../../src/database/notifier/hint.ts'
 import { createEventStream } from '../../src/jobs/events/event-stream.ts'
 import { decodeEvents, encodeEvent } from '../../src/jobs/events/event-text.ts'

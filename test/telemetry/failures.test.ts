@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest'
-import { createJobEvents } from '../../src/core/job-events.ts'
-import { createManualClock } from '../../src/core/manual-clock.ts'
+import { createJobEvents } from '../../src/core/contracts/job-events.ts'
+import { createManualClock } from '../../src/core/time/manual-clock.ts'
 import { defineJob, GiveUp, typed } from '../../src/index.ts'
 import { createFailureNotices } from '../../src/telemetry/failures.ts'
 import { logNotices } from '../../src/telemetry/logger.ts'

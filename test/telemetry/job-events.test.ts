@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest'
-import { createJobEvents } from '../../src/core/job-events.ts'
+import { createJobEvents } from '../../src/core/contracts/job-events.ts'
 import { defineJob, typed } from '../../src/index.ts'
 import { gate } from '../support/gate.ts'
 import { watchJobEvents } from '../support/job-events.ts'

@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest'
-import { runChannel, statementChannel } from '../../src/core/telemetry.ts'
+import { runChannel, statementChannel } from '../../src/core/contracts/telemetry.ts'
 import { defineJob } from '../../src/index.ts'
 import { setup } from '../support/mill.ts'
 

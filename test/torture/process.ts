@@ -32,8 +32,8 @@ const ROOT = fileURLToPath(new URL('../../', import.meta.url))
 const SHIFTED_CLOCK = fileURLToPath(new URL('../processes/shifted-clock.mjs', import.meta.url))
 
 export type Program =
-  | 'worker-process.ts'
-  | 'producer-process.ts'
+  | 'processes/worker-process.ts'
+  | 'processes/producer-process.ts'
   | 'chaos/worker-process.ts'
   | 'chaos/producer-process.ts'
   | 'workflows/role-process.ts'

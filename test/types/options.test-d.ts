@@ -1,7 +1,7 @@
 // oxlint-disable vitest/expect-expect -- the compiler asserts: it refuses a @ts-expect-error over a line that compiles
 import { describe, expectTypeOf, test } from 'vitest'
 import { z } from 'zod'
-import { duration } from '../../src/core/duration.ts'
+import { duration } from '../../src/core/time/duration.ts'
 import { typed } from '../../src/core/schema.ts'
 import type { JobKind } from '../../src/jobs/define/kind.ts'
 import { defineJob } from '../../src/jobs/define/kind.ts'

@@ -1,6 +1,6 @@
 import { setTimeout as pause } from 'node:timers/promises'
 import { expect, test } from 'vitest'
-import type { ManualClock } from '../../src/core/manual-clock.ts'
+import type { ManualClock } from '../../src/core/time/manual-clock.ts'
 import { defineJob, ShutdownError, typed } from '../../src/index.ts'
 import type { Run, Worker } from '../../src/index.ts'
 import { collect } from '../support/collect.ts'

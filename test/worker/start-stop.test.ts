@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest'
-import { stopping } from '../../src/core/closing.ts'
+import { stopping } from '../../src/core/async/closing.ts'
 import { ClosedError, defineJob, typed } from '../../src/index.ts'
 import { databaseOfFile } from '../support/file-database.ts'
 import { endKeptClients } from '../support/kept-clients.ts'

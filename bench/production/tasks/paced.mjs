@@ -1,5 +1,5 @@
 import { setTimeout as pause } from 'node:timers/promises'
-import { waitsInSlices } from '../../contest/waits.mjs'
+import { waitsInSlices } from '../../compare/waits.mjs'
 import { now, range, until } from '../load.mjs'
 import { PLAIN, seedWaiting, WAITING } from './kinds.mjs'
 

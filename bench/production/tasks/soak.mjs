@@ -1,5 +1,5 @@
 import { setTimeout as pause } from 'node:timers/promises'
-import { waitsInSlices } from '../../contest/waits.mjs'
+import { waitsInSlices } from '../../compare/waits.mjs'
 import { atRate, now, range } from '../load.mjs'
 
 const EVERY_MS = 25

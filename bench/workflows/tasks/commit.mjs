@@ -1,6 +1,6 @@
 import { EventEmitter, once } from 'node:events'
 import { defineJob, typed } from 'millrace'
-import { waitsInSlices } from '../../contest/waits.mjs'
+import { waitsInSlices } from '../../compare/waits.mjs'
 import { untilRecorded } from './records.mjs'
 
 const stepper = defineJob('stepper', { input: typed() })

@@ -1,4 +1,4 @@
-// A task for each part of the bench. bench/contest/child.mjs runs one of them.
+// A task for each part of the bench. bench/compare/child.mjs runs one of them.
 import { children } from './children.mjs'
 import { commit } from './commit.mjs'
 import { restart } from './restart.mjs'

@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict'
 import { EventEmitter, once } from 'node:events'
 import { defineJob, typed } from 'millrace'
-import { waitsInSlices } from '../../contest/waits.mjs'
+import { waitsInSlices } from '../../compare/waits.mjs'
 
 const loop = defineJob('loop', { input: typed(), signals: { next: typed() } })
 const BURST = 20

@@ -2,7 +2,7 @@ import { fork } from 'node:child_process'
 import { once } from 'node:events'
 import { setTimeout as pause } from 'node:timers/promises'
 import { defineJob, typed } from 'millrace'
-import { waitsInSlices } from '../../contest/waits.mjs'
+import { waitsInSlices } from '../../compare/waits.mjs'
 import { untilRecorded, untilSuspended } from './records.mjs'
 
 export const waiter = defineJob('waiter', { input: typed(), signals: { go: typed() } })

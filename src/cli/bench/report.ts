@@ -1,4 +1,4 @@
-import { bold, facts, table } from '../output.ts'
+import { bold, facts, table } from '../output/output.ts'
 import { adviceOf, boundOf, ms } from './bounds.ts'
 import { jobsPerSecond, millisecondsEach } from './figures.ts'
 import type { Figures } from './figures.ts'

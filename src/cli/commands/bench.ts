@@ -1,8 +1,8 @@
 import type { Command } from 'commander'
 import { InvalidOptionError } from '../../errors.ts'
-import { requireDatabase } from '../config.ts'
+import { requireDatabase } from '../input/config.ts'
 import { runCommand } from '../run-command.ts'
-import { countOption } from '../values.ts'
+import { countOption } from '../input/values.ts'
 
 export function addBenchCommand(program: Command): void {
   program

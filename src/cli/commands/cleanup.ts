@@ -2,10 +2,10 @@ import type { Command } from 'commander'
 import { Option } from 'commander'
 import type { CleanupFilter } from '../../index.ts'
 import { InvalidOptionError } from '../../errors.ts'
-import { printChanged, progressOn } from '../change-jobs.ts'
+import { printChanged, progressOn } from './jobs/change-jobs.ts'
 import { DONE } from '../exit-code.ts'
 import { runWithMill } from '../run-command.ts'
-import { durationOption, instantOption } from '../values.ts'
+import { durationOption, instantOption } from '../input/values.ts'
 
 export function addCleanupCommand(program: Command): void {
   program

@@ -1,9 +1,9 @@
 import type { Command } from 'commander'
 import { open } from '../../index.ts'
-import { requireExistingDatabase } from '../config.ts'
+import { requireExistingDatabase } from '../input/config.ts'
 import { runCommand } from '../run-command.ts'
-import { countOption, hostOption } from '../values.ts'
-import { warnIfGiven } from '../option-warnings.ts'
+import { countOption, hostOption } from '../input/values.ts'
+import { warnIfGiven } from '../input/option-warnings.ts'
 
 export function addDashboardCommand(program: Command): void {
   program
@@ -30,7 +30,7 @@ export function addDashboardCommand(program: Command): void {
         })
         if (given.demo === true) {
           warnIfGiven(command, 'database', 'with --demo')
-          const { openShop } = await import('../shop/open-shop.ts')
+          const { openShop } = await import('../dashboard/demo/open-shop.ts')
           output.remark('Inventing a shop. This takes some seconds.')
           await using shop = await openShop()
           return await servePage(shop.mill, { ...settings, ...SHOP }, output)

@@ -1,9 +1,9 @@
 import type { Command } from 'commander'
 import type { DecisionRecord } from '../../index.ts'
 import { DONE } from '../exit-code.ts'
-import { table } from '../output.ts'
+import { table } from '../output/output.ts'
 import { runReading } from '../run-command.ts'
-import { countOption } from '../values.ts'
+import { countOption } from '../input/values.ts'
 
 export function addDecisionsCommand(program: Command): void {
   program

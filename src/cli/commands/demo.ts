@@ -1,6 +1,6 @@
 import type { Command } from 'commander'
 import { InvalidOptionError } from '../../errors.ts'
-import type { Config } from '../config.ts'
+import type { Config } from '../input/config.ts'
 import { runCommand } from '../run-command.ts'
 
 export function addDemoCommand(program: Command): void {

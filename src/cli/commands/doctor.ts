@@ -1,10 +1,10 @@
 import type { Command } from 'commander'
 import { diagnose } from '../../index.ts'
 import type { Diagnosis } from '../../index.ts'
-import { requireExistingDatabase } from '../config.ts'
+import { requireExistingDatabase } from '../input/config.ts'
 import { DONE, NO } from '../exit-code.ts'
-import { findingsText } from '../findings-text.ts'
-import { printable } from '../output.ts'
+import { findingsText } from '../output/findings-text.ts'
+import { printable } from '../output/output.ts'
 import { runCommand } from '../run-command.ts'
 
 export function addDoctorCommand(program: Command): void {

@@ -4,8 +4,8 @@ import { defineJob, typed } from '../../index.ts'
 import type { EnqueueOptions, Mill } from '../../index.ts'
 import { DONE } from '../exit-code.ts'
 import type { ExitCode } from '../exit-code.ts'
-import { inputOf } from '../json-input.ts'
-import type { Output } from '../output.ts'
+import { inputOf } from '../input/json-input.ts'
+import type { Output } from '../output/output.ts'
 import { runWithMill } from '../run-command.ts'
 import {
   addRetryOptions,
@@ -13,8 +13,8 @@ import {
   instantOption,
   priorityOption,
   retryOption,
-} from '../values.ts'
-import type { RetryFlags } from '../values.ts'
+} from '../input/values.ts'
+import type { RetryFlags } from '../input/values.ts'
 
 export function addEnqueueCommand(program: Command): void {
   addRetryOptions(program.command('enqueue'))

@@ -3,7 +3,7 @@ import type { Command } from 'commander'
 import { importOptions } from '../import/import-options.ts'
 import type { ImportFlags, SourceName } from '../import/import-options.ts'
 import { runCommand } from '../run-command.ts'
-import { collectValues } from '../values.ts'
+import { collectValues } from '../input/values.ts'
 
 export function addImportCommand(program: Command): void {
   program

@@ -3,10 +3,10 @@ import { shutdownSignal } from '../../index.ts'
 import type { ChannelMessage, Mill } from '../../index.ts'
 import { DONE } from '../exit-code.ts'
 import type { ExitCode } from '../exit-code.ts'
-import { printable } from '../output.ts'
-import type { Output } from '../output.ts'
+import { printable } from '../output/output.ts'
+import type { Output } from '../output/output.ts'
 import { runWithMill } from '../run-command.ts'
-import { countOption } from '../values.ts'
+import { countOption } from '../input/values.ts'
 
 export function addListenCommand(program: Command): void {
   program

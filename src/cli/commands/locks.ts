@@ -2,12 +2,12 @@ import type { Command } from 'commander'
 import type { LockRecord } from '../../index.ts'
 import { DONE, NO } from '../exit-code.ts'
 import type { ExitCode } from '../exit-code.ts'
-import { table } from '../output.ts'
-import type { Output } from '../output.ts'
+import { table } from '../output/output.ts'
+import type { Output } from '../output/output.ts'
 import { runReading, runWithMill } from '../run-command.ts'
-import { addSaidOptions, saidOf } from '../said.ts'
-import type { SaidFlags } from '../said.ts'
-import { countOption } from '../values.ts'
+import { addSaidOptions, saidOf } from '../input/decision-options.ts'
+import type { SaidFlags } from '../input/decision-options.ts'
+import { countOption } from '../input/values.ts'
 
 export function addLocksCommands(program: Command): void {
   const group = program.command('locks').description('look at locks, and release one by hand')

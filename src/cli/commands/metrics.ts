@@ -5,10 +5,10 @@ import type { Mill } from '../../index.ts'
 import { listen } from '../dashboard/listen.ts'
 import { DONE } from '../exit-code.ts'
 import type { ExitCode } from '../exit-code.ts'
-import type { Output } from '../output.ts'
+import type { Output } from '../output/output.ts'
 import { runReading } from '../run-command.ts'
-import { countOption, hostOption } from '../values.ts'
-import { warnIfGiven } from '../option-warnings.ts'
+import { countOption, hostOption } from '../input/values.ts'
+import { warnIfGiven } from '../input/option-warnings.ts'
 
 export function addMetricsCommand(program: Command): void {
   program

@@ -1,7 +1,7 @@
 import type { Command } from 'commander'
 import { DONE } from '../exit-code.ts'
 import { runWithMill } from '../run-command.ts'
-import { standardInput } from '../standard-input.ts'
+import { standardInput } from '../input/standard-input.ts'
 
 export function addNotifyCommand(program: Command): void {
   program

@@ -2,12 +2,12 @@ import type { Command } from 'commander'
 import type { HaltedKey, Mill, OutboxNumbers } from '../../index.ts'
 import { DONE, NO } from '../exit-code.ts'
 import type { ExitCode } from '../exit-code.ts'
-import { table } from '../output.ts'
-import type { Output } from '../output.ts'
-import { countText } from '../stats-text.ts'
+import { table } from '../output/output.ts'
+import type { Output } from '../output/output.ts'
+import { countText } from '../output/stats-text.ts'
 import { runReading, runWithMill } from '../run-command.ts'
-import { addSaidOptions, saidOf } from '../said.ts'
-import type { SaidFlags } from '../said.ts'
+import { addSaidOptions, saidOf } from '../input/decision-options.ts'
+import type { SaidFlags } from '../input/decision-options.ts'
 
 /** Messages are jobs, so other commands for them are in `millrace jobs`. */
 export function addOutboxesCommands(program: Command): void {

@@ -2,21 +2,21 @@ import type { Command } from 'commander'
 import type { Mill, QueueDefaults, QueueRecord } from '../../index.ts'
 import { DONE } from '../exit-code.ts'
 import type { ExitCode } from '../exit-code.ts'
-import { table } from '../output.ts'
-import type { Output } from '../output.ts'
+import { table } from '../output/output.ts'
+import type { Output } from '../output/output.ts'
 import { runReading, runWithMill } from '../run-command.ts'
-import { addSaidOptions, saidOf } from '../said.ts'
-import type { SaidFlags } from '../said.ts'
-import { jobTable } from '../job-text.ts'
-import { printWarning } from '../option-warnings.ts'
+import { addSaidOptions, saidOf } from '../input/decision-options.ts'
+import type { SaidFlags } from '../input/decision-options.ts'
+import { jobTable } from '../output/job-text.ts'
+import { printWarning } from '../input/option-warnings.ts'
 import {
   addRetryOptions,
   countOption,
   durationOption,
   priorityOption,
   retryOption,
-} from '../values.ts'
-import type { RetryFlags } from '../values.ts'
+} from '../input/values.ts'
+import type { RetryFlags } from '../input/values.ts'
 
 export function addQueuesCommands(program: Command): void {
   const group = program

@@ -4,7 +4,7 @@ import { defineJob, typed } from '../../index.ts'
 import type { CatchUp, ScheduleRecord } from '../../index.ts'
 import { InvalidOptionError } from '../../errors.ts'
 import { DONE } from '../exit-code.ts'
-import { inputOf } from '../json-input.ts'
+import { inputOf } from '../input/json-input.ts'
 import { runWithMill } from '../run-command.ts'
 import {
   addRetryOptions,
@@ -12,8 +12,8 @@ import {
   durationOption,
   priorityOption,
   retryOption,
-} from '../values.ts'
-import type { RetryFlags } from '../values.ts'
+} from '../input/values.ts'
+import type { RetryFlags } from '../input/values.ts'
 
 /**
  * Adds `schedules set`. The command knows only the name of the kind, so the options of its definition

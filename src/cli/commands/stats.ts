@@ -4,13 +4,13 @@ import { shutdownSignal } from '../../index.ts'
 import type { Mill, Stats } from '../../index.ts'
 import { DONE, NO } from '../exit-code.ts'
 import type { ExitCode } from '../exit-code.ts'
-import { findingsText } from '../findings-text.ts'
-import type { Output } from '../output.ts'
+import { findingsText } from '../output/findings-text.ts'
+import type { Output } from '../output/output.ts'
 import { runReading } from '../run-command.ts'
-import { statsText } from '../stats-text.ts'
+import { statsText } from '../output/stats-text.ts'
 import { withReconnects } from '../reconnect.ts'
-import { warnIfGiven } from '../option-warnings.ts'
-import { durationOption } from '../values.ts'
+import { warnIfGiven } from '../input/option-warnings.ts'
+import { durationOption } from '../input/values.ts'
 
 export function addStatsCommand(program: Command): void {
   program

@@ -1,7 +1,7 @@
 import type { Command } from 'commander'
 import { verify } from '../../index.ts'
 import type { Disagreement, Verification } from '../../index.ts'
-import { requireExistingDatabase } from '../config.ts'
+import { requireExistingDatabase } from '../input/config.ts'
 import { DONE, NO } from '../exit-code.ts'
 import { runCommand } from '../run-command.ts'
 

@@ -5,11 +5,11 @@ import type { Mill, WorkerOptions } from '../../index.ts'
 import { handBackAtCrash } from '../crash.ts'
 import { DONE } from '../exit-code.ts'
 import type { ExitCode } from '../exit-code.ts'
-import type { Output } from '../output.ts'
+import type { Output } from '../output/output.ts'
 import { runWithMill } from '../run-command.ts'
-import { collectValues, countOption, durationOption } from '../values.ts'
-import { importWork } from '../work-module.ts'
-import { warnIfGiven } from '../option-warnings.ts'
+import { collectValues, countOption, durationOption } from '../input/values.ts'
+import { importWork } from '../input/work-module.ts'
+import { warnIfGiven } from '../input/option-warnings.ts'
 
 export function addWorkCommand(program: Command): void {
   program

@@ -1,7 +1,7 @@
 import type { Command } from 'commander'
 import type { WorkerLimit, WorkerRecord } from '../../index.ts'
 import { DONE } from '../exit-code.ts'
-import { table } from '../output.ts'
+import { table } from '../output/output.ts'
 import { runReading } from '../run-command.ts'
 
 export function addWorkersCommand(program: Command): void {

@@ -1,5 +1,5 @@
 import { MultiBar, Presets } from 'cli-progress'
-import type { Output } from '../output.ts'
+import type { Output } from '../output/output.ts'
 import type { States } from './states.ts'
 
 /**

@@ -2,11 +2,11 @@ import { readFile } from 'node:fs/promises'
 import { InvalidOptionError } from '../../errors.ts'
 import type { ImportOptions } from '../../importer/options.ts'
 import type { Feature } from '../../importer/source.ts'
-import { requireExistingDatabase } from '../config.ts'
-import type { Config } from '../config.ts'
-import { decoded } from '../standard-input.ts'
-import { countOption, priorityOption } from '../values.ts'
-import { importModule } from '../work-module.ts'
+import { requireExistingDatabase } from '../input/config.ts'
+import type { Config } from '../input/config.ts'
+import { decoded } from '../input/standard-input.ts'
+import { countOption, priorityOption } from '../input/values.ts'
+import { importModule } from '../input/work-module.ts'
 
 export type SourceName = ImportOptions['source']
 

@@ -1,5 +1,5 @@
 import type { ImportReport, JobsReport, ScheduleReport } from '../../importer/report.ts'
-import { printable } from '../output.ts'
+import { printable } from '../output/output.ts'
 
 export function reportText(report: ImportReport): string {
   const { source, fromSchema, dryRun, moved, left, jobs, schedules, warnings } = report

@@ -3,7 +3,7 @@ import { importFrom } from '../../importer/import-from.ts'
 import { exportedKinds } from '../../importer/kinds.ts'
 import { DONE, NO } from '../exit-code.ts'
 import type { ExitCode } from '../exit-code.ts'
-import type { Output } from '../output.ts'
+import type { Output } from '../output/output.ts'
 import type { ImportRequest } from './import-options.ts'
 import { reportText } from './report-text.ts'
 

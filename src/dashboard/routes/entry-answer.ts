@@ -1,5 +1,5 @@
 import type { JournalEntry } from '../../index.ts'
-import type { EntryAnswer } from '../answers/jobs.ts'
+import type { EntryAnswer } from '../api-types/jobs.ts'
 import type { Redaction } from '../secrets/redaction.ts'
 import { dueTime } from './job-answer.ts'
 

@@ -1,6 +1,6 @@
 import { duration } from '../../index.ts'
 import type { FailureGroup } from '../../index.ts'
-import type { FailureAnswer, FailuresAnswer } from '../answers/overview.ts'
+import type { FailureAnswer, FailuresAnswer } from '../api-types/overview.ts'
 import type { Board, Routes } from '../route.ts'
 import type { Redaction } from '../secrets/redaction.ts'
 import { groupName } from './stored-error.ts'

@@ -1,5 +1,5 @@
 import type { Finding } from '../../index.ts'
-import type { FindingAnswer, PageName } from '../answers/overview.ts'
+import type { FindingAnswer, PageName } from '../api-types/overview.ts'
 import { timeOrNull } from './job-answer.ts'
 
 export function findingAnswer(finding: Finding): FindingAnswer {

@@ -1,6 +1,6 @@
 import type { JobSummary } from '../../index.ts'
-import type { ErrorAnswer, JobAnswer } from '../answers/jobs.ts'
-import type { Time } from '../answers/values.ts'
+import type { ErrorAnswer, JobAnswer } from '../api-types/jobs.ts'
+import type { Time } from '../api-types/values.ts'
 import type { Redaction } from '../secrets/redaction.ts'
 
 /** A job of a list. Errors are shown to all who may view, without their secrets. */

@@ -1,6 +1,6 @@
 import { sum } from '../../core/numbers.ts'
 import { errorKey } from '../../index.ts'
-import type { EntryAnswer, JobAnswer, JobPageAnswer } from '../answers/jobs.ts'
+import type { EntryAnswer, JobAnswer, JobPageAnswer } from '../api-types/jobs.ts'
 import type { Board } from '../route.ts'
 
 /** How the kind of a job did in the last hour; null if it did not run. */

@@ -1,6 +1,6 @@
 import { UnknownJobError } from '../../errors.ts'
 import type { JobTexts } from '../../index.ts'
-import type { JobDetailsAnswer, JobPageAnswer } from '../answers/jobs.ts'
+import type { JobDetailsAnswer, JobPageAnswer } from '../api-types/jobs.ts'
 import type { Board, Call, Routes } from '../route.ts'
 import type { RedactAbout } from '../secrets/redaction.ts'
 import { entryAnswer } from './entry-answer.ts'

@@ -2,7 +2,7 @@ import { failsOften } from '../../core/failure-rate.ts'
 import { sum } from '../../core/numbers.ts'
 import type { QueueStats, Rates, Stats } from '../../index.ts'
 import { createWorkerCounter, keyOf } from '../../metrics/worker-counts.ts'
-import type { KindAnswer, NumbersAnswer } from '../answers/overview.ts'
+import type { KindAnswer, NumbersAnswer } from '../api-types/overview.ts'
 import type { Numbers } from '../numbers.ts'
 import { timeOrNull } from './job-answer.ts'
 

@@ -1,4 +1,4 @@
-import type { LocksAnswer } from '../answers/operations.ts'
+import type { LocksAnswer } from '../api-types/operations.ts'
 import { saidBy } from '../route.ts'
 import type { Routes } from '../route.ts'
 

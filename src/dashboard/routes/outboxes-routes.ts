@@ -1,6 +1,6 @@
 import { UnknownJobError } from '../../errors.ts'
 import type { HaltedKey } from '../../index.ts'
-import type { HaltedAnswer, OutboxesAnswer } from '../answers/operations.ts'
+import type { HaltedAnswer, OutboxesAnswer } from '../api-types/operations.ts'
 import { saidBy } from '../route.ts'
 import type { Board, Call, Routes } from '../route.ts'
 import { kindAnswers } from './kind-answers.ts'

@@ -1,5 +1,5 @@
 import { sum } from '../../core/numbers.ts'
-import type { OverviewAnswer, RatesAnswer } from '../answers/overview.ts'
+import type { OverviewAnswer, RatesAnswer } from '../api-types/overview.ts'
 import type { Rates } from '../../index.ts'
 import type { Board, Routes } from '../route.ts'
 import { failureAnswer } from './failures-routes.ts'

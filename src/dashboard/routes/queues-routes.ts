@@ -1,5 +1,5 @@
 import type { QueueRecord } from '../../index.ts'
-import type { NextAnswer, QueueAnswer, QueuesAnswer } from '../answers/operations.ts'
+import type { NextAnswer, QueueAnswer, QueuesAnswer } from '../api-types/operations.ts'
 import { saidBy } from '../route.ts'
 import type { Board, Routes } from '../route.ts'
 import { jobAnswer, timeOrNull } from './job-answer.ts'

@@ -1,6 +1,6 @@
 import { STEP_LABELS } from '../../core/step-labels.ts'
 import type { ExplainReason, SuspendedReason } from '../../index.ts'
-import type { ReasonAnswer } from '../answers/jobs.ts'
+import type { ReasonAnswer } from '../api-types/jobs.ts'
 
 /** Hides secrets in the error of the last run, or in the name of a step. */
 type Shown = (text: string, part: 'error' | 'step') => string

@@ -1,6 +1,6 @@
 import type { ScheduleOverview } from '../../index.ts'
-import type { CopiedAnswer } from '../answers/requests.ts'
-import type { ScheduleAnswer, SchedulesAnswer } from '../answers/operations.ts'
+import type { CopiedAnswer } from '../api-types/requests.ts'
+import type { ScheduleAnswer, SchedulesAnswer } from '../api-types/operations.ts'
 import { saidBy } from '../route.ts'
 import type { Board, Routes } from '../route.ts'
 import { jobAnswer, timeOrNull } from './job-answer.ts'

@@ -1,4 +1,4 @@
-import type { SessionAnswer } from '../answers/overview.ts'
+import type { SessionAnswer } from '../api-types/overview.ts'
 import type { Routes } from '../route.ts'
 
 export const sessionRoutes: Routes = {

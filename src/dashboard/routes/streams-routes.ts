@@ -1,6 +1,6 @@
 import { defineStream, typed } from '../../index.ts'
 import type { Json, Mill, StreamDefinition, StreamRecord } from '../../index.ts'
-import type { EventsAnswer, StreamAnswer, StreamsAnswer } from '../answers/operations.ts'
+import type { EventsAnswer, StreamAnswer, StreamsAnswer } from '../api-types/operations.ts'
 import type { Board, Call, Routes } from '../route.ts'
 
 const MOST_EVENTS = 200

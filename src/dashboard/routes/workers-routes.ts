@@ -1,5 +1,5 @@
 import type { WorkerRecord } from '../../index.ts'
-import type { WorkerAnswer } from '../answers/operations.ts'
+import type { WorkerAnswer } from '../api-types/operations.ts'
 import type { Routes } from '../route.ts'
 import type { Redaction } from '../secrets/redaction.ts'
 import { jobAnswer, timeOrNull } from './job-answer.ts'

@@ -1,4 +1,4 @@
-import type { DocumentAnswer, ErrorAnswer } from '../answers/jobs.ts'
+import type { DocumentAnswer, ErrorAnswer } from '../api-types/jobs.ts'
 import { hideInJson } from './hide-in-json.ts'
 import { hideSecrets } from './hide-secrets.ts'
 

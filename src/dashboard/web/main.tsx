@@ -1,6 +1,6 @@
 import { render } from 'preact'
-import { App } from './frame/app.tsx'
-import { listenToKeys } from './frame/keyboard.ts'
+import { App } from './layout/app.tsx'
+import { listenToKeys } from './layout/keyboard.ts'
 import { loadSession } from './store/session.ts'
 
 const root = document.querySelector('#page')

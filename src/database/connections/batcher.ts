@@ -1,5 +1,5 @@
 import { setImmediate as nextTurn } from 'node:timers/promises'
-import { runDetached } from '../../core/run-detached.ts'
+import { runDetached } from '../../core/async/run-detached.ts'
 import { bisectBatch } from './bisect-batch.ts'
 
 /**

@@ -1,5 +1,5 @@
-import { createDatabaseClock } from '../../core/clock.ts'
-import type { Clock, DatabaseClock } from '../../core/clock.ts'
+import { createDatabaseClock } from '../../core/time/clock.ts'
+import type { Clock, DatabaseClock } from '../../core/time/clock.ts'
 import type { Queryable, Session } from '../database.ts'
 import type { Namespace } from '../namespace.ts'
 import { bind, statement } from '../statement.ts'

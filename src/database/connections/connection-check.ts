@@ -1,4 +1,4 @@
-import type { DatabaseClock } from '../../core/clock.ts'
+import type { DatabaseClock } from '../../core/time/clock.ts'
 import { DatabaseError } from '../../errors.ts'
 import type { Session } from '../database.ts'
 import type { Connection } from './lane-connection.ts'

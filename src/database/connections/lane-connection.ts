@@ -1,6 +1,6 @@
 import { setTimeout as pause } from 'node:timers/promises'
-import type { Clock } from '../../core/clock.ts'
-import { wait } from '../../core/wait.ts'
+import type { Clock } from '../../core/time/clock.ts'
+import { wait } from '../../core/async/wait.ts'
 import { DatabaseError } from '../../errors.ts'
 import type { Session } from '../database.ts'
 import { within } from '../drivers/deadline.ts'

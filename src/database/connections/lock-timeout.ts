@@ -1,4 +1,4 @@
-import type { Clock } from '../../core/clock.ts'
+import type { Clock } from '../../core/time/clock.ts'
 import type { DatabaseError } from '../../errors.ts'
 import type { Queryable, Session } from '../database.ts'
 import { statement } from '../statement.ts'

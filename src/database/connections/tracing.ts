@@ -1,5 +1,5 @@
-import { isTraced, statementChannel } from '../../core/telemetry.ts'
-import type { Origin } from '../../core/telemetry.ts'
+import { isTraced, statementChannel } from '../../core/contracts/telemetry.ts'
+import type { Origin } from '../../core/contracts/telemetry.ts'
 import type { Queryable } from '../database.ts'
 
 /** Publishes each statement on the diagnostics channel while it has subscribers. */

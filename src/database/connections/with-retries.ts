@@ -1,5 +1,5 @@
-import type { Clock } from '../../core/clock.ts'
-import { wait } from '../../core/wait.ts'
+import type { Clock } from '../../core/time/clock.ts'
+import { wait } from '../../core/async/wait.ts'
 import { DatabaseError } from '../../errors.ts'
 
 /**

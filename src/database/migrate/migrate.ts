@@ -1,4 +1,4 @@
-import type { Clock } from '../../core/clock.ts'
+import type { Clock } from '../../core/time/clock.ts'
 import { DatabaseError, MigrationError, NotMigratedError } from '../../errors.ts'
 import { timeOf } from '../connections/clock-sample.ts'
 import type { Session, TransactionSession } from '../database.ts'

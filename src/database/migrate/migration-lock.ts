@@ -1,6 +1,6 @@
 import { createHash } from 'node:crypto'
-import { createDatabaseClock } from '../../core/clock.ts'
-import { wait } from '../../core/wait.ts'
+import { createDatabaseClock } from '../../core/time/clock.ts'
+import { wait } from '../../core/async/wait.ts'
 import { DatabaseError, MigrationError } from '../../errors.ts'
 import type { Session, TransactionSession } from '../database.ts'
 import type { Namespace } from '../namespace.ts'

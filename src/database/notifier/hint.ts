@@ -1,4 +1,4 @@
-import { instantText } from '../../core/instant-text.ts'
+import { instantText } from '../../core/time/instant-text.ts'
 
 /**
  * A notification on the channel of a namespace. Notifications may get lost, so they only say that

@@ -1,5 +1,5 @@
 import { chance } from '../../core/id.ts'
-import { runDetached } from '../../core/run-detached.ts'
+import { runDetached } from '../../core/async/run-detached.ts'
 import type { Executor } from '../connections/executor.ts'
 import { createDisabledNotifier } from './disabled-notifier.ts'
 import { createNotifier } from './notifier.ts'

@@ -1,5 +1,5 @@
 import { chance } from '../../core/id.ts'
-import { wait } from '../../core/wait.ts'
+import { wait } from '../../core/async/wait.ts'
 import type { Query, Queryable, Session, TransactionSession } from '../../database/database.ts'
 import { quoted } from '../../database/namespace.ts'
 import { DatabaseError } from '../../errors.ts'

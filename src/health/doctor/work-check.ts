@@ -1,4 +1,4 @@
-import { instantText } from '../../core/instant-text.ts'
+import { instantText } from '../../core/time/instant-text.ts'
 import { formatNumber } from '../../core/numbers.ts'
 import { flag, millraceCommand } from '../../database/migrate/migration-command.ts'
 import { ageText, counted } from '../figures.ts'
@@ -9,7 +9,7 @@ import type { LaterRow } from '../attention/facts-statements.ts'
 import type { Outcome, Patient } from './check.ts'
 import { deadRows, expiredLeases } from './table-statements.ts'
 import { releasedMigrations } from '../../database/migration-files.ts'
-import { ALIVE_FOR } from '../../jobs/inspect/stats.ts'
+import { ALIVE_FOR } from '../../jobs/stats/stats.ts'
 import { olderWorkers } from '../../worker/maintenance/heartbeat-statements.ts'
 
 const MOST_LEASES = 10_000

@@ -1,5 +1,5 @@
 import JSON5 from 'json5'
-import { duration } from '../../core/duration.ts'
+import { duration } from '../../core/time/duration.ts'
 import { InvalidOptionError } from '../../errors.ts'
 
 /** A line of graphile-worker's crontab. */

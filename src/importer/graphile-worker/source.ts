@@ -1,4 +1,4 @@
-import type { Clock } from '../../core/clock.ts'
+import type { Clock } from '../../core/time/clock.ts'
 import { missingTables, tableNames } from '../old-tables.ts'
 import type { OldTables } from '../old-tables.ts'
 import type { Source, SourceOptions } from '../source.ts'

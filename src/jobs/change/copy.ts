@@ -1,6 +1,6 @@
 import { saidText } from '../../core/said-text.ts'
 import { isId, makeId } from '../../core/id.ts'
-import { instantText } from '../../core/instant-text.ts'
+import { instantText } from '../../core/time/instant-text.ts'
 import { checkOptions } from '../../core/names.ts'
 import { withRetries } from '../../database/connections/with-retries.ts'
 import { InvalidOptionError, UnknownJobError } from '../../errors.ts'

@@ -1,6 +1,6 @@
 import { setImmediate as nextTurn } from 'node:timers/promises'
-import { instantText } from '../../core/instant-text.ts'
-import { runDetached } from '../../core/run-detached.ts'
+import { instantText } from '../../core/time/instant-text.ts'
+import { runDetached } from '../../core/async/run-detached.ts'
 import { MOST_BYTES } from '../../database/connections/batcher.ts'
 import type { Executor, Lane, Runner } from '../../database/connections/executor.ts'
 import type { LanePool } from '../../database/connections/lane-pool.ts'

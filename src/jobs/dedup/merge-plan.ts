@@ -1,4 +1,4 @@
-import { instantText } from '../../core/instant-text.ts'
+import { instantText } from '../../core/time/instant-text.ts'
 import type { JournalEntry } from '../job.ts'
 import type { KeyLook, MergeRow } from './dedup-statements.ts'
 import type { KeyedJob } from './keyed-job.ts'

@@ -1,5 +1,5 @@
-import { milliseconds } from '../../core/duration.ts'
-import type { Duration } from '../../core/duration.ts'
+import { milliseconds } from '../../core/time/duration.ts'
+import type { Duration } from '../../core/time/duration.ts'
 import { checkKey, checkOptions } from '../../core/names.ts'
 import type { OptionsRead } from '../../core/names.ts'
 import type { OneOf } from '../../core/one-of.ts'

@@ -1,6 +1,6 @@
 import type { Curve } from '../../core/backoff.ts'
 import { BACKOFF_TYPES, DEFAULT_CURVE } from '../../core/backoff.ts'
-import { LONGEST } from '../../core/duration.ts'
+import { LONGEST } from '../../core/time/duration.ts'
 import { decodeJson } from '../../core/json.ts'
 
 /** The options that a worker needs to run a job and to decide what follows. They are stored with the job. */

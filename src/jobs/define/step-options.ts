@@ -1,6 +1,6 @@
 import { DEFAULT_CURVE } from '../../core/backoff.ts'
 import type { Curve } from '../../core/backoff.ts'
-import type { Duration } from '../../core/duration.ts'
+import type { Duration } from '../../core/time/duration.ts'
 import { checkOptions } from '../../core/names.ts'
 import type { OptionsRead } from '../../core/names.ts'
 import { readOption } from './stamped-options.ts'

@@ -1,5 +1,5 @@
 import { decodeJson } from '../../core/json.ts'
-import type { TraceContext } from '../../core/tracing.ts'
+import type { TraceContext } from '../../core/contracts/tracing.ts'
 
 /**
  * A traced job has its trace context among its stored options, as the members `traceparent` and

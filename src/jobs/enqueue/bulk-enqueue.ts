@@ -1,5 +1,5 @@
-import { instantText } from '../../core/instant-text.ts'
-import { collect, iterateUntilAborted } from '../../core/iterable.ts'
+import { instantText } from '../../core/time/instant-text.ts'
+import { collect, iterateUntilAborted } from '../../core/async/iterable.ts'
 import type { Executor, Lane, Runner } from '../../database/connections/executor.ts'
 import { createApartLanes, createFreestLane } from '../../database/connections/freest-lane.ts'
 import { createLanePool } from '../../database/connections/lane-pool.ts'

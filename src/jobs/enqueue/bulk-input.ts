@@ -1,4 +1,4 @@
-import { buffered } from '../../core/iterable.ts'
+import { buffered } from '../../core/async/iterable.ts'
 import { MOST_BYTES, MOST_ROWS } from '../../database/connections/batcher.ts'
 import type { NewJob } from './new-job.ts'
 import { bytesOf } from './insert.ts'

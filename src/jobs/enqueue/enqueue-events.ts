@@ -1,4 +1,4 @@
-import type { JobEvents, EventJob } from '../../core/job-events.ts'
+import type { JobEvents, EventJob } from '../../core/contracts/job-events.ts'
 import type { Runner } from '../../database/connections/executor.ts'
 import type { NewJob } from './new-job.ts'
 import type { NewJobChunks } from './bulk-input.ts'

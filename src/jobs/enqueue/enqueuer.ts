@@ -1,5 +1,5 @@
-import { instantText } from '../../core/instant-text.ts'
-import { createPendingWork } from '../../core/pending-work.ts'
+import { instantText } from '../../core/time/instant-text.ts'
+import { createPendingWork } from '../../core/async/pending-work.ts'
 import { createWarn } from '../../core/warn.ts'
 import { createBatcher } from '../../database/connections/batcher.ts'
 import type { Batcher } from '../../database/connections/batcher.ts'

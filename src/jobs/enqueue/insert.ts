@@ -1,5 +1,5 @@
-import type { Clock } from '../../core/clock.ts'
-import { instantText } from '../../core/instant-text.ts'
+import type { Clock } from '../../core/time/clock.ts'
+import { instantText } from '../../core/time/instant-text.ts'
 import { SEPARATOR } from '../../core/json.ts'
 import type { Runner } from '../../database/connections/executor.ts'
 import { dueHint } from '../../database/notifier/hint.ts'

@@ -1,5 +1,5 @@
 import { isId, makeId } from '../../core/id.ts'
-import { instantText } from '../../core/instant-text.ts'
+import { instantText } from '../../core/time/instant-text.ts'
 import { plainValue } from '../../core/json-text.ts'
 import type { Warn } from '../../core/warn.ts'
 import { InvalidOptionError } from '../../errors.ts'

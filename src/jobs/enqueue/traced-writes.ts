@@ -1,4 +1,4 @@
-import type { JobTracing, Sent, TraceContext } from '../../core/tracing.ts'
+import type { JobTracing, Sent, TraceContext } from '../../core/contracts/tracing.ts'
 import type { JobKind } from '../define/kind.ts'
 import type { Stamp } from '../define/options.ts'
 import { withTraceContext } from '../define/trace-context.ts'

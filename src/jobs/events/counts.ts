@@ -1,5 +1,5 @@
-import { BUCKET_COUNT, bucketOf } from '../../core/duration-buckets.ts'
-import type { EventJob, JobEventName } from '../../core/job-events.ts'
+import { BUCKET_COUNT, bucketOf } from '../../core/time/duration-buckets.ts'
+import type { EventJob, JobEventName } from '../../core/contracts/job-events.ts'
 
 /**
  * What was counted for one queue and kind: numbers in one array, so that an addition allocates nothing.

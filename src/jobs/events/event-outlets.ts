@@ -1,4 +1,4 @@
-import { wait } from '../../core/wait.ts'
+import { wait } from '../../core/async/wait.ts'
 import { createEventSender } from './event-sender.ts'
 import type { EventSenderOptions } from './event-sender.ts'
 import { createRollups } from './rollups.ts'

@@ -1,4 +1,4 @@
-import type { JobEventName, JobEvents, EventJob } from '../../core/job-events.ts'
+import type { JobEventName, JobEvents, EventJob } from '../../core/contracts/job-events.ts'
 import { createBatcher } from '../../database/connections/batcher.ts'
 import { HINTS_FIT } from '../../database/notifier/notification-queue.ts'
 import type { Lane } from '../../database/connections/executor.ts'

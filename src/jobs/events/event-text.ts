@@ -1,4 +1,4 @@
-import type { JobEvent, JobEventName, EventJob } from '../../core/job-events.ts'
+import type { JobEvent, JobEventName, EventJob } from '../../core/contracts/job-events.ts'
 
 /** An event of a job, as other processes get it. */
 export type SentEvent = Omit<JobEvent, 'origin'>

@@ -1,5 +1,5 @@
-import type { Clock } from '../../core/clock.ts'
-import { instantText } from '../../core/instant-text.ts'
+import type { Clock } from '../../core/time/clock.ts'
+import { instantText } from '../../core/time/instant-text.ts'
 import type { Lane } from '../../database/connections/executor.ts'
 import { pruneRollupHours, pruneRollupMinutes, sumRollups } from './rollup-statements.ts'
 

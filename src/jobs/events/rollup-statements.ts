@@ -1,4 +1,4 @@
-import { BUCKET_COUNT } from '../../core/duration-buckets.ts'
+import { BUCKET_COUNT } from '../../core/time/duration-buckets.ts'
 import { OPAQUE_LIMIT, statement } from '../../database/statement.ts'
 import type { Statement } from '../../database/statement.ts'
 

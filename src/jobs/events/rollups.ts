@@ -1,6 +1,6 @@
-import type { Clock } from '../../core/clock.ts'
-import type { JobEvents } from '../../core/job-events.ts'
-import { runDetached } from '../../core/run-detached.ts'
+import type { Clock } from '../../core/time/clock.ts'
+import type { JobEvents } from '../../core/contracts/job-events.ts'
+import { runDetached } from '../../core/async/run-detached.ts'
 import type { Lane } from '../../database/connections/executor.ts'
 import { DatabaseError } from '../../errors.ts'
 import {

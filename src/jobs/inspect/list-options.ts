@@ -1,4 +1,4 @@
-import type { Duration } from '../../core/duration.ts'
+import type { Duration } from '../../core/time/duration.ts'
 import type { RecordedError } from '../../core/recorded-error.ts'
 import type { ErrorKey } from './error-key.ts'
 import type { DeadJob, JobKind, JobRecord, PendingJob } from '../define/kind.ts'

@@ -1,4 +1,4 @@
-import { pauseBriefly } from '../../core/closed.ts'
+import { pauseBriefly } from '../../core/async/closed.ts'
 import { InvalidOptionError } from '../../errors.ts'
 import type { Cursor, Listing, Looked, Page, SearchListing } from './list-options.ts'
 

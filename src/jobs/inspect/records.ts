@@ -1,4 +1,4 @@
-import { dateFrom } from '../../core/instant-text.ts'
+import { dateFrom } from '../../core/time/instant-text.ts'
 import { decodeJson } from '../../core/json.ts'
 import type { RecordedError } from '../../core/recorded-error.ts'
 import type {

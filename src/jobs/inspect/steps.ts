@@ -8,7 +8,7 @@ import { checkListOptions } from './inspect.ts'
 import type { Listing, ListOptions } from './list-options.ts'
 import { listing } from './listing.ts'
 import { dateOf, dateOrNull, documentOf, errorOf } from './records.ts'
-import type { Count } from './stats.ts'
+import type { Count } from '../stats/stats.ts'
 import { listSteps } from './steps-statements.ts'
 import type { ListedStepRow } from './steps-statements.ts'
 

@@ -1,4 +1,4 @@
-import type { JobEvents } from '../../core/job-events.ts'
+import type { JobEvents } from '../../core/contracts/job-events.ts'
 import type { Runner } from '../../database/connections/executor.ts'
 import { idsText } from '../change/bulk-chunks.ts'
 import { cancelChildren, findRelatives, notifyParents, scanChildren } from './child-statements.ts'

@@ -1,4 +1,4 @@
-import type { Clock } from '../../core/clock.ts'
+import type { Clock } from '../../core/time/clock.ts'
 import { makeId } from '../../core/id.ts'
 import { plainValue } from '../../core/json-text.ts'
 import { checkKey, checkOptions } from '../../core/names.ts'

@@ -1,5 +1,5 @@
 import { arrayText } from '../../core/array-text.ts'
-import { createBackgroundLoop } from '../../core/background-loop.ts'
+import { createBackgroundLoop } from '../../core/async/background-loop.ts'
 import type { Lane } from '../../database/connections/executor.ts'
 import { bisectBatch } from '../../database/connections/bisect-batch.ts'
 import type { Notifier } from '../../database/notifier/notifier.ts'

@@ -1,4 +1,4 @@
-import { instantText } from '../../core/instant-text.ts'
+import { instantText } from '../../core/time/instant-text.ts'
 import { makeId } from '../../core/id.ts'
 import type { Executor, Lane, Runner } from '../../database/connections/executor.ts'
 import { withShortLocks } from '../../database/connections/lock-wait.ts'

@@ -1,5 +1,5 @@
 import { makeId } from '../../core/id.ts'
-import { instantText } from '../../core/instant-text.ts'
+import { instantText } from '../../core/time/instant-text.ts'
 import { DatabaseError } from '../../errors.ts'
 import type { EnqueueResult } from '../../jobs/job.ts'
 import type { DecisionParams } from '../../journal/decisions.ts'

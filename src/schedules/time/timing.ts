@@ -1,4 +1,4 @@
-import { duration, milliseconds } from '../../core/duration.ts'
+import { duration, milliseconds } from '../../core/time/duration.ts'
 import type { OptionsRead } from '../../core/names.ts'
 import { InvalidOptionError } from '../../errors.ts'
 import { checkCron, cronPattern } from './cron.ts'

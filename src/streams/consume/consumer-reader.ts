@@ -1,4 +1,4 @@
-import type { StreamDefinition } from '../../core/event-producer.ts'
+import type { StreamDefinition } from '../../core/contracts/event-producer.ts'
 import type { Executor } from '../../database/connections/executor.ts'
 import { forever, isOutage, withRetries } from '../../database/connections/with-retries.ts'
 import type { StreamWakeups } from './stream-wakeups.ts'

@@ -1,5 +1,5 @@
-import { instantText } from '../../core/instant-text.ts'
-import { instant } from '../../core/instant.ts'
+import { instantText } from '../../core/time/instant-text.ts'
+import { instant } from '../../core/time/instant.ts'
 import type { Runner } from '../../database/connections/executor.ts'
 import { InvalidOptionError } from '../../errors.ts'
 import { firstEventSince, streamEnds } from './position-statements.ts'

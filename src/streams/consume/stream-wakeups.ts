@@ -1,6 +1,6 @@
-import type { Clock } from '../../core/clock.ts'
-import { createSleeper } from '../../core/wait.ts'
-import type { Sleeper } from '../../core/wait.ts'
+import type { Clock } from '../../core/time/clock.ts'
+import { createSleeper } from '../../core/async/wait.ts'
+import type { Sleeper } from '../../core/async/wait.ts'
 import type { WakeHint } from '../../database/notifier/hint.ts'
 import type { Notifier } from '../../database/notifier/notifier.ts'
 

@@ -1,4 +1,4 @@
-import { pauseBriefly } from '../../core/closed.ts'
+import { pauseBriefly } from '../../core/async/closed.ts'
 import { createBatchSize } from './batch-size.ts'
 import { readEvent } from '../event.ts'
 import type { StreamEvent } from '../event.ts'

@@ -1,4 +1,4 @@
-import type { StreamDefinition } from '../../core/event-producer.ts'
+import type { StreamDefinition } from '../../core/contracts/event-producer.ts'
 import { JsonText } from '../../core/json-text.ts'
 import type { Documents } from '../../core/json-text.ts'
 import type { Runner } from '../../database/connections/executor.ts'

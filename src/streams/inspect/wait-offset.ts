@@ -1,5 +1,5 @@
-import type { Clock } from '../../core/clock.ts'
-import { rejectClosed } from '../../core/closed.ts'
+import type { Clock } from '../../core/time/clock.ts'
+import { rejectClosed } from '../../core/async/closed.ts'
 import type { Executor } from '../../database/connections/executor.ts'
 import { isOutage, withRetries } from '../../database/connections/with-retries.ts'
 import type { StreamWakeups } from '../consume/stream-wakeups.ts'

@@ -1,13 +1,13 @@
-import { buffered, iterateUntilAborted, isIterable } from '../../core/iterable.ts'
+import { buffered, iterateUntilAborted, isIterable } from '../../core/async/iterable.ts'
 import type {
   EventProducer,
   Published,
   PublishOptions,
   StreamDefinition,
-} from '../../core/event-producer.ts'
+} from '../../core/contracts/event-producer.ts'
 import { checkName, checkOptions } from '../../core/names.ts'
-import { createPendingWork } from '../../core/pending-work.ts'
-import type { PendingWork } from '../../core/pending-work.ts'
+import { createPendingWork } from '../../core/async/pending-work.ts'
+import type { PendingWork } from '../../core/async/pending-work.ts'
 import { createBatcher, MOST_BYTES, MOST_ROWS } from '../../database/connections/batcher.ts'
 import type { Executor, Lane, Runner } from '../../database/connections/executor.ts'
 import { createApartLanes } from '../../database/connections/freest-lane.ts'

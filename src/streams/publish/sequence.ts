@@ -1,5 +1,5 @@
-import type { Clock } from '../../core/clock.ts'
-import { wait } from '../../core/wait.ts'
+import type { Clock } from '../../core/time/clock.ts'
+import { wait } from '../../core/async/wait.ts'
 import type { Lane } from '../../database/connections/executor.ts'
 import { createInboxPosition } from './inbox-position.ts'
 import { lookBeforeMark, sequenceEvents, waitingStreams } from './sequence-statements.ts'

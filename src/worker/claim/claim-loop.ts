@@ -1,5 +1,5 @@
 import { setImmediate } from 'node:timers'
-import type { Clock } from '../../core/clock.ts'
+import type { Clock } from '../../core/time/clock.ts'
 import type { WakeHint } from '../../database/notifier/hint.ts'
 import type { ClaimedRow } from './claim-statements.ts'
 import type { Claim, Claimer } from './claimer.ts'

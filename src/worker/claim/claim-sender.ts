@@ -1,4 +1,4 @@
-import { instantText } from '../../core/instant-text.ts'
+import { instantText } from '../../core/time/instant-text.ts'
 import type { Lane } from '../../database/connections/executor.ts'
 import { DatabaseError } from '../../errors.ts'
 import type { LostClaims } from '../maintenance/lost-claims.ts'

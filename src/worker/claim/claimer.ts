@@ -1,5 +1,5 @@
-import type { Clock } from '../../core/clock.ts'
-import { instantText } from '../../core/instant-text.ts'
+import type { Clock } from '../../core/time/clock.ts'
+import { instantText } from '../../core/time/instant-text.ts'
 import type { Lane } from '../../database/connections/executor.ts'
 import type { QueueSettings } from '../../queues/queue-settings.ts'
 import type { LostClaims } from '../maintenance/lost-claims.ts'

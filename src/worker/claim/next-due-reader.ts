@@ -1,5 +1,5 @@
 import { arrayText } from '../../core/array-text.ts'
-import type { Clock } from '../../core/clock.ts'
+import type { Clock } from '../../core/time/clock.ts'
 import type { Runner } from '../../database/connections/executor.ts'
 import type { QueueSettings } from '../../queues/queue-settings.ts'
 import type { QueueRow } from '../../queues/statements.ts'

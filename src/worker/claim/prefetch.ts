@@ -1,4 +1,4 @@
-import type { Clock } from '../../core/clock.ts'
+import type { Clock } from '../../core/time/clock.ts'
 import { Average } from './average.ts'
 import type { ClaimedRow } from './claim-statements.ts'
 import { isLastChance } from './last-chance.ts'

@@ -1,4 +1,4 @@
-import { instantText } from '../../core/instant-text.ts'
+import { instantText } from '../../core/time/instant-text.ts'
 
 /** A place in the index that claims read, which is ordered by due time and id. */
 export interface ScanPosition {

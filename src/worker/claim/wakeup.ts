@@ -1,5 +1,5 @@
-import type { Clock } from '../../core/clock.ts'
-import { createSleeper } from '../../core/wait.ts'
+import type { Clock } from '../../core/time/clock.ts'
+import { createSleeper } from '../../core/async/wait.ts'
 import type { Slots } from './slots.ts'
 
 /**

@@ -1,5 +1,5 @@
-import type { Duration } from '../../core/duration.ts'
-import { leaseMilliseconds } from '../../core/duration.ts'
+import type { Duration } from '../../core/time/duration.ts'
+import { leaseMilliseconds } from '../../core/time/duration.ts'
 import { checkOptions } from '../../core/names.ts'
 import { InvalidOptionError, UnknownKindError } from '../../errors.ts'
 import { definitionOf } from '../../jobs/define/definition.ts'

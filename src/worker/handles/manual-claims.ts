@@ -1,5 +1,5 @@
-import { createPendingWork } from '../../core/pending-work.ts'
-import type { JobTracing } from '../../core/tracing.ts'
+import { createPendingWork } from '../../core/async/pending-work.ts'
+import type { JobTracing } from '../../core/contracts/tracing.ts'
 import type { Executor } from '../../database/connections/executor.ts'
 import { createLargeLane } from '../../database/connections/large-lane.ts'
 import { isOutage, withRetries } from '../../database/connections/with-retries.ts'
@@ -10,7 +10,8 @@ import type { QueueSettings } from '../../queues/queue-settings.ts'
 import { checkClaim } from './claim-options.ts'
 import type { CheckedClaim, ClaimOptions } from './claim-options.ts'
 import type { ClaimedRow } from '../claim/claim-statements.ts'
-import { inputOf, isOne } from '../run/run-values.ts'
+import { isInstance } from '../is-instance.ts'
+import { inputOf } from '../run/run-values.ts'
 import { afterRefusedRecord, afterUndecodable } from '../settle/outcome.ts'
 import type { RunOfJob } from '../settle/outcome.ts'
 import { createFreedKeys } from '../maintenance/freed-keys.ts'
@@ -135,7 +136,7 @@ export function createManualClaims(options: ManualClaimsOptions): ManualClaims {
       undecided.add(handle)
       return handle
     } catch (error) {
-      const isNotJson = isRead ? row.carry !== null : isOne(error, SyntaxError)
+      const isNotJson = isRead ? row.carry !== null : isInstance(error, SyntaxError)
       const update = isNotJson
         ? afterUndecodable(job, error)
         : await unreadableJobs.refused(job, row.kind, error)

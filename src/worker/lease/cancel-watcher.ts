@@ -1,6 +1,6 @@
 import { arrayText } from '../../core/array-text.ts'
-import type { Clock } from '../../core/clock.ts'
-import { createSleeper } from '../../core/wait.ts'
+import type { Clock } from '../../core/time/clock.ts'
+import { createSleeper } from '../../core/async/wait.ts'
 import type { Lane } from '../../database/connections/executor.ts'
 import type { WakeHint } from '../../database/notifier/hint.ts'
 import { CancelledError, LeaseLostError } from '../../errors.ts'

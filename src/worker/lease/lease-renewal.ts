@@ -1,5 +1,5 @@
-import type { Clock } from '../../core/clock.ts'
-import { createSleeper } from '../../core/wait.ts'
+import type { Clock } from '../../core/time/clock.ts'
+import { createSleeper } from '../../core/async/wait.ts'
 import type { Lane } from '../../database/connections/executor.ts'
 import { LeaseLostError } from '../../errors.ts'
 import { heldLeases, renewLeases } from './lease-statements.ts'

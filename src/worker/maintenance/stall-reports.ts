@@ -1,4 +1,4 @@
-import { notice } from '../../core/telemetry.ts'
+import { notice } from '../../core/contracts/telemetry.ts'
 import type { Executor } from '../../database/connections/executor.ts'
 import type { ActiveRun, JobAtWork } from '../run/active-run.ts'
 import { noteStall, STALL_NOTE } from './heartbeat-statements.ts'

@@ -1,5 +1,5 @@
 import { arrayText } from '../../core/array-text.ts'
-import { createBackgroundLoop } from '../../core/background-loop.ts'
+import { createBackgroundLoop } from '../../core/async/background-loop.ts'
 import { createBatcher, MOST_BYTES } from '../../database/connections/batcher.ts'
 import type { Batcher } from '../../database/connections/batcher.ts'
 import type { Executor } from '../../database/connections/executor.ts'

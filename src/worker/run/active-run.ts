@@ -1,4 +1,4 @@
-import type { Clock } from '../../core/clock.ts'
+import type { Clock } from '../../core/time/clock.ts'
 import type { NewJob } from '../../jobs/enqueue/new-job.ts'
 import { decodePolicy, stricter } from '../../jobs/define/policy.ts'
 import type { Policy } from '../../jobs/define/policy.ts'
@@ -14,7 +14,7 @@ import type { WaitingRun } from './waiting-runs.ts'
 import type { WorkflowFacts } from '../steps/workflow-host.ts'
 import type { AbortMode } from '../handlers.ts'
 import { LeaseLostError } from '../../errors.ts'
-import { LazyAbortController } from './lazy-abort-controller.ts'
+import { LazyAbortController } from '../lazy-abort-controller.ts'
 
 /** A job whose handler is running. */
 export interface JobAtWork {

@@ -1,4 +1,4 @@
-import { afterRealTime } from '../../core/clock.ts'
+import { afterRealTime } from '../../core/time/clock.ts'
 import type { RunParts } from './run-parts.ts'
 
 // In milliseconds. The outcome of the run is written only afterwards, and a shutdown has little time left.

@@ -1,6 +1,7 @@
 import { LeaseLostError, RunTimeoutError, ShutdownError } from '../../errors.ts'
 import { definitionOf } from '../../jobs/define/definition.ts'
 import { diesIfInterrupted } from '../../jobs/define/policy.ts'
+import { isInstance } from '../is-instance.ts'
 import { RunData } from './active-run.ts'
 import type { ActiveRun, ExecuteContext } from './active-run.ts'
 import type { ClaimedRow } from '../claim/claim-statements.ts'
@@ -24,7 +25,7 @@ import { callHandler } from './handler-run.ts'
 import { callDeferred } from './deferred.ts'
 import { createRunState } from './run-state.ts'
 import type { RunState } from './run-state.ts'
-import { inputOf, isOne, isThenable } from './run-values.ts'
+import { inputOf, isThenable } from './run-values.ts'
 import { closeRun } from './run-workflow.ts'
 
 export function makeRun(row: ClaimedRow, handled: HandledKind, context: ExecuteContext): ActiveRun {
@@ -152,7 +153,7 @@ class Execution extends RunData implements RunParts {
    * Ends the run without calling the handler, because the stored input is not JSON or this release
    * cannot read it.
    */
-  async #refuse(error: unknown, isNotJson = isOne(error, SyntaxError)): Promise<void> {
+  async #refuse(error: unknown, isNotJson = isInstance(error, SyntaxError)): Promise<void> {
     // The next step may wait for the database. That must not become a timeout of the job.
     this.#cancelTimeout?.()
     const update = isNotJson

@@ -3,6 +3,7 @@ import { recordError } from '../../core/recorded-error.ts'
 import { LeaseLostError, ShutdownError } from '../../errors.ts'
 import { definitionOf } from '../../jobs/define/definition.ts'
 import type { NewJob } from '../../jobs/enqueue/new-job.ts'
+import { isInstance } from '../is-instance.ts'
 import {
   afterGiveUp,
   afterPause,
@@ -16,11 +17,11 @@ import {
 } from '../settle/outcome.ts'
 import type { JobUpdate } from '../settle/settle-statements.ts'
 import { afterTableError, isTableError } from '../settle/table-errors.ts'
-import { isFinal } from './final-errors.ts'
+import { isFinal } from '../final-errors.ts'
 import type { EndWithUpdate, HandlerEnd, RunParts } from './run-parts.ts'
 import { allSaved, checkedFollowUps, UnstorableCarryError } from './run-state.ts'
 import type { RunState } from './run-state.ts'
-import { isOne, neverSettled } from './run-values.ts'
+import { neverSettled } from './run-values.ts'
 import { failedStepsOf, isRecorded } from '../steps/step-errors.ts'
 import { overError } from '../transaction/self-settlement.ts'
 import { afterShutdown, isShutdown } from '../settle/interruptions.ts'
@@ -51,7 +52,7 @@ let lastPlain: EndWithUpdate = {
  * cannot be stored.
  */
 export function endOfReturn(run: RunParts, value: unknown, state: RunState): HandlerEnd {
-  if (isOne(value, Error)) throw value
+  if (isInstance(value, Error)) throw value
   return ended(updateOfReturn(run, value, state))
 }
 
@@ -64,7 +65,7 @@ export async function endOfReturnAfterWork(
   value: unknown,
   state: RunState,
 ): Promise<HandlerEnd> {
-  if (isOne(value, Error)) throw value
+  if (isInstance(value, Error)) throw value
   const { settlement } = run
   const { workflow } = state
   if (workflow?.handlerEnded() === false) return ignored(state)
@@ -133,10 +134,10 @@ async function afterRunningWork(
   // The transaction has committed, so the run is completed, whatever the handler threw afterwards.
   if (settlement.phase === 'settled') return SETTLED
   if (isShutdown(error, stop)) {
-    return ended(afterShutdown(run, isOne(error, ShutdownError) ? undefined : error))
+    return ended(afterShutdown(run, isInstance(error, ShutdownError) ? undefined : error))
   }
   // The lease has ended or is about to end. Recovery counts the failure.
-  if (stop.reason instanceof LeaseLostError || isOne(error, LeaseLostError)) return LOST
+  if (stop.reason instanceof LeaseLostError || isInstance(error, LeaseLostError)) return LOST
   if (state !== undefined) await allSaved(state)
   return ended(afterFailure(run, error, state))
 }

@@ -1,4 +1,4 @@
-import type { Clock } from '../../core/clock.ts'
+import type { Clock } from '../../core/time/clock.ts'
 import type { Lane } from '../../database/connections/executor.ts'
 import type { Progress } from '../../jobs/job.ts'
 import { saveProgress } from '../lease/lease-statements.ts'

@@ -18,15 +18,6 @@ export function inputOf(row: ClaimedRow, kind: JobKind): unknown {
   return readInput(definition, row.payload)
 }
 
-/** Like `instanceof`, which throws for some proxies: those are false here. */
-export function isOne(value: unknown, type: abstract new (...values: never[]) => unknown): boolean {
-  try {
-    return value instanceof type
-  } catch {
-    return false
-  }
-}
-
 /** Whether `await` would wait for it. */
 export function isThenable(value: unknown): value is PromiseLike<unknown> {
   return (

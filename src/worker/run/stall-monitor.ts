@@ -1,4 +1,4 @@
-import type { Clock } from '../../core/clock.ts'
+import type { Clock } from '../../core/time/clock.ts'
 import type { ActiveRun } from './active-run.ts'
 import type { RunSet } from './run-set.ts'
 

@@ -1,6 +1,6 @@
 import { decodeJson } from '../../core/json.ts'
 import type { RecordedError } from '../../core/recorded-error.ts'
-import type { JobTracing, ProcessSpan, TracedEnd } from '../../core/tracing.ts'
+import type { JobTracing, ProcessSpan, TracedEnd } from '../../core/contracts/tracing.ts'
 import { CancelledError } from '../../errors.ts'
 import { traceContextOf } from '../../jobs/define/trace-context.ts'
 import type { ActiveRun } from './active-run.ts'

@@ -1,6 +1,6 @@
 import { recogniseInAllCopies } from '../../core/copies.ts'
-import type { Duration } from '../../core/duration.ts'
-import { milliseconds } from '../../core/duration.ts'
+import type { Duration } from '../../core/time/duration.ts'
+import { milliseconds } from '../../core/time/duration.ts'
 
 /** Throw this in a handler: the job is dead at once and is not retried. */
 export class GiveUp extends Error {

@@ -1,4 +1,4 @@
-import type { Clock } from '../../core/clock.ts'
+import type { Clock } from '../../core/time/clock.ts'
 import { isId } from '../../core/id.ts'
 import { createBatcher } from '../../database/connections/batcher.ts'
 import type { Lane } from '../../database/connections/executor.ts'

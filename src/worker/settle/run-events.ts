@@ -1,4 +1,4 @@
-import type { JobEventName, JobEvents } from '../../core/job-events.ts'
+import type { JobEventName, JobEvents } from '../../core/contracts/job-events.ts'
 import type { NewJob } from '../../jobs/enqueue/new-job.ts'
 import type { ClaimedRow } from '../claim/claim-statements.ts'
 import type { JobUpdate, SettledRow } from './settle-statements.ts'

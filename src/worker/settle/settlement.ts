@@ -1,5 +1,5 @@
-import { instantText } from '../../core/instant-text.ts'
-import type { SettledRun } from '../../core/tracing.ts'
+import { instantText } from '../../core/time/instant-text.ts'
+import type { SettledRun } from '../../core/contracts/tracing.ts'
 import { traceContextOf } from '../../jobs/define/trace-context.ts'
 import { newJobRow } from '../../jobs/enqueue/new-job.ts'
 import type { NewJob } from '../../jobs/enqueue/new-job.ts'

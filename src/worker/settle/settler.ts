@@ -1,4 +1,4 @@
-import { wait } from '../../core/wait.ts'
+import { wait } from '../../core/async/wait.ts'
 import type { Executor } from '../../database/connections/executor.ts'
 import type { Waiting } from '../../database/connections/batcher.ts'
 import { createLanePool } from '../../database/connections/lane-pool.ts'

@@ -1,5 +1,5 @@
 import { arrayText } from '../../core/array-text.ts'
-import { notice } from '../../core/telemetry.ts'
+import { notice } from '../../core/contracts/telemetry.ts'
 import { createBatcher } from '../../database/connections/batcher.ts'
 import type { Executor } from '../../database/connections/executor.ts'
 import { forcedCancels } from '../lease/cancel-statements.ts'

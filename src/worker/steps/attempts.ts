@@ -2,7 +2,7 @@ import { retryDelay } from '../../core/backoff.ts'
 import { encodeJson } from '../../core/json.ts'
 import { recordError } from '../../core/recorded-error.ts'
 import type { RecordedError } from '../../core/recorded-error.ts'
-import { untilAborted } from '../../core/wait.ts'
+import { untilAborted } from '../../core/async/wait.ts'
 import {
   CancelledError,
   LeaseLostError,
@@ -12,8 +12,8 @@ import {
 } from '../../errors.ts'
 import { DEFAULT_STEP_BACKOFF } from '../../jobs/define/step-options.ts'
 import type { AttemptSettings } from '../../jobs/define/step-options.ts'
-import { isFinal } from '../run/final-errors.ts'
-import { isOne } from '../run/run-values.ts'
+import { isFinal } from '../final-errors.ts'
+import { isInstance } from '../is-instance.ts'
 import { controlErrorOf, GiveUp, RetryIn } from '../settle/control-errors.ts'
 import { isShutdown } from '../settle/interruptions.ts'
 import { isTableError } from '../settle/table-errors.ts'
@@ -146,7 +146,7 @@ async function attempt(attempts: Attempts, previous: StepRow): Promise<void> {
 
 /** The run has ended during the attempt. Only its timeout uses the attempt up. */
 function afterCutOff(attempts: Attempts, row: StepRow, error: unknown): StepRow {
-  if (!isOne(error, RunTimeoutError))
+  if (!isInstance(error, RunTimeoutError))
     return { ...row, failures: row.failures ?? 0, value: errorText(error, !attempts.isTransaction) }
   return afterFailure(attempts, row, { error, isCutOff: true })
 }
@@ -214,7 +214,7 @@ export function withinTimeout<T>({ timeout }: Attempt, work: Promise<T>): Promis
 function endsRun({ stop }: WorkflowHost, error: unknown): boolean {
   const isStopped =
     stop.reason instanceof ShutdownError ? isShutdown(error, stop) : stop.reason !== undefined
-  return isStopped || isOne(error, LeaseLostError) || isTableError(error)
+  return isStopped || isInstance(error, LeaseLostError) || isTableError(error)
 }
 
 function errorText(error: unknown, isInDoubt: boolean): string {

@@ -1,4 +1,4 @@
-import type { Clock } from '../../core/clock.ts'
+import type { Clock } from '../../core/time/clock.ts'
 import { withRetries } from '../../database/connections/with-retries.ts'
 import type { Runner } from '../../database/connections/executor.ts'
 import { wakeAgain } from '../../jobs/workflow/signal-statements.ts'

@@ -1,5 +1,5 @@
 import { setImmediate } from 'node:timers'
-import { afterRealTime } from '../../core/clock.ts'
+import { afterRealTime } from '../../core/time/clock.ts'
 
 /** The place of an outcome in the queue. Until it is filled, later outcomes wait. */
 export type Slot = (deliver: () => void) => void

@@ -1,4 +1,4 @@
-import { milliseconds } from '../../core/duration.ts'
+import { milliseconds } from '../../core/time/duration.ts'
 import { encodeJson } from '../../core/json.ts'
 import { checkName, checkOptions } from '../../core/names.ts'
 import { recordError } from '../../core/recorded-error.ts'

@@ -1,6 +1,6 @@
 import ms from 'ms'
-import { milliseconds } from '../../core/duration.ts'
-import { instant } from '../../core/instant.ts'
+import { milliseconds } from '../../core/time/duration.ts'
+import { instant } from '../../core/time/instant.ts'
 import { checkName, checkOptions } from '../../core/names.ts'
 import { validate } from '../../core/schema.ts'
 import { InvalidOptionError, shown, WaitTimeoutError } from '../../errors.ts'

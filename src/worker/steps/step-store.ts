@@ -1,5 +1,5 @@
 import { arrayText } from '../../core/array-text.ts'
-import { instantText } from '../../core/instant-text.ts'
+import { instantText } from '../../core/time/instant-text.ts'
 import { createBatcher } from '../../database/connections/batcher.ts'
 import type { Executor, Runner } from '../../database/connections/executor.ts'
 import { withRetries } from '../../database/connections/with-retries.ts'

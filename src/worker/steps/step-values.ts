@@ -1,7 +1,7 @@
 import { decodeJson, encodeJson, UnencodableError } from '../../core/json.ts'
 import { byteLength } from '../../core/text.ts'
 import { PayloadTooLargeError, shown } from '../../errors.ts'
-import { asFinal } from '../run/final-errors.ts'
+import { asFinal } from '../final-errors.ts'
 
 /**
  * The result of a step as JSON; null for undefined. A value with `toJSON`, such as a `Date`, is stored as

@@ -1,4 +1,4 @@
-import type { Duration } from '../../core/duration.ts'
+import type { Duration } from '../../core/time/duration.ts'
 import type { MustBeJson } from '../../core/json.ts'
 import type { OneOf } from '../../core/one-of.ts'
 import type { InputOf, JobKind, ResultOf } from '../../jobs/define/kind.ts'

@@ -1,4 +1,4 @@
-import { afterRealTime, machineTime } from '../../core/clock.ts'
+import { afterRealTime, machineTime } from '../../core/time/clock.ts'
 import {
   abandonScope,
   createRunScope,
@@ -8,9 +8,9 @@ import {
 } from '../../core/run-scope.ts'
 import type { RunScope } from '../../core/run-scope.ts'
 import { InvalidOptionError, RunTimeoutError, ShutdownError } from '../../errors.ts'
-import { asFinal } from '../run/final-errors.ts'
-import { LazyAbortController } from '../run/lazy-abort-controller.ts'
-import { isOne } from '../run/run-values.ts'
+import { asFinal } from '../final-errors.ts'
+import { isInstance } from '../is-instance.ts'
+import { LazyAbortController } from '../lazy-abort-controller.ts'
 import { Backoffs } from './backoffs.ts'
 import { Mistakes } from './mistakes.ts'
 import { OpenWaits } from './open-waits.ts'
@@ -121,7 +121,7 @@ export class Workflow {
     const { policy, failures } = this.host
     const attempts = [...this.recorder.attempts.values()]
     // The timeout counts for the steps that it cuts off.
-    if (attempts.length > 0 && isOne(error, RunTimeoutError)) {
+    if (attempts.length > 0 && isInstance(error, RunTimeoutError)) {
       const at = Math.min(
         this.waits.nextEnd() ?? Infinity,
         ...attempts.map(({ retryAt }) => retryAt()),

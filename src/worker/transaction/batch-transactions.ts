@@ -1,4 +1,4 @@
-import { untilAborted } from '../../core/wait.ts'
+import { untilAborted } from '../../core/async/wait.ts'
 import { createBorrowedTransaction } from '../../database/drivers/borrowed.ts'
 import type { Runner } from '../../database/connections/executor.ts'
 import { transactionOn } from './run-transaction.ts'

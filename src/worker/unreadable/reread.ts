@@ -1,6 +1,6 @@
 import { arrayText } from '../../core/array-text.ts'
-import type { Clock } from '../../core/clock.ts'
-import { createSleeper, untilAborted } from '../../core/wait.ts'
+import type { Clock } from '../../core/time/clock.ts'
+import { createSleeper, untilAborted } from '../../core/async/wait.ts'
 import type { Lane } from '../../database/connections/executor.ts'
 import { definitionOf } from '../../jobs/define/definition.ts'
 import { readInput } from '../../jobs/define/input.ts'

@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest'
-import { fragmentOf, readFragment } from '../../../src/dashboard/web/text/fragment.ts'
+import { fragmentOf, readFragment } from '../../../src/dashboard/web/format/fragment.ts'
 
 test.each(['a/b?c#d', '%', 'مرحبا', '🦄', '__proto__', ' ', 'x&y=z'])(
   'the name %j survives in an address',

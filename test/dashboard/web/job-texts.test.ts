@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest'
-import type { EntryAnswer, JobDetailsAnswer } from '../../../src/dashboard/answers/jobs.ts'
+import type { EntryAnswer, JobDetailsAnswer } from '../../../src/dashboard/api-types/jobs.ts'
 import { entryText } from '../../../src/dashboard/web/pages/job/entry-text.ts'
 import { explainJob } from '../../../src/dashboard/web/pages/job/explain-job.ts'
 import { stripOf } from '../../../src/dashboard/web/pages/job/strip-marks.ts'

@@ -1,10 +1,10 @@
 import { expect, test } from 'vitest'
-import type { ChangedAnswer, JobAnswer } from '../../../src/dashboard/answers/jobs.ts'
+import type { ChangedAnswer, JobAnswer } from '../../../src/dashboard/api-types/jobs.ts'
 import { mergePage } from '../../../src/dashboard/web/pages/job-list/merge-page.ts'
 import { runSteps } from '../../../src/dashboard/web/store/run-steps.ts'
 import type { Steps } from '../../../src/dashboard/web/store/run-steps.ts'
-import { cronText } from '../../../src/dashboard/web/text/cron-text.ts'
-import { idTime } from '../../../src/dashboard/web/text/id-time.ts'
+import { cronText } from '../../../src/dashboard/web/format/cron-text.ts'
+import { idTime } from '../../../src/dashboard/web/format/id-time.ts'
 
 const job = (id: string, run = 1): JobAnswer => ({
   id,

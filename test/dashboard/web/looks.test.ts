@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest'
-import type { Look } from '../../../src/dashboard/answers/values.ts'
+import type { Look } from '../../../src/dashboard/api-types/values.ts'
 import type { Clock } from '../../../src/dashboard/web/clock.ts'
 import { Fault } from '../../../src/dashboard/web/store/fault.ts'
 import type { Answered } from '../../../src/dashboard/web/store/fault.ts'

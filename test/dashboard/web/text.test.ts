@@ -1,11 +1,15 @@
 import { expect, test } from 'vitest'
-import { cureParts } from '../../../src/dashboard/web/text/cure-parts.ts'
-import { distanceText, durationText } from '../../../src/dashboard/web/text/duration.ts'
-import { foldFrames } from '../../../src/dashboard/web/text/fold-frames.ts'
-import { indentJson } from '../../../src/dashboard/web/text/indent-json.ts'
-import { fullMomentText, momentText, withMoments } from '../../../src/dashboard/web/text/moment.ts'
-import { countText, shareText, someText } from '../../../src/dashboard/web/text/numbers.ts'
-import { topOf } from '../../../src/dashboard/web/text/scale.ts'
+import { cureParts } from '../../../src/dashboard/web/format/cure-parts.ts'
+import { distanceText, durationText } from '../../../src/dashboard/web/format/duration.ts'
+import { foldFrames } from '../../../src/dashboard/web/format/fold-frames.ts'
+import { indentJson } from '../../../src/dashboard/web/format/indent-json.ts'
+import {
+  fullMomentText,
+  momentText,
+  withMoments,
+} from '../../../src/dashboard/web/format/moment.ts'
+import { countText, shareText, someText } from '../../../src/dashboard/web/format/numbers.ts'
+import { topOf } from '../../../src/dashboard/web/format/scale.ts'
 
 const SECOND = 1_000
 const MINUTE = 60 * SECOND

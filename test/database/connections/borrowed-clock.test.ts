@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest'
-import { createDatabaseClock } from '../../../src/core/clock.ts'
+import { createDatabaseClock } from '../../../src/core/time/clock.ts'
 import type { Engine, Query, Row } from '../../../src/database/database.ts'
 import { createExecutor } from '../../../src/database/connections/executor.ts'
 import { createNamespace } from '../../../src/database/namespace.ts'

@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest'
-import { createDatabaseClock } from '../../../src/core/clock.ts'
-import type { DatabaseClock } from '../../../src/core/clock.ts'
+import { createDatabaseClock } from '../../../src/core/time/clock.ts'
+import type { DatabaseClock } from '../../../src/core/time/clock.ts'
 import { createEngine } from '../../../src/database/connect.ts'
 import { createExecutor } from '../../../src/database/connections/executor.ts'
 import type { Lane } from '../../../src/database/connections/executor.ts'

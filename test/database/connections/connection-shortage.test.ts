@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest'
-import { createManualClock } from '../../../src/core/manual-clock.ts'
+import { createManualClock } from '../../../src/core/time/manual-clock.ts'
 import type { Lane } from '../../../src/database/connections/executor.ts'
 import { createConnectionShortage } from '../../../src/database/connections/connection-shortage.ts'
 import { DatabaseError } from '../../../src/errors.ts'

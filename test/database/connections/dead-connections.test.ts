@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest'
-import { createDatabaseClock } from '../../../src/core/clock.ts'
+import { createDatabaseClock } from '../../../src/core/time/clock.ts'
 import type { Lane } from '../../../src/database/connections/executor.ts'
 import { createDeadConnections } from '../../../src/database/connections/dead-connections.ts'
 import type { ConnectionHealth } from '../../../src/database/connections/dead-connections.ts'

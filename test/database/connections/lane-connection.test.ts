@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest'
-import { createManualClock } from '../../../src/core/manual-clock.ts'
+import { createManualClock } from '../../../src/core/time/manual-clock.ts'
 import type { Session } from '../../../src/database/database.ts'
 import { createSession } from '../../../src/database/drivers/session.ts'
 import { createTurns } from '../../../src/database/drivers/turns.ts'

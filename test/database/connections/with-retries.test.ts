@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest'
-import { createManualClock } from '../../../src/core/manual-clock.ts'
-import type { ManualClock } from '../../../src/core/manual-clock.ts'
+import { createManualClock } from '../../../src/core/time/manual-clock.ts'
+import type { ManualClock } from '../../../src/core/time/manual-clock.ts'
 import { withRetries } from '../../../src/database/connections/with-retries.ts'
 import { DatabaseError } from '../../../src/errors.ts'
 

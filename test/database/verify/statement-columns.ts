@@ -8,7 +8,7 @@ import { cancelJobs, forceCancelJobs } from '../../../src/jobs/change/cancel-sta
 import { cleanUpFinished, countFinished } from '../../../src/jobs/change/cleanup-statements.ts'
 import { placeUnlessRecorded } from '../../../src/jobs/dedup/record-statements.ts'
 import { explainJob } from '../../../src/jobs/inspect/explain-statements.ts'
-import { failureGroups } from '../../../src/jobs/inspect/failures-statements.ts'
+import { failureGroups } from '../../../src/jobs/stats/failures-statements.ts'
 import { redriveJobs } from '../../../src/jobs/change/redrive-statements.ts'
 import { rescheduleJobs } from '../../../src/jobs/change/reschedule-statements.ts'
 import { notifyChannel } from '../../../src/channels/channel-statements.ts'

@@ -1,6 +1,6 @@
 import * as rolling from '../../../src/jobs/events/rollup-statements.ts'
-import * as rates from '../../../src/jobs/inspect/rates-statements.ts'
-import { jobStats } from '../../../src/jobs/inspect/stats-statements.ts'
+import * as rates from '../../../src/jobs/stats/rates-statements.ts'
+import { jobStats } from '../../../src/jobs/stats/stats-statements.ts'
 import { columnsOf } from './columns-of.ts'
 import type { Described } from './columns-of.ts'
 

@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest'
 import { makeId } from '../../../src/core/id.ts'
-import { instantText } from '../../../src/core/instant-text.ts'
+import { instantText } from '../../../src/core/time/instant-text.ts'
 import { typed } from '../../../src/core/schema.ts'
 import { InvalidOptionError } from '../../../src/errors.ts'
 import { enqueueJobs, enqueueMissingJobs } from '../../../src/jobs/enqueue/enqueue-statements.ts'

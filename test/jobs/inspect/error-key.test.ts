@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest'
 import { recordError } from '../../../src/core/recorded-error.ts'
 import { errorKey, errorKeyOf } from '../../../src/jobs/inspect/error-key.ts'
-import { ownFrame } from '../../../src/jobs/inspect/failures.ts'
+import { ownFrame } from '../../../src/jobs/stats/failures.ts'
 import { setup } from '../../support/mill.ts'
 
 const named = (name: string, message: string): Error => Object.assign(new Error(message), { name })

@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest'
 import { idTime } from '../../../src/core/id.ts'
 import { typed } from '../../../src/core/schema.ts'
-import { statementChannel } from '../../../src/core/telemetry.ts'
+import { statementChannel } from '../../../src/core/contracts/telemetry.ts'
 import type { JobFilter, JobListOptions } from '../../../src/jobs/inspect/list-options.ts'
 import { defineJob } from '../../../src/jobs/define/kind.ts'
 import { manualSetup, NOON } from '../../support/mill.ts'

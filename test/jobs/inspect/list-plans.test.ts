@@ -3,7 +3,7 @@ import { idTime } from '../../../src/core/id.ts'
 import { PLAN_SETTINGS } from '../../../src/database/database.ts'
 import { createNamespace } from '../../../src/database/namespace.ts'
 import { bind } from '../../../src/database/statement.ts'
-import { instantText } from '../../../src/core/instant-text.ts'
+import { instantText } from '../../../src/core/time/instant-text.ts'
 import { boundOf, listedIds, filterParams } from '../../../src/jobs/inspect/filter.ts'
 import {
   listChildrenNewest,
@@ -12,7 +12,7 @@ import {
   listKeyedNewest,
 } from '../../../src/jobs/inspect/inspect-statements.ts'
 import type { JobFilter } from '../../../src/jobs/inspect/list-options.ts'
-import { jobStats } from '../../../src/jobs/inspect/stats-statements.ts'
+import { jobStats } from '../../../src/jobs/stats/stats-statements.ts'
 import { NOON, setup } from '../../support/mill.ts'
 import type { Setup } from '../../support/mill.ts'
 import { buffersOf, faultsOf, indexesOf, walkOf } from '../../support/plan.ts'

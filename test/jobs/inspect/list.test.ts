@@ -1,6 +1,6 @@
 import { afterAll, beforeAll, describe, expect, test } from 'vitest'
 import { makeId } from '../../../src/core/id.ts'
-import { instantText } from '../../../src/core/instant-text.ts'
+import { instantText } from '../../../src/core/time/instant-text.ts'
 import { typed } from '../../../src/core/schema.ts'
 import { createNamespace } from '../../../src/database/namespace.ts'
 import { bind } from '../../../src/database/statement.ts'

@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest'
-import { createManualClock } from '../../../src/core/manual-clock.ts'
+import { createManualClock } from '../../../src/core/time/manual-clock.ts'
 import type { Lane } from '../../../src/database/connections/executor.ts'
 import { createNamespace } from '../../../src/database/namespace.ts'
 import { bind } from '../../../src/database/statement.ts'

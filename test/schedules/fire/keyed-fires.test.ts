@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest'
-import { createManualClock } from '../../../src/core/manual-clock.ts'
+import { createManualClock } from '../../../src/core/time/manual-clock.ts'
 import { defineJob, typed } from '../../../src/index.ts'
 import { createEnqueuer } from '../../../src/jobs/enqueue/enqueuer.ts'
 import { createFireLoop } from '../../../src/schedules/fire/fire-loop.ts'

@@ -1,6 +1,6 @@
 import postgres from 'postgres'
 import { expect, test } from 'vitest'
-import { GRACE } from '../../../src/core/closing.ts'
+import { GRACE } from '../../../src/core/async/closing.ts'
 import { manualSetup, setup } from '../../support/mill.ts'
 import { projection } from '../../support/projection.ts'
 import { numbered, orders, range, savedOffset } from '../../support/streams.ts'

@@ -1,7 +1,7 @@
 import { fork } from 'node:child_process'
 import { expect, test } from 'vitest'
 import { LeaseLostError } from '../../../src/index.ts'
-import { createManualClock } from '../../../src/core/manual-clock.ts'
+import { createManualClock } from '../../../src/core/time/manual-clock.ts'
 import { createDisabledNotifier } from '../../../src/database/notifier/disabled-notifier.ts'
 import { createStreamWakeups } from '../../../src/streams/consume/stream-wakeups.ts'
 import { takeWhenFree } from '../../../src/streams/consume/consumer-lease.ts'

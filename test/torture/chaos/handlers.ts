@@ -2,7 +2,7 @@ import { setTimeout as pause } from 'node:timers/promises'
 import type { JobKind, ParsedOf, Paused, Run, Worker } from 'millrace'
 import type { Pool } from 'pg'
 import type { FactLog } from '../history/log.ts'
-import { perform, task } from '../task.ts'
+import { perform, task } from '../processes/task.ts'
 import {
   child,
   doomed,

@@ -10,7 +10,7 @@ import { holdOn } from './holders.ts'
 import { tick } from './kinds.ts'
 import { ownPool } from './own-tables.ts'
 import { openMill, persist } from './patience.ts'
-import { tellSettlements } from '../told-settlements.ts'
+import { tellSettlements } from '../processes/told-settlements.ts'
 import { tellMisses } from './told-misses.ts'
 import { trueNow } from './true-time.ts'
 

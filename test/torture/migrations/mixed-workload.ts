@@ -5,7 +5,7 @@ import type { Role, Strike } from '../chaos/crew.ts'
 import { OWN_TABLES } from '../chaos/own-tables.ts'
 import { windDown } from '../chaos/supervisor.ts'
 import { chaosEvidence } from '../chaos/testimony.ts'
-import { createOrders } from '../orders.ts'
+import { createOrders } from '../processes/orders.ts'
 import { countLeases } from './workload.ts'
 import type { CreateWorkload, WorkerProcess } from './workload.ts'
 

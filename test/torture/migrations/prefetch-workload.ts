@@ -1,9 +1,9 @@
 import { runSql } from '../../support/sql.ts'
-import { violationsOf } from '../check.ts'
+import { violationsOf } from '../processes/check.ts'
 import { faultsOf } from '../history/faults.ts'
-import { createOrders } from '../orders.ts'
+import { createOrders } from '../processes/orders.ts'
 import type { TortureProcess } from '../process.ts'
-import { processesOn } from '../processes.ts'
+import { processesOn } from '../processes/processes.ts'
 import { countLeases, TIMEOUT_MS } from './workload.ts'
 import type { CreateWorkload } from './workload.ts'
 

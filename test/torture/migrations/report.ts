@@ -1,4 +1,4 @@
-import { summaryText } from '../summary.ts'
+import { summaryText } from '../processes/summary.ts'
 import type { EarlierVersion } from './earlier-version.ts'
 import type { RolloutReport } from './rollout.ts'
 import type { FireReport } from './under-fire.ts'

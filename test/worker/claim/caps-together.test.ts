@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest'
-import { instantText } from '../../../src/core/instant-text.ts'
+import { instantText } from '../../../src/core/time/instant-text.ts'
 import { defineJob, typed } from '../../../src/index.ts'
 import type { Priority } from '../../../src/index.ts'
 import { claimJobsWithinCaps } from '../../../src/worker/claim/claim-statements.ts'

@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest'
-import { createManualClock } from '../../../src/core/manual-clock.ts'
+import { createManualClock } from '../../../src/core/time/manual-clock.ts'
 import type { Claim, Claimer } from '../../../src/worker/claim/claimer.ts'
 import { createClaimLoop } from '../../../src/worker/claim/claim-loop.ts'
 import type { ClaimLoopOptions } from '../../../src/worker/claim/claim-loop.ts'

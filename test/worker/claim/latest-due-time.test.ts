@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest'
-import { createManualClock } from '../../../src/core/manual-clock.ts'
+import { createManualClock } from '../../../src/core/time/manual-clock.ts'
 import { defineJob } from '../../../src/index.ts'
 import { createQueueSettings } from '../../../src/queues/queue-settings.ts'
 import { createManualClaims } from '../../../src/worker/handles/manual-claims.ts'

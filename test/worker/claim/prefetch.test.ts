@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest'
-import { createManualClock } from '../../../src/core/manual-clock.ts'
-import type { ManualClock } from '../../../src/core/manual-clock.ts'
+import { createManualClock } from '../../../src/core/time/manual-clock.ts'
+import type { ManualClock } from '../../../src/core/time/manual-clock.ts'
 import { createPrefetch } from '../../../src/worker/claim/prefetch.ts'
 import type { Prefetch } from '../../../src/worker/claim/prefetch.ts'
 import { SEPARATOR } from '../../../src/core/json.ts'

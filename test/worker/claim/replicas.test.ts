@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest'
-import { createManualClock } from '../../../src/core/manual-clock.ts'
+import { createManualClock } from '../../../src/core/time/manual-clock.ts'
 import type { Runner } from '../../../src/database/connections/executor.ts'
 import { defineJob, typed } from '../../../src/index.ts'
 import { createReplicas } from '../../../src/worker/claim/replicas.ts'

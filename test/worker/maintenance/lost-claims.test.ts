@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest'
-import { createManualClock } from '../../../src/core/manual-clock.ts'
+import { createManualClock } from '../../../src/core/time/manual-clock.ts'
 import type { Lane } from '../../../src/database/connections/executor.ts'
 import { createLostClaims } from '../../../src/worker/maintenance/lost-claims.ts'
 import type { LostClaims } from '../../../src/worker/maintenance/lost-claims.ts'

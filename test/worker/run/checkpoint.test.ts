@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest'
-import { instantText } from '../../../src/core/instant-text.ts'
+import { instantText } from '../../../src/core/time/instant-text.ts'
 import { defineJob, LeaseLostError } from '../../../src/index.ts'
 import { endOfRun } from '../../support/end-of-run.ts'
 import { gate } from '../../support/gate.ts'

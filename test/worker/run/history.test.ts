@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest'
 import { defineJob, InvalidOptionError } from '../../../src/index.ts'
 import type { JournalEntry } from '../../../src/index.ts'
-import { statementChannel } from '../../../src/core/telemetry.ts'
+import { statementChannel } from '../../../src/core/contracts/telemetry.ts'
 import { manualSetup } from '../../support/mill.ts'
 import { until } from '../../support/until.ts'
 

@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest'
-import { statementChannel } from '../../../src/core/telemetry.ts'
+import { statementChannel } from '../../../src/core/contracts/telemetry.ts'
 import { defineJob, InvalidOptionError, typed } from '../../../src/index.ts'
 import type { JobRecord, Run } from '../../../src/index.ts'
 import { gate } from '../../support/gate.ts'

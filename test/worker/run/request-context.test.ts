@@ -1,6 +1,6 @@
 import { AsyncLocalStorage } from 'node:async_hooks'
 import { expect, test } from 'vitest'
-import { statementChannel } from '../../../src/core/telemetry.ts'
+import { statementChannel } from '../../../src/core/contracts/telemetry.ts'
 import { defineJob, typed } from '../../../src/index.ts'
 import { setup } from '../../support/mill.ts'
 import { until } from '../../support/until.ts'

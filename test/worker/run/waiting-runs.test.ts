@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest'
-import { createManualClock } from '../../../src/core/manual-clock.ts'
-import type { ManualClock } from '../../../src/core/manual-clock.ts'
+import { createManualClock } from '../../../src/core/time/manual-clock.ts'
+import type { ManualClock } from '../../../src/core/time/manual-clock.ts'
 import { CancelledError, LeaseLostError } from '../../../src/errors.ts'
 import { createWaitingRuns } from '../../../src/worker/run/waiting-runs.ts'
 import type { WaitingRun, WaitingRuns } from '../../../src/worker/run/waiting-runs.ts'

@@ -4,7 +4,7 @@ import { CLAIMED } from '../../support/claimed-row.ts'
 import { executorOn } from '../../support/executor.ts'
 import { insertLease } from '../../support/leases.ts'
 import { NOON, setup } from '../../support/mill.ts'
-import { createManualClock } from '../../../src/core/manual-clock.ts'
+import { createManualClock } from '../../../src/core/time/manual-clock.ts'
 import { createBatchSettler } from '../../../src/worker/settle/batch-settler.ts'
 import { settlementOf } from '../../../src/worker/settle/settlement.ts'
 

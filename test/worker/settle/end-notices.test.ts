@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest'
 import { makeId } from '../../../src/core/id.ts'
-import { createManualClock } from '../../../src/core/manual-clock.ts'
+import { createManualClock } from '../../../src/core/time/manual-clock.ts'
 import type { Lane } from '../../../src/database/connections/executor.ts'
 import { createEndNotices } from '../../../src/worker/settle/end-notices.ts'
 import type { EndNotices } from '../../../src/worker/settle/end-notices.ts'

@@ -1,12 +1,12 @@
 import type { VNode } from 'preact'
-import type { DoctorAnswer } from '../../answers/overview.ts'
-import { Page } from '../frame/page.tsx'
-import { Findings } from '../parts/findings.tsx'
-import { Glyph } from '../parts/glyph.tsx'
-import { Sentence } from '../parts/time.tsx'
+import type { DoctorAnswer } from '../../api-types/overview.ts'
+import { Page } from '../layout/page.tsx'
+import { Findings } from '../components/findings.tsx'
+import { Glyph } from '../components/glyph.tsx'
+import { Sentence } from '../components/time.tsx'
 import { looks, useLook } from '../store/page-looks.ts'
-import { sentence } from '../text/states.ts'
-import type { GlyphName } from '../text/states.ts'
+import { sentence } from '../format/states.ts'
+import type { GlyphName } from '../format/states.ts'
 
 /** Is the server set up well? The same list as that of `millrace doctor`. */
 export function DoctorPage(): VNode {

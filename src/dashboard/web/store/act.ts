@@ -1,4 +1,4 @@
-import type { ChangedAnswer } from '../../answers/jobs.ts'
+import type { ChangedAnswer } from '../../api-types/jobs.ts'
 import { ask } from './ask.ts'
 import { notice } from './notice.ts'
 import type { Notice } from './notice.ts'

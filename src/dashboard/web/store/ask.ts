@@ -1,4 +1,4 @@
-import type { FaultAnswer } from '../../answers/requests.ts'
+import type { FaultAnswer } from '../../api-types/requests.ts'
 import { clock } from '../clock.ts'
 import { Fault } from './fault.ts'
 import type { Answered } from './fault.ts'

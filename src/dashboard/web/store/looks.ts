@@ -1,4 +1,4 @@
-import type { Look } from '../../answers/values.ts'
+import type { Look } from '../../api-types/values.ts'
 import type { Clock } from '../clock.ts'
 import { Fault } from './fault.ts'
 import type { Answered } from './fault.ts'

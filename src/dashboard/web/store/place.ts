@@ -1,6 +1,6 @@
-import type { ErrorAnswer } from '../../answers/jobs.ts'
-import { readFragment } from '../text/fragment.ts'
-import type { Place } from '../text/fragment.ts'
+import type { ErrorAnswer } from '../../api-types/jobs.ts'
+import { readFragment } from '../format/fragment.ts'
+import type { Place } from '../format/fragment.ts'
 import { createValue } from './value.ts'
 import type { Value } from './value.ts'
 

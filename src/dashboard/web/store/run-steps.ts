@@ -1,4 +1,4 @@
-import type { ChangedAnswer } from '../../answers/jobs.ts'
+import type { ChangedAnswer } from '../../api-types/jobs.ts'
 
 export interface Steps {
   readonly repeated?: Names

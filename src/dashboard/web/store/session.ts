@@ -1,4 +1,4 @@
-import type { SessionAnswer } from '../../answers/overview.ts'
+import type { SessionAnswer } from '../../api-types/overview.ts'
 import { clock } from '../clock.ts'
 import { ask } from './ask.ts'
 import { Fault } from './fault.ts'

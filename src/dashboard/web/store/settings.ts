@@ -1,4 +1,4 @@
-import type { Zone } from '../text/moment.ts'
+import type { Zone } from '../format/moment.ts'
 import { createValue } from './value.ts'
 import type { Value } from './value.ts'
 

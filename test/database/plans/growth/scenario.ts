@@ -1,5 +1,5 @@
 import type { Client } from 'pg'
-import type { ManualClock } from '../../../../src/core/manual-clock.ts'
+import type { ManualClock } from '../../../../src/core/time/manual-clock.ts'
 import type { Mill } from '../../../../src/index.ts'
 import type { Recorder } from './recorder.ts'
 

@@ -1,5 +1,5 @@
 import { Client } from 'pg'
-import { createManualClock } from '../../../../src/core/manual-clock.ts'
+import { createManualClock } from '../../../../src/core/time/manual-clock.ts'
 import { createEngine } from '../../../../src/database/connect.ts'
 import { openSettings } from '../../../../src/open-options.ts'
 import { connect } from '../../../../src/start-client.ts'

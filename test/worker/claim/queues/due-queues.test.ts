@@ -1,6 +1,6 @@
 import * as fc from 'fast-check'
 import { expect, test } from 'vitest'
-import { createManualClock } from '../../../../src/core/manual-clock.ts'
+import { createManualClock } from '../../../../src/core/time/manual-clock.ts'
 import { createDueQueues } from '../../../../src/worker/claim/queues/due-queues.ts'
 import type { DueQueues, QueueResult } from '../../../../src/worker/claim/queues/due-queues.ts'
 import { createDueTimes } from '../../../../src/worker/claim/queues/due-times.ts'

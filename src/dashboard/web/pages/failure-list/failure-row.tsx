@@ -1,13 +1,13 @@
 import type { VNode } from 'preact'
 import { useState } from 'preact/hooks'
 import { formatNumber } from '../../../../core/numbers.ts'
-import type { FailureAnswer } from '../../../answers/overview.ts'
-import { BulkDialog } from '../../parts/bulk-dialog.tsx'
-import { Moment } from '../../parts/time.tsx'
-import { Steps } from '../../parts/trend.tsx'
-import { Count, Name, To } from '../../parts/words.tsx'
+import type { FailureAnswer } from '../../../api-types/overview.ts'
+import { BulkDialog } from '../../components/bulk-dialog.tsx'
+import { Moment } from '../../components/time.tsx'
+import { Steps } from '../../components/trend.tsx'
+import { Count, Name, To } from '../../components/words.tsx'
 import { useMayOperate } from '../../store/session.ts'
-import { someText } from '../../text/numbers.ts'
+import { someText } from '../../format/numbers.ts'
 
 interface FailureRowProps {
   readonly group: FailureAnswer

@@ -1,10 +1,10 @@
 import type { VNode } from 'preact'
-import type { JobAnswer } from '../../../answers/jobs.ts'
-import { Table } from '../../parts/table.tsx'
-import { Distance, Moment, Since } from '../../parts/time.tsx'
-import { Name, State, To } from '../../parts/words.tsx'
-import { durationText } from '../../text/duration.ts'
-import { doingOf } from '../../text/states.ts'
+import type { JobAnswer } from '../../../api-types/jobs.ts'
+import { Table } from '../../components/table.tsx'
+import { Distance, Moment, Since } from '../../components/time.tsx'
+import { Name, State, To } from '../../components/words.tsx'
+import { durationText } from '../../format/duration.ts'
+import { doingOf } from '../../format/states.ts'
 
 interface JobRowsProps {
   readonly label: string

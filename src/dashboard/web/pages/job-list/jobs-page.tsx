@@ -1,6 +1,6 @@
 import type { VNode } from 'preact'
-import type { PageProps } from '../../frame/page.tsx'
-import { idTime } from '../../text/id-time.ts'
+import type { PageProps } from '../../layout/page.tsx'
+import { idTime } from '../../format/id-time.ts'
 import { JobPage } from '../job/job.tsx'
 import { NoRecord } from '../job/no-record.tsx'
 import { JobList } from './job-list.tsx'

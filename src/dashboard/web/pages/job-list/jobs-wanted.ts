@@ -1,7 +1,7 @@
-import type { ErrorAnswer, StateName, WaitingName } from '../../../answers/jobs.ts'
-import type { JobsFilter } from '../../../answers/requests.ts'
+import type { ErrorAnswer, StateName, WaitingName } from '../../../api-types/jobs.ts'
+import type { JobsFilter } from '../../../api-types/requests.ts'
 import type { FullPlace, Hidden } from '../../store/place.ts'
-import { DOINGS } from '../../text/states.ts'
+import { DOINGS } from '../../format/states.ts'
 
 /** The filters of the page, as the address and the history entry have them. */
 export interface Wanted {

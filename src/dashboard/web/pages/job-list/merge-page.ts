@@ -1,4 +1,4 @@
-import type { JobAnswer } from '../../../answers/jobs.ts'
+import type { JobAnswer } from '../../../api-types/jobs.ts'
 
 export interface Merged {
   /** The rows that are shown, in their order, with what is new about them. */

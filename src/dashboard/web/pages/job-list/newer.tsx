@@ -1,5 +1,5 @@
 import type { VNode } from 'preact'
-import { someText } from '../../text/numbers.ts'
+import { someText } from '../../format/numbers.ts'
 import type { JobsState } from './use-jobs.ts'
 
 interface NewerProps {

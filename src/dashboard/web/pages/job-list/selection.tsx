@@ -1,7 +1,7 @@
 import type { VNode } from 'preact'
-import { CopyButton } from '../../parts/copy-button.tsx'
-import type { BulkVerb } from '../../parts/bulk-dialog.tsx'
-import { someText } from '../../text/numbers.ts'
+import { CopyButton } from '../../components/copy-button.tsx'
+import type { BulkVerb } from '../../components/bulk-dialog.tsx'
+import { someText } from '../../format/numbers.ts'
 
 interface SelectionProps {
   readonly ids: ReadonlySet<string>

@@ -1,11 +1,11 @@
 import type { VNode } from 'preact'
 import { useState } from 'preact/hooks'
-import type { ChildrenAnswer } from '../../../answers/jobs.ts'
-import { Moment } from '../../parts/time.tsx'
-import { Name, State, To } from '../../parts/words.tsx'
+import type { ChildrenAnswer } from '../../../api-types/jobs.ts'
+import { Moment } from '../../components/time.tsx'
+import { Name, State, To } from '../../components/words.tsx'
 import { faultText } from '../../store/act.ts'
 import { useLook } from '../../store/page-looks.ts'
-import { doingOf } from '../../text/states.ts'
+import { doingOf } from '../../format/states.ts'
 
 /** The child jobs of a workflow as a tree. A level is read while it is open. */
 export function Children({ parent }: { parent: string }): VNode | null {

@@ -1,13 +1,13 @@
 import type { VNode } from 'preact'
 import { useState } from 'preact/hooks'
-import type { CopiedAnswer } from '../../../answers/requests.ts'
-import type { JobDetailsAnswer } from '../../../answers/jobs.ts'
-import { Dialog } from '../../parts/dialog.tsx'
-import { JsonEditor, jsonFault } from '../../parts/json-editor.tsx'
+import type { CopiedAnswer } from '../../../api-types/requests.ts'
+import type { JobDetailsAnswer } from '../../../api-types/jobs.ts'
+import { Dialog } from '../../components/dialog.tsx'
+import { JsonEditor, jsonFault } from '../../components/json-editor.tsx'
 import { act } from '../../store/act.ts'
 import { go } from '../../store/place.ts'
-import { fragmentOf } from '../../text/fragment.ts'
-import { indentJson } from '../../text/indent-json.ts'
+import { fragmentOf } from '../../format/fragment.ts'
+import { indentJson } from '../../format/indent-json.ts'
 
 /** A new job like this one, with another input if the viewer wants. */
 export function CopyDialog({ job, close }: { job: JobDetailsAnswer; close: () => void }): VNode {

@@ -1,5 +1,5 @@
-import type { EntryAnswer } from '../../../answers/jobs.ts'
-import type { GlyphName } from '../../text/states.ts'
+import type { EntryAnswer } from '../../../api-types/jobs.ts'
+import type { GlyphName } from '../../format/states.ts'
 
 /** An entry of the history, in words. */
 export interface EntryText {

@@ -1,7 +1,7 @@
-import type { JobPageAnswer } from '../../../answers/jobs.ts'
-import { distanceText } from '../../text/duration.ts'
-import { someText } from '../../text/numbers.ts'
-import { sentence } from '../../text/states.ts'
+import type { JobPageAnswer } from '../../../api-types/jobs.ts'
+import { distanceText } from '../../format/duration.ts'
+import { someText } from '../../format/numbers.ts'
+import { sentence } from '../../format/states.ts'
 
 /** What the job does and why, in sentences. Times are ISO texts, which the page writes in its own way. */
 export function explainJob(

@@ -1,12 +1,12 @@
 import type { ComponentChildren, VNode } from 'preact'
 import { formatNumber } from '../../../../core/numbers.ts'
-import type { JobPageAnswer } from '../../../answers/jobs.ts'
-import { Distance, Moment } from '../../parts/time.tsx'
-import { Name, To } from '../../parts/words.tsx'
+import type { JobPageAnswer } from '../../../api-types/jobs.ts'
+import { Distance, Moment } from '../../components/time.tsx'
+import { Name, To } from '../../components/words.tsx'
 import { session } from '../../store/session.ts'
 import { useValue } from '../../store/value.ts'
-import { durationText } from '../../text/duration.ts'
-import { someText } from '../../text/numbers.ts'
+import { durationText } from '../../format/duration.ts'
+import { someText } from '../../format/numbers.ts'
 
 type Job = JobPageAnswer['job']
 

@@ -1,4 +1,4 @@
-import type { JobAnswer, ReasonAnswer } from '../../../answers/jobs.ts'
+import type { JobAnswer, ReasonAnswer } from '../../../api-types/jobs.ts'
 import { act, actOnJob } from '../../store/act.ts'
 
 type Job = Pick<JobAnswer, 'id' | 'kind' | 'queue' | 'dueAt'>

@@ -1,7 +1,7 @@
 import type { VNode } from 'preact'
-import { Moment } from '../../parts/time.tsx'
-import { To } from '../../parts/words.tsx'
-import { idTime } from '../../text/id-time.ts'
+import { Moment } from '../../components/time.tsx'
+import { To } from '../../components/words.tsx'
+import { idTime } from '../../format/id-time.ts'
 
 /** The id of a job whose record was removed, or that never was. */
 export function NoRecord({ id }: { id: string }): VNode {

@@ -1,9 +1,9 @@
 import type { VNode } from 'preact'
 import { useState } from 'preact/hooks'
-import type { JobAnswer } from '../../../answers/jobs.ts'
-import { Dialog } from '../../parts/dialog.tsx'
-import { MomentInput } from '../../parts/moment-input.tsx'
-import { useSeen } from '../../parts/time.tsx'
+import type { JobAnswer } from '../../../api-types/jobs.ts'
+import { Dialog } from '../../components/dialog.tsx'
+import { MomentInput } from '../../components/moment-input.tsx'
+import { useSeen } from '../../components/time.tsx'
 import { setTime } from './job-actions.ts'
 
 const DELAYS = [

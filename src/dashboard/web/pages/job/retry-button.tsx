@@ -1,7 +1,7 @@
 import type { VNode } from 'preact'
 import { useState } from 'preact/hooks'
-import type { JobAnswer, StepAnswer } from '../../../answers/jobs.ts'
-import { BulkDialog } from '../../parts/bulk-dialog.tsx'
+import type { JobAnswer, StepAnswer } from '../../../api-types/jobs.ts'
+import { BulkDialog } from '../../components/bulk-dialog.tsx'
 import { useMayOperate } from '../../store/session.ts'
 
 interface RetryProps {

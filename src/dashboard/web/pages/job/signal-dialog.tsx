@@ -1,9 +1,9 @@
 import type { VNode } from 'preact'
 import { useState } from 'preact/hooks'
-import type { ChangedAnswer, JobAnswer, StepAnswer } from '../../../answers/jobs.ts'
-import type { SignalRequest } from '../../../answers/requests.ts'
-import { Dialog } from '../../parts/dialog.tsx'
-import { JsonEditor, jsonFault } from '../../parts/json-editor.tsx'
+import type { ChangedAnswer, JobAnswer, StepAnswer } from '../../../api-types/jobs.ts'
+import type { SignalRequest } from '../../../api-types/requests.ts'
+import { Dialog } from '../../components/dialog.tsx'
+import { JsonEditor, jsonFault } from '../../components/json-editor.tsx'
 import { act } from '../../store/act.ts'
 
 interface SignalProps {

@@ -1,7 +1,7 @@
 import type { VNode } from 'preact'
-import type { JobPageAnswer } from '../../../answers/jobs.ts'
-import { Glyph } from '../../parts/glyph.tsx'
-import { Moment } from '../../parts/time.tsx'
+import type { JobPageAnswer } from '../../../api-types/jobs.ts'
+import { Glyph } from '../../components/glyph.tsx'
+import { Moment } from '../../components/time.tsx'
 
 /** The signals that arrived. One that stays unread often has a misspelled name. */
 export function Signals({ signals }: Pick<JobPageAnswer, 'signals'>): VNode | null {

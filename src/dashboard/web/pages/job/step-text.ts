@@ -1,7 +1,7 @@
-import type { StepAnswer } from '../../../answers/jobs.ts'
-import { distanceText, durationText } from '../../text/duration.ts'
-import { countText, someText } from '../../text/numbers.ts'
-import type { GlyphName } from '../../text/states.ts'
+import type { StepAnswer } from '../../../api-types/jobs.ts'
+import { distanceText, durationText } from '../../format/duration.ts'
+import { countText, someText } from '../../format/numbers.ts'
+import type { GlyphName } from '../../format/states.ts'
 
 /** A step in the words that follow its name. Times are ISO texts, which the page writes in its own way. */
 export interface StepText {

@@ -1,4 +1,4 @@
-import type { EntryAnswer, JobAnswer } from '../../../answers/jobs.ts'
+import type { EntryAnswer, JobAnswer } from '../../../api-types/jobs.ts'
 
 export interface Run {
   /** Percent of the width. */

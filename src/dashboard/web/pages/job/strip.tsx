@@ -1,8 +1,8 @@
 import type { VNode } from 'preact'
-import type { JobPageAnswer } from '../../../answers/jobs.ts'
-import { useSeen } from '../../parts/time.tsx'
-import { minuteText, momentText } from '../../text/moment.ts'
-import { someText } from '../../text/numbers.ts'
+import type { JobPageAnswer } from '../../../api-types/jobs.ts'
+import { useSeen } from '../../components/time.tsx'
+import { minuteText, momentText } from '../../format/moment.ts'
+import { someText } from '../../format/numbers.ts'
 import { stripOf } from './strip-marks.ts'
 
 const A_DAY = 24 * 3_600_000

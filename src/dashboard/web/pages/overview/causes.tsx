@@ -1,8 +1,8 @@
 import type { VNode } from 'preact'
 import { formatNumber } from '../../../../core/numbers.ts'
-import type { FailureAnswer } from '../../../answers/overview.ts'
-import { Empty } from '../../parts/table.tsx'
-import { To } from '../../parts/words.tsx'
+import type { FailureAnswer } from '../../../api-types/overview.ts'
+import { Empty } from '../../components/table.tsx'
+import { To } from '../../components/words.tsx'
 
 /** The most frequent errors. Null: not known yet. */
 export function Causes({ of }: { of: readonly FailureAnswer[] | null }): VNode {

@@ -1,13 +1,13 @@
 import type { ComponentChildren, VNode } from 'preact'
 import { formatNumber } from '../../../../core/numbers.ts'
-import type { OverviewAnswer } from '../../../answers/overview.ts'
-import type { CountAnswer } from '../../../answers/values.ts'
-import { Glyph } from '../../parts/glyph.tsx'
-import { Distance, Moment, Since } from '../../parts/time.tsx'
-import { To } from '../../parts/words.tsx'
-import { countText, someText } from '../../text/numbers.ts'
-import { capitalized } from '../../text/states.ts'
-import type { Doing } from '../../text/states.ts'
+import type { OverviewAnswer } from '../../../api-types/overview.ts'
+import type { CountAnswer } from '../../../api-types/values.ts'
+import { Glyph } from '../../components/glyph.tsx'
+import { Distance, Moment, Since } from '../../components/time.tsx'
+import { To } from '../../components/words.tsx'
+import { countText, someText } from '../../format/numbers.ts'
+import { capitalized } from '../../format/states.ts'
+import type { Doing } from '../../format/states.ts'
 
 /** The numbers by state. Each leads to its jobs. `suspended` is there only while workflows wait. */
 export function Sums({ of }: { of: OverviewAnswer | null }): VNode {

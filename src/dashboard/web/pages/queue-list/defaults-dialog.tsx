@@ -1,8 +1,8 @@
 import type { VNode } from 'preact'
 import { useState } from 'preact/hooks'
-import type { QueueAnswer } from '../../../answers/operations.ts'
-import { Dialog } from '../../parts/dialog.tsx'
-import { JsonEditor, jsonFault } from '../../parts/json-editor.tsx'
+import type { QueueAnswer } from '../../../api-types/operations.ts'
+import { Dialog } from '../../components/dialog.tsx'
+import { JsonEditor, jsonFault } from '../../components/json-editor.tsx'
 import { act } from '../../store/act.ts'
 
 interface DefaultsDialogProps {

@@ -1,8 +1,8 @@
 import type { VNode } from 'preact'
-import type { JobAnswer } from '../../../answers/jobs.ts'
-import { Table } from '../../parts/table.tsx'
-import { Moment, Since } from '../../parts/time.tsx'
-import { Name, To } from '../../parts/words.tsx'
+import type { JobAnswer } from '../../../api-types/jobs.ts'
+import { Table } from '../../components/table.tsx'
+import { Moment, Since } from '../../components/time.tsx'
+import { Name, To } from '../../components/words.tsx'
 
 /** Due jobs in the order in which workers take them. */
 export function NextRows({

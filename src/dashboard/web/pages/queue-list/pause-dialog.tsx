@@ -1,6 +1,6 @@
 import type { VNode } from 'preact'
 import { useState } from 'preact/hooks'
-import { Dialog } from '../../parts/dialog.tsx'
+import { Dialog } from '../../components/dialog.tsx'
 import { pauseQueue } from '../job/job-actions.ts'
 
 export function PauseDialog({ queue, close }: { queue: string; close: () => void }): VNode {

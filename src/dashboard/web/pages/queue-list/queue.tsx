@@ -6,14 +6,14 @@ import type {
   QueueAnswer,
   QueuesAnswer,
   WorkersAnswer,
-} from '../../../answers/operations.ts'
-import type { OverviewAnswer } from '../../../answers/overview.ts'
-import { Page } from '../../frame/page.tsx'
-import { Findings } from '../../parts/findings.tsx'
-import { KindTable } from '../../parts/kind-table.tsx'
-import { Empty } from '../../parts/table.tsx'
-import { Moment } from '../../parts/time.tsx'
-import { Name, To } from '../../parts/words.tsx'
+} from '../../../api-types/operations.ts'
+import type { OverviewAnswer } from '../../../api-types/overview.ts'
+import { Page } from '../../layout/page.tsx'
+import { Findings } from '../../components/findings.tsx'
+import { KindTable } from '../../components/kind-table.tsx'
+import { Empty } from '../../components/table.tsx'
+import { Moment } from '../../components/time.tsx'
+import { Name, To } from '../../components/words.tsx'
 import { looks, useLook } from '../../store/page-looks.ts'
 import { useMayOperate } from '../../store/session.ts'
 import { resumeQueue } from '../job/job-actions.ts'

@@ -1,9 +1,9 @@
 import type { VNode } from 'preact'
 import { useState } from 'preact/hooks'
-import type { SchedulesAnswer } from '../../../answers/operations.ts'
-import { Page } from '../../frame/page.tsx'
-import type { PageProps } from '../../frame/page.tsx'
-import { Empty, Table } from '../../parts/table.tsx'
+import type { SchedulesAnswer } from '../../../api-types/operations.ts'
+import { Page } from '../../layout/page.tsx'
+import type { PageProps } from '../../layout/page.tsx'
+import { Empty, Table } from '../../components/table.tsx'
 import { looks, useLook } from '../../store/page-looks.ts'
 import { ScheduleRow } from './schedule-row.tsx'
 

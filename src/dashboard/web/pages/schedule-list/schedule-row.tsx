@@ -1,14 +1,14 @@
 import type { VNode } from 'preact'
-import type { ScheduleAnswer, SchedulesAnswer } from '../../../answers/operations.ts'
-import { Glyph } from '../../parts/glyph.tsx'
-import { Distance, Moment } from '../../parts/time.tsx'
-import { Name, State, To } from '../../parts/words.tsx'
+import type { ScheduleAnswer, SchedulesAnswer } from '../../../api-types/operations.ts'
+import { Glyph } from '../../components/glyph.tsx'
+import { Distance, Moment } from '../../components/time.tsx'
+import { Name, State, To } from '../../components/words.tsx'
 import { act } from '../../store/act.ts'
 import { useLook } from '../../store/page-looks.ts'
 import { useMayOperate } from '../../store/session.ts'
-import { cronText } from '../../text/cron-text.ts'
-import { durationText } from '../../text/duration.ts'
-import { doingOf } from '../../text/states.ts'
+import { cronText } from '../../format/cron-text.ts'
+import { durationText } from '../../format/duration.ts'
+import { doingOf } from '../../format/states.ts'
 
 interface ScheduleRowProps {
   readonly schedule: ScheduleAnswer

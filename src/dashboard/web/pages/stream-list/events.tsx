@@ -1,12 +1,12 @@
 import type { VNode } from 'preact'
 import { useState } from 'preact/hooks'
 import { formatNumber } from '../../../../core/numbers.ts'
-import type { EventsAnswer } from '../../../answers/operations.ts'
-import { Json } from '../../parts/document.tsx'
-import { Empty } from '../../parts/table.tsx'
-import { Moment } from '../../parts/time.tsx'
+import type { EventsAnswer } from '../../../api-types/operations.ts'
+import { Json } from '../../components/document.tsx'
+import { Empty } from '../../components/table.tsx'
+import { Moment } from '../../components/time.tsx'
 import { useLook } from '../../store/page-looks.ts'
-import { bytesText } from '../../text/numbers.ts'
+import { bytesText } from '../../format/numbers.ts'
 
 const ROWS = 50
 

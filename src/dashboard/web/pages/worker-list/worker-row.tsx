@@ -1,12 +1,12 @@
 import type { VNode } from 'preact'
-import type { LimitAnswer, RunningAnswer, WorkerAnswer } from '../../../answers/operations.ts'
-import { Glyph } from '../../parts/glyph.tsx'
-import { Table } from '../../parts/table.tsx'
-import { Distance, Moment, Since } from '../../parts/time.tsx'
-import { Name, To } from '../../parts/words.tsx'
+import type { LimitAnswer, RunningAnswer, WorkerAnswer } from '../../../api-types/operations.ts'
+import { Glyph } from '../../components/glyph.tsx'
+import { Table } from '../../components/table.tsx'
+import { Distance, Moment, Since } from '../../components/time.tsx'
+import { Name, To } from '../../components/words.tsx'
 import { useMayOperate } from '../../store/session.ts'
 import { cancel } from '../job/job-actions.ts'
-import { durationText } from '../../text/duration.ts'
+import { durationText } from '../../format/duration.ts'
 
 interface WorkerRowProps {
   readonly worker: WorkerAnswer

@@ -1,0 +1,117 @@
+import type { Command } from 'commander'
+import type {
+  DeadFilter,
+  DeadListOptions,
+  DeadSummary,
+  FailuresOptions,
+  Mill,
+} from '../../../index.ts'
+import { DONE } from '../../exit-code.ts'
+import type { ExitCode } from '../../exit-code.ts'
+import { ERROR_HELP, errorOf } from '../../input/job-filter.ts'
+import { table } from '../../output/output.ts'
+import type { Output } from '../../output/output.ts'
+import { runReading } from '../../run-command.ts'
+import { collectValues, countOption, durationOption } from '../../input/values.ts'
+
+export function addFailureCommands(group: Command): void {
+  group
+    .command('failures')
+    .description('group the failures of the last hour by kind and error')
+    .option('--last <duration>', 'how far back to look', '1h')
+    .option('-k, --kind <name>', 'only this kind')
+    .action((given: FailuresFlags, command: Command) => {
+      const options = { last: durationOption('--last', given.last), kind: given.kind }
+      return runReading(command, (mill, { output }) => failures(mill, output, options))
+    })
+  group
+    .command('dead')
+    .description('list dead jobs, the newest death first')
+    .option('-k, --kind <name>', 'only this kind; repeat it for several', collectValues)
+    .option('-q, --queue <name>', 'only this queue; repeat it for several', collectValues)
+    .option('--error <error>', ERROR_HELP)
+    .option('-n, --limit <number>', 'how many', '20')
+    .option('--cursor <cursor>', 'continue where the last list ended')
+    .option('--within <duration>', 'how long to search: 10s')
+    .action((given: DeadFlags, command: Command) => {
+      const filter = { kind: given.kind, queue: given.queue, error: errorOf(given.error) }
+      const options = {
+        limit: countOption('--limit', given.limit, 1),
+        cursor: given.cursor,
+        within: given.within === undefined ? undefined : durationOption('--within', given.within),
+      }
+      return runReading(command, (mill, { output }) => dead(mill, output, { filter, options }))
+    })
+}
+
+interface FailuresFlags {
+  readonly last: string
+  readonly kind?: string
+}
+
+interface DeadFlags {
+  readonly kind?: readonly string[]
+  readonly queue?: readonly string[]
+  readonly error?: string
+  readonly limit: string
+  readonly cursor?: string
+  readonly within?: string
+}
+
+async function failures(mill: Mill, output: Output, options: FailuresOptions): Promise<ExitCode> {
+  const found = await mill.jobs.failures(options)
+  output.document(found, () =>
+    found.groups.length === 0
+      ? `no run failed since ${found.from.toISOString()}`
+      : table(
+          ['kind', 'error', 'runs', 'dead', 'retrying', 'first', 'last', 'example'],
+          found.groups.map((group) => [
+            group.kind,
+            errorText(group.error),
+            group.runs,
+            group.dead,
+            group.retrying,
+            group.firstAt,
+            group.lastAt,
+            group.example,
+          ]),
+        ),
+  )
+  if (!found.isComplete) {
+    output.remark(
+      `Only the newest failures were read. All since ${found.until.toISOString()} count.`,
+    )
+  }
+  return DONE
+}
+
+async function dead(
+  mill: Mill,
+  output: Output,
+  { filter, options }: { readonly filter: DeadFilter; readonly options: DeadListOptions },
+): Promise<ExitCode> {
+  const { items, next } = await mill.jobs.dead(filter, options).page()
+  if (output.isJson) for (const job of items) output.record(job)
+  else output.text(items.length === 0 ? 'no dead jobs' : deadTable(items))
+  if (next !== null) output.remark(`more: --cursor ${next}`)
+  return DONE
+}
+
+function deadTable(jobs: readonly DeadSummary[]): string {
+  return table(
+    ['id', 'kind', 'queue', 'died', 'run', 'reason', 'error'],
+    jobs.map((job) => [
+      job.id,
+      job.kind,
+      job.queue,
+      job.finishedAt,
+      job.run,
+      job.reason,
+      job.error === null ? null : errorText(job.error).split('\n', 1)[0],
+    ]),
+  )
+}
+
+function errorText({ name, message }: { readonly name: string; readonly message: string }): string {
+  return message === '' ? name : `${name}: ${message}`
+}

@@ -1,0 +1,185 @@
+import type { Command } from 'commander'
+import type { JobFilter, JobListOptions, JobSummary, JournalEntry, Mill } from '../../../index.ts'
+import { DONE } from '../../exit-code.ts'
+import type { ExitCode } from '../../exit-code.ts'
+import { addFilterOptions, filterOf } from '../../input/job-filter.ts'
+import type { FilterFlags } from '../../input/job-filter.ts'
+import { jobFacts, jobTable, journalTable } from '../../output/job-text.ts'
+import { noJob } from '../../output/no-job.ts'
+import type { Output } from '../../output/output.ts'
+import { runReading } from '../../run-command.ts'
+import { relatedFacts } from '../../output/related-facts.ts'
+import { countOption, durationOption } from '../../input/values.ts'
+import { warnIfGiven } from '../../input/option-warnings.ts'
+import { addCancelCommand } from './cancel.ts'
+import { addCopyCommand } from './copy.ts'
+import { addExplainCommand } from './explain.ts'
+import { addFailureCommands } from './failures.ts'
+import { addRescheduleCommand } from './reschedule.ts'
+import { addRetryCommand } from './retry.ts'
+import { addSignalCommand } from './signal.ts'
+import { addStepsCommand } from './steps.ts'
+import { addWaitCommand } from './wait.ts'
+
+export function addJobsCommands(program: Command): void {
+  const group = program.command('jobs').description('look at jobs and change them')
+  addFilterOptions(group.command('list'))
+    .description('list jobs, the newest first')
+    .option('--oldest', 'the oldest first')
+    .option('-n, --limit <number>', 'how many', '20')
+    .option('--cursor <cursor>', 'continue where the last list ended')
+    .option('--all', 'all of them')
+    .option('--no-bodies', 'with --json: without inputs, results and stacks of errors')
+    .option('--within <duration>', 'how long to search: 10s')
+    .option(
+      '--trust-ids',
+      'find times by the ids, which is fast; misses jobs with an --id that was made at another time',
+    )
+    .addHelpText('after', SEARCHES)
+    .action((given: ListFlags, command: Command) => {
+      const query = queryOf(given)
+      if (query.isAll) {
+        warnIfGiven(command, 'limit', 'with --all')
+        warnIfGiven(command, 'within', 'with --all')
+      }
+      return runReading(command, (mill, { output }) => list(mill, output, query))
+    })
+  group
+    .command('show')
+    .description('show a job; exits with 1 if there is no such job')
+    .argument('<id>')
+    .action((id: string, _options: object, command: Command) =>
+      runReading(command, (mill, { output }) => show(mill, output, id)),
+    )
+  group
+    .command('journal')
+    .description(
+      'show all runs of a job, and all changes by hand; exits with 1 if there is no such job',
+    )
+    .argument('<id>')
+    .action((id: string, _options: object, command: Command) =>
+      runReading(command, (mill, { output }) => journal(mill, output, id)),
+    )
+  addStepsCommand(group)
+  addFailureCommands(group)
+  addExplainCommand(group)
+  addWaitCommand(group)
+  addCancelCommand(group)
+  addRetryCommand(group)
+  addRescheduleCommand(group)
+  addCopyCommand(group)
+  addSignalCommand(group)
+}
+
+const SEARCHES = `
+With millions of completed jobs some lists take long: those by --dedup-key, --text or --finished-after, and those
+of a rare kind or queue. To make them fast, add --created-after with --trust-ids, or leave out completed jobs:
+--state dead --state cancelled. Or use --within 10s: it ends the search, and prints where to continue.`
+
+interface ListFlags extends FilterFlags {
+  readonly oldest?: boolean
+  readonly limit: string
+  readonly cursor?: string
+  readonly all?: boolean
+  readonly bodies: boolean
+  readonly within?: string
+  readonly trustIds?: boolean
+}
+
+const ROWS_A_TABLE = 500
+
+interface Query {
+  readonly filter: JobFilter
+  readonly options: JobListOptions
+  readonly isAll: boolean
+  readonly hasBodies: boolean
+}
+
+// Checked before the database is opened, so that a bad value is reported first.
+function queryOf(given: ListFlags): Query {
+  return {
+    filter: filterOf(given),
+    options: listOptionsOf(given),
+    isAll: given.all === true,
+    hasBodies: given.bodies,
+  }
+}
+
+async function list(
+  mill: Mill,
+  output: Output,
+  { filter, options, isAll, hasBodies }: Query,
+): Promise<ExitCode> {
+  // The table shows no bodies.
+  const listing =
+    output.isJson && hasBodies
+      ? mill.jobs.list(filter, options)
+      : mill.jobs.list(filter, { ...options, bodies: false })
+  if (isAll) {
+    await printAll(listing, output)
+    return DONE
+  }
+  const { items, next } = await listing.page()
+  printJobs(items, output, next === null ? 'no jobs' : 'no jobs so far')
+  if (next === null) return DONE
+  if (items.length < (options.limit ?? 0)) output.remark(OUT_OF_TIME)
+  output.remark(`more: --cursor ${next}`)
+  return DONE
+}
+
+const OUT_OF_TIME =
+  'The time for the search was up (--within). Continue from the cursor, or make it faster with --created-after and --trust-ids.'
+
+async function printAll(jobs: AsyncIterable<JobSummary>, output: Output): Promise<void> {
+  let rows: JobSummary[] = []
+  for await (const job of jobs) {
+    if (output.isJson) output.record(job)
+    else rows.push(job)
+    if (rows.length < ROWS_A_TABLE) continue
+    printJobs(rows, output)
+    rows = []
+  }
+  if (rows.length > 0) printJobs(rows, output)
+}
+
+function printJobs(jobs: readonly JobSummary[], output: Output, none = 'no jobs'): void {
+  if (output.isJson) for (const job of jobs) output.record(job)
+  else output.text(jobs.length === 0 ? none : jobTable(jobs))
+}
+
+function listOptionsOf({
+  oldest,
+  limit,
+  cursor,
+  all,
+  within,
+  trustIds,
+}: ListFlags): JobListOptions {
+  return {
+    order: oldest === true ? 'oldest' : 'newest',
+    limit: all === true ? undefined : countOption('--limit', limit, 1),
+    cursor,
+    within: within === undefined ? undefined : durationOption('--within', within),
+    trustIds,
+  }
+}
+
+async function show(mill: Mill, output: Output, id: string): Promise<ExitCode> {
+  const job = await mill.jobs.get(id)
+  if (job === null) return noJob(output, id)
+  const related = output.isJson ? {} : await relatedFacts(mill, job)
+  output.document(job, () => jobFacts(job, related))
+  return DONE
+}
+
+async function journal(mill: Mill, output: Output, id: string): Promise<ExitCode> {
+  if ((await mill.jobs.get(id)) === null) return noJob(output, id)
+  const entries: JournalEntry[] = []
+  for await (const entry of mill.jobs.journal(id, { order: 'oldest' })) {
+    if (output.isJson) output.record(entry)
+    else entries.push(entry)
+  }
+  if (!output.isJson)
+    output.text(entries.length === 0 ? 'nothing happened yet' : journalTable(entries))
+  return DONE
+}

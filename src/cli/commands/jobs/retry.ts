@@ -1,0 +1,113 @@
+import { createInterface } from 'node:readline/promises'
+import type { Command } from 'commander'
+import { InvalidOptionError } from '../../../errors.ts'
+import type { BlockedJob, KindStep, RetryResult } from '../../../index.ts'
+import { addChangeOptions, runChange } from './change-jobs.ts'
+import type { ChangeFlags, JobChange } from './change-jobs.ts'
+import { printable } from '../../output/output.ts'
+
+interface RetryJobsFlags extends ChangeFlags {
+  readonly from?: string
+  readonly yes?: boolean
+  readonly force?: boolean
+  readonly discardSignals?: boolean
+}
+
+export function addRetryCommand(group: Command): void {
+  addChangeOptions(group.command('retry'))
+    .description('run dead and cancelled jobs again, now')
+    .option(
+      '--from <step>',
+      'workflows: also repeat this step and all later ones, even completed ones',
+    )
+    .option('--discard-signals', 'delete the signals that repeated waits had read')
+    .option('--force', 'also retry workflows whose whenDead or whenCancelled job has run')
+    .option('--yes', 'with --from or --force: do not ask for confirmation')
+    .action((ids: readonly string[], given: RetryJobsFlags, command: Command) =>
+      runChange(command, { ids, given }, retryAfterPreview(given)),
+    )
+}
+
+function retryAfterPreview({
+  from,
+  force,
+  discardSignals,
+  yes,
+  dryRun,
+}: RetryJobsFlags): JobChange {
+  return {
+    done: 'enqueued again:',
+    apply: (mill, which, options) =>
+      mill.jobs.retry(which, { ...options, from, force, discardSignals }),
+    async confirm(mill, which, output) {
+      const preview = await mill.jobs.retry(which, { from, force, dryRun: true })
+      for (const line of linesOf(preview)) output.remark(line)
+      if (force === true && from === undefined) output.remark(FORCE_ALONE)
+      const isRisky =
+        (from !== undefined || force === true) && preview.matched > (preview.skipped ?? 0)
+      return !isRisky || yes === true || dryRun === true || promptUser(output.isJson, from)
+    },
+  }
+}
+
+const FORCE_ALONE =
+  'Completed steps do not run again, even if a hook has undone them: a refunded order would be shipped. Repeat them with --from <step>.'
+
+const BLOCKED: Readonly<Record<BlockedJob['reason'], string>> = {
+  'hook-unfinished': 'Skipped until their hooks, or those of their children, have ended:',
+  'hook-has-run':
+    'Skipped, because a hook may have undone their steps. Check what it did. To repeat the steps, add --force --from <step>. If the hook is that of a child, retry the child first:',
+  'hook-obsolete':
+    'Skipped, because they are hooks of jobs that were retried. To run them anyway, add --force:',
+}
+
+const MAX_IDS = 5
+
+function linesOf({
+  matched,
+  repeated,
+  afterFailure,
+  blocked = [],
+  skipped,
+}: RetryResult): readonly string[] {
+  const idsOf = (reason: string): readonly string[] => {
+    const ids = blocked.flatMap((job) => (job.reason === reason ? job.id : []))
+    return ids.length > MAX_IDS ? [...ids.slice(0, MAX_IDS), 'and more'] : ids
+  }
+  return [
+    ...listOf('These steps run again, with new idempotency keys:', namesOf(repeated)),
+    ...listOf(
+      'These steps completed after the failure. The retry does not undo them:',
+      namesOf(afterFailure),
+    ),
+    ...Object.entries(BLOCKED).flatMap(([reason, heading]) => listOf(heading, idsOf(reason))),
+    ...(skipped === undefined
+      ? []
+      : [
+          `${skipped} of ${matched} jobs are skipped${blocked.length === 0 ? ': they have no such step' : ''}.`,
+        ]),
+  ]
+}
+
+function namesOf(steps: readonly KindStep[] = []): readonly string[] {
+  return steps.map(({ kind, step }) => `${kind}: ${step}`)
+}
+
+function listOf(heading: string, items: readonly string[]): readonly string[] {
+  return items.length === 0 ? [] : [heading, ...items.map((item) => printable(`  ${item}`))]
+}
+
+async function promptUser(isJson: boolean, from: string | undefined): Promise<boolean> {
+  if (isJson || !process.stdin.isTTY) {
+    const [flag, value] = from === undefined ? ['--force', true] : ['--from', from]
+    const rule =
+      'it needs a confirmation, so nothing was retried. Check it with --dry-run, then add --yes.'
+    throw new InvalidOptionError(flag, value, rule)
+  }
+  const terminal = createInterface({ input: process.stdin, output: process.stderr })
+  // Ctrl+C and Ctrl+D mean no.
+  const closed = new Promise<string>((resolve) => void terminal.once('close', () => resolve('')))
+  const reply = await Promise.race([terminal.question('Retry? [y/N] ').catch(() => ''), closed])
+  terminal.close()
+  return /^y(?:es)?$/i.test(reply.trim())
+}

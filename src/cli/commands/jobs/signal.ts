@@ -1,0 +1,91 @@
+import type { Command } from 'commander'
+import { defineJob, typed } from '../../../index.ts'
+import type { JobRecord, Mill } from '../../../index.ts'
+import { DONE, NO } from '../../exit-code.ts'
+import type { ExitCode } from '../../exit-code.ts'
+import { inputOf } from '../../input/json-input.ts'
+import { noJob } from '../../output/no-job.ts'
+import { printable } from '../../output/output.ts'
+import type { Output } from '../../output/output.ts'
+import { runWithMill } from '../../run-command.ts'
+
+export function addSignalCommand(group: Command): void {
+  group
+    .command('signal')
+    .description('send a signal to a workflow; exits with 1 if the job has ended or does not exist')
+    .argument('<id>')
+    .argument('<name>', 'the name in run.waitFor() or run.receive()')
+    .argument('[json]', 'its data; - reads it from standard input')
+    .option(
+      '--signal-id <text>',
+      'the job stores one signal with this id, so the command can be repeated',
+    )
+    .action(async (...[id, name, json, { signalId }, command]: Arguments) => {
+      const data = (await inputOf(json)) ?? undefined
+      await runWithMill(command, (mill, { output }) =>
+        send(mill, output, { id, name, data, signalId }),
+      )
+    })
+}
+
+type Arguments = readonly [
+  id: string,
+  name: string,
+  json: string | undefined,
+  flags: { readonly signalId?: string },
+  command: Command,
+]
+
+interface Signal {
+  readonly id: string
+  readonly name: string
+  readonly data: unknown
+  readonly signalId: string | undefined
+}
+
+async function send(
+  mill: Mill,
+  output: Output,
+  { id, name, data, signalId }: Signal,
+): Promise<ExitCode> {
+  const job = await mill.jobs.get(id)
+  if (job === null) return noJob(output, id)
+  const [declared = ''] = name.split(':')
+  const kind = defineJob(job.kind, { signals: { [declared]: typed<unknown>() } })
+  const warning = output.isJson ? null : await warningOf(mill, job, name)
+  const sent = await mill.jobs.signal(kind, id, name, data, { id: signalId })
+  const notSent =
+    sent.stored === undefined
+      ? `not sent: job ${id} has ended`
+      : `stored: job ${id} has ended, and gets the signal if it is retried`
+  output.document(sent, () => (sent.applied === 0 ? notSent : 'sent'))
+  if (warning !== null && (sent.applied > 0 || sent.stored !== undefined))
+    output.remark(printable(warning))
+  return sent.applied === 0 ? NO : DONE
+}
+
+const MOST_NAMED = 5
+
+/** The command does not know the signals of the kind, so only the log can show a misspelled name. */
+async function warningOf(
+  mill: Mill,
+  { id, state }: JobRecord,
+  name: string,
+): Promise<string | null> {
+  const open: string[] = []
+  let hasEnded = false
+  for await (const step of mill.jobs.steps(id, { order: 'newest', text: true })) {
+    if (step.type !== 'signal') continue
+    // A retry may repeat a wait that has timed out, and a `receive` is usually followed by another.
+    const mayRepeat = step.outcome !== 'completed' || step.signals !== undefined
+    const isOpen = step.outcome === 'waiting' || (state === 'dead' && mayRepeat)
+    const names = step.signals ?? [step.name]
+    if (isOpen && names.includes(name)) return null
+    hasEnded ||= step.signals === undefined && step.name === name
+    if (isOpen) open.push(...names.map((each) => `"${each}"`))
+  }
+  if (hasEnded)
+    return `The wait for "${name}" has ended, so the job ignores this signal until it restarts.`
+  const others = open.length === 0 ? '' : ` It waits for ${open.slice(0, MOST_NAMED).join(', ')}.`
+  return `The job does not wait for "${name}" now; the signal is kept until it does.${others}`
+}

@@ -1,0 +1,28 @@
+import { userInfo } from 'node:os'
+import type { Command } from 'commander'
+import type { DecisionOptions } from '../../index.ts'
+
+/** The options of commands that record who made a change, and why: see `millrace decisions`. */
+export interface SaidFlags {
+  readonly by?: string
+  readonly why?: string
+}
+
+export function addSaidOptions(command: Command): Command {
+  return command
+    .option('--by <name>', 'who does it, for the record; default the user of the system')
+    .option('--why <text>', 'the reason, for the record')
+}
+
+export function saidOf({ by, why }: SaidFlags): DecisionOptions {
+  return { by: by ?? systemUser(), why }
+}
+
+/** Undefined if the system has no name for the user, as in some containers. */
+function systemUser(): string | undefined {
+  try {
+    return userInfo().username
+  } catch {
+    return undefined
+  }
+}

@@ -1,0 +1,58 @@
+import type { Command } from 'commander'
+import { type EnvFile, envFileError, readEnvFile } from './env-file.ts'
+import { printable } from '../output/output.ts'
+import { withoutPassword } from './server-url.ts'
+
+/**
+ * Takes options from `./.env` if neither `--database` nor DATABASE_URL is given. Schema, prefix and
+ * environment in the file describe its database, so they never apply to another one.
+ */
+export function applyEnvFile(program: Command, command: Command): void {
+  if (program.getOptionValue('database') !== undefined || isDemo(command)) return
+  const file = fileWithDatabase(command)
+  if (file === undefined) return
+  const used: string[] = []
+  for (const owner of [program, command]) {
+    for (const option of owner.options) {
+      const name = option.attributeName()
+      if (option.envVar === undefined || owner.getOptionValue(name) !== undefined) continue
+      if (name === 'database' && !needsDatabase(command)) continue
+      const value = file.get(option.envVar)
+      if (!value) continue
+      owner.setOptionValueWithSource(name, value, 'config')
+      used.push(`${name} ${withoutPassword(value.trim())}`)
+    }
+  }
+  if (used.length === 0) return
+  // Also with --json: the user has not named the database that the command may change.
+  const notice = `Using ${used.join(', ')} from .env`
+  const isJson = program.getOptionValue('json') === true
+  process.stderr.write(`${isJson ? JSON.stringify({ notice }) : printable(notice)}\n`)
+}
+
+function fileWithDatabase(command: Command): EnvFile | undefined {
+  if (needsDatabase(command)) {
+    const file = readEnvFile()
+    const database = file.get('DATABASE_URL')?.trim()
+    if (database !== '') return database === undefined ? undefined : file
+    throw envFileError('DATABASE_URL is empty. Set it to a PostgreSQL URL, or pass --database.')
+  }
+  try {
+    const file = readEnvFile()
+    return file.has('DATABASE_URL') ? file : undefined
+  } catch {
+    // These commands also run for users who may not read the application's secrets.
+    return undefined
+  }
+}
+
+function isDemo(command: Command): boolean {
+  return command.name() === 'demo' || command.getOptionValue('demo') === true
+}
+
+/** False for commands that only write SQL. They take the schema and the prefix. */
+function needsDatabase(command: Command): boolean {
+  const path = `${command.parent?.name()} ${command.name()}`
+  if (path === 'migrate grants') return command.getOptionValue('dryRun') !== true
+  return path !== 'migrate export' && path !== 'millrace statements'
+}

@@ -1,0 +1,95 @@
+import type { Command } from 'commander'
+import type { ErrorKey, JobFilter, JobState, Waiting } from '../../index.ts'
+import { InvalidOptionError } from '../../errors.ts'
+import { collectValues, instantOption } from './values.ts'
+
+/** The options that choose jobs. All commands that take a filter have them. */
+export interface FilterFlags {
+  readonly kind?: readonly string[]
+  readonly queue?: readonly string[]
+  readonly state?: readonly string[]
+  readonly waiting?: readonly string[]
+  readonly createdAfter?: string
+  readonly createdBefore?: string
+  readonly finishedAfter?: string
+  readonly finishedBefore?: string
+  readonly dedupKey?: string
+  readonly schedule?: string
+  readonly parent?: string
+  readonly text?: string
+  readonly error?: string
+}
+
+export function addFilterOptions(command: Command): Command {
+  command
+    .option('-k, --kind <name>', 'only this kind; repeat it for several', collectValues)
+    .option('-q, --queue <name>', 'only this queue; repeat it for several', collectValues)
+    .option(
+      '--state <state>',
+      `only this state; repeat it for several: ${STATES.join(', ')}`,
+      collectValues,
+    )
+    .option(
+      '--waiting <why>',
+      `only pending jobs that wait for this reason; repeat it for several: ${WAITING.join(', ')}`,
+      collectValues,
+    )
+    .option('--created-after <time>', 'only jobs enqueued after this time')
+    .option('--created-before <time>', 'only jobs enqueued before this time')
+    .option('--finished-after <time>', 'only jobs that ended after this time')
+    .option('--finished-before <time>', 'only jobs that ended before this time')
+    .option('--dedup-key <key>', 'only jobs with this dedup key')
+    .option('--schedule <name>', 'only jobs of this schedule')
+    .option('--parent <id>', 'only the child jobs of this workflow')
+    .option('--text <text>', 'only jobs with this text in their input')
+    .option('--error <error>', ERROR_HELP)
+  return command
+}
+
+export function filterOf(given: FilterFlags): JobFilter {
+  const filter: JobFilter = {
+    kind: given.kind,
+    queue: given.queue,
+    state: given.state?.map(stateOf),
+    waiting: given.waiting?.map(waitingOf),
+    createdAfter: instantOf('--created-after', given.createdAfter),
+    createdBefore: instantOf('--created-before', given.createdBefore),
+    finishedAfter: instantOf('--finished-after', given.finishedAfter),
+    finishedBefore: instantOf('--finished-before', given.finishedBefore),
+    dedupKey: given.dedupKey,
+    schedule: given.schedule,
+    parent: given.parent,
+    text: given.text,
+    error: errorOf(given.error),
+  }
+  return Object.fromEntries(Object.entries(filter).filter(([, value]) => value !== undefined))
+}
+
+export const ERROR_HELP: string =
+  'only dead jobs with this error, as "jobs failures" prints it: "TypeError: no card #"'
+
+/** The name of an error ends at the first colon. */
+export function errorOf(text: string | undefined): ErrorKey | undefined {
+  if (text === undefined) return undefined
+  const [name = '', ...message] = text.split(': ')
+  return { name: name.replace(/:$/, ''), message: message.join(': ') }
+}
+
+const STATES: readonly JobState[] = ['pending', 'running', 'completed', 'dead', 'cancelled']
+const WAITING: readonly Waiting[] = ['due', 'scheduled', 'retrying', 'paused', 'suspended']
+
+function instantOf(option: string, text: string | undefined): Date | undefined {
+  return text === undefined ? undefined : instantOption(option, text)
+}
+
+function stateOf(text: string): JobState {
+  const state = STATES.find((each) => each === text)
+  if (state !== undefined) return state
+  throw new InvalidOptionError('--state', text, `give one of ${STATES.join(', ')}.`)
+}
+
+function waitingOf(text: string): Waiting {
+  const why = WAITING.find((each) => each === text)
+  if (why !== undefined) return why
+  throw new InvalidOptionError('--waiting', text, `give one of ${WAITING.join(', ')}.`)
+}

@@ -1,0 +1,48 @@
+import type { Command, Option } from 'commander'
+import { InvalidOptionError } from '../../errors.ts'
+
+/** Also with `--json`, like the warnings of a client. */
+export function printWarning(message: string): void {
+  process.stderr.write(`millrace warn: ${message}\n`)
+}
+
+/** Warns if the command line has this option. `when` ends the sentence: `with --all`. */
+export function warnIfGiven(command: Command, option: string, when: string): void {
+  if (command.getOptionValueSourceWithGlobals(option) !== 'cli') return
+  printWarning(`--${option} has no effect ${when}.`)
+}
+
+/** Lets all options that take one value warn if they are repeated, since other options add up. */
+export function warnOfRepeats(parent: Command): void {
+  for (const command of parent.commands) {
+    for (const option of command.options) {
+      let count = 0
+      command.on(`option:${option.name()}`, () => {
+        count += 1
+        if (count !== 2 || typeof command.getOptionValue(option.attributeName()) !== 'string')
+          return
+        printWarning(`--${option.name()} takes one value here, so only the last one counts.`)
+      })
+    }
+    warnOfRepeats(command)
+  }
+}
+
+/** Throws if an option has taken a flag as its value. With an empty variable, `--why $WHY --dry-run` would be no dry run. */
+export function refuseFlagsAsValues(words: readonly string[], command: Command): void {
+  const options = optionsOf(command)
+  const optionFor = (word: string): Option | undefined =>
+    options.find(({ long, short }) => word === long || word === short)
+  const end = words.includes('--') ? words.indexOf('--') : words.length
+  for (const [index, word] of words.slice(0, end).entries()) {
+    const option = optionFor(word)
+    const next = words[index + 1] ?? ''
+    if (option?.required !== true || optionFor(next.split('=')[0] ?? '') === undefined) continue
+    const rule = `its value is missing, perhaps because a variable is empty. If this is the value, write --${option.name()}=${next}`
+    throw new InvalidOptionError(word, next, rule)
+  }
+}
+
+function optionsOf({ options, parent }: Command): readonly Option[] {
+  return parent === null ? options : [...options, ...optionsOf(parent)]
+}

@@ -1,0 +1,41 @@
+import { InvalidOptionError } from '../../errors.ts'
+import { migrations } from '../../index.ts'
+
+/**
+ * Returns the URL of a server, for commands that cannot use an embedded database. Throws
+ * `InvalidOptionError` for anything else, with the text `cure` and without the password.
+ */
+export function serverUrl(database: string, cure: string): URL {
+  if (/^postgres(?:ql)?:\/\//i.test(database) && URL.canParse(database)) return new URL(database)
+  throw new InvalidOptionError('--database', withoutPassword(database), cure)
+}
+
+/** Returns the URL without secrets, for the screen, and whether there were any. */
+export function shownUrl(given: URL): { readonly href: string; readonly hasSecrets: boolean } {
+  const url = new URL(given)
+  url.password = ''
+  // Only if it is there: `delete` rewrites the whole query, and may change other values.
+  for (const name of SECRETS) if (url.searchParams.has(name)) url.searchParams.delete(name)
+  return { href: url.href, hasSecrets: url.href !== given.href }
+}
+
+// Secrets in the query of a URL for libpq.
+const SECRETS = ['password', 'sslpassword']
+
+/**
+ * Connects through Millrace first, so that the errors of an unreachable server are the same as in
+ * other commands.
+ */
+export async function checkServer(database: string): Promise<void> {
+  await using tables = migrations(database)
+  await tables.status()
+}
+
+// The text may not be a URL, so it is not parsed. The password may be anything between the first colon
+// and the last @.
+export function withoutPassword(text: string): string {
+  return text
+    .replace(/([?&](?:(?:ssl)?password|api_key)=)[^&]*/gi, '$1***')
+    .replace(/^([a-z][a-z\d+.-]*:\/\/[^:@/]*|[^:@/]*):(?!\/\/).*@/is, '$1:***@')
+    .replace(/(password\s*=\s*)(?:'[^']*'|[^&#\s]*)/gi, '$1***')
+}

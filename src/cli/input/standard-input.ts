@@ -1,0 +1,88 @@
+import { isUtf8 } from 'node:buffer'
+import { existsSync, readFileSync } from 'node:fs'
+import { buffer } from 'node:stream/consumers'
+import { InvalidOptionError } from '../../errors.ts'
+
+/**
+ * Reads text from standard input. It accepts UTF-8, and UTF-16 with a byte-order mark, which
+ * PowerShell writes with `>`. Other encodings cannot be told apart, and a wrong guess would change
+ * letters silently. So they are refused.
+ */
+export async function standardInput(option: string): Promise<string> {
+  return decoded(option, await buffer(process.stdin))
+}
+
+/**
+ * Decodes the bytes. Throws `InvalidOptionError`, which names the encoding if it can be recognised.
+ */
+export function decoded(option: string, bytes: Buffer): string {
+  const marked = MARKS.find(({ mark }) => bytes.subarray(0, mark.length).equals(mark))
+  const body = bytes.subarray(marked?.mark.length ?? 0)
+  switch (marked?.encoding) {
+    case 'UTF-16LE':
+    case 'UTF-16BE':
+      if (body.length % 2 !== 0) {
+        throw new InvalidOptionError(
+          option,
+          '-',
+          'it is UTF-16 that ends in the middle of a character. Send all of it.',
+        )
+      }
+      return (marked.encoding === 'UTF-16LE' ? body : Buffer.from(body).swap16()).toString(
+        'utf16le',
+      )
+    case 'UTF-32':
+      throw refused(option, '-', { why: 'it is UTF-32', from: 'UTF-32' })
+    default:
+      return utf8(option, body)
+  }
+}
+
+/**
+ * Checks the encoding of the arguments. Node decodes them as UTF-8, and replaces invalid bytes by
+ * U+FFFD. Linux still has the original bytes, which show whether the user typed a U+FFFD.
+ */
+export function checkArguments(words: readonly string[]): void {
+  const word = words.find((each) => each.includes('\uFFFD'))
+  if (word === undefined || process.platform !== 'linux') return
+  if (!existsSync(WORDS) || isUtf8(readFileSync(WORDS))) return
+  throw refused('argument', word, {
+    why: 'the terminal or the script does not write UTF-8',
+    from: ANY,
+  })
+}
+
+const WORDS = '/proc/self/cmdline'
+const ANY = 'WINDOWS-1252'
+
+const MARKS = [
+  { encoding: 'UTF-32', mark: Buffer.from([0xff, 0xfe, 0, 0]) },
+  { encoding: 'UTF-32', mark: Buffer.from([0, 0, 0xfe, 0xff]) },
+  { encoding: 'UTF-16LE', mark: Buffer.from([0xff, 0xfe]) },
+  { encoding: 'UTF-16BE', mark: Buffer.from([0xfe, 0xff]) },
+  { encoding: 'UTF-8', mark: Buffer.from([0xef, 0xbb, 0xbf]) },
+] as const
+
+function utf8(option: string, bytes: Buffer): string {
+  if (bytes.includes(0)) {
+    const why = 'it contains zero bytes, as UTF-16 without a byte-order mark does'
+    throw refused(option, '-', { why, from: 'UTF-16LE' })
+  }
+  if (isUtf8(bytes)) return bytes.toString('utf8')
+  // In UTF-8 the byte of a line feed is never part of another character, so the text can be split
+  // before decoding.
+  const lines = bytes.toString('latin1').split('\n')
+  const index = lines.findIndex((line) => !isUtf8(Buffer.from(line, 'latin1')))
+  const line = Buffer.from(lines[index] ?? '', 'latin1').toString('utf8')
+  const why = `line ${index + 1} is not UTF-8; it may be Latin-1 or a Windows code page`
+  throw refused(option, line.trim(), { why, from: ANY })
+}
+
+function refused(
+  option: string,
+  got: string,
+  { why, from }: { readonly why: string; readonly from: string },
+): InvalidOptionError {
+  const cure = `Save it as UTF-8, or convert it: iconv -f ${from} -t UTF-8`
+  return new InvalidOptionError(option, got, `${why}. ${cure}`)
+}

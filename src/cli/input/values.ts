@@ -1,0 +1,115 @@
+import type { Command } from 'commander'
+import { duration } from '../../index.ts'
+import type { Priority, Retry, TrimOptions } from '../../index.ts'
+import { InvalidOptionError } from '../../errors.ts'
+
+/** Reads a time. A date alone means its beginning in UTC. */
+export function instantOption(option: string, text: string): Date {
+  const instant = new Date(text)
+  if (ISO.test(text) && !Number.isNaN(instant.getTime())) {
+    // `Date` reads February 31 as a day in March.
+    const day = text.slice(0, 10)
+    if (new Date(day).toISOString().startsWith(day)) return instant
+    throw new InvalidOptionError(option, text, 'the month has no such day. Correct the date.')
+  }
+  throw new InvalidOptionError(
+    option,
+    text,
+    'give a time with its zone, like 2030-01-31T12:00:00Z.',
+  )
+}
+
+/** Reads where to listen. Node would take an empty address for all interfaces. */
+export function hostOption(text: string): string {
+  if (text !== '') return text
+  throw new InvalidOptionError(
+    '--host',
+    text,
+    'give an address: 127.0.0.1, or 0.0.0.0 for all interfaces.',
+  )
+}
+
+/** Reads where to trim a stream: an offset, an age with its unit, or a time. */
+export function beforeOption(text: string): TrimOptions['before'] {
+  if (/^\d+$/.test(text)) return countOption('--before', text, 1)
+  if (ISO.test(text)) return instantOption('--before', text)
+  return `${durationOption('--before', text)}ms`
+}
+
+/** Reads a duration in milliseconds. It needs a unit, because a bare 30 could mean seconds. */
+export function durationOption(option: string, text: string): number {
+  try {
+    return duration(text)
+  } catch (error) {
+    const rule =
+      'give a number and a unit of ms s m h d w, like 30s: whole milliseconds, at most 100 years.'
+    throw new InvalidOptionError(option, text, { text: rule, cause: error })
+  }
+}
+
+export interface RetryFlags {
+  readonly failures?: string
+  readonly crashes?: string
+}
+
+export function addRetryOptions(command: Command): Command {
+  return command
+    .option('--failures <number>', 'after how many failures a job is dead (default: 10)')
+    .option(
+      '--crashes <number>',
+      'after how many crashes a job is dead (default: they count as failures)',
+    )
+}
+
+/** Undefined if neither limit is given. */
+export function retryOption({ failures, crashes }: RetryFlags): Retry | undefined {
+  if (failures === undefined && crashes === undefined) return undefined
+  return {
+    ...(failures !== undefined && { failures: countOption('--failures', failures, 1) }),
+    ...(crashes !== undefined && { crashes: countOption('--crashes', crashes, 1) }),
+  }
+}
+
+/**
+ * Collects the values of an option that can be repeated. Commander's `<name...>` would also take the
+ * arguments that follow: `work --queue mail ./handlers.js` would lose its module.
+ */
+export function collectValues(
+  value: string,
+  before: readonly string[] | undefined,
+): readonly string[] {
+  return [...(before ?? []), value]
+}
+
+/** Reads a whole number that is at least `least`. */
+export function countOption(option: string, text: string, least: number): number {
+  const count = Number(text)
+  if (/^\d+$/.test(text) && Number.isSafeInteger(count) && count >= least) return count
+  throw new InvalidOptionError(option, text, `give a whole number, at least ${least}.`)
+}
+
+// The time zone is required: without it, the same text would mean another time on another machine.
+const ISO = /^\d{4}-\d{2}-\d{2}(T\d{2}:\d{2}(:\d{2}(\.\d+)?)?(Z|[+-]\d{2}:\d{2}))?$/
+
+const PRIORITIES: ReadonlyMap<string, Priority> = new Map<string, Priority>([
+  ['high', 'high'],
+  ['normal', 'normal'],
+  ['low', 'low'],
+  ['0', 0],
+  ['1', 1],
+  ['2', 2],
+  ['3', 3],
+  ['4', 4],
+  ['5', 5],
+  ['6', 6],
+  ['7', 7],
+  ['8', 8],
+  ['9', 9],
+])
+
+/** Reads a priority: 0 to 9, or `high`, `normal`, `low`. */
+export function priorityOption(option: string, text: string): Priority {
+  const priority = PRIORITIES.get(text)
+  if (priority !== undefined) return priority
+  throw new InvalidOptionError(option, text, 'give 0 (first) to 9, or high, normal, low.')
+}

@@ -1,0 +1,158 @@
+import type { JobRecord, JobSummary, JournalEntry, PendingJob } from '../../index.ts'
+import { documentText } from './json-output.ts'
+import { facts, table } from './output.ts'
+import type { Cell } from './output.ts'
+
+/** Jobs and their journals as text. */
+export function jobTable(jobs: readonly JobSummary[]): string {
+  const head = ['id', 'kind', 'queue', 'state', 'run', 'failures', 'when']
+  return table(
+    head,
+    jobs.map((job) => [
+      job.id,
+      job.kind,
+      job.queue,
+      stateText(job),
+      job.run,
+      job.failures,
+      when(job),
+    ]),
+  )
+}
+
+export interface RelatedFacts {
+  readonly waitsFor?: string | undefined
+  readonly unreadSignals?: string | undefined
+  readonly hook?: string | undefined
+}
+
+export function jobFacts(
+  job: JobRecord,
+  { waitsFor, unreadSignals, hook }: RelatedFacts = {},
+): string {
+  return facts([
+    ['id', job.id],
+    ['kind', job.kind],
+    ['queue', job.queue],
+    ['state', stateText(job)],
+    ['waits for', waitsFor],
+    ['unread signals', unreadSignals],
+    ['parent', job.parent],
+    ['hook', hook],
+    ['priority', job.priority],
+    ['runs', job.run],
+    ['failures', `${job.failures} of ${job.failureLimit}`],
+    ['crash limit', job.crashLimit],
+    ['created', job.createdAt],
+    ...stateFacts(job),
+    ['dedup key', job.dedupKey],
+    ['trace', job.traceId],
+    ['carry', storedText(job.carry)],
+    ['input', documentText(job.input)],
+  ])
+}
+
+export function journalTable(entries: readonly JournalEntry[]): string {
+  const head = ['at', 'run', 'outcome', 'took', 'worker', 'details']
+  return table(
+    head,
+    entries.map((entry) => [
+      entry.at,
+      'run' in entry ? entry.run : null,
+      entry.outcome,
+      'durationMs' in entry ? `${Math.round(entry.durationMs)} ms` : null,
+      'worker' in entry ? entry.worker : null,
+      detailsText(entry),
+    ]),
+  )
+}
+
+type Fact = readonly [name: string, value: Cell]
+
+function stateText(job: JobSummary): string {
+  if (job.state === 'pending' && job.suspended === true) return 'pending (suspended)'
+  if (job.state === 'pending' && job.waiting !== 'due') return `pending (${job.waiting})`
+  return job.state === 'dead' ? `dead (${job.reason})` : job.state
+}
+
+function when(job: JobSummary): string {
+  switch (job.state) {
+    case 'pending':
+      return dueText(job, 'due ')
+    case 'running':
+      return `since ${job.startedAt.toISOString()}`
+    case 'completed':
+    case 'dead':
+    case 'cancelled':
+      return `ended ${job.finishedAt.toISOString()}`
+    default:
+      return job satisfies never
+  }
+}
+
+const LAST_INSTANT = 8.64e15
+
+/** The record has the last possible time while the job waits for another one of its key, a signal or a child. */
+function dueText(
+  { dueAt, suspended }: Pick<PendingJob, 'dueAt' | 'suspended'>,
+  prefix = '',
+): string {
+  const isSuspended = suspended === true
+  if (dueAt.getTime() === LAST_INSTANT) {
+    return isSuspended ? 'when a signal or a child wakes it' : 'when its key is free'
+  }
+  return `${prefix}${dueAt.toISOString()}${isSuspended ? ' at the latest' : ''}`
+}
+
+function stateFacts(job: JobRecord): readonly Fact[] {
+  switch (job.state) {
+    case 'pending':
+      return [
+        ['due', dueText(job)],
+        ['expires', job.expiresAt],
+      ]
+    case 'running':
+      return [
+        ['worker', job.worker],
+        ['started', job.startedAt],
+        ['lease ends', job.leaseEndsAt],
+        ['cancel requested', job.cancelRequestedAt],
+      ]
+    case 'completed':
+      return [...endFacts(job), ['result', storedText(job.result)]]
+    case 'dead':
+      return [...endFacts(job), ['error', job.error?.message]]
+    case 'cancelled':
+      return [...endFacts(job), ['cancelled by', job.by], ['why', job.why]]
+    default:
+      return job satisfies never
+  }
+}
+
+function endFacts(job: Extract<JobRecord, { readonly finishedAt: Date }>): readonly Fact[] {
+  return [
+    ['started', job.startedAt],
+    ['ended', job.finishedAt],
+    ['worker', job.worker],
+    ['note', job.note],
+    ['attachment', storedText(job.attachment)],
+    ['kept until', job.keptUntil],
+  ]
+}
+
+function detailsText(entry: JournalEntry): string | null {
+  const error = 'error' in entry ? entry.error?.message : undefined
+  const by = 'by' in entry && entry.by !== null ? `by ${entry.by}` : undefined
+  const thrown = 'interruption' in entry ? entry.interruption?.message : undefined
+  const interruption =
+    thrown === undefined ? undefined : `at a shutdown the handler threw: ${thrown}`
+  const parts = [error, interruption, by, 'why' in entry ? entry.why : undefined, entry.note]
+  const details = parts.filter((part) => part !== undefined && part !== null)
+  return details.length === 0 ? null : details.join('; ')
+}
+
+/** Null for a stored `null` too: that is what a handler without a result leaves. */
+function storedText(document: unknown): string | null {
+  const text = document === undefined ? null : documentText(document)
+  return text === 'null' ? null : text
+}

@@ -1,0 +1,148 @@
+import Table from 'cli-table3'
+import colors from 'picocolors'
+import { MillraceError } from '../../errors.ts'
+import { jsonOf } from './json-output.ts'
+
+/**
+ * Prints the output of the commands. For people: tables of aligned columns without lines, which are
+ * also readable in a file or after `grep`, with colour only on a terminal. With `--json`: only the
+ * result on standard output, as one document or a line for each record. Errors and remarks go to
+ * standard error.
+ */
+export interface Output {
+  readonly isJson: boolean
+  /** Prints `value` with `--json`, and otherwise the text. */
+  document(value: unknown, text: () => string): void
+  /** Prints one of several records as a line of JSON. */
+  record(value: unknown): void
+  text(text: string): void
+  /** Prints the text; on a terminal it replaces the last one. */
+  screen(text: string): void
+  /** Prints to standard error, but not with `--json`. */
+  remark(text: string): void
+}
+
+export function outputFor(isJson: boolean): Output {
+  return {
+    isJson,
+    document: (value, text) => write(isJson ? jsonText(value, 2) : text()),
+    record: (value) => write(jsonText(value)),
+    text: write,
+    screen(text) {
+      if (process.stdout.isTTY) process.stdout.write(CLEAR)
+      write(text)
+    },
+    remark(text) {
+      if (!isJson) process.stderr.write(`${text}\n`)
+    },
+  }
+}
+
+/**
+ * Prints `CODE: message`, or `{"error":{"code","message"}}` with `--json`. An unexpected error is
+ * printed with its stack.
+ */
+export function printError(error: unknown, isJson: boolean): void {
+  const isKnown = error instanceof MillraceError
+  const code = isKnown ? error.code : 'FAILED'
+  const message = error instanceof Error ? error.message : String(error)
+  if (isJson) return printJsonError(code, message)
+  const detail = isKnown || !(error instanceof Error) ? message : (error.stack ?? message)
+  process.stderr.write(`${red(code)}: ${printable(detail)}\n`)
+}
+
+export function printJsonError(code: string, message: string): void {
+  process.stderr.write(`${jsonText({ error: { code, message } })}\n`)
+}
+
+/** Formats rows as aligned columns with a bold head. */
+export function table(head: readonly string[], rows: readonly (readonly Cell[])[]): string {
+  const made = new Table({
+    chars: NO_LINES,
+    style: { head: [], border: [], 'padding-left': 0, 'padding-right': 2 },
+  })
+  made.push(head.map(bold), ...rows.map((row) => row.map(cellText)))
+  return trimLines(made.toString())
+}
+
+/** Formats names and values as two columns. Leaves out names without a value. */
+export function facts(pairs: readonly (readonly [name: string, value: Cell])[]): string {
+  const made = new Table({
+    chars: NO_LINES,
+    style: { head: [], border: [], 'padding-left': 0, 'padding-right': 2 },
+  })
+  const known = pairs.filter(([, value]) => value !== null && value !== undefined)
+  made.push(...known.map(([name, value]) => [bold(name), cellText(value)]))
+  return trimLines(made.toString())
+}
+
+export type Cell = string | number | boolean | Date | null | undefined
+
+export function bold(text: string): string {
+  return hasColour(process.stdout) ? colors.bold(text) : text
+}
+
+// Moves the cursor to the top left corner and clears the screen.
+const CLEAR = '\u001B[H\u001B[J'
+
+const NO_LINES = {
+  top: '',
+  'top-mid': '',
+  'top-left': '',
+  'top-right': '',
+  bottom: '',
+  'bottom-mid': '',
+  'bottom-left': '',
+  'bottom-right': '',
+  left: '',
+  'left-mid': '',
+  mid: '',
+  'mid-mid': '',
+  right: '',
+  'right-mid': '',
+  middle: '',
+}
+
+// JSON escapes only some control characters. The others stand in strings, where an escape means the
+// same.
+function jsonText(value: unknown, indent?: number): string {
+  return printable(jsonOf(value, indent))
+}
+
+function write(text: string): void {
+  process.stdout.write(`${text}\n`)
+}
+
+function cellText(value: Cell): string {
+  if (value === null || value === undefined) return '-'
+  if (value instanceof Date) return value.toISOString()
+  return printable(String(value)).replaceAll('\n', ' ')
+}
+
+// Escapes control characters in text from other people, such as notes and messages, so that it cannot
+// control the terminal.
+export function printable(text: string): string {
+  return text.replaceAll(UNPRINTABLE, (character) => {
+    return `\\u${(character.codePointAt(0) ?? 0).toString(16).padStart(4, '0')}`
+  })
+}
+
+// Control characters except tab and line feed, and characters that change the direction of writing.
+const UNPRINTABLE = /(?![\t\n])\p{Cc}|[\u202a-\u202e\u2066-\u2069]/gu
+
+function trimLines(text: string): string {
+  return text
+    .split('\n')
+    .map((line) => line.trimEnd())
+    .join('\n')
+}
+
+function red(text: string): string {
+  return hasColour(process.stderr) ? colors.red(text) : text
+}
+
+// picocolors uses colour in CI too, where the output is a file. It handles NO_COLOR and TERM=dumb
+// itself.
+function hasColour(stream: NodeJS.WriteStream): boolean {
+  return colors.isColorSupported && (stream.isTTY || process.env['FORCE_COLOR'] !== undefined)
+}

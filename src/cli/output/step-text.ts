@@ -1,0 +1,64 @@
+import type { JobStep, SuspendedReason } from '../../index.ts'
+import { documentText } from './json-output.ts'
+import { table } from './output.ts'
+import { ageText, countText } from './stats-text.ts'
+
+/** The steps of a workflow as text. `isOver`: the job has ended, so it waits for none of them. */
+export function stepTable(steps: readonly JobStep[], isOver: boolean): string {
+  return table(
+    ['started', 'step', 'type', 'outcome', 'took', 'details'],
+    steps.map((step) => [
+      step.startedAt,
+      step.name,
+      step.type,
+      isOver && step.outcome === 'waiting' ? 'left open' : step.outcome,
+      tookText(step),
+      detailsText(step),
+    ]),
+  )
+}
+
+const MOST_NAMED = 5
+
+/** What a suspended job waits for, on one line. */
+export function openStepsText({ steps, open }: SuspendedReason): string {
+  const named = steps
+    .slice(-MOST_NAMED)
+    .map(({ type, name, signals = [name] }) => `${type} "${signals.join('" or "')}"`)
+  return named.join(', ') + (open > named.length ? ` and ${open - named.length} more` : '')
+}
+
+function tookText({ startedAt, finishedAt }: JobStep): string | null {
+  if (finishedAt === null) return null
+  const ms = Math.max(0, finishedAt.getTime() - startedAt.getTime())
+  return ms < 10_000 ? `${ms} ms` : ageText(ms)
+}
+
+const LONGEST = 120
+
+function detailsText({
+  outcome,
+  until,
+  child,
+  children,
+  error,
+  value,
+  failures,
+  signals,
+}: JobStep): string | null {
+  const isOpen = outcome === 'waiting'
+  const parts = [
+    failures === undefined ? [] : `failed attempts: ${failures}`,
+    isOpen && signals !== undefined ? `for ${signals.join(', ')}` : [],
+    isOpen && until !== null ? `until ${until.toISOString()}` : [],
+    isOpen && children !== null
+      ? `${countText(children.unfinished)} of ${children.started} jobs have not ended`
+      : [],
+    child === null ? [] : `job ${child}`,
+    error?.message ?? [],
+    value === undefined ? [] : documentText(value),
+  ]
+  const text = parts.flat().join('; ')
+  if (text === '') return null
+  return text.length > LONGEST ? `${text.slice(0, LONGEST)}…` : text
+}

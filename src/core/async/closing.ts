@@ -1,0 +1,86 @@
+import type { Clock } from '../time/clock.ts'
+import { createPendingWork } from './pending-work.ts'
+import type { PendingWork } from './pending-work.ts'
+import { wait } from './wait.ts'
+
+/**
+ * Limits how long a closing client waits for the application's own code: a handler of a batch, an
+ * input that is still read, a schema that has not answered. That code has as long as runs have when
+ * their worker stops. Then it is cut off. Without this, code that closes the client from inside such
+ * work would wait for itself.
+ */
+export interface Closing {
+  /** Aborts when the time is up. */
+  readonly cutOff: AbortSignal
+  begin(): void
+  /** Resolves when the work has ended or failed, or a second after it was cut off. */
+  waitFor(work: Promise<unknown>): Promise<void>
+  end(): void
+}
+
+/**
+ * How long the application's code may continue after it was told to stop, in milliseconds.
+ * Kubernetes, ECS and Heroku kill a process 30 seconds after they ask it to stop. The remaining time
+ * is for handing jobs back.
+ */
+export const GRACE = 25_000
+/**
+ * All workers that are stopping and clients that are closing in this process. A shutdown waits for
+ * them.
+ */
+export const stopping: PendingWork = createPendingWork()
+// Time for a rollback after the cut. Work that only the application can end is left behind.
+const PATIENCE = 1_000
+
+export function createClosing(clock: Clock, reason: () => Error): Closing {
+  const cut = new AbortController()
+  let cancel: (() => void) | undefined
+  let whenOver: (() => void) | undefined
+
+  async function afterCut(over: AbortSignal): Promise<void> {
+    await aborted(AbortSignal.any([cut.signal, over]))
+    await wait(clock, PATIENCE, over)
+  }
+
+  return {
+    cutOff: cut.signal,
+    begin() {
+      if (cancel !== undefined) return
+      cancel = clock.after(GRACE, () => cut.abort(reason()))
+      void stopping.track(new Promise<void>((resolve) => void (whenOver = resolve)))
+    },
+    async waitFor(work) {
+      const over = new AbortController()
+      const ended = Promise.allSettled([work]).then(() => over.abort())
+      await Promise.race([ended, afterCut(over.signal)])
+    },
+    end() {
+      cancel?.()
+      whenOver?.()
+    },
+  }
+}
+
+/**
+ * Closes parts step by step, and the parts of one step together. If one fails, the others are closed
+ * all the same: an open connection would keep the process alive. Rejects with the first failure at
+ * the end.
+ */
+export async function closeInOrder(
+  steps: readonly (() => readonly PromiseLike<unknown>[])[],
+): Promise<void> {
+  const failures: unknown[] = []
+  for (const step of steps) {
+    for (const end of await Promise.allSettled(step())) {
+      if (end.status === 'rejected') failures.push(end.reason)
+    }
+  }
+  if (failures.length > 0) throw failures[0]
+}
+
+function aborted(signal: AbortSignal): Promise<void> {
+  if (signal.aborted) return Promise.resolve()
+  return new Promise((resolve) => {
+    signal.addEventListener('abort', () => resolve(), { once: true })
+  })
+}

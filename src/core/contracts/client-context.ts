@@ -1,0 +1,32 @@
+import type { Clock } from '../time/clock.ts'
+import type { Origin } from './telemetry.ts'
+import { InvalidOptionError } from '../../errors.ts'
+
+/**
+ * What the other entries of the package need of a client and applications do not: its clock, and the
+ * object that its notices carry, so that they reach its logger. A registered symbol, because the client
+ * may come from another copy of the package than `millrace/dashboard`.
+ */
+export const CLIENT_CONTEXT: unique symbol = Symbol.for('millrace.client-context')
+
+export interface ClientContext {
+  readonly clock: Clock
+  readonly origin: Origin
+}
+
+/** Throws `InvalidOptionError` if `mill` is not a client. The error shows `usage`, an example of the call. */
+export function contextOf(mill: unknown, usage: string): ClientContext {
+  const context: unknown =
+    typeof mill === 'object' && mill !== null ? Reflect.get(mill, CLIENT_CONTEXT) : undefined
+  if (isContext(context)) return context
+  // Only the type is shown, because a URL contains a password.
+  throw new InvalidOptionError(
+    'mill',
+    typeof mill,
+    `pass the client that open() returned: ${usage}`,
+  )
+}
+
+function isContext(value: unknown): value is ClientContext {
+  return typeof value === 'object' && value !== null && 'clock' in value && 'origin' in value
+}

@@ -1,0 +1,94 @@
+import type { RecordedError } from '../recorded-error.ts'
+
+/**
+ * The value of the option `tracing` of `open`. It makes a span for each enqueue and each run. `tracing()` of
+ * `millrace/otel` returns one for OpenTelemetry.
+ */
+export interface Tracing {
+  /** Called by `open`. `elapsed` returns milliseconds, as `performance.now()` does. */
+  connect(elapsed: () => number): JobTracing
+}
+
+/**
+ * Names the span in which a job was enqueued, as W3C Trace Context writes it. Both members can be
+ * sent as HTTP headers.
+ */
+export interface TraceContext {
+  readonly traceparent: string
+  readonly tracestate?: string
+}
+
+/** Traces the jobs of one client. */
+export interface JobTracing {
+  /** A call of `enqueue`, `enqueueMany` or `send`. `queue`: undefined if the jobs may have several. */
+  send(call: { readonly kind: string; readonly queue: string | undefined }): SendSpan
+  /** A job that is written later, with the end of the run that enqueues it. */
+  create(job: TracedJob): TraceContext | null
+  /** A run in a worker. */
+  process(run: TracedRun): ProcessSpan
+  /** One attempt of a step, inside the span of its run. */
+  readonly step?:
+    | (<T>(
+        step: { readonly name: string; readonly attempt: number },
+        work: () => Promise<T>,
+      ) => Promise<T>)
+    | undefined
+  /** An attempt of a step has thrown or timed out. */
+  readonly stepFailed?: ((job: TracedJob) => void) | undefined
+  /** Jobs that `mill.claim` returned. `begunAt`: the value of `elapsed` at the call. */
+  receive(jobs: readonly TracedRun[], begunAt: number): void
+  /** A statement that records the outcomes of runs. Undefined: these have no spans. */
+  readonly settle: SettleSpan | undefined
+}
+
+export interface TracedJob {
+  readonly id: string
+  readonly kind: string
+  readonly queue: string
+}
+
+export interface TracedRun extends TracedJob {
+  readonly run: number
+  readonly worker: string
+  /** Null: the job was enqueued without tracing. */
+  readonly context: TraceContext | null
+}
+
+/** Calls `work` so that the spans which it makes are children of this one. */
+type Within = <T>(work: () => T) => T
+
+export interface SendSpan {
+  /** To be stored with the jobs. Null: nothing is traced. */
+  readonly context: TraceContext | null
+  readonly within: Within
+  end(sent: Sent): void
+  fail(error: unknown, tried: Sent): void
+}
+
+/** What a call wrote, or tried to write. */
+export interface Sent {
+  readonly count: number
+  /** Undefined: the jobs are in several queues. */
+  readonly queue: string | undefined
+  /** Only if the call was for one job. */
+  readonly id?: string
+}
+
+export interface ProcessSpan {
+  readonly within: Within
+  end(end: TracedEnd): void
+}
+
+/** How a run ended. */
+export interface TracedEnd {
+  readonly outcome: 'completed' | 'paused' | 'retried' | 'released' | 'dead' | 'cancelled' | 'lost'
+  /** Only of a run that failed. */
+  readonly error: RecordedError | null
+}
+
+export interface SettledRun {
+  readonly queue: string
+  readonly context: TraceContext | null
+}
+
+export type SettleSpan = <T>(runs: readonly SettledRun[], write: () => Promise<T>) => Promise<T>

@@ -1,0 +1,98 @@
+import ms from 'ms'
+import { InvalidOptionError } from '../../errors.ts'
+
+/** Milliseconds, seconds, minutes, hours, days, weeks. */
+export type Unit = 'ms' | 's' | 'm' | 'h' | 'd' | 'w'
+
+/**
+ * `'250ms'`, `'30s'`, `'5m'`, `'1h'`, `'7d'`, `'2w'`, or a number of **milliseconds** (not of
+ * seconds). It must be whole milliseconds, more than 0 and at most 100 years. Options that accept 0
+ * say so.
+ *
+ * @example
+ * await mill.enqueue(welcome, { userId }, { delay: '5m' })
+ */
+export type Duration = number | `${number}${Unit}`
+
+export interface DurationLimits {
+  /** Whether 0 is allowed, as for a delay. Default false. */
+  readonly zero?: boolean | undefined
+  /** The longest duration allowed, in milliseconds. Default 100 years. */
+  readonly max?: number | undefined
+}
+
+/**
+ * Converts text, for example from a configuration, to milliseconds. The text is a number and one of
+ * the units `ms s m h d w`. `'0s'` is 0, which not every option accepts.
+ *
+ * Throws `InvalidOptionError` for anything else, also for a number without a unit.
+ *
+ * @example
+ * const grace = duration(process.env['GRACE'] ?? '30s') // 30000
+ */
+export function duration(text: string): number {
+  if (typeof text !== 'string') throw new InvalidOptionError('duration', text, GRAMMAR)
+  return milliseconds('duration', text, { zero: true })
+}
+
+// A shorter lease would end before its holder knows that it has it, and would be taken again and
+// again.
+const SHORTEST_LEASE = 10
+
+/** Checks the length of a lease: of a job, a lock, or the name of a consumer. */
+export function leaseMilliseconds(
+  option: string,
+  value: unknown,
+  limits: Pick<DurationLimits, 'max'> = {},
+): number {
+  const found = milliseconds(option, value, limits)
+  if (found >= SHORTEST_LEASE) return found
+  throw new InvalidOptionError(
+    option,
+    value,
+    `it is too short: it would end before its holder knows of it. Give at least ${SHORTEST_LEASE} ms, better some seconds: '30s'.`,
+  )
+}
+
+/** Checks the value of `option`, and returns it in milliseconds. */
+export function milliseconds(option: string, value: unknown, limits: DurationLimits = {}): number {
+  const found = typeof value === 'string' ? parsed(value) : value
+  if (typeof found !== 'number' || Number.isNaN(found)) {
+    throw new InvalidOptionError(option, value, GRAMMAR)
+  }
+  const problem = problemOf(found, limits)
+  if (problem !== undefined) throw new InvalidOptionError(option, value, problem)
+  return found
+}
+
+const GRAMMAR =
+  "a duration is a number of milliseconds, or a number and a unit of ms s m h d w. Write it like '30s' or 30000."
+
+const DAY = 86_400_000
+
+/** Anything longer is a mistake in the unit, or a stand-in for "never". */
+export const LONGEST: number = 36_525 * DAY
+
+type DurationText = `${number}${Unit}`
+
+// The package `ms` would also accept '5', '5 minutes' and '5M'.
+function isDurationText(text: string): text is DurationText {
+  return /^-?\d{1,16}(?:\.\d{1,16})?(?:ms|s|m|h|d|w)$/.test(text)
+}
+
+function parsed(text: string): number | undefined {
+  if (!isDurationText(text)) return undefined
+  const exact = ms(text)
+  // In binary '1.005s' is 1004.9999999999999. An error in the last digit is rounded away.
+  const whole = Math.round(exact)
+  return Math.abs(exact - whole) <= Math.abs(exact) * 2 * Number.EPSILON ? whole : exact
+}
+
+function problemOf(found: number, limits: DurationLimits): string | undefined {
+  if (found < 0) return 'a duration cannot be negative. Give a positive one.'
+  if (found === 0) return limits.zero === true ? undefined : 'it must be more than 0.'
+  const max = limits.max ?? LONGEST
+  if (found > max)
+    return `it can be at most ${max < DAY ? ms(max) : `${max / DAY} days`}. Give a shorter one.`
+  return Number.isInteger(found) ? undefined : 'it must be whole milliseconds. Round it.'
+}

@@ -1,0 +1,94 @@
+import type { VNode } from 'preact'
+import type { FindingAnswer, PageName } from '../../api-types/overview.ts'
+import { cureParts } from '../format/cure-parts.ts'
+import { sentence } from '../format/states.ts'
+import type { GlyphName } from '../format/states.ts'
+import { Glyph } from './glyph.tsx'
+import { Sentence } from './time.tsx'
+import { To } from './words.tsx'
+
+const GLYPHS: Readonly<Record<string, GlyphName>> = {
+  'runs-fail': 'retrying',
+  'keys-halted': 'paused',
+  'pause-forgotten': 'paused',
+  'schedule-late': 'scheduled',
+}
+
+const LINKS: Readonly<Record<PageName, string>> = {
+  overview: 'Open overview',
+  jobs: 'Open jobs',
+  failures: 'Open failures',
+  queues: 'Open queue',
+  workers: 'Show workers',
+  schedules: 'Open schedule',
+  streams: 'Open stream',
+  locks: 'Show locks',
+  outboxes: 'Open outbox',
+  server: 'Check the server',
+}
+
+/**
+ * What needs attention, one line each, and the page that shows more. The page itself and the list of all checks
+ * have the cure in its place.
+ */
+export function Findings({ of, here }: { of: readonly FindingAnswer[]; here: PageName }): VNode {
+  return (
+    <ul class="things">
+      {of.map((finding) => (
+        <li key={`${finding.code} ${finding.subject}`}>
+          <Glyph
+            name={GLYPHS[finding.code] ?? 'warn'}
+            tone={finding.level === 'error' ? 'dead' : 'retrying'}
+          />
+          <p>
+            <span class="unseen">{finding.level === 'error' ? 'Error: ' : 'Warning: '}</span>
+            <Message {...finding} />
+            {(here === 'server' || finding.page.name === here) && finding.cure !== '' ? (
+              <Cure {...finding} />
+            ) : null}
+          </p>
+          {finding.page.name === here ? null : <More {...finding} />}
+        </li>
+      ))}
+    </ul>
+  )
+}
+
+function Message({ subject, message }: FindingAnswer): VNode {
+  const isNamed = subject === null || message.startsWith(subject)
+  const rest = subject !== null && isNamed ? message.slice(subject.length) : message
+  return (
+    <>
+      {subject === null ? null : (
+        <b>
+          <bdi>{subject}</bdi>
+        </b>
+      )}
+      {isNamed ? '' : ': '}
+      <Sentence text={subject === null ? sentence(rest) : `${rest.replace(/\.$/, '')}.`} />
+    </>
+  )
+}
+
+function Cure({ cure }: FindingAnswer): VNode {
+  return (
+    <span class="cure">
+      {cureParts(cure).map(({ text, isCommand }) =>
+        isCommand ? <code key={text}>{text}</code> : text,
+      )}
+    </span>
+  )
+}
+
+function More({ page: { name, of } }: FindingAnswer): VNode {
+  const isFilter = name === 'failures' || name === 'jobs'
+  return isFilter ? (
+    <To page={name} query={{ kind: of }}>
+      {LINKS[name]}
+    </To>
+  ) : (
+    <To page={name} of={of}>
+      {LINKS[name]}
+    </To>
+  )
+}

@@ -1,0 +1,146 @@
+import type { VNode } from 'preact'
+import type { KindAnswer } from '../../api-types/overview.ts'
+import { durationText } from '../format/duration.ts'
+import { shareText } from '../format/numbers.ts'
+import { Glyph } from './glyph.tsx'
+import { Table } from './table.tsx'
+import type { Column } from './table.tsx'
+import { Since } from './time.tsx'
+import { Trend } from './trend.tsx'
+import { Count, Name, To } from './words.tsx'
+
+interface KindTableProps {
+  readonly kinds: readonly KindAnswer[]
+  readonly pausedQueues: readonly string[]
+  readonly isLoading: boolean
+  /** All are of one queue, whose name stands above. */
+  readonly isOneQueue?: boolean
+  /** Sorted by a number: each row names its queue. Else a queue is named once. */
+  readonly isSorted?: boolean
+  readonly sort?: (label: string) => Column['sort']
+}
+
+/** The numbers of each queue and kind. */
+export function KindTable({ kinds, pausedQueues, isLoading, ...props }: KindTableProps): VNode {
+  const { isSorted = false, isOneQueue = false, sort = () => undefined } = props
+  const column = (label: string, is: string, title?: string): Column => ({
+    label,
+    is,
+    ...(title === undefined ? {} : { title }),
+    sort: sort(label),
+  })
+  const hasSuspended = kinds.some(({ suspended }) => suspended.value > 0)
+  return (
+    <Table
+      label="Queues"
+      class="kinds"
+      isLoading={isLoading}
+      columns={[
+        isOneQueue ? null : column('Queue', 'q'),
+        column('Kind', 'k'),
+        column('Due', 'n'),
+        column('Oldest', 'n', 'How long the oldest due job has waited'),
+        column('Running', 'n'),
+        column('Retrying', 'n'),
+        column('Scheduled', 'n'),
+        hasSuspended ? column('Suspended', 'n', 'Workflows that wait') : null,
+        column('Dead', 'n'),
+        column('Done/min', 'n', 'Completed runs per minute'),
+        column('Failed', 'n', 'Share of the runs of the last hour that failed'),
+        column('Run p95', 'n', '95 of 100 runs of the last hour were faster'),
+        column('Last hour', 'sp', 'Completed runs of the last hour'),
+      ]}
+    >
+      {kinds.map((kind, at) => {
+        const isFirst = !isOneQueue && (isSorted || kinds[at - 1]?.queue !== kind.queue)
+        const rows = isSorted ? 1 : countOf(kinds, at)
+        const isPaused = pausedQueues.includes(kind.queue)
+        return (
+          <Row
+            key={`${kind.queue}\n${kind.kind}`}
+            {...{ kind, isPaused, hasSuspended }}
+            rows={isFirst ? rows : 0}
+          />
+        )
+      })}
+    </Table>
+  )
+}
+
+/** How many rows from here on are of the same queue. */
+function countOf(kinds: readonly KindAnswer[], from: number): number {
+  const end = kinds.findIndex(({ queue }, at) => at > from && queue !== kinds[from]?.queue)
+  return (end === -1 ? kinds.length : end) - from
+}
+
+interface RowProps {
+  readonly kind: KindAnswer
+  readonly isPaused: boolean
+  readonly hasSuspended: boolean
+  /** How many rows the name of the queue stands for; 0: it stands above. */
+  readonly rows: number
+}
+
+function Row({ kind, isPaused, hasSuspended, rows }: RowProps): VNode {
+  const isLeft = kind.due.value > 0 && kind.workers === 0 && !isPaused
+  const failed = kind.failedShare ?? 0
+  return (
+    <tr class={rows > 0 ? 'first' : ''}>
+      {rows === 0 ? null : (
+        <th scope="rowgroup" rowSpan={rows} class="q">
+          <To page="queues" of={kind.queue}>
+            <Name>{kind.queue}</Name>
+          </To>
+          {isPaused ? (
+            <span class="tag">
+              <Glyph name="paused" /> paused
+            </span>
+          ) : null}
+        </th>
+      )}
+      <td class="k">
+        <To page="jobs" query={{ kind: kind.kind, queue: kind.queue }} isRow>
+          <Name>{kind.kind}</Name>
+        </To>
+        {isLeft ? (
+          <span class="tag dead">
+            <Glyph name="warn" tone="dead" /> no worker
+          </span>
+        ) : null}
+      </td>
+      <td class={`n due ${isLeft ? 'dead b' : ''} ${kind.due.value === 0 ? 'none' : ''}`}>
+        <Count of={kind.due} />
+      </td>
+      <td class={`n old ${isLeft ? 'dead' : 'dim'}`}>
+        {kind.oldestDueAt === null ? null : <Since at={kind.oldestDueAt} />}
+      </td>
+      <td class="n w">
+        <Count of={kind.running} />
+      </td>
+      <td class="n w">
+        <Count of={kind.retrying} />
+      </td>
+      <td class="n w">
+        <Count of={kind.scheduled} />
+      </td>
+      {hasSuspended ? (
+        <td class="n w">
+          <Count of={kind.suspended} />
+        </td>
+      ) : null}
+      <td class="n w">
+        <Count of={kind.dead} />
+      </td>
+      <td class="n rate">
+        <Count of={Math.round(kind.perMinute.completed)} />
+      </td>
+      <td class={`n fail ${kind.failsOften ? 'dead b' : ''}`}>
+        {failed === 0 ? <span class="faint">0</span> : shareText(failed)}
+      </td>
+      <td class="n w dim">{kind.runMs === null ? null : durationText(kind.runMs.p95)}</td>
+      <td class="sp">
+        <Trend values={kind.trend} label={`Completed runs of ${kind.kind} in the last hour`} />
+      </td>
+    </tr>
+  )
+}

@@ -1,0 +1,26 @@
+import type { VNode } from 'preact'
+import { zone } from '../store/settings.ts'
+import { useValue } from '../store/value.ts'
+import { inputText, readInput } from '../format/moment.ts'
+
+interface MomentInputProps {
+  readonly label: string
+  readonly at: number | null
+  readonly set: (at: number | null) => void
+}
+
+/** A time, typed in the zone of the page. */
+export function MomentInput({ label, at, set }: MomentInputProps): VNode {
+  const known = useValue(zone)
+  return (
+    <label>
+      {label}, {known === 'utc' ? 'UTC' : 'local time'}
+      <input
+        type="datetime-local"
+        step="1"
+        value={at === null ? '' : inputText(at, known)}
+        onChange={(event) => set(readInput(event.currentTarget.value, known))}
+      />
+    </label>
+  )
+}

@@ -1,0 +1,65 @@
+import { createContext } from 'preact'
+import type { Context, VNode } from 'preact'
+import { useContext } from 'preact/hooks'
+import { clock } from '../clock.ts'
+import { zone } from '../store/settings.ts'
+import { useValue } from '../store/value.ts'
+import { distanceText, durationText } from '../format/duration.ts'
+import { exactTimeText, fullMomentText, momentText, withMoments } from '../format/moment.ts'
+import type { Zone } from '../format/moment.ts'
+
+/** The time at which the data of a page were right. Its relative times count from it, so all agree. */
+export const Now: Context<number | null> = createContext<number | null>(null)
+
+export interface Seen {
+  readonly now: number
+  readonly zone: Zone
+}
+
+export function useSeen(): Seen {
+  const now = useContext(Now)
+  return { now: now ?? clock.now(), zone: useValue(zone) }
+}
+
+/** `14:27:59`, with the day if it is another one; the whole time on hovering. */
+export function Moment({ at, exact = false }: { at: string | number; exact?: boolean }): VNode {
+  const seen = useSeen()
+  const time = typeof at === 'number' ? at : Date.parse(at)
+  const isToday = Math.abs(seen.now - time) < 12 * 3_600_000
+  const text = exact && isToday ? exactTimeText(time, seen.zone) : momentText(time, seen)
+  return (
+    <time dateTime={new Date(time).toISOString()} title={fullMomentText(time, seen.zone)}>
+      {text}
+    </time>
+  )
+}
+
+/** `in 42 s`, `26 min ago` */
+export function Distance({ at }: { at: string }): VNode {
+  const seen = useSeen()
+  const time = Date.parse(at)
+  const text = distanceText(time - seen.now)
+  return (
+    <time dateTime={at} title={fullMomentText(time, seen.zone)}>
+      {time > seen.now ? `in ${text}` : `${text} ago`}
+    </time>
+  )
+}
+
+/** How long it has been since a time: `2 h 14 min`. */
+export function Since({ at, exact = false }: { at: string; exact?: boolean }): VNode {
+  const seen = useSeen()
+  const time = Date.parse(at)
+  const length = Math.max(0, seen.now - time)
+  return (
+    <time dateTime={at} title={`since ${fullMomentText(time, seen.zone)}`}>
+      {exact ? durationText(length) : distanceText(length)}
+    </time>
+  )
+}
+
+/** A sentence of the server, with its times as this page writes them. */
+export function Sentence({ text }: { text: string }): VNode {
+  const seen = useSeen()
+  return <>{withMoments(text, seen)}</>
+}

@@ -1,0 +1,58 @@
+import type { PageName } from '../../api-types/overview.ts'
+
+/** A place in the dashboard, as the fragment of the address says it: `#/jobs?state=dead`. */
+export interface Place {
+  readonly page: PageName
+  /** The one thing that the page shows: a job's id, the name of a queue. */
+  readonly of: string | null
+  readonly query: URLSearchParams
+}
+
+/** The pages of the header, in its order. `server` is reached from the overview. */
+export const PAGES: readonly (readonly [name: PageName, title: string])[] = [
+  ['overview', 'Overview'],
+  ['jobs', 'Jobs'],
+  ['failures', 'Failures'],
+  ['queues', 'Queues'],
+  ['workers', 'Workers'],
+  ['schedules', 'Schedules'],
+  ['streams', 'Streams'],
+  ['locks', 'Locks'],
+  ['outboxes', 'Outboxes'],
+]
+
+/** An address that names no page is the overview. */
+export function readFragment(fragment: string): Place {
+  const [path = '', ...query] = fragment.replace(/^#?\/?/, '').split('?')
+  const [name = '', ...rest] = path.split('/')
+  const page = name === 'server' ? name : PAGES.find(([known]) => known === name)?.[0]
+  return {
+    page: page ?? 'overview',
+    of: page === undefined || rest.length === 0 ? null : decoded(rest.join('/')),
+    query: new URLSearchParams(query.join('?')),
+  }
+}
+
+type Query = Readonly<Record<string, string | readonly string[] | null | undefined>>
+
+/** The address of a place. Members of `query` that are null or empty are left out. */
+export function fragmentOf(page: PageName, of: string | null = null, query: Query = {}): string {
+  const params = new URLSearchParams()
+  for (const [name, value] of Object.entries(query)) {
+    for (const one of typeof value === 'string' ? [value] : (value ?? [])) {
+      if (one !== '') params.append(name, one)
+    }
+  }
+  const path = page === 'overview' ? '' : page
+  const text = params.size === 0 ? '' : `?${params.toString()}`
+  return `#/${path}${of === null ? '' : `/${encodeURIComponent(of)}`}${text}`
+}
+
+/** An address that was cut or typed by hand may be no valid encoding. */
+function decoded(text: string): string {
+  try {
+    return decodeURIComponent(text)
+  } catch {
+    return text
+  }
+}

@@ -1,0 +1,29 @@
+import { formatNumber } from '../../../core/numbers.ts'
+import type { CountAnswer } from '../../api-types/values.ts'
+
+/** `100,000+` if there are at least so many. */
+export function countText({ value, exact }: CountAnswer): string {
+  return `${formatNumber(value)}${exact ? '' : '+'}`
+}
+
+/** `1 job`, `2 jobs` */
+export function someText(count: number | CountAnswer, noun: string): string {
+  const known = typeof count === 'number' ? { value: count, exact: true } : count
+  const isOne = known.value === 1 && known.exact
+  return `${countText(known)} ${noun}${isOne ? '' : 's'}`
+}
+
+/** A share from 0 to 1. Below one in a thousand it is `< 0.1 %`, and never `0`. */
+export function shareText(share: number): string {
+  if (share === 0) return '0'
+  if (share < 0.001) return '< 0.1 %'
+  const percent = share * 100
+  return `${percent < 9.95 ? percent.toFixed(1) : Math.round(percent)} %`
+}
+
+/** `1.2 kB` */
+export function bytesText(bytes: number): string {
+  if (bytes < 1_000) return someText(bytes, 'byte')
+  const kilo = bytes / 1_000
+  return kilo < 1_000 ? `${kilo.toFixed(kilo < 10 ? 1 : 0)} kB` : `${(kilo / 1_000).toFixed(1)} MB`
+}

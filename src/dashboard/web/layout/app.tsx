@@ -1,0 +1,75 @@
+import type { VNode } from 'preact'
+import { useEffect, useLayoutEffect, useRef } from 'preact/hooks'
+import type { PageName } from '../../api-types/overview.ts'
+import { GlyphShapes } from '../components/glyph.tsx'
+import { DoctorPage } from '../pages/doctor.tsx'
+import { FailuresPage } from '../pages/failure-list/failure-list.tsx'
+import { JobsPage } from '../pages/job-list/jobs-page.tsx'
+import { LocksPage } from '../pages/lock-list.tsx'
+import { OutboxesPage } from '../pages/outbox-list.tsx'
+import { OverviewPage } from '../pages/overview/overview.tsx'
+import { QueuesPage } from '../pages/queue-list/queue-list.tsx'
+import { SchedulesPage } from '../pages/schedule-list/schedule-list.tsx'
+import { StreamsPage } from '../pages/stream-list/stream-list.tsx'
+import { WorkersPage } from '../pages/worker-list/worker-list.tsx'
+import { place } from '../store/place.ts'
+import { sessionFault } from '../store/session.ts'
+import { theme } from '../store/settings.ts'
+import { useValue } from '../store/value.ts'
+import { Footer } from './footer.tsx'
+import { Header } from './header.tsx'
+import { NoticeBar } from './notice-bar.tsx'
+import { SignedOut } from './trouble.tsx'
+import type { PageProps } from './page.tsx'
+
+const PAGES: Readonly<Record<PageName, (props: PageProps) => VNode>> = {
+  overview: OverviewPage,
+  jobs: JobsPage,
+  failures: FailuresPage,
+  queues: QueuesPage,
+  workers: WorkersPage,
+  schedules: SchedulesPage,
+  streams: StreamsPage,
+  locks: LocksPage,
+  outboxes: OutboxesPage,
+  server: DoctorPage,
+}
+
+export function App(): VNode {
+  const here = useValue(place)
+  const fault = useValue(sessionFault)
+  const chosen = useValue(theme)
+  useLayoutEffect(() => {
+    document.documentElement.dataset['theme'] = chosen
+  }, [chosen])
+  const main = useRef<HTMLElement>(null)
+  const isFirst = useRef(true)
+  const key = `${here.page}/${here.of ?? ''}`
+  useEffect(() => {
+    // A page that was opened by a link begins at its top, also for screen readers.
+    if (!isFirst.current) main.current?.focus()
+    if (!isFirst.current) scrollTo(0, 0)
+    isFirst.current = false
+  }, [key])
+  if (fault?.kind === 'no-access') return <Alone>You have no access to this dashboard.</Alone>
+  const Page = PAGES[here.page]
+  return (
+    <>
+      <GlyphShapes />
+      <Header page={here.page} />
+      <main ref={main} tabIndex={-1}>
+        {fault?.kind === 'signed-out' ? <SignedOut /> : <Page key={key} place={here} />}
+      </main>
+      <Footer />
+      <NoticeBar />
+    </>
+  )
+}
+
+function Alone({ children }: { children: string }): VNode {
+  return (
+    <main class="alone">
+      <h1>{children}</h1>
+    </main>
+  )
+}

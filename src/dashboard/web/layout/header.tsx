@@ -1,0 +1,53 @@
+import type { VNode } from 'preact'
+import { useEffect, useRef } from 'preact/hooks'
+import type { OverviewAnswer, PageName } from '../../api-types/overview.ts'
+import { useLook } from '../store/page-looks.ts'
+import { session } from '../store/session.ts'
+import { useValue } from '../store/value.ts'
+import { PAGES, fragmentOf } from '../format/fragment.ts'
+import { countText } from '../format/numbers.ts'
+import { Search } from './search.tsx'
+
+// The header needs less than the overview, which asks for the same answer at its own pace.
+const EVERY = 30_000
+
+export function Header({ page }: { page: PageName }): VNode {
+  const known = useValue(session)
+  const { data } = useLook<OverviewAnswer>('overview', EVERY)
+  const dead = data?.deadInLastHour
+  const nav = useRef<HTMLElement>(null)
+  useEffect(() => {
+    const current = nav.current?.querySelector('[aria-current]')
+    current?.scrollIntoView({ block: 'nearest', inline: 'nearest' })
+  }, [page])
+  return (
+    <header>
+      <div class="bar">
+        <a class="name-of-all" href="#/">
+          Millrace
+        </a>
+        <bdi class="env" title={known?.title}>
+          {known?.title}
+        </bdi>
+        <nav aria-label="Pages" ref={nav}>
+          {PAGES.map(([name, title], at) => (
+            <a
+              key={name}
+              href={fragmentOf(name)}
+              data-key={String(at + 1)}
+              aria-current={name === page ? 'page' : undefined}
+            >
+              {title}
+              {name === 'failures' && dead !== undefined && dead.value > 0 ? (
+                <span class="count" title="Jobs that died in the last hour">
+                  {countText(dead)}
+                </span>
+              ) : null}
+            </a>
+          ))}
+        </nav>
+        <Search />
+      </div>
+    </header>
+  )
+}

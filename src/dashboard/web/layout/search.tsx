@@ -1,0 +1,83 @@
+import type { VNode } from 'preact'
+import { useRef, useState } from 'preact/hooks'
+import { Glyph } from '../components/glyph.tsx'
+import { looks } from '../store/page-looks.ts'
+import { go } from '../store/place.ts'
+import { session } from '../store/session.ts'
+import { useValue } from '../store/value.ts'
+import { suggest } from './suggestions.ts'
+import type { Suggestion } from './suggestions.ts'
+
+/** Finds a job by its id, things by their names, and jobs by what their inputs contain. */
+export function Search(): VNode {
+  const [text, setText] = useState('')
+  const [chosen, choose] = useState(0)
+  const [isOpen, setOpen] = useState(false)
+  const input = useRef<HTMLInputElement>(null)
+  const seesPayloads = useValue(session)?.seesPayloads === true
+  const found = isOpen ? suggest(text, looks, seesPayloads) : []
+
+  function open(suggestion: Suggestion | undefined): void {
+    if (suggestion === undefined) return
+    setText('')
+    setOpen(false)
+    input.current?.blur()
+    go(suggestion.fragment, suggestion.hidden)
+  }
+
+  function press(event: KeyboardEvent): void {
+    const { key } = event
+    if (key === 'ArrowDown') choose(Math.min(chosen + 1, found.length - 1))
+    else if (key === 'ArrowUp') choose(Math.max(chosen - 1, 0))
+    else if (key === 'Enter') open(found[chosen])
+    else if (key === 'Escape') input.current?.blur()
+    else return
+    event.preventDefault()
+  }
+
+  return (
+    <div class="search">
+      <Glyph name="find" />
+      <input
+        ref={input}
+        type="text"
+        role="combobox"
+        aria-label="Find a job, kind or queue"
+        aria-expanded={found.length > 0}
+        aria-controls="found"
+        aria-autocomplete="list"
+        aria-activedescendant={found.length > 0 ? `found-${chosen}` : undefined}
+        placeholder="Find"
+        autocomplete="off"
+        spellcheck={false}
+        data-key="/"
+        value={text}
+        onInput={(event) => {
+          setText(event.currentTarget.value)
+          choose(0)
+          setOpen(true)
+        }}
+        onFocus={() => setOpen(true)}
+        onBlur={() => setOpen(false)}
+        onKeyDown={press}
+      />
+      <kbd aria-hidden="true">/</kbd>
+      <ul id="found" role="listbox" aria-label="Found" hidden={found.length === 0}>
+        {found.map((suggestion, at) => (
+          <li
+            key={`${suggestion.what} ${suggestion.name}`}
+            id={`found-${at}`}
+            role="option"
+            aria-selected={at === chosen}
+            onMouseMove={() => choose(at)}
+            // The input keeps the focus until the click is done.
+            onMouseDown={(event) => event.preventDefault()}
+            onClick={() => open(suggestion)}
+          >
+            <span class="faint">{suggestion.what}</span> <bdi>{suggestion.name}</bdi>
+          </li>
+        ))}
+      </ul>
+    </div>
+  )
+}

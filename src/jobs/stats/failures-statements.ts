@@ -1,0 +1,135 @@
+import { statement } from '../../database/statement.ts'
+import type { Statement } from '../../database/statement.ts'
+import { errorKeyOf } from '../inspect/error-key.ts'
+
+export type FailureParams = {
+  /** Failures after this time. */
+  readonly after: string
+  readonly kind: string | null
+  /** How many failures are read, the newest ones. */
+  readonly bound: number
+  /** How many groups are returned. */
+  readonly most: number
+}
+
+/** A group of failures. Without any there is one row without kind. */
+export interface FailureRow {
+  readonly kind: string | null
+  readonly name: string | null
+  readonly message: string | null
+  readonly runs: number | null
+  readonly dead: number | null
+  readonly retrying: number | null
+  readonly first_at: number | null
+  readonly last_at: number | null
+  readonly example: string | null
+  readonly stack: string | null
+  /** JSON: an array of counts. */
+  readonly trend: string | null
+  /** All failures since then were read; null: all since `after`. */
+  readonly read_until: number | null
+}
+
+export const TREND_STEPS = 12
+
+const milliseconds = (column: string): string => `(extract(epoch from ${column}) * 1000)::float8`
+
+const steps = Array.from(
+  { length: TREND_STEPS },
+  (_each, step) => `count(*) filter (where is_run and step = ${step})`,
+)
+
+// A dead job is in `finished`. All other failed runs are in `journal`, also those of jobs that were dead and retried.
+// Both are read along an index in the order of time. The errors of the newest $bound of both together are looked up.
+// `offset 0`: the step of a failure is computed once, not for each count.
+export const failureGroups: Statement<FailureParams, FailureRow> = statement(
+  'failure_groups',
+  `
+with dead as materialized (
+  select finished_at as at, job_id, kind
+  from millrace.finished
+  where state = 'dead' and finished_at > $after::text::timestamptz
+  order by finished_at desc
+  limit $bound::int
+),
+entries as materialized (
+  select at, id, job_id, run, case outcome when 'stale-recovered' then 'lost' else reason end as reason
+  from millrace.journal
+  where outcome in ('retried', 'stale-recovered', 'dead')
+    and reason is distinct from 'expired'
+    and at > $after::text::timestamptz
+  order by at desc
+  limit $bound::int
+),
+edge as materialized (
+  select max(at) as at
+  from (
+    select at
+    from (select at from dead union all select at from entries) f
+    order by at desc
+    limit 1 offset $bound::int - 1
+  ) f
+),
+failures as materialized (
+  select d.kind, d.job_id, null::bigint as entry, d.at, f.reason <> 'expired' as is_run, true as is_dead, false as is_retrying, k.name, k.message
+  from dead d
+  cross join lateral (select reason, error from millrace.finished f where f.job_id = d.job_id limit 1) f
+  cross join lateral (${errorKeyOf('f.error', 'f.reason')}) k
+  where (d.at < (select at from edge)) is not true
+    and ($kind::text is null or d.kind = $kind::text)
+  union all
+  select j.kind, e.job_id, e.id, e.at, true, false, r.here is true, k.name, k.message
+  from entries e
+  cross join lateral (select kind from millrace.jobs j where j.id = e.job_id limit 1) j
+  cross join lateral (select error from millrace.journal f where f.id = e.id limit 1) f
+  cross join lateral (${errorKeyOf('f.error', 'e.reason')}) k
+  left join lateral (
+    select true as here
+    from millrace.ready r
+    where r.job_id = e.job_id and r.run = e.run and r.reason in ('retry', 'recover')
+    limit 1
+  ) r on true
+  where (e.at < (select at from edge)) is not true
+    and ($kind::text is null or j.kind = $kind::text)
+),
+span as materialized (
+  select extract(epoch from $now::text::timestamptz - $after::text::timestamptz)::float8 as seconds
+),
+groups as materialized (
+  select
+    kind, name, message,
+    count(*) filter (where is_run) as runs,
+    count(*) filter (where is_dead) as dead,
+    count(*) filter (where is_retrying) as retrying,
+    min(at) as first_at, max(at) as last_at,
+    (array_agg(job_id order by at desc, job_id desc))[1] as example,
+    (array_agg(entry order by at desc, job_id desc))[1] as entry,
+    json_build_array(${steps.join(', ')})::text as trend
+  from (
+    select
+      *,
+      least(${TREND_STEPS - 1}, greatest(0, floor(
+        ${TREND_STEPS} * extract(epoch from at - $after::text::timestamptz)::float8 / (select seconds from span)
+      )))::int as step
+    from failures
+    offset 0
+  ) f
+  group by kind, name, message
+  order by runs desc, dead desc, last_at desc
+  limit $most::int
+)
+select
+  g.kind, g.name, g.message, g.runs::int4 as runs, g.dead::int4 as dead, g.retrying::int4 as retrying,
+  ${milliseconds('g.first_at')} as first_at, ${milliseconds('g.last_at')} as last_at,
+  g.example, left(e.error ->> 'stack', 8000) as stack, g.trend,
+  ${milliseconds('edge.at')} as read_until
+from edge
+left join groups g on true
+left join lateral (
+  select error from millrace.journal j where j.id = g.entry and g.entry is not null
+  union all
+  select error from millrace.finished f where f.job_id = g.example and g.entry is null
+  limit 1
+) e on true
+order by g.runs desc, g.dead desc, g.last_at desc`,
+)

@@ -1,0 +1,109 @@
+import type { Clock } from '../../core/time/clock.ts'
+import { milliseconds } from '../../core/time/duration.ts'
+import type { Duration } from '../../core/time/duration.ts'
+import { instantText } from '../../core/time/instant-text.ts'
+import { checkOptions } from '../../core/names.ts'
+import type { Runner } from '../../database/connections/executor.ts'
+import type { JobKind } from '../define/kind.ts'
+import type { ErrorKey } from '../inspect/error-key.ts'
+import { failureGroups } from './failures-statements.ts'
+import type { FailureRow } from './failures-statements.ts'
+import { kindOption } from '../inspect/filter.ts'
+import { dateOf, documentOf } from '../inspect/records.ts'
+
+export interface FailuresOptions {
+  /** How far back to look. Default `'1h'`. */
+  last?: Duration | undefined
+  /** Only failures of this kind. */
+  kind?: JobKind | string | undefined
+}
+
+/** Failures of one kind with the same error. */
+export interface FailureGroup {
+  readonly kind: string
+  /** What they have in common. Pass it as the filter `error` to `dead`, `list`, `retry` … */
+  readonly error: ErrorKey
+  /** Runs that failed, or were lost with their worker. */
+  readonly runs: number
+  /** Jobs that are dead after this error. */
+  readonly dead: number
+  /** Jobs that wait for their next run after this error. */
+  readonly retrying: number
+  readonly firstAt: Date
+  readonly lastAt: Date
+  /** The job that had the error last. */
+  readonly example: string
+  /** The line of code that threw it: the first of the stack outside of Node.js and `node_modules`. */
+  readonly frame: string | null
+  /** Failed runs in 12 steps of the same length, the oldest first. */
+  readonly trend: readonly number[]
+}
+
+export interface Failures {
+  /** The time at which the search began to count: so long ago as `last` says. */
+  readonly from: Date
+  /** All failures since then were counted. It is later than `from` if there were too many to read. */
+  readonly until: Date
+  /** Whether all failures since `from` were counted. */
+  readonly isComplete: boolean
+  /** The most frequent first, at most 100. */
+  readonly groups: readonly FailureGroup[]
+}
+
+const LAST = 3_600_000
+const READ = 5_000
+const MOST_GROUPS = 100
+
+export async function readFailures(
+  options: FailuresOptions,
+  runner: Runner,
+  clock: Clock,
+): Promise<Failures> {
+  checkOptions('failures()', options, ['last', 'kind'])
+  const last = options.last === undefined ? LAST : milliseconds('last', options.last)
+  const from = clock.now() - last
+  const rows = await runner.run(failureGroups, {
+    after: instantText(from),
+    kind: options.kind === undefined ? null : kindOption(options.kind),
+    bound: READ,
+    most: MOST_GROUPS,
+  })
+  const readUntil = rows[0]?.read_until ?? null
+  return {
+    from: new Date(from),
+    until: new Date(readUntil ?? from),
+    isComplete: readUntil === null,
+    groups: rows.filter(isGroup).map(groupOf),
+  }
+}
+
+type GroupRow = FailureRow & { readonly kind: string }
+
+function isGroup(row: FailureRow): row is GroupRow {
+  return row.kind !== null
+}
+
+function groupOf(row: GroupRow): FailureGroup {
+  return {
+    kind: row.kind,
+    error: { name: row.name ?? '', message: row.message ?? '' },
+    runs: row.runs ?? 0,
+    dead: row.dead ?? 0,
+    retrying: row.retrying ?? 0,
+    firstAt: dateOf(row.first_at),
+    lastAt: dateOf(row.last_at),
+    example: row.example ?? '',
+    frame: ownFrame(row.stack),
+    trend: documentOf<readonly number[]>(row.trend),
+  }
+}
+
+/** The first line of a stack that is the application's own; null if there is none. */
+export function ownFrame(stack: string | null): string | null {
+  const line = stack?.split('\n').find((each) => FRAME.test(each) && !FOREIGN.test(each))
+  return line?.trim() ?? null
+}
+
+// `at charge (file:///app/charge.js:88:11)`, `at /app/charge.js:88:11`
+const FRAME = /^\s+at .*:\d+:\d+\)?\s*$/
+const FOREIGN = /[\\/]node_modules[\\/]|\bnode:/

@@ -1,0 +1,166 @@
+import type { Clock } from '../../core/time/clock.ts'
+import { percentilesOf } from '../../core/time/duration-buckets.ts'
+import type { Percentiles } from '../../core/time/duration-buckets.ts'
+import { milliseconds } from '../../core/time/duration.ts'
+import type { Duration } from '../../core/time/duration.ts'
+import { dateFrom, instantText } from '../../core/time/instant-text.ts'
+import { decodeJson } from '../../core/json.ts'
+import { checkOptions } from '../../core/names.ts'
+import type { Runner } from '../../database/connections/executor.ts'
+import { InvalidOptionError } from '../../errors.ts'
+import { jobRates, jobRatesByHour } from './rates-statements.ts'
+import type { RateRow, RateStep } from './rates-statements.ts'
+
+export interface RatesOptions {
+  /** How far back, at most 90 days. Default 1 hour. */
+  last?: Duration | undefined
+  /**
+   * The length of a step: whole minutes, or whole hours if `last` is more than 6 hours. Default: the
+   * shortest of 1, 5 minutes, 1, 6 hours and 1 day that gives at most 100 steps. Steps of whole hours
+   * are fast to read, also with hundreds of queues.
+   */
+  every?: Duration | undefined
+}
+
+/** Numbers of each step, oldest first. The last step has just begun, so its numbers still grow. */
+export interface RateSeries {
+  readonly enqueued: readonly number[]
+  /** Runs that completed. */
+  readonly completed: readonly number[]
+  /** Runs that failed, whether or not the job is retried. Lost runs are among them. */
+  readonly failed: readonly number[]
+  /** Jobs that died, also those that expired before they ran. */
+  readonly dead: readonly number[]
+  /** Runs whose lease expired, because their worker died or lost its connection. */
+  readonly lost: readonly number[]
+  /** All runs that ended, over the whole time. That includes those that paused, or were suspended at a wait. */
+  readonly runs?: number
+  /** How long handlers ran, over the whole time. Null: nothing was measured. */
+  readonly runMs: Percentiles | null
+  /** How long jobs were due before they ran, over the whole time. Null: nothing was measured. */
+  readonly waitMs: Percentiles | null
+}
+
+export interface Rates {
+  /** When the first step begins: a multiple of `everyMs` since 1970, in UTC. */
+  readonly from: Date
+  readonly to: Date
+  readonly everyMs: number
+  readonly total: RateSeries
+  /** In the order of queue and kind. Left out where nothing happened. */
+  readonly kinds: readonly (RateSeries & { readonly queue: string; readonly kind: string })[]
+}
+
+const MINUTE = 60_000
+const HOUR = 60 * MINUTE
+const DAY = 24 * HOUR
+const LONGEST = 90 * DAY
+/** With a thousand queues and kinds, the minutes of a whole day take longer than a statement may. */
+const LONGEST_BY_MINUTE = 6 * HOUR
+const STEPS = [MINUTE, 5 * MINUTE, HOUR, 6 * HOUR, DAY]
+const USUAL_STEPS = 100
+const MOST_STEPS = 1_440
+
+export async function readRates(
+  options: RatesOptions,
+  runner: Runner,
+  clock: Clock,
+): Promise<Rates> {
+  const { lastMs, everyMs } = checkedRatesOptions(options)
+  const to = clock.now()
+  const steps = Math.ceil(lastMs / everyMs)
+  const from = (Math.floor(to / everyMs) + 1 - steps) * everyMs
+  const rows = await runner.run(everyMs % HOUR === 0 ? jobRatesByHour : jobRates, {
+    from: instantText(from),
+    every_ms: everyMs,
+    last_step: steps - 1,
+  })
+  const all = emptySteps(steps)
+  const runTimes: number[] = []
+  const waits: number[] = []
+  const kinds = rows.map((row) => {
+    const own = emptySteps(steps)
+    for (const step of stepsIn(row)) {
+      add(step, own)
+      add(step, all)
+    }
+    const [ofRuns, ofWaits] = [countsIn(row.run_times), countsIn(row.waits)]
+    for (const [bucket, count] of ofRuns.entries()) increase(runTimes, bucket, count)
+    for (const [bucket, count] of ofWaits.entries()) increase(waits, bucket, count)
+    const { queue, kind } = row
+    return {
+      queue,
+      kind,
+      ...own,
+      runs: countRuns(own, ofRuns),
+      runMs: percentilesOf(ofRuns),
+      waitMs: percentilesOf(ofWaits),
+    }
+  })
+  const total = {
+    ...all,
+    runs: countRuns(all, runTimes),
+    runMs: percentilesOf(runTimes),
+    waitMs: percentilesOf(waits),
+  }
+  return { from: dateFrom(from), to: dateFrom(to), everyMs, total, kinds }
+}
+
+/** Clients before migration 0016 wrote no histogram. */
+function countRuns({ completed, failed, lost }: Steps, histogram: readonly number[]): number {
+  return Math.max(sumOf(completed) + sumOf(failed), sumOf(histogram) + sumOf(lost))
+}
+
+function sumOf(counts: readonly number[]): number {
+  return counts.reduce((total, count) => total + count, 0)
+}
+
+function checkedRatesOptions(options: RatesOptions): { lastMs: number; everyMs: number } {
+  checkOptions('rates', options, ['last', 'every'])
+  const { last = HOUR, every } = options
+  const lastMs = milliseconds('last', last, { max: LONGEST })
+  const unit = lastMs > LONGEST_BY_MINUTE ? HOUR : MINUTE
+  const usual = STEPS.find((step) => step >= unit && lastMs / step <= USUAL_STEPS) ?? DAY
+  const everyMs = every === undefined ? usual : milliseconds('every', every, { max: LONGEST })
+  if (everyMs % unit !== 0) {
+    throw new InvalidOptionError('every', every, unit === HOUR ? WHOLE_HOURS : WHOLE_MINUTES)
+  }
+  if (lastMs / everyMs > MOST_STEPS) throw new InvalidOptionError('every', every, TOO_MANY)
+  return { lastMs, everyMs }
+}
+
+const WHOLE_MINUTES = "a step is whole minutes. Write it like '1m' or '5m'."
+const WHOLE_HOURS =
+  "a step is whole hours if `last` is more than 6 hours. Write it like '1h' or '1d'."
+const TOO_MANY = `that gives more than ${MOST_STEPS} steps. Give a longer one.`
+
+type Steps = {
+  readonly [Name in 'enqueued' | 'completed' | 'failed' | 'dead' | 'lost']: number[]
+}
+
+function emptySteps(steps: number): Steps {
+  const zeros = (): number[] => Array.from({ length: steps }, () => 0)
+  return { enqueued: zeros(), completed: zeros(), failed: zeros(), dead: zeros(), lost: zeros() }
+}
+
+function add([step, enqueued, completed, failed, dead, lost]: RateStep, steps: Steps): void {
+  increase(steps.enqueued, step, enqueued)
+  increase(steps.completed, step, completed)
+  increase(steps.failed, step, failed)
+  increase(steps.dead, step, dead)
+  increase(steps.lost, step, lost)
+}
+
+function increase(counts: number[], index: number, by: number): void {
+  counts[index] = (counts[index] ?? 0) + by
+}
+
+function stepsIn({ steps }: RateRow): readonly RateStep[] {
+  // oxlint-disable-next-line typescript/no-unsafe-type-assertion -- the statement builds this JSON
+  return decodeJson(steps) as readonly RateStep[]
+}
+
+/** Reads the counts of a histogram, as the statements write them. */
+export function countsIn(histogram: string): readonly number[] {
+  return histogram.split(',').map(Number)
+}

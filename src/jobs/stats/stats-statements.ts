@@ -1,0 +1,194 @@
+import { statement } from '../../database/statement.ts'
+import type { Statement } from '../../database/statement.ts'
+import { IS_RETRYING, IS_SCHEDULED } from '../inspect/waiting-statements.ts'
+
+/** The numbers of a queue and kind. Without any job there is one row, in which both are null. */
+export interface StatsRow {
+  readonly queue: string | null
+  readonly kind: string | null
+  readonly due: number
+  readonly scheduled: number
+  readonly retrying: number
+  readonly paused: number
+  readonly suspended: number
+  readonly running: number
+  readonly dead: number
+  readonly oldest_due_at: number | null
+  readonly next_retry_at: number | null
+  readonly next_scheduled_at: number | null
+  readonly enqueued: number
+  readonly completed: number
+  readonly failed: number
+  /** The queue has more such jobs than were counted. */
+  readonly has_more_due: boolean
+  readonly has_more_waiting: boolean
+  readonly has_more_dead: boolean
+  readonly alive: number
+  readonly slots: number
+  readonly busy: number
+}
+
+/** Up to here numbers are exact. */
+export const COUNT_LIMIT = 100_000
+
+const NONE = {
+  due: '0',
+  scheduled: '0',
+  retrying: '0',
+  paused: '0',
+  suspended: '0',
+  running: '0',
+  dead: '0',
+  oldest: 'null::timestamptz',
+  next_retry: 'null::timestamptz',
+  next_scheduled: 'null::timestamptz',
+  enqueued: '0',
+  completed: '0',
+  failed: '0',
+}
+
+/** A part of the union: the columns that it counts, and 0 for the others. */
+const counting = (counted: Partial<typeof NONE>): string =>
+  Object.entries({ ...NONE, ...counted })
+    .map(([name, value]) => `${value} as ${name}`)
+    .join(', ')
+
+// Due jobs and future jobs are counted apart, each priority by its own scan of ready_claim, so that a million future
+// jobs do not hide ten that are due. A scan ends at the limit: the statement reads at most 100 000 rows a queue.
+const walked = (due: string, counts: string): string => `
+  select q.queue, w.*
+  from known q
+  cross join lateral (
+    select kind, count(*) as jobs, ${counts}
+    from (
+      select r.kind, r.reason, r.due_at
+      from generate_series(0, 9) p (level)
+      cross join lateral (
+        select r.kind, r.reason, r.due_at
+        from millrace.ready r
+        where r.queue = q.queue
+          and r.priority = p.level::smallint
+          and r.due_at ${due} $now::text::timestamptz
+          and (r.expires_at is null or r.expires_at > $now::text::timestamptz)
+        order by r.due_at, r.job_id
+        limit ${COUNT_LIMIT + 1}
+      ) r
+      limit ${COUNT_LIMIT + 1}
+    ) r
+    group by kind
+  ) w`
+
+const exceeded = (rows: string): string =>
+  `select queue from ${rows} group by queue having sum(jobs) > ${COUNT_LIMIT}`
+
+export type StatsParams = {
+  /** Rollups since then count, and workers that have reported since then. */
+  readonly rolled_after: string
+  readonly alive_after: string
+  readonly now: string
+}
+
+// One statement and so one snapshot: no job is counted twice or left out. A message that waits for its turn has no due
+// time yet, so it is not the next scheduled job.
+export const jobStats: Statement<StatsParams, StatsRow> = statement(
+  'job_stats',
+  `
+with recursive queues as (
+  (select r.queue from millrace.ready r order by r.queue limit 1)
+  union all
+  select (select r.queue from millrace.ready r where r.queue > q.queue order by r.queue limit 1)
+  from queues q
+  where q.queue is not null
+),
+known as (
+  select queue from queues where queue is not null
+),
+due as materialized (${walked('<=', 'min(due_at) as oldest')}
+),
+waiting as materialized (${walked(
+    '>',
+    `
+      count(*) filter (where ${IS_SCHEDULED}) as scheduled,
+      count(*) filter (where ${IS_RETRYING}) as retrying,
+      count(*) filter (where reason = 'pause') as paused,
+      count(*) filter (where reason = 'suspend') as suspended,
+      min(due_at) filter (where ${IS_RETRYING}) as next_retry,
+      min(due_at) filter (where due_at < 'infinity' and (${IS_SCHEDULED})) as next_scheduled`,
+  )}
+),
+dead as materialized (
+  select f.queue, f.kind
+  from millrace.finished f
+  where f.state = 'dead'
+  order by f.finished_at desc
+  limit ${COUNT_LIMIT + 1}
+),
+counted as (
+  select queue, kind, ${counting({ due: 'jobs', oldest: 'oldest' })}
+  from due
+  union all
+  select queue, kind, ${counting({
+    scheduled: 'scheduled',
+    retrying: 'retrying',
+    paused: 'paused',
+    suspended: 'suspended',
+    next_retry: 'next_retry',
+    next_scheduled: 'next_scheduled',
+  })}
+  from waiting
+  union all
+  select queue, kind, ${counting({ running: 'count(*)' })}
+  from millrace.leases
+  group by queue, kind
+  union all
+  select queue, kind, ${counting({ dead: 'count(*)' })}
+  from dead
+  group by queue, kind
+  union all
+  select queue, kind, ${counting({
+    enqueued: 'sum(enqueued)',
+    completed: 'sum(completed)',
+    failed: 'sum(failed)',
+  })}
+  from millrace.rollups
+  where at > $rolled_after::text::timestamptz
+  group by queue, kind
+),
+workers as (
+  select count(*) as alive, coalesce(sum(concurrency), 0) as slots, coalesce(sum(busy), 0) as busy
+  from millrace.workers
+  where seen_at > $alive_after::text::timestamptz
+)
+select
+  c.queue, c.kind,
+  coalesce(c.due, 0)::float8 as due,
+  coalesce(c.scheduled, 0)::float8 as scheduled,
+  coalesce(c.retrying, 0)::float8 as retrying,
+  coalesce(c.paused, 0)::float8 as paused,
+  coalesce(c.suspended, 0)::float8 as suspended,
+  coalesce(c.running, 0)::float8 as running,
+  coalesce(c.dead, 0)::float8 as dead,
+  (extract(epoch from c.oldest) * 1000)::float8 as oldest_due_at,
+  (extract(epoch from c.next_retry) * 1000)::float8 as next_retry_at,
+  (extract(epoch from c.next_scheduled) * 1000)::float8 as next_scheduled_at,
+  coalesce(c.enqueued, 0)::float8 as enqueued,
+  coalesce(c.completed, 0)::float8 as completed,
+  coalesce(c.failed, 0)::float8 as failed,
+  coalesce(c.queue in (${exceeded('due')}), false) as has_more_due,
+  coalesce(c.queue in (${exceeded('waiting')}), false) as has_more_waiting,
+  (select count(*) from dead) > ${COUNT_LIMIT} as has_more_dead,
+  w.alive::float8 as alive,
+  w.slots::float8 as slots,
+  w.busy::float8 as busy
+from workers w
+left join (
+  select
+    queue, kind, sum(due) as due, sum(scheduled) as scheduled, sum(retrying) as retrying, sum(paused) as paused,
+    sum(suspended) as suspended, sum(running) as running, sum(dead) as dead, min(oldest) as oldest,
+    min(next_retry) as next_retry, min(next_scheduled) as next_scheduled,
+    sum(enqueued) as enqueued, sum(completed) as completed, sum(failed) as failed
+  from counted
+  group by queue, kind
+) c on true
+order by c.queue, c.kind`,
+)

@@ -1,0 +1,130 @@
+import type { Clock } from '../../core/time/clock.ts'
+import { dateFrom, instantText } from '../../core/time/instant-text.ts'
+import type { Runner } from '../../database/connections/executor.ts'
+import { dateOrNull } from '../inspect/records.ts'
+import { jobStats } from './stats-statements.ts'
+import type { StatsRow } from './stats-statements.ts'
+
+/** A number. With `exact: false` there are at least so many. */
+export interface Count {
+  readonly value: number
+  readonly exact: boolean
+}
+
+/** The jobs of one queue and kind. A pending job counts once: as `due`, `scheduled`, `retrying`, `paused` or `suspended`. */
+export interface QueueStats {
+  readonly queue: string
+  readonly kind: string
+  /** Workers may take them now, unless the queue is paused. */
+  readonly due: Count
+  /** Due later, since they were enqueued so. */
+  readonly scheduled: Count
+  /** Due later, after a failure or the death of a worker. */
+  readonly retrying: Count
+  /** Due later, since their handler called `run.pause`. */
+  readonly paused: Count
+  /** Workflows that sleep, or wait for a signal or a child. */
+  readonly suspended: Count
+  readonly running: number
+  /** Dead jobs whose records are still kept. */
+  readonly dead: Count
+  /** Since when the oldest due job has been waiting; null when there is none. */
+  readonly oldestDueAt: Date | null
+  /**
+   * When the next of the `retrying` jobs is due; null when there is none. One that was not counted may be
+   * due earlier.
+   */
+  readonly nextRetryAt: Date | null
+  /** The same for the `scheduled` jobs. */
+  readonly nextScheduledAt: Date | null
+  /** Runs that completed and failed and jobs enqueued in the last minute. Up to ten seconds old. */
+  readonly perMinute: {
+    readonly completed: number
+    readonly failed: number
+    readonly enqueued: number
+  }
+}
+
+/** All numbers are of the same moment. */
+export interface Stats {
+  readonly at: Date
+  readonly total: Omit<QueueStats, 'queue' | 'kind'>
+  /** In the order of queue and kind. Left out where there are no jobs. */
+  readonly queues: readonly QueueStats[]
+  /** Workers that reported within the last two minutes. `busy` is as old as their report. */
+  readonly workers: {
+    readonly alive: number
+    readonly slots: number
+    readonly busy: number
+  }
+}
+
+/** A worker that has not reported for so long counts as dead. It reports twice as often. */
+export const ALIVE_FOR = 120_000
+const ROLLED_FOR = 60_000
+
+export async function readStats(runner: Runner, clock: Clock): Promise<Stats> {
+  const now = clock.now()
+  const rows = await runner.run(jobStats, {
+    rolled_after: instantText(now - ROLLED_FOR),
+    alive_after: instantText(now - ALIVE_FOR),
+    now: instantText(now),
+  })
+  const queues = rows.flatMap(queueIn)
+  const [{ alive, slots, busy } = { alive: 0, slots: 0, busy: 0 }] = rows
+  return { at: dateFrom(now), total: totalOf(queues), queues, workers: { alive, slots, busy } }
+}
+
+function queueIn(row: StatsRow): readonly QueueStats[] {
+  const { queue, kind, running, completed, failed, enqueued } = row
+  if (queue === null || kind === null) return []
+  const later = (value: number): Count => ({ value, exact: !row.has_more_waiting })
+  return [
+    {
+      queue,
+      kind,
+      due: { value: row.due, exact: !row.has_more_due },
+      scheduled: later(row.scheduled),
+      retrying: later(row.retrying),
+      paused: later(row.paused),
+      suspended: later(row.suspended),
+      running,
+      dead: { value: row.dead, exact: !row.has_more_dead },
+      oldestDueAt: dateOrNull(row.oldest_due_at),
+      nextRetryAt: dateOrNull(row.next_retry_at),
+      nextScheduledAt: dateOrNull(row.next_scheduled_at),
+      perMinute: { completed, failed, enqueued },
+    },
+  ]
+}
+
+function totalOf(queues: readonly QueueStats[]): Stats['total'] {
+  const sum = (of: (each: QueueStats) => number): number =>
+    queues.reduce((total, each) => total + of(each), 0)
+  const count = (of: (each: QueueStats) => Count): Count => ({
+    value: sum((each) => of(each).value),
+    exact: queues.every((each) => of(each).exact),
+  })
+  return {
+    due: count(({ due }) => due),
+    scheduled: count(({ scheduled }) => scheduled),
+    retrying: count(({ retrying }) => retrying),
+    paused: count(({ paused }) => paused),
+    suspended: count(({ suspended }) => suspended),
+    running: sum(({ running }) => running),
+    dead: count(({ dead }) => dead),
+    oldestDueAt: earliest(queues.map(({ oldestDueAt }) => oldestDueAt)),
+    nextRetryAt: earliest(queues.map(({ nextRetryAt }) => nextRetryAt)),
+    nextScheduledAt: earliest(queues.map(({ nextScheduledAt }) => nextScheduledAt)),
+    perMinute: {
+      completed: sum(({ perMinute }) => perMinute.completed),
+      failed: sum(({ perMinute }) => perMinute.failed),
+      enqueued: sum(({ perMinute }) => perMinute.enqueued),
+    },
+  }
+}
+
+function earliest(dates: readonly (Date | null)[]): Date | null {
+  const instants = dates.flatMap((date) => date?.getTime() ?? [])
+  return instants.length === 0 ? null : dateFrom(Math.min(...instants))
+}
