@@ -17,7 +17,12 @@ async function fill({ mill, clock, sql }: ManualSetup): Promise<void> {
   await mill.enqueueMany(visit, [undefined, undefined, undefined, undefined])
   await mill.enqueue(odd)
   clock.advance(2_000)
-  const [done, dead] = await mill.claim({ kinds: [visit], queues: ['mail'], limit: 3 })
+  const [done, dead] = await mill.claim({
+    kinds: [visit],
+    queues: ['mail'],
+    limit: 3,
+    lease: '10m',
+  })
   clock.advance(200)
   await done?.complete()
   await dead?.fail(new Error('never'))
