@@ -3,7 +3,7 @@
  * own: benches that send the very statements, workers with a clock that the test moves. The build puts it
  * beside the package as `dist/internals.js`, which is not published.
  */
-export { connect } from '../src/start-client.ts'
+export { connect } from '../src/client.ts'
 export { SEPARATOR } from '../src/core/json.ts'
 export { createManualClock as manualClock } from '../src/core/time/manual-clock.ts'
 export { createEngine as engineFor } from '../src/database/connect.ts'

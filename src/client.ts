@@ -1,16 +1,22 @@
+import { runDetached } from './core/async/run-detached.ts'
 import { CLIENT_CONTEXT } from './core/contracts/client-context.ts'
 import type { ClientContext } from './core/contracts/client-context.ts'
 import { closeInOrder } from './core/async/closing.ts'
+import type { Origin } from './core/contracts/telemetry.ts'
 import { makeId } from './core/id.ts'
 import { rejectClosed, throwClosed } from './core/async/closed.ts'
+import type { Clock } from './core/time/clock.ts'
 import { createWarn } from './core/warn.ts'
 import type { Engine } from './database/database.ts'
+import { createExecutor } from './database/connections/executor.ts'
 import type { Executor, Lane, Runner } from './database/connections/executor.ts'
+import { createNamespace } from './database/namespace.ts'
 import { hintUntil } from './database/notifier/hint.ts'
 import { createSharedNotifier } from './database/notifier/shared-notifier.ts'
 import type { SharedNotifier } from './database/notifier/shared-notifier.ts'
 import { createChannels } from './channels/channels.ts'
 import type { Channels } from './channels/channels.ts'
+import { startCheck, STATEMENT_TIMEOUT, createTiming } from './database/start.ts'
 import { createEnqueuer } from './jobs/enqueue/enqueuer.ts'
 import type { JobKind } from './jobs/define/kind.ts'
 import { createJobs } from './jobs/create-jobs.ts'
@@ -26,6 +32,7 @@ import type { OpenSettings } from './open-options.ts'
 import { createOutboxes } from './outbox/outboxes.ts'
 import { createProducers } from './producers.ts'
 import type { Producers } from './producers.ts'
+import { createQueueSettings } from './queues/queue-settings.ts'
 import type { QueueSettings } from './queues/queue-settings.ts'
 import { createQueues } from './queues/queues.ts'
 import type { Queues } from './queues/queues.ts'
@@ -34,6 +41,8 @@ import type { Schedules, SchedulesParts } from './schedules/schedules.ts'
 import { createStreamService } from './streams/service.ts'
 import type { StreamService } from './streams/service.ts'
 import type { Streams } from './streams/inspect/streams.ts'
+import { createFailureNotices } from './telemetry/failures.ts'
+import { logNotices } from './telemetry/logger.ts'
 import { createBatchTransactions } from './worker/transaction/batch-transactions.ts'
 import type { ClaimOptions } from './worker/handles/claim-options.ts'
 import type { JobHandle } from './worker/handles/handle.ts'
@@ -280,4 +289,61 @@ export class Client implements Mill {
 
   readonly #hintUntil = (): string =>
     hintUntil(this.#parts.settings.wake, this.#parts.statements.clock.now())
+}
+
+/** Makes a client: checks the tables and opens the connections. */
+export function connect(engine: Engine, settings: OpenSettings, manual?: Clock): Promise<Client> {
+  return runDetached(createClient, engine, settings, manual)
+}
+
+async function createClient(
+  engine: Engine,
+  settings: OpenSettings,
+  manual: Clock | undefined,
+): Promise<Client> {
+  const namespace = createNamespace(settings.schema, settings.prefix)
+  const origin: Origin = { schema: namespace.schema, prefix: namespace.prefix }
+  const stopLogging = settings.logger === false ? undefined : logNotices(origin, settings.logger)
+  const timing = createTiming(manual)
+  try {
+    const statements = createExecutor({
+      engine,
+      namespace,
+      origin,
+      ...timing,
+      timeoutMs: STATEMENT_TIMEOUT,
+      prepare: settings.prepare,
+      connections: settings.connections,
+    })
+    const failures = createFailureNotices({
+      origin,
+      clock: timing.clock,
+      events: statements.events,
+    })
+    if (settings.isChecked !== true)
+      await startCheck(statements.unprepared, engine, { namespace, origin, ...timing, ...settings })
+    const isAlone = engine.isSingleConnection
+    const enqueueLane = (): Lane => statements.lane('enqueue')
+    const queueSettings = createQueueSettings({ clock: timing.clock, enqueueLane, isAlone })
+    // Read at the start, so that the first jobs need not wait for the settings of queues. In an
+    // embedded database the only connection may later be busy with a transaction of the application.
+    await queueSettings.ready(enqueueLane())
+    return new Client({
+      engine,
+      statements,
+      queueSettings,
+      settings,
+      clockJumps: () => timing.databaseClock?.clockJumps ?? 0,
+      onClosed: () => {
+        timing.databaseClock?.close()
+        failures.close()
+        stopLogging?.()
+      },
+    })
+  } catch (error) {
+    timing.databaseClock?.close()
+    stopLogging?.()
+    await engine.close().catch(() => undefined)
+    throw error
+  }
 }

@@ -1,4 +1,4 @@
-import { connect } from './start-client.ts'
+import { connect } from './client.ts'
 import type { Mill } from './mill.ts'
 import { createEngine } from './database/connect.ts'
 import type { Database } from './database/connect.ts'

@@ -61,15 +61,12 @@ const LAYERS: LayerTable = {
   'mill.ts': { from: DOMAINS },
   'producers.ts': { from: DOMAINS },
   'client.ts': { from: [...DOMAINS, 'producers.ts', 'mill.ts', 'open-options.ts'] },
-  'start-client.ts': {
-    from: ['core', 'database', 'queues', 'telemetry', 'client.ts', 'mill.ts', 'open-options.ts'],
-  },
-  'open.ts': { from: ['database', 'start-client.ts', 'mill.ts', 'open-options.ts'] },
+  'open.ts': { from: ['database', 'client.ts', 'mill.ts', 'open-options.ts'] },
   'index.ts': {
     from: [...DOMAINS, 'client.ts', 'mill.ts', 'migrations.ts', 'open.ts', 'open-options.ts'],
   },
   testing: {
-    from: [...DOMAINS, 'client.ts', 'start-client.ts', 'mill.ts', 'open-options.ts', 'index.ts'],
+    from: [...DOMAINS, 'client.ts', 'mill.ts', 'open-options.ts', 'index.ts'],
   },
   metrics: { from: ['index.ts', 'core'] },
   nestjs: { from: ['index.ts'], typesFrom: ['core'] },

@@ -15,14 +15,20 @@ import { prepareSchedule, register } from './register.ts'
 import type { Registering } from './register.ts'
 import { resume } from './resume.ts'
 import { runNow } from './fire/run-now.ts'
-import { getSchedule, listSchedules, pauseSchedule } from './statements.ts'
-import { pruneSchedules, removeSchedule, undeclaredSchedules } from './statements.ts'
+import {
+  getSchedule,
+  listSchedules,
+  pauseSchedule,
+  pruneSchedules,
+  removeSchedule,
+  undeclaredSchedules,
+  lastFiredJobs,
+} from './statements.ts'
 import type { ScheduleRow } from './statements.ts'
 import { boundaryAfter } from './time/timing.ts'
 import type { JobSummary } from '../jobs/inspect/list-options.ts'
 import { summaryOf } from '../jobs/inspect/records.ts'
 import { warnOfUndefined } from '../jobs/inspect/filter.ts'
-import { lastFiredJobs } from './overview-statements.ts'
 
 // A schedule enqueues a job again and again. It is a row that says when it is due next. Any worker
 // that finds a due row fires it: it enqueues the job and sets the next time, in one commit

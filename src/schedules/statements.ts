@@ -1,4 +1,6 @@
 import { HINTS_FIT } from '../database/notifier/notification-queue.ts'
+import { NO_BODIES, RECORD_PLACES, recordColumns } from '../jobs/inspect/inspect-statements.ts'
+import type { JobRow } from '../jobs/inspect/inspect-statements.ts'
 import { decided } from '../journal/decisions.ts'
 import type { DecisionParams } from '../journal/decisions.ts'
 import { OPAQUE_LIMIT, statement } from '../database/statement.ts'
@@ -236,4 +238,15 @@ changed as (
   returning schedule
 ),
 ${ANNOUNCED}`,
+)
+
+// The last jobs of schedules, without their documents. Those without a record are left out.
+export const lastFiredJobs: Statement<{ ids: string }, JobRow> = statement(
+  'last_fired_jobs',
+  `
+select ${recordColumns(NO_BODIES)}
+from millrace.jobs j
+${RECORD_PLACES}
+where j.id = any ($ids::text::text[])
+  and coalesce(r.job_id, l.job_id, f.job_id) is not null`,
 )

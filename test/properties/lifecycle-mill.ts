@@ -1,5 +1,5 @@
 import { Client } from 'pg'
-import { connect } from '../../src/start-client.ts'
+import { connect } from '../../src/client.ts'
 import type { Mill } from '../../src/mill.ts'
 import type { Clock } from '../../src/core/time/clock.ts'
 import { createEngine } from '../../src/database/connect.ts'

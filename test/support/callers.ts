@@ -1,6 +1,5 @@
 import { PGlite } from '@electric-sql/pglite'
-import postgres from 'postgres'
-import { connect } from '../../src/start-client.ts'
+import { connect } from '../../src/client.ts'
 import type { Mill } from '../../src/mill.ts'
 import { createEngine } from '../../src/database/connect.ts'
 import type { Database } from '../../src/database/connect.ts'
@@ -9,6 +8,7 @@ import type { Producer } from '../../src/jobs/enqueue/producer.ts'
 import { openSettings } from '../../src/open-options.ts'
 import { databaseOfFile } from './file-database.ts'
 import { setup } from './mill.ts'
+import postgres from 'postgres'
 
 /** An application with a database library of its own, and a client beside it. */
 export interface Caller extends AsyncDisposable {

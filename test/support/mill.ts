@@ -1,6 +1,6 @@
 import type { Client, ClientConfig } from 'pg'
 import { expect } from 'vitest'
-import { connect } from '../../src/start-client.ts'
+import { connect } from '../../src/client.ts'
 import type { Mill } from '../../src/mill.ts'
 import { createManualClock } from '../../src/core/time/manual-clock.ts'
 import type { ManualClock } from '../../src/core/time/manual-clock.ts'

@@ -1,7 +1,7 @@
 import { setTimeout as pause } from 'node:timers/promises'
 import { Client } from 'pg'
 import { expect, test } from 'vitest'
-import { connect } from '../../src/start-client.ts'
+import { connect } from '../../src/client.ts'
 import { createEngine } from '../../src/database/connect.ts'
 import type { Engine } from '../../src/database/database.ts'
 import { defineJob, typed } from '../../src/index.ts'

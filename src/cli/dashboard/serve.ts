@@ -1,6 +1,8 @@
 import { createServer } from 'node:http'
 import type { IncomingMessage } from 'node:http'
 import { userInfo } from 'node:os'
+import { basename } from 'node:path'
+import { BlockList, isIP } from 'node:net'
 import { dashboard } from '../../dashboard/index.ts'
 import type { Access } from '../../dashboard/index.ts'
 import { InvalidOptionError } from '../../errors.ts'
@@ -9,8 +11,6 @@ import type { Mill } from '../../index.ts'
 import { DONE } from '../exit-code.ts'
 import type { ExitCode } from '../exit-code.ts'
 import type { Output } from '../output/output.ts'
-import { databaseName } from './database-name.ts'
-import { isLoopback, isOwnHost } from './loopback.ts'
 import { listen } from './listen.ts'
 import { createPasswordCheck } from './password-check.ts'
 
@@ -99,4 +99,31 @@ function ownName(): string {
   } catch {
     return ''
   }
+}
+
+/** The name of the database in a URL, or of the directory. Never the password. */
+export function databaseName(database: string): string {
+  if (!/^postgres(?:ql)?:/.test(database)) return basename(database)
+  const { pathname, username } = URL.canParse(database)
+    ? new URL(database)
+    : { pathname: '', username: '' }
+  // PostgreSQL takes the name of the user where none is given.
+  return decodeURIComponent(pathname.slice(1) || username) || 'postgres'
+}
+
+const loopback = new BlockList()
+loopback.addSubnet('127.0.0.0', 8, 'ipv4')
+loopback.addAddress('::1', 'ipv6')
+
+/** Whether only programs on this machine reach a server that listens there. */
+export function isLoopback(host: string): boolean {
+  if (host === 'localhost') return true
+  const version = isIP(host)
+  return version !== 0 && loopback.check(host, version === 4 ? 'ipv4' : 'ipv6')
+}
+
+/** Whether a `Host` header names this machine. The port may differ: a tunnel has one of its own. */
+export function isOwnHost(header: string | undefined): boolean {
+  const [, bracketed, plain] = /^(?:\[([\d:a-f]+)\]|([\w.-]+))(?::\d+)?$/i.exec(header ?? '') ?? []
+  return isLoopback((bracketed ?? plain ?? '').toLowerCase())
 }

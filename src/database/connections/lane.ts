@@ -12,9 +12,8 @@ import type { Connection, LaneConnection } from './lane-connection.ts'
 import { KEYED_BATCHES, traitsOf } from './lane-traits.ts'
 import { withBriefLocks } from './lock-timeout.ts'
 import type { Sender } from './lock-timeout.ts'
-import { runnerOn } from './runner.ts'
+import { runnerOn, withTracing } from './runner.ts'
 import type { Runner, RunnerOptions } from './runner.ts'
-import { withTracing } from './tracing.ts'
 
 export interface Lane extends Runner {
   /**

@@ -1,11 +1,11 @@
 import type { Clock } from '../../core/time/clock.ts'
 import { instantText } from '../../core/time/instant-text.ts'
+import { isTraced, statementChannel } from '../../core/contracts/telemetry.ts'
 import type { Origin } from '../../core/contracts/telemetry.ts'
 import type { Queryable, Row } from '../database.ts'
 import type { Namespace } from '../namespace.ts'
 import { bind } from '../statement.ts'
 import type { Parameters, Statement } from '../statement.ts'
-import { withTracing } from './tracing.ts'
 
 export interface Runner {
   /** Every statement gets `$now` from the client's clock, unless `params` has it. */
@@ -45,4 +45,15 @@ export function runnerOn(queryable: Queryable, lane: string, options: RunnerOpti
 function rowsOf<Result>(rows: readonly Row[]): readonly Result[] {
   // oxlint-disable-next-line typescript/no-unsafe-type-assertion -- the only cast
   return rows as readonly unknown[] as readonly Result[]
+}
+
+/** Publishes each statement on the diagnostics channel while it has subscribers. */
+export function withTracing(queryable: Queryable, lane: string, origin: Origin): Queryable {
+  return {
+    query(query) {
+      if (!isTraced(statementChannel)) return queryable.query(query)
+      const context = { origin, statement: query.name, lane }
+      return statementChannel.tracePromise(() => queryable.query(query), context)
+    },
+  }
 }

@@ -2,17 +2,16 @@ import { createBackgroundLoop } from '../../core/async/background-loop.ts'
 import type { Clock } from '../../core/time/clock.ts'
 import { instantText } from '../../core/time/instant-text.ts'
 import type { JobEvents } from '../../core/contracts/job-events.ts'
-import type { Lane } from '../../database/connections/executor.ts'
+import type { Lane, Runner } from '../../database/connections/executor.ts'
 import { bisectBatch } from '../../database/connections/bisect-batch.ts'
+import { pruneLeftovers } from '../../jobs/workflow/child-statements.ts'
 import { forgetLocks } from '../../locks/prune-locks.ts'
 import { decodePolicy } from '../../jobs/define/policy.ts'
 import { pruneThrottles } from '../../jobs/dedup/key-statements.ts'
-import { expiredJobs, expireJobs, pruneJobs } from '../../jobs/retention-statements.ts'
+import { expiredJobs, expireJobs, pruneJobs, trimJournal } from '../../jobs/retention-statements.ts'
 import { kept } from '../settle/outcome.ts'
 import { pruneDecisions } from '../../journal/decisions.ts'
-import { journalTrim } from './journal-trim.ts'
 import { addUpRollups, forgetRollups } from '../../jobs/events/old-rollups.ts'
-import { createLeftoverPruning } from './leftovers.ts'
 
 /**
  * Expires jobs whose time to start is over, and deletes records, throttle windows, locks and long journals
@@ -164,5 +163,45 @@ export function createCleaner(options: CleanerOptions): Cleaner {
     sweep,
     expire: () => untilShort(expire),
     stop: loop.stop,
+  }
+}
+
+const CHECKED = 10_000
+
+/**
+ * Deletes rows of workflows whose jobs have no record. Each call checks the next rows, and answers of how
+ * many jobs it deleted any.
+ */
+export function createLeftoverPruning(runner: Runner): () => Promise<number> {
+  let after = ''
+  return async () => {
+    const [row] = await runner.run(pruneLeftovers, { after, most: CHECKED })
+    after = row?.last ?? ''
+    return row?.pruned ?? 0
+  }
+}
+
+/**
+ * Keeps the newest 1 000 journal entries of each job that has not ended: the journal of a job that pauses
+ * every second would grow for ever. Each pass checks the entries written since the last one.
+ */
+export interface JournalTrim {
+  /** One batch. Answers how many entries it deleted. */
+  batch(most: number): Promise<number>
+}
+
+const KEPT_ENTRIES = 1_000
+// The first pass begins as far back as one batch reaches.
+const BEGINNING = '0'
+
+export function journalTrim(lane: Lane): JournalTrim {
+  let after = BEGINNING
+  return {
+    async batch(most) {
+      const [row] = await lane.run(trimJournal, { after, keep: KEPT_ENTRIES, most })
+      // After a full batch there may be more to delete among the same entries.
+      if (row !== undefined && row.trimmed < most) after = row.top
+      return row?.trimmed ?? 0
+    },
   }
 }

@@ -1,6 +1,6 @@
 import { setTimeout as pause } from 'node:timers/promises'
 import { expect, test } from 'vitest'
-import { connect } from '../../../src/start-client.ts'
+import { connect } from '../../../src/client.ts'
 import { createEngine } from '../../../src/database/connect.ts'
 import type { Engine } from '../../../src/database/database.ts'
 import { defineJob } from '../../../src/index.ts'

@@ -1,13 +1,23 @@
+import {
+  matchingChildren,
+  matchingJobs,
+  matchingKeyed,
+  matchingReceivers,
+  placesOfJobs,
+} from '../../../src/jobs/change/bulk-statements.ts'
 import { copyJob } from '../../../src/jobs/change/copy-statements.ts'
+import { listDead } from '../../../src/jobs/inspect/dead-statements.ts'
+import { listSignals, listSteps } from '../../../src/jobs/inspect/steps-statements.ts'
+import { jobStats } from '../../../src/jobs/stats/stats-statements.ts'
 import { listDecisions, pruneDecisions } from '../../../src/journal/decisions.ts'
-import * as queueing from '../../../src/queues/statements.ts'
-import * as replicas from '../../../src/worker/claim/replica-statements.ts'
 import { listWorkers } from '../../../src/worker/inspect/worker-statements.ts'
-import * as present from '../../../src/worker/maintenance/heartbeat-statements.ts'
-import { JOB } from '../plans/column-shapes.ts'
+import { JOB, TAKEN } from '../plans/column-shapes.ts'
 import { columnsOf } from './columns-of.ts'
 import type { Described } from './columns-of.ts'
-import { lastFiredJobs } from '../../../src/schedules/overview-statements.ts'
+import { lastFiredJobs } from '../../../src/schedules/statements.ts'
+import * as queueing from '../../../src/queues/statements.ts'
+import * as replicas from '../../../src/worker/claim/replica-statements.ts'
+import * as present from '../../../src/worker/maintenance/heartbeat-statements.ts'
 
 const WORKER = {
   ...JOB,
@@ -61,4 +71,260 @@ export const operationColumns: readonly Described[] = [
   columnsOf(queueing.pauseQueue, { queue: 'text' }),
   columnsOf(queueing.resumeQueue, { queue: 'text' }),
   columnsOf(queueing.setQueueDefaults, { queue: 'text' }),
+]
+
+import * as repairs from '../../../src/database/migrate/repair-statements.ts'
+import * as attention from '../../../src/health/attention/facts-statements.ts'
+import * as server from '../../../src/health/doctor/server-statements.ts'
+import * as tables from '../../../src/health/doctor/table-statements.ts'
+
+const REPORTED_WORKER = {
+  worker: 'text',
+  seen_at: 'float8',
+  concurrency: 'int4',
+  queues: 'text',
+  kinds: 'text',
+} as const
+const LATE = {
+  schedule: 'text',
+  kind: 'text',
+  needs_kind: 'bool',
+  next_fire_at: 'float8',
+} as const
+const IDLE = { stream: 'text', consumer: 'text', lag: 'float8', unread_since: 'float8' } as const
+
+/** The statements of `mill.health`. */
+export const healthColumns: readonly Described[] = [
+  columnsOf(attention.reportedWorkers, REPORTED_WORKER),
+  columnsOf(attention.runningByWorker, {
+    worker: 'text',
+    queue: 'text',
+    kind: 'text',
+    jobs: 'int4',
+  }),
+  columnsOf(attention.recentRuns, { kind: 'text', runs: 'float8', failed: 'float8' }),
+  columnsOf(attention.lateSchedules, LATE),
+  columnsOf(attention.idleConsumers, IDLE),
+  columnsOf(attention.lostRuns, {
+    lost: 'int4',
+    since: 'float8',
+    example: 'text',
+    stalled: 'text',
+  }),
+  columnsOf(attention.dueJobs, {
+    queue: 'text',
+    kind: 'text',
+    due: 'float8',
+    has_more: 'bool',
+    oldest_due_at: 'float8',
+  }),
+  columnsOf(attention.laterJobs, { queue: 'text', kind: 'text', next_due_at: 'float8' }),
+  columnsOf(attention.completedKinds, { queue: 'text', kind: 'text' }),
+  columnsOf(server.serverFacts, {
+    version: 'text',
+    version_number: 'int4',
+    is_standby: 'bool',
+    is_read_only: 'bool',
+    fsync: 'text',
+    synchronous_commit: 'text',
+    autovacuum: 'text',
+    track_counts: 'text',
+    max_wal_size: 'text',
+    shared_buffers: 'text',
+    huge_pages: 'text',
+    role: 'text',
+    database: 'text',
+    sees_sessions: 'bool',
+    notifications: 'float8',
+  }),
+  columnsOf(server.connectionCounts, {
+    server_limit: 'int4',
+    server_used: 'int4',
+    role_limit: 'int4',
+    role_used: 'int4',
+    database_limit: 'int4',
+    database_used: 'int4',
+    own: 'int4',
+  }),
+  columnsOf(server.oldSnapshots, {
+    what: 'text',
+    name: 'text',
+    application: 'text',
+    role: 'text',
+    state: 'text',
+    age: 'float8',
+    transactions: 'float8',
+  }),
+  columnsOf(server.idleSlots, { name: 'text', kept: 'float8' }),
+  columnsOf(tables.deadRows, {
+    name: 'text',
+    live: 'float8',
+    dead: 'float8',
+    vacuumed_at: 'float8',
+    is_vacuumed: 'bool',
+  }),
+  columnsOf(repairs.laggingSequences, { name: 'text', max_used: 'text' }),
+  columnsOf(repairs.grantedPrivileges, {
+    name: 'text',
+    target: 'text',
+    can_grant: 'bool',
+    role: 'text',
+    privilege: 'text',
+  }),
+  columnsOf(tables.missingRights, { name: 'text' }),
+  columnsOf(tables.expiredLeases, { leases: 'int4', since: 'float8' }),
+  columnsOf(tables.writtenTimes, { written_at: 'float8', server_at: 'float8' }),
+]
+
+import * as inspecting from '../../../src/jobs/inspect/inspect-statements.ts'
+
+const LISTED = {
+  ...JOB,
+  looked_until: 'text',
+  looked_count: 'int4',
+  looked_last: 'text',
+} as const
+
+/** The columns of the statements that search for jobs. */
+export const listColumns: readonly Described[] = [
+  columnsOf(inspecting.listJobsOldest, LISTED),
+  columnsOf(inspecting.listJobsNewest, LISTED),
+  columnsOf(inspecting.listKeyedOldest, LISTED),
+  columnsOf(inspecting.listKeyedNewest, LISTED),
+  columnsOf(inspecting.listFiredOldest, LISTED),
+  columnsOf(inspecting.listFiredNewest, LISTED),
+  columnsOf(inspecting.listChildrenOldest, LISTED),
+  columnsOf(inspecting.listChildrenNewest, LISTED),
+  columnsOf(listSignals, { id: 'text', name: 'text', sent_at: 'float8', is_read: 'bool' }),
+  columnsOf(listSteps, {
+    entry: 'int4',
+    name: 'text',
+    type: 'text',
+    outcome: 'text',
+    run: 'int4',
+    started_at: 'float8',
+    finished_at: 'float8',
+    until: 'float8',
+    value: 'text',
+    accepts: 'text',
+    child: 'text',
+    children: 'int4',
+    unfinished: 'int4',
+    failures: 'int4',
+    has_more: 'bool',
+  }),
+  columnsOf(listDead, {
+    ...JOB,
+    died_at: 'text',
+    nth: 'int4',
+    last_id: 'text',
+    last_died_at: 'text',
+    looked: 'int4',
+  }),
+  columnsOf(placesOfJobs, { id: 'text', state: 'text' }),
+  columnsOf(matchingJobs, { id: 'text', looked_until: 'text' }),
+  columnsOf(matchingChildren, { id: 'text', looked_until: 'text' }),
+  columnsOf(matchingReceivers, { id: 'text', looked_until: 'text' }),
+  columnsOf(matchingKeyed, { id: 'text', looked_until: 'text' }),
+]
+
+import * as lockAdmin from '../../../src/locks/lock-admin-statements.ts'
+import * as locks from '../../../src/locks/lock-statements.ts'
+
+const HELD_LOCK = { name: 'text', holder: 'text', expires_at: 'float8' } as const
+
+/** The columns of the statements of locks. */
+export const lockColumns: readonly Described[] = [
+  columnsOf(locks.takeLock, TAKEN),
+  columnsOf(locks.leaveLock, { holder: 'text' }),
+  columnsOf(locks.renewLocks, HELD_LOCK),
+  columnsOf(locks.heldLocks, HELD_LOCK),
+  columnsOf(locks.releaseLocks, { name: 'text', holder: 'text' }),
+  columnsOf(lockAdmin.breakLock, { name: 'text' }),
+  columnsOf(lockAdmin.listLocks, {
+    name: 'text',
+    owner: 'text',
+    token: 'float8',
+    acquired_at: 'float8',
+    expires_at: 'float8',
+    waiting: 'int4',
+  }),
+  columnsOf(lockAdmin.pruneLocks, { pruned: 'int4' }),
+  columnsOf(lockAdmin.pruneLockWaiters, { pruned: 'int4' }),
+]
+
+import * as rolling from '../../../src/jobs/events/rollup-statements.ts'
+import * as rates from '../../../src/jobs/stats/rates-statements.ts'
+
+const STATS = {
+  queue: 'text',
+  kind: 'text',
+  due: 'float8',
+  scheduled: 'float8',
+  retrying: 'float8',
+  paused: 'float8',
+  suspended: 'float8',
+  running: 'float8',
+  dead: 'float8',
+  oldest_due_at: 'float8',
+  next_retry_at: 'float8',
+  next_scheduled_at: 'float8',
+  enqueued: 'float8',
+  completed: 'float8',
+  failed: 'float8',
+  has_more_due: 'bool',
+  has_more_waiting: 'bool',
+  has_more_dead: 'bool',
+  alive: 'float8',
+  slots: 'float8',
+  busy: 'float8',
+} as const
+const RATES = {
+  queue: 'text',
+  kind: 'text',
+  steps: 'text',
+  run_times: 'text',
+  waits: 'text',
+} as const
+const TOTALS = {
+  queue: 'text',
+  kind: 'text',
+  enqueued: 'float8',
+  completed: 'float8',
+  failed: 'float8',
+  dead: 'float8',
+  lost: 'float8',
+  step_failures: 'float8',
+  run_ms: 'float8',
+  wait_ms: 'float8',
+  run_times: 'text',
+  waits: 'text',
+} as const
+
+/** The statements that count. */
+export const statisticsColumns: readonly Described[] = [
+  columnsOf(rolling.appendRollups, { appended: 'int4' }),
+  columnsOf(rolling.sumRollups, { summed: 'int4' }),
+  columnsOf(rolling.pruneRollupMinutes, { pruned: 'int4' }),
+  columnsOf(rolling.pruneRollupHours, { pruned: 'int4' }),
+  columnsOf(jobStats, STATS),
+  columnsOf(rates.jobRates, RATES),
+  columnsOf(rates.jobRatesByHour, RATES),
+  columnsOf(rates.jobTotals, TOTALS),
+]
+
+import * as transactions from '../../../src/worker/transaction/transaction-statements.ts'
+
+const BOUND = { bound: 'text', pid: 'int4', began: 'text' } as const
+
+/** The columns of the statements of `run.transaction`. */
+export const transactionColumns: readonly Described[] = [
+  columnsOf(transactions.lockLease, { locked: 'int4' }),
+  columnsOf(transactions.boundTransaction, BOUND),
+  columnsOf(transactions.boundAndLock, { ...BOUND, is_locked: 'bool', restored: 'text' }),
+  columnsOf(transactions.defaultPlans, { restored: 'text' }),
+  columnsOf(transactions.completeRun, { applied: 'int4', restored: 'text' }),
+  columnsOf(transactions.endTransaction, { ended: 'bool' }),
+  columnsOf(transactions.openTransaction, { pid: 'int4' }),
+  columnsOf(transactions.readCommitted, {}),
 ]

@@ -1,8 +1,5 @@
 import { sampleClock } from '../../../src/database/connections/clock-sample.ts'
 import { describedStatement } from '../../../src/database/verify/describe.ts'
-import * as labels from '../../../src/database/environment/environment-statements.ts'
-import * as migrations from '../../../src/database/migrate/migration-statements.ts'
-import * as savepoints from '../../../src/database/connections/savepoint.ts'
 import { demandTransaction } from '../../../src/database/drivers/borrowed.ts'
 import { cancelJobs, forceCancelJobs } from '../../../src/jobs/change/cancel-statements.ts'
 import { cleanUpFinished, countFinished } from '../../../src/jobs/change/cleanup-statements.ts'
@@ -12,7 +9,6 @@ import { failureGroups } from '../../../src/jobs/stats/failures-statements.ts'
 import { redriveJobs } from '../../../src/jobs/change/redrive-statements.ts'
 import { rescheduleJobs } from '../../../src/jobs/change/reschedule-statements.ts'
 import { notifyChannel } from '../../../src/channels/channel-statements.ts'
-import * as waiting from '../../../src/jobs/inspect/wait-statements.ts'
 import { cancelledRuns, forcedCancels } from '../../../src/worker/lease/cancel-statements.ts'
 import {
   enqueuedJobs,
@@ -23,7 +19,6 @@ import {
   enqueueStartingJob,
   enqueueStartingJobs,
 } from '../../../src/jobs/enqueue/enqueue-statements.ts'
-import * as inspecting from '../../../src/jobs/inspect/inspect-statements.ts'
 import {
   expiredJobs,
   expireJobs,
@@ -35,33 +30,13 @@ import {
   jobJournalOldest,
   newestJournals,
 } from '../../../src/journal/statements.ts'
-import * as dedup from '../../../src/jobs/dedup/dedup-statements.ts'
-import * as keys from '../../../src/jobs/dedup/key-statements.ts'
-import * as places from '../../../src/jobs/dedup/place-statements.ts'
-import * as reruns from '../../../src/jobs/dedup/rerun-statements.ts'
 import { limitLockWait } from '../../../src/database/connections/lock-timeout.ts'
 import { allowIdling } from '../../../src/database/connections/lock-wait.ts'
-import * as firing from '../../../src/schedules/fire/fire-statements.ts'
-import * as scheduling from '../../../src/schedules/statements.ts'
-import * as streamAdmin from '../../../src/streams/inspect/admin-statements.ts'
-import * as consumers from '../../../src/streams/consume/consumer-statements.ts'
-import * as positions from '../../../src/streams/consume/position-statements.ts'
 import { publishEvents } from '../../../src/streams/publish/publish-statements.ts'
-import * as reading from '../../../src/streams/inspect/read-statements.ts'
-import * as sequencing from '../../../src/streams/publish/sequence-statements.ts'
-import * as outboxAdmin from '../../../src/outbox/outbox-admin-statements.ts'
 import { listOutboxes } from '../../../src/outbox/list-statements.ts'
 import { sendMessages } from '../../../src/outbox/send-statements.ts'
-import * as turning from '../../../src/outbox/turn-statements.ts'
-import * as claiming from '../../../src/worker/claim/claim-statements.ts'
-import * as looking from '../../../src/worker/claim/peek-statements.ts'
-import * as handles from '../../../src/worker/handles/handle-statements.ts'
-import * as leases from '../../../src/worker/lease/lease-statements.ts'
 import { notifyEvents } from '../../../src/jobs/events/event-sender.ts'
 import { completeAlikeRuns, completeRuns } from '../../../src/worker/settle/complete-statements.ts'
-import * as refusing from '../../../src/worker/unreadable/unreadable-statements.ts'
-import * as seeking from '../../../src/worker/claim/queues/queue-statements.ts'
-import * as settling from '../../../src/worker/settle/settle-statements.ts'
 import {
   BEGUN,
   CANCELLED,
@@ -91,13 +66,40 @@ import {
   TURNS,
 } from '../plans/column-shapes.ts'
 import { columnsOf } from './columns-of.ts'
-import { healthColumns } from './health-columns.ts'
-import { listColumns } from './list-columns.ts'
-import { lockColumns } from './lock-columns.ts'
-import { statisticsColumns } from './statistics-columns.ts'
-import { operationColumns } from './operation-columns.ts'
-import { transactionColumns } from './transaction-columns.ts'
+import {
+  healthColumns,
+  operationColumns,
+  listColumns,
+  lockColumns,
+  statisticsColumns,
+  transactionColumns,
+} from './operation-columns.ts'
 import { workflowColumns } from './workflow-columns.ts'
+import * as labels from '../../../src/database/environment/environment-statements.ts'
+import * as migrations from '../../../src/database/migrate/migration-statements.ts'
+import * as savepoints from '../../../src/database/connections/savepoint.ts'
+import * as waiting from '../../../src/jobs/inspect/wait-statements.ts'
+import * as inspecting from '../../../src/jobs/inspect/inspect-statements.ts'
+import * as dedup from '../../../src/jobs/dedup/dedup-statements.ts'
+import * as keys from '../../../src/jobs/dedup/key-statements.ts'
+import * as places from '../../../src/jobs/dedup/place-statements.ts'
+import * as reruns from '../../../src/jobs/dedup/rerun-statements.ts'
+import * as firing from '../../../src/schedules/fire/fire-statements.ts'
+import * as scheduling from '../../../src/schedules/statements.ts'
+import * as streamAdmin from '../../../src/streams/inspect/admin-statements.ts'
+import * as consumers from '../../../src/streams/consume/consumer-statements.ts'
+import * as positions from '../../../src/streams/consume/position-statements.ts'
+import * as reading from '../../../src/streams/inspect/read-statements.ts'
+import * as sequencing from '../../../src/streams/publish/sequence-statements.ts'
+import * as outboxAdmin from '../../../src/outbox/outbox-admin-statements.ts'
+import * as turning from '../../../src/outbox/turn-statements.ts'
+import * as claiming from '../../../src/worker/claim/claim-statements.ts'
+import * as looking from '../../../src/worker/claim/peek-statements.ts'
+import * as handles from '../../../src/worker/handles/handle-statements.ts'
+import * as leases from '../../../src/worker/lease/lease-statements.ts'
+import * as refusing from '../../../src/worker/unreadable/unreadable-statements.ts'
+import * as seeking from '../../../src/worker/claim/queues/queue-statements.ts'
+import * as settling from '../../../src/worker/settle/settle-statements.ts'
 
 const HELD = { ...MOVED, lease_ends_at: 'float8' } as const
 const LAPSED = {

@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest'
 import { makeId } from '../../../src/core/id.ts'
-import { journalTrim } from '../../../src/worker/maintenance/journal-trim.ts'
+import { journalTrim } from '../../../src/worker/maintenance/cleaner.ts'
 import { executorOn } from '../../support/executor.ts'
 import { manualSetup, NOON } from '../../support/mill.ts'
 import type { Setup } from '../../support/mill.ts'

@@ -1,5 +1,6 @@
 import type { Command } from 'commander'
-import type { Changed, Ids, JobFilter, Mill, StepOptions } from '../../../index.ts'
+import { durationOption, instantOption, priorityOption } from '../../input/values.ts'
+import type { Changed, Ids, JobFilter, Mill, StepOptions, Reschedule } from '../../../index.ts'
 import { InvalidOptionError } from '../../../errors.ts'
 import { DONE, NO } from '../../exit-code.ts'
 import type { ExitCode } from '../../exit-code.ts'
@@ -89,4 +90,58 @@ function chosenJobs(ids: readonly string[], given: ChangeFlags): Ids | JobFilter
     )
   }
   return isFiltered ? filter : ids
+}
+
+export function addCancelCommand(group: Command): void {
+  addChangeOptions(group.command('cancel'))
+    .description('cancel pending jobs, and ask running ones to stop')
+    .option('--force', 'end running jobs at once')
+    .action((ids: readonly string[], given: CancelFlags, command: Command) =>
+      runChange(
+        command,
+        { ids, given },
+        {
+          done: 'cancelled, or asked to stop:',
+          apply: (mill, which, options) =>
+            mill.jobs.cancel(which, { ...options, force: given.force }),
+        },
+      ),
+    )
+}
+
+interface CancelFlags extends ChangeFlags {
+  readonly force?: boolean
+}
+
+export function addRescheduleCommand(group: Command): void {
+  addChangeOptions(group.command('reschedule'))
+    .description('change when pending jobs start, or their priority')
+    .option('--at <time>', 'start at this time: 2030-01-31T12:00:00Z; a past time means now')
+    .option('--delay <duration>', 'start after this time: 30s, 5m; 0s is now')
+    .option('--priority <0-9>', '0 is first; or high, normal, low')
+    .action((ids: readonly string[], given: RescheduleFlags, command: Command) => {
+      const to = rescheduleOf(given)
+      return runChange(
+        command,
+        { ids, given },
+        {
+          done: 'rescheduled',
+          apply: (mill, which, options) => mill.jobs.reschedule(which, to, options),
+        },
+      )
+    })
+}
+
+interface RescheduleFlags extends ChangeFlags {
+  readonly at?: string
+  readonly delay?: string
+  readonly priority?: string
+}
+
+function rescheduleOf({ at, delay, priority }: RescheduleFlags): Reschedule {
+  return {
+    at: at === undefined ? undefined : instantOption('--at', at),
+    delay: delay === undefined ? undefined : durationOption('--delay', delay),
+    priority: priority === undefined ? undefined : priorityOption('--priority', priority),
+  }
 }
