@@ -106,6 +106,7 @@ test('a receive returns null at its timeout, and a retry keeps that', async () =
   let isDown = true
   const id = await begin(at.mill, async (run) => {
     const event = await run.receive('event', ['go'], { timeout: '1s' })
+    await run.step('go on', () => undefined)
     return isDown ? fail() : { event }
   })
   expect(await endOf(at, id)).toBe('dead: Error: busy')

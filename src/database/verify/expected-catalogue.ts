@@ -1,6 +1,6 @@
 /**
  * What each migration made that still is as it made it. Written by
- * `npx vitest run test/database/expected-catalogue.test.ts -u`, never by hand.
+ * `npx vitest run test/database/verify/expected-catalogue.test.ts -u`, never by hand.
  */
 export const EXPECTED_CATALOGUE: Readonly<Record<number, Readonly<Record<string, string>>>> = {
   1: {

@@ -1,6 +1,6 @@
 /**
  * The types of every statement's parameters and columns, as the server describes them on what the
- * migrations make. Written by `npx vitest run test/database/verify.test.ts -u`, never by hand.
+ * migrations make. Written by `npx vitest run test/database/verify/verify.test.ts -u`, never by hand.
  */
 export const EXPECTED_STATEMENTS: Readonly<Record<string, string>> = {
   allow_idling: '→ text',
