@@ -4,6 +4,8 @@ import { LongestFirst } from './test/support/longest-first.ts'
 
 const source = (path: string) => fileURLToPath(new URL(`src/${path}`, import.meta.url))
 
+export const BROWSER_TESTS = 'test/dashboard/browser/**/*.test.ts'
+
 const config: ViteUserConfig = defineConfig({
   resolve: {
     alias: [
@@ -18,9 +20,9 @@ const config: ViteUserConfig = defineConfig({
   },
   test: {
     include: ['test/**/*.test.ts'],
-    // `npm run test:long` runs these.
-    exclude: [...configDefaults.exclude, 'test/**/*.long.test.ts'],
-    // What was built runs as users have it: Node imports it, not vite.
+    // `npm run test:long` and `npm run test:browser` run these.
+    exclude: [...configDefaults.exclude, 'test/**/*.long.test.ts', BROWSER_TESTS],
+    // Node imports the built package, as it does for users.
     server: { deps: { external: [/\/dist\//] } },
     globalSetup: ['test/support/global-setup.ts'],
     pool: 'forks',
@@ -32,17 +34,16 @@ const config: ViteUserConfig = defineConfig({
     // The embedded database lives for seconds: to compile it twice, quickly and then well, takes longer than it saves.
     execArgv: ['--liftoff-only'],
     sequence: { sequencer: LongestFirst },
-    // Bounds for a busy machine, not expectations: a test that hangs is told by what it waits for.
+    // Bounds for a busy machine, not expectations: a test that hangs reports what it waits for.
     testTimeout: 120_000,
     hookTimeout: 120_000,
     expect: { poll: { timeout: 60_000 } },
-    // What was expected and what came, in the one line that the end of a long log has.
+    // Shows expected and actual values in one line, which the end of a long log still has.
     chaiConfig: { truncateThreshold: 1_000 },
-    // What vite made of the source is kept in node_modules for the next run.
+    // Vite's output is cached in node_modules for the next run.
     experimental: { fsModuleCache: true },
     typecheck: { include: ['test/types/**/*.test-d.ts'] },
   },
 })
 
-// Vitest asks for a default export.
 export default config

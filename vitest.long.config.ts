@@ -1,7 +1,7 @@
 import { configDefaults, defineConfig, type ViteUserConfig } from 'vitest/config'
 import config from './vitest.config.ts'
 
-// What must take long: `npm run test:long`. `npm test` leaves these files out.
+// The slow tests: `npm run test:long`. `npm test` leaves these files out.
 const longConfig: ViteUserConfig = defineConfig({
   ...config,
   test: {
@@ -15,5 +15,4 @@ const longConfig: ViteUserConfig = defineConfig({
   },
 })
 
-// Vitest asks for a default export.
 export default longConfig

@@ -1,5 +1,5 @@
 import { migrations } from 'millrace'
-import { databaseOfFile, freshSchema } from '../support/file-database.ts'
+import { databaseOfFile, takeSchema } from '../support/file-database.ts'
 
 /** A schema with tables for commands, which no other test of the file uses. */
 export interface Place {
@@ -11,9 +11,11 @@ export interface Place {
 
 export async function freshPlace(): Promise<Place> {
   const url = await databaseOfFile()
-  const schema = freshSchema()
-  // The first schemas have their tables already: nothing to do then.
-  await using tables = migrations(url, { schema })
-  await tables.up()
+  const { name: schema, isMigrated, release } = await takeSchema()
+  release()
+  if (!isMigrated) {
+    await using tables = migrations(url, { schema })
+    await tables.up()
+  }
   return { url, schema, words: ['-d', url, '-s', schema] }
 }

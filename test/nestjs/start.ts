@@ -8,7 +8,7 @@ import { databaseOfFile, freshSchema } from '../support/file-database.ts'
 
 /** Options for tables that no other test uses. */
 export async function freshOptions(): Promise<MillraceModuleOptions> {
-  return { database: await databaseOfFile(), schema: freshSchema(), migrate: 'auto' }
+  return { database: await databaseOfFile(), schema: await freshSchema(), migrate: 'auto' }
 }
 
 /** Starts a Nest application, which ends with the test. */

@@ -41,5 +41,7 @@ async function start(): Promise<TestServer> {
   const { startServer } = await import('./postgres-server.ts')
   const native = process.env['MILLRACE_TEST_NATIVE']
   const data = await migratedData(native)
-  return startServer({ native, data, settings: { max_connections: '200' } })
+  // Statistics that autovacuum gathers in one test would change the plans of the next.
+  const settings = { max_connections: '200', autovacuum_naptime: '1d' }
+  return startServer({ native, data, settings })
 }

@@ -109,3 +109,8 @@ class KeptClient extends EventEmitter {
     return Reflect.get(this.#client ?? {}, 'processID')
   }
 }
+
+/** The server processes of the idle connections. */
+export function keptProcessIds(): ReadonlySet<unknown> {
+  return new Set([...kept.values()].flat().map((client) => Reflect.get(client, 'processID')))
+}

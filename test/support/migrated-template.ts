@@ -10,7 +10,7 @@ import { ROW_RULES } from './row-rules.ts'
 import { runSql } from './sql.ts'
 
 /** How many schemas it has: `t_1`, `t_2`, … As many tests of a file get one for nothing; to migrate another takes longer than to copy them all. */
-const SCHEMAS = 16
+export const SCHEMAS = 16
 
 export const TEMPLATE = 'migrated_template'
 

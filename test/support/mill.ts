@@ -10,7 +10,7 @@ import { quoted } from '../../src/database/namespace.ts'
 import { openSettings } from '../../src/open-options.ts'
 import type { OpenOptions } from '../../src/open-options.ts'
 import { keepClient, keptClient, poolOfKept } from './kept-clients.ts'
-import { databaseOfFile, freshSchema } from './file-database.ts'
+import { databaseOfFile, takeSchema } from './file-database.ts'
 
 /** A client in a schema of its own, and a separate session to read the tables. */
 export interface Setup extends AsyncDisposable {
@@ -51,9 +51,15 @@ export async function manualSetup(options: SetupOptions = {}): Promise<ManualSet
 
 async function build(options: SetupOptions, clock: ManualClock | undefined): Promise<Setup> {
   const url = await databaseOfFile()
-  const { database: given = poolOfKept(url), schema = freshSchema(), ...rest } = options
+  const taken = options.schema === undefined ? await takeSchema() : undefined
+  const { database: given = poolOfKept(url), schema = taken?.name ?? '', ...rest } = options
   const settings = { migrate: 'auto', logger: false, ...rest, schema } as const
-  const mill = await connect(await createEngine(given), openSettings(settings, false), clock)
+  const isChecked = taken?.isMigrated === true && Object.keys(options).length === 0
+  const mill = await connect(
+    await createEngine(given),
+    { ...openSettings(settings, false), isChecked },
+    clock,
+  )
   const config: ClientConfig = { connectionString: url }
   const clients: Client[] = []
   const session = async (): Promise<Client> => {
@@ -66,6 +72,7 @@ async function build(options: SetupOptions, clock: ManualClock | undefined): Pro
   async function close(): Promise<void> {
     // Beside each other, so that what a failed test left locked does not hide why it failed.
     await Promise.all([mill.close(), ...clients.map((client) => keepClient(client, config))])
+    taken?.release()
   }
   return { mill, url, schema, sql, session, close, [Symbol.asyncDispose]: close }
 }
