@@ -1,4 +1,4 @@
-/** Who may do what. A `Response` is sent as it is. */
+/** The access level of a request. A `Response` is sent unchanged. */
 export type Access =
   | 'none'
   | 'view'
@@ -6,10 +6,10 @@ export type Access =
   | { readonly level: 'view' | 'operate'; readonly by: string }
   | Response
 
-/** The option `access`. */
+/** The `access` option. */
 export type AccessCheck<Context> = (request: Request, context: Context) => Access | Promise<Access>
 
-/** A person or a program that may look. */
+/** A person or program with access to the dashboard. */
 export interface Viewer {
   readonly level: 'view' | 'operate'
   /** Recorded with each change. */
@@ -17,8 +17,8 @@ export interface Viewer {
 }
 
 /**
- * Reads what the option `access` answered. Undefined: no access. Throws `TypeError` for an answer that
- * means nothing, such as `{ level: 'operate', by: undefined }`.
+ * Parses the result of the `access` option. Returns undefined for no access. Throws `TypeError` for an
+ * invalid result, such as `{ level: 'operate', by: undefined }`.
  */
 export function viewerFrom(access: unknown): Viewer | Response | undefined {
   if (access === 'none') return undefined
@@ -29,11 +29,11 @@ export function viewerFrom(access: unknown): Viewer | Response | undefined {
     if ((level === 'view' || level === 'operate') && typeof by === 'string') return { level, by }
   }
   throw new TypeError(
-    "access() must return 'none', 'view', 'operate', { level, by: a text } or a Response",
+    "access() must return 'none', 'view', 'operate', { level, by: string } or a Response",
   )
 }
 
-/** Frameworks replace the global class, so that `instanceof` is not enough. */
+/** Frameworks replace the global class, so `instanceof` is not enough. */
 function isResponse(value: unknown): value is Response {
   return (
     value instanceof Response ||

@@ -15,7 +15,7 @@ export interface ApiCall {
   readonly board: Board
 }
 
-/** Answers a route of the JSON API. What may be refused is decided here, before the route runs. */
+/** Handles a request to the JSON API. Origin and permissions are checked here, before the route runs. */
 export async function answerApi(
   request: Request,
   { viewer, target, board }: ApiCall,
@@ -33,17 +33,17 @@ export async function answerApi(
   const call: Call = { viewer, seesPayloads, parameters, id: target.id }
   if (route.does === 'look') return lookResponse(await route.answer(call, board), request.headers)
   const answer = await route.answer(call, board)
-  // The page asks again at once, and must see the change.
+  // The page refetches immediately, and must see the change.
   if (route.does === 'change') expire(board)
   return jsonResponse(JSON.stringify(answer))
 }
 
 function expire({ looks, numbers }: Board): void {
   looks.expire()
-  for (const shared of Object.values(numbers)) shared.expire()
+  for (const query of Object.values(numbers)) query.expire()
 }
 
-/** An unchanged answer has no body. Its headers have the time, which did change. */
+/** An unchanged response has no body. Its headers carry the new timestamp. */
 function lookResponse({ text, tag, at, refresh }: Seen, asked: Headers): Response {
   const etag = `"${tag}"`
   const headers = { etag, 'millrace-at': at, 'millrace-refresh': String(refresh) }
@@ -52,7 +52,7 @@ function lookResponse({ text, tag, at, refresh }: Seen, asked: Headers): Respons
 }
 
 function readOnly(): Refusal {
-  return new Refusal(403, 'READ_ONLY', 'You may look at this dashboard, and change nothing.')
+  return new Refusal(403, 'READ_ONLY', 'You have read-only access to this dashboard.')
 }
 
 function noMethod(method: string, name: string): Refusal {

@@ -1,15 +1,14 @@
 import { Refusal } from './refusal.ts'
 
-/** The longest body, in bytes. */
 export const MOST_BYTES: number = 1_000_000
 
-/** Reads the body of a request. Throws if it is longer than 1 MB, without reading the rest. */
+/** Reads the body of a request. Throws if it is larger than 1 MB, without reading the rest. */
 export async function bodyOf(request: Request): Promise<string> {
   if (request.bodyUsed) {
     throw new Refusal(
       400,
       'NOT_JSON',
-      'The body was read before the dashboard got the request. In access(), read request.clone().',
+      'The body was read before the dashboard received the request. In access(), read request.clone().',
     )
   }
   if (request.body === null) return ''
@@ -24,5 +23,5 @@ export async function bodyOf(request: Request): Promise<string> {
 }
 
 export function tooLarge(): Refusal {
-  return new Refusal(413, 'PAYLOAD_TOO_LARGE', `The body is longer than ${MOST_BYTES} bytes.`)
+  return new Refusal(413, 'PAYLOAD_TOO_LARGE', `The body is larger than ${MOST_BYTES} bytes.`)
 }

@@ -1,9 +1,9 @@
 import { Refusal } from './refusal.ts'
 
 /**
- * Refuses requests that a page of another site sent with the cookies or the password of a viewer.
+ * Rejects requests that a page of another site sent with the cookies or the password of a viewer.
  *
- * - The type of the body: a page may send `application/json` to another site only after a preflight
+ * - The content type: a page may send `application/json` to another site only after a preflight
  *   request, which the dashboard does not allow.
  * - `Sec-Fetch-Site`, which no page can set. Browsers leave it out on plain HTTP outside of loopback.
  * - Then `Origin`, which has the host of the page.
@@ -23,12 +23,12 @@ export function checkSameSite(headers: Headers, host: string): void {
   const origin = headers.get('origin')
   if (origin === null || isOwn(origin, headers, host)) return
   throw crossSite(
-    `the request comes from ${origin.slice(0, 100)}, and the dashboard is at ${host}. A proxy in between must pass the header Host on, or set X-Forwarded-Host.`,
+    `the request comes from ${origin.slice(0, 100)}, and the dashboard is at ${host}. A proxy in between must forward the Host header, or set X-Forwarded-Host.`,
   )
 }
 
 function isOwn(origin: string, headers: Headers, host: string): boolean {
-  // Sandboxed pages send the text `null`.
+  // Sandboxed pages send the string `null`.
   if (!URL.canParse(origin)) return false
   // A page cannot set X-Forwarded-Host for another site without a preflight request.
   const forwarded = headers.get('x-forwarded-host')?.split(',') ?? []

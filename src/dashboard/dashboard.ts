@@ -14,14 +14,14 @@ import { createRedaction } from './secrets/redaction.ts'
 /** A dashboard, for any server. */
 export interface Dashboard<Context> {
   /**
-   * Answers a request of the web platform, for Hono, Next.js and others.
+   * Handles a Fetch API request, for Hono, Next.js and others.
    *
    * @example
    * app.all('/admin/jobs/*', (c) => board.fetch(c.req.raw, { user: c.get('user') }))
    */
   fetch(request: Request, ...context: ContextArgs<Context>): Promise<Response>
   /**
-   * Answers a request of `node:http`, for Express, Fastify and others.
+   * Handles a `node:http` request, for Express, Fastify and others.
    *
    * @example
    * app.use('/admin/jobs', requireLogin, board.node)
@@ -33,13 +33,13 @@ export interface Dashboard<Context> {
   ): Promise<void>
 }
 
-/** No second argument where `access` needs no context. */
+/** The second argument is optional if `access` needs no context. */
 export type ContextArgs<Context> = unknown extends Context
   ? [context?: Context]
   : [context: Context]
 
 /**
- * Makes a page for operators, and the JSON API behind it. Mount it at any path of your application.
+ * Creates a web UI for operators, and the JSON API behind it. Mount it at any path of your application.
  *
  * Throws `InvalidOptionError`, also if `access` is missing: no dashboard is open by accident.
  *
@@ -53,32 +53,32 @@ export function dashboard<Context = unknown>(
   mill: Mill,
   options: DashboardOptions<Context>,
 ): Dashboard<Context> {
-  const context = contextOf(mill, 'dashboard(await open(database), { access })')
+  const clientContext = contextOf(mill, 'dashboard(await open(database), { access })')
   const { access, ...settings } = dashboardSettings(options)
   const board = {
     mill,
     settings,
-    context,
-    looks: createLooks(context.clock),
-    numbers: createNumbers(mill, context.clock, settings),
+    clientContext,
+    looks: createLooks(clientContext.clock),
+    numbers: createNumbers(mill, clientContext.clock, settings),
     redaction: createRedaction(settings.redact),
     metrics: metrics(mill),
   }
-  // Next.js takes the body of a Response as uncompressed, and removes its header content-encoding.
+  // Next.js treats the body of a Response as uncompressed, and removes its content-encoding header.
   const handleFetch = createHandler(board, access, { mayCompress: false })
   const handleNode = createHandler(board, access, { mayCompress: true })
   return {
     fetch: async (request, ...[given]) => handleFetch(request, contextFrom(given)),
     async node(request, response, third = {}) {
       // Express passes `next`.
-      const given = typeof third === 'function' ? {} : third
+      const nodeOptions = typeof third === 'function' ? {} : third
       try {
-        const asked = await webRequest(request, given.body ?? request.body)
-        const answer = await handleNode(asked, contextFrom(given.context ?? request))
-        await writeResponse(answer, response)
+        const asked = await webRequest(request, nodeOptions.body ?? request.body)
+        const webResponse = await handleNode(asked, contextFrom(nodeOptions.context ?? request))
+        await writeResponse(webResponse, response)
       } catch {
-        // The client has gone, or sent what is no request, such as the method TRACE. Most callers do not
-        // wait for the promise, so an error would end the process.
+        // The client disconnected, or sent a request that `Request` rejects, such as one with the method
+        // TRACE. Most callers do not await the promise, so an error would crash the process.
         if (!response.headersSent) response.writeHead(400)
         response.end()
       }

@@ -11,7 +11,7 @@ import { ROUTE_NAMES } from './routes/routes.ts'
 import { targetOf } from './target.ts'
 import type { Target } from './target.ts'
 
-/** Answers all requests. Access is decided here, before anything else. The answer never rejects. */
+/** Creates the handler for all requests. It checks access before anything else, and never rejects. */
 export function createHandler<Context>(
   board: Board,
   access: AccessCheck<Context>,
@@ -29,7 +29,7 @@ export function createHandler<Context>(
   }
 
   async function answer(request: Request, context: Context, target: Target): Promise<Response> {
-    // Load balancers have no password. It says only whether the database answers.
+    // Load balancers have no credentials. The route reveals only whether the database responds.
     if (target.type === 'api' && target.name === 'health') return healthResponse(board)
     const viewer = await viewerOf(request, context)
     if (!('level' in viewer)) return viewer
@@ -46,17 +46,17 @@ export function createHandler<Context>(
         target.type === 'file' ? await fileResponse(target.name, accepted ?? '') : undefined
       if (file !== undefined) return file
     }
-    throw new Refusal(404, 'UNKNOWN_ROUTE', `There is no ${request.method} at this address.`)
+    throw new Refusal(404, 'UNKNOWN_ROUTE', `There is no ${request.method} at this URL.`)
   }
 
-  /** With the name of the route, never with parameters. */
+  /** Logs an error with the name of the route, but never with its parameters. */
   function report(route: string, error: unknown): void {
     const { name, message, stack } = error instanceof Error ? error : new Error(String(error))
     const facts = { route, error: `${name}: ${message}`, stack }
     notice({
-      origin: board.context.origin,
+      origin: board.clientContext.origin,
       level: 'error',
-      message: 'the dashboard could not answer',
+      message: 'a dashboard request failed',
       facts,
     })
   }
@@ -75,4 +75,4 @@ export function createHandler<Context>(
   }
 }
 
-const FAILED = new Refusal(500, 'FAILED', 'Something failed. The notice of this server says what.')
+const FAILED = new Refusal(500, 'FAILED', 'Internal error. See the server log for details.')

@@ -4,39 +4,39 @@ import type { Look, Time } from './api-types/values.ts'
 import { createShared, LEAST } from './shared.ts'
 import type { Shared } from './shared.ts'
 
-/** An answer as it is sent to every viewer. */
+/** A serialized response, shared by all viewers. */
 export interface Seen {
   readonly text: string
-  /** A hash. It is equal if nothing changed but the time. */
+  /** A hash of the content, without the timestamp. */
   readonly tag: string
   readonly at: Time
   readonly refresh: number | null
 }
 
-/** Reads the members of an answer but for `refresh`. */
+/** Loads the fields of a response, except `refresh`. */
 export type Read = () => Promise<{
   readonly [name: string]: unknown
-  /** The time of the numbers, if they have one. */
+  /** When the data was read. Defaults to now. */
   readonly at?: Date
-  /** Whether it can change only by hand. Then `refresh` is null. */
+  /** Whether only a manual action can change it. If so, `refresh` is null. */
   readonly isFinal?: boolean
 }>
 
 export interface LookOptions {
-  /** What is read. Requests with the same key share an answer. */
+  /** Requests with the same key share a response. */
   readonly key: string
-  /** The shortest time between two reads, in milliseconds. Default 2 s. */
+  /** The minimum time between two reads. Default 2 s. */
   readonly least?: number
 }
 
-/** The answers of the routes that many viewers ask again and again. */
+/** Caches the responses of the routes that viewers poll. */
 export interface Looks {
   look(options: LookOptions, read: Read): Promise<Seen>
-  /** Something was changed by hand. */
+  /** Marks the entries as stale after a manual change. */
   expire(): void
 }
 
-/** Each has at most some hundred kilobytes. */
+/** Each entry has at most a few hundred kilobytes. */
 const KEPT = 200
 
 export function createLooks(clock: Clock): Looks {

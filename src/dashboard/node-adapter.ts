@@ -1,7 +1,10 @@
 import type { IncomingMessage, ServerResponse } from 'node:http'
 import { MOST_BYTES } from './body.ts'
 
-/** A request of `node:http`. Express adds `originalUrl`, since it cuts `url`, and a parser adds `body`. */
+/**
+ * A `node:http` request. Express adds `originalUrl`, since it strips the mount path from `url`, and a body
+ * parser adds `body`.
+ */
 export type NodeRequest = IncomingMessage & {
   readonly originalUrl?: string | undefined
   readonly body?: unknown
@@ -10,11 +13,11 @@ export type NodeRequest = IncomingMessage & {
 export interface NodeOptions<Context> {
   /** The body, if a parser has read it and it is not in `request.body`. */
   readonly body?: unknown
-  /** What `access` gets. Default: the request, to which a login for Express adds `user`. */
+  /** Passed to `access`. Defaults to the request, to which Express authentication middleware adds `user`. */
   readonly context?: Context | undefined
 }
 
-/** Turns a request of `node:http` into one of the web platform, with at most 1 MB of its body. */
+/** Converts a `node:http` request to a Fetch API request, with at most 1 MB of its body. */
 export async function webRequest(request: NodeRequest, parsed: unknown): Promise<Request> {
   const { method = 'GET', headers: given } = request
   const headers = new Headers()
@@ -44,7 +47,7 @@ function urlOf({ headers, originalUrl, url = '/', socket }: NodeRequest): string
   const scheme = 'encrypted' in socket ? 'https' : 'http'
   const path = originalUrl ?? url
   const address = `${scheme}://${hostOf(headers)}${path}`
-  // A proxy may send the whole address as the path, and a broken client anything as the host.
+  // A proxy may send an absolute URL as the path, and a broken client may send anything as the host.
   if (path.startsWith('/') && URL.canParse(address)) return address
   return URL.canParse(path) ? path : `${scheme}://localhost/`
 }
@@ -54,12 +57,12 @@ async function bodyOf(request: NodeRequest, parsed: unknown): Promise<string | U
   if (request.readableDidRead && parsed !== undefined) return textOf(parsed)
   const chunks: Uint8Array[] = []
   let bytes = 0
-  // The connection must stay open for the answer.
+  // The connection must stay open for the response.
   for await (const chunk of request.iterator({ destroyOnReturn: false })) {
     const part = Buffer.from(chunk)
     chunks.push(part)
     bytes += part.length
-    // One byte more than allowed is enough to refuse it.
+    // One byte more than allowed is enough to reject it.
     if (bytes > MOST_BYTES) break
   }
   return Buffer.concat(chunks)

@@ -4,15 +4,13 @@ import type { DashboardSettings } from './options.ts'
 import { createShared, LEAST } from './shared.ts'
 import type { Shared } from './shared.ts'
 
-/**
- * What several pages show. Each is read at its own pace: a slow one does not make the others old.
- */
+/** Statistics that several pages show. Each has its own TTL, so a slow query does not make the others stale. */
 export interface Numbers {
   readonly stats: Shared<Stats>
   readonly workers: Shared<readonly WorkerRecord[]>
-  /** Of the last hour, by minute. */
+  /** For the last hour, by minute. */
   readonly rates: Shared<Rates>
-  /** Of the last hour. */
+  /** For the last hour. */
   readonly failures: Shared<Failures>
   readonly attention: Shared<readonly Finding[]>
 }

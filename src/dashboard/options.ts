@@ -8,15 +8,15 @@ import type { Redact } from './secrets/redaction.ts'
 /** The options of `dashboard()`. Only `access` is required. */
 export interface DashboardOptions<Context> {
   /**
-   * Says who may do what. It is called for each request, with the context that `fetch` or `node` got.
+   * Decides who may do what. It is called for each request, with the context passed to `fetch` or `node`.
    *
-   * - `'none'`: the dashboard answers 403.
-   * - `'view'`: may look, and change nothing.
+   * - `'none'`: the dashboard responds with 403.
+   * - `'view'`: read-only access.
    * - `'operate'`: may also retry, cancel, pause and so on.
    * - `{ level, by }`: the same with a name, which is recorded with each change.
-   * - a `Response`: it is sent as it is, for example a redirect to a login page.
+   * - a `Response`: sent unchanged, for example a redirect to a login page.
    *
-   * Any other answer and an error count as `'none'`, and are logged.
+   * Any other result, or a thrown error, counts as `'none'` and is logged.
    *
    * @example
    * access: (_request, { user }) =>
@@ -31,7 +31,7 @@ export interface DashboardOptions<Context> {
    */
   payloads?: 'view' | 'operate' | 'never' | undefined
   /**
-   * Replaces values before they leave the server. Default `hideSecrets`. Your function gets the
+   * Replaces values before they leave the server. Default `hideSecrets`. Your function receives the
    * parsed document, or the text of an error or a note, and returns what the viewer sees.
    *
    * @example
@@ -39,7 +39,7 @@ export interface DashboardOptions<Context> {
    */
   redact?: Redact | undefined
   /**
-   * How long a due job may wait before the overview reports it, by the name of its queue. Default 5
+   * How long a due job may wait before the overview reports it, by queue name. Default 5
    * minutes.
    */
   targets?: Readonly<Record<string, Duration>> | undefined
@@ -52,7 +52,7 @@ export interface DashboardOptions<Context> {
   links?: { readonly trace?: string | undefined; readonly logs?: string | undefined } | undefined
 }
 
-/** The checked options, with the defaults filled in. */
+/** The validated options, with the defaults filled in. */
 export interface DashboardSettings<Context> {
   readonly access: AccessCheck<Context>
   readonly title: string
@@ -69,12 +69,12 @@ export function dashboardSettings<Context>(
   checkMembers('dashboard()', options, OPTIONS)
   const { access, title = '', payloads = 'operate', redact = hideSecrets, targets = {} } = options
   if (typeof access !== 'function') throw new InvalidOptionError('access', access, NO_ACCESS)
-  if (typeof title !== 'string') throw new InvalidOptionError('title', title, 'give a text.')
+  if (typeof title !== 'string') throw new InvalidOptionError('title', title, 'expected a string.')
   if (!PAYLOADS.includes(payloads)) {
-    throw new InvalidOptionError('payloads', payloads, `give one of ${PAYLOADS.join(', ')}.`)
+    throw new InvalidOptionError('payloads', payloads, `expected one of ${PAYLOADS.join(', ')}.`)
   }
   if (typeof redact !== 'function') {
-    throw new InvalidOptionError('redact', redact, 'give a function: (value, about) => value.')
+    throw new InvalidOptionError('redact', redact, 'expected a function: (value, about) => value.')
   }
   checkMembers('targets', targets, undefined)
   for (const [queue, target] of Object.entries(targets)) checkTarget(queue, target)
@@ -83,7 +83,7 @@ export function dashboardSettings<Context>(
 
 const OPTIONS = ['access', 'title', 'payloads', 'redact', 'targets', 'links']
 const PAYLOADS = ['view', 'operate', 'never']
-const NO_ACCESS = `say who may open the dashboard. For example:
+const NO_ACCESS = `specify who may open the dashboard. For example:
 
   dashboard(mill, {
     access: (request, context) => (context.user?.isAdmin ? 'operate' : 'none'),
@@ -93,7 +93,7 @@ const NO_ACCESS = `say who may open the dashboard. For example:
 function checkTarget(queue: string, target: Duration): void {
   const time = typeof target === 'string' ? duration(target) : target
   if (typeof time === 'number' && time > 0) return
-  throw new InvalidOptionError(`targets.${queue}`, target, "give a duration, such as '5m'.")
+  throw new InvalidOptionError(`targets.${queue}`, target, "expected a duration, such as '5m'.")
 }
 
 function linksOf(
@@ -110,13 +110,13 @@ function linkOf(option: string, link: string | undefined): string | null {
   throw new InvalidOptionError(
     option,
     link,
-    'give an address that begins with https://, http:// or /.',
+    'expected a URL that starts with https://, http:// or /.',
   )
 }
 
 function checkMembers(where: string, given: unknown, known: readonly string[] | undefined): void {
   if (typeof given !== 'object' || given === null || Array.isArray(given)) {
-    throw new InvalidOptionError(where, given, 'give an object.')
+    throw new InvalidOptionError(where, given, 'expected an object.')
   }
   for (const [name, value] of Object.entries(given)) {
     if (known === undefined || known.includes(name)) continue

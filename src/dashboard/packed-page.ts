@@ -13,7 +13,7 @@ const TYPES: Readonly<Record<string, string>> = {
   '.svg': 'image/svg+xml',
 }
 
-// `npm run build` writes it. The package has no such folder: the build replaces this module by its values.
+// `npm run build` writes it. The package has no such folder: the build replaces this module with its values.
 const folder = new URL('../../build/page/', import.meta.url)
 if (!existsSync(folder)) throw new Error('the page was not built. Run: npm run build')
 
@@ -27,7 +27,7 @@ export const RELEASE: string = manifest.version
 /** The page itself. It refers to its files as `./assets/<name>`. */
 export const HTML: string = readFileSync(new URL('index.html', folder), 'utf8')
 
-/** The files in `assets` by name. A name has a hash of the content. */
+/** The files in `assets` by name. Each name contains a content hash. */
 export const FILES: Readonly<Record<string, PackedFile>> = Object.fromEntries(
   readdirSync(new URL('assets/', folder)).map((name) => [name, packed(name)]),
 )

@@ -1,6 +1,6 @@
 import { gunzipSync } from 'node:zlib'
 
-/** Answers the page. `files`: where its files are, relative to its address. */
+/** Serves the HTML page. `files` is the path of its assets, relative to its URL. */
 export async function pageResponse(files: string): Promise<Response> {
   const { HTML } = await import('./packed-page.ts')
   const text = HTML.replaceAll('"./assets/', `"${escaped(files)}`)
@@ -9,7 +9,7 @@ export async function pageResponse(files: string): Promise<Response> {
   })
 }
 
-/** Answers a file of the page; undefined if there is none of this name. */
+/** Serves an asset of the page. Returns undefined if there is none with this name. */
 export async function fileResponse(
   name: string,
   acceptedEncodings: string,
@@ -22,7 +22,7 @@ export async function fileResponse(
   return new Response(isPacked ? gzip : gunzipSync(gzip), {
     headers: {
       'content-type': file.type,
-      // The name has a hash of the content.
+      // The name contains a content hash.
       'cache-control': 'private, max-age=31536000, immutable',
       vary: 'accept-encoding',
       ...(isPacked && { 'content-encoding': 'gzip' }),

@@ -2,25 +2,25 @@ import { InvalidOptionError } from '../errors.ts'
 import { Refusal } from './refusal.ts'
 
 /**
- * The members of a query string or of a JSON body. All values come from outside: each reader checks its
- * own and throws `InvalidOptionError`, which has the value and the cure, before any statement runs.
+ * The fields of a query string or a JSON body. All values are untrusted: each getter validates its value
+ * before any statement runs, and throws an `InvalidOptionError` with the value and how to fix it.
  */
 export interface Parameters {
-  /** Throws if there is a member that the route does not know. */
+  /** Throws if there is a field that the route does not know. */
   only(...known: readonly string[]): void
   has(name: string): boolean
   text(name: string): string | undefined
-  /** As `text`, but it must be there. */
+  /** Like `string`, but throws if the field is missing. */
   required(name: string): string
-  /** One text or several. */
+  /** A string or an array of strings. */
   texts(name: string): readonly string[] | undefined
   count(name: string, most: number): number | undefined
   flag(name: string): boolean
   time(name: string): Date | undefined
   oneOf<T extends string>(name: string, known: readonly T[]): T | undefined
-  /** The members of an object, in a body. */
+  /** The fields of a nested object in a body. */
   group(name: string): Parameters | undefined
-  /** An object as it was sent. */
+  /** A nested object, without validation of its fields. */
   object(name: string): Readonly<Record<string, unknown>> | undefined
 }
 
@@ -41,10 +41,10 @@ export function bodyParameters(text: string): Parameters {
     body = JSON.parse(text)
   } catch (error) {
     const why = error instanceof Error ? error.message : 'it cannot be parsed'
-    throw new Refusal(400, 'NOT_JSON', `the body is no JSON: ${why}. Send an object.`)
+    throw new Refusal(400, 'NOT_JSON', `the body is not valid JSON: ${why}. Send an object.`)
   }
   if (isObject(body)) return createParameters(new Map(Object.entries(body)))
-  throw new Refusal(400, 'NOT_JSON', 'the body is no JSON object. Send {"name": value, …}.')
+  throw new Refusal(400, 'NOT_JSON', 'the body is not a JSON object. Send {"name": value, …}.')
 }
 
 function createParameters(values: ReadonlyMap<string, unknown>): Parameters {
@@ -54,13 +54,13 @@ function createParameters(values: ReadonlyMap<string, unknown>): Parameters {
   function text(name: string): string | undefined {
     const value = get(name)
     if (value === undefined || typeof value === 'string') return value
-    throw new InvalidOptionError(name, value, 'give one text.')
+    throw new InvalidOptionError(name, value, 'expected a single string.')
   }
 
   function object(name: string): Readonly<Record<string, unknown>> | undefined {
     const value = get(name)
     if (value === undefined || isObject(value)) return value
-    throw new InvalidOptionError(name, value, 'give an object, in a JSON body.')
+    throw new InvalidOptionError(name, value, 'expected an object in a JSON body.')
   }
 
   return {
@@ -71,20 +71,24 @@ function createParameters(values: ReadonlyMap<string, unknown>): Parameters {
       for (const [name, value] of values) {
         if (known.includes(name)) continue
         const list = known.length === 0 ? 'It takes none' : `It takes ${known.join(', ')}`
-        throw new InvalidOptionError(name.slice(0, 100), value, `this route has none. ${list}.`)
+        throw new InvalidOptionError(
+          name.slice(0, 100),
+          value,
+          `this route has no such parameter. ${list}.`,
+        )
       }
     },
     required(name) {
       const value = text(name)
       if (value !== undefined) return value
-      throw new InvalidOptionError(name, value, 'it is missing. Give a text.')
+      throw new InvalidOptionError(name, value, 'it is required. Pass a string.')
     },
     texts(name) {
       const value = get(name)
       if (value === undefined) return undefined
       const all: readonly unknown[] = Array.isArray(value) ? value : [value]
       if (all.every((each) => typeof each === 'string')) return all
-      throw new InvalidOptionError(name, value, 'give a text or a list of texts.')
+      throw new InvalidOptionError(name, value, 'expected a string or an array of strings.')
     },
     count(name, most) {
       const value = get(name)
@@ -93,20 +97,20 @@ function createParameters(values: ReadonlyMap<string, unknown>): Parameters {
       if (Number.isInteger(count) && Number(count) >= 0 && Number(count) <= most) {
         return Number(count)
       }
-      throw new InvalidOptionError(name, value, `give a whole number, at most ${most}.`)
+      throw new InvalidOptionError(name, value, `expected an integer from 0 to ${most}.`)
     },
     flag(name) {
       const value = get(name) ?? false
       if (typeof value === 'boolean') return value
       if (value === 'true' || value === 'false') return value === 'true'
-      throw new InvalidOptionError(name, value, 'give true or false.')
+      throw new InvalidOptionError(name, value, 'expected true or false.')
     },
     time(name) {
       const value = text(name)
       if (value === undefined) return undefined
       const time = new Date(value)
       if (!TIME.test(value) || Number.isNaN(time.getTime())) {
-        throw new InvalidOptionError(name, value, 'give a time as 2030-01-31T12:00:00Z.')
+        throw new InvalidOptionError(name, value, 'expected a time such as 2030-01-31T12:00:00Z.')
       }
       // `Date` reads February 31 as a day in March.
       const day = value.slice(0, 10)
@@ -117,7 +121,7 @@ function createParameters(values: ReadonlyMap<string, unknown>): Parameters {
       const value = text(name)
       const found = known.find((each) => each === value)
       if (value === undefined || found !== undefined) return found
-      throw new InvalidOptionError(name, value, `give one of ${known.join(', ')}.`)
+      throw new InvalidOptionError(name, value, `expected one of ${known.join(', ')}.`)
     },
     group(name) {
       const value = object(name)
@@ -130,5 +134,5 @@ function isObject(value: unknown): value is Readonly<Record<string, unknown>> {
   return typeof value === 'object' && value !== null && !Array.isArray(value)
 }
 
-// With a zone, or the text would mean another time on another machine.
+// The zone is required, or the same string would mean different times on different machines.
 const TIME = /^\d{4}-\d{2}-\d{2}T\d{2}:\d{2}(?::\d{2}(?:\.\d+)?)?(?:Z|[+-]\d{2}:\d{2})$/

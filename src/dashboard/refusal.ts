@@ -1,6 +1,6 @@
 import { DatabaseError, MillraceError } from '../errors.ts'
 
-/** An answer other than 200: its status, a code for programs, and a sentence for people. */
+/** An error response: its status, a machine-readable code, and a human-readable message. */
 export class Refusal extends Error {
   readonly status: number
   readonly code: string
@@ -25,8 +25,8 @@ const STATUSES: ReadonlyMap<string, number> = new Map([
 ])
 
 /**
- * The answer for an error of a call. Undefined for an error that the dashboard does not expect: its
- * message may hold anything, so it goes to the log only.
+ * Maps an error to its response. Returns undefined for an unexpected error: its message may contain
+ * anything, so it is only logged.
  */
 export function refusalOf(error: unknown): Refusal | undefined {
   if (error instanceof Refusal) return error
@@ -39,6 +39,6 @@ export function refusalOf(error: unknown): Refusal | undefined {
 
 function databaseRefusal({ code, sqlstate }: DatabaseError): Refusal {
   const why = sqlstate === null ? '' : ` (SQLSTATE ${sqlstate})`
-  const message = `the database does not answer${why}. The log of this server has the details.`
+  const message = `the database is not responding${why}. See the server log for details.`
   return new Refusal(503, code, message)
 }

@@ -17,11 +17,11 @@ const HEADERS = {
   'content-security-policy': POLICY,
   'referrer-policy': 'no-referrer',
   'x-content-type-options': 'nosniff',
-  // Other sites cannot load an answer, not even as a script or an image.
+  // Other sites cannot load a response, not even as a script or an image.
   'cross-origin-resource-policy': 'same-origin',
 }
 
-/** Adds the headers that every answer has. */
+/** Adds the headers that every response has. */
 export function secured(response: Response): Response {
   for (const [name, value] of Object.entries(HEADERS)) response.headers.set(name, value)
   if (!response.headers.has('cache-control')) response.headers.set('cache-control', 'no-store')
@@ -42,7 +42,7 @@ export interface JsonResponseOptions {
   readonly headers?: Readonly<Record<string, string>>
 }
 
-/** The API answers its errors as JSON, the page as a sentence. */
+/** API errors are sent as JSON, all others as plain text. */
 export function refusalResponse({ status, code, message }: Refusal, target: Target): Response {
   const headers = status === 503 ? { 'retry-after': '5' } : {}
   if (target.type === 'api' || target.type === 'unknown') {

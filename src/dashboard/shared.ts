@@ -1,40 +1,38 @@
 import type { Clock } from '../core/time/clock.ts'
 import { Refusal, refusalOf } from './refusal.ts'
 
-/** Something that is read from the database once for all who want it. */
+/** A database query whose result is cached and shared by all callers. */
 export interface Shared<T> {
-  /** The newest answer. Rejects if the last read failed, or if it takes longer than 5 s. */
+  /** Returns the latest result. Rejects if the last read failed, or if it takes longer than 5 s. */
   get(): Promise<T>
-  /** Reads again at the next call, where that is cheap: something was changed by hand. */
+  /** Marks the result as stale after a manual change, unless the query is expensive. */
   expire(): void
-  /** Whether the last answer is so old that it will hardly be wanted again. */
+  /** Whether the result is so old that it is unlikely to be requested again. */
   readonly isForgotten: boolean
 }
 
 export interface SharedOptions<Raw, T> {
   readonly clock: Clock
-  /** The shortest time between two reads, in milliseconds. */
+  /** The minimum time between two reads. */
   readonly least: number
   readonly read: () => Promise<Raw>
-  /** Makes the answer, once a read. `refresh`: when the next read may begin, in milliseconds. */
+  /** Builds the cached value, once per read. `ttlMs` is the time until the next read may start. */
   readonly finish: (raw: Raw, refresh: number) => T
 }
 
-/** The shortest time between two reads of most things. */
 export const LEAST = 2_000
 const MOST = 60_000
 const SHARE = 20
 const FIRST = 5_000
-/** A read that took half a second. */
+/** The TTL of a read that took half a second. */
 const CHEAP = 10_000
-/** After this time those who wait get an error. The read goes on, and its answer is kept. */
+/** After this time waiting callers get an error. The read continues, and its result is cached. */
 const PATIENCE = 5_000
 
 /**
- * Reads at most once in `refresh` milliseconds: `least`, or 20 times what the last read took, at most
- * 60 s. So it takes at most 5 % of the time of one connection, however many ask. Calls that come while it
- * is being read wait for the same read. After a failure the time doubles, and until then all get the same
- * error.
+ * Reads at most once per TTL. The TTL is 20 times the duration of the last read, between `minTtlMs` and 60
+ * s, so the query uses at most 5 % of one connection, however many callers there are. Concurrent calls
+ * share one read. After a failure the TTL doubles, and all callers get the same error until it expires.
  */
 export function createShared<Raw, T>(options: SharedOptions<Raw, T>): Shared<T> {
   const { clock, least, read, finish } = options
@@ -48,9 +46,10 @@ export function createShared<Raw, T>(options: SharedOptions<Raw, T>): Shared<T> 
     try {
       const raw = await read()
       // One read may be slow while the next is not: the first one loads the tables, and one during an
-      // outage waits for the connection. So the time grows step by step.
+      // outage waits for the connection. So the TTL grows gradually.
+      const queryMs = clock.elapsed() - begin
       const most = Math.min(Math.max(FIRST, 4 * refresh), MOST)
-      refresh = Math.min(Math.max(least, SHARE * (clock.elapsed() - begin)), most)
+      refresh = Math.min(Math.max(least, SHARE * queryMs), most)
       return finish(raw, refresh)
     } catch (error) {
       const isOutage = (refusalOf(error)?.status ?? 500) >= 500
@@ -67,7 +66,7 @@ export function createShared<Raw, T>(options: SharedOptions<Raw, T>): Shared<T> 
       if (last === undefined || (!isReading && clock.elapsed() >= readAgainAt)) {
         isReading = true
         last = readAnew()
-        // Those who wait get the error. There may be none left.
+        // Waiting callers get the error, but there may be none left.
         last.catch(() => undefined)
       }
       return patiently(last, clock)
@@ -88,4 +87,4 @@ function patiently<T>(answer: Promise<T>, clock: Clock): Promise<T> {
   })
 }
 
-const SLOW = `The database has not answered for ${PATIENCE / 1_000} s. It is still being asked; try again later.`
+const SLOW = `The database has not responded for ${PATIENCE / 1_000} s. The query is still running; try again later.`

@@ -1,11 +1,11 @@
-/** What a path means. */
+/** What a path refers to. */
 export type Target =
   | { readonly type: 'api'; readonly name: string; readonly id: string }
   | { readonly type: 'file'; readonly name: string }
   | { readonly type: 'metrics' }
-  /** It looks like a route of the API, and there is none of this name. */
+  /** The path looks like an API route, but no route has this name. */
   | { readonly type: 'unknown' }
-  /** `files`: where the page finds its files, relative to its own address. */
+  /** `files` is the path of the page's assets, relative to its URL. */
   | { readonly type: 'page'; readonly files: string }
 
 const ID = '[0-7][0-9A-HJKMNP-TV-Z]{25}'
@@ -14,8 +14,8 @@ const LIKE_API = /\/api\/(?:[\w-]+\/){0,2}[\w-]+$/
 const FILE = /\/assets\/([\w.-]+)$/
 
 /**
- * Reads the end of a path, so that the dashboard works wherever it is mounted and however a proxy changes
- * the beginning. Only fixed words and ids stand at the end; names of queues and kinds never do.
+ * Matches the end of a path, so that the dashboard works wherever it is mounted and however a proxy
+ * rewrites the prefix. Paths end only in fixed segments and ids, never in queue or kind names.
  */
 export function targetOf(pathname: string, { names, isForPeople }: TargetOptions): Target {
   const [, api, id = ''] = API.exec(pathname) ?? []
@@ -25,7 +25,7 @@ export function targetOf(pathname: string, { names, isForPeople }: TargetOptions
   if (file !== undefined) return { type: 'file', name: file }
   if (pathname.endsWith('/metrics')) return { type: 'metrics' }
   if (!isForPeople && LIKE_API.test(pathname)) return { type: 'unknown' }
-  // Without a slash at the end the browser resolves addresses beside the last part of the path.
+  // Without a trailing slash the browser resolves relative URLs against the parent of the last segment.
   const last = pathname.slice(pathname.lastIndexOf('/') + 1)
   return { type: 'page', files: last === '' ? './assets/' : `./${last}/assets/` }
 }
@@ -33,6 +33,6 @@ export function targetOf(pathname: string, { names, isForPeople }: TargetOptions
 export interface TargetOptions {
   /** The routes of the JSON API. */
   readonly names: ReadonlySet<string>
-  /** Whether a browser asks for a page. The dashboard may be mounted at `/api/admin`. */
+  /** Whether a browser requests a page. The dashboard may be mounted at `/api/admin`. */
   readonly isForPeople: boolean
 }

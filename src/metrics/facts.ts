@@ -11,7 +11,7 @@ import type {
 import { createWorkerCounter, keyOf } from './worker-counts.ts'
 import type { WorkerCounter } from './worker-counts.ts'
 
-/** What the metrics are made of. Each statement is bounded, also with millions of jobs. */
+/** The data behind the metrics. Each statement is bounded, even with millions of jobs. */
 export interface Facts {
   readonly stats: Stats
   readonly kinds: readonly KindFacts[]
@@ -21,7 +21,7 @@ export interface Facts {
   readonly halted: readonly HaltedKey[]
 }
 
-/** A queue and kind: its jobs, and what happened since counting began. */
+/** A queue and kind: its jobs, and what happened since counting started. */
 export interface KindFacts {
   readonly queue: string
   readonly kind: string
@@ -30,7 +30,10 @@ export interface KindFacts {
   readonly workers: number
 }
 
-/** More queues and kinds are one, so that a service with a queue for each customer does not flood Prometheus. */
+/**
+ * Further queues and kinds are merged into `other`, so that a service with a queue for each customer does
+ * not flood Prometheus.
+ */
 const MOST_KINDS = 1_000
 const OTHER = 'other'
 const ANY = { data: typed<unknown>() }
@@ -70,7 +73,7 @@ function kindsOf(
     if (known === undefined) {
       kinds.set(keyOf(queue, kind), { queue, kind, jobs: [each], totals: undefined, workers })
     } else {
-      // Where several are one, the kind that no worker claims counts.
+      // A merged series reports the minimum, so that a kind without a worker stays visible.
       known.workers = known.jobs.length === 0 ? workers : Math.min(known.workers, workers)
       known.jobs.push(each)
     }

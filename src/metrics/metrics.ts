@@ -8,28 +8,28 @@ import { CONTENT_TYPE, textOf } from './text-format.ts'
 /** The metrics of a database for Prometheus. */
 export interface Metrics {
   /**
-   * Answers a request of the web platform, for Hono, Next.js and others.
+   * Handles a Fetch API request, for Hono, Next.js and others.
    *
    * @example
-   * app.get('/metrics', (c) => numbers.fetch(c.req.raw))
+   * app.get('/metrics', (c) => exporter.fetch(c.req.raw))
    */
   fetch(request: Request): Promise<Response>
   /**
-   * Answers a request of `node:http`, for Express, Fastify and others. Never rejects.
+   * Handles a `node:http` request, for Express, Fastify and others. Never rejects.
    *
    * @example
-   * app.get('/metrics', numbers.node)
+   * app.get('/metrics', exporter.node)
    */
   node(request: IncomingMessage, response: ServerResponse): Promise<void>
-  /** The text that both answer. Throws `DatabaseError` if the database cannot be read. */
+  /** The response body of `fetch` and `node`. Throws `DatabaseError` if the database cannot be read. */
   text(): Promise<string>
 }
 
 const KEPT_FOR = 10_000
 
 /**
- * Makes the metrics of all processes that use the client's database and schema. Scrape one process only:
- * each has the same numbers. The database is read once in ten seconds, however many scrape.
+ * Exports the metrics of all processes that use the client's database and schema. Scrape one process only:
+ * all report the same values. The result is cached for ten seconds, however many scrapers there are.
  *
  * @example
  * import { metrics } from 'millrace/metrics'

@@ -11,7 +11,7 @@ export interface Sample {
 /** Durations in seconds. */
 export interface Histogram {
   readonly labels: Labels
-  /** How many were at most as long as each of the bounds, and how many were longer. */
+  /** The count for each bound (not cumulative), followed by the count above the last bound. */
   readonly buckets: readonly number[]
   readonly sum: number
 }

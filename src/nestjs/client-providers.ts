@@ -22,7 +22,7 @@ export class ClientOwner implements OnApplicationShutdown {
     await this.#mill?.close()
   }
 
-  // The last hook of Nest. Until the HTTP server has closed, requests may enqueue.
+  // Nest's last lifecycle hook. Until the HTTP server has closed, requests may enqueue.
   onApplicationShutdown(): Promise<void> {
     return this.close()
   }

@@ -72,7 +72,7 @@ function createDecorator(
   }
 }
 
-/** Includes inherited methods, unless a subclass decorates them anew. */
+/** Includes inherited methods, unless a subclass decorates them again. */
 export function decoratedMethods(object: unknown): readonly DecoratedMethod[] {
   if (typeof object !== 'object' || object === null) return []
   const own = ownMethods(object)
@@ -81,6 +81,6 @@ export function decoratedMethods(object: unknown): readonly DecoratedMethod[] {
 }
 
 function ownMethods(prototype: object): readonly DecoratedMethod[] {
-  // Some providers are proxies that answer any read of a property, or throw outside of a request.
+  // Some providers are proxies that return a value for any property, or throw outside of a request.
   return Object.getOwnPropertyDescriptor(prototype, METHODS)?.value ?? []
 }

@@ -1,11 +1,11 @@
 import { InvalidOptionError } from '../index.ts'
 import type { Database, OpenOptions, WorkerOptions } from '../index.ts'
 
-/** The options of `open()`, and two more. The default `logger` is that of Nest. */
+/** The options of `open()`, and two more. The default `logger` is Nest's logger. */
 export interface MillraceModuleOptions extends OpenOptions {
-  /** What `open()` takes first: `{ env: 'DATABASE_URL' }`, a URL, a pool, or `'memory:'`. */
+  /** The first argument of `open()`: `{ env: 'DATABASE_URL' }`, a URL, a pool, or `'memory:'`. */
   database: Database
-  /** The options of `mill.worker()`, also `middleware`. False: this process runs no jobs. */
+  /** The options of `mill.worker()`, including `middleware`. False: this process runs no jobs. */
   worker?: WorkerOptions | boolean | undefined
 }
 
@@ -18,7 +18,7 @@ export function checkModuleOptions(options: MillraceModuleOptions | undefined): 
     throw new InvalidOptionError(
       'database',
       undefined,
-      "give MillraceModule options such as { database: { env: 'DATABASE_URL' } }.",
+      "pass MillraceModule options such as { database: { env: 'DATABASE_URL' } }.",
     )
   }
   const { worker = true } = options
@@ -26,7 +26,7 @@ export function checkModuleOptions(options: MillraceModuleOptions | undefined): 
     throw new InvalidOptionError(
       'worker',
       worker,
-      'give true, false, or options such as { concurrency: 20 }.',
+      'expected true, false, or options such as { concurrency: 20 }.',
     )
   }
 }

@@ -9,7 +9,7 @@ import type { MillraceModuleOptions } from './options.ts'
 
 class MillraceWorkerModule {}
 
-/** Apart from the client's module, because the client must close last and the worker stop first. */
+/** Separate from the client's module, because the client must close last and the worker stop first. */
 export const workerModule: DynamicModule = {
   module: MillraceWorkerModule,
   providers: [
@@ -36,7 +36,7 @@ function createHooks(
         worker = mill.worker(options === true ? {} : options)
         if (handlers !== undefined) await worker.use(handlers).start()
       } catch (error) {
-        // Nest calls no hook after a start that failed.
+        // Nest calls no hook after a failed start.
         await owner.close()
         throw error
       }

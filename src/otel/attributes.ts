@@ -3,7 +3,7 @@ import type { Attributes } from '@opentelemetry/api'
 /** The version of the semantic conventions for messaging that names and attributes follow. */
 export const SCHEMA_URL = 'https://opentelemetry.io/schemas/1.44.0'
 
-/** What was done with jobs, in the words of the conventions. Here the name of an operation is its type. */
+/** An operation on jobs, as the conventions name it. Here the name of an operation is its type. */
 export type Operation = 'send' | 'create' | 'receive' | 'process' | 'settle'
 
 export interface About {
@@ -11,7 +11,7 @@ export interface About {
   readonly queue?: string | undefined
 }
 
-/** The attributes that spans and metrics share. They have few values: never an id or a key. */
+/** The attributes that spans and metrics share. They have low cardinality: never an id or a key. */
 export function commonAttributes(operation: Operation, { kind, queue }: About): Attributes {
   return {
     'messaging.system': 'millrace',
@@ -27,7 +27,7 @@ export function spanName(operation: Operation, subject: string | undefined): str
   return subject === undefined ? operation : `${operation} ${subject}`
 }
 
-/** The only value of a list in which all are equal. */
+/** Returns the value that all elements share, or undefined if they differ. */
 export function commonValue(values: readonly string[]): string | undefined {
   const [first] = values
   return values.every((value) => value === first) ? first : undefined

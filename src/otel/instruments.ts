@@ -13,7 +13,7 @@ export interface Instruments {
   stepFailed(attributes: Attributes): void
 }
 
-/** Metrics go to the SDK that is registered by now. */
+/** Metrics go to the SDK that is registered at the time of the call. */
 export function createInstruments(): Instruments {
   const meter = metrics.getMeter('millrace', undefined, { schemaUrl: SCHEMA_URL })
   const sent = meter.createCounter('messaging.client.sent.messages', {
@@ -22,7 +22,7 @@ export function createInstruments(): Instruments {
   })
   const consumed = meter.createCounter('messaging.client.consumed.messages', {
     unit: '{message}',
-    description: 'Jobs that were given to a handler or returned by a claim.',
+    description: 'Jobs that were passed to a handler or returned by a claim.',
   })
   const operation = meter.createHistogram('messaging.client.operation.duration', {
     ...IN_SECONDS,

@@ -18,16 +18,16 @@ import { contextOf, linksTo, spanContextFrom } from './trace-context.ts'
 export interface TracingOptions {
   /**
    * Makes each run a child of the span that enqueued its job, so that one trace leads from the
-   * request to the job. Default false: each run begins a trace of its own, with a link to that span.
+   * request to the job. Default false: each run starts its own trace, with a link to that span.
    */
   parent?: boolean | undefined
-  /** Makes a span for each statement that records the outcomes of runs. Default false. */
+  /** Creates a span for each statement that records the outcomes of runs. Default false. */
   settle?: boolean | undefined
 }
 
 /**
  * Traces jobs with OpenTelemetry: a span for each enqueue and one for each run, and the metrics of
- * messaging clients. Spans that a handler makes are children of the run's.
+ * messaging clients. Spans that a handler creates are children of the run's span.
  *
  * Register your OpenTelemetry SDK before you call `open`. Names and attributes follow version 1.44.0
  * of the semantic conventions for messaging. These are still in development, so names may change.
@@ -44,7 +44,7 @@ export function tracing(options: TracingOptions = {}): Tracing {
       throw new InvalidOptionError(name, value, 'tracing() has the options parent and settle.')
     }
     if (value !== undefined && typeof value !== 'boolean') {
-      throw new InvalidOptionError(name, value, 'give true or false.')
+      throw new InvalidOptionError(name, value, 'expected true or false.')
     }
   }
   return { connect: (elapsed) => traceJobs(elapsed, options) }
@@ -125,7 +125,7 @@ function traceJobs(elapsed: () => number, { parent, settle }: TracingOptions): J
       kind: SpanKind.CONSUMER,
       attributes: { ...attributes, ...count, ...single },
       links: linksTo(jobs.map((job) => job.context)),
-      // OpenTelemetry takes times of `performance.now()`, too.
+      // OpenTelemetry also accepts `performance.now()` timestamps.
       startTime: begunAt,
     }
     tracer.startSpan(spanName('receive', about.kind), options).end()
@@ -168,7 +168,7 @@ function traceJobs(elapsed: () => number, { parent, settle }: TracingOptions): J
       return contextOf(span)
     },
     process,
-    // The name of a step often has an id in it, so it is an attribute only.
+    // The name of a step often contains an id, so it is an attribute only.
     async step({ name, attempt }, work) {
       const attributes = { 'messaging.millrace.step': name, 'messaging.millrace.attempt': attempt }
       const span = tracer.startSpan('step', { attributes })

@@ -15,7 +15,7 @@ import type { Notice, Origin } from '../core/contracts/telemetry.ts'
  * the failure does it, after the commit.
  *
  * If a service is down, thousands of runs may fail in the same way. So only the first five are
- * reported one by one, and every ten seconds one message says how many more there were.
+ * reported individually, and every ten seconds one message says how many more there were.
  */
 export interface FailureNotices {
   /** Reports the failures that were only counted so far, and stops. */
@@ -28,7 +28,7 @@ export interface FailureNoticesOptions {
   readonly events: JobEvents
 }
 
-/** Equal failures: of the same kind of job, thrown at the same line. */
+/** A group of failures: the same kind of job, thrown at the same line. */
 interface EqualFailures {
   readonly level: Notice['level']
   readonly cancel: () => void
@@ -97,7 +97,7 @@ function messageOf(event: JobEventName, update: EventOutcome | undefined, now: n
   if (event !== 'dead') {
     const delay = update?.delay_ms ?? (update?.due_ms ?? now) - now
     const next = `the job runs again ${delay > 0 ? `in ${ms(delay)}` : 'at once'}`
-    return event === 'retried' ? `a run failed; ${next}` : `the worker of a run went away; ${next}`
+    return event === 'retried' ? `a run failed; ${next}` : `a run lost its worker; ${next}`
   }
   switch (update?.reason) {
     case undefined:
@@ -129,7 +129,7 @@ interface Facts {
 }
 
 /**
- * The line that threw the error, taken from the stored text. Messages are no good for comparing
+ * The line that threw the error, taken from the stored text. Messages are unsuitable for comparing
  * failures, since they contain ids and numbers.
  */
 function placeOf(error = ''): string {

@@ -1,7 +1,7 @@
 import { noticeChannel } from '../core/contracts/telemetry.ts'
 import type { Notice, Origin } from '../core/contracts/telemetry.ts'
 
-/** A logger with the interface of pino: first an object with facts, then the message. */
+/** A logger with the interface of pino: first an object with fields, then the message. */
 export interface Logger {
   error(facts: object, message: string): void
   warn(facts: object, message: string): void
@@ -28,7 +28,7 @@ export const stderrLogger: Logger = {
   debug: () => undefined,
 }
 
-// A throwing listener would end the process, and a failing logger is no reason for that.
+// A throwing listener would crash the process, which a failing logger must not do.
 function log(logger: Logger, { level, facts, message }: Notice): void {
   try {
     logger[level](facts, message)
@@ -37,7 +37,7 @@ function log(logger: Logger, { level, facts, message }: Notice): void {
   }
 }
 
-/** Writes a message as one line. On a terminal the stack of an error follows on lines of its own. */
+/** Writes a message as one line. On a terminal the stack trace follows on separate lines. */
 function writeLine(level: string, facts: object, message: string): void {
   const known: Readonly<Record<string, unknown>> = { ...facts }
   const { stack, error: _error, ...others } = known

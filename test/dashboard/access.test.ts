@@ -23,7 +23,7 @@ test.each<readonly [what: string, access: () => unknown, reads: number, changes:
   ['a promise', async () => 'view', 200, 403],
   ['nothing', () => undefined, 403, 403],
   ['true', () => true, 403, 403],
-  ['another word', () => 'admin', 403, 403],
+  ['an unknown string', () => 'admin', 403, 403],
   ['a name that is missing', () => ({ level: 'operate', by: undefined }), 403, 403],
   ['a level that does not exist', () => ({ level: 'none', by: 'ada' }), 403, 403],
   ['a response', () => new Response(null, { status: 401 }), 401, 401],
@@ -36,8 +36,8 @@ test.each<readonly [what: string, access: () => unknown, reads: number, changes:
     403,
   ],
   ['a promise that rejects', () => Promise.reject(new Error('no session')), 403, 403],
-])('access answers %s', async (_what, access, reads, changes) => {
-  // oxlint-disable-next-line typescript/no-unsafe-type-assertion -- applications in JavaScript can answer anything
+])('access returns %s', async (_what, access, reads, changes) => {
+  // oxlint-disable-next-line typescript/no-unsafe-type-assertion -- applications in JavaScript can return anything
   const board = boardOf(open.mill, { access: access as () => Access })
   expect((await board.get(READ)).status).toBe(reads)
   expect((await board.get('')).status).toBe(reads)
@@ -50,7 +50,7 @@ test.each<readonly [what: string, headers: Readonly<Record<string, string>>, sta
   ['the page itself', { 'sec-fetch-site': 'same-origin', origin: 'http://dashboard.test' }, 200],
   ['a page of the same site, another host', { 'sec-fetch-site': 'same-site' }, 403],
   ['another site', { 'sec-fetch-site': 'cross-site', origin: 'http://dashboard.test' }, 403],
-  ['an address that was typed in', { 'sec-fetch-site': 'none' }, 403],
+  ['a URL that was typed in', { 'sec-fetch-site': 'none' }, 403],
   ['the page, on plain HTTP', { origin: 'http://dashboard.test' }, 200],
   ['another site, on plain HTTP', { origin: 'http://evil.test' }, 403],
   ['another port, on plain HTTP', { origin: 'http://dashboard.test:81' }, 403],
@@ -61,7 +61,7 @@ test.each<readonly [what: string, headers: Readonly<Record<string, string>>, sta
     200,
   ],
   ['a form', { 'content-type': 'application/x-www-form-urlencoded' }, 403],
-  ['a text', { 'content-type': 'text/plain;application/json' }, 403],
+  ['plain text', { 'content-type': 'text/plain;application/json' }, 403],
   ['JSON with a charset', { 'content-type': 'application/json; charset=utf-8' }, 200],
 ])('a change from %s', async (_what, headers, status) => {
   const answer = await open.post(CHANGE, { ids: [] }, headers)
@@ -69,7 +69,7 @@ test.each<readonly [what: string, headers: Readonly<Record<string, string>>, sta
   expect(answer.text.includes('"CROSS_SITE"')).toBe(status === 403)
 })
 
-test('without access no dashboard is made, and the error shows how to write it', () => {
+test('the access option is required, and the error shows an example', () => {
   // @ts-expect-error -- it is required
   expect(() => dashboard(open.mill, {})).toThrow(/access: \(request, context\) =>/)
 })
@@ -83,12 +83,12 @@ test.each<readonly [options: object, message: RegExp]>([
   [{ targets: { mail: 0 } }, /targets.mail/],
   [{ links: { trace: 'javascript:alert(1)' } }, /links.trace.*https/],
   [{ links: { traces: 'https://x.example' } }, /no such option.*trace, logs/],
-])('the option %o is refused', (options, message) => {
+])('the option %o is rejected', (options, message) => {
   expect(() => dashboard(open.mill, { access: () => 'view', ...options })).toThrow(message)
 })
 
-test('something else than a client is refused, without showing its password', () => {
-  // @ts-expect-error -- a URL is no client
+test('anything other than a client is rejected, without showing its password', () => {
+  // @ts-expect-error -- a URL is not a client
   expect(() => dashboard('postgres://ada:pw@host/db', { access: () => 'view' })).toThrow(
     /^option "mill" got "string": pass the client that open\(\) returned/,
   )

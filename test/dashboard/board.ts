@@ -15,7 +15,7 @@ export interface Answered {
   readonly status: number
   readonly headers: Headers
   readonly text: string
-  /** The parsed body; undefined if it is no JSON. */
+  /** The parsed body; undefined if it is not valid JSON. */
   readonly json: unknown
 }
 

@@ -17,9 +17,9 @@ test.each<readonly [what: string, stored: string, shown: string]>([
     String.raw`{"p\u0061ssword":"hidden"}`,
   ],
   ['an object', '{"secret":{"a":[1,"}"]},"b":2}', '{"secret":"hidden","b":2}'],
-  ['a list', '{"tokens":["a]",["b"]],"b":2}', '{"tokens":"hidden","b":2}'],
+  ['an array', '{"tokens":["a]",["b"]],"b":2}', '{"tokens":"hidden","b":2}'],
   [
-    'a number, null and a word',
+    'a number, null and a boolean',
     '{"card":12,"iban":null,"token":true}',
     '{"card":"hidden","iban":"hidden","token":"hidden"}',
   ],
@@ -27,7 +27,7 @@ test.each<readonly [what: string, stored: string, shown: string]>([
   ['both of two equal names', '{"token":1,"token":2}', '{"token":"hidden","token":"hidden"}'],
   ['with spaces', '{ "token" : "t" , "a" : 1 }', '{ "token" : "hidden" , "a" : 1 }'],
   ['a password in a URL', '{"url":"redis://:pw@host/1"}', '{"url":"redis://:hidden@host/1"}'],
-  ['a bearer token in a text', '["Bearer abcdef.123"]', '["Bearer hidden"]'],
+  ['a bearer token in a string', '["Bearer abcdef.123"]', '["Bearer hidden"]'],
   [
     'a secret beside escapes',
     String.raw`["a\"\nBearer abcdef"]`,
@@ -64,11 +64,11 @@ test.each<readonly [text: string, shown: string]>([
   ['Unexpected token } in JSON', 'Unexpected token } in JSON'],
   ['invalid token: it has expired', 'invalid token: it has expired'],
   ['see https://example.org/a:b@c', 'see https://example.org/a:b@c'],
-])('in a text: %s', (text, shown) => {
+])('in free text: %s', (text, shown) => {
   expect(hideInText(text)).toBe(shown)
 })
 
-test('long texts take no long time', () => {
+test('long strings are processed quickly', () => {
   const texts = ['token'.repeat(50_000), '//a:'.repeat(50_000), `Bearer${' '.repeat(200_000)}`]
   const begin = performance.now()
   for (const text of texts) {

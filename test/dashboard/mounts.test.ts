@@ -50,7 +50,7 @@ function portOf(server: Server): number {
   return (server.address() as AddressInfo).port
 }
 
-/** Sends requests on to the next of the addresses, with another beginning of the path. */
+/** Forwards requests to the addresses in turn, and replaces the path prefix. */
 function proxy(to: readonly string[], [from, path]: readonly [string, string]): RequestListener {
   let turn = 0
   return (request, response) => {
@@ -172,7 +172,7 @@ test('two processes behind a proxy that alternates need no session', async () =>
   for (let turn = 0; turn < 10; turn += 1) await assertUsable(`${outer}/jobs`)
 })
 
-test('a body over 1 MB is refused, and the connection stays', async () => {
+test('a body over 1 MB is rejected, and the connection stays open', async () => {
   const address = await serve(
     createServer((request, response) => void board.node(request, response)),
   )
@@ -182,7 +182,7 @@ test('a body over 1 MB is refused, and the connection stays', async () => {
   expect(answer.status).toBe(413)
 })
 
-test('a client that goes away and a strange method do no harm', async () => {
+test('a client that disconnects and an unsupported method do no harm', async () => {
   const outcomes: Promise<void>[] = []
   const address = await serve(
     createServer((request, response) => void outcomes.push(board.node(request, response))),
@@ -198,7 +198,7 @@ test('a client that goes away and a strange method do no harm', async () => {
   expect(await Promise.all(outcomes)).toEqual([undefined, undefined])
 })
 
-test('a login of Express reaches access with the request', async () => {
+test('the user set by Express middleware is passed to access', async () => {
   const app = express()
   app.use((request, _response, next) => {
     Object.assign(request, { user: { name: 'ada' } })

@@ -21,13 +21,13 @@ const FILES: Readonly<Record<string, string>> = {
     import { dashboard } from 'millrace/dashboard'
 
     let board
-    async function answer(request) {
+    async function handle(request) {
       board ??= open({ env: 'DATABASE_URL' }, { migrate: 'auto' }).then((mill) =>
         dashboard(mill, { access: (_request, { by }) => ({ level: 'operate', by }) }))
       return (await board).fetch(request, { by: 'ada' })
     }
-    export const GET = answer
-    export const POST = answer`,
+    export const GET = handle
+    export const POST = handle`,
 }
 
 const folder = mkdtempSync(join(tmpdir(), 'millrace-next-'))

@@ -3,7 +3,7 @@ import { afterAll, beforeAll, expect, test } from 'vitest'
 import { boardOf, openBoard } from './board.ts'
 import type { TestBoard } from './board.ts'
 
-/** Any text can be a name. */
+/** Any string can be a name. */
 const QUEUE = `a/b?c=d&"é"'<i>`
 const charge = defineJob('__proto__', {
   queue: QUEUE,
@@ -46,7 +46,7 @@ beforeAll(async () => {
 })
 afterAll(() => board[Symbol.asyncDispose]())
 
-test('the overview has the numbers of each queue and kind', async () => {
+test('the overview has the statistics of each queue and kind', async () => {
   const { status, json } = await board.get('api/overview')
   expect(status).toBe(200)
   expect(json).toMatchObject({
@@ -68,7 +68,7 @@ test('jobs are listed by any name, without payloads', async () => {
   expect(text).toContain('postgres://ada:hidden@host/db')
 })
 
-test('a list goes on with its cursor', async () => {
+test('a list continues from its cursor', async () => {
   const first = await board.get('api/jobs?limit=1')
   expect(first.json).toMatchObject({ items: [{ id: done }], next: expect.any(String) })
   const { next } = Object(first.json)
@@ -77,7 +77,7 @@ test('a list goes on with its cursor', async () => {
   })
 })
 
-test('keys and texts are searched for in a body only', async () => {
+test('key and text searches are accepted only in a body', async () => {
   const found = await board.post('api/jobs/query', { dedupKey: '4111', kind: ['__proto__'] })
   expect(found.json).toMatchObject({ items: [{ id: dead }] })
   const refused = await board.get('api/jobs?dedupKey=4111')
@@ -108,20 +108,20 @@ test.each<readonly [route: string, member: string]>([
   ['api/streams/events?stream=orders', 'events'],
   ['api/locks', 'locks'],
   ['api/outboxes', 'halted'],
-])('%s answers a look', async (route, member) => {
+])('%s returns a cached response', async (route, member) => {
   const { status, json } = await board.get(route)
   expect(status).toBe(200)
   expect(json).toMatchObject({ at: expect.any(String), refresh: expect.any(Number) })
   expect(Object(json)[member]).toBeInstanceOf(Array)
 })
 
-test('metrics are for Prometheus', async () => {
+test('metrics are served in the Prometheus format', async () => {
   const { status, text } = await board.get('metrics')
   expect(status).toBe(200)
   expect(text).toContain('# TYPE millrace_jobs gauge')
 })
 
-test('an unchanged look is 304', async () => {
+test('an unchanged response is 304', async () => {
   const { headers } = await board.get('api/streams')
   const again = await board.get('api/streams', { 'if-none-match': headers.get('etag') ?? '' })
   expect(again.status).toBe(304)
@@ -151,7 +151,7 @@ test.each<readonly [route: string, body: unknown, status: number, text: string]>
   ['api/overview', {}, 404, 'Send GET'],
   ['api/nothing', {}, 404, 'UNKNOWN_ROUTE'],
   ['api/jobs/retry', { ids: ['x'.repeat(1_000_001)] }, 413, 'PAYLOAD_TOO_LARGE'],
-])('POST %s refuses %o', async (route, body, status, text) => {
+])('POST %s rejects %o', async (route, body, status, text) => {
   const answer = await board.post(route, body)
   expect(answer.status).toBe(status)
   expect(answer.text).toContain(text)
@@ -167,7 +167,7 @@ test.each<readonly [route: string, status: number, text: string]>([
   ['api/jobs/1', 404, 'UNKNOWN_ROUTE'],
   ['api/jobs/retry', 404, 'Send POST'],
   ['assets/app.js', 404, ''],
-])('GET %s is refused', async (route, status, text) => {
+])('GET %s is rejected', async (route, status, text) => {
   const answer = await board.get(route)
   expect(answer.status).toBe(status)
   expect(answer.text).toContain(text)
@@ -196,7 +196,7 @@ test('a copy has the exact input that was written, and no hidden one', async () 
   expect((await board.post('api/jobs/copy', { id: done, input: '{' })).status).toBe(400)
 })
 
-test('a pause is seen at once', async () => {
+test('a pause is visible immediately', async () => {
   await board.get('api/queues')
   await board.post('api/queues/pause', { queue: QUEUE })
   expect((await board.get('api/queues')).json).toMatchObject({
@@ -207,7 +207,7 @@ test('a pause is seen at once', async () => {
   await board.post('api/queues/resume', { queue: QUEUE })
 })
 
-test('failures are groups, and a group is retried by the error that the viewer sees', async () => {
+test('failures are grouped, and a group is retried by the error that the viewer sees', async () => {
   const { mill } = board
   const failing = defineHandlers().handle(charge, () => {
     throw new Error('declined 17 times by postgres://ada:pw@host/db')
@@ -230,7 +230,7 @@ test('failures are groups, and a group is retried by the error that the viewer s
   expect(counted.json).toMatchObject({ matched: 1 })
 })
 
-test('of groups that look the same without their secrets, the one that was chosen is retried', async () => {
+test('of groups that look the same after redaction, the one that was chosen is retried', async () => {
   const { mill } = board
   const send = defineJob('send', { input: typed<string>(), retry: { failures: 1 } })
   const failing = defineHandlers().handle(send, (password) => {
@@ -275,7 +275,7 @@ test('a halted key is skipped by the id of its message', async () => {
   await using worker = mill.worker().use(handlers)
   await worker.start()
   await mill.jobs.wait(id)
-  // No answer of an earlier test is kept here.
+  // A new dashboard has no cached responses from earlier tests.
   const listed = await boardOf(mill).get('api/outboxes')
   expect(listed.json).toMatchObject({
     halted: [{ outbox: 'hooks', key: 'ada@example.org', id }],

@@ -40,7 +40,7 @@ test('values, errors and names of steps obey payloads and redact', async () => {
   }
 })
 
-test('an operator sends a signal; a viewer, bad data and an unknown job are refused', async () => {
+test('an operator sends a signal; a viewer, bad data and an unknown job are rejected', async () => {
   await using at = await setup()
   const id = await begin(at.mill, (run) => run.waitFor('go:1'))
   await untilSuspended(at.sql, id)

@@ -77,7 +77,7 @@ test.skipIf(!hasPromtool)('promtool has no complaint about the text', async () =
   expect(promtool(['check', 'metrics'], await metrics(t.mill).text())).toBe('')
 })
 
-test('the database is read once in ten seconds, however many scrape', async () => {
+test('the database is read once in ten seconds, however many scrapers there are', async () => {
   await using t = await manualSetup()
   const { fetch, text } = metrics(t.mill)
   using watched = watchStatements(t.schema)
@@ -92,7 +92,7 @@ test('the database is read once in ten seconds, however many scrape', async () =
   expect(reads()).toBe(2)
 })
 
-test('it answers requests of the web and of node:http, and only reads', async () => {
+test('it serves Fetch API and node:http requests, and only GET and HEAD', async () => {
   await using t = await manualSetup()
   const { fetch: answer, node } = metrics(t.mill)
   const server = createServer((request, response) => void node(request, response))
@@ -116,7 +116,7 @@ test('it answers requests of the web and of node:http, and only reads', async ()
   }
 })
 
-test('if the database cannot be read the answer is 503', async () => {
+test('if the database cannot be read the status is 503', async () => {
   await using t = await manualSetup()
   const { fetch } = metrics(t.mill)
   await t.mill.close()
@@ -125,6 +125,6 @@ test('if the database cannot be read the answer is 503', async () => {
 })
 
 test('metrics takes a client', () => {
-  // @ts-expect-error -- a URL is no client
+  // @ts-expect-error -- a URL is not a client
   expect(() => metrics('postgres://localhost/app')).toThrow(InvalidOptionError)
 })

@@ -59,7 +59,7 @@ test.each<readonly [what: string, metadata: ModuleMetadata, results: readonly nu
   ],
   ['a controller that inherits it', { controllers: [Inheriting] }, [2, 4]],
   ['a subclass, inside another decorator', { providers: [Redecorated] }, [-1, -2]],
-  ['a provider that is made for each run', { providers: [PerRequest] }, [1, 2]],
+  ['a provider that is created for each run', { providers: [PerRequest] }, [1, 2]],
   ['a transient provider', { providers: [Transient] }, [2, 4]],
 ])('the worker calls the method of %s', async (_what, metadata, results) => {
   const { mill } = await start({
@@ -88,7 +88,7 @@ test('a method delivers the messages of an outbox', async () => {
   await expect.poll(() => app.get(Sender).sent).toEqual(['paid', id])
 })
 
-test('two handlers of a kind are refused, with both places', async () => {
+test('two handlers of a kind are rejected, with both locations', async () => {
   const imports = [
     MillraceModule.forRoot(await freshOptions()),
     { module: class OtherModule {}, providers: [Doubler] },
@@ -100,7 +100,7 @@ test('two handlers of a kind are refused, with both places', async () => {
 
 test('a wrong use of the decorator does not compile, or throws where the class is defined', () => {
   expect(() => Handle(scale, { concurrency: 0 })).toThrow(InvalidOptionError)
-  // @ts-expect-error a name is no kind
+  // @ts-expect-error a name is not a kind
   expect(() => Handle('scale')).toThrow('defineJob')
   expect(() => {
     class Wrong {

@@ -49,7 +49,7 @@ test('an application without handlers starts, with options from a class, and clo
   await expect(mill.enqueue(ping)).rejects.toThrow(ClosedError)
 })
 
-test('with worker: false jobs wait, and findHandlers gives the methods to another worker', async () => {
+test('with worker: false jobs wait, and findHandlers passes the methods to another worker', async () => {
   const imports = [MillraceModule.forRoot({ ...(await freshOptions()), worker: false })]
   const { app, mill } = await start({ imports, providers: [Pings] })
   const { id } = await mill.enqueue(ping)
@@ -123,7 +123,7 @@ test('the worker starts after all providers and stops before them, and the clien
   expect(events).toEqual(['ready, job pending', 'handled', 'destroyed', 'enqueued'])
 })
 
-test('a job that outlasts the grace is handed back without a failure', async () => {
+test('a job that outlasts the grace period is released without a failure', async () => {
   using held = gate()
   class Stuck {
     @Handle(ping)
@@ -151,7 +151,7 @@ test.each<readonly [options: object, message: RegExp]>([
   await expect(start({ imports })).rejects.toThrow(message)
 })
 
-test('a second forRoot is refused', async () => {
+test('a second forRoot is rejected', async () => {
   const imports = [
     MillraceModule.forRoot(await freshOptions()),
     MillraceModule.forRoot(await freshOptions()),

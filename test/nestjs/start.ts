@@ -11,7 +11,7 @@ export async function freshOptions(): Promise<MillraceModuleOptions> {
   return { database: await databaseOfFile(), schema: freshSchema(), migrate: 'auto' }
 }
 
-/** Starts a Nest application, which ends with the test. */
+/** Starts a Nest application, which is closed after the test. */
 export async function start(
   metadata: ModuleMetadata,
   logger: LoggerService | false = false,

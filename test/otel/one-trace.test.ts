@@ -66,7 +66,7 @@ function portOf(server: Server): number {
   return address.port
 }
 
-test('each run begins a trace with a link to the enqueue, over a restart and a retry', async () => {
+test('each run starts a trace with a link to the enqueue, across a restart and a retry', async () => {
   const { otel, id } = await requestToRetry(false)
   await using _ = otel
   const received = otel.span('POST /signup').spanContext()

@@ -10,7 +10,7 @@ import { until } from '../support/until.ts'
 const visit = defineJob('visit', { input: typed<number>(), retry: { failures: 1 } })
 const after = defineJob('after', { input: typed<number>() })
 
-test('a pause, a cancel and a release at a shutdown are no errors; a dead job is one', async () => {
+test('a pause, a cancel and a release at a shutdown are not errors; a dead job is one', async () => {
   await using otel = startOpenTelemetry()
   await using t = await setup({ tracing: tracing() })
   const worker = t.mill.worker().handle(visit, async (n, run) => {
@@ -61,7 +61,7 @@ test('what a run enqueues is traced to the run', async () => {
   expect(new Set(last)).toEqual(new Set(made.map((span) => span.spanContext().spanId)))
 })
 
-test('a delivery can send its span on to the other service, and keeps its key', async () => {
+test('a delivery can propagate its span to the other service, and keeps its key', async () => {
   await using otel = startOpenTelemetry()
   propagation.setGlobalPropagator(new W3CTraceContextPropagator())
   await using t = await setup({ tracing: tracing() })
@@ -142,10 +142,10 @@ test('a failed enqueue has its error', async () => {
   expect(sent.status).toEqual({ code: 2, message: 'no more' })
 })
 
-test('wrong options are refused', async () => {
+test('invalid options are rejected', async () => {
   // @ts-expect-error no such option
   expect(() => tracing({ parents: true })).toThrow(InvalidOptionError)
-  // @ts-expect-error no boolean
+  // @ts-expect-error not a boolean
   expect(() => tracing({ parent: 'yes' })).toThrow(InvalidOptionError)
   // @ts-expect-error it was not called
   await expect(setup({ tracing })).rejects.toThrow("what tracing() of 'millrace/otel' returns")

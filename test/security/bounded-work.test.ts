@@ -34,7 +34,7 @@ const HOSTILE = [
 const WITHIN = 2_000
 
 test.each(HOSTILE)(
-  'a million characters of %j are parsed or refused quickly, wherever text is read',
+  'a million characters of %j are parsed or rejected quickly, wherever text is read',
   (part) => {
     const text = long(part)
     const began = performance.now()
@@ -42,7 +42,7 @@ test.each(HOSTILE)(
       try {
         read(text)
       } catch {
-        // It may be refused. Only the time counts.
+        // It may be rejected. Only the time counts.
       }
     }
     expect(performance.now() - began).toBeLessThan(WITHIN)
@@ -84,18 +84,18 @@ test.each([
   try {
     checkCron(pattern)
   } catch {
-    // It may be refused. Only the time counts.
+    // It may be rejected. Only the time counts.
   }
   expect(performance.now() - began).toBeLessThan(WITHIN)
 })
 
-test('an option with a very long name is refused with the list of options and without a suggestion', () => {
+test('an option with a very long name is rejected with the list of options and without a suggestion', () => {
   expect(() => checkOptions('enqueue()', { [long('d')]: 1 }, ['delay'])).toThrow(
     /^option "d{100}\.\.\." got 1: enqueue\(\) has no such option\. It has: delay\.$/,
   )
 })
 
-test('members such as __proto__ or constructor are plain data', () => {
+test('properties such as __proto__ or constructor are plain data', () => {
   const text = '{"__proto__":{"isAdmin":true},"constructor":1}'
   expect(encodeJson(JSON.parse(text))).toBe(text)
   expect(() => checkOptions('enqueue()', JSON.parse(text), ['delay'])).toThrow('no such option')

@@ -37,7 +37,7 @@ afterAll(async () => {
   await database.drop()
 })
 
-test('a role with the rights of `migrate grants` can do everything a client does', async () => {
+test('a role with the privileges of `migrate grants` can do everything a client does', async () => {
   await using mill = await open(url, { logger: false, events: true })
   const greet = defineJob('greet', {
     input: typed<string>(),

@@ -7,7 +7,7 @@ import { orders } from '../support/streams.ts'
 import { until } from '../support/until.ts'
 
 // A role that may create functions in a schema of another role's search_path can add some that fit a
-// call better than PostgreSQL's own, which take any type. They would run with the caller's rights.
+// call better than PostgreSQL's own, which take any type. They would run with the caller's privileges.
 // Here such functions throw, so a statement that calls one fails.
 const SHADOWS = [
   'public.unnest(text[]) returns setof text',

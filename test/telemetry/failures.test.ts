@@ -12,7 +12,7 @@ const visit = defineJob('visit', {
   retry: { failures: 2, backoff: { type: 'fixed', base: '20ms' } },
 })
 
-/** A logger that keeps its messages. */
+/** A logger that records its messages. */
 function keeping() {
   const lines: { readonly level: string; readonly message: string; readonly facts: object }[] = []
   const at = (level: string) => (facts: object, message: string) =>
@@ -72,7 +72,7 @@ test('a run whose worker died and an expired job are logged, too', async () => {
   })
   expect(logger.lines).toContainEqual({
     level: 'warn',
-    message: expect.stringMatching(/^the worker of a run went away; the job runs again /),
+    message: expect.stringMatching(/^a run lost its worker; the job runs again /),
     facts: expect.objectContaining({ job: lost.id, run: 1 }),
   })
   expect(logger.lines).toContainEqual({
@@ -82,7 +82,7 @@ test('a run whose worker died and an expired job are logged, too', async () => {
   })
 })
 
-test('of thousands of equal failures only a few are logged, with their number', () => {
+test('of thousands of identical failures only a few are logged, followed by a count', () => {
   const origin = { schema: 'a', prefix: '' }
   const logger = keeping()
   const stop = logNotices(origin, logger)

@@ -10,7 +10,7 @@ export interface ErrorAnswer {
 
 /** The error of a group of failures. As a filter it selects the jobs of this group. */
 export interface GroupErrorAnswer extends ErrorAnswer {
-  /** Tells groups apart that look the same without their secrets. It changes with each failure. */
+  /** Distinguishes groups that look the same after redaction. It changes with each failure. */
   readonly group: string
 }
 
@@ -39,7 +39,7 @@ export interface JobAnswer {
   readonly error: ErrorAnswer | null
 }
 
-/** Exactly the text that is stored. `text` is null if it was left out because it is long. */
+/** The stored JSON text. `text` is null if it was omitted because of its size. */
 export interface DocumentAnswer {
   readonly text: string | null
   readonly bytes: number
@@ -62,11 +62,11 @@ export interface JobPageAnswer extends Look {
     readonly sentAt: Time
     readonly isRead: boolean
   }[]
-  /** The workflow that called it. */
   /** The job that `whenDead` or `whenCancelled` has enqueued. */
   readonly hook?: { readonly id: string; readonly kind: string; readonly state: string }
+  /** The workflow that called it. */
   readonly parent: { readonly id: string; readonly kind: string } | null
-  /** Numbers of its kind in the last hour; null if it did not run. */
+  /** Statistics of its kind in the last hour; null if it did not run. */
   readonly kind: {
     readonly completed: number
     readonly failed: number
@@ -100,11 +100,11 @@ export interface JobDetailsAnswer extends JobAnswer {
 export interface ReasonAnswer {
   readonly code: string
   readonly text: string
-  /** The job that holds or stops its key. */
+  /** The job that holds or halts its key. */
   readonly job: string | null
 }
 
-/** An entry of the journal. Members that do not apply are null. */
+/** An entry of the journal. Fields that do not apply are null. */
 export interface EntryAnswer {
   readonly outcome: string
   readonly at: Time
@@ -124,13 +124,13 @@ export interface EntryAnswer {
   readonly error: (ErrorAnswer & { readonly stack: string | null }) | null
 }
 
-/** A step of a workflow. Members that do not apply are null. */
+/** A step of a workflow. Fields that do not apply are null. */
 export interface StepAnswer {
-  /** Only if attempts of the step have failed: how many. */
+  /** The number of failed attempts. Absent if there were none. */
   readonly failures?: number
-  /** Only of `run.receive`: the names of its signals. */
+  /** Only for `run.receive`: the names of its signals. */
   readonly signals?: readonly string[]
-  /** Its place in the order of the steps. */
+  /** Its position among the steps. */
   readonly entry: number
   readonly name: string
   readonly type: 'step' | 'sleep' | 'signal' | 'call' | 'call-many'
@@ -144,7 +144,7 @@ export interface StepAnswer {
   /** The result of a step or the data of a signal, for a viewer who may see payloads. */
   readonly value: DocumentAnswer | null
   readonly error: EntryAnswer['error']
-  /** The id of the job that `run.call` started. Its result and its error are in its own answer. */
+  /** The id of the job that `run.call` started. Its result and its error are in its own response. */
   readonly child: string | null
   /** The jobs of `run.callMany`. `ended` is null until all have ended. */
   readonly children: {
@@ -162,20 +162,20 @@ export interface ChildrenAnswer extends Look {
   readonly hasMore: boolean
 }
 
-/** `POST api/jobs/cancel`, `retry` and `reschedule`: one step. Call again with `next` as `cursor`. */
+/** `POST api/jobs/cancel`, `retry` and `reschedule`: one batch. Call again with `next` as `cursor`. */
 export interface ChangedAnswer {
   readonly matched: number
   readonly applied: number
   readonly next: string | null
-  /** Of a retry: steps whose work is done again. */
+  /** For a retry: steps that run again. */
   readonly repeated?: readonly string[]
-  /** Of a retry: steps that completed after the failure, and are not undone. */
+  /** For a retry: steps that completed after the failure, and are not undone. */
   readonly afterFailure?: readonly string[]
-  /** Of a retry: jobs that a hook keeps from it, up to 100. */
+  /** For a retry: jobs that a hook blocks, up to 100. */
   readonly blocked?: readonly {
     readonly id: string
     readonly reason: 'hook-unfinished' | 'hook-has-run' | 'hook-obsolete'
   }[]
-  /** Of a signal: dead jobs that get it when they are retried. */
+  /** For a signal: dead jobs that receive it when they are retried. */
   readonly stored?: number
 }

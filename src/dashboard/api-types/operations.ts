@@ -98,7 +98,7 @@ export interface ConsumerAnswer {
   readonly as: string
   readonly offset: number
   readonly lag: number
-  /** The process that reads; null: none does. */
+  /** The process that is consuming; null if there is none. */
   readonly holder: string | null
 }
 
@@ -133,7 +133,7 @@ export interface OutboxesAnswer extends Look {
   readonly halted: readonly HaltedAnswer[]
   /** Outboxes with messages that have a key and are not delivered yet. */
   readonly outboxes: readonly OutboxAnswer[]
-  /** The numbers of their jobs: each message is one. */
+  /** Statistics of their jobs. Each message is a job. */
   readonly kinds: readonly KindAnswer[]
 }
 

@@ -1,7 +1,7 @@
 import type { GroupErrorAnswer } from './jobs.ts'
 import type { CountAnswer, Look, PercentilesAnswer, Time } from './values.ts'
 
-/** `GET api/session`: who looks, and what they may do. */
+/** `GET api/session`: the current viewer and their permissions. */
 export interface SessionAnswer {
   readonly level: 'view' | 'operate'
   readonly by: string | null
@@ -9,7 +9,7 @@ export interface SessionAnswer {
   readonly version: string
   /** Whether this viewer sees inputs, results, carries, attachments and keys. */
   readonly seesPayloads: boolean
-  /** Addresses with `{traceId}`, `{id}` and `{worker}` in them. */
+  /** URL templates with the placeholders `{traceId}`, `{id}` and `{worker}`. */
   readonly links: { readonly trace: string | null; readonly logs: string | null }
 }
 
@@ -25,9 +25,9 @@ export type PageName =
   | 'outboxes'
   | 'server'
 
-/** Something that needs attention, and its cure. */
+/** Something that needs attention, and how to fix it. */
 export interface FindingAnswer {
-  /** One word, such as `no-worker`. */
+  /** A stable code, such as `no-worker`. */
   readonly code: string
   readonly level: 'error' | 'warning'
   /** The queue, kind, schedule, stream or outbox; null: the server. */
@@ -35,20 +35,20 @@ export interface FindingAnswer {
   readonly message: string
   readonly cure: string
   readonly since: Time | null
-  /** The page that shows more, and the name of the thing there. */
+  /** The page with the details, and the name of the item on it. */
   readonly page: { readonly name: PageName; readonly of: string | null }
 }
 
 /** `GET api/doctor`: findings about the server and the jobs. */
 export interface DoctorAnswer extends Look {
   readonly findings: readonly FindingAnswer[]
-  /** What was checked and is as it should be: a sentence each. */
+  /** The checks that passed, one sentence each. */
   readonly passed: readonly string[]
   /** What could not be checked, and why. */
   readonly skipped: readonly string[]
 }
 
-/** Numbers of one queue and kind, or of all. */
+/** Statistics of one queue and kind, or of all. */
 export interface NumbersAnswer {
   readonly due: CountAnswer
   readonly scheduled: CountAnswer
@@ -70,14 +70,14 @@ export interface KindAnswer extends NumbersAnswer {
   readonly kind: string
   /** Live workers that claim this kind from this queue. */
   readonly workers: number
-  /** Of the last hour: the share of runs that failed, from 0 to 1; null if nothing ran. */
+  /** The share of runs that failed in the last hour, from 0 to 1; null if nothing ran. */
   readonly failedShare: number | null
-  /** Whether so many runs failed in the last hour that they need attention, as in the finding `runs-fail`. */
+  /** Whether enough runs failed in the last hour to need attention, as in the finding `runs-fail`. */
   readonly failsOften: boolean
-  /** Of the last hour; null if nothing ran. */
+  /** For the last hour; null if nothing ran. */
   readonly runMs: PercentilesAnswer | null
   readonly waitMs: PercentilesAnswer | null
-  /** Completed runs of the last hour, in 30 steps. */
+  /** Completed runs of the last hour, in 30 buckets. */
   readonly trend: readonly number[]
 }
 
@@ -110,15 +110,15 @@ export interface FailureAnswer {
   readonly error: GroupErrorAnswer
   readonly runs: number
   readonly dead: number
-  /** Jobs that will be retried by themselves. */
+  /** Jobs that will be retried automatically. */
   readonly retrying: number
   readonly firstAt: Time
   readonly lastAt: Time
   /** A job with this error. */
   readonly example: string
-  /** The first line of its stack that is the application's own. */
+  /** The first stack frame in the application's own code. */
   readonly frame: string | null
-  /** Failed runs, in 12 steps from `from` to now. */
+  /** Failed runs, in 12 buckets from `from` to now. */
   readonly trend: readonly number[]
 }
 

@@ -2,8 +2,8 @@ import type { ErrorAnswer, GroupErrorAnswer, StateName, WaitingName } from './jo
 import type { Time } from './values.ts'
 
 /**
- * Which jobs. Names repeat in a query string: `?state=dead&state=cancelled`. A query string has no
- * `dedupKey` and no `text`; `POST api/jobs/query` takes all members as its body.
+ * Selects jobs. In a query string, repeat a name for several values: `?state=dead&state=cancelled`. A query
+ * string cannot have `dedupKey` or `text`; `POST api/jobs/query` accepts all fields in its body.
  */
 export interface JobsFilter {
   readonly state?: readonly (StateName | WaitingName)[]
@@ -15,15 +15,15 @@ export interface JobsFilter {
   /** The id of a workflow: only its child jobs. */
   readonly parent?: string
   readonly dedupKey?: string
-  /** A part of the input's JSON text. */
+  /** A substring of the input's JSON text. */
   readonly text?: string
-  /** Only with the state `dead`. Pass the error of a group as it is, with its `group`. */
+  /** Only with the state `dead`. Pass the error of a group unchanged, with its `group`. */
   readonly error?: ErrorAnswer | GroupErrorAnswer
 }
 
 /** `GET api/jobs` and `POST api/jobs/query` */
 export interface JobsQuery extends JobsFilter {
-  /** Begins the list at this time. */
+  /** Starts the list at this time. */
   readonly from?: Time
   readonly order?: 'newest' | 'oldest'
   readonly limit?: number
@@ -34,17 +34,17 @@ export interface JobsQuery extends JobsFilter {
 export interface ChangeRequest {
   readonly ids?: readonly string[]
   readonly filter?: JobsFilter
-  /** The reason, for the record. */
+  /** The reason, recorded in the journal. */
   readonly why?: string
   /** Counts the jobs that match and changes nothing. */
   readonly dryRun?: boolean
-  /** `next` of the last step. */
+  /** `next` of the previous response. */
   readonly cursor?: string
 }
 
 /** `POST api/jobs/cancel` */
 export interface CancelRequest extends ChangeRequest {
-  /** Ends the run in the record at once, even if its handler does not stop. */
+  /** Records the run as ended immediately, even if its handler does not stop. */
   readonly force?: boolean
 }
 
@@ -106,7 +106,7 @@ export interface SkipRequest {
   readonly why?: string
 }
 
-/** Every error has this form. */
+/** The body of every error response. */
 export interface FaultAnswer {
   readonly error: { readonly code: string; readonly message: string }
 }

@@ -1,19 +1,22 @@
 /**
- * What the answers of the dashboard's JSON API have in common. The server writes the answers; the page
- * and scripts read them. Times are ISO 8601 in UTC with milliseconds.
+ * Types shared by the responses of the dashboard's JSON API, which the page and scripts read. Times are ISO
+ * 8601 in UTC with milliseconds.
  */
 export type Time = string
 
-/** A number. With `exact: false` there are at least so many. */
+/** A count. With `exact: false` it is a lower bound. */
 export interface CountAnswer {
   readonly value: number
   readonly exact: boolean
 }
 
-/** What is read again and again. */
+/** The common fields of responses that clients poll. */
 export interface Look {
   readonly at: Time
-  /** Ask again after so many milliseconds. Null: it changes only by hand, as a job that has ended. */
+  /**
+   * Poll again after this many milliseconds. Null if only a manual action can change it, as for a finished
+   * job.
+   */
   readonly refresh: number | null
 }
 
@@ -21,7 +24,7 @@ export interface Look {
 export interface PageAnswer<T> {
   readonly items: readonly T[]
   readonly next: string | null
-  /** How far a search went; null where nothing was searched. */
+  /** How far a search got; null if nothing was searched. */
   readonly looked: {
     readonly count: number
     readonly until: Time | null

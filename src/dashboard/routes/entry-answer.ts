@@ -9,7 +9,7 @@ export interface EntryContext {
   readonly redaction: Redaction
 }
 
-/** An entry of the journal. Members that its outcome does not have are null. */
+/** An entry of the journal. Fields that its outcome does not have are null. */
 export function entryAnswer(
   entry: JournalEntry,
   { kind, seesPayloads, redaction }: EntryContext,

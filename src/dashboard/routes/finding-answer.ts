@@ -9,7 +9,7 @@ export function findingAnswer(finding: Finding): FindingAnswer {
   return { code, level, subject, message, cure, since: timeOrNull(since), page }
 }
 
-/** Where a viewer sees more. All others are about the server. */
+/** The page with the details of each finding. All other findings are about the server. */
 const PAGES: ReadonlyMap<string, PageName> = new Map<string, PageName>([
   ['no-worker', 'queues'],
   ['waits-too-long', 'queues'],

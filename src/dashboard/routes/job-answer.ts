@@ -3,7 +3,7 @@ import type { ErrorAnswer, JobAnswer } from '../api-types/jobs.ts'
 import type { Time } from '../api-types/values.ts'
 import type { Redaction } from '../secrets/redaction.ts'
 
-/** A job of a list. Errors are shown to all who may view, without their secrets. */
+/** A job in a list. Errors are shown to every viewer, with secrets redacted. */
 export function jobAnswer(job: JobSummary, redaction: Redaction): JobAnswer {
   return {
     id: job.id,
@@ -30,7 +30,7 @@ export function timeOrNull(date: Date | null | undefined): Time | null {
   return date?.toISOString() ?? null
 }
 
-/** Null for a job that waits for another one of its key: it has the latest possible time. */
+/** Null for a job that waits for another one of its key: its due time is the maximum date. */
 export function dueTime(date: Date): Time | null {
   return date.getTime() === LATEST ? null : date.toISOString()
 }

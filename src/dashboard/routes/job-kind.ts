@@ -3,7 +3,7 @@ import { errorKey } from '../../index.ts'
 import type { EntryAnswer, JobAnswer, JobPageAnswer } from '../api-types/jobs.ts'
 import type { Board } from '../route.ts'
 
-/** How the kind of a job did in the last hour; null if it did not run. */
+/** Statistics of the job's kind for the last hour; null if it did not run. */
 export async function kindInLastHour(
   job: Pick<JobAnswer, 'queue' | 'kind'>,
   history: readonly EntryAnswer[],
@@ -16,7 +16,7 @@ export async function kindInLastHour(
   let sameError = 0
   if (last !== undefined && last !== null) {
     const { groups } = await numbers.failures.get()
-    // Both without secrets, as the viewer sees them.
+    // Both are redacted, as the viewer sees them.
     const wanted = errorKey(last)
     const same = groups.filter(({ kind, error }) => {
       const shown = errorKey(redaction.error(error, kind))

@@ -60,7 +60,7 @@ async function readJob(call: Call, board: Board, isWhole: boolean): Promise<Answ
   const reasons = report.reasons.map((reason) =>
     reasonAnswer(reason, (text, part) => redaction.text(text, { kind, part })),
   )
-  // The summary of the report can have names of steps in it, or the error of the last run.
+  // The summary of the report can contain step names or the error of the last run.
   const summary =
     reasons[0]?.code === 'suspended'
       ? reasons[0].text

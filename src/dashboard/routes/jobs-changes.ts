@@ -74,8 +74,8 @@ async function stepName(
 }
 
 /**
- * Enqueues a copy. The viewer may have edited the input that the dashboard showed: then the text `hidden`
- * stands in it where a secret is stored.
+ * Enqueues a copy. The viewer may have edited the redacted input, which has the string `hidden` in place of
+ * each secret.
  */
 async function copy(
   { parameters, viewer }: Call,
@@ -97,9 +97,9 @@ async function copy(
 }
 
 const IS_HIDDEN =
-  'the dashboard hides a secret there. Write the value in its place, or copy the job without an input.'
+  'the dashboard hides a secret there. Replace it with the real value, or copy the job without an input.'
 
-/** A change of many jobs ends after two seconds, and the viewer sees how far it is. */
+/** A bulk change returns after two seconds, so the viewer sees its progress. */
 function stepOf({ parameters, viewer }: Call): StepOptions {
   return {
     by: viewer.by ?? undefined,
@@ -114,12 +114,12 @@ function stepOf({ parameters, viewer }: Call): StepOptions {
 async function which(call: Call, board: Board): Promise<readonly string[] | JobFilter> {
   const { parameters } = call
   const ids = parameters.texts('ids')
-  const members = parameters.group('filter')
-  if ((ids === undefined) === (members === undefined)) {
+  const fields = parameters.group('filter')
+  if ((ids === undefined) === (fields === undefined)) {
     throw new InvalidOptionError('ids', ids, 'pass either ids or filter.')
   }
-  if (members === undefined) return ids ?? []
-  members.only(...FILTER_MEMBERS, ...BODY_MEMBERS)
+  if (fields === undefined) return ids ?? []
+  fields.only(...FILTER_MEMBERS, ...BODY_MEMBERS)
   for (const [name, value] of Object.entries(parameters.object('filter') ?? {})) {
     if (value !== null) continue
     throw new InvalidOptionError(
@@ -128,7 +128,7 @@ async function which(call: Call, board: Board): Promise<readonly string[] | JobF
       'it would match every job. Pass a value, or leave it out.',
     )
   }
-  return jobsWanted({ ...call, parameters: members }, board)
+  return jobsWanted({ ...call, parameters: fields }, board)
 }
 
 function priorityOf(parameters: Parameters): Priority | undefined {

@@ -18,7 +18,7 @@ export const FILTER_MEMBERS: readonly string[] = [
   'schedule',
   'parent',
 ]
-/** These may name people, and addresses are written to logs. */
+/** These may contain personal data, and URLs end up in logs. */
 export const BODY_MEMBERS: readonly string[] = ['dedupKey', 'text', 'error']
 
 const STATES: readonly JobState[] = ['pending', 'running', 'completed', 'dead', 'cancelled']
@@ -28,7 +28,7 @@ export async function jobsWanted(
   { parameters, seesPayloads }: Call,
   board: Board,
 ): Promise<JobFilter> {
-  // Guesses would tell what is in a payload or a key.
+  // Repeated searches would reveal the content of a payload or a key.
   if (!seesPayloads && (parameters.has('text') || parameters.has('dedupKey'))) {
     throw new Refusal(403, 'NO_PAYLOADS', 'You may not search in inputs and keys.')
   }
@@ -38,7 +38,7 @@ export async function jobsWanted(
     throw new InvalidOptionError(
       'state',
       name,
-      `give one of ${[...STATES, ...WAITING].join(', ')}.`,
+      `expected one of ${[...STATES, ...WAITING].join(', ')}.`,
     )
   }
   const states = names?.filter((name) => isIn(STATES, name))
@@ -60,7 +60,7 @@ export async function jobsWanted(
     text: parameters.text('text'),
     error: await errorWanted(parameters, board),
   }
-  // A change warns of undefined fields.
+  // A bulk change warns about undefined fields.
   const fields = Object.entries(filter).filter(([, value]) => value !== undefined)
   return Object.fromEntries([...fields, [AS_COUNTED, true]])
 }

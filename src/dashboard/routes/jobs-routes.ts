@@ -32,7 +32,7 @@ export const jobsRoutes: Routes = {
 }
 
 const IN_BODY =
-  'addresses are written to logs, and this may name people. Send it in the body of POST api/jobs/query.'
+  'this may contain personal data, and URLs end up in logs. Send it in the body of POST api/jobs/query.'
 
 async function listJobs(call: Call, board: Board): Promise<PageAnswer<JobAnswer>> {
   const filter = await jobsWanted(call, board)
@@ -52,7 +52,7 @@ function readPage(
   const order = parameters.oneOf('order', ['newest', 'oldest'])
   const from = parameters.time('from')
   const paging = {
-    // A filter that matches little ends the page early, and the viewer decides whether to go on.
+    // With few matches the page ends early, and the viewer decides whether to continue.
     within: '1s',
     limit: Math.max(1, parameters.count('limit', MOST) ?? LIMIT),
     cursor: parameters.text('cursor'),
@@ -64,7 +64,7 @@ function readPage(
   return mill.jobs.list(filter, { ...paging, order, from, bodies: false, trustIds: true }).page()
 }
 
-/** Dead jobs have an index of their own, in the order of their deaths. */
+/** Dead jobs have their own index, ordered by when they died. */
 function isOfDead({
   state,
   kind: _kind,

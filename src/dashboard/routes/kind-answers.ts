@@ -8,7 +8,7 @@ import { timeOrNull } from './job-answer.ts'
 
 type KindRates = Rates['kinds'][number]
 
-/** The numbers of each queue and kind: jobs of now, and runs of the last hour. */
+/** Statistics for each queue and kind: current job counts, and runs of the last hour. */
 export async function kindAnswers(numbers: Numbers): Promise<readonly KindAnswer[]> {
   const stats = await numbers.stats.get()
   const [rates, workers] = await Promise.all([numbers.rates.get(), numbers.workers.get()])
@@ -28,9 +28,9 @@ export async function kindAnswers(numbers: Numbers): Promise<readonly KindAnswer
   }))
 }
 
-export function numbersAnswer(numbers: Stats['total']): NumbersAnswer {
+export function numbersAnswer(total: Stats['total']): NumbersAnswer {
   const { due, scheduled, retrying, paused, suspended, running, dead, oldestDueAt, perMinute } =
-    numbers
+    total
   const counts = { due, scheduled, retrying, paused, suspended, running, dead, perMinute }
   return { ...counts, oldestDueAt: timeOrNull(oldestDueAt) }
 }
@@ -78,7 +78,7 @@ function lastHour(rates: KindRates | undefined): LastHour {
   }
 }
 
-/** 30 steps of two minutes. */
+/** 30 buckets of two minutes. */
 function inPairs(minutes: readonly number[]): readonly number[] {
   return minutes.flatMap((value, index) =>
     index % 2 === 0 ? value + (minutes[index + 1] ?? 0) : [],

@@ -5,7 +5,7 @@ import { saidBy } from '../route.ts'
 import type { Board, Call, Routes } from '../route.ts'
 import { kindAnswers } from './kind-answers.ts'
 
-/** `mill.outboxes.halted` counts so far. */
+/** `mill.outboxes.halted` stops counting at this number. */
 const MOST_WAITING = 1_000
 /** How many of the halted keys are shown with the error of their dead message. */
 const DETAILED = 100

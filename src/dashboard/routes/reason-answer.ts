@@ -22,7 +22,7 @@ function textOf(reason: ExplainReason, shown: Shown): string {
       return `It is due at ${reason.dueAt.toISOString()} (${reason.because}).${after}`
     }
     case 'queue-paused':
-      return `The queue ${reason.queue} is paused since ${reason.since.toISOString()}.`
+      return `The queue ${reason.queue} has been paused since ${reason.since.toISOString()}.`
     case 'no-worker': {
       const seen = reason.lastSeenAt
       const last = seen === null ? '' : ` The last one reported at ${seen.toISOString()}.`
@@ -37,9 +37,9 @@ function textOf(reason: ExplainReason, shown: Shown): string {
     case 'behind':
       return `${reason.ahead.exact ? '' : 'At least '}${reason.ahead.value} due jobs come first.`
     case 'key-held':
-      return `It waits until job ${reason.by} of the same key has ended.`
+      return `It is waiting for job ${reason.by} with the same key to end.`
     case 'key-halted':
-      return `Job ${reason.by} is dead and stops its key. Retry that job, or skip it.`
+      return `Job ${reason.by} is dead and halts its key. Retry that job, or skip it.`
     case 'expired':
       return `It expired at ${reason.expiresAt.toISOString()}.`
   }
@@ -50,13 +50,13 @@ const MOST_NAMED = 3
 function suspendedText({ steps, open }: SuspendedReason, shown: Shown): string {
   const [first] = steps
   if (first === undefined) return 'It is suspended.'
-  if (open === 1 && first.type === 'sleep') return `It sleeps${untilText(first.until)}.`
+  if (open === 1 && first.type === 'sleep') return `It is sleeping${untilText(first.until)}.`
   const named = steps.slice(-MOST_NAMED).map(({ type, name, until, signals = [name] }) => {
     const names = signals.map((each) => `“${shown(each, 'step')}”`)
     return `${STEP_LABELS[type]} ${names.join(' or ')}${untilText(until)}`
   })
   const more = open > named.length ? ` and ${open - named.length} more` : ''
-  return `It waits for ${named.join(', ')}${more}.`
+  return `It is waiting for ${named.join(', ')}${more}.`
 }
 
 function untilText(until: Date | null): string {

@@ -32,7 +32,7 @@ const ALL: Routes = {
 /** All routes, by method and name: `GET overview`. */
 export const ROUTES: ReadonlyMap<string, Route> = new Map(Object.entries(ALL))
 
-/** The names of the routes, whatever their method. The handler answers `health` itself. */
+/** The names of the routes, whatever their method. The handler serves `health` itself. */
 export const ROUTE_NAMES: ReadonlySet<string> = new Set([
   'health',
   ...Object.keys(ALL).map((key) => key.slice(key.indexOf(' ') + 1)),

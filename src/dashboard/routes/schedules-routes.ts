@@ -5,7 +5,10 @@ import { saidBy } from '../route.ts'
 import type { Board, Routes } from '../route.ts'
 import { jobAnswer, timeOrNull } from './job-answer.ts'
 
-/** With more schedules the list has their next time only, and no last job. `name` gets all of one. */
+/**
+ * With more schedules than this, the list has only the next time of each, and no last job. Pass `name` for
+ * the details of one.
+ */
 const DETAILED = 100
 
 export const schedulesRoutes: Routes = {

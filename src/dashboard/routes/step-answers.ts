@@ -8,7 +8,7 @@ import type { EntryContext } from './entry-answer.ts'
 import { timeOrNull } from './job-answer.ts'
 
 const STEPS = 50
-// In bytes. Longer values are sent only on demand.
+// Larger values are sent only on demand.
 const LONGEST = 2_000
 
 interface StepsWanted extends ListOptions {

@@ -5,7 +5,7 @@ import type { Board } from '../route.ts'
 import { hideSecrets } from '../secrets/hide-secrets.ts'
 import { HIDDEN } from '../secrets/secret-names.ts'
 
-/** An error as a viewer saw it, without its secrets. */
+/** An error as a viewer saw it, with secrets redacted. */
 export interface ShownError extends ErrorKey {
   /** `groupName` of its group. */
   readonly group: string | undefined
@@ -14,17 +14,16 @@ export interface ShownError extends ErrorKey {
 }
 
 /**
- * Names a group of failures without its secrets: the job that had the error last, and when. Every process
- * understands it, also after the job was retried.
+ * Identifies a group of failures without revealing secrets, by the job that last had the error, and when.
+ * Any process can resolve the name, even after the job was retried.
  */
 export function groupName({ example, lastAt }: Pick<FailureGroup, 'example' | 'lastAt'>): string {
   return `${example}@${lastAt.getTime()}`
 }
 
 /**
- * The error as it is stored, for one that a viewer saw: without its secrets it would match no job. Without
- * the name of its group it is looked for in the groups of the last 30 days. Throws `InvalidOptionError` if
- * several of them look the same.
+ * Finds the stored error for a redacted one, which would match no job. Without a group name it searches the
+ * groups of the last 30 days. Throws `InvalidOptionError` if several of them look the same.
  */
 export async function storedError(shown: ShownError, board: Board): Promise<ErrorKey> {
   const { name, message, group, kind } = shown
@@ -44,7 +43,7 @@ export async function storedError(shown: ShownError, board: Board): Promise<Erro
 }
 
 const SEVERAL =
-  'several groups of failures look like this without their secrets. Pass the member group of the error that GET api/failures answers.'
+  'several groups of failures look like this after redaction. Pass the group field of the error that GET api/failures returns.'
 
 /** A job that failed more often since then is not worth a longer search. */
 const ENTRIES = 200

@@ -4,7 +4,7 @@ import type { EventsAnswer, StreamAnswer, StreamsAnswer } from '../api-types/ope
 import type { Board, Call, Routes } from '../route.ts'
 
 const MOST_EVENTS = 200
-/** `mill.streams.list` counts so far. */
+/** `mill.streams.list` stops counting at this number. */
 const MOST_WAITING = 10_000
 
 export const streamsRoutes: Routes = {
@@ -45,7 +45,7 @@ async function readEvents(
   { mill, redaction }: Board,
   { stream, after, limit }: EventsWanted,
 ): Promise<Omit<EventsAnswer, 'at' | 'refresh'>> {
-  // Nothing is written for a look: events that no consumer has seen yet may be missing.
+  // This route must not write, so events that no consumer has seen yet may be missing.
   const options = { after, limit, sequence: false, onTrimmed: 'skip' } as const
   const events = await mill.streams.read(stream, options)
   return {

@@ -40,7 +40,7 @@ async function kindOf(mill: Mill, id: string): Promise<string> {
   return job.kind
 }
 
-// Where the records of many children were deleted, a search for the others could take long.
+// If the records of many children were deleted, a search for the others could be slow.
 const SEARCH = { bodies: false, within: '100ms' } as const
 
 async function readChildren(

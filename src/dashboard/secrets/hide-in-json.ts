@@ -2,13 +2,13 @@ import { hideInText } from './hide-in-text.ts'
 import { HIDDEN, isSecretName } from './secret-names.ts'
 
 /**
- * Hides the values of members with names like `password`, at any depth, and secrets within other texts.
- * Works on the text, so that nothing else changes: not the digits of a large number, not the order, not a
- * member that is there twice. `text` must be valid JSON.
+ * Hides the values of properties with names like `password`, at any depth, and secrets inside other
+ * strings. Works on the JSON text, so that large numbers, property order and duplicate properties are
+ * preserved. `text` must be valid JSON.
  */
 export function hideInJson(text: string): string {
   const parts: string[] = []
-  // Until where the text was copied to `parts`.
+  // The index up to which the text has been copied to `parts`.
   let copied = 0
   let at = 0
   const replace = (from: number, to: number, value: string): void => {
@@ -48,14 +48,14 @@ function hideInString(token: string): string {
   return shown === value ? token : JSON.stringify(shown)
 }
 
-/** Behind the closing quote of the string that begins at `start`. */
+/** The index after the closing quote of the string that starts at `start`. */
 function endOfString(text: string, start: number): number {
   let at = start + 1
   while (at < text.length && text[at] !== '"') at += text[at] === '\\' ? 2 : 1
   return at + 1
 }
 
-/** Where the value begins, if the string that ends at `end` is the name of a member. */
+/** The index of the value, if the string that ends at `end` is a property name. */
 function startOfMember(text: string, end: number): number | undefined {
   const colon = skipSpace(text, end)
   return text[colon] === ':' ? skipSpace(text, colon + 1) : undefined
@@ -78,7 +78,7 @@ function endOfValue(text: string, start: number): number {
       if (character === '}' || character === ']') depth -= 1
       at += 1
     }
-    // A number or a word ends before the next mark.
+    // A number or literal ends at the next delimiter.
   } while (at < text.length && (depth > 0 || !/[\s,}\]]/.test(text[at] ?? '')))
   return at
 }

@@ -2,10 +2,10 @@ import { HIDDEN, SECRET_WORD } from './secret-names.ts'
 
 // `Authorization: Bearer eyJ…`, also alone.
 const SCHEME = /\b(Bearer|Basic)(\s+)[\w.~+/=-]{6,}/gi
-// `postgres://ada:pw@host`. The name of the user may be empty, as in URLs of Redis.
+// `postgres://ada:pw@host`. The user name may be empty, as in Redis URLs.
 const USER_INFO = /(\/\/[^\s/:@"']*:)[^\s/@"']+(?=@)/g
 // `password=pw`, `?api_key=…&`, `"token":"…"`, `token: '…'`. A word after a colon without quotes is left
-// alone, because it is mostly a sentence: "invalid token: it has expired".
+// alone, because it is usually prose: "invalid token: it has expired".
 const ASSIGNED = new RegExp(`((?:${SECRET_WORD})[\\w-]{0,40}=)[^\\s&"'\`;,)]+`, 'gi')
 const QUOTED = new RegExp(
   `((?:${SECRET_WORD})[\\w-]{0,40}\\\\?["']?\\s*[:=]\\s*\\\\?)(?:"[^"\\\\]*|'[^'\\\\]*)`,
@@ -13,8 +13,8 @@ const QUOTED = new RegExp(
 )
 
 /**
- * Hides secrets in a text for people, such as the message of an error: what follows `Bearer`, the
- * password in a URL, and what is assigned to a name like `password`.
+ * Hides secrets in free text, such as an error message: what follows `Bearer`, the password in a URL, and
+ * what is assigned to a name like `password`.
  */
 export function hideInText(text: string): string {
   return text

@@ -2,9 +2,9 @@ import { hideInJson } from './hide-in-json.ts'
 import { hideInText } from './hide-in-text.ts'
 
 /**
- * The default of the option `redact`. Replaces the values of members whose names contain `password`,
- * `passwd`, `secret`, `token`, `authorization`, `cookie`, `apikey`, `api_key`, `iban` or `card` by the
- * text `hidden`, at any depth. In texts it replaces passwords in URLs and what follows `Bearer`.
+ * The default `redact` option. Replaces the values of properties whose names contain `password`,
+ * `passwd`, `secret`, `token`, `authorization`, `cookie`, `apikey`, `api_key`, `iban` or `card` with the
+ * string `hidden`, at any depth. In strings it replaces passwords in URLs and what follows `Bearer`.
  *
  * @example
  * redact: (value, about) => (about.kind === 'import-patient' ? 'hidden' : hideSecrets(value))

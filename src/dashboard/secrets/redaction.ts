@@ -2,7 +2,7 @@ import type { DocumentAnswer, ErrorAnswer } from '../api-types/jobs.ts'
 import { hideInJson } from './hide-in-json.ts'
 import { hideSecrets } from './hide-secrets.ts'
 
-/** What a value is, for the option `redact`. */
+/** Describes the value that is passed to the `redact` option. */
 export interface RedactAbout {
   /** The kind of the job; for an event its stream. */
   readonly kind: string
@@ -10,7 +10,7 @@ export interface RedactAbout {
   readonly part: 'input' | 'result' | 'carry' | 'attachment' | 'error' | 'note' | 'step'
 }
 
-/** The option `redact`. Returns what the viewer sees in place of `value`. */
+/** The `redact` option. Returns what the viewer sees in place of `value`. */
 export type Redact = (value: unknown, about: RedactAbout) => unknown
 
 /** Applies `redact` to everything that is stored and could hold a secret. */
@@ -22,7 +22,7 @@ export interface Redaction {
   document(stored: unknown, about: RedactAbout, isWhole?: boolean): DocumentAnswer | null
 }
 
-// Longer documents are sent only on demand.
+// Larger documents are sent only on demand.
 const LONGEST = 64 * 1024
 
 export function createRedaction(redact: Redact): Redaction {
@@ -32,7 +32,7 @@ export function createRedaction(redact: Redact): Redaction {
   }
 
   function jsonOf(stored: string, about: RedactAbout): string {
-    // On the text, so that nothing but the secrets changes.
+    // Works on the JSON text, so that only the secrets change.
     if (redact === hideSecrets) return hideInJson(stored)
     const value: unknown = JSON.parse(stored)
     const before = JSON.stringify(value)

@@ -1,8 +1,8 @@
-/** Members whose names contain one of these have their value hidden. */
+/** Properties whose names contain one of these have their value hidden. */
 const WORDS = ['password', 'passwd', 'secret', 'token', 'authorization', 'cookie', 'iban', 'card']
 const KEY = 'api[-_]?key'
 
-/** As the source of a regular expression without groups that capture. */
+/** The source of a regular expression without capturing groups. */
 export const SECRET_WORD: string = [...WORDS, KEY].join('|')
 
 const secretName = new RegExp(SECRET_WORD, 'i')

@@ -3,13 +3,13 @@ import { defineConfig, type UserConfig } from 'vite'
 
 const config: UserConfig = defineConfig({
   root: fileURLToPath(new URL('.', import.meta.url)),
-  // The page works below any path: it refers to its files by `./assets/`, which the server replaces.
+  // The page works under any path: it refers to its files by `./assets/`, which the server replaces.
   base: './',
   oxc: { jsx: { runtime: 'automatic', importSource: 'preact' } },
   build: {
     outDir: fileURLToPath(new URL('../../../build/page/', import.meta.url)),
     emptyOutDir: true,
-    // The first browsers that know `light-dark()`.
+    // The first browsers that support `light-dark()`.
     target: ['chrome123', 'firefox120', 'safari17.5'],
     modulePreload: false,
     assetsInlineLimit: 0,
@@ -17,5 +17,5 @@ const config: UserConfig = defineConfig({
   },
 })
 
-// Vite asks for a default export.
+// Vite requires a default export.
 export default config

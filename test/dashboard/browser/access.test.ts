@@ -10,7 +10,7 @@ const PAGES = 'overview jobs failures queues workers schedules streams locks out
 )
 
 test.skipIf(hasNoBrowser)(
-  'a viewer gets no button that changes something, and no input',
+  'a read-only viewer sees no action buttons and no job input',
   async () => {
     const { mill, page, address, go } = await show({ access: () => 'view' })
     const answers: string[] = []
@@ -40,20 +40,23 @@ test.skipIf(hasNoBrowser)(
   },
 )
 
-test.skipIf(hasNoBrowser)('who is signed out, or has no access, reads so', async () => {
-  let access: 'operate' | 'none' | Response = 'operate'
-  const { page } = await show({
-    access: () => (access instanceof Response ? access.clone() : access),
-    fill: (mill) => mill.enqueueMany(charge, orders(2)),
-  })
-  await page.getByRole('table', { name: 'Queues' }).getByText('charge-card').waitFor()
-  access = new Response('<form>', { status: 200, headers: { 'content-type': 'text/html' } })
-  await page.getByText('You are signed out.').waitFor()
-  access = 'operate'
-  await page.getByRole('link', { name: 'Load the page again' }).click()
-  await page.getByRole('table', { name: 'Queues' }).getByText('charge-card').waitFor()
-  access = 'none'
-  await page.getByText('You have no access to this dashboard').waitFor()
-  await page.reload()
-  expect(await page.locator('body').innerText()).toContain('You have no access')
-})
+test.skipIf(hasNoBrowser)(
+  'a viewer who is signed out or has no access sees a message',
+  async () => {
+    let access: 'operate' | 'none' | Response = 'operate'
+    const { page } = await show({
+      access: () => (access instanceof Response ? access.clone() : access),
+      fill: (mill) => mill.enqueueMany(charge, orders(2)),
+    })
+    await page.getByRole('table', { name: 'Queues' }).getByText('charge-card').waitFor()
+    access = new Response('<form>', { status: 200, headers: { 'content-type': 'text/html' } })
+    await page.getByText('You are signed out.').waitFor()
+    access = 'operate'
+    await page.getByRole('link', { name: 'Reload the page' }).click()
+    await page.getByRole('table', { name: 'Queues' }).getByText('charge-card').waitFor()
+    access = 'none'
+    await page.getByText('You have no access to this dashboard').waitFor()
+    await page.reload()
+    expect(await page.locator('body').innerText()).toContain('You have no access')
+  },
+)

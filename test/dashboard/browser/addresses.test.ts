@@ -10,7 +10,7 @@ import { charge, orders } from './shop.ts'
 
 const { open, later } = browsing()
 
-/** Sends each request to the next of the servers, and writes down its address. */
+/** Sends each request to the next of the servers, and logs its URL. */
 function balancer(origins: readonly string[], log: string[]): RequestListener {
   return (request, response) => {
     const { url = '/', method = 'GET', headers } = request
@@ -25,7 +25,7 @@ function balancer(origins: readonly string[], log: string[]): RequestListener {
 }
 
 test.skipIf(hasNoBrowser)(
-  'two servers behind a balancer take every action, and no address names a person',
+  'two servers behind a load balancer handle every action, and no URL contains personal data',
   async () => {
     const one = await setup()
     later(one.close)
@@ -62,8 +62,8 @@ test.skipIf(hasNoBrowser)(
     const applied = await page.evaluate<readonly number[]>(`Promise.all(${ids}.map(async (id) => {
     const body = JSON.stringify({ ids: [id] })
     const headers = { 'content-type': 'application/json' }
-    const answer = await fetch('api/jobs/cancel', { method: 'POST', headers, body })
-    return (await answer.json()).applied
+    const response = await fetch('api/jobs/cancel', { method: 'POST', headers, body })
+    return (await response.json()).applied
   }))`)
     expect(applied).toEqual(Array.from({ length: 100 }, () => 1))
     expect(log.length).toBeGreaterThan(100)

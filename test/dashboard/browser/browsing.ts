@@ -13,32 +13,32 @@ export interface ShowOptions extends Partial<DashboardOptions<unknown>> {
   readonly at?: string
   /** Stores the data before the page is opened. */
   readonly fill?: (mill: Mill) => Promise<unknown>
-  /** What the dashboard gets in place of the client. */
+  /** Wraps the client that is passed to the dashboard. */
   readonly as?: (mill: Mill) => Mill
-  /** Of the database. Default: the one of the test file. */
+  /** The database URL. Defaults to the database of the test file. */
   readonly database?: string
   readonly browser?: BrowserContextOptions
 }
 
 export interface Shown extends Setup {
   readonly page: Page
-  /** Of the dashboard: `http://127.0.0.1:<port>/admin/jobs` */
+  /** The dashboard's URL: `http://127.0.0.1:<port>/admin/jobs` */
   readonly address: string
   /** Opens a fragment, as a link does, and waits for its data. */
   go(fragment: string): Promise<void>
 }
 
-/** What a browser may do with the tests of a file. */
+/** The browser fixture of a test file. */
 export interface Browsing {
-  /** A dashboard with data of its own, in a page of its own. Both end with the test. */
+  /** A dashboard with its own data, in its own page. Both are closed after the test. */
   show(options?: ShowOptions): Promise<Shown>
-  /** Another page, such as one of another viewer. It fails the test if it asks another host. */
+  /** Another page, such as one of another viewer. It fails the test if it sends a request to another host. */
   open(address: string, options?: BrowserContextOptions): Promise<Page>
-  /** Ends with the test. */
+  /** Registers a cleanup function that runs after the test. */
   later(close: () => unknown): void
 }
 
-/** One browser for the tests of a file. A test fails if its page throws or breaks the rules of its headers. */
+/** One browser for the tests of a file. A test fails if its page throws or violates its security headers. */
 export function browsing(): Browsing {
   let browser: Promise<Browser> | undefined
   const endings: (() => unknown)[] = []
@@ -71,13 +71,13 @@ export function browsing(): Browsing {
     const { origin } = new URL(address)
     page.on('pageerror', (error) => faults.push(error.stack || String(error)))
     page.on('console', (message) => {
-      // The browser reports each answer of 400 and more.
+      // The browser reports each response with a status of 400 or above.
       const isAnswer = message.text().startsWith('Failed to load resource')
       if (message.type() === 'error' && !isAnswer) faults.push(message.text())
     })
     page.on('request', (request) => {
       const isOwn = request.url().startsWith(`${origin}/`) || request.url().startsWith('data:')
-      if (!isOwn) faults.push(`it asked ${request.url()}`)
+      if (!isOwn) faults.push(`it requested ${request.url()}`)
     })
     await page.goto(address)
     return page
@@ -111,7 +111,7 @@ function same(mill: Mill): Mill {
   return mill
 }
 
-/** A locator that timed out does not say what there was in its place. */
+/** A locator that timed out does not say what the page showed instead. */
 async function printPage(page: Page): Promise<void> {
   const text = await page.locator('body').innerText()
   process.stderr.write(`${page.url()} showed:\n${text.replaceAll(/\n+/g, '\n')}\n`)

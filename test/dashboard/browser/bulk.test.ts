@@ -29,7 +29,7 @@ test.skipIf(hasNoBrowser)('selected jobs are counted, and cancelled with a reaso
 })
 
 test.skipIf(hasNoBrowser)(
-  'a group of failures is retried in steps; after Stop it goes on, and each job is retried once',
+  'a group of failures is retried in batches, continues after Stop, and each job is retried once',
   async () => {
     const { mill, sql, page } = await show({
       at: '/failures',
@@ -58,7 +58,7 @@ test.skipIf(hasNoBrowser)(
     await page.getByText(/^2,500 jobs were retried/).waitFor()
     await page.getByRole('button', { name: 'Stop' }).click()
     held.open()
-    await page.getByRole('button', { name: 'Go on' }).click()
+    await page.getByRole('button', { name: 'Continue' }).click()
     await page.getByText(/^5,000 jobs were retried/).waitFor()
 
     expect((await mill.jobs.stats()).total).toMatchObject({
@@ -72,7 +72,7 @@ test.skipIf(hasNoBrowser)(
   },
 )
 
-/** As on a large table, where a step ends before all is done. */
+/** As on a large table, where a request returns before all jobs are changed. */
 function inSmallSteps(mill: Mill): Mill {
   const retry: typeof mill.jobs.retry = (which, options) =>
     mill.jobs.retry(which, { ...options, within: 1 })

@@ -9,7 +9,7 @@ interface Look {
   readonly width: number
 }
 
-/** Opens every page with hostile names in all places. Answers what is wrong with each. */
+/** Opens every page with hostile names in every field. Returns the problems of each page. */
 export async function faultsOfPages(
   { show, later }: Browsing,
   look: Look,
@@ -44,7 +44,7 @@ async function fragments(mill: Mill): Promise<readonly string[]> {
   ]
 }
 
-/** What is wrong with the page as it is. It must have loaded axe. */
+/** Returns the problems of the current page, which must have loaded axe. */
 export async function faultsOf(page: Page): Promise<readonly string[]> {
   const wide = await page.evaluate<readonly string[]>(WIDE)
   const { violations } = await page.evaluate<axe.AxeResults>('axe.run()')

@@ -2,7 +2,7 @@ import { defineJob, defineOutbox, defineStream, typed } from 'millrace'
 import type { Mill } from 'millrace'
 import { expect } from 'vitest'
 
-/** What people and programs write into free fields, and what must stay text. */
+/** Hostile values for free-text fields, which must be rendered as plain text. */
 export const HOSTILE: readonly string[] = [
   `<script>window.hacked = 1</script>`,
   `"><img src=x onerror="window.hacked = 1">'`,
@@ -12,7 +12,10 @@ export const HOSTILE: readonly string[] = [
   '__proto__',
 ]
 
-/** Stores something of every sort under each of these names. The returned function ends what holds locks. */
+/**
+ * Stores one item of every type under each of these names. The returned function stops the worker and
+ * releases the locks.
+ */
 export async function fillWith(mill: Mill, names: readonly string[]): Promise<() => Promise<void>> {
   const worker = mill.worker({ concurrency: 20 })
   const ends: (() => unknown)[] = [() => worker.stop()]

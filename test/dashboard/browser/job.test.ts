@@ -13,7 +13,7 @@ test.skipIf(hasNoBrowser)(
     await mill.queues.pause('billing')
     const { id } = await mill.enqueue(charge, order)
     await go(`/jobs/${id}`)
-    await page.getByText(/^The queue billing is paused since/).waitFor()
+    await page.getByText(/^The queue billing has been paused since/).waitFor()
     await page.getByRole('button', { name: 'Resume queue' }).click()
     await page.getByText('The queue billing was resumed.').waitFor()
     expect(await mill.claim({ kinds: [charge] })).toHaveLength(1)
@@ -21,41 +21,41 @@ test.skipIf(hasNoBrowser)(
   },
 )
 
-test.skipIf(hasNoBrowser)('a dead job is retried, and cancelled by the way back', async () => {
-  const { mill, page, go } = await show({ access: () => ({ level: 'operate', by: 'ada' }) })
-  const { id } = await mill.enqueue(charge, order)
-  await fail(mill, 1, 'card declined')
-  await go(`/jobs/${id}`)
-  await page.getByText('Error: card declined').first().waitFor()
-  await page.getByRole('button', { name: 'Retry' }).click()
-  await page.getByText('charge-card runs again.').waitFor()
-  expect(await mill.jobs.get(id)).toMatchObject({ state: 'pending' })
-  await page.getByRole('button', { name: 'Cancel it again' }).click()
-  await page.getByText('charge-card was cancelled.').waitFor()
-  expect(await mill.jobs.get(id)).toMatchObject({ state: 'cancelled' })
-  await page.getByText(/^ada cancelled it at/).waitFor()
-})
-
 test.skipIf(hasNoBrowser)(
-  'a job of later gets another time with a reason, or runs now',
+  'a dead job is retried, and cancelled again from the notice',
   async () => {
-    const { mill, page, go } = await show()
-    const { id } = await mill.enqueue(charge, order, { delay: '3h' })
+    const { mill, page, go } = await show({ access: () => ({ level: 'operate', by: 'ada' }) })
+    const { id } = await mill.enqueue(charge, order)
+    await fail(mill, 1, 'card declined')
     await go(`/jobs/${id}`)
-    await page.getByRole('button', { name: 'Reschedule' }).click()
-    const dialog = page.getByRole('dialog')
-    await dialog.getByLabel('Runs at').fill('2040-05-06T07:08:09')
-    await dialog.getByLabel('Reason').fill('the bank is closed')
-    await dialog.getByRole('button', { name: 'Reschedule' }).click()
-    await page.getByText('charge-card has a new time.').waitFor()
-    expect(await mill.jobs.get(id)).toMatchObject({ dueAt: new Date('2040-05-06T07:08:09Z') })
-    await page.getByText('the bank is closed').waitFor()
-
-    await page.getByRole('button', { name: 'Run now' }).click()
-    await page.getByText(/^No live worker claims charge-card/).waitFor()
-    expect(await mill.claim({ kinds: [charge] })).toHaveLength(1)
+    await page.getByText('Error: card declined').first().waitFor()
+    await page.getByRole('button', { name: 'Retry' }).click()
+    await page.getByText('charge-card runs again.').waitFor()
+    expect(await mill.jobs.get(id)).toMatchObject({ state: 'pending' })
+    await page.getByRole('button', { name: 'Cancel it again' }).click()
+    await page.getByText('charge-card was cancelled.').waitFor()
+    expect(await mill.jobs.get(id)).toMatchObject({ state: 'cancelled' })
+    await page.getByText(/^ada cancelled it at/).waitFor()
   },
 )
+
+test.skipIf(hasNoBrowser)('a scheduled job is rescheduled with a reason, or runs now', async () => {
+  const { mill, page, go } = await show()
+  const { id } = await mill.enqueue(charge, order, { delay: '3h' })
+  await go(`/jobs/${id}`)
+  await page.getByRole('button', { name: 'Reschedule' }).click()
+  const dialog = page.getByRole('dialog')
+  await dialog.getByLabel('Runs at').fill('2040-05-06T07:08:09')
+  await dialog.getByLabel('Reason').fill('the bank is closed')
+  await dialog.getByRole('button', { name: 'Reschedule' }).click()
+  await page.getByText('charge-card was rescheduled.').waitFor()
+  expect(await mill.jobs.get(id)).toMatchObject({ dueAt: new Date('2040-05-06T07:08:09Z') })
+  await page.getByText('the bank is closed').waitFor()
+
+  await page.getByRole('button', { name: 'Run now' }).click()
+  await page.getByText(/^No live worker claims charge-card/).waitFor()
+  expect(await mill.claim({ kinds: [charge] })).toHaveLength(1)
+})
 
 test.skipIf(hasNoBrowser)('a copy has the edited input, and opens', async () => {
   const { mill, page, go } = await show()
@@ -64,7 +64,7 @@ test.skipIf(hasNoBrowser)('a copy has the edited input, and opens', async () => 
   await page.getByRole('button', { name: 'Enqueue a copy' }).click()
   const editor = page.getByRole('dialog').getByLabel('Input')
   await editor.fill('{"order": ')
-  await page.getByText(/^This is no JSON/).waitFor()
+  await page.getByText(/^This is not valid JSON/).waitFor()
   await editor.fill('{"order": "ord_2", "amount": 12345678901234567890}')
   await page.getByRole('button', { name: 'Enqueue', exact: true }).click()
   await page.getByText('A copy of charge-card was enqueued.').waitFor()
@@ -76,7 +76,7 @@ test.skipIf(hasNoBrowser)('a copy has the edited input, and opens', async () => 
   expect(page.url()).toContain(newest?.id)
 })
 
-test.skipIf(hasNoBrowser)('a running job is asked to stop, then ended by force', async () => {
+test.skipIf(hasNoBrowser)('a running job is asked to stop, then force-cancelled', async () => {
   const { mill, page, go } = await show()
   const { id } = await mill.enqueue(charge, order)
   const [run] = await mill.claim({ kinds: [charge], lease: '10m' })
@@ -86,7 +86,7 @@ test.skipIf(hasNoBrowser)('a running job is asked to stop, then ended by force',
   await page.getByText(/It was asked to stop/).waitFor()
   expect(await mill.jobs.get(id)).toMatchObject({ state: 'running' })
   await page.getByRole('button', { name: 'Force' }).click()
-  await page.getByText(/^charge-card was ended in the record/).waitFor()
+  await page.getByText(/^charge-card was force-cancelled/).waitFor()
   expect(await mill.jobs.get(id)).toMatchObject({ state: 'cancelled' })
   expect(await run?.complete()).toBe(false)
 })

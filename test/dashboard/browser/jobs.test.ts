@@ -9,13 +9,13 @@ import { charge, fail, orders } from './shop.ts'
 const { show } = browsing()
 const mail = defineJob('send-receipt', { queue: 'mail' })
 
-/** Waits until the list has so many rows. */
+/** Waits until the list has this many rows. */
 async function rows(page: Page, count: number): Promise<void> {
   const all = page.getByRole('table', { name: 'Jobs' }).locator('tbody tr:not(.blank)')
   await expect.poll(() => all.count()).toBe(count)
 }
 
-test.skipIf(hasNoBrowser)('filters take effect one by one, and are taken away again', async () => {
+test.skipIf(hasNoBrowser)('filters take effect one by one, and can be removed again', async () => {
   const { page } = await show({
     at: '/jobs',
     async fill(mill) {
@@ -24,7 +24,7 @@ test.skipIf(hasNoBrowser)('filters take effect one by one, and are taken away ag
       await mill.enqueue(mail)
     },
   })
-  // The field has this role once the page knows kinds to offer.
+  // The field has this role once the page has kinds to suggest.
   const kind = page.getByRole('combobox', { name: 'Kind', exact: true })
   await rows(page, 4)
   await kind.fill('charge-card')
@@ -47,7 +47,7 @@ test.skipIf(hasNoBrowser)('filters take effect one by one, and are taken away ag
 })
 
 test.skipIf(hasNoBrowser)(
-  'the search of the header finds a job by its id, a kind, and a text',
+  'the header search finds a job by its id and by text in its input',
   async () => {
     const { mill, page } = await show()
     const { id } = await mill.enqueue(charge, { order: 'ord_7', amount: 1 })
@@ -65,7 +65,7 @@ test.skipIf(hasNoBrowser)(
 )
 
 test.skipIf(hasNoBrowser)(
-  'pages go to older jobs and back, also after a second click while a page loads',
+  'pages go to older jobs and back, even after a second click while a page loads',
   async () => {
     const { page } = await show({
       at: '/jobs',
@@ -92,7 +92,7 @@ test.skipIf(hasNoBrowser)(
   },
 )
 
-test.skipIf(hasNoBrowser)('rows are updated in their places; Pause stops that', async () => {
+test.skipIf(hasNoBrowser)('rows are updated in place; Pause stops that', async () => {
   const { mill, page } = await show({
     at: '/jobs',
     fill: (mill) => mill.enqueue(charge, { order: '', amount: 1 }),
@@ -101,10 +101,10 @@ test.skipIf(hasNoBrowser)('rows are updated in their places; Pause stops that', 
   await fail(mill, 1, 'card declined')
   await page.getByText('Error: card declined').waitFor()
   await mill.enqueue(charge, { order: '', amount: 2 })
-  await page.getByRole('button', { name: '1 newer job. Show the list anew' }).click()
+  await page.getByRole('button', { name: '1 newer job. Refresh the list' }).click()
   await rows(page, 2)
 
-  // From here on the test moves the time of the page.
+  // From here on the test controls the page's clock.
   await page.clock.install()
   await page.reload()
   await rows(page, 2)

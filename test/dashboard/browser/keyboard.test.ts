@@ -87,10 +87,10 @@ test.skipIf(hasNoBrowser)('every other action works with Tab and Enter', async (
   expect(await mill.locks.list()).toEqual([])
 })
 
-test.skipIf(hasNoBrowser)('single keys can be switched off', async () => {
+test.skipIf(hasNoBrowser)('single-key shortcuts can be disabled', async () => {
   const { page } = await show()
   await page.keyboard.press('?')
-  await page.getByLabel('Single keys are on').uncheck()
+  await page.getByLabel('Enable single-key shortcuts').uncheck()
   await page.keyboard.press('Escape')
   await page.keyboard.press('2')
   await page.keyboard.press('?')

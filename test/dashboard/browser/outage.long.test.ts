@@ -8,7 +8,7 @@ import { charge, orders } from './shop.ts'
 const { show, later } = browsing()
 
 test.skipIf(hasNoBrowser)(
-  'the numbers stay while the database is away, and go on when it is back',
+  'the numbers stay while the database is down, and update when it is back',
   async () => {
     const database = await proxyTo(await databaseOfFile())
     later(() => database.close())

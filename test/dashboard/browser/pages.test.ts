@@ -9,7 +9,7 @@ import { charge, fail, orders } from './shop.ts'
 const { show, later } = browsing()
 
 test.skipIf(hasNoBrowser)(
-  'the overview has the numbers of all jobs, what is wrong, and the way there',
+  'the overview shows job counts and findings, and links to the details',
   async () => {
     const { page } = await show({
       targets: { billing: 1 },
@@ -102,23 +102,26 @@ test.skipIf(hasNoBrowser)('a schedule runs now, pauses and resumes', async () =>
   await page.getByText('1 job matches.').waitFor()
 })
 
-test.skipIf(hasNoBrowser)('a stream shows how far its consumers are, and its events', async () => {
-  const sales = defineStream('sales', { data: typed<{ sale: number }>() })
-  const { page } = await show({
-    at: '/streams',
-    async fill(mill) {
-      await mill.publishMany(sales, [{ data: { sale: 1 } }, { data: { sale: 2 } }])
-      const done = new AbortController()
-      await mill.consume(sales, { as: 'totals', limit: 1, signal: done.signal }, async () => {
-        done.abort()
-      })
-    },
-  })
-  await page.getByText('stopped').waitFor()
-  await page.getByRole('link', { name: 'sales' }).click()
-  await page.getByText('{"sale":1}').click()
-  await expect.poll(() => page.locator('pre.json').innerText()).toBe('{\n  "sale": 1\n}')
-})
+test.skipIf(hasNoBrowser)(
+  'a stream shows the position of its consumers, and its events',
+  async () => {
+    const sales = defineStream('sales', { data: typed<{ sale: number }>() })
+    const { page } = await show({
+      at: '/streams',
+      async fill(mill) {
+        await mill.publishMany(sales, [{ data: { sale: 1 } }, { data: { sale: 2 } }])
+        const done = new AbortController()
+        await mill.consume(sales, { as: 'totals', limit: 1, signal: done.signal }, async () => {
+          done.abort()
+        })
+      },
+    })
+    await page.getByText('stopped').waitFor()
+    await page.getByRole('link', { name: 'sales' }).click()
+    await page.getByText('{"sale":1}').click()
+    await expect.poll(() => page.locator('pre.json').innerText()).toBe('{\n  "sale": 1\n}')
+  },
+)
 
 test.skipIf(hasNoBrowser)('a lock is released', async () => {
   const { mill, page } = await show({
@@ -129,7 +132,7 @@ test.skipIf(hasNoBrowser)('a lock is released', async () => {
     },
   })
   await page.getByRole('button', { name: 'Release' }).click()
-  await page.getByText('Its holder may still be at work.').waitFor()
+  await page.getByText('Its holder may still be running.').waitFor()
   await page.getByRole('button', { name: 'Release the lock' }).click()
   await page.getByText('The lock import was released.').waitFor()
   await page.getByText('No lock is held.').waitFor()

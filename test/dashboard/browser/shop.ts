@@ -26,7 +26,7 @@ export function orders(count: number): readonly Order[] {
   return Array.from({ length: count }, (_, at) => ({ order: `ord_${at + 1}`, amount: 100 * at }))
 }
 
-/** Takes `count` due jobs, at most 500, and ends each with this error. */
+/** Claims `count` due jobs, at most 500, and fails each with this error. */
 export async function fail(mill: Mill, count: number, message: string): Promise<void> {
   const jobs = await mill.claim({ kinds: [charge], limit: count })
   await Promise.all(jobs.map((job) => job.fail(new Error(message))))

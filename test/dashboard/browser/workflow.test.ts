@@ -24,7 +24,7 @@ describe.skipIf(hasNoBrowser)('a workflow', () => {
     const { page } = at
     const id = await begin(at.mill, async (run) => {
       await run.step('charge', () => ({ receipt: 7 }))
-      return Promise.race([run.waitFor('go'), run.sleep('patience', '3d')])
+      return Promise.race([run.waitFor('go'), run.sleep('deadline', '3d')])
     })
     await untilSuspended(at.sql, id)
     await at.go('/')
@@ -33,11 +33,11 @@ describe.skipIf(hasNoBrowser)('a workflow', () => {
     await page.getByText('1 job selected').waitFor()
     expect(await page.getByRole('button', { name: 'Reschedule' }).count()).toBe(0)
     await page.getByRole('link', { name: 'flow', exact: true }).click()
-    await page.getByText(/^It waits for the signal “go”, the sleep “patience” until/).waitFor()
+    await page.getByText(/^It is waiting for the signal “go”, the sleep “deadline” until/).waitFor()
     expect(await page.getByLabel('Steps').locator('.what').allInnerTexts()).toEqual([
       expect.stringMatching(/^charge took \d/),
-      'go waits for the signal, without a timeout',
-      expect.stringMatching(/^patience sleeps until .*, 3 d from now$/),
+      'go waiting for the signal, without a timeout',
+      expect.stringMatching(/^deadline sleeping until .*, 3 d from now$/),
     ])
     expect(await page.getByRole('button', { name: /Run now|Reschedule/ }).count()).toBe(0)
 
@@ -117,7 +117,7 @@ describe.skipIf(hasNoBrowser)('a workflow', () => {
     })
     await untilSuspended(at.sql, id)
     await at.go(`/jobs/${id}`)
-    await page.getByText('It waits for the signal “go:2030-99-99T00:00:00Z”.').waitFor()
+    await page.getByText('It is waiting for the signal “go:2030-99-99T00:00:00Z”.').waitFor()
     await page.getByRole('button', { name: 'Show earlier steps' }).click()
     await page.getByText('3.0 kB').click()
     await page.getByText(/^"long x/).waitFor()

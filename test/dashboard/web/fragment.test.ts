@@ -2,7 +2,7 @@ import { expect, test } from 'vitest'
 import { fragmentOf, readFragment } from '../../../src/dashboard/web/format/fragment.ts'
 
 test.each(['a/b?c#d', '%', 'مرحبا', '🦄', '__proto__', ' ', 'x&y=z'])(
-  'the name %j survives in an address',
+  'the name %j survives in a URL',
   (name) => {
     const place = readFragment(fragmentOf('queues', name, { kind: [name, name] }))
     expect(place).toMatchObject({ page: 'queues', of: name })
@@ -10,7 +10,7 @@ test.each(['a/b?c#d', '%', 'مرحبا', '🦄', '__proto__', ' ', 'x&y=z'])(
   },
 )
 
-test('an address without a page, or with one that does not exist, is the overview', () => {
+test('a URL without a page, or with one that does not exist, is the overview', () => {
   const overview = { page: 'overview', of: null }
   expect(readFragment('')).toMatchObject(overview)
   expect(readFragment('#/')).toMatchObject(overview)
@@ -19,7 +19,7 @@ test('an address without a page, or with one that does not exist, is the overvie
   expect(readFragment('#/queues/%E0%A4%A')).toMatchObject({ page: 'queues', of: '%E0%A4%A' })
 })
 
-test('what is empty is left out of an address', () => {
+test('empty values are omitted from a URL', () => {
   expect(fragmentOf('overview')).toBe('#/')
   expect(fragmentOf('jobs', null, { state: 'dead', kind: null, queue: '' })).toBe(
     '#/jobs?state=dead',

@@ -123,7 +123,7 @@ test('the strip has one linear scale from the first moment to the next run', () 
   ])
 })
 
-test('marks that would touch are left out, and a job without a life has a strip too', () => {
+test('marks that would overlap are omitted, and a job that was just created has a strip too', () => {
   const job = { ...JOB, createdAt: at(0), dueAt: at(0) }
   const strip = stripOf(job, { entries: [], isWhole: true, now: NOW })
   expect(strip.marks).toHaveLength(1)

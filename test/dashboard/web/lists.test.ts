@@ -25,7 +25,7 @@ const job = (id: string, run = 1): JobAnswer => ({
   error: null,
 })
 
-test('rows keep their places while they are updated; new jobs are counted', () => {
+test('rows keep their positions while they are updated; new jobs are counted', () => {
   const shown = [job('e'), job('d'), job('c'), job('b')]
   const fresh = [job('g'), job('f'), job('e'), job('c', 2)]
   const { items, newer, gone } = mergePage(shown, fresh)
@@ -35,14 +35,14 @@ test('rows keep their places while they are updated; new jobs are counted', () =
   expect([...gone]).toEqual(['d'])
 })
 
-test('a list in which all is new says so, and an empty answer changes nothing', () => {
+test('a list of only new jobs counts them all, and an empty response changes nothing', () => {
   expect(mergePage([job('a')], [job('c'), job('b')])).toMatchObject({ newer: 2 })
   expect(mergePage([job('a')], [])).toMatchObject({ newer: 0, items: [job('a')] })
 })
 
 const NONE: Steps = { matched: 0, applied: 0, next: null }
 
-test('steps go on where the last one ended, and after a stop from there', async () => {
+test('each batch continues from the last cursor, also after a stop', async () => {
   const cursors: (string | null)[] = []
   const step = async (cursor: string | null): Promise<ChangedAnswer> => {
     cursors.push(cursor)
@@ -68,11 +68,11 @@ test.each([
   ['0 0 1 * *', 'on day 1 of each month at 0:00'],
   ['0 0 1 1 *', null],
   ['* * * * * *', null],
-])('the pattern %s is %s in words', (cron, words) => {
+])('the pattern %s is described as %s', (cron, words) => {
   expect(cronText(cron)).toBe(words)
 })
 
-test('an id has its time', () => {
+test('an id contains its timestamp', () => {
   expect(idTime('01KD5ZM0G4T8Q3V6W9X2Y5Z7AB')).toBeGreaterThan(Date.parse('2025-01-01T00:00:00Z'))
   expect(idTime('nothing')).toBeNull()
 })

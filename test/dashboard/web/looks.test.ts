@@ -8,7 +8,7 @@ import type { Looks } from '../../../src/dashboard/web/store/looks.ts'
 
 const AT = '2026-12-20T14:28:04.000Z'
 
-test('a look is asked for again after the time that the answer gave, once for all listeners', async () => {
+test('a query is refetched after the interval in its response, once for all listeners', async () => {
   const { looks, asked, advance } = setUp(() => answer(2_000))
   looks.watch('workers', () => undefined)
   looks.watch('workers', () => undefined)
@@ -20,7 +20,7 @@ test('a look is asked for again after the time that the answer gave, once for al
   expect(asked).toHaveLength(2)
 })
 
-test('nothing is asked while paused or hidden, but a page that is opened is read once', async () => {
+test('nothing is polled while paused or hidden, but a newly opened page is fetched once', async () => {
   const { looks, asked, advance } = setUp(() => answer(2_000))
   looks.hold('paused', true)
   looks.watch('workers', () => undefined)
@@ -36,7 +36,7 @@ test('nothing is asked while paused or hidden, but a page that is opened is read
   expect(asked).toHaveLength(3)
 })
 
-test('a look that cannot change, or has no listener, is not asked for again', async () => {
+test('a query that cannot change, or has no listener, is not refetched', async () => {
   const { looks, asked, advance } = setUp((path) => answer(path === 'jobs/done' ? null : 2_000))
   looks.watch('jobs/done', () => undefined)
   const end = looks.watch('workers', () => undefined)
@@ -46,10 +46,10 @@ test('a look that cannot change, or has no listener, is not asked for again', as
   expect(asked).toEqual(['jobs/done', 'workers'])
 })
 
-test('after a failure the data stay, and the pauses double up to a minute', async () => {
+test('after a failure the data is kept, and the retry delay doubles up to a minute', async () => {
   let isDown = false
   const { looks, asked, advance } = setUp(() => {
-    if (isDown) throw new Fault('failed', 'DATABASE', 'the database does not answer')
+    if (isDown) throw new Fault('failed', 'DATABASE', 'the database is not responding')
     return answer(2_000)
   })
   looks.watch('workers', () => undefined)
@@ -71,7 +71,7 @@ test('after a failure the data stay, and the pauses double up to a minute', asyn
   expect(looks.state('workers')).toMatchObject({ fault: null, retryAt: null })
 })
 
-test('with 304 the time of the data goes on', async () => {
+test('with 304 the timestamp of the data advances', async () => {
   let count = 0
   const { looks, advance } = setUp(() => {
     count += 1
@@ -116,7 +116,7 @@ function setUp(reply: (path: string) => Answered<Look>): SetUp {
       timers.delete(timer)
       timer.callback()
     }
-    // Lets the answers arrive: they are promises that are settled already.
+    // Flushes the responses, which are already settled promises.
     await new Promise((resolve) => setImmediate(resolve))
   }
   return { looks: createLooks({ ask, clock }), asked, advance }

@@ -37,7 +37,7 @@ test.each([
   expect(distanceText(-ms)).toBe(distance)
 })
 
-test('a time is as short as it can be without doubt', () => {
+test('a time is as short as it can be without ambiguity', () => {
   const seen = { now: Date.parse('2026-12-20T14:28:04Z'), zone: 'utc' } as const
   const text = (at: string): string => momentText(Date.parse(at), seen)
   expect(text('2026-12-20T02:30:00Z')).toBe('02:30:00')
@@ -63,7 +63,7 @@ test('a count that reached its cap says so, and one thing has no plural', () => 
   ])
 })
 
-test('a scale begins at 0 and ends at a round number above the largest value', () => {
+test('a scale starts at 0 and ends at a round number above the largest value', () => {
   expect([[], [0], [3], [7], [331], [2_650], [1_000_000]].map(topOf)).toEqual([
     1, 1, 3, 8, 400, 3_000, 1_000_000,
   ])
@@ -105,13 +105,13 @@ test('JSON is indented, and its values stay as they are stored', () => {
   expect(indentJson('[1,2]')).toBe('[\n  1,\n  2\n]')
 })
 
-test('brackets without end and text without sense are indented too, in little space', () => {
+test('unclosed brackets and invalid JSON are indented too, with bounded output', () => {
   expect(indentJson('['.repeat(60_000)).length).toBeLessThan(10_000_000)
   expect(indentJson('}}] "abc')).toContain('"abc')
 })
 
 test.each(['mail', 'github.push', "'a. B'", String.raw`'it'\''s. So'`])(
-  'the commands of a cure stand apart from its sentences, with the name %s',
+  'the commands of a cure are separated from its sentences, with the name %s',
   (name) => {
     const command = `npx --no-install millrace jobs list --kind ${name}`
     expect(cureParts(`Look: ${command}. Then: ${command}`)).toEqual([

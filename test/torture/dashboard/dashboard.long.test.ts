@@ -3,7 +3,7 @@ import { startServer } from '../../support/postgres-server.ts'
 import { measureDashboard } from './dashboard.ts'
 import { COUNTING_SETTINGS } from './server-work.ts'
 
-test('every look of the dashboard is answered and timed, and fifty viewers cost little more than one', async () => {
+test('every dashboard request succeeds and is timed, and fifty viewers cost little more than one', async () => {
   await using server = await startServer({ settings: COUNTING_SETTINGS })
   const { times, gate } = await measureDashboard(await server.createDatabase('dashboard'), {
     jobs: 5_000,

@@ -11,10 +11,10 @@ import { serveDashboard } from './served-dashboard.ts'
 import { urlFor } from './server-work.ts'
 import { countViewerCalls } from './viewers.ts'
 
-/** How long the looks of the dashboard take in a large database, and what fifty viewers cost. */
+/** How long the dashboard's requests take in a large database, and what fifty viewers cost. */
 export interface DashboardOptions {
   readonly jobs: number
-  /** How often each look is asked for. */
+  /** How often each request is sent. */
   readonly rounds: number
   /** How long viewers poll. */
   readonly pollMs: number
@@ -48,7 +48,7 @@ export async function measureDashboard(
     // The first change of a page after a checkpoint logs all of it: not while it is measured.
     await sql.query('checkpoint')
 
-    const role = 'looker'
+    const role = 'dashboard_reader'
     await using board = await serveDashboard(await urlFor(sql, url, role))
     const times = await timeLooks(sql, board, { looks: await looksAt(sql), rounds, role })
     const { one, many } = await countViewerCalls(sql, url, pollMs)

@@ -10,7 +10,7 @@ export interface JobSizes {
   readonly due: number
 }
 
-/** What to look for: names that the filled jobs have. */
+/** Names that the generated jobs have, for searches. */
 export const FILLED = {
   queue: 'reports',
   kind: 'build-report',
@@ -30,7 +30,7 @@ const SCHEDULED = 1_200
 const RUNNING = 48
 
 /**
- * Writes jobs straight into the tables of an empty database, in the order of time. Each third dead
+ * Writes jobs straight into the tables of an empty database, in the order of time. Every third dead
  * job has the same error. A journal has the failed runs, and twice as many pauses.
  */
 export async function fillJobs(

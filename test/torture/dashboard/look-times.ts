@@ -4,10 +4,10 @@ import type { Look } from './looks.ts'
 import type { ServedDashboard } from './served-dashboard.ts'
 import { workFor, workSince } from './server-work.ts'
 
-/** The database time of a look, in milliseconds. */
+/** The database time of a request, in milliseconds. */
 export interface LookTime {
   readonly look: Look
-  /** Where other programs use the machine, this is nearest to what the look costs. */
+  /** On a busy machine, this is closest to the true cost of the request. */
   readonly least: number
   readonly median: number
   readonly p95: number
@@ -15,13 +15,13 @@ export interface LookTime {
 
 export interface LookTimesOptions {
   readonly looks: readonly Look[]
-  /** How often each is asked for. */
+  /** How often each request is sent. */
   readonly rounds: number
   /** The role of the dashboard's client. */
   readonly role: string
 }
 
-/** Asks for all looks in turns, so that a disturbance of the machine hits all of them. */
+/** Sends the requests round-robin, so that noise on the machine affects all of them equally. */
 export async function timeLooks(
   sql: Client,
   board: ServedDashboard,
@@ -51,7 +51,7 @@ export function isWithin({ look, p95 }: LookTime): boolean {
   return p95 <= look.budget
 }
 
-/** A table with a row for each look. */
+/** A table with a row for each request. */
 export function lookTimesText(times: readonly LookTime[]): string {
   const rows = times.map((time) => [
     time.look.page,
@@ -62,7 +62,7 @@ export function lookTimesText(times: readonly LookTime[]): string {
     String(time.look.budget),
     isWithin(time) ? '' : 'EXCEEDED',
   ])
-  return tableText([['page', '', 'least ms', 'median ms', 'p95 ms', 'budget ms', ''], ...rows])
+  return tableText([['page', '', 'min ms', 'median ms', 'p95 ms', 'budget ms', ''], ...rows])
 }
 
 function tableText(rows: readonly (readonly string[])[]): string {

@@ -1,7 +1,7 @@
 import type { Client } from 'pg'
 import { FILLED } from './fill-jobs.ts'
 
-/** A request of the dashboard's JSON API, and how much time of the database it may take. */
+/** A request of the dashboard's JSON API, and how much database time it may take. */
 export interface Look {
   readonly page: string
   /** What is special about it. */
@@ -12,7 +12,7 @@ export interface Look {
   readonly route: string
   /** Sent by POST. */
   readonly body?: object
-  /** It also shows numbers of the overview, which are read once for all pages and count there. */
+  /** It also shows the overview's statistics, which are cached for all pages and counted there. */
   readonly isBesideOverview?: boolean
 }
 
@@ -70,7 +70,7 @@ export async function looksAt(sql: Client): Promise<readonly Look[]> {
   ]
 }
 
-/** As in the answers of `failures`. */
+/** As in the responses of `failures`. */
 const ERROR = { name: 'HttpError', message: 'order #' }
 
 const SEARCHES: readonly (readonly [what: string, filter: object])[] = [

@@ -6,9 +6,9 @@ import type { Look } from './looks.ts'
 
 /** A dashboard behind `node:http`, with a client of its own. */
 export interface ServedDashboard extends AsyncDisposable {
-  /** The answer, parsed. Rejects if it is an error. */
+  /** Returns the parsed response. Rejects on an error status. */
   ask(look: Pick<Look, 'route' | 'body'>): Promise<unknown>
-  /** Forgets all answers that are kept for other viewers. */
+  /** Drops all cached responses. */
   forget(): void
 }
 
@@ -29,7 +29,7 @@ export async function serveDashboard(url: string): Promise<ServedDashboard> {
         body: body === undefined ? null : JSON.stringify(body),
       })
       if (response.ok) return response.json()
-      throw new Error(`${route} answered ${response.status}: ${await response.text()}`)
+      throw new Error(`${route} responded with ${response.status}: ${await response.text()}`)
     },
     forget() {
       board = fresh()

@@ -6,7 +6,7 @@ export interface ServerWork {
   readonly ms: number
 }
 
-/** Of `pg_stat_statements`. The role is that of a client, so that nothing else counts. */
+/** Reads `pg_stat_statements`. The role is that of a client, so that nothing else counts. */
 export async function workFor(sql: Client, role: string): Promise<ServerWork> {
   const { rows } = await sql.query<ServerWork>(
     `select coalesce(sum(calls), 0)::float8 as calls, coalesce(sum(total_exec_time + total_plan_time), 0)::float8 as ms
@@ -21,7 +21,7 @@ export function workSince(before: ServerWork, after: ServerWork): ServerWork {
   return { calls: after.calls - before.calls, ms: after.ms - before.ms }
 }
 
-/** Makes a role that may do everything, and answers the URL with it. */
+/** Creates a superuser role, and returns a URL that connects as it. */
 export async function urlFor(sql: Client, url: string, role: string): Promise<string> {
   await sql.query(`create role ${role} superuser login`)
   const own = new URL(url)

@@ -13,8 +13,8 @@ export interface ViewerCalls {
 }
 
 /**
- * One viewer and fifty look at two dashboards at the same time, since the pace of a dashboard depends on how fast
- * the database is.
+ * One viewer and fifty viewers poll two dashboards at the same time, since the refresh interval depends on
+ * how fast the database is.
  */
 export async function countViewerCalls(
   sql: Client,
@@ -46,7 +46,7 @@ async function callsOf(
   return (await workFor(sql, role)).calls
 }
 
-/** As the page does: it asks again after the time that the last answer gave. */
+/** Polls like the page does, after the interval in the last response. */
 async function poll(board: ServedDashboard, end: number): Promise<void> {
   while (performance.now() < end) {
     const answer = await board.ask({ route: 'overview' })
@@ -58,5 +58,5 @@ function refreshOf(answer: unknown): number {
   if (typeof answer === 'object' && answer !== null && 'refresh' in answer) {
     if (typeof answer.refresh === 'number') return answer.refresh
   }
-  throw new TypeError('the overview says when to ask again')
+  throw new TypeError('expected a refresh interval in the overview')
 }

@@ -18,7 +18,7 @@ export type BulkVerb = 'Retry' | 'Cancel' | 'Reschedule'
 export interface Bulk {
   readonly verb: BulkVerb
   readonly which: Pick<RetryRequest, 'ids' | 'filter' | 'from'>
-  /** The jobs in words: `all dead jobs of kind charge-card`. */
+  /** Describes the jobs: `all dead jobs of kind charge-card`. */
   readonly words: string
 }
 
@@ -28,18 +28,18 @@ const NONE: Steps = { matched: 0, applied: 0, next: null }
 
 interface BulkDialogProps extends Bulk {
   readonly close: () => void
-  /** Something was changed. */
+  /** Called after jobs were changed. */
   readonly changed?: () => void
 }
 
 /**
- * Changes many jobs: counts them, asks for a reason, and then goes in steps that can be stopped. What was
- * changed stays changed.
+ * Runs a bulk action: counts the jobs, prompts for a reason, and then works in batches that can be stopped.
+ * Stopping does not undo earlier batches.
  */
 export function BulkDialog({ verb, which, words, close, changed }: BulkDialogProps): VNode {
   const [count, setCount] = useState<Steps | null>(null)
   const [done, setDone] = useState<Steps | null>(null)
-  const [phase, setPhase] = useState<'asking' | 'running' | 'over'>('asking')
+  const [phase, setPhase] = useState<'confirming' | 'running' | 'finished'>('confirming')
   const [fault, setFault] = useState<string | null>(null)
   const [why, setWhy] = useState('')
   const [at, setAt] = useState<number | null>(null)
@@ -69,7 +69,7 @@ export function BulkDialog({ verb, which, words, close, changed }: BulkDialogPro
     }
     setCount(null)
     runSteps(step({ ...time, dryRun: true }), NONE, control).catch((error: unknown) => {
-      if (!control.isStopped()) setFault(`They were not counted: ${faultText(error)}`)
+      if (!control.isStopped()) setFault(`Could not count the jobs: ${faultText(error)}`)
     })
     return () => {
       isStale = true
@@ -78,7 +78,7 @@ export function BulkDialog({ verb, which, words, close, changed }: BulkDialogPro
   }, [isForced])
 
   async function run(from: Steps): Promise<void> {
-    // What is changed by this does not match any more, so a count that goes on would be wrong.
+    // Changed jobs no longer match, so a count that continued would be wrong.
     isCounted.current = true
     isStopped.current = false
     setPhase('running')
@@ -89,9 +89,9 @@ export function BulkDialog({ verb, which, words, close, changed }: BulkDialogPro
       setDone(from)
       await runSteps(step(more), from, { onStep: setDone, isStopped: () => isStopped.current })
     } catch (error) {
-      setFault(`It stopped: ${faultText(error)}`)
+      setFault(`The action stopped: ${faultText(error)}`)
     }
-    setPhase('over')
+    setPhase('finished')
     looks.again()
     changed?.()
   }
@@ -100,9 +100,9 @@ export function BulkDialog({ verb, which, words, close, changed }: BulkDialogPro
   const jobs =
     count === null ? 'jobs' : someText({ value: count.matched, exact: !isCounting }, 'job')
   return (
-    <Dialog title={phase === 'asking' ? `${verb} ${jobs}` : `${verb} jobs`} close={close}>
+    <Dialog title={phase === 'confirming' ? `${verb} ${jobs}` : `${verb} jobs`} close={close}>
       <p>{words}</p>
-      {phase === 'asking' ? (
+      {phase === 'confirming' ? (
         <>
           <RetryPreview count={count} isForced={isForced} setForced={setForced} />
           {verb === 'Reschedule' ? <MomentInput label="Run at" at={at} set={setAt} /> : null}
@@ -122,7 +122,7 @@ export function BulkDialog({ verb, which, words, close, changed }: BulkDialogPro
         </p>
       )}
       <div class="acts">
-        {phase === 'asking' ? (
+        {phase === 'confirming' ? (
           <button
             type="button"
             class="main"
@@ -139,9 +139,9 @@ export function BulkDialog({ verb, which, words, close, changed }: BulkDialogPro
             Stop
           </button>
         ) : null}
-        {phase === 'over' && done !== null && (done.next !== null || fault !== null) ? (
+        {phase === 'finished' && done !== null && (done.next !== null || fault !== null) ? (
           <button type="button" class="main" onClick={() => void run(done)}>
-            Go on
+            Continue
           </button>
         ) : null}
         {phase === 'running' ? null : (
@@ -170,7 +170,7 @@ function DoneLine({ verb, done, count }: DoneLineProps): VNode {
       <p role="status">
         {someText(done.applied, 'job')} {done.applied === 1 ? 'was' : 'were'} {DONE[verb]}.
         {left > 0
-          ? ` ${formatNumber(left)} ${done.blocked === undefined ? 'had another state' : 'did not change'}.`
+          ? ` ${formatNumber(left)} ${done.blocked === undefined ? 'had a different state' : 'did not change'}.`
           : ''}
       </p>
     </>

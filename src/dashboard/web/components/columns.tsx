@@ -70,7 +70,7 @@ function Columns({ label, values, height, at }: ColumnsProps): VNode {
   const top = topOf(values)
   const sum = values.reduce((all, value) => all + value, 0)
   const most = Math.max(0, ...values)
-  const when = most === 0 ? '' : `, most at ${at(values.indexOf(most))}: ${formatNumber(most)}`
+  const when = most === 0 ? '' : `, peak at ${at(values.indexOf(most))}: ${formatNumber(most)}`
   return (
     <figure class="plot">
       <figcaption>
@@ -86,7 +86,7 @@ function Columns({ label, values, height, at }: ColumnsProps): VNode {
         aria-label={`${label}: ${formatNumber(sum)} runs in ${values.length} minutes${when}`}
       >
         {values.map((value, step) => {
-          // What happened is visible, however little it is.
+          // A non-zero value is always visible, however small.
           const size = value === 0 ? 0 : Math.max(1.5, (value / top) * height)
           const title = `${at(step)}: ${formatNumber(value)} ${label.toLowerCase()}`
           return (

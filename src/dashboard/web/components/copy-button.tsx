@@ -1,11 +1,11 @@
 import type { VNode } from 'preact'
 import { useState } from 'preact/hooks'
 
-/** Copies a text, and says so in its own label. */
+/** Copies a string to the clipboard, and shows the result in its label. */
 export function CopyButton({ text, label = 'Copy' }: { text: string; label?: string }): VNode {
   const [said, say] = useState<string | null>(null)
   const copy = async (): Promise<void> => {
-    say((await copied(text)) ? 'Copied' : 'The browser refused')
+    say((await copied(text)) ? 'Copied' : 'Could not copy')
   }
   return (
     <button type="button" onClick={() => void copy()} onBlur={() => say(null)} aria-live="polite">

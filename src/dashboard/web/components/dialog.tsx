@@ -7,7 +7,7 @@ interface DialogProps {
   readonly children: ComponentChildren
 }
 
-/** The browser keeps the focus inside, closes it on Esc, and gives the focus back. */
+/** The browser traps the focus, closes the dialog on Esc, and restores the focus. */
 export function Dialog({ title, close, children }: DialogProps): VNode {
   const dialog = useRef<HTMLDialogElement>(null)
   const id = useId()

@@ -10,7 +10,7 @@ import { CopyButton } from './copy-button.tsx'
 interface DocumentProps {
   readonly title: string
   readonly of: DocumentAnswer
-  /** Reads the text of a document that was left out because it is long. */
+  /** Loads a document that was omitted because of its size. */
   readonly load: () => Promise<DocumentAnswer | null>
 }
 
@@ -22,7 +22,7 @@ export function Document({ title, of, load }: DocumentProps): VNode {
     try {
       setLoaded((await load())?.text ?? null)
     } catch (error) {
-      notice.set({ text: `${title} was not read: ${faultText(error)}`, isFault: true })
+      notice.set({ text: `${title} could not be loaded: ${faultText(error)}`, isFault: true })
     }
   }
   return (
@@ -38,7 +38,7 @@ export function Document({ title, of, load }: DocumentProps): VNode {
         )}
       </div>
       {text === null ? (
-        <p class="dim">It is long, so it is read on demand.</p>
+        <p class="dim">It is large, so it is loaded on demand.</p>
       ) : (
         <Json text={text} />
       )}
@@ -46,7 +46,7 @@ export function Document({ title, of, load }: DocumentProps): VNode {
   )
 }
 
-/** What the server hid is a value of this text. */
+/** Matches a value that the server redacted. */
 const HIDDEN = /(?<=: )"hidden"/
 
 export function Json({ text }: { text: string }): VNode {

@@ -5,7 +5,7 @@ import { foldFrames } from '../format/fold-frames.ts'
 
 type RecordedError = NonNullable<EntryAnswer['error']>
 
-/** An error: its first line, and its stack where there is one. */
+/** An error: its first line, and its stack if there is one. */
 export function ErrorText({ error, isOpen }: { error: RecordedError; isOpen: boolean }): VNode {
   const text = `${error.name}: ${error.message}`
   if (error.stack === null || error.stack === '') return <p class="error">{text}</p>
@@ -17,7 +17,7 @@ export function ErrorText({ error, isOpen }: { error: RecordedError; isOpen: boo
   )
 }
 
-/** The first line stands above already. */
+/** The first line is already shown in the summary. */
 function restOf(stack: string, text: string): string {
   const [first = ''] = text.split('\n', 1)
   return stack.startsWith(first) ? stack.slice(first.length).replace(/^\n/, '') : stack

@@ -28,8 +28,8 @@ const LINKS: Readonly<Record<PageName, string>> = {
 }
 
 /**
- * What needs attention, one line each, and the page that shows more. The page itself and the list of all checks
- * have the cure in its place.
+ * One line for each finding, with a link to the page that has the details. That page and the server page
+ * show the suggested fix instead.
  */
 export function Findings({ of, here }: { of: readonly FindingAnswer[]; here: PageName }): VNode {
   return (

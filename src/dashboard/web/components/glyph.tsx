@@ -1,7 +1,7 @@
 import type { VNode } from 'preact'
 import type { GlyphName } from '../format/states.ts'
 
-/** Drawn once; each `Glyph` refers to them. All are 16 by 16, in the colour of the text around them. */
+/** Rendered once; each `Glyph` refers to them. All are 16 by 16, in the colour of the text around them. */
 export function GlyphShapes(): VNode {
   return (
     <svg class="shapes" width="0" height="0" aria-hidden="true">
@@ -55,7 +55,7 @@ export function GlyphShapes(): VNode {
   )
 }
 
-/** Always beside a word, so screen readers skip it. `tone` gives it the colour of another state. */
+/** Always next to a label, so screen readers skip it. `tone` gives it the colour of another state. */
 export function Glyph({ name, tone = name }: { name: GlyphName; tone?: string }): VNode {
   return (
     <svg class={`g ${tone}`} aria-hidden="true">

@@ -28,12 +28,12 @@ export function JsonEditor({ label, value, set, fault }: JsonEditorProps): VNode
   )
 }
 
-/** What is wrong with a text that should be JSON; null: nothing. */
+/** Returns an error message, or null if `text` is valid JSON. */
 export function jsonFault(text: string): string | null {
   try {
     JSON.parse(text)
     return null
   } catch (error) {
-    return `This is no JSON: ${error instanceof Error ? error.message : ''}`
+    return `This is not valid JSON: ${error instanceof Error ? error.message : ''}`
   }
 }

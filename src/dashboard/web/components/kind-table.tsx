@@ -13,14 +13,14 @@ interface KindTableProps {
   readonly kinds: readonly KindAnswer[]
   readonly pausedQueues: readonly string[]
   readonly isLoading: boolean
-  /** All are of one queue, whose name stands above. */
+  /** All rows belong to one queue, which the page's heading names. */
   readonly isOneQueue?: boolean
-  /** Sorted by a number: each row names its queue. Else a queue is named once. */
+  /** When sorted by a number, each row names its queue. Otherwise each queue is named once. */
   readonly isSorted?: boolean
   readonly sort?: (label: string) => Column['sort']
 }
 
-/** The numbers of each queue and kind. */
+/** Statistics for each queue and kind. */
 export function KindTable({ kinds, pausedQueues, isLoading, ...props }: KindTableProps): VNode {
   const { isSorted = false, isOneQueue = false, sort = () => undefined } = props
   const column = (label: string, is: string, title?: string): Column => ({
@@ -43,12 +43,12 @@ export function KindTable({ kinds, pausedQueues, isLoading, ...props }: KindTabl
         column('Running', 'n'),
         column('Retrying', 'n'),
         column('Scheduled', 'n'),
-        hasSuspended ? column('Suspended', 'n', 'Workflows that wait') : null,
+        hasSuspended ? column('Suspended', 'n', 'Waiting workflows') : null,
         column('Dead', 'n'),
         column('Done/min', 'n', 'Completed runs per minute'),
-        column('Failed', 'n', 'Share of the runs of the last hour that failed'),
-        column('Run p95', 'n', '95 of 100 runs of the last hour were faster'),
-        column('Last hour', 'sp', 'Completed runs of the last hour'),
+        column('Failed', 'n', 'Share of runs that failed in the last hour'),
+        column('Run p95', 'n', '95th percentile of run time in the last hour'),
+        column('Last hour', 'sp', 'Completed runs in the last hour'),
       ]}
     >
       {kinds.map((kind, at) => {
@@ -67,7 +67,7 @@ export function KindTable({ kinds, pausedQueues, isLoading, ...props }: KindTabl
   )
 }
 
-/** How many rows from here on are of the same queue. */
+/** How many rows from this index on belong to the same queue. */
 function countOf(kinds: readonly KindAnswer[], from: number): number {
   const end = kinds.findIndex(({ queue }, at) => at > from && queue !== kinds[from]?.queue)
   return (end === -1 ? kinds.length : end) - from
@@ -77,7 +77,7 @@ interface RowProps {
   readonly kind: KindAnswer
   readonly isPaused: boolean
   readonly hasSuspended: boolean
-  /** How many rows the name of the queue stands for; 0: it stands above. */
+  /** How many rows the queue cell spans; 0 if an earlier row has it. */
   readonly rows: number
 }
 

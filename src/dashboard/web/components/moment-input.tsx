@@ -9,7 +9,7 @@ interface MomentInputProps {
   readonly set: (at: number | null) => void
 }
 
-/** A time, typed in the zone of the page. */
+/** A date and time input in the page's time zone. */
 export function MomentInput({ label, at, set }: MomentInputProps): VNode {
   const known = useValue(zone)
   return (

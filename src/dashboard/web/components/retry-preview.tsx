@@ -43,7 +43,7 @@ export function RetryPreview({ count, isForced, setForced }: RetryPreviewProps):
 const BLOCKED = {
   'hook-unfinished': 'These jobs are skipped until their hooks have ended',
   'hook-has-run': 'These workflows are skipped, because a hook may have undone their steps',
-  'hook-obsolete': 'These hooks are skipped, because their jobs are retried',
+  'hook-obsolete': 'These hooks are skipped, because their jobs have been retried',
 } as const
 
 function NameList({

@@ -1,7 +1,7 @@
 import type { ComponentChildren, VNode } from 'preact'
 
 /**
- * A column. On a phone a row has two lines: `main` begins the first, `side` ends it, `more` is the second,
+ * A column. On a phone a row has two lines: `main` starts the first, `side` ends it, `more` is the second,
  * and the others are hidden.
  */
 export interface Column {
@@ -12,7 +12,7 @@ export interface Column {
 }
 
 export interface Sort {
-  /** How the rows are sorted by this column at present; null: they are not. */
+  /** The current sort order; null if the rows are not sorted by this column. */
   readonly order: 'ascending' | 'descending' | null
   readonly run: () => void
 }
@@ -21,7 +21,7 @@ interface TableProps {
   readonly label: string
   readonly columns: readonly (Column | null)[]
   readonly class?: string
-  /** Null: the first answer is awaited, and the table has its final size already. */
+  /** Replaced by blank rows while loading, so that the table already has its final size. */
   readonly children: ComponentChildren
   readonly isLoading?: boolean
 }
@@ -79,7 +79,7 @@ function EmptyRows({ columns }: { columns: number }): VNode {
   )
 }
 
-/** A table without rows: one sentence that says why, and what would fill it. */
+/** The empty state of a table: why it is empty, and what would fill it. */
 export function Empty({ children }: { children: ComponentChildren }): VNode {
   return <p class="empty">{children}</p>
 }

@@ -8,7 +8,7 @@ import { distanceText, durationText } from '../format/duration.ts'
 import { exactTimeText, fullMomentText, momentText, withMoments } from '../format/moment.ts'
 import type { Zone } from '../format/moment.ts'
 
-/** The time at which the data of a page were right. Its relative times count from it, so all agree. */
+/** The timestamp of the page's data. All relative times are computed from it, so they agree. */
 export const Now: Context<number | null> = createContext<number | null>(null)
 
 export interface Seen {
@@ -21,7 +21,7 @@ export function useSeen(): Seen {
   return { now: now ?? clock.now(), zone: useValue(zone) }
 }
 
-/** `14:27:59`, with the day if it is another one; the whole time on hovering. */
+/** `14:27:59`, with the day if it is not today, and the full timestamp on hover. */
 export function Moment({ at, exact = false }: { at: string | number; exact?: boolean }): VNode {
   const seen = useSeen()
   const time = typeof at === 'number' ? at : Date.parse(at)
@@ -58,7 +58,7 @@ export function Since({ at, exact = false }: { at: string; exact?: boolean }): V
   )
 }
 
-/** A sentence of the server, with its times as this page writes them. */
+/** A sentence from the server, with its timestamps formatted for this page. */
 export function Sentence({ text }: { text: string }): VNode {
   const seen = useSeen()
   return <>{withMoments(text, seen)}</>

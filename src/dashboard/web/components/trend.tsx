@@ -3,7 +3,7 @@ import type { VNode } from 'preact'
 const WIDTH = 90
 const HEIGHT = 20
 
-/** A small line beside numbers. It begins at 0 and has no scale: the columns beside it have the numbers. */
+/** A sparkline. It starts at 0 and has no axis: the adjacent columns have the numbers. */
 export function Trend({
   values,
   label,
@@ -25,7 +25,7 @@ export function Trend({
   )
 }
 
-/** Counts of a few steps as small columns. */
+/** A small bar chart with one bar for each bucket. */
 export function Steps({ values, label }: { values: readonly number[]; label: string }): VNode {
   const top = Math.max(1, ...values)
   const width = WIDTH / Math.max(1, values.length)

@@ -10,7 +10,7 @@ import { capitalized } from '../format/states.ts'
 import type { Doing } from '../format/states.ts'
 import { Glyph } from './glyph.tsx'
 
-/** A stored name: one line, cut where it is too long, and its direction does not touch what is beside it. */
+/** A stored name on one line, truncated if too long. Its text direction does not affect its neighbours. */
 export function Name({ children }: { children: string }): VNode {
   return (
     <bdi class="name" title={children.length > 24 ? children : undefined}>
@@ -19,7 +19,7 @@ export function Name({ children }: { children: string }): VNode {
   )
 }
 
-/** A number. Zeros step back, so that the others are seen. */
+/** A number. Zeros are dimmed, so that other values stand out. */
 export function Count({ of }: { of: number | CountAnswer }): VNode {
   const count = typeof of === 'number' ? { value: of, exact: true } : of
   if (count.value === 0) return <span class="faint">0</span>
@@ -28,7 +28,7 @@ export function Count({ of }: { of: number | CountAnswer }): VNode {
   return <span title={title}>{countText(count)}</span>
 }
 
-/** A state: its glyph and its word. */
+/** A state: its glyph and its label. */
 export function State({ of }: { of: Doing }): VNode {
   return (
     <span class={`state ${of}`}>
@@ -37,19 +37,26 @@ export function State({ of }: { of: Doing }): VNode {
   )
 }
 
-interface To {
+interface LinkProps {
   readonly page: PageName
   readonly of?: string | null
   readonly query?: Parameters<typeof fragmentOf>[2]
-  /** What must not stand in the address. */
+  /** Values that must not appear in the URL. */
   readonly hidden?: Hidden
   readonly children: ComponentChildren
   /** Marks the link that opens a row, for `j`, `k` and Enter. */
   readonly isRow?: boolean
 }
 
-/** A link to a place in the dashboard. */
-export function To({ page, of = null, query = {}, hidden, children, isRow = false }: To): VNode {
+/** A link to a route of the dashboard. */
+export function To({
+  page,
+  of = null,
+  query = {},
+  hidden,
+  children,
+  isRow = false,
+}: LinkProps): VNode {
   const href = fragmentOf(page, of, query)
   const open = (event: MouseEvent): void => {
     if (hidden === undefined || event.ctrlKey || event.metaKey || event.shiftKey) return

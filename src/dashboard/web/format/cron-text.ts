@@ -10,7 +10,7 @@ const DAYS = [
 ]
 const NUMBER = /^\d{1,2}$/
 
-/** The usual patterns in words. Null for others: their next times say more. */
+/** Describes common cron patterns in English. Returns null for others, whose next times say more. */
 export function cronText(cron: string): string | null {
   const fields = cron.trim().split(/\s+/)
   if (fields.length !== 5) return null
@@ -29,6 +29,6 @@ function withinHour(minute: string): string | null {
   if (minute === '*') return 'every minute'
   if (NUMBER.test(minute)) return `every hour at minute ${minute}`
   const [, step] = /^\*\/(\d{1,2})$/.exec(minute) ?? []
-  // 60 is no multiple of other steps: their last distance in an hour is shorter.
+  // If the step does not divide 60, the last interval of each hour is shorter.
   return step !== undefined && 60 % Number(step) === 0 ? `every ${step} min` : null
 }

@@ -11,14 +11,14 @@ export function durationText(ms: number): string {
   return long(length, Number.POSITIVE_INFINITY)
 }
 
-/** How far something is away, for people who compare: the second unit only while it matters. */
+/** A distance in time, for quick comparison: the second unit is shown only while it matters. */
 export function distanceText(ms: number): string {
   const length = Math.abs(ms)
   if (length < 50) return '0 s'
   return length < 950 ? `${(length / SECOND).toFixed(1)} s` : long(length, 10)
 }
 
-/** `below`: from how many of the first unit the second one is left out. */
+/** The second unit is omitted once the count of the first reaches `below`. */
 function long(ms: number, below: number): string {
   const seconds = Math.round(ms / SECOND)
   if (seconds < 120 && seconds !== 60) return `${seconds} s`

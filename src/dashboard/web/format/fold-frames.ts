@@ -1,14 +1,14 @@
-/** A line of a stack, or several frames of other people's code as one. */
+/** A line of a stack trace, or several third-party frames folded into one. */
 export interface StackLine {
   readonly text: string
-  /** How many frames it stands for; 0: it is a line as it was. */
+  /** How many frames it stands for; 0 for an unchanged line. */
   readonly folded: number
 }
 
 const FRAME = /^\s*at /
 const FOREIGN = /node_modules|[( ]node:|<anonymous>|\(native/
 
-/** Folds frames of `node_modules` and of Node into one line each time they follow one another. */
+/** Folds consecutive frames from `node_modules` and Node into one line. */
 export function foldFrames(stack: string): readonly StackLine[] {
   const lines: StackLine[] = []
   let from = ''

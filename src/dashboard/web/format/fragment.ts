@@ -1,9 +1,9 @@
 import type { PageName } from '../../api-types/overview.ts'
 
-/** A place in the dashboard, as the fragment of the address says it: `#/jobs?state=dead`. */
+/** A route of the dashboard, parsed from the URL fragment: `#/jobs?state=dead`. */
 export interface Place {
   readonly page: PageName
-  /** The one thing that the page shows: a job's id, the name of a queue. */
+  /** The item that the page shows, such as a job id or a queue name. */
   readonly of: string | null
   readonly query: URLSearchParams
 }
@@ -21,7 +21,7 @@ export const PAGES: readonly (readonly [name: PageName, title: string])[] = [
   ['outboxes', 'Outboxes'],
 ]
 
-/** An address that names no page is the overview. */
+/** A fragment without a known page leads to the overview. */
 export function readFragment(fragment: string): Place {
   const [path = '', ...query] = fragment.replace(/^#?\/?/, '').split('?')
   const [name = '', ...rest] = path.split('/')
@@ -35,7 +35,7 @@ export function readFragment(fragment: string): Place {
 
 type Query = Readonly<Record<string, string | readonly string[] | null | undefined>>
 
-/** The address of a place. Members of `query` that are null or empty are left out. */
+/** Builds the fragment of a route. Null or empty fields of `query` are omitted. */
 export function fragmentOf(page: PageName, of: string | null = null, query: Query = {}): string {
   const params = new URLSearchParams()
   for (const [name, value] of Object.entries(query)) {
@@ -48,7 +48,7 @@ export function fragmentOf(page: PageName, of: string | null = null, query: Quer
   return `#/${path}${of === null ? '' : `/${encodeURIComponent(of)}`}${text}`
 }
 
-/** An address that was cut or typed by hand may be no valid encoding. */
+/** A truncated or manually typed URL may not be validly encoded. */
 function decoded(text: string): string {
   try {
     return decodeURIComponent(text)

@@ -1,6 +1,6 @@
 const DIGITS = '0123456789ABCDEFGHJKMNPQRSTVWXYZ'
 
-/** The time in a job's id, in milliseconds; null: it is no id. */
+/** The timestamp in a job id, in milliseconds; null if the id is invalid. */
 export function idTime(id: string): number | null {
   if (!/^[0-7][0-9A-HJKMNP-TV-Z]{25}$/.test(id)) return null
   let time = 0

@@ -1,6 +1,6 @@
 /**
- * Indents JSON text without reading its values: a number with 30 digits stays as it is. Containers that
- * hold only plain values and fit into a line stay on one. Anything that is no JSON comes back unharmed.
+ * Indents JSON text without parsing its values, so a number with 30 digits is preserved. Containers that
+ * hold only primitives and fit on a line stay on one. Invalid JSON is not damaged.
  */
 export function indentJson(text: string): string {
   const tokens =
@@ -27,7 +27,7 @@ export function indentJson(text: string): string {
   return out.join('')
 }
 
-// These turn the direction of what follows, so that a line reads as another one. Escaped they mean the same.
+// Bidirectional control characters can make a line read as something else. Escaping them keeps the value.
 const TURNS = /[\u202A-\u202E\u2066-\u2069]/g
 
 function escaped(character: string): string {
@@ -35,14 +35,14 @@ function escaped(character: string): string {
 }
 
 const WIDTH = 76
-// Deeper levels are not indented further: a text of brackets alone would need gigabytes of spaces.
+// Deeper levels are not indented further: a string of only brackets would need gigabytes of spaces.
 const DEEPEST = 24
 
 function line(depth: number): string {
   return `\n${'  '.repeat(Math.min(Math.max(depth, 0), DEEPEST))}`
 }
 
-/** For each container that stays on one line: where it begins, and where it ends. */
+/** For each container that stays on one line: its start and end index. */
 function flatEnds(tokens: readonly string[]): ReadonlyMap<number, number> {
   const ends = new Map<number, number>()
   let start = -1
@@ -55,7 +55,7 @@ function flatEnds(tokens: readonly string[]): ReadonlyMap<number, number> {
       start = at
       width = 2 * depth
     } else if (token === '}' || token === ']') {
-      // The outermost container is written in lines, unless it is empty.
+      // The outermost container spans several lines, unless it is empty.
       if (start !== -1 && width <= WIDTH && (depth > 1 || at === start + 1)) ends.set(start, at)
       depth -= 1
       start = -1

@@ -5,7 +5,7 @@ const DAYS = ['Sun', 'Mon', 'Tue', 'Wed', 'Thu', 'Fri', 'Sat']
 const HALF_A_DAY = 12 * 3_600_000
 const WEEK = 6 * 24 * 3_600_000
 
-/** A time as short as it can be, seen from `now`: `14:27:59`, `Fri 14:27`, `18 Dec 14:27`, `18 Dec 2025`. */
+/** The shortest form of a time, relative to `now`: `14:27:59`, `Fri 14:27`, `18 Dec 14:27`, `18 Dec 2025`. */
 export function momentText(at: number, { now, zone }: { now: number; zone: Zone }): string {
   const time = shifted(at, zone)
   const today = shifted(now, zone)
@@ -18,7 +18,7 @@ export function momentText(at: number, { now, zone }: { now: number; zone: Zone 
   return isThisYear ? `${day} ${iso.slice(11, 16)}` : `${day} ${time.getUTCFullYear()}`
 }
 
-/** `2026-12-20 14:27:59.123 UTC`, or with the distance of the local time: `… +01:00`. */
+/** `2026-12-20 14:27:59.123 UTC`, or with the local UTC offset: `… +01:00`. */
 export function fullMomentText(at: number, zone: Zone): string {
   const text = shifted(at, zone).toISOString().replace('T', ' ').slice(0, -1)
   return `${text} ${zone === 'utc' ? 'UTC' : offsetText(at)}`
@@ -39,7 +39,7 @@ export function inputText(at: number, zone: Zone): string {
   return shifted(at, zone).toISOString().slice(0, 19)
 }
 
-/** The time that such an input means; null: none. */
+/** Parses the value of such an input; null if it is empty or invalid. */
 export function readInput(text: string, zone: Zone): number | null {
   const at = Date.parse(zone === 'utc' && text !== '' ? `${text}Z` : text)
   return Number.isNaN(at) ? null : at
@@ -47,7 +47,7 @@ export function readInput(text: string, zone: Zone): number | null {
 
 const INSTANT = /\d{4}-\d\d-\d\dT\d\d:\d\d:\d\d(?:\.\d+)?Z/g
 
-/** A sentence of the server, with its times as this page writes them. */
+/** Formats the ISO timestamps in a sentence from the server. */
 export function withMoments(text: string, seen: { now: number; zone: Zone }): string {
   return text.replaceAll(INSTANT, (instant) => {
     // The name of a step may only look like a time.
@@ -56,7 +56,7 @@ export function withMoments(text: string, seen: { now: number; zone: Zone }): st
   })
 }
 
-/** A date whose UTC members are those of the zone. Times that no calendar has become the nearest. */
+/** A date whose UTC fields show the time in `zone`. Out-of-range times are clamped. */
 function shifted(at: number, zone: Zone): Date {
   const known = Math.min(Math.max(at, -6e13), 2.5e14)
   const offset = zone === 'utc' ? 0 : new Date(known).getTimezoneOffset()

@@ -1,7 +1,7 @@
 import { formatNumber } from '../../../core/numbers.ts'
 import type { CountAnswer } from '../../api-types/values.ts'
 
-/** `100,000+` if there are at least so many. */
+/** `100,000+` if the count is a lower bound. */
 export function countText({ value, exact }: CountAnswer): string {
   return `${formatNumber(value)}${exact ? '' : '+'}`
 }

@@ -1,4 +1,4 @@
-/** The top of a scale that begins at 0: the next 1, 2, 3, 4, 5 or 8 times a power of ten. */
+/** The top of a scale that starts at 0: the next 1, 2, 3, 4, 5 or 8 times a power of ten. */
 export function topOf(values: readonly number[]): number {
   const largest = values.reduce((most, value) => Math.max(most, value), 0)
   if (largest <= 5) return Math.max(1, Math.ceil(largest))

@@ -1,6 +1,6 @@
 import type { JobAnswer } from '../../api-types/jobs.ts'
 
-/** What a job does, in one word: why it waits, or its state. */
+/** The displayed status of a job: why it waits if it is pending, otherwise its state. */
 export type Doing =
   | 'due'
   | 'scheduled'
@@ -12,7 +12,7 @@ export type Doing =
   | 'dead'
   | 'cancelled'
 
-/** What can be drawn. */
+/** The available icons. */
 export type GlyphName = Doing | 'decision' | 'merged' | 'warn' | 'find'
 
 export const DOINGS: readonly Doing[] = [
@@ -35,7 +35,7 @@ export function capitalized(text: string): string {
   return text.charAt(0).toUpperCase() + text.slice(1)
 }
 
-/** A sentence of the server as one of this page: a capital at the beginning, and a full stop. */
+/** Capitalizes a message from the server and ends it with a full stop. */
 export function sentence(text: string): string {
   const whole = capitalized(text.trim())
   return /[.!?…]$/.test(whole) ? whole : `${whole}.`

@@ -46,7 +46,7 @@ export function App(): VNode {
   const isFirst = useRef(true)
   const key = `${here.page}/${here.of ?? ''}`
   useEffect(() => {
-    // A page that was opened by a link begins at its top, also for screen readers.
+    // A page that was opened by a link starts at the top, also for screen readers.
     if (!isFirst.current) main.current?.focus()
     if (!isFirst.current) scrollTo(0, 0)
     isFirst.current = false

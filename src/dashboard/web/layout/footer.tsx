@@ -16,7 +16,7 @@ const THEMES = [
   ['dark', 'Dark'],
 ] as const
 
-/** Who looks, and what they chose for all pages. */
+/** The current viewer, and the settings that apply to all pages. */
 export function Footer(): VNode {
   const known = useValue(session)
   const [areKeysOpen, openKeys] = useState(false)
@@ -26,7 +26,7 @@ export function Footer(): VNode {
       <Choice label="Times" of={zone} choices={TIMES} />
       <Choice label="Theme" of={theme} choices={THEMES} />
       <button type="button" class="quiet" data-key="?" onClick={() => openKeys(true)}>
-        Keys <kbd>?</kbd>
+        Shortcuts <kbd>?</kbd>
       </button>
       <a href="#/server">Check the server</a>
       {known === null ? null : (

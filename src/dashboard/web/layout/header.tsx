@@ -8,7 +8,7 @@ import { PAGES, fragmentOf } from '../format/fragment.ts'
 import { countText } from '../format/numbers.ts'
 import { Search } from './search.tsx'
 
-// The header needs less than the overview, which asks for the same answer at its own pace.
+// The header polls less often than the overview, which uses the same query.
 const EVERY = 30_000
 
 export function Header({ page }: { page: PageName }): VNode {

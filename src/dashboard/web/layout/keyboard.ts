@@ -1,8 +1,8 @@
 import { singleKeys } from '../store/settings.ts'
 
 /**
- * Single keys. An element says by `data-key` which key works it, so a key does exactly what its button
- * does, and nothing where there is none. `j` and `k` move between the links that open the rows of a page.
+ * Single-key shortcuts. An element declares its key with `data-key`, so a key does exactly what its button
+ * does, and nothing if there is no button. `j` and `k` move between the links that open the rows of a page.
  */
 export function listenToKeys(): void {
   document.addEventListener('keydown', (event) => {

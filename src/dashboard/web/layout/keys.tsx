@@ -5,7 +5,7 @@ import { useValue } from '../store/value.ts'
 
 const KEYS: readonly (readonly [keys: string, does: string])[] = [
   ['/', 'Search'],
-  ['1 … 9', 'The pages of the header'],
+  ['1 … 9', 'Go to a page'],
   ['j k', 'Next, previous row'],
   ['Enter', 'Open the row'],
   ['x', 'Select the row'],
@@ -20,7 +20,7 @@ const KEYS: readonly (readonly [keys: string, does: string])[] = [
 export function Keys({ close }: { close: () => void }): VNode {
   const areOn = useValue(singleKeys) === 'on'
   return (
-    <Dialog title="Keys" close={close}>
+    <Dialog title="Keyboard shortcuts" close={close}>
       <dl class="keys">
         {KEYS.map(([keys, does]) => (
           <div key={keys}>
@@ -37,7 +37,7 @@ export function Keys({ close }: { close: () => void }): VNode {
           checked={areOn}
           onChange={() => singleKeys.set(areOn ? 'off' : 'on')}
         />
-        Single keys are on
+        Enable single-key shortcuts
       </label>
       <div class="acts">
         <button type="button" onClick={close}>

@@ -2,7 +2,7 @@ import type { VNode } from 'preact'
 import { notice } from '../store/notice.ts'
 import { useValue } from '../store/value.ts'
 
-/** What the last action did, and the way back. Over the page, so that nothing moves. */
+/** Shows the result of the last action, and how to undo it. It overlays the page, so that nothing moves. */
 export function NoticeBar(): VNode {
   const said = useValue(notice)
   const goBack = (): void => {
@@ -10,7 +10,7 @@ export function NoticeBar(): VNode {
     said?.back?.run()
   }
   return (
-    // It is always there: screen readers read what comes into it.
+    // Always rendered: screen readers announce only what is added to an existing live region.
     <div class={said === null ? '' : 'notice'} role="status">
       {said === null ? null : (
         <>

@@ -19,16 +19,16 @@ interface FrameProps {
   /** For the browser's tab, and the heading if there is no other. */
   readonly title: string
   readonly heading?: ComponentChildren
-  /** Behind the heading, such as a state. */
+  /** Shown after the heading, such as a state. */
   readonly beside?: ComponentChildren
-  /** The way here. */
+  /** Breadcrumbs. */
   readonly crumbs?: ComponentChildren
   readonly look: LookState<unknown>
   readonly again: () => void
   readonly children: ComponentChildren
 }
 
-/** What all pages have: the heading, the time of their data, Pause, and a line when there is trouble. */
+/** The layout of every page: the heading, the time of its data, the Pause button, and the error banner. */
 export function Page({ title, look, again, ...props }: FrameProps): VNode {
   const environment = useValue(session)?.title
   useEffect(() => {
@@ -37,7 +37,7 @@ export function Page({ title, look, again, ...props }: FrameProps): VNode {
   return (
     <Now.Provider value={look.data === null ? null : look.at}>
       {props.crumbs === undefined ? null : (
-        <nav class="crumbs" aria-label="The way here">
+        <nav class="crumbs" aria-label="Breadcrumbs">
           {props.crumbs}
         </nav>
       )}
@@ -75,7 +75,7 @@ function Live({ at, isKnown, isFailed }: LiveProps): VNode {
         type="button"
         class="quiet"
         data-key="p"
-        title={paused ? 'Update again (p)' : 'Stop updating (p)'}
+        title={paused ? 'Resume updates (p)' : 'Pause updates (p)'}
         onClick={() => isPaused.set(!paused)}
       >
         <Glyph name={paused ? 'running' : 'paused'} tone="" /> {paused ? 'Resume' : 'Pause'}
@@ -84,9 +84,9 @@ function Live({ at, isKnown, isFailed }: LiveProps): VNode {
   )
 }
 
-/** Only where the first answer takes long: a text that flashes up disturbs. */
+/** Shown only if the first response is slow, to avoid flicker. */
 function Waiting(): VNode {
   const [isLong, setLong] = useState(false)
   useEffect(() => clock.after(1_000, () => setLong(true)), [])
-  return <span role="status">{isLong ? 'Reading from the database' : ''}</span>
+  return <span role="status">{isLong ? 'Loading…' : ''}</span>
 }

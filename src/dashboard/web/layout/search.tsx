@@ -8,7 +8,7 @@ import { useValue } from '../store/value.ts'
 import { suggest } from './suggestions.ts'
 import type { Suggestion } from './suggestions.ts'
 
-/** Finds a job by its id, things by their names, and jobs by what their inputs contain. */
+/** Finds a job by its id, other items by name, and jobs by the content of their input. */
 export function Search(): VNode {
   const [text, setText] = useState('')
   const [chosen, choose] = useState(0)
@@ -62,7 +62,7 @@ export function Search(): VNode {
         onKeyDown={press}
       />
       <kbd aria-hidden="true">/</kbd>
-      <ul id="found" role="listbox" aria-label="Found" hidden={found.length === 0}>
+      <ul id="found" role="listbox" aria-label="Suggestions" hidden={found.length === 0}>
         {found.map((suggestion, at) => (
           <li
             key={`${suggestion.what} ${suggestion.name}`}

@@ -19,7 +19,7 @@ export interface Suggestion {
 const ID = /^[0-7][0-9A-HJKMNP-TV-Z]{25}$/i
 const MOST = 8
 
-/** What a search may mean: a job, something whose name the page knows, or a text in inputs. */
+/** Suggestions for a search: a job id, a name that the page has loaded, or a text search in inputs. */
 export function suggest(
   text: string,
   looks: Pick<Looks, 'state'>,
@@ -46,7 +46,7 @@ export function suggest(
   return [...found, search]
 }
 
-/** Names that begin with the text come first. */
+/** Names that start with the text come first. */
 function rank({ name }: Suggestion, wanted: string): number {
   return name.toLowerCase().startsWith(wanted) ? 0 : 1
 }

@@ -6,7 +6,7 @@ import { Moment } from '../components/time.tsx'
 import type { LookState } from '../store/looks.ts'
 import { sentence } from '../format/states.ts'
 
-/** One line when the page could not be updated. What it has stays. */
+/** Shown when the page could not be updated. The last data stays visible. */
 export function Trouble({
   look,
   again,
@@ -49,7 +49,7 @@ export function SignedOut(): VNode {
       <span>
         You are signed out.{' '}
         <a href={location.href} onClick={reload}>
-          Load the page again
+          Reload the page
         </a>
       </span>
     </p>
@@ -61,7 +61,7 @@ function reload(event: Event): void {
   location.reload()
 }
 
-/** Not read out each second. */
+/** Hidden from screen readers, which would announce it every second. */
 function Countdown({ until }: { until: number }): VNode {
   const [now, setNow] = useState(clock.now())
   useEffect(() => clock.after(1_000, () => setNow(clock.now())), [now])

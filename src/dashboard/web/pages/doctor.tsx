@@ -8,7 +8,7 @@ import { looks, useLook } from '../store/page-looks.ts'
 import { sentence } from '../format/states.ts'
 import type { GlyphName } from '../format/states.ts'
 
-/** Is the server set up well? The same list as that of `millrace doctor`. */
+/** Shows the same checks as `millrace doctor`. */
 export function DoctorPage(): VNode {
   const look = useLook<DoctorAnswer>('doctor')
   const { data } = look
@@ -25,7 +25,7 @@ export function DoctorPage(): VNode {
       </p>
       {count === 0 ? null : <Findings of={data?.findings ?? []} here="server" />}
       <Checks title="Not checked" glyph="due" of={data?.skipped ?? []} />
-      <Checks title="As it should be" glyph="completed" of={data?.passed ?? []} />
+      <Checks title="Passed" glyph="completed" of={data?.passed ?? []} />
     </Page>
   )
 }
@@ -56,6 +56,6 @@ function Checks({ title, glyph, of }: ChecksProps): VNode | null {
 }
 
 function headingOf(count: number): string {
-  if (count === 0) return 'The server is as it should be'
+  if (count === 0) return 'No problems found'
   return count === 1 ? '1 finding' : `${count} findings`
 }

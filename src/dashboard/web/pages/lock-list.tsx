@@ -12,10 +12,10 @@ import { act } from '../store/act.ts'
 import { looks, useLook } from '../store/page-looks.ts'
 import { useMayOperate } from '../store/session.ts'
 
-// The server lists no more.
+// The server's limit.
 const MOST = 1_000
 
-/** Who holds what, and who waits? */
+/** The held locks, with their holders and the number of waiters. */
 export function LocksPage({ place }: PageProps): VNode {
   const look = useLook<LocksAnswer>('locks')
   const mayOperate = useMayOperate()
@@ -37,7 +37,7 @@ export function LocksPage({ place }: PageProps): VNode {
             { label: 'Lock', is: 'k' },
             { label: 'Held by', is: 'owner' },
             { label: 'Since', is: 'w' },
-            { label: 'Expires', is: 'w', title: 'Its holder renews it before' },
+            { label: 'Expires', is: 'w', title: 'Unless its holder renews it' },
             { label: 'Waiting', is: 'n' },
             mayOperate ? { label: 'Action', is: 'act' } : null,
           ]}
@@ -71,14 +71,14 @@ export function LocksPage({ place }: PageProps): VNode {
         </Table>
       )}
       {locks.length < MOST ? null : (
-        <p class="list-end dim">These are the first {formatNumber(MOST)} locks by their names.</p>
+        <p class="list-end dim">These are the first {formatNumber(MOST)} locks by name.</p>
       )}
       {released === null ? null : <Release lock={released} close={() => release(null)} />}
     </Page>
   )
 }
 
-/** This has no way back, so it asks first. */
+/** This cannot be undone, so it needs a confirmation. */
 function Release({ lock, close }: { lock: LockAnswer; close: () => void }): VNode {
   const send = (): void => {
     close()
@@ -86,7 +86,7 @@ function Release({ lock, close }: { lock: LockAnswer; close: () => void }): VNod
   }
   return (
     <Dialog title={`Release ${lock.name}`} close={close}>
-      <p>Its holder may still be at work. What it writes must check the token.</p>
+      <p>Its holder may still be running. Its writes must check the lock's token.</p>
       <div class="acts">
         <button type="button" class="main" onClick={send}>
           Release the lock

@@ -12,7 +12,7 @@ import { looks, useLook } from '../store/page-looks.ts'
 import { useMayOperate } from '../store/session.ts'
 import { retry, skipMessage } from './job/job-actions.ts'
 
-/** Is a message stuck? */
+/** The outboxes, with their halted keys and undelivered messages. */
 export function OutboxesPage({ place }: PageProps): VNode {
   const look = useLook<OutboxesAnswer>('outboxes')
   const { data } = look
@@ -35,7 +35,7 @@ export function OutboxesPage({ place }: PageProps): VNode {
       {data !== null && outboxes.length === 0 && halted.length === 0 ? (
         <Empty>
           All messages with a key are delivered. Messages without a key are plain jobs:{' '}
-          <To page="queues">Queues</To> has their numbers.
+          <To page="queues">Queues</To> shows their statistics.
         </Empty>
       ) : (
         <>
@@ -164,7 +164,7 @@ function Halted({ of, isLoading }: { of: readonly HaltedAnswer[]; isLoading: boo
   )
 }
 
-/** This has no way back, so it asks first. */
+/** This cannot be undone, so it needs a confirmation. */
 function Skip({ halt, close }: { halt: HaltedAnswer; close: () => void }): VNode {
   const send = (): void => {
     close()

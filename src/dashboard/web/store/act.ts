@@ -9,7 +9,7 @@ interface Told<T> extends Omit<Notice, 'text'> {
   readonly text: string | ((answer: T) => string)
 }
 
-/** Sends one action, says what it did, and asks again for what the page shows. */
+/** Sends an action, shows its result as a notice, and refetches the active queries. */
 export async function act<T>(path: string, body: object, told: Told<T>): Promise<T | null> {
   try {
     const { data } = await ask<T>(path, { body })
@@ -17,14 +17,14 @@ export async function act<T>(path: string, body: object, told: Told<T>): Promise
     notice.set({ ...told, text: String(text) })
     return data
   } catch (error) {
-    notice.set({ text: `It did not work: ${faultText(error)}`, isFault: true })
+    notice.set({ text: `The action failed: ${faultText(error)}`, isFault: true })
     return null
   } finally {
     looks.again()
   }
 }
 
-/** An action on one job. If the job was in another state meanwhile, the message says so. */
+/** An action on one job. If its state changed in the meantime, the notice says so. */
 export async function actOnJob(
   path: string,
   body: object,
@@ -33,8 +33,8 @@ export async function actOnJob(
   function text({ applied, blocked }: ChangedAnswer): string {
     if (applied > 0) return String(told.text)
     return blocked === undefined
-      ? 'Nothing changed: the job has another state by now.'
-      : 'Nothing changed: a hook keeps the job from the retry. Select it in the list of jobs to see the options.'
+      ? 'Nothing changed: the job is now in a different state.'
+      : 'Nothing changed: a hook blocks the retry. Select the job in the job list to see the options.'
   }
   await act<ChangedAnswer>(path, body, { ...told, text })
 }

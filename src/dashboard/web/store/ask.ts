@@ -9,10 +9,10 @@ interface Question {
   readonly signal?: AbortSignal
 }
 
-// The script lies in `assets`, beside `api`. So the dashboard works below any path.
+// The script is in `assets`, next to `api`, so the dashboard works under any path.
 const API = new URL(/* @vite-ignore */ '../api/', import.meta.url)
 
-/** Asks the API. With a body it is a POST. Rejects with a `Fault`. */
+/** Calls the API, with POST if there is a body. Rejects with an `ApiError`. */
 export async function ask<T>(path: string, question: Question = {}): Promise<Answered<T>> {
   const response = await send(path, question)
   const at = Date.parse(response.headers.get('date') ?? '') || clock.now()
@@ -40,7 +40,7 @@ async function send(path: string, { etag, body, signal }: Question): Promise<Res
     })
   } catch (error) {
     if (signal?.aborted === true) throw error
-    throw new Fault('failed', 'NO_ANSWER', 'the server of this page does not answer')
+    throw new Fault('failed', 'NO_ANSWER', 'the dashboard server is not responding')
   }
 }
 
@@ -51,10 +51,10 @@ async function jsonOf(response: Response): Promise<unknown> {
     try {
       return await response.json()
     } catch {
-      throw new Fault('failed', 'NO_ANSWER', 'the answer was cut off')
+      throw new Fault('failed', 'NO_ANSWER', 'the response was truncated')
     }
   }
-  if (status >= 500) throw new Fault('failed', String(status), `a proxy answered ${status}`)
+  if (status >= 500) throw new Fault('failed', String(status), `a proxy responded with ${status}`)
   if (status === 403) throw new Fault('no-access', 'NO_ACCESS', 'no access')
   throw new Fault('signed-out', 'SIGNED_OUT', 'signed out')
 }
@@ -64,6 +64,6 @@ function faultOf(status: number, answer: unknown): Fault {
   const code = error?.code ?? String(status)
   if (status === 401) return new Fault('signed-out', code, 'signed out')
   if (code === 'NO_ACCESS') return new Fault('no-access', code, 'no access')
-  if (code === 'DATABASE') return new Fault('failed', code, 'the database does not answer')
-  return new Fault('failed', code, error?.message ?? `the server answered ${status}`)
+  if (code === 'DATABASE') return new Fault('failed', code, 'the database is not responding')
+  return new Fault('failed', code, error?.message ?? `the server responded with ${status}`)
 }

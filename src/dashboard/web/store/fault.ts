@@ -1,8 +1,8 @@
-/** Why there is no answer. The page treats the first two for itself; the third is shown with its text. */
+/** Why a request failed. The first two have their own views; `failed` is shown with its message. */
 export type FaultKind = 'signed-out' | 'no-access' | 'failed'
 
 export class Fault extends Error {
-  override readonly name = 'Fault'
+  override readonly name = 'ApiError'
   readonly kind: FaultKind
   readonly code: string
 
@@ -14,7 +14,7 @@ export class Fault extends Error {
 }
 
 export interface Answered<T> {
-  /** Null: what the caller has is still right. */
+  /** Null if the caller's cached data is still current (304). */
   readonly data: T | null
   readonly etag: string | null
   /** The server's time. */

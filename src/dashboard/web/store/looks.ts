@@ -3,33 +3,36 @@ import type { Clock } from '../clock.ts'
 import { Fault } from './fault.ts'
 import type { Answered } from './fault.ts'
 
-/** What the page knows of one look: an answer that it asks for again and again. */
+/** The state of a polled query. */
 export interface LookState<T> {
   readonly data: T | null
-  /** The server's time at which `data` was right. All relative times of the page count from it. */
+  /** The server's timestamp of `data`. All relative times on the page are computed from it. */
   readonly at: number
   readonly fault: Fault | null
-  /** When the page asks again after a fault, by the browser's clock; null: not by itself. */
+  /**
+   * When the query is retried after an error, by the browser's clock; null if it is not retried
+   * automatically.
+   */
   readonly retryAt: number | null
 }
 
 export interface Looks {
   state<T>(path: string): LookState<T>
   /**
-   * Calls `listener` after each change. Asks at once, then as often as the answer says, but not more
-   * often than `every`. Ends with the returned function.
+   * Calls `listener` after each change. Fetches immediately, then polls as often as the response's
+   * `refresh` says, but at most once per `minIntervalMs`. Returns a function that unsubscribes.
    */
   watch(path: string, listener: () => void, every?: number): () => void
-  /** Asks again at once, for example after an action. Without a path: all that are watched. */
+  /** Refetches immediately, for example after an action. Without a path it refetches all watched queries. */
   again(path?: string): void
-  /** Stops asking while there is a reason: the tab is hidden, or the viewer paused it. */
+  /** Suspends polling while any reason applies: the tab is hidden, or the viewer paused updates. */
   hold(reason: string, isHeld: boolean): void
 }
 
 interface Entry {
   state: LookState<Look>
   etag: string | null
-  /** Infinite for an answer that changes only by hand. */
+  /** Infinite for a response that only a manual action can change. */
   refresh: number
   askedAt: number
   receivedAt: number
@@ -47,7 +50,7 @@ interface Means {
 const EMPTY: LookState<never> = { data: null, at: 0, fault: null, retryAt: null }
 const FIRST_RETRY = 5_000
 const LAST_RETRY = 60_000
-// Pages of jobs that were opened stay for the way back, but not forever.
+// Visited job pages stay cached for back navigation, up to this limit.
 const KEPT = 60
 
 export function createLooks({ ask, clock }: Means): Looks {
@@ -94,7 +97,7 @@ export function createLooks({ ask, clock }: Means): Looks {
     try {
       const { data, etag } = await ask(path, { etag: entry.etag })
       const known = data ?? entry.state.data
-      if (known === null) throw new Fault('failed', 'NO_ANSWER', 'the answer was empty')
+      if (known === null) throw new Fault('failed', 'NO_ANSWER', 'the response was empty')
       const at =
         data === null ? entry.state.at + clock.now() - entry.receivedAt : Date.parse(data.at)
       Object.assign(entry, {
@@ -113,21 +116,25 @@ export function createLooks({ ask, clock }: Means): Looks {
   }
 
   function failed(entry: Entry, error: unknown): LookState<Look> {
-    const fault = error instanceof Fault ? error : new Fault('failed', 'PAGE', String(error))
+    const apiError = error instanceof Fault ? error : new Fault('failed', 'PAGE', String(error))
     const wait = Math.min(FIRST_RETRY * 2 ** entry.failures, LAST_RETRY)
     entry.failures += 1
-    return { ...entry.state, fault, retryAt: fault.kind === 'failed' ? clock.now() + wait : null }
+    return {
+      ...entry.state,
+      fault: apiError,
+      retryAt: apiError.kind === 'failed' ? clock.now() + wait : null,
+    }
   }
 
   return {
-    // oxlint-disable-next-line typescript/no-unsafe-type-assertion -- the path says what the server answers
+    // oxlint-disable-next-line typescript/no-unsafe-type-assertion -- the path determines the type of the response
     state: <T>(path: string) => (entries.get(path)?.state ?? EMPTY) as LookState<T>,
     watch(path, listener, every = 0) {
       const entry = entryOf(path)
       const isFirst = entry.watchers.size === 0
       entry.watchers.set(listener, every)
       const isStale = clock.now() - entry.askedAt > Math.max(entry.refresh, 1_000)
-      // A page that is opened shows what is, also while updates are paused.
+      // A newly opened page loads current data, even while updates are paused.
       if (isFirst && isStale && !holds.has('hidden')) void load(path, entry)
       else plan(path, entry)
       return () => {

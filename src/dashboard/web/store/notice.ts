@@ -1,11 +1,11 @@
 import { createValue } from './value.ts'
 import type { Value } from './value.ts'
 
-/** What an action did. It stays until it is closed or another one follows. */
+/** The result of an action. It stays until it is closed or another one follows. */
 export interface Notice {
   readonly text: string
   readonly isFault?: boolean
-  /** The way back, where there is one. */
+  /** The action that undoes it, if there is one. */
   readonly back?: { readonly label: string; readonly run: () => void } | undefined
 }
 

@@ -15,7 +15,7 @@ isPaused.listen(() => looks.hold('paused', isPaused.get()))
 document.addEventListener('visibilitychange', () => looks.hold('hidden', document.hidden))
 looks.hold('hidden', document.hidden)
 
-/** A look that is kept fresh while the component is there. `every`: not more often than that. */
+/** Polls a query while the component is mounted, at most once per `minIntervalMs`. */
 export function useLook<T>(path: string, every = 0): LookState<T> {
   const [, redraw] = useReducer<number, void>((count) => count + 1, 0)
   useLayoutEffect(() => looks.watch(path, () => redraw(), every), [path, every])

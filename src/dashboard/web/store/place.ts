@@ -5,14 +5,14 @@ import { createValue } from './value.ts'
 import type { Value } from './value.ts'
 
 /**
- * Keys, search text and names of locks may name people. They travel in the state of the history entry,
- * never in the address.
+ * Keys, search text and lock names may contain personal data. They are kept in the state of the history
+ * entry, never in the URL.
  */
 export interface Hidden {
   readonly dedupKey?: string
   readonly text?: string
   readonly name?: string
-  /** The cursors of the newer pages of a list, for the way back. */
+  /** The cursors of the newer pages of a list, for paging back. */
   readonly trail?: readonly string[]
   /** The error of a group of failures. */
   readonly error?: ErrorAnswer
@@ -29,7 +29,7 @@ function current(): FullPlace {
   return { ...readFragment(location.hash), hidden: hidden ?? {} }
 }
 
-/** Goes to a fragment. `isSame`: the place stays in the history as one, for example while typing a filter. */
+/** Navigates to a fragment. `replace` replaces the current history entry, for example while typing a filter. */
 export function go(fragment: string, hidden: Hidden = {}, isSame = false): void {
   if (isSame) history.replaceState(hidden, '', fragment)
   else history.pushState(hidden, '', fragment)

@@ -6,14 +6,14 @@ export interface Steps {
   readonly blocked?: ChangedAnswer['blocked']
   readonly matched: number
   readonly applied: number
-  /** Where to go on; null: all is done. */
+  /** The cursor to continue from; null when finished. */
   readonly next: string | null
 }
 
 /**
- * Changes many jobs in steps, each a request of its own. It can be stopped between two steps: what was
- * changed stays changed, and `next` says where to go on. A step that fails rejects; `onStep` had the
- * last good one.
+ * Changes many jobs in batches, one request each. It can be stopped between batches: earlier changes
+ * remain, and `next` is the cursor to continue from. Rejects if a batch fails; `onBatch` has then received
+ * the progress up to the last successful one.
  */
 export async function runSteps(
   step: (cursor: string | null) => Promise<ChangedAnswer>,

@@ -5,7 +5,7 @@ import { Fault } from './fault.ts'
 import { createValue, useValue } from './value.ts'
 import type { Value } from './value.ts'
 
-/** Who looks, and what they may do. Until it is known the page shows no actions. */
+/** The current viewer and their permissions. The page shows no actions until it has loaded. */
 export const session: Value<SessionAnswer | null> = createValue<SessionAnswer | null>(null)
 export const sessionFault: Value<Fault | null> = createValue<Fault | null>(null)
 

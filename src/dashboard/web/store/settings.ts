@@ -4,7 +4,7 @@ import type { Value } from './value.ts'
 
 export type Theme = 'system' | 'light' | 'dark'
 
-/** What the viewer chose, for all pages, kept in this browser. */
+/** The viewer's settings for all pages, stored in this browser. */
 export const zone: Value<Zone> = kept('time', ['utc', 'local'])
 export const theme: Value<Theme> = kept('theme', ['system', 'light', 'dark'])
 export const singleKeys: Value<'on' | 'off'> = kept('keys', ['on', 'off'])
@@ -17,7 +17,7 @@ function kept<T extends string>(name: string, choices: readonly [T, ...T[]]): Va
     try {
       localStorage.setItem(key, value.get())
     } catch {
-      // The browser keeps nothing for this page.
+      // Storage is unavailable.
     }
   })
   return value

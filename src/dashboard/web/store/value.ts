@@ -24,12 +24,12 @@ export function createValue<T>(initial: T): Value<T> {
   }
 }
 
-/** The value, drawn again each time it changes. */
+/** Returns the value, and re-renders the component when it changes. */
 export function useValue<T>(value: Value<T>): T {
   const [, redraw] = useReducer<number, void>((count) => count + 1, 0)
   const drawn = value.get()
   useLayoutEffect(() => {
-    // It may have changed between drawing and now.
+    // It may have changed since the render.
     if (!Object.is(value.get(), drawn)) redraw()
     return value.listen(() => redraw())
   }, [value])

@@ -20,7 +20,7 @@ const LASTS = [
   ['30d', '30 days'],
 ] as const
 
-/** What breaks, since when, and is it still going on? */
+/** Failed runs grouped by kind and error, with when each error first and last occurred. */
 export function FailuresPage({ place }: PageProps): VNode {
   const last = place.query.get('last') ?? '1h'
   const kind = place.query.get('kind') ?? ''
@@ -66,7 +66,7 @@ export function FailuresPage({ place }: PageProps): VNode {
         >
           {groups.map((group, at) => {
             const text = textOf(group)
-            // Two groups may look the same without their secrets.
+            // Two groups may look the same after redaction.
             const before = groups.slice(0, at).filter((each) => textOf(each) === text).length
             const key = `${text} ${before}`
             const isOpen = opened === null ? at === 0 : opened === key
@@ -85,7 +85,8 @@ export function FailuresPage({ place }: PageProps): VNode {
       {data === null || data.isComplete ? null : (
         <p class="list-end dim">
           <span>
-            From the newest failures, back to <Moment at={data.until} />. There are more before.
+            Based on the newest failures, back to <Moment at={data.until} />. Older ones are not
+            included.
           </span>
         </p>
       )}

@@ -17,7 +17,7 @@ interface FailureRowProps {
   readonly toggle: () => void
 }
 
-/** One kind and error. Opened, it says what becomes of its jobs, and retries the dead ones. */
+/** One kind and error. When expanded, it shows the state of its jobs and offers to retry the dead ones. */
 export function FailureRow({ group, isComplete, isOpen, toggle }: FailureRowProps): VNode {
   const { kind, error, runs, dead } = group
   return (

@@ -16,7 +16,7 @@ interface FiltersProps {
 
 const ANY = ['', 'Any'] as const
 
-/** On a phone they are behind one button, which says how many there are. */
+/** On a phone the filters collapse into one button, which shows how many are active. */
 export function Filters({ wanted, set }: FiltersProps): VNode {
   const [isOpen, setOpen] = useState(false)
   const seesPayloads = useValue(session)?.seesPayloads === true
@@ -89,7 +89,7 @@ export function clear(wanted: Wanted): Wanted {
 /** A filter that came with a link and has no field. */
 function Chip({ text, remove }: { text: string; remove: () => void }): VNode {
   return (
-    <button type="button" onClick={remove} title={`Take this filter away: ${text}`}>
+    <button type="button" onClick={remove} title={`Remove this filter: ${text}`}>
       <bdi class="name">{text}</bdi> ×
     </button>
   )
@@ -102,7 +102,7 @@ interface WordsProps {
   readonly set: (value: string) => void
 }
 
-/** Takes effect on Enter, on choosing an offer, and on leaving the field. Other names can be typed. */
+/** Applies on Enter, on choosing a suggestion, and on blur. Other names can be typed too. */
 function Words({ label, value, offers = [], set }: WordsProps): VNode {
   const list = `offers-${label}`
   return (

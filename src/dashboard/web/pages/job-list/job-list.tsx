@@ -20,7 +20,7 @@ import { isInOrderOfClaim, useJobs } from './use-jobs.ts'
 
 const NONE: ReadonlySet<string> = new Set()
 
-/** Where is the job that I look for? */
+/** The searchable list of jobs, with bulk actions. */
 export function JobList({ place }: PageProps): VNode {
   const wanted = wantedOf(place)
   const jobs = useJobs(wanted)

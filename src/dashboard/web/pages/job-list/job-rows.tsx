@@ -10,7 +10,7 @@ interface JobRowsProps {
   readonly label: string
   readonly jobs: readonly JobAnswer[]
   readonly isLoading?: boolean
-  /** Others are awaited in their place. */
+  /** These rows are stale, and their replacement is loading. */
   readonly isOld?: boolean
   /** Jobs that left the list since it was read. */
   readonly gone?: ReadonlySet<string>
@@ -42,7 +42,7 @@ export function JobRows({ label, jobs, isLoading = false, ...props }: JobRowsPro
         {
           label: 'Ran',
           is: 'n w',
-          title: 'How long the last run took, or when the next one begins',
+          title: 'How long the last run took, or when the next one starts',
         },
         { label: 'Runs', is: 'n w' },
         { label: 'Last error', is: 'err' },
@@ -96,10 +96,10 @@ export function JobRows({ label, jobs, isLoading = false, ...props }: JobRowsPro
 
 function Ran({ state, waiting, dueAt, startedAt, finishedAt }: JobAnswer): VNode | null {
   if (state === 'pending') {
-    if (dueAt === null) return <>waits for its turn</>
+    if (dueAt === null) return <>waiting for its turn</>
     return waiting === 'due' ? (
       <>
-        waits <Since at={dueAt} />
+        waiting <Since at={dueAt} />
       </>
     ) : (
       <Distance at={dueAt} />

@@ -3,19 +3,19 @@ import type { JobsFilter } from '../../../api-types/requests.ts'
 import type { FullPlace, Hidden } from '../../store/place.ts'
 import { DOINGS } from '../../format/states.ts'
 
-/** The filters of the page, as the address and the history entry have them. */
+/** The filters of the page, as stored in the URL and the history entry. */
 export interface Wanted {
   readonly state: string
   readonly kind: string
   readonly queue: string
-  /** How long ago at most: `1h`. */
+  /** The maximum age: `1h`. */
   readonly created: string
   readonly schedule: string
   readonly parent: string
   readonly dedupKey: string
   readonly text: string
   readonly error: ErrorAnswer | null
-  /** Not filters, but places in the list. */
+  /** Not filters, but positions in the list. */
   readonly from: string
   readonly cursor: string
 }
@@ -44,7 +44,7 @@ export function wantedOf({ query, hidden }: Pick<FullPlace, 'query' | 'hidden'>)
   }
 }
 
-/** What goes into the address, and what may not stand there. */
+/** Splits the filters into those for the URL and those that must not appear in it. */
 export function placeOf(wanted: Wanted): { query: Record<string, string>; hidden: Hidden } {
   const { dedupKey, text, error, ...query } = wanted
   return {
@@ -79,7 +79,7 @@ function stateOf(name: string): StateName | WaitingName | null {
   return DOINGS.find((doing) => doing === name) ?? null
 }
 
-/** Each filter as words that can be removed, and what is left without it. */
+/** For each active filter: its label, and the filters that remain without it. */
 export function filterWords(
   wanted: Wanted,
 ): readonly (readonly [words: string, without: Wanted])[] {

@@ -17,10 +17,10 @@ interface ListEndProps {
   readonly show: (wanted: Wanted, trail?: readonly string[]) => void
 }
 
-/** How far the search went, and the ways on. */
+/** Shows how far the search got, and the pagination controls. */
 export function ListEnd({ wanted, jobs, data, trail, show }: ListEndProps): VNode {
   const { next, looked, items } = data
-  // A page that is not full ran out of time. More of it belongs to this page.
+  // A page that is not full ran out of time. Further results belong to the same page.
   const isCut = next !== null && items.length < PAGE
   const isWhole = next === null && wanted.cursor === '' && wanted.from === '' && items.length > 0
   const isFiltered = filterWords(wanted).length > 0
@@ -43,7 +43,7 @@ export function ListEnd({ wanted, jobs, data, trail, show }: ListEndProps): VNod
       </span>
       {isCut ? (
         <button type="button" disabled={jobs.isSearching || jobs.isOld} onClick={jobs.goOn}>
-          {jobs.isSearching ? 'Searching' : 'Go on searching'}
+          {jobs.isSearching ? 'Searching' : 'Continue searching'}
         </button>
       ) : null}
       {wanted.cursor === '' ? null : (
@@ -59,7 +59,7 @@ export function ListEnd({ wanted, jobs, data, trail, show }: ListEndProps): VNod
         <button
           type="button"
           data-key="]"
-          // Until the page arrives, `next` is that of the last one. A disabled button would lose the focus.
+          // Until the page arrives, `next` is that of the previous one. A disabled button would lose the focus.
           aria-disabled={jobs.isOld}
           onClick={() => {
             if (!jobs.isOld) show({ ...wanted, cursor: next }, [...trail, wanted.cursor])

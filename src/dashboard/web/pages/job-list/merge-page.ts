@@ -1,19 +1,19 @@
 import type { JobAnswer } from '../../../api-types/jobs.ts'
 
 export interface Merged {
-  /** The rows that are shown, in their order, with what is new about them. */
+  /** The rows that are shown, in the same order, with updated data. */
   readonly items: readonly JobAnswer[]
-  /** Jobs that the list would show and does not. */
+  /** The number of new jobs that a refresh would add. */
   readonly newer: number
-  /** Rows that the list would not show any more. */
+  /** Rows that a refresh would remove. */
   readonly gone: ReadonlySet<string>
 }
 
-/** Brings rows up to date without moving them. `fresh` is what the list begins with at present. */
+/** Updates rows without moving them. `fresh` is the current content of the page. */
 export function mergePage(shown: readonly JobAnswer[], fresh: readonly JobAnswer[]): Merged {
   const known = new Set(shown.map(({ id }) => id))
   const found = new Map(fresh.map((job) => [job.id, job]))
-  // Rows behind the last common one may be pushed out of the answer by new jobs: nothing is known of them.
+  // New jobs may have pushed rows after the last common one out of the response, so their state is unknown.
   const lastShown = shown.findLastIndex(({ id }) => found.has(id))
   const lastFresh = fresh.findLastIndex(({ id }) => known.has(id))
   const isAllNew = lastFresh === -1

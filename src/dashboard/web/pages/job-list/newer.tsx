@@ -7,7 +7,7 @@ interface NewerProps {
   readonly isInOrder: boolean
 }
 
-/** New jobs do not push the rows: this line has their number, and shows them. */
+/** New jobs do not shift the rows. This line counts them, and offers a refresh. */
 export function Newer({ jobs, isInOrder }: NewerProps): VNode {
   const { look, again, isOld } = jobs
   if (isOld) return <span role="status">Searching</span>
@@ -16,11 +16,11 @@ export function Newer({ jobs, isInOrder }: NewerProps): VNode {
   if (newer > 0 || gone > 0) {
     const parts = [
       ...(newer > 0 ? [someText(newer, 'newer job')] : []),
-      ...(gone > 0 ? [`${gone} no longer here`] : []),
+      ...(gone > 0 ? [`${gone} no longer matching`] : []),
     ]
     return (
       <button type="button" class="quiet" onClick={again}>
-        {parts.join(', ')}. Show the list anew
+        {parts.join(', ')}. Refresh the list
       </button>
     )
   }

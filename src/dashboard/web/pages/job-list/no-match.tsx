@@ -9,7 +9,7 @@ interface NoMatchProps {
   readonly isSure: boolean
 }
 
-/** An empty list: the filters as words that can be taken away. */
+/** The empty state, with a button to remove each filter. */
 export function NoMatch({ wanted, set, isSure }: NoMatchProps): VNode {
   const words = filterWords(wanted)
   if (words.length === 0) {
@@ -22,8 +22,8 @@ export function NoMatch({ wanted, set, isSure }: NoMatchProps): VNode {
   return (
     <div class="empty">
       <p>
-        {isSure ? 'No job matches.' : 'None was found so far. Go on searching, or'}{' '}
-        {isSure ? 'Take a filter away:' : 'take a filter away:'}
+        {isSure ? 'No job matches.' : 'No matches so far. Continue searching, or'}{' '}
+        {isSure ? 'Remove a filter:' : 'remove a filter:'}
       </p>
       <p class="acts">
         {words.map(([text, without]) => (

@@ -5,7 +5,7 @@ import { someText } from '../../format/numbers.ts'
 
 interface SelectionProps {
   readonly ids: ReadonlySet<string>
-  /** All that match the filter are selected, also those that are not shown. */
+  /** All jobs that match the filter are selected, including those that are not shown. */
   readonly isAll: boolean
   /** False for suspended jobs, which keep their time. */
   readonly canReschedule: boolean
@@ -20,7 +20,7 @@ const VERBS = [
   ['Reschedule', undefined],
 ] as const
 
-/** What can be done with the selected jobs. */
+/** The actions for the selected jobs. */
 export function Selection({
   ids,
   isAll,
@@ -32,7 +32,7 @@ export function Selection({
   return (
     <div class="selection" role="group" aria-label="Selected jobs">
       <span role="status">
-        {isAll ? 'All that match are selected' : `${someText(ids.size, 'job')} selected`}
+        {isAll ? 'All matching jobs are selected' : `${someText(ids.size, 'job')} selected`}
       </span>
       {VERBS.filter(([verb]) => canReschedule || verb !== 'Reschedule').map(([verb, key]) => (
         <button key={verb} type="button" data-key={key} onClick={() => start(verb)}>
@@ -42,7 +42,7 @@ export function Selection({
       {isAll ? null : <CopyButton text={[...ids].join('\n')} label="Copy ids" />}
       {isAll ? null : (
         <button type="button" class="quiet" onClick={selectAll}>
-          Select all that match
+          Select all matching jobs
         </button>
       )}
       <button type="button" class="quiet" data-key="Escape" onClick={clear}>

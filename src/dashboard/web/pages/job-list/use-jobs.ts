@@ -20,15 +20,14 @@ export interface Jobs extends PageAnswer<JobAnswer> {
 export interface JobsState {
   readonly look: LookState<Jobs>
   readonly isSearching: boolean
-  /** The rows are those of the last filter: the answer to this one is awaited. */
+  /** The rows belong to the previous filter, and the new ones are loading. */
   readonly isOld: boolean
-  /** Reads the list anew. */
   readonly again: () => void
-  /** Searches on from where the last search stopped, and adds what it finds. */
+  /** Continues the search from where it stopped, and appends the results. */
   readonly goOn: () => void
 }
 
-// A list that is slow to read is read less often: it takes at most a twentieth of the time.
+// A slow list is polled less often, so that loading takes at most 5 % of the time.
 const LEAST = 4_000
 const SHARE = 20
 /** How many rows a page has. */
@@ -36,7 +35,7 @@ export const PAGE = 50
 const PATIENCE = 1_000
 const NOTHING: LookState<Jobs> = { data: null, at: 0, fault: null, retryAt: null }
 
-/** A page of the list of jobs. Its rows are kept up to date and keep their places. */
+/** A page of the list of jobs. Its rows are kept up to date and keep their positions. */
 export function useJobs(wanted: Wanted): JobsState {
   const [look, setLook] = useState(NOTHING)
   const [isSearching, setSearching] = useState(false)
@@ -67,9 +66,13 @@ export function useJobs(wanted: Wanted): JobsState {
         next = Math.max(LEAST, SHARE * (clock.now() - begin))
       } catch (error) {
         if (signal.aborted) return
-        const fault = error instanceof Fault ? error : new Fault('failed', 'PAGE', String(error))
-        const isLast = fault.kind !== 'failed'
-        setLook({ ...current.current, fault, retryAt: isLast ? null : clock.now() + LEAST })
+        const apiError = error instanceof Fault ? error : new Fault('failed', 'PAGE', String(error))
+        const isLast = apiError.kind !== 'failed'
+        setLook({
+          ...current.current,
+          fault: apiError,
+          retryAt: isLast ? null : clock.now() + LEAST,
+        })
         if (isLast) return
       }
       if (!signal.aborted) stop = clock.after(next, tick)
@@ -134,7 +137,7 @@ async function read(wanted: Wanted, options: { signal?: AbortSignal }): Promise<
   }
   const begin = clock.now()
   let { page, at } = await readPage(body, options)
-  // Where few of the pending jobs match, each answer has few: more are asked for within a moment.
+  // If few pending jobs match, each response has few rows, so keep fetching for up to a second.
   while (page.next !== null && page.items.length < PAGE && clock.now() - begin < PATIENCE) {
     const more = await readPage({ ...body, cursor: page.next }, options)
     page = joined(page, more.page)

@@ -15,7 +15,7 @@ type Answer = Pick<JobPageAnswer, 'job' | 'explain'>
 
 const FULL = new Set(['no-worker', 'kind-at-cap', 'queue-at-cap', 'worker-full'])
 
-/** What can be done: first what removes the reason why it waits. */
+/** The actions for a job. Those that remove the reason why it waits come first. */
 export function Actions({
   job,
   explain,

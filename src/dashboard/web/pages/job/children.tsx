@@ -7,7 +7,7 @@ import { faultText } from '../../store/act.ts'
 import { useLook } from '../../store/page-looks.ts'
 import { doingOf } from '../../format/states.ts'
 
-/** The child jobs of a workflow as a tree. A level is read while it is open. */
+/** The child jobs of a workflow as a tree. A level is polled while it is expanded. */
 export function Children({ parent }: { parent: string }): VNode | null {
   const { data, fault } = useLook<ChildrenAnswer>(`jobs/${parent}/children`)
   const hasAny = data !== null && (data.items.length > 0 || data.hasMore)
@@ -32,7 +32,9 @@ function Level({ parent }: { parent: string }): VNode {
       {data?.items.map((job) => (
         <Child key={job.id} job={job} />
       ))}
-      {fault === null ? null : <li class="links dead">They were not read: {faultText(fault)}</li>}
+      {fault === null ? null : (
+        <li class="links dead">Could not load the child jobs: {faultText(fault)}</li>
+      )}
       {data?.hasMore === true ? (
         <li class="links">
           <span class="dim">These are the newest.</span>

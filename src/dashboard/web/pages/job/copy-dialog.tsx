@@ -9,7 +9,7 @@ import { go } from '../../store/place.ts'
 import { fragmentOf } from '../../format/fragment.ts'
 import { indentJson } from '../../format/indent-json.ts'
 
-/** A new job like this one, with another input if the viewer wants. */
+/** Enqueues a copy of a job, optionally with an edited input. */
 export function CopyDialog({ job, close }: { job: JobDetailsAnswer; close: () => void }): VNode {
   const stored = job.input?.text ?? null
   const begin = stored === null ? '' : indentJson(stored)
@@ -17,7 +17,7 @@ export function CopyDialog({ job, close }: { job: JobDetailsAnswer; close: () =>
   const fault = input === begin ? null : faultOf(input)
   const send = async (): Promise<void> => {
     close()
-    // Unchanged, the server copies what is stored: also what this page does not show.
+    // If the input is unchanged, the server copies the stored one, including what this page does not show.
     const body = input === begin ? { id: job.id } : { id: job.id, input }
     const copied = await act<CopiedAnswer>('jobs/copy', body, {
       text: `A copy of ${job.kind} was enqueued.`,
@@ -48,7 +48,7 @@ export function CopyDialog({ job, close }: { job: JobDetailsAnswer; close: () =>
 }
 
 function faultOf(text: string): string | null {
-  // A copy with the word in place of a secret would fail later, and nothing would say why.
+  // A copy with the placeholder instead of a secret would fail later, with no hint of the cause.
   const isHidden = /: "hidden"/.test(text)
-  return jsonFault(text) ?? (isHidden ? 'Write the value in place of "hidden".' : null)
+  return jsonFault(text) ?? (isHidden ? 'Replace "hidden" with the real value.' : null)
 }

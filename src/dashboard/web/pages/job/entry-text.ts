@@ -1,7 +1,7 @@
 import type { EntryAnswer } from '../../../api-types/jobs.ts'
 import type { GlyphName } from '../../format/states.ts'
 
-/** An entry of the history, in words. */
+/** The display text of a history entry. */
 export interface EntryText {
   readonly glyph: GlyphName
   readonly tone?: string
@@ -17,13 +17,13 @@ export function entryText(entry: EntryAnswer, isWorkflow = false): EntryText {
     case 'retried':
       return { glyph: 'retrying', title: `${run} failed`, detail: null }
     case 'paused':
-      if (isWorkflow) return { glyph: 'suspended', title: `${run} began to wait`, detail: null }
+      if (isWorkflow) return { glyph: 'suspended', title: `${run} was suspended`, detail: null }
       return { glyph: 'paused', title: `${run} paused itself`, detail: null }
     case 'released':
       return {
         glyph: 'due',
-        title: `${run} was given back`,
-        detail: 'Its worker stopped. This is no failure.',
+        title: `${run} was released`,
+        detail: 'Its worker stopped. This does not count as a failure.',
       }
     case 'stale-recovered':
       return {
@@ -57,7 +57,7 @@ function deadTitle(run: string, reason: string | null): string {
   if (reason === 'gave-up') return `${run} gave up`
   return reason === 'undecodable'
     ? 'Its input could not be read'
-    : `${run} failed, and it was the last`
+    : `${run} failed, with no retries left`
 }
 
 function mergedText(decision: string | null): string {
@@ -68,11 +68,11 @@ function mergedText(decision: string | null): string {
 
 function decisionTitle({ outcome, by, at, dueAt }: EntryAnswer): string {
   if (outcome === 'cancelled') return by === null ? 'It was cancelled' : `${by} cancelled it`
-  if (outcome === 'redriven') return by === null ? 'It was retried by hand' : `${by} retried it`
+  if (outcome === 'redriven') return by === null ? 'It was retried manually' : `${by} retried it`
   if (outcome !== 'rescheduled') return outcome
   if (dueAt === null)
-    return `${by === null ? 'It was rescheduled' : `${by} rescheduled it`}, but it still waits`
-  // A worker may take it within the same moment.
+    return `${by === null ? 'It was rescheduled' : `${by} rescheduled it`}, but it is still waiting`
+  // A worker may claim it immediately.
   const isNow = Date.parse(dueAt) - Date.parse(at) < 1_000
   const when = isNow ? 'now' : `at ${dueAt}`
   return by === null ? `It was set to run ${when}` : `${by} set it to run ${when}`

@@ -3,7 +3,7 @@ import { distanceText } from '../../format/duration.ts'
 import { someText } from '../../format/numbers.ts'
 import { sentence } from '../../format/states.ts'
 
-/** What the job does and why, in sentences. Times are ISO texts, which the page writes in its own way. */
+/** Explains the state of a job in sentences. Times are ISO strings, which the page formats later. */
 export function explainJob(
   { job, explain }: Pick<JobPageAnswer, 'job' | 'explain'>,
   now: number,
@@ -38,8 +38,8 @@ function pendingText(
 }
 
 function notDueText({ waiting, dueAt }: Job, now: number): string {
-  if (dueAt === null) return 'It waits.'
-  const verb = waiting === 'retrying' ? 'runs again' : waiting === 'paused' ? 'goes on' : 'runs'
+  if (dueAt === null) return 'It is waiting.'
+  const verb = waiting === 'retrying' ? 'runs again' : waiting === 'paused' ? 'resumes' : 'runs'
   const why = waiting === 'paused' ? ' Its handler paused it.' : ''
   return `It ${verb} at ${dueAt}, in ${distanceText(Date.parse(dueAt) - now)}.${why}`
 }

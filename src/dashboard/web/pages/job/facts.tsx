@@ -18,7 +18,7 @@ export function Facts({
   const links = useValue(session)?.links
   return (
     <section>
-      <h2>Facts</h2>
+      <h2>Details</h2>
       <dl class="facts">
         <Fact name="Parent">
           {parent === null ? null : (
@@ -88,7 +88,7 @@ export function Facts({
   )
 }
 
-/** Numbers of all jobs of its kind, to compare with. */
+/** Statistics of all jobs of its kind, for comparison. */
 export function KindFacts({
   name,
   of,
@@ -129,7 +129,7 @@ export function Progress({ of }: { of: NonNullable<Job['progress']> }): VNode {
   )
 }
 
-/** A fact that is not known, or does not apply, is left out. */
+/** Renders nothing if the value is unknown or does not apply. */
 function Fact({ name, children }: { name: string; children: ComponentChildren }): VNode | null {
   if (children === null || children === undefined) return null
   return (

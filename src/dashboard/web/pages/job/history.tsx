@@ -16,11 +16,11 @@ interface HistoryProps extends Pick<JobPageAnswer, 'job' | 'journal'> {
   readonly isWorkflow: boolean
 }
 
-/** Every run and every decision, newest first. Older ones are read on demand. */
+/** Every run and every decision, newest first. Older ones are loaded on demand. */
 export function History({ job, journal, isWorkflow }: HistoryProps): VNode {
   const [older, setOlder] = useState<PageAnswer<EntryAnswer> | null>(null)
   const newest = journal.items
-  // New entries move the others down, so an older page may begin with some that stand above.
+  // New entries move the others down, so an older page may start with some that are already shown.
   const known = new Set(newest.map(keyOf))
   const entries = [
     ...newest.map((entry) => withLastRun(entry, job)),
@@ -35,14 +35,14 @@ export function History({ job, journal, isWorkflow }: HistoryProps): VNode {
       const { data } = await ask<PageAnswer<EntryAnswer>>(path)
       if (data !== null) setOlder({ ...data, items: [...(older?.items ?? []), ...data.items] })
     } catch (error) {
-      notice.set({ text: `Older entries were not read: ${faultText(error)}`, isFault: true })
+      notice.set({ text: `Could not load older entries: ${faultText(error)}`, isFault: true })
     }
   }
 
   return (
     <section>
       <h2>History</h2>
-      {/* Beside waits of days, all runs of a workflow would be one dot. */}
+      {/* Next to waits of days, all runs of a workflow would be one dot. */}
       {isWorkflow ? null : <RunStrip job={job} journal={{ ...journal, items: entries, next }} />}
       <ol class="log">
         {entries.map((entry, at) => (
@@ -69,7 +69,7 @@ export function History({ job, journal, isWorkflow }: HistoryProps): VNode {
   )
 }
 
-/** The entry of a job's end has no times of its run: those are in the job. */
+/** The final entry of a job has no run times: those are stored on the job. */
 function withLastRun(
   entry: EntryAnswer,
   { startedAt, finishedAt, run, worker }: JobAnswer,

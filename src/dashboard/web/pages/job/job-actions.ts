@@ -13,9 +13,9 @@ export function cancel(job: Job): Promise<void> {
   return actOnJob('jobs/cancel', { ids: [job.id] }, { text: `${job.kind} was cancelled.`, back })
 }
 
-/** The handler goes on, but it cannot write anything more. So the way back is a new run. */
+/** The handler keeps running, but can no longer write. So the only undo is a new run. */
 export function force(job: Job): Promise<void> {
-  const text = `${job.kind} was ended in the record. Its handler may still be at work.`
+  const text = `${job.kind} was force-cancelled. Its handler may still be running.`
   const back = { label: 'Retry', run: () => void retry(job) }
   return actOnJob('jobs/cancel', { ids: [job.id], force: true }, { text, back })
 }
@@ -27,7 +27,7 @@ export function setTime(job: Job, at: string, why = ''): Promise<void> {
       ? undefined
       : { label: 'Undo', run: () => void setTime({ ...job, dueAt: null }, dueAt) }
   const body = { ids: [job.id], at, ...(why === '' ? {} : { why }) }
-  return actOnJob('jobs/reschedule', body, { text: `${job.kind} has a new time.`, back })
+  return actOnJob('jobs/reschedule', body, { text: `${job.kind} was rescheduled.`, back })
 }
 
 export function runFirst(job: Job): Promise<void> {
@@ -44,7 +44,7 @@ export async function pauseQueue(queue: string, why: string): Promise<void> {
   const back = { label: 'Resume', run: () => void resumeQueue(queue) }
   const body = { queue, ...(why === '' ? {} : { why }) }
   await act('queues/pause', body, {
-    text: `The queue ${queue} was paused. Running jobs go on.`,
+    text: `The queue ${queue} was paused. Running jobs continue.`,
     back,
   })
 }
@@ -57,7 +57,7 @@ export async function skipMessage(outbox: string, id: string): Promise<void> {
   )
 }
 
-/** A button that removes what a job waits for. */
+/** An action that removes the reason why a job waits. */
 export interface Remedy {
   readonly label: string
   readonly run: () => Promise<void>

@@ -20,7 +20,7 @@ import { NoRecord } from './no-record.tsx'
 import { Signals } from './signals.tsx'
 import { Steps } from './steps.tsx'
 
-/** What happened to this job, and what can I do? */
+/** The details, history and actions of one job. */
 export function JobPage({ id }: { id: string }): VNode {
   const path = `jobs/${encodeURIComponent(id)}`
   const look = useLook<JobPageAnswer>(path)
@@ -123,7 +123,7 @@ function Documents({ job }: { job: JobDetailsAnswer }): VNode {
     return (
       <section>
         <h2>Input</h2>
-        <p class="dim">This dashboard does not show inputs and results to you.</p>
+        <p class="dim">You do not have permission to see inputs and results.</p>
       </section>
     )
   }

@@ -3,21 +3,21 @@ import { Moment } from '../../components/time.tsx'
 import { To } from '../../components/words.tsx'
 import { idTime } from '../../format/id-time.ts'
 
-/** The id of a job whose record was removed, or that never was. */
+/** Shown for a job that was deleted or never existed. */
 export function NoRecord({ id }: { id: string }): VNode {
   const time = idTime(id)
   return (
     <>
-      <nav class="crumbs" aria-label="The way here">
+      <nav class="crumbs" aria-label="Breadcrumbs">
         <To page="jobs">Jobs</To> / <span class="mono">{id}</span>
       </nav>
       <h1>There is no record of this job</h1>
       <p class="why">
         {time === null ? (
-          'This is not the id of a job.'
+          'This is not a valid job id.'
         ) : (
           <>
-            Its id was made at <Moment at={time} />. Completed jobs are kept for 7 days and dead
+            Its id was created at <Moment at={time} />. Completed jobs are kept for 7 days and dead
             ones for 30, unless their kind says otherwise.
           </>
         )}

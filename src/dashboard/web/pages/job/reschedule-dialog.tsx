@@ -12,7 +12,7 @@ const DELAYS = [
   ['In 1 day', 1_440],
 ] as const
 
-/** When one job runs, and why. */
+/** Sets a new due time for one job, with a reason. */
 export function RescheduleDialog({ job, close }: { job: JobAnswer; close: () => void }): VNode {
   const { now } = useSeen()
   const [at, setAt] = useState<number | null>(job.dueAt === null ? now : Date.parse(job.dueAt))

@@ -34,7 +34,7 @@ export function RetryButton({ job, from }: RetryProps): VNode | null {
           words={
             from === undefined
               ? 'The job runs again. A workflow repeats the failure that ended it; completed steps and handled failures stay recorded.'
-              : `The workflow forgets the step “${from.name}” and all later ones.`
+              : `The workflow discards the step “${from.name}” and all later ones.`
           }
           close={close}
         />

@@ -55,7 +55,7 @@ function SignalDialog({ job, steps, close }: SignalProps & { close: () => void }
         if (applied > 0) return `The signal “${name}” was sent.`
         return stored === undefined
           ? 'Nothing was sent: the job has ended.'
-          : 'The job has ended. It gets the signal if it is retried.'
+          : 'The job has ended. It receives the signal if it is retried.'
       },
     })
   }
@@ -63,7 +63,7 @@ function SignalDialog({ job, steps, close }: SignalProps & { close: () => void }
     <Dialog title={`Send a signal to ${job.kind}`} close={close}>
       <form onSubmit={send}>
         <p class="dim">
-          You cannot take a signal back. This page cannot check that the data is what the handler
+          A signal cannot be undone. This page cannot check that the data is what the handler
           expects.
         </p>
         <label>
@@ -87,7 +87,7 @@ function SignalDialog({ job, steps, close }: SignalProps & { close: () => void }
             ? 'No recent step waits for this name. The signal is kept until one does.'
             : null}
         </p>
-        <JsonEditor label="Data as JSON, if it has any" value={data} set={setData} fault={fault} />
+        <JsonEditor label="Data as JSON (optional)" value={data} set={setData} fault={fault} />
         <div class="acts">
           <button
             type="submit"

@@ -3,7 +3,7 @@ import { distanceText, durationText } from '../../format/duration.ts'
 import { countText, someText } from '../../format/numbers.ts'
 import type { GlyphName } from '../../format/states.ts'
 
-/** A step in the words that follow its name. Times are ISO texts, which the page writes in its own way. */
+/** The text that follows the name of a step. Times are ISO strings, which the page formats later. */
 export interface StepText {
   readonly glyph: GlyphName
   readonly tone?: string
@@ -57,13 +57,13 @@ function completedText({ type, children, signals }: StepAnswer, took: string): S
 function waitingText({ type, until, children, signals }: StepAnswer, now: number): string {
   const signal = signals === undefined ? 'the signal' : `the signal ${signals.join(' or ')}`
   if (children !== null) {
-    return `waits for ${countText(children.unfinished)} of ${someText(children.started, 'child job')}`
+    return `waiting for ${countText(children.unfinished)} of ${someText(children.started, 'child job')}`
   }
-  if (type === 'call') return 'waits for the child job'
+  if (type === 'call') return 'waiting for the child job'
   if (until === null)
-    return type === 'step' ? 'has started an attempt' : `waits for ${signal}, without a timeout`
+    return type === 'step' ? 'has started an attempt' : `waiting for ${signal}, without a timeout`
   const left = Date.parse(until) - now
   const end = `until ${until}, ${left > 0 ? `${distanceText(left)} from now` : 'which has passed'}`
-  if (type === 'step') return `waits for its next attempt ${end}`
-  return type === 'sleep' ? `sleeps ${end}` : `waits for ${signal} ${end}`
+  if (type === 'step') return `waiting for its next attempt ${end}`
+  return type === 'sleep' ? `sleeping ${end}` : `waiting for ${signal} ${end}`
 }

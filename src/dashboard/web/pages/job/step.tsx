@@ -18,7 +18,7 @@ import { stepText } from './step-text.ts'
 interface StepProps {
   readonly job: JobAnswer
   readonly step: StepAnswer
-  /** Where the page of this step is read with its long values. */
+  /** The API path that returns this step's page with its large values. */
   readonly fullPath: string
 }
 
@@ -71,7 +71,7 @@ interface ValueProps {
   readonly fullPath: string
 }
 
-/** One line that opens to the whole value. A long value is read then. */
+/** One line that expands to the full value. A large value is loaded on expansion. */
 function Value({ of, entry, fullPath }: ValueProps): VNode {
   const [loaded, setLoaded] = useState<string | null>(null)
   const text = of.text ?? loaded
@@ -82,7 +82,7 @@ function Value({ of, entry, fullPath }: ValueProps): VNode {
       const { data } = await ask<PageAnswer<StepAnswer>>(fullPath)
       setLoaded(data?.items.find((step) => step.entry === entry)?.value?.text ?? null)
     } catch (error) {
-      notice.set({ text: `The value was not read: ${faultText(error)}`, isFault: true })
+      notice.set({ text: `Could not load the value: ${faultText(error)}`, isFault: true })
     }
   }
 

@@ -8,7 +8,7 @@ import { ask } from '../../store/ask.ts'
 import { notice } from '../../store/notice.ts'
 import { Step } from './step.tsx'
 
-/** The steps of a workflow from top to bottom, like its code. Earlier ones are read on demand. */
+/** The steps of a workflow from top to bottom, like its code. Earlier ones are loaded on demand. */
 export function Steps({ job, steps }: Pick<JobPageAnswer, 'job' | 'steps'>): VNode {
   return (
     <section>
@@ -51,7 +51,7 @@ function Rows({ job, page, fullPath }: RowsProps): VNode {
   )
 }
 
-/** The page before another one. It is read again when new steps move the cursor, and after each run. */
+/** The page before another one. It is refetched when new steps move the cursor, and after each run. */
 function Earlier({ job, cursor }: { job: JobAnswer; cursor: string }): VNode {
   const [isWanted, setWanted] = useState(false)
   const [page, setPage] = useState<PageAnswer<StepAnswer> | null>(null)
@@ -64,7 +64,7 @@ function Earlier({ job, cursor }: { job: JobAnswer; cursor: string }): VNode {
       if (signal.aborted) return
       setWanted(false)
       setPage(null)
-      notice.set({ text: `Earlier steps were not read: ${faultText(error)}`, isFault: true })
+      notice.set({ text: `Could not load earlier steps: ${faultText(error)}`, isFault: true })
     }
   }
 

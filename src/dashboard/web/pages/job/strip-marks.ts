@@ -16,17 +16,17 @@ export interface Mark {
 export interface Strip {
   readonly runs: readonly Run[]
   readonly marks: readonly Mark[]
-  /** Where the time after now begins; null: the job has ended. */
+  /** The position of the current time; null if the job has ended. */
   readonly now: number | null
   readonly runCount: number
 }
 
-// Two times closer than this would overlap on a phone.
+// In percent of the width. Closer labels would overlap on a phone.
 const APART = 12
 
 type Job = Pick<JobAnswer, 'createdAt' | 'dueAt' | 'startedAt' | 'finishedAt' | 'state'>
 
-/** The life of a job on one linear scale: runs as blocks, and waiting between them. */
+/** The timeline of a job on one linear scale: runs as blocks, and waiting between them. */
 export function stripOf(
   job: Job,
   { entries, isWhole, now }: { entries: readonly EntryAnswer[]; isWhole: boolean; now: number },
@@ -63,7 +63,7 @@ export function stripOf(
   }
 }
 
-/** The first ones matter most; a mark that would touch another is left out. */
+/** The first ones matter most; a mark that would overlap another is omitted. */
 function marksOf(
   wanted: readonly (number | null)[],
   place: (at: number | null) => number,

@@ -7,7 +7,7 @@ import { stripOf } from './strip-marks.ts'
 
 const A_DAY = 24 * 3_600_000
 
-/** Waiting as a line, runs as blocks. */
+/** A timeline that shows waiting as a line and runs as blocks. */
 export function RunStrip({ job, journal }: Pick<JobPageAnswer, 'job' | 'journal'>): VNode {
   const { now, zone } = useSeen()
   const isWhole = journal.next === null
@@ -21,7 +21,7 @@ export function RunStrip({ job, journal }: Pick<JobPageAnswer, 'job' | 'journal'
       <div
         class="line"
         role="img"
-        aria-label={`${someText(strip.runCount, 'run')} on a line of time: ${times}`}
+        aria-label={`${someText(strip.runCount, 'run')} on a timeline: ${times}`}
       >
         <i class="past" style={{ width: `${strip.now ?? 100}%` }} />
         {strip.runs.map(({ left, width, kind }, at) => (

@@ -4,12 +4,12 @@ import type { FailureAnswer } from '../../../api-types/overview.ts'
 import { Empty } from '../../components/table.tsx'
 import { To } from '../../components/words.tsx'
 
-/** The most frequent errors. Null: not known yet. */
+/** The most frequent errors. Null while loading. */
 export function Causes({ of }: { of: readonly FailureAnswer[] | null }): VNode {
   return (
     <section aria-labelledby="causes">
       <div class="h">
-        <h2 id="causes">Failures of the last hour</h2>
+        <h2 id="causes">Failures in the last hour</h2>
       </div>
       {of?.length === 0 ? (
         <Empty>No run failed in the last hour.</Empty>

@@ -10,10 +10,10 @@ import { Causes } from './causes.tsx'
 import { Sums } from './sums.tsx'
 
 const NO_RATES = { from: '1970-01-01T00:00:00.000Z', everyMs: 60_000, completed: [], failed: [] }
-// More rows than these are shown on demand: what needs attention stands above.
+// Further rows are shown on demand. Anything that needs attention is listed above the table.
 const ROWS = 40
 
-/** Is anything wrong, and where? */
+/** The start page: findings, job counts, run rates and queues. */
 export function OverviewPage(): VNode {
   const look = useLook<OverviewAnswer>('overview')
   const [isWhole, showWhole] = useState(false)

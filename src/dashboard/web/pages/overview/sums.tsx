@@ -9,7 +9,7 @@ import { countText, someText } from '../../format/numbers.ts'
 import { capitalized } from '../../format/states.ts'
 import type { Doing } from '../../format/states.ts'
 
-/** The numbers by state. Each leads to its jobs. `suspended` is there only while workflows wait. */
+/** Job counts by state, each linked to its jobs. `suspended` is shown only while workflows are waiting. */
 export function Sums({ of }: { of: OverviewAnswer | null }): VNode {
   const total = of?.total
   return (
@@ -20,7 +20,7 @@ export function Sums({ of }: { of: OverviewAnswer | null }): VNode {
             oldest <Since at={total.oldestDueAt} />
           </>
         ) : (
-          'none waits'
+          'none waiting'
         )}
       </Sum>
       <Sum name="running" count={total?.running}>
@@ -49,7 +49,7 @@ export function Sums({ of }: { of: OverviewAnswer | null }): VNode {
       </Sum>
       {total === undefined || total.suspended.value === 0 ? null : (
         <Sum name="suspended" count={total.suspended}>
-          workflows that wait
+          waiting workflows
         </Sum>
       )}
       <Sum name="dead" count={total?.dead}>

@@ -18,10 +18,10 @@ export function NextRows({
       class="next-jobs"
       isLoading={isLoading}
       columns={[
-        { label: 'Place', is: 'n place' },
+        { label: 'Position', is: 'n place' },
         { label: 'Kind', is: 'k' },
         { label: 'Due since', is: 'w' },
-        { label: 'Waits', is: 'n' },
+        { label: 'Waiting', is: 'n' },
         { label: 'Priority', is: 'n w', title: '0 is first' },
         { label: 'Runs', is: 'n w' },
       ]}

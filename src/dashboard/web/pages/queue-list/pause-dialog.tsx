@@ -13,9 +13,11 @@ export function PauseDialog({ queue, close }: { queue: string; close: () => void
   return (
     <Dialog title={`Pause ${queue}`} close={close}>
       <form onSubmit={send}>
-        <p>Workers take no more jobs from it. Running jobs go on, and new ones can be enqueued.</p>
+        <p>
+          Workers take no more jobs from it. Running jobs continue, and new ones can be enqueued.
+        </p>
         <label>
-          Reason, for those who find it paused
+          Reason, shown while it is paused
           <input value={why} onInput={(event) => setWhy(event.currentTarget.value)} />
         </label>
         <div class="acts">

@@ -30,7 +30,7 @@ export function QueuesPage({ place }: PageProps): VNode {
   return place.of === null ? <QueueList /> : <QueuePage queue={place.of} />
 }
 
-/** Does each queue get its work done in time? By name at first, so that places stay. */
+/** Statistics for all queues. Sorted by name by default, so that rows keep their positions. */
 function QueueList(): VNode {
   const look = useLook<QueuesAnswer>('queues')
   const [order, setOrder] = useState<Order>('Queue')
@@ -43,7 +43,7 @@ function QueueList(): VNode {
     <Page title="Queues" look={look} again={() => looks.again('queues')}>
       {data !== null && kinds.length === 0 ? (
         <Empty>
-          There are no queues yet. The first job of a queue makes it:{' '}
+          There are no queues yet. A queue is created by its first job:{' '}
           <code>
             mill.enqueue(kind, input, {'{'} queue: 'mail' {'}'})
           </code>
@@ -70,7 +70,7 @@ function QueueList(): VNode {
   )
 }
 
-/** Queues that have settings, and no jobs at present. A pause there would surprise later. */
+/** Queues that have settings but no jobs. A forgotten pause on one would be a surprise later. */
 function Idle({ of }: { of: readonly QueueAnswer[] }): VNode | null {
   if (of.length === 0) return null
   return (

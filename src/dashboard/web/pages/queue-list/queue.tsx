@@ -21,7 +21,7 @@ import { DefaultsDialog } from './defaults-dialog.tsx'
 import { NextRows } from './next-rows.tsx'
 import { PauseDialog } from './pause-dialog.tsx'
 
-/** What runs next in this queue, and who runs it? */
+/** One queue: its next jobs, its workers and its defaults. */
 export function QueuePage({ queue }: { queue: string }): VNode {
   const look = useLook<QueuesAnswer>('queues')
   const path = `queues/next?queue=${encodeURIComponent(queue)}`

@@ -7,7 +7,7 @@ import { Empty, Table } from '../../components/table.tsx'
 import { looks, useLook } from '../../store/page-looks.ts'
 import { ScheduleRow } from './schedule-row.tsx'
 
-/** What runs when, and did it? */
+/** The schedules, with their next times and last jobs. */
 export function SchedulesPage({ place }: PageProps): VNode {
   const look = useLook<SchedulesAnswer>('schedules')
   const [opened, open] = useState(place.of)
@@ -17,7 +17,7 @@ export function SchedulesPage({ place }: PageProps): VNode {
     <Page title="Schedules" look={look} again={() => looks.again('schedules')}>
       {data !== null && schedules.length === 0 ? (
         <Empty>
-          There are no schedules. Your application makes them, for example with{' '}
+          There are no schedules. Your application creates them, for example with{' '}
           <code>{"mill.schedule('nightly', { cron: '30 2 * * *', kind: report })"}</code>
         </Empty>
       ) : (

@@ -16,7 +16,7 @@ interface ScheduleRowProps {
   readonly toggle: () => void
 }
 
-/** Opened, it shows its next times and what can be done. */
+/** When expanded, it shows the next times and the actions. */
 export function ScheduleRow({ schedule, isOpen, toggle }: ScheduleRowProps): VNode {
   const { name, cron, everyMs, timezone, next, lastFireAt, lastJob, isPaused } = schedule
   const words = cron === null ? null : cronText(cron)
@@ -76,16 +76,18 @@ function Detail({
   ...schedule
 }: ScheduleAnswer): VNode {
   const mayOperate = useMayOperate()
-  // Among many schedules the list has only the next time of each.
+  // With many schedules the list has only the next time of each.
   const { data } = useLook<SchedulesAnswer>(`schedules?name=${encodeURIComponent(name)}`)
   const next = data?.schedules[0]?.next ?? schedule.next
   return (
     <>
       <p>
         It enqueues <b>{kind}</b> in <b>{queue}</b>
-        {cron === null ? '' : ' by '}
+        {cron === null ? '' : ' on the schedule '}
         {cron === null ? null : <code>{cron}</code>}.
-        {overlap === 'skip' ? ' A time is left out while the last job is still at work.' : ''}
+        {overlap === 'skip'
+          ? ' An occurrence is skipped while the previous job is unfinished.'
+          : ''}
       </p>
       {next.length === 0 ? null : (
         <p>

@@ -57,11 +57,11 @@ export function Events({ stream, head }: { stream: string; head: number }): VNod
   )
 }
 
-/** One line; the whole is opened by a click. */
+/** One line that expands to the full data on click. */
 function EventData({ data }: { data: EventsAnswer['events'][number]['data'] }): VNode {
   const [isOpen, setOpen] = useState(false)
-  if (data === null) return <span class="dim">not shown to you</span>
-  if (data.text === null) return <span class="dim">{bytesText(data.bytes)}, too long to show</span>
+  if (data === null) return <span class="dim">not visible to you</span>
+  if (data.text === null) return <span class="dim">{bytesText(data.bytes)}, too large to show</span>
   return (
     <details onToggle={(event) => setOpen(event.currentTarget.open)}>
       <summary data-row="">{data.text.slice(0, 400)}</summary>

@@ -9,7 +9,7 @@ import { Count, Name, To } from '../../components/words.tsx'
 import { looks, useLook } from '../../store/page-looks.ts'
 import { Events } from './events.tsx'
 
-/** Does every consumer keep up? */
+/** The streams, with the lag of each consumer. */
 export function StreamsPage({ place }: PageProps): VNode {
   const look = useLook<StreamsAnswer>('streams')
   const { data } = look
@@ -32,7 +32,7 @@ export function StreamsPage({ place }: PageProps): VNode {
       {data !== null && streams.length === 0 ? (
         <Empty>
           {of === null ? 'There are no streams yet.' : 'There is no such stream.'} The first{' '}
-          <code>mill.publish(stream, event)</code> makes one.
+          <code>mill.publish(stream, event)</code> creates one.
         </Empty>
       ) : (
         <Table
@@ -83,7 +83,7 @@ function StreamCells({ stream, rows }: { stream: StreamAnswer; rows: number }): 
         </To>
         {waiting.value > 0 ? (
           <span class="tag faint" title="Published, and without an offset until a consumer reads">
-            <Count of={waiting} /> more wait
+            <Count of={waiting} /> more waiting
           </span>
         ) : null}
       </th>

@@ -20,7 +20,7 @@ const COLUMNS: readonly Column[] = [
   { label: 'Longest run', is: 'w' },
 ]
 
-/** Who works, on what, and is there room? */
+/** The workers, with their running jobs and free slots. */
 export function WorkersPage({ place }: PageProps): VNode {
   const look = useLook<WorkersAnswer>('workers')
   const [opened, open] = useState(place.of)
@@ -41,8 +41,8 @@ export function WorkersPage({ place }: PageProps): VNode {
     <Page title="Workers" look={look} again={() => looks.again('workers')}>
       {data !== null && workers.length === 0 ? (
         <Empty>
-          No worker was seen within a day. <code>npx --no-install millrace work</code> starts one,
-          or <code>mill.worker()</code> in your application.
+          No worker was seen in the last day. <code>npx --no-install millrace work</code> starts
+          one, or <code>mill.worker()</code> in your application.
         </Empty>
       ) : (
         <>

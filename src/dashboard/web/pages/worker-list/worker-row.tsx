@@ -14,7 +14,7 @@ interface WorkerRowProps {
   readonly toggle: () => void
 }
 
-/** Opened, it shows what it runs, the oldest first. */
+/** When expanded, it shows the running jobs, oldest first. */
 export function WorkerRow({ worker, isOpen, toggle }: WorkerRowProps): VNode {
   const { busy, concurrency, isAlive, running } = worker
   const [longest] = running
@@ -65,7 +65,7 @@ export function WorkerRow({ worker, isOpen, toggle }: WorkerRowProps): VNode {
         <tr class="detail">
           <td colSpan={7}>
             {running.length === 0 ? (
-              'It runs no job.'
+              'No running jobs.'
             ) : (
               <Running jobs={running} isAlive={isAlive} />
             )}
@@ -87,11 +87,11 @@ function StallRow({ at, durationMs, jobs }: NonNullable<WorkerAnswer['lastStall'
       <td colSpan={7}>
         <p>
           <Glyph name="warn" tone="retrying" /> <Since at={at} /> ago its event loop was blocked for{' '}
-          {durationText(durationMs)}, or the process suspended. Move CPU-heavy work to a worker
+          {durationText(durationMs)}, or the process was suspended. Move CPU-heavy work to a worker
           thread, or raise the lease.
         </p>
         <p>
-          Running then:
+          Running at the time:
           {jobs.map(({ id, kind }, index) => (
             <span key={id}>
               {index === 0 ? ' ' : ', '}
@@ -121,7 +121,7 @@ function Running({ jobs, isAlive }: { jobs: readonly RunningAnswer[]; isAlive: b
       class="running-jobs"
       columns={[
         { label: 'Kind', is: 'k' },
-        { label: 'Runs for', is: 'n' },
+        { label: 'Running for', is: 'n' },
         { label: 'Lease ends', is: 'w' },
         mayOperate ? { label: 'Action', is: 'act' } : null,
       ]}
