@@ -20,7 +20,7 @@ export interface Viewer {
  * Parses the result of the `access` option. Returns undefined for no access. Throws `TypeError` for an
  * invalid result, such as `{ level: 'operate', by: undefined }`.
  */
-export function viewerFrom(access: unknown): Viewer | Response | undefined {
+export function parseAccess(access: unknown): Viewer | Response | undefined {
   if (access === 'none') return undefined
   if (access === 'view' || access === 'operate') return { level: access, by: null }
   if (isResponse(access)) return access

@@ -1,4 +1,4 @@
-import { Refusal } from './refusal.ts'
+import { HttpError } from './refusal.ts'
 
 /**
  * Rejects requests that a page of another site sent with the cookies or the password of a viewer.
@@ -36,6 +36,6 @@ function isOwn(origin: string, headers: Headers, host: string): boolean {
   return hosts.includes(new URL(origin).host)
 }
 
-function crossSite(message: string): Refusal {
-  return new Refusal(403, 'CROSS_SITE', message)
+function crossSite(message: string): HttpError {
+  return new HttpError(403, 'CROSS_SITE', message)
 }

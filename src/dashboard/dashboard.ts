@@ -3,9 +3,9 @@ import { contextOf } from '../core/contracts/client-context.ts'
 import type { Mill } from '../index.ts'
 import { metrics } from '../metrics/index.ts'
 import { createHandler } from './handler.ts'
-import { createLooks } from './looks.ts'
-import { createNumbers } from './numbers.ts'
-import { webRequest, writeResponse } from './node-adapter.ts'
+import { createResponseCache } from './looks.ts'
+import { createStatsCache } from './numbers.ts'
+import { toWebRequest, writeResponse } from './node-adapter.ts'
 import type { NodeOptions, NodeRequest } from './node-adapter.ts'
 import { dashboardSettings } from './options.ts'
 import type { DashboardOptions } from './options.ts'
@@ -55,26 +55,29 @@ export function dashboard<Context = unknown>(
 ): Dashboard<Context> {
   const clientContext = contextOf(mill, 'dashboard(await open(database), { access })')
   const { access, ...settings } = dashboardSettings(options)
-  const board = {
+  const routeContext = {
     mill,
     settings,
     clientContext,
-    looks: createLooks(clientContext.clock),
-    numbers: createNumbers(mill, clientContext.clock, settings),
+    cache: createResponseCache(clientContext.clock),
+    statsCache: createStatsCache(mill, clientContext.clock, settings),
     redaction: createRedaction(settings.redact),
     metrics: metrics(mill),
   }
   // Next.js treats the body of a Response as uncompressed, and removes its content-encoding header.
-  const handleFetch = createHandler(board, access, { mayCompress: false })
-  const handleNode = createHandler(board, access, { mayCompress: true })
+  const handleFetch = createHandler(routeContext, access, { mayCompress: false })
+  const handleNode = createHandler(routeContext, access, { mayCompress: true })
   return {
-    fetch: async (request, ...[given]) => handleFetch(request, contextFrom(given)),
-    async node(request, response, third = {}) {
+    fetch: async (request, ...[value]) => handleFetch(request, contextFrom(value)),
+    async node(request, response, optionsOrNext = {}) {
       // Express passes `next`.
-      const nodeOptions = typeof third === 'function' ? {} : third
+      const nodeOptions = typeof optionsOrNext === 'function' ? {} : optionsOrNext
       try {
-        const asked = await webRequest(request, nodeOptions.body ?? request.body)
-        const webResponse = await handleNode(asked, contextFrom(nodeOptions.context ?? request))
+        const webRequest = await toWebRequest(request, nodeOptions.body ?? request.body)
+        const webResponse = await handleNode(
+          webRequest,
+          contextFrom(nodeOptions.context ?? request),
+        )
         await writeResponse(webResponse, response)
       } catch {
         // The client disconnected, or sent a request that `Request` rejects, such as one with the method
@@ -85,8 +88,8 @@ export function dashboard<Context = unknown>(
     },
   }
 
-  function contextFrom(given: unknown): Context {
+  function contextFrom(value: unknown): Context {
     // oxlint-disable-next-line typescript/no-unsafe-type-assertion -- what the application passes in is what its `access` expects
-    return given as Context
+    return value as Context
   }
 }

@@ -1,11 +1,11 @@
 import { createHash } from 'node:crypto'
 import type { Clock } from '../core/time/clock.ts'
-import type { Look, Time } from './api-types/values.ts'
-import { createShared, LEAST } from './shared.ts'
-import type { Shared } from './shared.ts'
+import type { PolledResponse, Time } from './api-types/values.ts'
+import { createCachedQuery, DEFAULT_MIN_TTL_MS } from './shared.ts'
+import type { CachedQuery } from './shared.ts'
 
 /** A serialized response, shared by all viewers. */
-export interface Seen {
+export interface CachedResponse {
   readonly text: string
   /** A hash of the content, without the timestamp. */
   readonly tag: string
@@ -14,7 +14,7 @@ export interface Seen {
 }
 
 /** Loads the fields of a response, except `refresh`. */
-export type Read = () => Promise<{
+export type ResponseLoader = () => Promise<{
   readonly [name: string]: unknown
   /** When the data was read. Defaults to now. */
   readonly at?: Date
@@ -22,50 +22,53 @@ export type Read = () => Promise<{
   readonly isFinal?: boolean
 }>
 
-export interface LookOptions {
+export interface CacheOptions {
   /** Requests with the same key share a response. */
   readonly key: string
   /** The minimum time between two reads. Default 2 s. */
-  readonly least?: number
+  readonly minTtlMs?: number
 }
 
 /** Caches the responses of the routes that viewers poll. */
-export interface Looks {
-  look(options: LookOptions, read: Read): Promise<Seen>
+export interface ResponseCache {
+  get(options: CacheOptions, read: ResponseLoader): Promise<CachedResponse>
   /** Marks the entries as stale after a manual change. */
   expire(): void
 }
 
 /** Each entry has at most a few hundred kilobytes. */
-const KEPT = 200
+const MAX_ENTRIES = 200
 
-export function createLooks(clock: Clock): Looks {
-  const known = new Map<string, Shared<Seen>>()
+export function createResponseCache(clock: Clock): ResponseCache {
+  const entries = new Map<string, CachedQuery<CachedResponse>>()
 
-  function seen({ at, isFinal = false, ...answer }: Awaited<ReturnType<Read>>, ms: number): Seen {
-    const refresh = isFinal ? null : Math.round(ms)
-    const head: Look = { at: (at ?? new Date(clock.now())).toISOString(), refresh }
-    const tag = createHash('sha256').update(JSON.stringify(answer)).digest('base64url')
-    return { text: JSON.stringify({ ...head, ...answer }), tag, ...head }
+  function serialize(
+    { at, isFinal = false, ...fields }: Awaited<ReturnType<ResponseLoader>>,
+    ttlMs: number,
+  ): CachedResponse {
+    const refresh = isFinal ? null : Math.round(ttlMs)
+    const head: PolledResponse = { at: (at ?? new Date(clock.now())).toISOString(), refresh }
+    const tag = createHash('sha256').update(JSON.stringify(fields)).digest('base64url')
+    return { text: JSON.stringify({ ...head, ...fields }), tag, ...head }
   }
 
-  function forgetOld(): void {
-    for (const [key, { isForgotten }] of known) if (isForgotten) known.delete(key)
-    const [oldest] = known.keys()
-    if (known.size >= KEPT && oldest !== undefined) known.delete(oldest)
+  function evict(): void {
+    for (const [key, { isEvictable }] of entries) if (isEvictable) entries.delete(key)
+    const [oldest] = entries.keys()
+    if (entries.size >= MAX_ENTRIES && oldest !== undefined) entries.delete(oldest)
   }
 
   return {
-    look({ key, least = LEAST }, read) {
-      const found = known.get(key)
+    get({ key, minTtlMs = DEFAULT_MIN_TTL_MS }, read) {
+      const found = entries.get(key)
       if (found !== undefined) return found.get()
-      forgetOld()
-      const shared = createShared({ clock, least, read, finish: seen })
-      known.set(key, shared)
-      return shared.get()
+      evict()
+      const query = createCachedQuery({ clock, minTtlMs, read, finish: serialize })
+      entries.set(key, query)
+      return query.get()
     },
     expire() {
-      for (const shared of known.values()) shared.expire()
+      for (const query of entries.values()) query.expire()
     },
   }
 }

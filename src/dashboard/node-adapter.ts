@@ -1,5 +1,5 @@
 import type { IncomingMessage, ServerResponse } from 'node:http'
-import { MOST_BYTES } from './body.ts'
+import { MAX_BODY_BYTES } from './body.ts'
 
 /**
  * A `node:http` request. Express adds `originalUrl`, since it strips the mount path from `url`, and a body
@@ -18,25 +18,28 @@ export interface NodeOptions<Context> {
 }
 
 /** Converts a `node:http` request to a Fetch API request, with at most 1 MB of its body. */
-export async function webRequest(request: NodeRequest, parsed: unknown): Promise<Request> {
-  const { method = 'GET', headers: given } = request
+export async function toWebRequest(request: NodeRequest, parsed: unknown): Promise<Request> {
+  const { method = 'GET', headers: nodeHeaders } = request
   const headers = new Headers()
-  for (const [name, value] of Object.entries(given)) {
+  for (const [name, value] of Object.entries(nodeHeaders)) {
     // HTTP/2 has its method and path among the headers.
     if (name.startsWith(':')) continue
     for (const each of [value ?? []].flat()) headers.append(name, each)
   }
   const hasBody = method !== 'GET' && method !== 'HEAD'
-  const body = hasBody ? await bodyOf(request, parsed) : null
+  const body = hasBody ? await readBody(request, parsed) : null
   return new Request(urlOf(request), { method, headers, body })
 }
 
 /** Writes a response to `node:http`. */
-export async function writeResponse(answer: Response, response: ServerResponse): Promise<void> {
-  response.statusCode = answer.status
-  for (const [name, value] of answer.headers) response.appendHeader(name, value)
+export async function writeResponse(
+  webResponse: Response,
+  response: ServerResponse,
+): Promise<void> {
+  response.statusCode = webResponse.status
+  for (const [name, value] of webResponse.headers) response.appendHeader(name, value)
   const isHead = response.req.method === 'HEAD'
-  response.end(isHead ? undefined : new Uint8Array(await answer.arrayBuffer()))
+  response.end(isHead ? undefined : new Uint8Array(await webResponse.arrayBuffer()))
 }
 
 function hostOf(headers: NodeRequest['headers']): string {
@@ -46,13 +49,13 @@ function hostOf(headers: NodeRequest['headers']): string {
 function urlOf({ headers, originalUrl, url = '/', socket }: NodeRequest): string {
   const scheme = 'encrypted' in socket ? 'https' : 'http'
   const path = originalUrl ?? url
-  const address = `${scheme}://${hostOf(headers)}${path}`
+  const href = `${scheme}://${hostOf(headers)}${path}`
   // A proxy may send an absolute URL as the path, and a broken client may send anything as the host.
-  if (path.startsWith('/') && URL.canParse(address)) return address
+  if (path.startsWith('/') && URL.canParse(href)) return href
   return URL.canParse(path) ? path : `${scheme}://localhost/`
 }
 
-async function bodyOf(request: NodeRequest, parsed: unknown): Promise<string | Uint8Array> {
+async function readBody(request: NodeRequest, parsed: unknown): Promise<string | Uint8Array> {
   // Some parsers set an empty body for types that they do not read.
   if (request.readableDidRead && parsed !== undefined) return textOf(parsed)
   const chunks: Uint8Array[] = []
@@ -63,7 +66,7 @@ async function bodyOf(request: NodeRequest, parsed: unknown): Promise<string | U
     chunks.push(part)
     bytes += part.length
     // One byte more than allowed is enough to reject it.
-    if (bytes > MOST_BYTES) break
+    if (bytes > MAX_BODY_BYTES) break
   }
   return Buffer.concat(chunks)
 }

@@ -1,34 +1,34 @@
 import type { Clock } from '../core/time/clock.ts'
 import type { Failures, Finding, Mill, Rates, Stats, WorkerRecord } from '../index.ts'
 import type { DashboardSettings } from './options.ts'
-import { createShared, LEAST } from './shared.ts'
-import type { Shared } from './shared.ts'
+import { createCachedQuery, DEFAULT_MIN_TTL_MS } from './shared.ts'
+import type { CachedQuery } from './shared.ts'
 
 /** Statistics that several pages show. Each has its own TTL, so a slow query does not make the others stale. */
-export interface Numbers {
-  readonly stats: Shared<Stats>
-  readonly workers: Shared<readonly WorkerRecord[]>
+export interface StatsCache {
+  readonly stats: CachedQuery<Stats>
+  readonly workers: CachedQuery<readonly WorkerRecord[]>
   /** For the last hour, by minute. */
-  readonly rates: Shared<Rates>
+  readonly rates: CachedQuery<Rates>
   /** For the last hour. */
-  readonly failures: Shared<Failures>
-  readonly attention: Shared<readonly Finding[]>
+  readonly failures: CachedQuery<Failures>
+  readonly attention: CachedQuery<readonly Finding[]>
 }
 
-const SELDOM = 10_000
+const SLOW_QUERY_TTL_MS = 10_000
 
-export function createNumbers(
+export function createStatsCache(
   mill: Mill,
   clock: Clock,
   { targets }: Pick<DashboardSettings<unknown>, 'targets'>,
-): Numbers {
-  const share = <T>(least: number, read: () => Promise<T>): Shared<T> =>
-    createShared({ clock, least, read, finish: (value) => value })
+): StatsCache {
+  const cached = <T>(minTtlMs: number, read: () => Promise<T>): CachedQuery<T> =>
+    createCachedQuery({ clock, minTtlMs, read, finish: (value) => value })
   return {
-    stats: share(LEAST, () => mill.jobs.stats()),
-    workers: share(LEAST, () => mill.workers.list()),
-    rates: share(SELDOM, () => mill.jobs.rates({ last: '1h', every: '1m' })),
-    failures: share(SELDOM, () => mill.jobs.failures()),
-    attention: share(SELDOM, () => mill.health.attention({ targets })),
+    stats: cached(DEFAULT_MIN_TTL_MS, () => mill.jobs.stats()),
+    workers: cached(DEFAULT_MIN_TTL_MS, () => mill.workers.list()),
+    rates: cached(SLOW_QUERY_TTL_MS, () => mill.jobs.rates({ last: '1h', every: '1m' })),
+    failures: cached(SLOW_QUERY_TTL_MS, () => mill.jobs.failures()),
+    attention: cached(SLOW_QUERY_TTL_MS, () => mill.health.attention({ targets })),
   }
 }

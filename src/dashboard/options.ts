@@ -66,7 +66,7 @@ export interface DashboardSettings<Context> {
 export function dashboardSettings<Context>(
   options: DashboardOptions<Context>,
 ): DashboardSettings<Context> {
-  checkMembers('dashboard()', options, OPTIONS)
+  checkFields('dashboard()', options, OPTIONS)
   const { access, title = '', payloads = 'operate', redact = hideSecrets, targets = {} } = options
   if (typeof access !== 'function') throw new InvalidOptionError('access', access, NO_ACCESS)
   if (typeof title !== 'string') throw new InvalidOptionError('title', title, 'expected a string.')
@@ -76,7 +76,7 @@ export function dashboardSettings<Context>(
   if (typeof redact !== 'function') {
     throw new InvalidOptionError('redact', redact, 'expected a function: (value, about) => value.')
   }
-  checkMembers('targets', targets, undefined)
+  checkFields('targets', targets, undefined)
   for (const [queue, target] of Object.entries(targets)) checkTarget(queue, target)
   return { access, title, payloads, redact, targets, links: linksOf(options.links ?? {}) }
 }
@@ -99,7 +99,7 @@ function checkTarget(queue: string, target: Duration): void {
 function linksOf(
   links: NonNullable<DashboardOptions<unknown>['links']>,
 ): DashboardSettings<unknown>['links'] {
-  checkMembers('links', links, ['trace', 'logs'])
+  checkFields('links', links, ['trace', 'logs'])
   return { trace: linkOf('links.trace', links.trace), logs: linkOf('links.logs', links.logs) }
 }
 
@@ -114,11 +114,11 @@ function linkOf(option: string, link: string | undefined): string | null {
   )
 }
 
-function checkMembers(where: string, given: unknown, known: readonly string[] | undefined): void {
-  if (typeof given !== 'object' || given === null || Array.isArray(given)) {
-    throw new InvalidOptionError(where, given, 'expected an object.')
+function checkFields(where: string, input: unknown, known: readonly string[] | undefined): void {
+  if (typeof input !== 'object' || input === null || Array.isArray(input)) {
+    throw new InvalidOptionError(where, input, 'expected an object.')
   }
-  for (const [name, value] of Object.entries(given)) {
+  for (const [name, value] of Object.entries(input)) {
     if (known === undefined || known.includes(name)) continue
     throw new InvalidOptionError(
       name,

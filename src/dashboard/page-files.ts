@@ -3,7 +3,7 @@ import { gunzipSync } from 'node:zlib'
 /** Serves the HTML page. `files` is the path of its assets, relative to its URL. */
 export async function pageResponse(files: string): Promise<Response> {
   const { HTML } = await import('./packed-page.ts')
-  const text = HTML.replaceAll('"./assets/', `"${escaped(files)}`)
+  const text = HTML.replaceAll('"./assets/', `"${escapeHtml(files)}`)
   return new Response(text, {
     headers: { 'content-type': 'text/html; charset=utf-8', 'cache-control': 'no-store' },
   })
@@ -18,18 +18,18 @@ export async function fileResponse(
   const file = Object.hasOwn(FILES, name) ? FILES[name] : undefined
   if (file === undefined) return undefined
   const gzip = Buffer.from(file.gzip, 'base64')
-  const isPacked = /\bgzip\b/.test(acceptedEncodings)
-  return new Response(isPacked ? gzip : gunzipSync(gzip), {
+  const acceptsGzip = /\bgzip\b/.test(acceptedEncodings)
+  return new Response(acceptsGzip ? gzip : gunzipSync(gzip), {
     headers: {
       'content-type': file.type,
       // The name contains a content hash.
       'cache-control': 'private, max-age=31536000, immutable',
       vary: 'accept-encoding',
-      ...(isPacked && { 'content-encoding': 'gzip' }),
+      ...(acceptsGzip && { 'content-encoding': 'gzip' }),
     },
   })
 }
 
-function escaped(text: string): string {
+function escapeHtml(text: string): string {
   return text.replaceAll('&', '&amp;').replaceAll('"', '&quot;').replaceAll('<', '&lt;')
 }

@@ -1,5 +1,5 @@
 import { InvalidOptionError } from '../errors.ts'
-import { Refusal } from './refusal.ts'
+import { HttpError } from './refusal.ts'
 
 /**
  * The fields of a query string or a JSON body. All values are untrusted: each getter validates its value
@@ -9,17 +9,17 @@ export interface Parameters {
   /** Throws if there is a field that the route does not know. */
   only(...known: readonly string[]): void
   has(name: string): boolean
-  text(name: string): string | undefined
+  string(name: string): string | undefined
   /** Like `string`, but throws if the field is missing. */
   required(name: string): string
   /** A string or an array of strings. */
-  texts(name: string): readonly string[] | undefined
-  count(name: string, most: number): number | undefined
-  flag(name: string): boolean
+  strings(name: string): readonly string[] | undefined
+  integer(name: string, max: number): number | undefined
+  boolean(name: string): boolean
   time(name: string): Date | undefined
   oneOf<T extends string>(name: string, known: readonly T[]): T | undefined
   /** The fields of a nested object in a body. */
-  group(name: string): Parameters | undefined
+  nested(name: string): Parameters | undefined
   /** A nested object, without validation of its fields. */
   object(name: string): Readonly<Record<string, unknown>> | undefined
 }
@@ -41,17 +41,17 @@ export function bodyParameters(text: string): Parameters {
     body = JSON.parse(text)
   } catch (error) {
     const why = error instanceof Error ? error.message : 'it cannot be parsed'
-    throw new Refusal(400, 'NOT_JSON', `the body is not valid JSON: ${why}. Send an object.`)
+    throw new HttpError(400, 'NOT_JSON', `the body is not valid JSON: ${why}. Send an object.`)
   }
   if (isObject(body)) return createParameters(new Map(Object.entries(body)))
-  throw new Refusal(400, 'NOT_JSON', 'the body is not a JSON object. Send {"name": value, …}.')
+  throw new HttpError(400, 'NOT_JSON', 'the body is not a JSON object. Send {"name": value, …}.')
 }
 
 function createParameters(values: ReadonlyMap<string, unknown>): Parameters {
   // `undefined` cannot be sent, and null means the same as no value.
   const get = (name: string): unknown => values.get(name) ?? undefined
 
-  function text(name: string): string | undefined {
+  function string(name: string): string | undefined {
     const value = get(name)
     if (value === undefined || typeof value === 'string') return value
     throw new InvalidOptionError(name, value, 'expected a single string.')
@@ -64,7 +64,7 @@ function createParameters(values: ReadonlyMap<string, unknown>): Parameters {
   }
 
   return {
-    text,
+    string,
     object,
     has: (name) => get(name) !== undefined,
     only(...known) {
@@ -79,37 +79,37 @@ function createParameters(values: ReadonlyMap<string, unknown>): Parameters {
       }
     },
     required(name) {
-      const value = text(name)
+      const value = string(name)
       if (value !== undefined) return value
       throw new InvalidOptionError(name, value, 'it is required. Pass a string.')
     },
-    texts(name) {
+    strings(name) {
       const value = get(name)
       if (value === undefined) return undefined
       const all: readonly unknown[] = Array.isArray(value) ? value : [value]
       if (all.every((each) => typeof each === 'string')) return all
       throw new InvalidOptionError(name, value, 'expected a string or an array of strings.')
     },
-    count(name, most) {
+    integer(name, max) {
       const value = get(name)
       if (value === undefined) return undefined
       const count = typeof value === 'string' && /^\d{1,15}$/.test(value) ? Number(value) : value
-      if (Number.isInteger(count) && Number(count) >= 0 && Number(count) <= most) {
+      if (Number.isInteger(count) && Number(count) >= 0 && Number(count) <= max) {
         return Number(count)
       }
-      throw new InvalidOptionError(name, value, `expected an integer from 0 to ${most}.`)
+      throw new InvalidOptionError(name, value, `expected an integer from 0 to ${max}.`)
     },
-    flag(name) {
+    boolean(name) {
       const value = get(name) ?? false
       if (typeof value === 'boolean') return value
       if (value === 'true' || value === 'false') return value === 'true'
       throw new InvalidOptionError(name, value, 'expected true or false.')
     },
     time(name) {
-      const value = text(name)
+      const value = string(name)
       if (value === undefined) return undefined
       const time = new Date(value)
-      if (!TIME.test(value) || Number.isNaN(time.getTime())) {
+      if (!ISO_TIME.test(value) || Number.isNaN(time.getTime())) {
         throw new InvalidOptionError(name, value, 'expected a time such as 2030-01-31T12:00:00Z.')
       }
       // `Date` reads February 31 as a day in March.
@@ -118,12 +118,12 @@ function createParameters(values: ReadonlyMap<string, unknown>): Parameters {
       throw new InvalidOptionError(name, value, 'the month has no such day. Correct the date.')
     },
     oneOf(name, known) {
-      const value = text(name)
+      const value = string(name)
       const found = known.find((each) => each === value)
       if (value === undefined || found !== undefined) return found
       throw new InvalidOptionError(name, value, `expected one of ${known.join(', ')}.`)
     },
-    group(name) {
+    nested(name) {
       const value = object(name)
       return value === undefined ? undefined : createParameters(new Map(Object.entries(value)))
     },
@@ -135,4 +135,4 @@ function isObject(value: unknown): value is Readonly<Record<string, unknown>> {
 }
 
 // The zone is required, or the same string would mean different times on different machines.
-const TIME = /^\d{4}-\d{2}-\d{2}T\d{2}:\d{2}(?::\d{2}(?:\.\d+)?)?(?:Z|[+-]\d{2}:\d{2})$/
+const ISO_TIME = /^\d{4}-\d{2}-\d{2}T\d{2}:\d{2}(?::\d{2}(?:\.\d+)?)?(?:Z|[+-]\d{2}:\d{2})$/

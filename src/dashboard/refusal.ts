@@ -1,7 +1,7 @@
 import { DatabaseError, MillraceError } from '../errors.ts'
 
 /** An error response: its status, a machine-readable code, and a human-readable message. */
-export class Refusal extends Error {
+export class HttpError extends Error {
   readonly status: number
   readonly code: string
 
@@ -28,17 +28,17 @@ const STATUSES: ReadonlyMap<string, number> = new Map([
  * Maps an error to its response. Returns undefined for an unexpected error: its message may contain
  * anything, so it is only logged.
  */
-export function refusalOf(error: unknown): Refusal | undefined {
-  if (error instanceof Refusal) return error
-  if (error instanceof DatabaseError) return databaseRefusal(error)
+export function toHttpError(error: unknown): HttpError | undefined {
+  if (error instanceof HttpError) return error
+  if (error instanceof DatabaseError) return fromDatabaseError(error)
   if (!(error instanceof MillraceError)) return undefined
   const status = STATUSES.get(error.code)
   if (status === undefined) return undefined
-  return new Refusal(status, error.code, error.message)
+  return new HttpError(status, error.code, error.message)
 }
 
-function databaseRefusal({ code, sqlstate }: DatabaseError): Refusal {
+function fromDatabaseError({ code, sqlstate }: DatabaseError): HttpError {
   const why = sqlstate === null ? '' : ` (SQLSTATE ${sqlstate})`
   const message = `the database is not responding${why}. See the server log for details.`
-  return new Refusal(503, code, message)
+  return new HttpError(503, code, message)
 }

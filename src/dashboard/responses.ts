@@ -1,5 +1,5 @@
-import type { FaultAnswer } from './api-types/requests.ts'
-import type { Refusal } from './refusal.ts'
+import type { ErrorResponse } from './api-types/requests.ts'
+import type { HttpError } from './refusal.ts'
 import type { Target } from './target.ts'
 
 const POLICY = [
@@ -22,7 +22,7 @@ const HEADERS = {
 }
 
 /** Adds the headers that every response has. */
-export function secured(response: Response): Response {
+export function withSecurityHeaders(response: Response): Response {
   for (const [name, value] of Object.entries(HEADERS)) response.headers.set(name, value)
   if (!response.headers.has('cache-control')) response.headers.set('cache-control', 'no-store')
   return response
@@ -43,11 +43,11 @@ export interface JsonResponseOptions {
 }
 
 /** API errors are sent as JSON, all others as plain text. */
-export function refusalResponse({ status, code, message }: Refusal, target: Target): Response {
+export function errorResponse({ status, code, message }: HttpError, target: Target): Response {
   const headers = status === 503 ? { 'retry-after': '5' } : {}
   if (target.type === 'api' || target.type === 'unknown') {
-    const fault: FaultAnswer = { error: { code, message } }
-    return jsonResponse(JSON.stringify(fault), { status, headers })
+    const body: ErrorResponse = { error: { code, message } }
+    return jsonResponse(JSON.stringify(body), { status, headers })
   }
   const type = { 'content-type': 'text/plain; charset=utf-8' }
   return new Response(`${message}\n`, { status, headers: { ...headers, ...type } })

@@ -2,19 +2,19 @@ import type { ClientContext } from '../core/contracts/client-context.ts'
 import type { DecisionOptions, Mill } from '../index.ts'
 import type { Metrics } from '../metrics/index.ts'
 import type { Viewer } from './access.ts'
-import type { Looks, Seen } from './looks.ts'
-import type { Numbers } from './numbers.ts'
+import type { ResponseCache, CachedResponse } from './looks.ts'
+import type { StatsCache } from './numbers.ts'
 import type { DashboardSettings } from './options.ts'
 import type { Parameters } from './parameters.ts'
 import type { Redaction } from './secrets/redaction.ts'
 
 /** The dependencies of all routes. */
-export interface Board {
+export interface RouteContext {
   readonly mill: Mill
   readonly settings: Omit<DashboardSettings<never>, 'access'>
   readonly clientContext: ClientContext
-  readonly looks: Looks
-  readonly numbers: Numbers
+  readonly cache: ResponseCache
+  readonly statsCache: StatsCache
   readonly redaction: Redaction
   readonly metrics: Metrics
 }
@@ -34,15 +34,18 @@ export interface Call {
  * for one viewer. A `change` route writes, so it needs the level `operate`.
  */
 export type Route =
-  | { readonly does: 'look'; readonly answer: (call: Call, board: Board) => Promise<Seen> }
-  | { readonly does: 'read' | 'change'; readonly answer: Answer }
+  | {
+      readonly type: 'cached'
+      readonly handle: (call: Call, context: RouteContext) => Promise<CachedResponse>
+    }
+  | { readonly type: 'read' | 'change'; readonly handle: RouteHandler }
 
-export type Answer = (call: Call, board: Board) => Promise<object>
+export type RouteHandler = (call: Call, context: RouteContext) => Promise<object>
 
 /** The routes of one page, by method and name: `GET overview`. A job id in the path is `<id>`. */
 export type Routes = Readonly<Record<string, Route>>
 
 /** Who makes a change, and why, for the journal. */
-export function saidBy({ viewer, parameters }: Call): DecisionOptions {
-  return { by: viewer.by ?? undefined, why: parameters.text('why') }
+export function decisionFromRequest({ viewer, parameters }: Call): DecisionOptions {
+  return { by: viewer.by ?? undefined, why: parameters.string('why') }
 }

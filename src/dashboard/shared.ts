@@ -1,90 +1,92 @@
 import type { Clock } from '../core/time/clock.ts'
-import { Refusal, refusalOf } from './refusal.ts'
+import { HttpError, toHttpError } from './refusal.ts'
 
 /** A database query whose result is cached and shared by all callers. */
-export interface Shared<T> {
+export interface CachedQuery<T> {
   /** Returns the latest result. Rejects if the last read failed, or if it takes longer than 5 s. */
   get(): Promise<T>
   /** Marks the result as stale after a manual change, unless the query is expensive. */
   expire(): void
   /** Whether the result is so old that it is unlikely to be requested again. */
-  readonly isForgotten: boolean
+  readonly isEvictable: boolean
 }
 
-export interface SharedOptions<Raw, T> {
+export interface CachedQueryOptions<Raw, T> {
   readonly clock: Clock
   /** The minimum time between two reads. */
-  readonly least: number
+  readonly minTtlMs: number
   readonly read: () => Promise<Raw>
   /** Builds the cached value, once per read. `ttlMs` is the time until the next read may start. */
-  readonly finish: (raw: Raw, refresh: number) => T
+  readonly finish: (raw: Raw, ttlMs: number) => T
 }
 
-export const LEAST = 2_000
-const MOST = 60_000
-const SHARE = 20
-const FIRST = 5_000
+export const DEFAULT_MIN_TTL_MS = 2_000
+const MAX_TTL_MS = 60_000
+const TTL_FACTOR = 20
+const INITIAL_MAX_TTL_MS = 5_000
 /** The TTL of a read that took half a second. */
-const CHEAP = 10_000
+const CHEAP_QUERY_TTL_MS = 10_000
 /** After this time waiting callers get an error. The read continues, and its result is cached. */
-const PATIENCE = 5_000
+const QUERY_TIMEOUT_MS = 5_000
 
 /**
- * Reads at most once per TTL. The TTL is 20 times the duration of the last read, between `minTtlMs` and 60
- * s, so the query uses at most 5 % of one connection, however many callers there are. Concurrent calls
+ * Reads at most once per TTL. The TTL is 20 times the duration of the last read, between `minTtlMs` and
+ * 60 s, so the query uses at most 5 % of one connection, however many callers there are. Concurrent calls
  * share one read. After a failure the TTL doubles, and all callers get the same error until it expires.
  */
-export function createShared<Raw, T>(options: SharedOptions<Raw, T>): Shared<T> {
-  const { clock, least, read, finish } = options
-  let refresh = 0
-  let readAgainAt = 0
+export function createCachedQuery<Raw, T>(options: CachedQueryOptions<Raw, T>): CachedQuery<T> {
+  const { clock, minTtlMs, read, finish } = options
+  let ttlMs = 0
+  let expiresAt = 0
   let isReading = false
   let last: Promise<T> | undefined
 
-  async function readAnew(): Promise<T> {
-    const begin = clock.elapsed()
+  async function reload(): Promise<T> {
+    const startedAt = clock.elapsed()
     try {
       const raw = await read()
       // One read may be slow while the next is not: the first one loads the tables, and one during an
       // outage waits for the connection. So the TTL grows gradually.
-      const queryMs = clock.elapsed() - begin
-      const most = Math.min(Math.max(FIRST, 4 * refresh), MOST)
-      refresh = Math.min(Math.max(least, SHARE * queryMs), most)
-      return finish(raw, refresh)
+      const queryMs = clock.elapsed() - startedAt
+      const maxTtlMs = Math.min(Math.max(INITIAL_MAX_TTL_MS, 4 * ttlMs), MAX_TTL_MS)
+      ttlMs = Math.min(Math.max(minTtlMs, TTL_FACTOR * queryMs), maxTtlMs)
+      return finish(raw, ttlMs)
     } catch (error) {
-      const isOutage = (refusalOf(error)?.status ?? 500) >= 500
-      refresh = isOutage ? Math.min(Math.max(LEAST, 2 * refresh), MOST) : least
+      const isOutage = (toHttpError(error)?.status ?? 500) >= 500
+      ttlMs = isOutage ? Math.min(Math.max(DEFAULT_MIN_TTL_MS, 2 * ttlMs), MAX_TTL_MS) : minTtlMs
       throw error
     } finally {
-      readAgainAt = clock.elapsed() + refresh
+      expiresAt = clock.elapsed() + ttlMs
       isReading = false
     }
   }
 
   return {
     get() {
-      if (last === undefined || (!isReading && clock.elapsed() >= readAgainAt)) {
+      if (last === undefined || (!isReading && clock.elapsed() >= expiresAt)) {
         isReading = true
-        last = readAnew()
+        last = reload()
         // Waiting callers get the error, but there may be none left.
         last.catch(() => undefined)
       }
-      return patiently(last, clock)
+      return withTimeout(last, clock)
     },
     expire() {
-      if (refresh <= CHEAP) readAgainAt = 0
+      if (ttlMs <= CHEAP_QUERY_TTL_MS) expiresAt = 0
     },
-    get isForgotten() {
-      return !isReading && clock.elapsed() > readAgainAt + MOST
+    get isEvictable() {
+      return !isReading && clock.elapsed() > expiresAt + MAX_TTL_MS
     },
   }
 }
 
-function patiently<T>(answer: Promise<T>, clock: Clock): Promise<T> {
+function withTimeout<T>(result: Promise<T>, clock: Clock): Promise<T> {
   return new Promise((resolve, reject) => {
-    const stop = clock.after(PATIENCE, () => reject(new Refusal(503, 'DATABASE', SLOW)))
-    answer.then(resolve, reject).finally(stop)
+    const stop = clock.after(QUERY_TIMEOUT_MS, () =>
+      reject(new HttpError(503, 'DATABASE', TIMEOUT_MESSAGE)),
+    )
+    result.then(resolve, reject).finally(stop)
   })
 }
 
-const SLOW = `The database has not responded for ${PATIENCE / 1_000} s. The query is still running; try again later.`
+const TIMEOUT_MESSAGE = `The database has not responded for ${QUERY_TIMEOUT_MS / 1_000} s. The query is still running; try again later.`

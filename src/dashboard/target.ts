@@ -17,14 +17,14 @@ const FILE = /\/assets\/([\w.-]+)$/
  * Matches the end of a path, so that the dashboard works wherever it is mounted and however a proxy
  * rewrites the prefix. Paths end only in fixed segments and ids, never in queue or kind names.
  */
-export function targetOf(pathname: string, { names, isForPeople }: TargetOptions): Target {
+export function targetOf(pathname: string, { names, acceptsHtml }: TargetOptions): Target {
   const [, api, id = ''] = API.exec(pathname) ?? []
   const name = id === '' ? api : api?.replace(id, '<id>')
   if (name !== undefined && names.has(name)) return { type: 'api', name, id }
   const [, file] = FILE.exec(pathname) ?? []
   if (file !== undefined) return { type: 'file', name: file }
   if (pathname.endsWith('/metrics')) return { type: 'metrics' }
-  if (!isForPeople && LIKE_API.test(pathname)) return { type: 'unknown' }
+  if (!acceptsHtml && LIKE_API.test(pathname)) return { type: 'unknown' }
   // Without a trailing slash the browser resolves relative URLs against the parent of the last segment.
   const last = pathname.slice(pathname.lastIndexOf('/') + 1)
   return { type: 'page', files: last === '' ? './assets/' : `./${last}/assets/` }
@@ -34,5 +34,5 @@ export interface TargetOptions {
   /** The routes of the JSON API. */
   readonly names: ReadonlySet<string>
   /** Whether a browser requests a page. The dashboard may be mounted at `/api/admin`. */
-  readonly isForPeople: boolean
+  readonly acceptsHtml: boolean
 }

@@ -12,9 +12,9 @@ import { createWorkerCounter, keyOf } from './worker-counts.ts'
 import type { WorkerCounter } from './worker-counts.ts'
 
 /** The data behind the metrics. Each statement is bounded, even with millions of jobs. */
-export interface Facts {
+export interface Snapshot {
   readonly stats: Stats
-  readonly kinds: readonly KindFacts[]
+  readonly kinds: readonly KindSnapshot[]
   readonly queues: readonly QueueRecord[]
   readonly schedules: readonly ScheduleRecord[]
   readonly consumers: readonly { stream: string; consumer: string; lag: number }[]
@@ -22,7 +22,7 @@ export interface Facts {
 }
 
 /** A queue and kind: its jobs, and what happened since counting started. */
-export interface KindFacts {
+export interface KindSnapshot {
   readonly queue: string
   readonly kind: string
   readonly jobs: readonly QueueStats[]
@@ -34,18 +34,18 @@ export interface KindFacts {
  * Further queues and kinds are merged into `other`, so that a service with a queue for each customer does
  * not flood Prometheus.
  */
-const MOST_KINDS = 1_000
+const MAX_KINDS = 1_000
 const OTHER = 'other'
 const ANY = { data: typed<unknown>() }
 
-export async function readFacts(mill: Mill): Promise<Facts> {
+export async function readSnapshot(mill: Mill): Promise<Snapshot> {
   const stats = await mill.jobs.stats()
   const totals = await mill.jobs.totals()
   const workers = createWorkerCounter(await mill.workers.list(), stats)
   const queues = await mill.queues.list()
   const schedules = await mill.schedules.list()
   const halted = await mill.outboxes.halted()
-  const consumers: Facts['consumers'][number][] = []
+  const consumers: Snapshot['consumers'][number][] = []
   for (const { stream } of await mill.streams.list()) {
     for (const { as, lag } of await mill.streams.consumers(defineStream(stream, ANY))) {
       consumers.push({ stream, consumer: as, lag })
@@ -57,18 +57,18 @@ export async function readFacts(mill: Mill): Promise<Facts> {
 function kindsOf(
   stats: Stats,
   totals: readonly JobTotals[],
-  claiming: WorkerCounter,
-): readonly KindFacts[] {
-  const kinds = new Map<string, KindFacts & { jobs: QueueStats[]; workers: number }>()
+  countWorkers: WorkerCounter,
+): readonly KindSnapshot[] {
+  const kinds = new Map<string, KindSnapshot & { jobs: QueueStats[]; workers: number }>()
   for (const each of totals) {
     const { queue, kind } = each
-    const workers = claiming(queue, kind)
+    const workers = countWorkers(queue, kind)
     kinds.set(keyOf(queue, kind), { queue, kind, jobs: [], totals: each, workers })
   }
   for (const each of stats.queues) {
-    const isNamed = kinds.has(keyOf(each.queue, each.kind)) || kinds.size < MOST_KINDS
+    const isNamed = kinds.has(keyOf(each.queue, each.kind)) || kinds.size < MAX_KINDS
     const [queue, kind] = isNamed ? [each.queue, each.kind] : [OTHER, OTHER]
-    const workers = claiming(each.queue, each.kind)
+    const workers = countWorkers(each.queue, each.kind)
     const known = kinds.get(keyOf(queue, kind))
     if (known === undefined) {
       kinds.set(keyOf(queue, kind), { queue, kind, jobs: [each], totals: undefined, workers })

@@ -1,16 +1,16 @@
 import { sum } from '../core/numbers.ts'
 import type { Count, DurationCounts } from '../index.ts'
-import type { Facts, KindFacts } from './facts.ts'
+import type { Snapshot, KindSnapshot } from './facts.ts'
 import type { Histogram, Metric, Sample } from './text-format.ts'
 
 /** All metrics, in the order in which they are written. */
-export function metricsOf(facts: Facts): readonly Metric[] {
-  return [...ofJobs(facts), ...ofRuns(facts.kinds), ...ofOthers(facts)]
+export function metricsOf(snapshot: Snapshot): readonly Metric[] {
+  return [...jobMetrics(snapshot), ...runMetrics(snapshot.kinds), ...otherMetrics(snapshot)]
 }
 
 const STATES = ['due', 'scheduled', 'retrying', 'paused', 'suspended', 'running', 'dead'] as const
 
-function ofJobs({ stats, kinds, queues }: Facts): readonly Metric[] {
+function jobMetrics({ stats, kinds, queues }: Snapshot): readonly Metric[] {
   const known = new Set(kinds.map(({ queue }) => queue))
   return [
     {
@@ -61,7 +61,7 @@ function ofJobs({ stats, kinds, queues }: Facts): readonly Metric[] {
   ]
 }
 
-function ofRuns(kinds: readonly KindFacts[]): readonly Metric[] {
+function runMetrics(kinds: readonly KindSnapshot[]): readonly Metric[] {
   return [
     counter(
       { name: 'millrace_jobs_enqueued_total', help: 'Jobs that were enqueued.' },
@@ -98,7 +98,7 @@ function ofRuns(kinds: readonly KindFacts[]): readonly Metric[] {
   ]
 }
 
-function ofOthers({ stats, schedules, consumers, halted }: Facts): readonly Metric[] {
+function otherMetrics({ stats, schedules, consumers, halted }: Snapshot): readonly Metric[] {
   return [
     {
       name: 'millrace_schedule_overdue_seconds',
@@ -131,8 +131,8 @@ function ofOthers({ stats, schedules, consumers, halted }: Facts): readonly Metr
 }
 
 function perKind(
-  kinds: readonly KindFacts[],
-  value: (each: KindFacts) => number,
+  kinds: readonly KindSnapshot[],
+  value: (each: KindSnapshot) => number,
 ): readonly Sample[] {
   return kinds.map((each) => {
     const { queue, kind } = each
@@ -142,7 +142,7 @@ function perKind(
 
 function counter(
   { name, help }: Named,
-  kinds: readonly KindFacts[],
+  kinds: readonly KindSnapshot[],
   count: 'enqueued' | 'lost' | 'dead' | 'stepFailures',
 ): Metric {
   const samples = perKind(kinds, ({ totals }) => totals?.[count] ?? 0)
@@ -151,7 +151,7 @@ function counter(
 
 function durations(
   { name, help }: Named,
-  kinds: readonly KindFacts[],
+  kinds: readonly KindSnapshot[],
   measured: 'runs' | 'waits',
 ): Metric {
   const samples = kinds.map(({ queue, kind, totals }): Histogram => {

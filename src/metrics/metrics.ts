@@ -1,9 +1,9 @@
 import type { IncomingMessage, ServerResponse } from 'node:http'
 import { contextOf } from '../core/contracts/client-context.ts'
 import type { Mill } from '../index.ts'
-import { readFacts } from './facts.ts'
+import { readSnapshot } from './facts.ts'
 import { metricsOf } from './families.ts'
-import { CONTENT_TYPE, textOf } from './text-format.ts'
+import { CONTENT_TYPE, formatMetrics } from './text-format.ts'
 
 /** The metrics of a database for Prometheus. */
 export interface Metrics {
@@ -25,7 +25,7 @@ export interface Metrics {
   text(): Promise<string>
 }
 
-const KEPT_FOR = 10_000
+const CACHE_TTL_MS = 10_000
 
 /**
  * Exports the metrics of all processes that use the client's database and schema. Scrape one process only:
@@ -41,18 +41,18 @@ export function metrics(mill: Mill): Metrics {
   let readAt = 0
 
   async function read(): Promise<string> {
-    return textOf(metricsOf(await readFacts(mill)))
+    return formatMetrics(metricsOf(await readSnapshot(mill)))
   }
 
   function text(): Promise<string> {
-    if (last === undefined || clock.elapsed() >= readAt + KEPT_FOR) {
+    if (last === undefined || clock.elapsed() >= readAt + CACHE_TTL_MS) {
       readAt = clock.elapsed()
       last = read()
     }
     return last
   }
 
-  async function answer(method: string): Promise<Answer> {
+  async function respond(method: string): Promise<MetricsResponse> {
     if (method !== 'GET' && method !== 'HEAD') {
       return { status: 405, headers: { ...PLAIN, allow: 'GET, HEAD' }, body: 'Use GET.\n' }
     }
@@ -68,11 +68,11 @@ export function metrics(mill: Mill): Metrics {
   return {
     text,
     async fetch({ method }) {
-      const { status, headers, body } = await answer(method)
+      const { status, headers, body } = await respond(method)
       return new Response(method === 'HEAD' ? null : body, { status, headers })
     },
     async node({ method = 'GET' }, response) {
-      const { status, headers, body } = await answer(method)
+      const { status, headers, body } = await respond(method)
       response.writeHead(status, headers).end(method === 'HEAD' ? undefined : body)
     },
   }
@@ -80,7 +80,7 @@ export function metrics(mill: Mill): Metrics {
 
 const PLAIN = { 'content-type': 'text/plain; charset=utf-8' }
 
-interface Answer {
+interface MetricsResponse {
   readonly status: number
   readonly headers: Readonly<Record<string, string>>
   readonly body: string

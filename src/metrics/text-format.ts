@@ -29,7 +29,7 @@ export type Metric = {
     }
 )
 
-export function textOf(all: readonly Metric[]): string {
+export function formatMetrics(all: readonly Metric[]): string {
   return all.map(metricText).join('')
 }
 

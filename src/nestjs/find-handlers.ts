@@ -20,19 +20,19 @@ export function findHandlers(app: Pick<INestApplicationContext, 'get'>): Handler
 
 /** Undefined if no method is decorated. */
 export function handlersIn(modules: ModulesContainer): Handlers<string> | undefined {
-  const places = new Map<string, string>()
+  const locations = new Map<string, string>()
   let handlers: Handlers<string> | undefined
   for (const [provider, module] of providersIn(modules)) {
     for (const { kind, method, addTo } of decoratedMethods(provider.instance)) {
-      const place = `${String(provider.name)}.${String(method)} in ${module.name}`
-      const other = places.get(kind)
+      const location = `${String(provider.name)}.${String(method)} in ${module.name}`
+      const other = locations.get(kind)
       if (other !== undefined) {
         throw new UnknownKindError(
           kind,
-          `has two handlers: ${other} and ${place}. Remove one, or list the provider in one module and export it.`,
+          `has two handlers: ${other} and ${location}. Remove one, or list the provider in one module and export it.`,
         )
       }
-      places.set(kind, place)
+      locations.set(kind, location)
       handlers = addTo(handlers ?? defineHandlers(), createCall(provider, module, method))
     }
   }

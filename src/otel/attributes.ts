@@ -6,13 +6,13 @@ export const SCHEMA_URL = 'https://opentelemetry.io/schemas/1.44.0'
 /** An operation on jobs, as the conventions name it. Here the name of an operation is its type. */
 export type Operation = 'send' | 'create' | 'receive' | 'process' | 'settle'
 
-export interface About {
+export interface Destination {
   readonly kind?: string | undefined
   readonly queue?: string | undefined
 }
 
 /** The attributes that spans and metrics share. They have low cardinality: never an id or a key. */
-export function commonAttributes(operation: Operation, { kind, queue }: About): Attributes {
+export function commonAttributes(operation: Operation, { kind, queue }: Destination): Attributes {
   return {
     'messaging.system': 'millrace',
     'messaging.operation.name': operation,

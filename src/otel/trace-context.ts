@@ -3,7 +3,7 @@ import type { Link, Span, SpanContext } from '@opentelemetry/api'
 import type { TraceContext } from '../core/contracts/tracing.ts'
 
 // W3C allows longer ones to be dropped.
-const LONGEST_TRACESTATE = 512
+const MAX_TRACESTATE_LENGTH = 512
 
 /**
  * What to store with a job, so that its runs find this span. Null: there is no OpenTelemetry SDK, or
@@ -17,7 +17,7 @@ export function contextOf(span: Span): TraceContext | null {
   const flags = (traceFlags & 0xff).toString(16).padStart(2, '0')
   const traceparent = `00-${traceId}-${spanId}-${flags}`
   const tracestate = context.traceState?.serialize() ?? ''
-  const isKept = tracestate !== '' && tracestate.length <= LONGEST_TRACESTATE
+  const isKept = tracestate !== '' && tracestate.length <= MAX_TRACESTATE_LENGTH
   return isKept ? { traceparent, tracestate } : { traceparent }
 }
 
@@ -40,11 +40,11 @@ export function spanContextFrom(stored: TraceContext | null): SpanContext | null
 export function linksTo(stored: readonly (TraceContext | null)[]): Link[] {
   const links = new Map<string, Link>()
   for (const each of stored) {
-    if (links.size === MOST_LINKS) break
+    if (links.size === MAX_LINKS) break
     const context = spanContextFrom(each)
     if (context !== null) links.set(context.spanId, { context })
   }
   return [...links.values()]
 }
 
-const MOST_LINKS = 100
+const MAX_LINKS = 100

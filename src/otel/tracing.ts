@@ -57,7 +57,7 @@ function traceJobs(elapsed: () => number, { parent, settle }: TracingOptions): J
   const instruments = createInstruments()
 
   function send(call: Parameters<JobTracing['send']>[0]): SendSpan {
-    const begunAt = elapsed()
+    const startedAt = elapsed()
     const attributes = commonAttributes('send', call)
     const kind = SpanKind.PRODUCER
     const span = tracer.startSpan(spanName('send', call.kind), { kind, attributes })
@@ -71,7 +71,7 @@ function traceJobs(elapsed: () => number, { parent, settle }: TracingOptions): J
       span.setAttributes({ ...shared, ...own })
       span.end()
       instruments.sent(count, shared)
-      instruments.operation(elapsed() - begunAt, shared)
+      instruments.operation(elapsed() - startedAt, shared)
     }
 
     return {
@@ -87,7 +87,7 @@ function traceJobs(elapsed: () => number, { parent, settle }: TracingOptions): J
   }
 
   function process(run: TracedRun): ProcessSpan {
-    const begunAt = elapsed()
+    const startedAt = elapsed()
     const attributes = commonAttributes('process', run)
     const enqueued = spanContextFrom(run.context)
     const isChild = parent === true && enqueued !== null
@@ -97,8 +97,8 @@ function traceJobs(elapsed: () => number, { parent, settle }: TracingOptions): J
       links: linksTo([run.context]),
       root: !isChild,
     }
-    const above = isChild ? trace.setSpanContext(ROOT_CONTEXT, enqueued) : ROOT_CONTEXT
-    const span = tracer.startSpan(spanName('process', run.kind), options, above)
+    const parentContext = isChild ? trace.setSpanContext(ROOT_CONTEXT, enqueued) : ROOT_CONTEXT
+    const span = tracer.startSpan(spanName('process', run.kind), options, parentContext)
     return {
       within: withinOf(trace.setSpan(ROOT_CONTEXT, span)),
       end({ outcome, error }) {
@@ -106,19 +106,19 @@ function traceJobs(elapsed: () => number, { parent, settle }: TracingOptions): J
         const failed = error === null ? {} : { 'error.type': fail(span, error) }
         span.end()
         instruments.consumed(1, { ...attributes, ...failed })
-        instruments.processed(elapsed() - begunAt, { ...attributes, ...failed })
+        instruments.processed(elapsed() - startedAt, { ...attributes, ...failed })
       },
     }
   }
 
-  function receive(jobs: readonly TracedRun[], begunAt: number): void {
+  function receive(jobs: readonly TracedRun[], startedAt: number): void {
     const [first] = jobs
     if (first === undefined) return
-    const about = {
+    const destination = {
       kind: commonValue(jobs.map(({ kind }) => kind)),
       queue: commonValue(jobs.map(({ queue }) => queue)),
     }
-    const attributes = commonAttributes('receive', about)
+    const attributes = commonAttributes('receive', destination)
     const single = jobs.length === 1 ? runAttributes(first) : {}
     const count = { 'messaging.batch.message_count': jobs.length }
     const options = {
@@ -126,15 +126,15 @@ function traceJobs(elapsed: () => number, { parent, settle }: TracingOptions): J
       attributes: { ...attributes, ...count, ...single },
       links: linksTo(jobs.map((job) => job.context)),
       // OpenTelemetry also accepts `performance.now()` timestamps.
-      startTime: begunAt,
+      startTime: startedAt,
     }
-    tracer.startSpan(spanName('receive', about.kind), options).end()
+    tracer.startSpan(spanName('receive', destination.kind), options).end()
     instruments.consumed(jobs.length, attributes)
-    instruments.operation(elapsed() - begunAt, attributes)
+    instruments.operation(elapsed() - startedAt, attributes)
   }
 
   async function settleRuns<T>(runs: readonly SettledRun[], write: () => Promise<T>): Promise<T> {
-    const begunAt = elapsed()
+    const startedAt = elapsed()
     const queue = commonValue(runs.map((run) => run.queue))
     const attributes = commonAttributes('settle', { queue })
     const count = { 'messaging.batch.message_count': runs.length }
@@ -152,7 +152,7 @@ function traceJobs(elapsed: () => number, { parent, settle }: TracingOptions): J
       throw error
     } finally {
       span.end()
-      instruments.operation(elapsed() - begunAt, { ...attributes, ...failed })
+      instruments.operation(elapsed() - startedAt, { ...attributes, ...failed })
     }
   }
 

@@ -29,52 +29,52 @@ export interface FailureNoticesOptions {
 }
 
 /** A group of failures: the same kind of job, thrown at the same line. */
-interface EqualFailures {
+interface FailureGroup {
   readonly level: Notice['level']
   readonly cancel: () => void
   count: number
   last: EventJob
 }
 
-const REPORTED_SINGLY = 5
-const SUM_UP_AFTER = 10_000
+const MAX_INDIVIDUAL_REPORTS = 5
+const SUMMARY_DELAY_MS = 10_000
 
 export function createFailureNotices({
   origin,
   clock,
   events,
 }: FailureNoticesOptions): FailureNotices {
-  const failures = new Map<string, EqualFailures>()
+  const failures = new Map<string, FailureGroup>()
 
   const unsubscribe = events.subscribe((event, job) => {
     const level = levelOf(event)
     if (level === undefined || !noticeChannel.hasSubscribers) return
-    const key = `${event} ${job.kind} ${placeOf(job.update?.error)}`
-    let equal = failures.get(key)
-    if (equal === undefined) {
-      const cancel = clock.after(SUM_UP_AFTER, () => sumUp(key))
-      failures.set(key, (equal = { level, cancel, count: 0, last: job }))
+    const key = `${event} ${job.kind} ${throwLocationOf(job.update?.error)}`
+    let group = failures.get(key)
+    if (group === undefined) {
+      const cancel = clock.after(SUMMARY_DELAY_MS, () => reportSummary(key))
+      failures.set(key, (group = { level, cancel, count: 0, last: job }))
     }
-    equal.count += 1
-    equal.last = job
-    if (equal.count > REPORTED_SINGLY) return
+    group.count += 1
+    group.last = job
+    if (group.count > MAX_INDIVIDUAL_REPORTS) return
     notice({
       origin,
       level,
       message: messageOf(event, job.update, clock.now()),
-      facts: factsOf(job),
+      facts: logFieldsOf(job),
     })
   })
 
-  function sumUp(key: string): void {
-    const equal = failures.get(key)
+  function reportSummary(key: string): void {
+    const group = failures.get(key)
     failures.delete(key)
-    if (equal === undefined || equal.count <= REPORTED_SINGLY) return
-    const { level, count, last } = equal
+    if (group === undefined || group.count <= MAX_INDIVIDUAL_REPORTS) return
+    const { level, count, last } = group
     const message =
       level === 'error' ? 'more jobs are dead in the same way' : 'more runs failed in the same way'
-    const { stack: _stack, ...facts } = factsOf(last)
-    notice({ origin, level, message, facts: { leftOut: count - REPORTED_SINGLY, ...facts } })
+    const { stack: _stack, ...facts } = logFieldsOf(last)
+    notice({ origin, level, message, facts: { leftOut: count - MAX_INDIVIDUAL_REPORTS, ...facts } })
   }
 
   return {
@@ -82,7 +82,7 @@ export function createFailureNotices({
       unsubscribe()
       for (const [key, { cancel }] of failures) {
         cancel()
-        sumUp(key)
+        reportSummary(key)
       }
     },
   }
@@ -111,14 +111,14 @@ function messageOf(event: JobEventName, update: EventOutcome | undefined, now: n
   }
 }
 
-function factsOf({ id: job, kind, queue, run, worker, update }: EventJob): Readonly<Facts> {
+function logFieldsOf({ id: job, kind, queue, run, worker, update }: EventJob): Readonly<LogFields> {
   const facts = { job, kind, queue, run, worker }
   if (update?.error === undefined) return facts
   const { name, message, stack }: RecordedError = JSON.parse(update.error)
   return { ...facts, error: `${name}: ${message}`, ...(stack !== null && { stack }) }
 }
 
-interface Facts {
+interface LogFields {
   job: string
   kind: string
   queue: string
@@ -132,7 +132,7 @@ interface Facts {
  * The line that threw the error, taken from the stored text. Messages are unsuitable for comparing
  * failures, since they contain ids and numbers.
  */
-function placeOf(error = ''): string {
+function throwLocationOf(error = ''): string {
   const from = error.indexOf(String.raw`\n    at `)
   return from === -1 ? error.slice(0, 100) : error.slice(from, error.indexOf('\\n', from + 2))
 }

@@ -64,9 +64,9 @@ test.each<readonly [what: string, headers: Readonly<Record<string, string>>, sta
   ['plain text', { 'content-type': 'text/plain;application/json' }, 403],
   ['JSON with a charset', { 'content-type': 'application/json; charset=utf-8' }, 200],
 ])('a change from %s', async (_what, headers, status) => {
-  const answer = await open.post(CHANGE, { ids: [] }, headers)
-  expect(answer.status).toBe(status)
-  expect(answer.text.includes('"CROSS_SITE"')).toBe(status === 403)
+  const response = await open.post(CHANGE, { ids: [] }, headers)
+  expect(response.status).toBe(status)
+  expect(response.text.includes('"CROSS_SITE"')).toBe(status === 403)
 })
 
 test('the access option is required, and the error shows an example', () => {

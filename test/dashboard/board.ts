@@ -7,11 +7,15 @@ import type { Dashboard, DashboardOptions } from 'millrace/dashboard'
 export interface TestBoard extends AsyncDisposable {
   readonly mill: Mill
   readonly board: Dashboard<unknown>
-  get(route: string, headers?: Readonly<Record<string, string>>): Promise<Answered>
-  post(route: string, body: unknown, headers?: Readonly<Record<string, string>>): Promise<Answered>
+  get(route: string, headers?: Readonly<Record<string, string>>): Promise<TestResponse>
+  post(
+    route: string,
+    body: unknown,
+    headers?: Readonly<Record<string, string>>,
+  ): Promise<TestResponse>
 }
 
-export interface Answered {
+export interface TestResponse {
   readonly status: number
   readonly headers: Headers
   readonly text: string
@@ -35,10 +39,10 @@ export function boardOf(
   options: Partial<DashboardOptions<unknown>> = {},
 ): Omit<TestBoard, keyof AsyncDisposable> {
   const board = dashboard(mill, { access: () => 'operate', ...options })
-  const send = async (route: string, init: RequestInit): Promise<Answered> => {
-    const answer = await board.fetch(new Request(`${ADDRESS}/${route}`, init))
-    const text = await answer.text()
-    return { status: answer.status, headers: answer.headers, text, json: parsed(text) }
+  const send = async (route: string, init: RequestInit): Promise<TestResponse> => {
+    const response = await board.fetch(new Request(`${ADDRESS}/${route}`, init))
+    const text = await response.text()
+    return { status: response.status, headers: response.headers, text, json: parsed(text) }
   }
   return {
     mill,

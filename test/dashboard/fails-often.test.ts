@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest'
-import { kindAnswers } from '../../src/dashboard/routes/kind-answers.ts'
-import type { Numbers } from '../../src/dashboard/numbers.ts'
-import type { Shared } from '../../src/dashboard/shared.ts'
+import { readKindStats } from '../../src/dashboard/routes/kind-answers.ts'
+import type { StatsCache } from '../../src/dashboard/numbers.ts'
+import type { CachedQuery } from '../../src/dashboard/shared.ts'
 import { failingRuns } from '../../src/health/attention/run-rules.ts'
 import type { Rates, Stats } from '../../src/index.ts'
 
@@ -11,15 +11,18 @@ test.each([
   [50, 60, true],
   [50, 1_000, true],
   [50, 1_001, false],
-])('%i of %i failed runs are marked exactly if they need attention', async (failed, runs, is) => {
-  const [kind] = await kindAnswers(numbersOf(failed, runs - failed))
-  expect(kind).toMatchObject({ kind: 'hook', failedShare: failed / runs, failsOften: is })
-  expect(failingRuns({ runs: [{ kind: 'hook', failed, runs }], command: String })).toHaveLength(
-    is ? 1 : 0,
-  )
-})
+])(
+  '%i of %i failed runs are marked exactly if they need attention',
+  async (failed, runs, expected) => {
+    const [kind] = await readKindStats(createStatsCacheStub(failed, runs - failed))
+    expect(kind).toMatchObject({ kind: 'hook', failedShare: failed / runs, failsOften: expected })
+    expect(failingRuns({ runs: [{ kind: 'hook', failed, runs }], command: String })).toHaveLength(
+      expected ? 1 : 0,
+    )
+  },
+)
 
-function numbersOf(failed: number, completed: number): Numbers {
+function createStatsCacheStub(failed: number, completed: number): StatsCache {
   const at = new Date(0)
   const none = { value: 0, exact: true }
   const stats: Stats = {
@@ -57,14 +60,14 @@ function numbersOf(failed: number, completed: number): Numbers {
     kinds: [{ ...series, queue: 'default', kind: 'hook' }],
   }
   return {
-    stats: shared(stats),
-    rates: shared(rates),
-    workers: shared([]),
-    failures: shared({ from: at, until: at, isComplete: true, groups: [] }),
-    attention: shared([]),
+    stats: cached(stats),
+    rates: cached(rates),
+    workers: cached([]),
+    failures: cached({ from: at, until: at, isComplete: true, groups: [] }),
+    attention: cached([]),
   }
 }
 
-function shared<T>(value: T): Shared<T> {
-  return { get: async () => value, expire: () => undefined, isForgotten: false }
+function cached<T>(value: T): CachedQuery<T> {
+  return { get: async () => value, expire: () => undefined, isEvictable: false }
 }

@@ -70,10 +70,10 @@ test.each<readonly [text: string, shown: string]>([
 
 test('long strings are processed quickly', () => {
   const texts = ['token'.repeat(50_000), '//a:'.repeat(50_000), `Bearer${' '.repeat(200_000)}`]
-  const begin = performance.now()
+  const startedAt = performance.now()
   for (const text of texts) {
     hideInText(text)
     hideInJson(JSON.stringify({ text }))
   }
-  expect(performance.now() - begin).toBeLessThan(5_000)
+  expect(performance.now() - startedAt).toBeLessThan(5_000)
 })

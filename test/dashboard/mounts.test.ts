@@ -13,11 +13,11 @@ import type { Mill } from 'millrace'
 import { dashboard } from 'millrace/dashboard'
 import type { Dashboard } from 'millrace/dashboard'
 import { afterAll, beforeAll, expect, test } from 'vitest'
-import { browsing } from './browser/browsing.ts'
+import { useBrowser } from './browser/browsing.ts'
 import { hasNoBrowser } from './browser/chromium.ts'
 import { assertQueuePauses } from './browser/mounted.ts'
 
-const browser = browsing()
+const browser = useBrowser()
 const job = defineJob('mounted')
 const started: Server[] = []
 
@@ -58,9 +58,9 @@ function proxy(to: readonly string[], [from, path]: readonly [string, string]): 
     turn += 1
     const url = `${target}${(request.url ?? '/').replace(from, path)}`
     const { method = 'GET', headers } = request
-    const sent = proxied(url, { method, headers }, (answer) => {
-      response.writeHead(answer.statusCode ?? 500, answer.headers)
-      answer.pipe(response)
+    const sent = proxied(url, { method, headers }, (upstream) => {
+      response.writeHead(upstream.statusCode ?? 500, upstream.headers)
+      upstream.pipe(response)
     })
     request.pipe(sent)
   }
@@ -178,8 +178,8 @@ test('a body over 1 MB is rejected, and the connection stays open', async () => 
   )
   const body = JSON.stringify({ ids: ['x'.repeat(1_100_000)] })
   const headers = { 'content-type': 'application/json' }
-  const answer = await fetch(`${address}/api/jobs/retry`, { method: 'POST', headers, body })
-  expect(answer.status).toBe(413)
+  const upstream = await fetch(`${address}/api/jobs/retry`, { method: 'POST', headers, body })
+  expect(upstream.status).toBe(413)
 })
 
 test('a client that disconnects and an unsupported method do no harm', async () => {

@@ -8,11 +8,11 @@ import { afterAll, beforeAll, expect, test } from 'vitest'
 import { run } from '../support/application.ts'
 import { freshDatabase } from '../support/database.ts'
 import type { FreshDatabase } from '../support/database.ts'
-import { browsing } from './browser/browsing.ts'
+import { useBrowser } from './browser/browsing.ts'
 import { hasNoBrowser } from './browser/chromium.ts'
 import { assertQueuePauses } from './browser/mounted.ts'
 
-const browser = browsing()
+const browser = useBrowser()
 
 const FILES: Readonly<Record<string, string>> = {
   'package.json': JSON.stringify({ private: true }),
@@ -45,8 +45,8 @@ beforeAll(async () => {
   run('npm', ['pack', '--ignore-scripts', '--pack-destination', folder])
   const tarball = readdirSync(folder).find((name) => name.endsWith('.tgz')) ?? ''
   const packages = [`./${tarball}`, 'next@16', 'react@19', 'react-dom@19']
-  const words = ['install', '--no-audit', '--no-fund', ...packages]
-  const done = spawnSync('npm', words, { cwd: folder, encoding: 'utf8', timeout: 300_000 })
+  const args = ['install', '--no-audit', '--no-fund', ...packages]
+  const done = spawnSync('npm', args, { cwd: folder, encoding: 'utf8', timeout: 300_000 })
   if (done.status !== 0) problem = done.stderr || 'npm took too long'
 }, 400_000)
 afterAll(async () => {
@@ -62,8 +62,8 @@ test('a route handler of Next.js serves the dashboard in production', async (con
   const built = spawnSync('node', [next, 'build'], { cwd: folder, env, encoding: 'utf8' })
   expect(built).toMatchObject({ status: 0 })
 
-  const words = [next, 'start', '--hostname', '127.0.0.1', '--port', '0']
-  const server = spawn('node', words, { cwd: folder, env })
+  const args = [next, 'start', '--hostname', '127.0.0.1', '--port', '0']
+  const server = spawn('node', args, { cwd: folder, env })
   servers.push(server)
   const address = `${await addressIn(server)}/admin/jobs`
   const page = await fetch(address, { headers: { accept: 'text/html' } })

@@ -55,19 +55,19 @@ test.each<
   ['never', 'operate', false],
 ])('with payloads: %s those who may %s see them: %s', async (payloads, level, sees) => {
   const board = boardOf(open.mill, { payloads, access: () => level })
-  const answers = await Promise.all(ROUTES().map((route) => board.get(route)))
-  expect(answers.map(({ status }) => status)).toEqual(answers.map(() => 200))
-  expect(answers.some(({ text }) => text.includes(PERSON))).toBe(sees)
+  const responses = await Promise.all(ROUTES().map((route) => board.get(route)))
+  expect(responses.map(({ status }) => status)).toEqual(responses.map(() => 200))
+  expect(responses.some(({ text }) => text.includes(PERSON))).toBe(sees)
   expect((await board.get('api/session')).json).toMatchObject({ seesPayloads: sees })
   const search = await board.post('api/jobs/query', { text: PERSON })
   expect(search.status).toBe(sees ? 200 : 403)
 })
 
 test('redact changes what leaves the server, and leaves the rest as it is stored', async () => {
-  const asked = new Set<string>()
+  const calls = new Set<string>()
   const board = boardOf(open.mill, {
     redact(value, { kind, part }) {
-      asked.add(`${kind} ${part}`)
+      calls.add(`${kind} ${part}`)
       return part === 'result' ? { to: 'someone' } : value
     },
   })
@@ -75,5 +75,5 @@ test('redact changes what leaves the server, and leaves the rest as it is stored
   expect(json).toMatchObject({
     job: { result: { text: '{"to":"someone"}' }, input: { text: JSON.stringify({ to: PERSON }) } },
   })
-  expect([...asked]).toEqual(expect.arrayContaining(['letter input', 'letter result']))
+  expect([...calls]).toEqual(expect.arrayContaining(['letter input', 'letter result']))
 })

@@ -80,9 +80,9 @@ test('a list continues from its cursor', async () => {
 test('key and text searches are accepted only in a body', async () => {
   const found = await board.post('api/jobs/query', { dedupKey: '4111', kind: ['__proto__'] })
   expect(found.json).toMatchObject({ items: [{ id: dead }] })
-  const refused = await board.get('api/jobs?dedupKey=4111')
-  expect(refused.status).toBe(400)
-  expect(refused.text).toContain('POST api/jobs/query')
+  const rejected = await board.get('api/jobs?dedupKey=4111')
+  expect(rejected.status).toBe(400)
+  expect(rejected.text).toContain('POST api/jobs/query')
 })
 
 test('a job has its input without secrets, its explanation and its history', async () => {
@@ -97,7 +97,7 @@ test('a job has its input without secrets, its explanation and its history', asy
   })
 })
 
-test.each<readonly [route: string, member: string]>([
+test.each<readonly [route: string, field: string]>([
   ['api/doctor', 'findings'],
   ['api/queues', 'queues'],
   [`api/queues/next?queue=${encodeURIComponent(QUEUE)}`, 'jobs'],
@@ -108,11 +108,11 @@ test.each<readonly [route: string, member: string]>([
   ['api/streams/events?stream=orders', 'events'],
   ['api/locks', 'locks'],
   ['api/outboxes', 'halted'],
-])('%s returns a cached response', async (route, member) => {
+])('%s returns a cached response', async (route, field) => {
   const { status, json } = await board.get(route)
   expect(status).toBe(200)
   expect(json).toMatchObject({ at: expect.any(String), refresh: expect.any(Number) })
-  expect(Object(json)[member]).toBeInstanceOf(Array)
+  expect(Object(json)[field]).toBeInstanceOf(Array)
 })
 
 test('metrics are served in the Prometheus format', async () => {
@@ -152,9 +152,9 @@ test.each<readonly [route: string, body: unknown, status: number, text: string]>
   ['api/nothing', {}, 404, 'UNKNOWN_ROUTE'],
   ['api/jobs/retry', { ids: ['x'.repeat(1_000_001)] }, 413, 'PAYLOAD_TOO_LARGE'],
 ])('POST %s rejects %o', async (route, body, status, text) => {
-  const answer = await board.post(route, body)
-  expect(answer.status).toBe(status)
-  expect(answer.text).toContain(text)
+  const response = await board.post(route, body)
+  expect(response.status).toBe(status)
+  expect(response.text).toContain(text)
 })
 
 test.each<readonly [route: string, status: number, text: string]>([
@@ -168,9 +168,9 @@ test.each<readonly [route: string, status: number, text: string]>([
   ['api/jobs/retry', 404, 'Send POST'],
   ['assets/app.js', 404, ''],
 ])('GET %s is rejected', async (route, status, text) => {
-  const answer = await board.get(route)
-  expect(answer.status).toBe(status)
-  expect(answer.text).toContain(text)
+  const response = await board.get(route)
+  expect(response.status).toBe(status)
+  expect(response.text).toContain(text)
 })
 
 test('a job is retried and cancelled by the viewer', async () => {

@@ -94,7 +94,7 @@ test('the database is read once in ten seconds, however many scrapers there are'
 
 test('it serves Fetch API and node:http requests, and only GET and HEAD', async () => {
   await using t = await manualSetup()
-  const { fetch: answer, node } = metrics(t.mill)
+  const { fetch: handle, node } = metrics(t.mill)
   const server = createServer((request, response) => void node(request, response))
   server.listen(0, '127.0.0.1')
   await once(server, 'listening')
@@ -102,13 +102,13 @@ test('it serves Fetch API and node:http requests, and only GET and HEAD', async 
   const port = typeof address === 'object' ? address?.port : undefined
   const url = `http://127.0.0.1:${port}/metrics`
   try {
-    for (const ask of [(request: Request) => fetch(request), answer]) {
-      const found = await ask(new Request(url))
-      expect(found.status).toBe(200)
-      expect(found.headers.get('content-type')).toBe('text/plain; version=0.0.4; charset=utf-8')
-      expect(await found.text()).toContain('millrace_workers 0\n')
-      expect(await (await ask(new Request(url, { method: 'HEAD' }))).text()).toBe('')
-      expect((await ask(new Request(url, { method: 'POST' }))).status).toBe(405)
+    for (const send of [(request: Request) => fetch(request), handle]) {
+      const response = await send(new Request(url))
+      expect(response.status).toBe(200)
+      expect(response.headers.get('content-type')).toBe('text/plain; version=0.0.4; charset=utf-8')
+      expect(await response.text()).toContain('millrace_workers 0\n')
+      expect(await (await send(new Request(url, { method: 'HEAD' }))).text()).toBe('')
+      expect((await send(new Request(url, { method: 'POST' }))).status).toBe(405)
     }
   } finally {
     server.closeAllConnections()

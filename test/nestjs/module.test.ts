@@ -11,7 +11,7 @@ const ping = defineJob('ping', { result: typed<string>(), retry: { failures: 1 }
 
 class Pings {
   @Handle(ping)
-  answer(): string {
+  handle(): string {
     return 'pong'
   }
 }
@@ -69,7 +69,7 @@ test('middleware of the worker runs around that of the method, and Nest logs the
     }
   class Failing {
     @Handle(ping, { middleware: [named('method')] })
-    answer(): never {
+    handle(): never {
       throw new Error('no answer')
     }
   }
@@ -107,7 +107,7 @@ test('the worker starts after all providers and stops before them, and the clien
   class Slow {
     @Inject(Pool) readonly pool!: Pool
     @Handle(ping)
-    async answer(_input: unknown, run: Run<typeof ping>): Promise<string> {
+    async handle(_input: unknown, run: Run<typeof ping>): Promise<string> {
       run.signal.addEventListener('abort', held.open)
       await held.enter('run')
       events.push('handled')
@@ -127,7 +127,7 @@ test('a job that outlasts the grace period is released without a failure', async
   using held = gate()
   class Stuck {
     @Handle(ping)
-    answer(): Promise<string> {
+    handle(): Promise<string> {
       return held.enter('run').then(() => 'pong')
     }
   }

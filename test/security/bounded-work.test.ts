@@ -31,13 +31,13 @@ const HOSTILE = [
 ]
 
 // Linear work on a million characters takes some milliseconds, quadratic work takes minutes.
-const WITHIN = 2_000
+const TIME_LIMIT_MS = 2_000
 
 test.each(HOSTILE)(
   'a million characters of %j are parsed or rejected quickly, wherever text is read',
   (part) => {
     const text = long(part)
-    const began = performance.now()
+    const startedAt = performance.now()
     for (const read of READERS) {
       try {
         read(text)
@@ -45,7 +45,7 @@ test.each(HOSTILE)(
         // It may be rejected. Only the time counts.
       }
     }
-    expect(performance.now() - began).toBeLessThan(WITHIN)
+    expect(performance.now() - startedAt).toBeLessThan(TIME_LIMIT_MS)
   },
 )
 
@@ -80,13 +80,13 @@ test.each([
   ['the last of each month', '0 0 L * *'],
   ['as long as it may be', `${'0,'.repeat(490)}0 * * * *`],
 ])('a cron pattern is read in bounded time: %s', (_what, pattern) => {
-  const began = performance.now()
+  const startedAt = performance.now()
   try {
     checkCron(pattern)
   } catch {
     // It may be rejected. Only the time counts.
   }
-  expect(performance.now() - began).toBeLessThan(WITHIN)
+  expect(performance.now() - startedAt).toBeLessThan(TIME_LIMIT_MS)
 })
 
 test('an option with a very long name is rejected with the list of options and without a suggestion', () => {

@@ -77,8 +77,8 @@ test('a failing enqueue and a failing publish are logged without their payload',
 
 test('the error about a payload that cannot be sent does not quote it', async () => {
   await using t = await setup()
-  const refused = t.mill.notify('news', `${SECRET}\0`)
-  const error: unknown = await refused.catch((thrown: unknown) => thrown)
+  const rejected = t.mill.notify('news', `${SECRET}\0`)
+  const error: unknown = await rejected.catch((thrown: unknown) => thrown)
   expect(inspect(error, { depth: 20 })).not.toContain(SECRET)
   expect(error).toMatchObject({ code: 'INVALID_OPTION', option: 'payload' })
 })

@@ -16,17 +16,17 @@ const visit = defineJob('visit')
 test('with events: true other processes receive the events of jobs, in order', async () => {
   await using t = await setup({ events: true })
   await using other = await setup({ schema: t.schema })
-  using heard = listen(other.mill)
-  await until(() => heard.news.length > 0)
-  expect(heard.news).toEqual([{ event: 'resync' }])
+  using listener = listen(other.mill)
+  await until(() => listener.news.length > 0)
+  expect(listener.news).toEqual([{ event: 'resync' }])
 
   const { id } = await t.mill.enqueue(visit)
   const [handle] = await t.mill.claim({ kinds: [visit] })
   await handle?.complete()
 
-  await until(() => heard.news.length === 4)
+  await until(() => listener.news.length === 4)
   const job = { id, kind: 'visit', queue: 'default', asked: null, inTransaction: false }
-  expect(heard.news.slice(1)).toMatchObject([
+  expect(listener.news.slice(1)).toMatchObject([
     { ...job, event: 'created', run: 0, worker: null, at: expect.any(Date) },
     { ...job, event: 'started', run: 1, worker: expect.any(String) },
     { ...job, event: 'completed', run: 1 },
@@ -35,14 +35,14 @@ test('with events: true other processes receive the events of jobs, in order', a
 
 test('many events are sent in few notifications, whatever the names in them', async () => {
   await using t = await setup({ events: true })
-  using heard = listen(t.mill)
-  await until(() => heard.news.length > 0)
+  using listener = listen(t.mill)
+  await until(() => listener.news.length > 0)
   const notified = await notificationsOf(t)
   const queue = 'ü'.repeat(100)
   const inputs = Array.from({ length: 500 }, () => undefined)
   await t.mill.enqueueMany(visit, inputs, { queue, delay: '1h' })
-  await until(() => heard.news.length === 501)
-  expect(heard.news.at(-1)).toMatchObject({ event: 'created', queue })
+  await until(() => listener.news.length === 501)
+  expect(listener.news.at(-1)).toMatchObject({ event: 'created', queue })
   const sent = await until(() => notified.length > 0 && notified)
   expect(sent.length).toBeLessThan(40)
   expect(Math.max(...sent.map((each) => Buffer.byteLength(each)))).toBeGreaterThan(7_000)
@@ -86,11 +86,11 @@ test('an event that arrives before the listener is ready does not come before th
   const context = { clock: createManualClock(0), notifier: () => notifier, closing: closing.signal }
   const news = createEventStream({}, context)
   const first = news.next()
-  const tell = (hint: WakeHint): void => handlers.forEach((each) => each(hint))
+  const emit = (hint: WakeHint): void => handlers.forEach((each) => each(hint))
   const job = { id: 'i', kind: 'k', queue: 'q', run: 1, worker: 'w' }
-  tell({ type: 'events', text: `[${encodeEvent('started', job, 1)}]` })
-  tell({ type: 'resync' })
-  tell({ type: 'events', text: `[${encodeEvent('completed', job, 2)}]` })
+  emit({ type: 'events', text: `[${encodeEvent('started', job, 1)}]` })
+  emit({ type: 'resync' })
+  emit({ type: 'events', text: `[${encodeEvent('completed', job, 2)}]` })
   expect(await first).toEqual({ done: false, value: { event: 'resync' } })
   expect(await news.next()).toMatchObject({ value: { event: 'completed' } })
   closing.abort()
@@ -123,17 +123,17 @@ async function notificationsOf(t: Setup): Promise<readonly string[]> {
   return notified
 }
 
-interface Heard extends Disposable {
+interface Listener extends Disposable {
   readonly news: readonly JobNews[]
   readonly ended: Promise<void>
 }
 
-function listen(mill: Mill, signal?: AbortSignal): Heard {
+function listen(mill: Mill, signal?: AbortSignal): Listener {
   const news: JobNews[] = []
   const stop = new AbortController()
-  async function hear(): Promise<void> {
+  async function collect(): Promise<void> {
     const all = signal === undefined ? stop.signal : AbortSignal.any([signal, stop.signal])
     for await (const each of mill.jobs.events({ signal: all })) news.push(each)
   }
-  return { news, ended: hear(), [Symbol.dispose]: () => stop.abort() }
+  return { news, ended: collect(), [Symbol.dispose]: () => stop.abort() }
 }

@@ -13,7 +13,7 @@ const visit = defineJob('visit', {
 })
 
 /** A logger that records its messages. */
-function keeping() {
+function createRecordingLogger() {
   const lines: { readonly level: string; readonly message: string; readonly facts: object }[] = []
   const at = (level: string) => (facts: object, message: string) =>
     void lines.push({ level, message, facts })
@@ -21,7 +21,7 @@ function keeping() {
 }
 
 test('each failure is logged with its job, the next step and where it was thrown, and a dead job as an error', async () => {
-  const logger = keeping()
+  const logger = createRecordingLogger()
   await using t = await setup({ logger })
   const worker = t.mill.worker().handle(visit, (name) => {
     if (name === 'hopeless') throw new GiveUp('there is no use')
@@ -58,7 +58,7 @@ test('each failure is logged with its job, the next step and where it was thrown
 })
 
 test('a run whose worker died and an expired job are logged, too', async () => {
-  const logger = keeping()
+  const logger = createRecordingLogger()
   await using t = await manualSetup({ logger })
   const lost = await t.mill.enqueue(visit, 'lost')
   await t.mill.claim({ kinds: [visit], lease: '10s' })
@@ -84,7 +84,7 @@ test('a run whose worker died and an expired job are logged, too', async () => {
 
 test('of thousands of identical failures only a few are logged, followed by a count', () => {
   const origin = { schema: 'a', prefix: '' }
-  const logger = keeping()
+  const logger = createRecordingLogger()
   const stop = logNotices(origin, logger)
   const clock = createManualClock(0)
   const events = createJobEvents(origin, clock.now)

@@ -154,9 +154,9 @@ test('events are built only for clients with a subscriber', async () => {
   await t.mill.enqueue(visit, 'a')
   await other.mill.enqueue(visit, 'a')
   expect(watched.all).toHaveLength(1)
-  let asked = 0
-  const events = createJobEvents({ schema: 's', prefix: '' }, () => (asked += 1))
+  let clockReads = 0
+  const events = createJobEvents({ schema: 's', prefix: '' }, () => (clockReads += 1))
   watched[Symbol.dispose]()
   events.emit('created', { id: 'a', kind: 'b', queue: 'c' })
-  expect(asked).toBe(0)
+  expect(clockReads).toBe(0)
 })

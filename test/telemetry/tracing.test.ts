@@ -9,12 +9,12 @@ test.each(['start', 'end', 'asyncStart', 'asyncEnd'] as const)(
   'a subscriber to %s alone gets statements and runs',
   async (event) => {
     await using t = await setup()
-    const heard = new Set<string>()
-    const hear = (message: unknown): void => {
+    const received = new Set<string>()
+    const listener = (message: unknown): void => {
       const { origin, statement, kind } = Object(message)
-      if (origin?.schema === t.schema) heard.add(statement === undefined ? kind : 'a statement')
+      if (origin?.schema === t.schema) received.add(statement === undefined ? kind : 'a statement')
     }
-    for (const channel of [runChannel, statementChannel]) channel[event].subscribe(hear)
+    for (const channel of [runChannel, statementChannel]) channel[event].subscribe(listener)
     try {
       const worker = t.mill.worker().handle(visit, () => undefined)
       await worker.start()
@@ -22,8 +22,8 @@ test.each(['start', 'end', 'asyncStart', 'asyncEnd'] as const)(
       await t.mill.jobs.wait(id)
       await worker.stop()
     } finally {
-      for (const channel of [runChannel, statementChannel]) channel[event].unsubscribe(hear)
+      for (const channel of [runChannel, statementChannel]) channel[event].unsubscribe(listener)
     }
-    expect([...heard].toSorted()).toEqual(['a statement', 'visit'])
+    expect([...received].toSorted()).toEqual(['a statement', 'visit'])
   },
 )

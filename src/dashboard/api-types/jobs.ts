@@ -1,21 +1,27 @@
-import type { CountAnswer, Look, PageAnswer, PercentilesAnswer, Time } from './values.ts'
+import type {
+  CountResponse,
+  PolledResponse,
+  PageResponse,
+  PercentilesResponse,
+  Time,
+} from './values.ts'
 
 export type StateName = 'pending' | 'running' | 'completed' | 'dead' | 'cancelled'
 export type WaitingName = 'due' | 'scheduled' | 'retrying' | 'paused' | 'suspended'
 
-export interface ErrorAnswer {
+export interface JobErrorResponse {
   readonly name: string
   readonly message: string
 }
 
 /** The error of a group of failures. As a filter it selects the jobs of this group. */
-export interface GroupErrorAnswer extends ErrorAnswer {
+export interface GroupErrorResponse extends JobErrorResponse {
   /** Distinguishes groups that look the same after redaction. It changes with each failure. */
   readonly group: string
 }
 
 /** A job in a list: `GET api/jobs` and `POST api/jobs/query`. */
-export interface JobAnswer {
+export interface JobResponse {
   readonly id: string
   readonly kind: string
   readonly queue: string
@@ -36,26 +42,26 @@ export interface JobAnswer {
   /** Why it is dead. */
   readonly reason: string | null
   /** The error of its last run. */
-  readonly error: ErrorAnswer | null
+  readonly error: JobErrorResponse | null
 }
 
 /** The stored JSON text. `text` is null if it was omitted because of its size. */
-export interface DocumentAnswer {
+export interface DocumentResponse {
   readonly text: string | null
   readonly bytes: number
 }
 
 /** `GET api/jobs/<id>` */
-export interface JobPageAnswer extends Look {
-  readonly job: JobDetailsAnswer
+export interface JobPageResponse extends PolledResponse {
+  readonly job: JobDetailsResponse
   readonly explain: {
     readonly summary: string
-    readonly reasons: readonly ReasonAnswer[]
+    readonly reasons: readonly ReasonResponse[]
   }
   /** The newest 50 entries, newest first. */
-  readonly journal: PageAnswer<EntryAnswer>
+  readonly journal: PageResponse<EntryResponse>
   /** The newest 50 steps of a workflow, newest first. */
-  readonly steps: PageAnswer<StepAnswer>
+  readonly steps: PageResponse<StepResponse>
   /** The newest 50 signals that were sent to it, newest first. */
   readonly signals: readonly {
     readonly name: string
@@ -70,15 +76,15 @@ export interface JobPageAnswer extends Look {
   readonly kind: {
     readonly completed: number
     readonly failed: number
-    readonly runMs: PercentilesAnswer | null
-    readonly waitMs: PercentilesAnswer | null
+    readonly runMs: PercentilesResponse | null
+    readonly waitMs: PercentilesResponse | null
     /** Runs with the same error as the last run of this job. */
     readonly sameError: number
   } | null
 }
 
 /** Keys, payloads and notes are null for a viewer who may not see payloads. */
-export interface JobDetailsAnswer extends JobAnswer {
+export interface JobDetailsResponse extends JobResponse {
   readonly expiresAt: Time | null
   readonly keptUntil: Time | null
   readonly leaseEndsAt: Time | null
@@ -89,15 +95,15 @@ export interface JobDetailsAnswer extends JobAnswer {
   readonly why: string | null
   readonly traceId: string | null
   readonly dedupKey: string | null
-  readonly input: DocumentAnswer | null
-  readonly carry: DocumentAnswer | null
-  readonly result: DocumentAnswer | null
-  readonly attachment: DocumentAnswer | null
+  readonly input: DocumentResponse | null
+  readonly carry: DocumentResponse | null
+  readonly result: DocumentResponse | null
+  readonly attachment: DocumentResponse | null
   readonly note: string | null
 }
 
 /** A reason of `jobs.explain`: its code, and a sentence. */
-export interface ReasonAnswer {
+export interface ReasonResponse {
   readonly code: string
   readonly text: string
   /** The job that holds or halts its key. */
@@ -105,7 +111,7 @@ export interface ReasonAnswer {
 }
 
 /** An entry of the journal. Fields that do not apply are null. */
-export interface EntryAnswer {
+export interface EntryResponse {
   readonly outcome: string
   readonly at: Time
   readonly run: number | null
@@ -120,12 +126,12 @@ export interface EntryAnswer {
   readonly by: string | null
   readonly why: string | null
   readonly note: string | null
-  readonly attachment: DocumentAnswer | null
-  readonly error: (ErrorAnswer & { readonly stack: string | null }) | null
+  readonly attachment: DocumentResponse | null
+  readonly error: (JobErrorResponse & { readonly stack: string | null }) | null
 }
 
 /** A step of a workflow. Fields that do not apply are null. */
-export interface StepAnswer {
+export interface StepResponse {
   /** The number of failed attempts. Absent if there were none. */
   readonly failures?: number
   /** Only for `run.receive`: the names of its signals. */
@@ -142,28 +148,28 @@ export interface StepAnswer {
   /** The name of the signal that would end this wait. Null also if `redact` changes the name. */
   readonly signal: string | null
   /** The result of a step or the data of a signal, for a viewer who may see payloads. */
-  readonly value: DocumentAnswer | null
-  readonly error: EntryAnswer['error']
+  readonly value: DocumentResponse | null
+  readonly error: EntryResponse['error']
   /** The id of the job that `run.call` started. Its result and its error are in its own response. */
   readonly child: string | null
   /** The jobs of `run.callMany`. `ended` is null until all have ended. */
   readonly children: {
     readonly started: number
-    readonly unfinished: CountAnswer
+    readonly unfinished: CountResponse
     readonly ended: Readonly<Record<'completed' | 'dead' | 'cancelled', number>> | null
   } | null
 }
 
 /** `GET api/jobs/<id>/children`: one level of the tree. */
-export interface ChildrenAnswer extends Look {
+export interface ChildrenResponse extends PolledResponse {
   /** The newest 10, oldest first. */
-  readonly items: readonly (JobAnswer & { readonly hasChildren: boolean })[]
+  readonly items: readonly (JobResponse & { readonly hasChildren: boolean })[]
   /** `GET api/jobs?parent=<id>` has all. */
   readonly hasMore: boolean
 }
 
 /** `POST api/jobs/cancel`, `retry` and `reschedule`: one batch. Call again with `next` as `cursor`. */
-export interface ChangedAnswer {
+export interface ChangeResponse {
   readonly matched: number
   readonly applied: number
   readonly next: string | null

@@ -1,14 +1,14 @@
-import type { DocumentAnswer, ErrorAnswer, JobAnswer } from './jobs.ts'
-import type { KindAnswer } from './overview.ts'
-import type { CountAnswer, Look, Time } from './values.ts'
+import type { DocumentResponse, JobErrorResponse, JobResponse } from './jobs.ts'
+import type { KindResponse } from './overview.ts'
+import type { CountResponse, PolledResponse, Time } from './values.ts'
 
 /** `GET api/queues` */
-export interface QueuesAnswer extends Look {
-  readonly queues: readonly QueueAnswer[]
-  readonly kinds: readonly KindAnswer[]
+export interface QueuesResponse extends PolledResponse {
+  readonly queues: readonly QueueResponse[]
+  readonly kinds: readonly KindResponse[]
 }
 
-export interface QueueAnswer {
+export interface QueueResponse {
   readonly queue: string
   readonly pausedSince: Time | null
   readonly pausedBy: string | null
@@ -18,27 +18,27 @@ export interface QueueAnswer {
 }
 
 /** `GET api/queues/next?queue=…`: due jobs in the order in which workers take them. */
-export interface NextAnswer extends Look {
-  readonly jobs: readonly JobAnswer[]
+export interface NextJobsResponse extends PolledResponse {
+  readonly jobs: readonly JobResponse[]
 }
 
 /** `GET api/workers` */
-export interface WorkersAnswer extends Look {
-  readonly workers: readonly WorkerAnswer[]
+export interface WorkersResponse extends PolledResponse {
+  readonly workers: readonly WorkerResponse[]
 }
 
-export interface WorkerAnswer {
+export interface WorkerResponse {
   readonly worker: string
   readonly startedAt: Time
   readonly seenAt: Time
   readonly isAlive: boolean
   readonly concurrency: number
-  readonly queues: readonly LimitAnswer[]
-  readonly kinds: readonly LimitAnswer[]
+  readonly queues: readonly LimitResponse[]
+  readonly kinds: readonly LimitResponse[]
   /** How many jobs it runs. */
   readonly busy: number
   /** Oldest first, at most 100. */
-  readonly running: readonly RunningAnswer[]
+  readonly running: readonly RunningJobResponse[]
   /** The last time its event loop was blocked, and the jobs that were running. Absent: never. */
   readonly lastStall?: {
     readonly at: Time
@@ -47,23 +47,23 @@ export interface WorkerAnswer {
   }
 }
 
-export interface RunningAnswer extends JobAnswer {
+export interface RunningJobResponse extends JobResponse {
   readonly leaseEndsAt: Time
   readonly cancelRequestedAt: Time | null
 }
 
 /** A name, and how many of its jobs may run at once in this worker; null: no limit. */
-export interface LimitAnswer {
+export interface LimitResponse {
   readonly name: string
   readonly limit: number | null
 }
 
 /** `GET api/schedules` */
-export interface SchedulesAnswer extends Look {
-  readonly schedules: readonly ScheduleAnswer[]
+export interface SchedulesResponse extends PolledResponse {
+  readonly schedules: readonly ScheduleResponse[]
 }
 
-export interface ScheduleAnswer {
+export interface ScheduleResponse {
   readonly name: string
   readonly kind: string
   readonly queue: string
@@ -77,24 +77,24 @@ export interface ScheduleAnswer {
   readonly next: readonly Time[]
   readonly lastFireAt: Time | null
   /** The newest job that it enqueued. */
-  readonly lastJob: JobAnswer | null
+  readonly lastJob: JobResponse | null
 }
 
 /** `GET api/streams` */
-export interface StreamsAnswer extends Look {
-  readonly streams: readonly StreamAnswer[]
+export interface StreamsResponse extends PolledResponse {
+  readonly streams: readonly StreamResponse[]
 }
 
-export interface StreamAnswer {
+export interface StreamResponse {
   readonly stream: string
   readonly head: number
   readonly events: number
   /** Published events that have no offset yet. */
-  readonly waiting: CountAnswer
-  readonly consumers: readonly ConsumerAnswer[]
+  readonly waiting: CountResponse
+  readonly consumers: readonly ConsumerResponse[]
 }
 
-export interface ConsumerAnswer {
+export interface ConsumerResponse {
   readonly as: string
   readonly offset: number
   readonly lag: number
@@ -103,23 +103,23 @@ export interface ConsumerAnswer {
 }
 
 /** `GET api/streams/events?stream=…&after=…` */
-export interface EventsAnswer extends Look {
-  readonly events: readonly EventAnswer[]
+export interface EventsResponse extends PolledResponse {
+  readonly events: readonly EventResponse[]
 }
 
-export interface EventAnswer {
+export interface EventResponse {
   readonly offset: number
   readonly publishedAt: Time
   /** Null for a viewer who may not see payloads. */
-  readonly data: DocumentAnswer | null
+  readonly data: DocumentResponse | null
 }
 
 /** `GET api/locks` */
-export interface LocksAnswer extends Look {
-  readonly locks: readonly LockAnswer[]
+export interface LocksResponse extends PolledResponse {
+  readonly locks: readonly LockResponse[]
 }
 
-export interface LockAnswer {
+export interface LockResponse {
   readonly name: string
   readonly owner: string
   readonly token: number
@@ -129,30 +129,30 @@ export interface LockAnswer {
 }
 
 /** `GET api/outboxes` */
-export interface OutboxesAnswer extends Look {
-  readonly halted: readonly HaltedAnswer[]
+export interface OutboxesResponse extends PolledResponse {
+  readonly halted: readonly HaltedKeyResponse[]
   /** Outboxes with messages that have a key and are not delivered yet. */
-  readonly outboxes: readonly OutboxAnswer[]
+  readonly outboxes: readonly OutboxResponse[]
   /** Statistics of their jobs. Each message is a job. */
-  readonly kinds: readonly KindAnswer[]
+  readonly kinds: readonly KindResponse[]
 }
 
-export interface OutboxAnswer {
+export interface OutboxResponse {
   readonly outbox: string
-  readonly waiting: CountAnswer
+  readonly waiting: CountResponse
   readonly running: number
-  readonly keys: CountAnswer
+  readonly keys: CountResponse
   /** Keys that a dead message halts. */
-  readonly halted: CountAnswer
+  readonly halted: CountResponse
 }
 
-export interface HaltedAnswer {
+export interface HaltedKeyResponse {
   readonly outbox: string
   /** Null for a viewer who may not see payloads. */
   readonly key: string | null
   /** The dead message. */
   readonly id: string
   readonly deadSince: Time
-  readonly waiting: CountAnswer
-  readonly error: ErrorAnswer | null
+  readonly waiting: CountResponse
+  readonly error: JobErrorResponse | null
 }

@@ -1,8 +1,8 @@
-import type { GroupErrorAnswer } from './jobs.ts'
-import type { CountAnswer, Look, PercentilesAnswer, Time } from './values.ts'
+import type { GroupErrorResponse } from './jobs.ts'
+import type { CountResponse, PolledResponse, PercentilesResponse, Time } from './values.ts'
 
 /** `GET api/session`: the current viewer and their permissions. */
-export interface SessionAnswer {
+export interface SessionResponse {
   readonly level: 'view' | 'operate'
   readonly by: string | null
   readonly title: string
@@ -26,7 +26,7 @@ export type PageName =
   | 'server'
 
 /** Something that needs attention, and how to fix it. */
-export interface FindingAnswer {
+export interface FindingResponse {
   /** A stable code, such as `no-worker`. */
   readonly code: string
   readonly level: 'error' | 'warning'
@@ -40,8 +40,8 @@ export interface FindingAnswer {
 }
 
 /** `GET api/doctor`: findings about the server and the jobs. */
-export interface DoctorAnswer extends Look {
-  readonly findings: readonly FindingAnswer[]
+export interface DoctorResponse extends PolledResponse {
+  readonly findings: readonly FindingResponse[]
   /** The checks that passed, one sentence each. */
   readonly passed: readonly string[]
   /** What could not be checked, and why. */
@@ -49,14 +49,14 @@ export interface DoctorAnswer extends Look {
 }
 
 /** Statistics of one queue and kind, or of all. */
-export interface NumbersAnswer {
-  readonly due: CountAnswer
-  readonly scheduled: CountAnswer
-  readonly retrying: CountAnswer
-  readonly paused: CountAnswer
-  readonly suspended: CountAnswer
+export interface StatsResponse {
+  readonly due: CountResponse
+  readonly scheduled: CountResponse
+  readonly retrying: CountResponse
+  readonly paused: CountResponse
+  readonly suspended: CountResponse
   readonly running: number
-  readonly dead: CountAnswer
+  readonly dead: CountResponse
   readonly oldestDueAt: Time | null
   readonly perMinute: {
     readonly completed: number
@@ -65,7 +65,7 @@ export interface NumbersAnswer {
   }
 }
 
-export interface KindAnswer extends NumbersAnswer {
+export interface KindResponse extends StatsResponse {
   readonly queue: string
   readonly kind: string
   /** Live workers that claim this kind from this queue. */
@@ -75,14 +75,14 @@ export interface KindAnswer extends NumbersAnswer {
   /** Whether enough runs failed in the last hour to need attention, as in the finding `runs-fail`. */
   readonly failsOften: boolean
   /** For the last hour; null if nothing ran. */
-  readonly runMs: PercentilesAnswer | null
-  readonly waitMs: PercentilesAnswer | null
+  readonly runMs: PercentilesResponse | null
+  readonly waitMs: PercentilesResponse | null
   /** Completed runs of the last hour, in 30 buckets. */
   readonly trend: readonly number[]
 }
 
 /** Runs of the last hour by minute, oldest first. */
-export interface RatesAnswer {
+export interface RatesResponse {
   readonly from: Time
   readonly everyMs: number
   readonly completed: readonly number[]
@@ -90,24 +90,24 @@ export interface RatesAnswer {
 }
 
 /** `GET api/overview` */
-export interface OverviewAnswer extends Look {
-  readonly attention: readonly FindingAnswer[]
-  readonly total: NumbersAnswer
+export interface OverviewResponse extends PolledResponse {
+  readonly attention: readonly FindingResponse[]
+  readonly total: StatsResponse
   readonly workers: { readonly alive: number; readonly slots: number; readonly busy: number }
   readonly nextRetryAt: Time | null
   readonly nextScheduledAt: Time | null
-  readonly deadInLastHour: CountAnswer
-  readonly rates: RatesAnswer
+  readonly deadInLastHour: CountResponse
+  readonly rates: RatesResponse
   /** The first five. */
-  readonly failures: readonly FailureAnswer[]
-  readonly kinds: readonly KindAnswer[]
+  readonly failures: readonly FailureResponse[]
+  readonly kinds: readonly KindResponse[]
   readonly pausedQueues: readonly string[]
 }
 
 /** Failed runs of one kind with the same error. Digits in messages are replaced by `#`. */
-export interface FailureAnswer {
+export interface FailureResponse {
   readonly kind: string
-  readonly error: GroupErrorAnswer
+  readonly error: GroupErrorResponse
   readonly runs: number
   readonly dead: number
   /** Jobs that will be retried automatically. */
@@ -123,9 +123,9 @@ export interface FailureAnswer {
 }
 
 /** `GET api/failures` */
-export interface FailuresAnswer extends Look {
+export interface FailuresResponse extends PolledResponse {
   readonly from: Time
-  readonly groups: readonly FailureAnswer[]
+  readonly groups: readonly FailureResponse[]
   /** False: only the newest failures were read, back to `until`. */
   readonly isComplete: boolean
   readonly until: Time

@@ -1,4 +1,4 @@
-import type { ErrorAnswer, GroupErrorAnswer, StateName, WaitingName } from './jobs.ts'
+import type { JobErrorResponse, GroupErrorResponse, StateName, WaitingName } from './jobs.ts'
 import type { Time } from './values.ts'
 
 /**
@@ -18,7 +18,7 @@ export interface JobsFilter {
   /** A substring of the input's JSON text. */
   readonly text?: string
   /** Only with the state `dead`. Pass the error of a group unchanged, with its `group`. */
-  readonly error?: ErrorAnswer | GroupErrorAnswer
+  readonly error?: JobErrorResponse | GroupErrorResponse
 }
 
 /** `GET api/jobs` and `POST api/jobs/query` */
@@ -70,7 +70,7 @@ export interface CopyRequest {
   readonly input?: string
 }
 
-export interface CopiedAnswer {
+export interface CopyResponse {
   readonly id: string
 }
 
@@ -107,6 +107,6 @@ export interface SkipRequest {
 }
 
 /** The body of every error response. */
-export interface FaultAnswer {
+export interface ErrorResponse {
   readonly error: { readonly code: string; readonly message: string }
 }

@@ -5,13 +5,13 @@
 export type Time = string
 
 /** A count. With `exact: false` it is a lower bound. */
-export interface CountAnswer {
+export interface CountResponse {
   readonly value: number
   readonly exact: boolean
 }
 
 /** The common fields of responses that clients poll. */
-export interface Look {
+export interface PolledResponse {
   readonly at: Time
   /**
    * Poll again after this many milliseconds. Null if only a manual action can change it, as for a finished
@@ -21,7 +21,7 @@ export interface Look {
 }
 
 /** A page of a list. An empty page with `next` ran out of time. Pass `next` as `cursor`. */
-export interface PageAnswer<T> {
+export interface PageResponse<T> {
   readonly items: readonly T[]
   readonly next: string | null
   /** How far a search got; null if nothing was searched. */
@@ -33,7 +33,7 @@ export interface PageAnswer<T> {
 }
 
 /** Milliseconds. */
-export interface PercentilesAnswer {
+export interface PercentilesResponse {
   readonly p50: number
   readonly p95: number
   readonly p99: number

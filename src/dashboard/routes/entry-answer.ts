@@ -1,5 +1,5 @@
 import type { JournalEntry } from '../../index.ts'
-import type { EntryAnswer } from '../api-types/jobs.ts'
+import type { EntryResponse } from '../api-types/jobs.ts'
 import type { Redaction } from '../secrets/redaction.ts'
 import { dueTime } from './job-answer.ts'
 
@@ -10,10 +10,10 @@ export interface EntryContext {
 }
 
 /** An entry of the journal. Fields that its outcome does not have are null. */
-export function entryAnswer(
+export function toEntryResponse(
   entry: JournalEntry,
   { kind, seesPayloads, redaction }: EntryContext,
-): EntryAnswer {
+): EntryResponse {
   const interruption = 'interruption' in entry ? entry.interruption : undefined
   const error = 'error' in entry ? entry.error : (interruption ?? null)
   return {
@@ -42,9 +42,9 @@ export function entryAnswer(
 }
 
 export function errorWithStack(
-  error: EntryAnswer['error'],
+  error: EntryResponse['error'],
   { kind, redaction }: Omit<EntryContext, 'seesPayloads'>,
-): EntryAnswer['error'] {
+): EntryResponse['error'] {
   if (error === null) return null
   const stack = error.stack === null ? null : redaction.text(error.stack, { kind, part: 'error' })
   return { ...redaction.error(error, kind), stack }

@@ -1,44 +1,46 @@
 import { duration } from '../../index.ts'
 import type { FailureGroup } from '../../index.ts'
-import type { FailureAnswer, FailuresAnswer } from '../api-types/overview.ts'
-import type { Board, Routes } from '../route.ts'
+import type { FailureResponse, FailuresResponse } from '../api-types/overview.ts'
+import type { RouteContext, Routes } from '../route.ts'
 import type { Redaction } from '../secrets/redaction.ts'
 import { groupName } from './stored-error.ts'
 
-const SELDOM = 10_000
+const SLOW_QUERY_TTL_MS = 10_000
 
 export const failuresRoutes: Routes = {
   'GET failures': {
-    does: 'look',
-    async answer({ parameters }, board) {
+    type: 'cached',
+    async handle({ parameters }, context) {
       parameters.only('last', 'kind')
-      const last = duration(parameters.text('last') ?? '1h')
-      const kind = parameters.text('kind')
+      const last = duration(parameters.string('last') ?? '1h')
+      const kind = parameters.string('kind')
       const key = JSON.stringify(['failures', last, kind])
-      return board.looks.look({ key, least: SELDOM }, () => readFailures(board, { last, kind }))
+      return context.cache.get({ key, minTtlMs: SLOW_QUERY_TTL_MS }, () =>
+        readFailures(context, { last, kind }),
+      )
     },
   },
 }
 
-interface FailuresWanted {
+interface FailuresQuery {
   readonly last: number
   readonly kind: string | undefined
 }
 
 async function readFailures(
-  { mill, redaction }: Board,
-  wanted: FailuresWanted,
-): Promise<Omit<FailuresAnswer, 'at' | 'refresh'>> {
-  const { from, until, isComplete, groups } = await mill.jobs.failures(wanted)
+  { mill, redaction }: RouteContext,
+  query: FailuresQuery,
+): Promise<Omit<FailuresResponse, 'at' | 'refresh'>> {
+  const { from, until, isComplete, groups } = await mill.jobs.failures(query)
   return {
     from: from.toISOString(),
     until: until.toISOString(),
     isComplete,
-    groups: groups.map((group) => failureAnswer(group, redaction)),
+    groups: groups.map((group) => toFailureResponse(group, redaction)),
   }
 }
 
-export function failureAnswer(group: FailureGroup, redaction: Redaction): FailureAnswer {
+export function toFailureResponse(group: FailureGroup, redaction: Redaction): FailureResponse {
   return {
     kind: group.kind,
     error: { ...redaction.error(group.error, group.kind), group: groupName(group) },

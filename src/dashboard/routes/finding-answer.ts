@@ -1,8 +1,8 @@
 import type { Finding } from '../../index.ts'
-import type { FindingAnswer, PageName } from '../api-types/overview.ts'
+import type { FindingResponse, PageName } from '../api-types/overview.ts'
 import { timeOrNull } from './job-answer.ts'
 
-export function findingAnswer(finding: Finding): FindingAnswer {
+export function toFindingResponse(finding: Finding): FindingResponse {
   const { code, level, subject, message, cure, since } = finding
   const name = PAGES.get(code) ?? 'server'
   const page = { name, of: name === 'server' ? null : subject }

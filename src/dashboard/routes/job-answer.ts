@@ -1,10 +1,10 @@
 import type { JobSummary } from '../../index.ts'
-import type { ErrorAnswer, JobAnswer } from '../api-types/jobs.ts'
+import type { JobErrorResponse, JobResponse } from '../api-types/jobs.ts'
 import type { Time } from '../api-types/values.ts'
 import type { Redaction } from '../secrets/redaction.ts'
 
 /** A job in a list. Errors are shown to every viewer, with secrets redacted. */
-export function jobAnswer(job: JobSummary, redaction: Redaction): JobAnswer {
+export function toJobResponse(job: JobSummary, redaction: Redaction): JobResponse {
   return {
     id: job.id,
     kind: job.kind,
@@ -32,11 +32,11 @@ export function timeOrNull(date: Date | null | undefined): Time | null {
 
 /** Null for a job that waits for another one of its key: its due time is the maximum date. */
 export function dueTime(date: Date): Time | null {
-  return date.getTime() === LATEST ? null : date.toISOString()
+  return date.getTime() === MAX_DATE_MS ? null : date.toISOString()
 }
 
-const LATEST = 8.64e15
+const MAX_DATE_MS = 8.64e15
 
-function errorOf(job: JobSummary, redaction: Redaction): ErrorAnswer | null {
+function errorOf(job: JobSummary, redaction: Redaction): JobErrorResponse | null {
   return job.state === 'dead' && job.error !== null ? redaction.error(job.error, job.kind) : null
 }

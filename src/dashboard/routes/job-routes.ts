@@ -1,64 +1,64 @@
 import { UnknownJobError } from '../../errors.ts'
 import type { JobTexts } from '../../index.ts'
-import type { JobDetailsAnswer, JobPageAnswer } from '../api-types/jobs.ts'
-import type { Board, Call, Routes } from '../route.ts'
+import type { JobDetailsResponse, JobPageResponse } from '../api-types/jobs.ts'
+import type { RouteContext, Call, Routes } from '../route.ts'
 import type { RedactAbout } from '../secrets/redaction.ts'
-import { entryAnswer } from './entry-answer.ts'
-import { jobAnswer, timeOrNull } from './job-answer.ts'
+import { toEntryResponse } from './entry-answer.ts'
+import { toJobResponse, timeOrNull } from './job-answer.ts'
 import { kindInLastHour } from './job-kind.ts'
-import { reasonAnswer } from './reason-answer.ts'
+import { toReasonResponse } from './reason-answer.ts'
 import { readSteps } from './step-answers.ts'
 
-const ENTRIES = 50
+const JOURNAL_PAGE_SIZE = 50
 
 export const jobRoutes: Routes = {
   'GET jobs/<id>': {
-    does: 'look',
-    async answer(call, board) {
+    type: 'cached',
+    async handle(call, context) {
       call.parameters.only('full')
-      const isWhole = call.parameters.flag('full')
-      const key = `job ${call.id} ${call.seesPayloads} ${isWhole}`
-      return board.looks.look({ key, least: 1_000 }, () => readJob(call, board, isWhole))
+      const isFull = call.parameters.boolean('full')
+      const key = `job ${call.id} ${call.seesPayloads} ${isFull}`
+      return context.cache.get({ key, minTtlMs: 1_000 }, () => readJob(call, context, isFull))
     },
   },
   'GET jobs/<id>/journal': {
-    does: 'read',
-    async answer(call, board) {
+    type: 'read',
+    async handle(call, context) {
       call.parameters.only('cursor', 'limit', 'order')
       const { parameters } = call
       const options = {
         order: parameters.oneOf('order', ['newest', 'oldest']) ?? 'newest',
-        limit: Math.max(1, parameters.count('limit', 200) ?? ENTRIES),
-        cursor: parameters.text('cursor'),
+        limit: Math.max(1, parameters.integer('limit', 200) ?? JOURNAL_PAGE_SIZE),
+        cursor: parameters.string('cursor'),
       }
-      const job = await board.mill.jobs.get(call.id)
+      const job = await context.mill.jobs.get(call.id)
       if (job === null) throw new UnknownJobError(call.id)
-      return readEntries(call, board, { kind: job.kind, options })
+      return readEntries(call, context, { kind: job.kind, options })
     },
   },
 }
 
-type Answered = Omit<JobPageAnswer, 'at' | 'refresh'> & {
+type JobPageData = Omit<JobPageResponse, 'at' | 'refresh'> & {
   readonly at: Date
   readonly isFinal: boolean
 }
 
-async function readJob(call: Call, board: Board, isWhole: boolean): Promise<Answered> {
-  const { mill, redaction } = board
+async function readJob(call: Call, context: RouteContext, isFull: boolean): Promise<JobPageData> {
+  const { mill, redaction } = context
   const job = await mill.jobs.get(call.id, { text: true })
   if (job === null) throw new UnknownJobError(call.id)
   const { kind } = job
   const hookId = 'hook' in job ? job.hook : undefined
   const [report, journal, steps, signals, parent, hook] = await Promise.all([
     mill.jobs.explain(call.id),
-    readEntries(call, board, { kind, options: { order: 'newest', limit: ENTRIES } }),
-    readSteps(call, board, { kind }),
-    mill.jobs.signals(call.id, { order: 'newest', limit: ENTRIES }).page(),
+    readEntries(call, context, { kind, options: { order: 'newest', limit: JOURNAL_PAGE_SIZE } }),
+    readSteps(call, context, { kind }),
+    mill.jobs.signals(call.id, { order: 'newest', limit: JOURNAL_PAGE_SIZE }).page(),
     job.parent === null ? null : mill.jobs.get(job.parent, { text: true }),
     hookId === undefined ? null : mill.jobs.get(hookId, { text: true }),
   ])
   const reasons = report.reasons.map((reason) =>
-    reasonAnswer(reason, (text, part) => redaction.text(text, { kind, part })),
+    toReasonResponse(reason, (text, part) => redaction.text(text, { kind, part })),
   )
   // The summary of the report can contain step names or the error of the last run.
   const summary =
@@ -68,7 +68,7 @@ async function readJob(call: Call, board: Board, isWhole: boolean): Promise<Answ
   return {
     at: report.at,
     isFinal: [job, hook].every((each) => each?.state !== 'pending' && each?.state !== 'running'),
-    job: detailsOf(job, { call, board, isWhole }),
+    job: detailsOf(job, { call, context, isFull }),
     explain: { summary, reasons },
     journal,
     steps,
@@ -79,39 +79,39 @@ async function readJob(call: Call, board: Board, isWhole: boolean): Promise<Answ
     })),
     ...(hook !== null && { hook: { id: hook.id, kind: hook.kind, state: hook.state } }),
     parent: parent === null ? null : { id: parent.id, kind: parent.kind },
-    kind: await kindInLastHour(job, journal.items, board),
+    kind: await kindInLastHour(job, journal.items, context),
   }
 }
 
-interface EntriesWanted {
+interface EntriesQuery {
   readonly kind: string
-  readonly options: NonNullable<Parameters<Board['mill']['jobs']['journal']>[1]>
+  readonly options: NonNullable<Parameters<RouteContext['mill']['jobs']['journal']>[1]>
 }
 
 async function readEntries(
   { id, seesPayloads }: Call,
-  { mill, redaction }: Board,
-  { kind, options }: EntriesWanted,
-): Promise<JobPageAnswer['journal']> {
+  { mill, redaction }: RouteContext,
+  { kind, options }: EntriesQuery,
+): Promise<JobPageResponse['journal']> {
   const { items, next } = await mill.jobs.journal(id, options).page()
-  const entries = items.map((entry) => entryAnswer(entry, { kind, seesPayloads, redaction }))
+  const entries = items.map((entry) => toEntryResponse(entry, { kind, seesPayloads, redaction }))
   return { items: entries, next, looked: null }
 }
 
 interface DetailsContext {
   readonly call: Call
-  readonly board: Board
-  readonly isWhole: boolean
+  readonly context: RouteContext
+  readonly isFull: boolean
 }
 
-function detailsOf(job: JobTexts, { call, board, isWhole }: DetailsContext): JobDetailsAnswer {
+function detailsOf(job: JobTexts, { call, context, isFull }: DetailsContext): JobDetailsResponse {
   const { seesPayloads } = call
-  const { redaction } = board
-  const part = (stored: unknown, part: RedactAbout['part']): JobDetailsAnswer['input'] =>
-    seesPayloads ? redaction.document(stored, { kind: job.kind, part }, isWhole) : null
+  const { redaction } = context
+  const part = (stored: unknown, part: RedactAbout['part']): JobDetailsResponse['input'] =>
+    seesPayloads ? redaction.document(stored, { kind: job.kind, part }, isFull) : null
   const note = 'note' in job ? job.note : null
   return {
-    ...jobAnswer(job, redaction),
+    ...toJobResponse(job, redaction),
     expiresAt: job.state === 'pending' ? timeOrNull(job.expiresAt) : null,
     keptUntil: 'keptUntil' in job ? timeOrNull(job.keptUntil) : null,
     leaseEndsAt: job.state === 'running' ? job.leaseEndsAt.toISOString() : null,

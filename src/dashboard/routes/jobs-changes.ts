@@ -1,52 +1,60 @@
 import { InvalidOptionError, UnknownJobError } from '../../errors.ts'
 import { JsonText } from '../../index.ts'
 import type { ChangedStep, JobFilter, KindStep, Mill, Priority, StepOptions } from '../../index.ts'
-import type { ChangedAnswer } from '../api-types/jobs.ts'
-import type { CopiedAnswer } from '../api-types/requests.ts'
+import type { ChangeResponse } from '../api-types/jobs.ts'
+import type { CopyResponse } from '../api-types/requests.ts'
 import type { Parameters } from '../parameters.ts'
-import type { Board, Call, Routes } from '../route.ts'
+import type { RouteContext, Call, Routes } from '../route.ts'
 import { HIDDEN } from '../secrets/secret-names.ts'
-import { BODY_MEMBERS, FILTER_MEMBERS, jobsWanted } from './jobs-filter.ts'
+import { BODY_ONLY_FIELDS, FILTER_FIELDS, parseJobFilter } from './jobs-filter.ts'
 
-const MEMBERS = ['ids', 'filter', 'why', 'dryRun', 'cursor']
+const CHANGE_FIELDS = ['ids', 'filter', 'why', 'dryRun', 'cursor']
 
-export const jobsChanges: Routes = {
+export const jobChangeRoutes: Routes = {
   'POST jobs/cancel': {
-    does: 'change',
-    async answer(call, board) {
+    type: 'change',
+    async handle(call, context) {
       const { parameters } = call
-      parameters.only(...MEMBERS, 'force')
-      const options = { ...stepOf(call), force: parameters.flag('force') }
-      return changed(await board.mill.jobs.cancel(await which(call, board), options))
+      parameters.only(...CHANGE_FIELDS, 'force')
+      const options = { ...bulkOptionsOf(call), force: parameters.boolean('force') }
+      return toChangeResponse(
+        await context.mill.jobs.cancel(await selectJobs(call, context), options),
+      )
     },
   },
-  'POST jobs/retry': { does: 'change', answer: retry },
+  'POST jobs/retry': { type: 'change', handle: retry },
   'POST jobs/reschedule': {
-    does: 'change',
-    async answer(call, board) {
+    type: 'change',
+    async handle(call, context) {
       const { parameters } = call
-      parameters.only(...MEMBERS, 'at', 'priority')
+      parameters.only(...CHANGE_FIELDS, 'at', 'priority')
       const to = { at: parameters.time('at'), priority: priorityOf(parameters) }
-      return changed(await board.mill.jobs.reschedule(await which(call, board), to, stepOf(call)))
+      return toChangeResponse(
+        await context.mill.jobs.reschedule(
+          await selectJobs(call, context),
+          to,
+          bulkOptionsOf(call),
+        ),
+      )
     },
   },
-  'POST jobs/copy': { does: 'change', answer: copy },
+  'POST jobs/copy': { type: 'change', handle: copy },
 }
 
-async function retry(call: Call, board: Board): Promise<ChangedAnswer> {
-  const { mill, redaction } = board
-  call.parameters.only(...MEMBERS, 'from', 'force')
-  const jobs = await which(call, board)
-  const entry = call.parameters.count('from', MAX_ENTRY)
+async function retry(call: Call, context: RouteContext): Promise<ChangeResponse> {
+  const { mill, redaction } = context
+  call.parameters.only(...CHANGE_FIELDS, 'from', 'force')
+  const jobs = await selectJobs(call, context)
+  const entry = call.parameters.integer('from', MAX_ENTRY)
   const from = entry === undefined ? undefined : await stepName(mill, jobs, entry)
   const { repeated, afterFailure, blocked, ...result } = await mill.jobs.retry(jobs, {
-    ...stepOf(call),
+    ...bulkOptionsOf(call),
     from,
-    force: call.parameters.flag('force'),
+    force: call.parameters.boolean('force'),
   })
   const nameOf = ({ kind, step }: KindStep): string => redaction.text(step, { kind, part: 'step' })
   return {
-    ...changed(result),
+    ...toChangeResponse(result),
     ...(blocked !== undefined && { blocked }),
     ...(repeated !== undefined && { repeated: repeated.map(nameOf) }),
     ...(afterFailure !== undefined && { afterFailure: afterFailure.map(nameOf) }),
@@ -79,47 +87,50 @@ async function stepName(
  */
 async function copy(
   { parameters, viewer }: Call,
-  { mill, redaction }: Board,
-): Promise<CopiedAnswer> {
+  { mill, redaction }: RouteContext,
+): Promise<CopyResponse> {
   parameters.only('id', 'input')
   const id = parameters.required('id')
-  const text = parameters.text('input')
+  const text = parameters.string('input')
   const by = viewer.by ?? undefined
   if (text === undefined) return mill.jobs.copy(id, { by })
   const stored = await mill.jobs.get(id, { text: true })
   if (stored === null) throw new UnknownJobError(id)
   const about = { kind: stored.kind, part: 'input' } as const
-  const shown = redaction.document(stored.input, about, true)
-  if (shown?.text !== stored.input.text && text.includes(HIDDEN)) {
-    throw new InvalidOptionError('input', HIDDEN, IS_HIDDEN)
+  const redacted = redaction.document(stored.input, about, true)
+  if (redacted?.text !== stored.input.text && text.includes(HIDDEN)) {
+    throw new InvalidOptionError('input', HIDDEN, HIDDEN_SECRET_MESSAGE)
   }
   return mill.jobs.copy(id, { by, input: new JsonText(text) })
 }
 
-const IS_HIDDEN =
+const HIDDEN_SECRET_MESSAGE =
   'the dashboard hides a secret there. Replace it with the real value, or copy the job without an input.'
 
 /** A bulk change returns after two seconds, so the viewer sees its progress. */
-function stepOf({ parameters, viewer }: Call): StepOptions {
+function bulkOptionsOf({ parameters, viewer }: Call): StepOptions {
   return {
     by: viewer.by ?? undefined,
-    why: parameters.text('why'),
-    dryRun: parameters.flag('dryRun'),
-    cursor: parameters.text('cursor'),
+    why: parameters.string('why'),
+    dryRun: parameters.boolean('dryRun'),
+    cursor: parameters.string('cursor'),
     within: '2s',
   }
 }
 
 /** The jobs to change: those with these ids, or all that match the filter. */
-async function which(call: Call, board: Board): Promise<readonly string[] | JobFilter> {
+async function selectJobs(
+  call: Call,
+  context: RouteContext,
+): Promise<readonly string[] | JobFilter> {
   const { parameters } = call
-  const ids = parameters.texts('ids')
-  const fields = parameters.group('filter')
+  const ids = parameters.strings('ids')
+  const fields = parameters.nested('filter')
   if ((ids === undefined) === (fields === undefined)) {
     throw new InvalidOptionError('ids', ids, 'pass either ids or filter.')
   }
   if (fields === undefined) return ids ?? []
-  fields.only(...FILTER_MEMBERS, ...BODY_MEMBERS)
+  fields.only(...FILTER_FIELDS, ...BODY_ONLY_FIELDS)
   for (const [name, value] of Object.entries(parameters.object('filter') ?? {})) {
     if (value !== null) continue
     throw new InvalidOptionError(
@@ -128,16 +139,16 @@ async function which(call: Call, board: Board): Promise<readonly string[] | JobF
       'it would match every job. Pass a value, or leave it out.',
     )
   }
-  return jobsWanted({ ...call, parameters: fields }, board)
+  return parseJobFilter({ ...call, parameters: fields }, context)
 }
 
 function priorityOf(parameters: Parameters): Priority | undefined {
-  const priority = parameters.count('priority', 9)
+  const priority = parameters.integer('priority', 9)
   return PRIORITIES.find((each) => each === priority)
 }
 
 const PRIORITIES: readonly Priority[] = [0, 1, 2, 3, 4, 5, 6, 7, 8, 9]
 
-function changed({ matched, applied, next }: ChangedStep): ChangedAnswer {
+function toChangeResponse({ matched, applied, next }: ChangedStep): ChangeResponse {
   return { matched, applied, next }
 }

@@ -1,44 +1,44 @@
 import { InvalidOptionError } from '../../errors.ts'
 import type { JobFilter, JobSummary, SearchPage } from '../../index.ts'
-import type { JobAnswer } from '../api-types/jobs.ts'
-import type { PageAnswer } from '../api-types/values.ts'
+import type { JobResponse } from '../api-types/jobs.ts'
+import type { PageResponse } from '../api-types/values.ts'
 import type { Parameters } from '../parameters.ts'
-import type { Board, Call, Routes } from '../route.ts'
-import { jobAnswer, timeOrNull } from './job-answer.ts'
-import { BODY_MEMBERS, FILTER_MEMBERS, jobsWanted } from './jobs-filter.ts'
+import type { RouteContext, Call, Routes } from '../route.ts'
+import { toJobResponse, timeOrNull } from './job-answer.ts'
+import { BODY_ONLY_FIELDS, FILTER_FIELDS, parseJobFilter } from './jobs-filter.ts'
 
-const PAGING = ['order', 'limit', 'cursor', 'from']
-const LIMIT = 50
-const MOST = 200
+const PAGING_FIELDS = ['order', 'limit', 'cursor', 'from']
+const DEFAULT_PAGE_SIZE = 50
+const MAX_PAGE_SIZE = 200
 
 export const jobsRoutes: Routes = {
   'GET jobs': {
-    does: 'read',
-    async answer(call, board) {
-      for (const name of BODY_MEMBERS.filter((each) => call.parameters.has(each))) {
-        throw new InvalidOptionError(name, call.parameters.texts(name), IN_BODY)
+    type: 'read',
+    async handle(call, context) {
+      for (const name of BODY_ONLY_FIELDS.filter((each) => call.parameters.has(each))) {
+        throw new InvalidOptionError(name, call.parameters.strings(name), BODY_ONLY_MESSAGE)
       }
-      call.parameters.only(...FILTER_MEMBERS, ...PAGING)
-      return listJobs(call, board)
+      call.parameters.only(...FILTER_FIELDS, ...PAGING_FIELDS)
+      return listJobs(call, context)
     },
   },
   'POST jobs/query': {
-    does: 'read',
-    async answer(call, board) {
-      call.parameters.only(...FILTER_MEMBERS, ...BODY_MEMBERS, ...PAGING)
-      return listJobs(call, board)
+    type: 'read',
+    async handle(call, context) {
+      call.parameters.only(...FILTER_FIELDS, ...BODY_ONLY_FIELDS, ...PAGING_FIELDS)
+      return listJobs(call, context)
     },
   },
 }
 
-const IN_BODY =
+const BODY_ONLY_MESSAGE =
   'this may contain personal data, and URLs end up in logs. Send it in the body of POST api/jobs/query.'
 
-async function listJobs(call: Call, board: Board): Promise<PageAnswer<JobAnswer>> {
-  const filter = await jobsWanted(call, board)
-  const { items, next, looked } = await readPage(filter, call.parameters, board)
+async function listJobs(call: Call, context: RouteContext): Promise<PageResponse<JobResponse>> {
+  const filter = await parseJobFilter(call, context)
+  const { items, next, looked } = await readPage(filter, call.parameters, context)
   return {
-    items: items.map((job) => jobAnswer(job, board.redaction)),
+    items: items.map((job) => toJobResponse(job, context.redaction)),
     next,
     looked: { ...looked, until: timeOrNull(looked.until) },
   }
@@ -47,17 +47,17 @@ async function listJobs(call: Call, board: Board): Promise<PageAnswer<JobAnswer>
 function readPage(
   filter: JobFilter,
   parameters: Parameters,
-  { mill }: Board,
+  { mill }: RouteContext,
 ): Promise<SearchPage<JobSummary>> {
   const order = parameters.oneOf('order', ['newest', 'oldest'])
   const from = parameters.time('from')
   const paging = {
     // With few matches the page ends early, and the viewer decides whether to continue.
     within: '1s',
-    limit: Math.max(1, parameters.count('limit', MOST) ?? LIMIT),
-    cursor: parameters.text('cursor'),
+    limit: Math.max(1, parameters.integer('limit', MAX_PAGE_SIZE) ?? DEFAULT_PAGE_SIZE),
+    cursor: parameters.string('cursor'),
   } as const
-  if (order !== 'oldest' && from === undefined && isOfDead(filter)) {
+  if (order !== 'oldest' && from === undefined && selectsOnlyDead(filter)) {
     const { kind, queue, error } = filter
     return mill.jobs.dead({ kind, queue, error }, paging).page()
   }
@@ -65,13 +65,13 @@ function readPage(
 }
 
 /** Dead jobs have their own index, ordered by when they died. */
-function isOfDead({
+function selectsOnlyDead({
   state,
   kind: _kind,
   queue: _queue,
   error: _error,
   ...others
 }: JobFilter): boolean {
-  const isAlone = Object.values(others).every((value) => value === undefined)
-  return isAlone && String(state) === 'dead'
+  const hasNoOtherFilter = Object.values(others).every((value) => value === undefined)
+  return hasNoOtherFilter && String(state) === 'dead'
 }

@@ -2,16 +2,16 @@ import { failsOften } from '../../core/failure-rate.ts'
 import { sum } from '../../core/numbers.ts'
 import type { QueueStats, Rates, Stats } from '../../index.ts'
 import { createWorkerCounter, keyOf } from '../../metrics/worker-counts.ts'
-import type { KindAnswer, NumbersAnswer } from '../api-types/overview.ts'
-import type { Numbers } from '../numbers.ts'
+import type { KindResponse, StatsResponse } from '../api-types/overview.ts'
+import type { StatsCache } from '../numbers.ts'
 import { timeOrNull } from './job-answer.ts'
 
 type KindRates = Rates['kinds'][number]
 
 /** Statistics for each queue and kind: current job counts, and runs of the last hour. */
-export async function kindAnswers(numbers: Numbers): Promise<readonly KindAnswer[]> {
-  const stats = await numbers.stats.get()
-  const [rates, workers] = await Promise.all([numbers.rates.get(), numbers.workers.get()])
+export async function readKindStats(statsCache: StatsCache): Promise<readonly KindResponse[]> {
+  const stats = await statsCache.stats.get()
+  const [rates, workers] = await Promise.all([statsCache.rates.get(), statsCache.workers.get()])
   const countWorkers = createWorkerCounter(workers, stats)
   const ratesOf = new Map(rates.kinds.map((each) => [keyOf(each.queue, each.kind), each]))
   const known = new Set(stats.queues.map((each) => keyOf(each.queue, each.kind)))
@@ -20,7 +20,7 @@ export async function kindAnswers(numbers: Numbers): Promise<readonly KindAnswer
     .filter((each) => !known.has(keyOf(each.queue, each.kind)))
     .map((each) => idleKind(each))
   return [...stats.queues, ...idle].map((each) => ({
-    ...numbersAnswer(each),
+    ...toStatsResponse(each),
     queue: each.queue,
     kind: each.kind,
     workers: countWorkers(each.queue, each.kind),
@@ -28,7 +28,7 @@ export async function kindAnswers(numbers: Numbers): Promise<readonly KindAnswer
   }))
 }
 
-export function numbersAnswer(total: Stats['total']): NumbersAnswer {
+export function toStatsResponse(total: Stats['total']): StatsResponse {
   const { due, scheduled, retrying, paused, suspended, running, dead, oldestDueAt, perMinute } =
     total
   const counts = { due, scheduled, retrying, paused, suspended, running, dead, perMinute }
@@ -54,7 +54,7 @@ function idleKind({ queue, kind }: KindRates): QueueStats {
   }
 }
 
-type LastHour = Pick<KindAnswer, 'failedShare' | 'failsOften' | 'runMs' | 'waitMs' | 'trend'>
+type LastHour = Pick<KindResponse, 'failedShare' | 'failsOften' | 'runMs' | 'waitMs' | 'trend'>
 
 const NOTHING_RAN: LastHour = {
   failedShare: null,

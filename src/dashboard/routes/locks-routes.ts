@@ -1,15 +1,15 @@
-import type { LocksAnswer } from '../api-types/operations.ts'
-import { saidBy } from '../route.ts'
+import type { LocksResponse } from '../api-types/operations.ts'
+import { decisionFromRequest } from '../route.ts'
 import type { Routes } from '../route.ts'
 
 export const locksRoutes: Routes = {
   'GET locks': {
-    does: 'look',
-    async answer({ parameters }, { looks, mill }) {
+    type: 'cached',
+    async handle({ parameters }, { cache, mill }) {
       parameters.only('after')
-      const after = parameters.text('after')
+      const after = parameters.string('after')
       const key = JSON.stringify(['locks', after])
-      return looks.look({ key }, async (): Promise<Omit<LocksAnswer, 'at' | 'refresh'>> => {
+      return cache.get({ key }, async (): Promise<Omit<LocksResponse, 'at' | 'refresh'>> => {
         const locks = await mill.locks.list({ after })
         return {
           locks: locks.map((lock) => ({
@@ -22,11 +22,13 @@ export const locksRoutes: Routes = {
     },
   },
   'POST locks/release': {
-    does: 'change',
-    async answer(call, { mill }) {
+    type: 'change',
+    async handle(call, { mill }) {
       const { parameters } = call
       parameters.only('name', 'why')
-      return { released: await mill.locks.release(parameters.required('name'), saidBy(call)) }
+      return {
+        released: await mill.locks.release(parameters.required('name'), decisionFromRequest(call)),
+      }
     },
   },
 }

@@ -1,58 +1,58 @@
 import type { QueueRecord } from '../../index.ts'
-import type { NextAnswer, QueueAnswer, QueuesAnswer } from '../api-types/operations.ts'
-import { saidBy } from '../route.ts'
-import type { Board, Routes } from '../route.ts'
-import { jobAnswer, timeOrNull } from './job-answer.ts'
-import { kindAnswers } from './kind-answers.ts'
+import type { NextJobsResponse, QueueResponse, QueuesResponse } from '../api-types/operations.ts'
+import { decisionFromRequest } from '../route.ts'
+import type { RouteContext, Routes } from '../route.ts'
+import { toJobResponse, timeOrNull } from './job-answer.ts'
+import { readKindStats } from './kind-answers.ts'
 
-const MOST_NEXT = 200
+const MAX_NEXT_JOBS = 200
 
 export const queuesRoutes: Routes = {
   'GET queues': {
-    does: 'look',
-    async answer({ parameters }, board) {
+    type: 'cached',
+    async handle({ parameters }, context) {
       parameters.only()
-      return board.looks.look({ key: 'queues' }, () => readQueues(board))
+      return context.cache.get({ key: 'queues' }, () => readQueues(context))
     },
   },
   'GET queues/next': {
-    does: 'look',
-    async answer({ parameters }, { looks, mill, redaction }) {
+    type: 'cached',
+    async handle({ parameters }, { cache, mill, redaction }) {
       parameters.only('queue', 'limit')
       const queue = parameters.required('queue')
-      const limit = parameters.count('limit', MOST_NEXT) ?? 50
+      const limit = parameters.integer('limit', MAX_NEXT_JOBS) ?? 50
       const key = JSON.stringify(['next', queue, limit])
-      return looks.look({ key }, async (): Promise<Omit<NextAnswer, 'at' | 'refresh'>> => {
+      return cache.get({ key }, async (): Promise<Omit<NextJobsResponse, 'at' | 'refresh'>> => {
         const jobs = await mill.queues.next(queue, { limit })
-        return { jobs: jobs.map((job) => jobAnswer(job, redaction)) }
+        return { jobs: jobs.map((job) => toJobResponse(job, redaction)) }
       })
     },
   },
   'POST queues/pause': {
-    does: 'change',
-    async answer(call, { mill }) {
+    type: 'change',
+    async handle(call, { mill }) {
       const { parameters } = call
       parameters.only('queue', 'why')
-      await mill.queues.pause(parameters.required('queue'), saidBy(call))
+      await mill.queues.pause(parameters.required('queue'), decisionFromRequest(call))
       return {}
     },
   },
   'POST queues/resume': {
-    does: 'change',
-    async answer(call, { mill }) {
+    type: 'change',
+    async handle(call, { mill }) {
       const { parameters } = call
       parameters.only('queue', 'why')
-      await mill.queues.resume(parameters.required('queue'), saidBy(call))
+      await mill.queues.resume(parameters.required('queue'), decisionFromRequest(call))
       return {}
     },
   },
   'POST queues/defaults': {
-    does: 'change',
-    async answer(call, { mill }) {
+    type: 'change',
+    async handle(call, { mill }) {
       const { parameters } = call
       parameters.only('queue', 'why', 'defaults')
       const defaults = parameters.object('defaults') ?? {}
-      await mill.queues.set(parameters.required('queue'), defaults, saidBy(call))
+      await mill.queues.set(parameters.required('queue'), defaults, decisionFromRequest(call))
       return {}
     },
   },
@@ -60,13 +60,17 @@ export const queuesRoutes: Routes = {
 
 async function readQueues({
   mill,
-  numbers,
-}: Board): Promise<Omit<QueuesAnswer, 'refresh' | 'at'> & { readonly at: Date }> {
-  const { at } = await numbers.stats.get()
+  statsCache,
+}: RouteContext): Promise<Omit<QueuesResponse, 'refresh' | 'at'> & { readonly at: Date }> {
+  const { at } = await statsCache.stats.get()
   const queues = await mill.queues.list()
-  return { at, queues: queues.map((each) => queueAnswer(each)), kinds: await kindAnswers(numbers) }
+  return {
+    at,
+    queues: queues.map((each) => toQueueResponse(each)),
+    kinds: await readKindStats(statsCache),
+  }
 }
 
-function queueAnswer({ paused: _paused, pausedSince, ...others }: QueueRecord): QueueAnswer {
+function toQueueResponse({ paused: _paused, pausedSince, ...others }: QueueRecord): QueueResponse {
   return { ...others, pausedSince: timeOrNull(pausedSince) }
 }

@@ -1,24 +1,24 @@
 import { STEP_LABELS } from '../../core/step-labels.ts'
 import type { ExplainReason, SuspendedReason } from '../../index.ts'
-import type { ReasonAnswer } from '../api-types/jobs.ts'
+import type { ReasonResponse } from '../api-types/jobs.ts'
 
 /** Hides secrets in the error of the last run, or in the name of a step. */
-type Shown = (text: string, part: 'error' | 'step') => string
+type RedactText = (text: string, part: 'error' | 'step') => string
 
 /** A reason of `jobs.explain` as a sentence. */
-export function reasonAnswer(reason: ExplainReason, shown: Shown): ReasonAnswer {
+export function toReasonResponse(reason: ExplainReason, redact: RedactText): ReasonResponse {
   const job = 'by' in reason ? reason.by : null
   if (reason.code === 'not-due' && reason.suspended !== undefined) {
-    return { code: 'suspended', text: suspendedText(reason.suspended, shown), job }
+    return { code: 'suspended', text: suspendedText(reason.suspended, redact), job }
   }
-  return { code: reason.code, text: textOf(reason, shown), job }
+  return { code: reason.code, text: textOf(reason, redact), job }
 }
 
-function textOf(reason: ExplainReason, shown: Shown): string {
+function textOf(reason: ExplainReason, redact: RedactText): string {
   switch (reason.code) {
     case 'not-due': {
       const after =
-        reason.error === undefined ? '' : ` Its last run failed: ${shown(reason.error, 'error')}`
+        reason.error === undefined ? '' : ` Its last run failed: ${redact(reason.error, 'error')}`
       return `It is due at ${reason.dueAt.toISOString()} (${reason.because}).${after}`
     }
     case 'queue-paused':
@@ -45,14 +45,14 @@ function textOf(reason: ExplainReason, shown: Shown): string {
   }
 }
 
-const MOST_NAMED = 3
+const MAX_NAMED_STEPS = 3
 
-function suspendedText({ steps, open }: SuspendedReason, shown: Shown): string {
+function suspendedText({ steps, open }: SuspendedReason, redact: RedactText): string {
   const [first] = steps
   if (first === undefined) return 'It is suspended.'
   if (open === 1 && first.type === 'sleep') return `It is sleeping${untilText(first.until)}.`
-  const named = steps.slice(-MOST_NAMED).map(({ type, name, until, signals = [name] }) => {
-    const names = signals.map((each) => `“${shown(each, 'step')}”`)
+  const named = steps.slice(-MAX_NAMED_STEPS).map(({ type, name, until, signals = [name] }) => {
+    const names = signals.map((each) => `“${redact(each, 'step')}”`)
     return `${STEP_LABELS[type]} ${names.join(' or ')}${untilText(until)}`
   })
   const more = open > named.length ? ` and ${open - named.length} more` : ''

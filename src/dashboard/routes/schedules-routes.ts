@@ -1,73 +1,79 @@
 import type { ScheduleOverview } from '../../index.ts'
-import type { CopiedAnswer } from '../api-types/requests.ts'
-import type { ScheduleAnswer, SchedulesAnswer } from '../api-types/operations.ts'
-import { saidBy } from '../route.ts'
-import type { Board, Routes } from '../route.ts'
-import { jobAnswer, timeOrNull } from './job-answer.ts'
+import type { CopyResponse } from '../api-types/requests.ts'
+import type { ScheduleResponse, SchedulesResponse } from '../api-types/operations.ts'
+import { decisionFromRequest } from '../route.ts'
+import type { RouteContext, Routes } from '../route.ts'
+import { toJobResponse, timeOrNull } from './job-answer.ts'
 
 /**
  * With more schedules than this, the list has only the next time of each, and no last job. Pass `name` for
  * the details of one.
  */
-const DETAILED = 100
+const MAX_DETAILED = 100
 
 export const schedulesRoutes: Routes = {
   'GET schedules': {
-    does: 'look',
-    async answer({ parameters }, board) {
+    type: 'cached',
+    async handle({ parameters }, context) {
       parameters.only('name')
-      const name = parameters.text('name')
+      const name = parameters.string('name')
       const key = JSON.stringify(['schedules', name])
-      return board.looks.look({ key }, () => readSchedules(board, name))
+      return context.cache.get({ key }, () => readSchedules(context, name))
     },
   },
   'POST schedules/pause': {
-    does: 'change',
-    async answer(call, { mill }) {
+    type: 'change',
+    async handle(call, { mill }) {
       const { parameters } = call
       parameters.only('name', 'why')
-      await mill.schedules.pause(parameters.required('name'), saidBy(call))
+      await mill.schedules.pause(parameters.required('name'), decisionFromRequest(call))
       return {}
     },
   },
   'POST schedules/resume': {
-    does: 'change',
-    async answer(call, { mill }) {
+    type: 'change',
+    async handle(call, { mill }) {
       const { parameters } = call
       parameters.only('name', 'why')
-      await mill.schedules.resume(parameters.required('name'), saidBy(call))
+      await mill.schedules.resume(parameters.required('name'), decisionFromRequest(call))
       return {}
     },
   },
   'POST schedules/run': {
-    does: 'change',
-    async answer(call, { mill }): Promise<CopiedAnswer> {
+    type: 'change',
+    async handle(call, { mill }): Promise<CopyResponse> {
       const { parameters } = call
       parameters.only('name', 'why')
-      const { id } = await mill.schedules.runNow(parameters.required('name'), saidBy(call))
+      const { id } = await mill.schedules.runNow(
+        parameters.required('name'),
+        decisionFromRequest(call),
+      )
       return { id }
     },
   },
 }
 
 async function readSchedules(
-  board: Board,
+  context: RouteContext,
   name: string | undefined,
-): Promise<Omit<SchedulesAnswer, 'at' | 'refresh'>> {
-  const all = await board.mill.schedules.list()
-  const wanted = name === undefined ? all : all.filter((each) => each.name === name)
+): Promise<Omit<SchedulesResponse, 'at' | 'refresh'>> {
+  const all = await context.mill.schedules.list()
+  const selected = name === undefined ? all : all.filter((each) => each.name === name)
   const shown =
-    wanted.length <= DETAILED
-      ? await board.mill.schedules.overview(wanted.map((each) => each.name))
-      : wanted.map((each) => ({
+    selected.length <= MAX_DETAILED
+      ? await context.mill.schedules.overview(selected.map((each) => each.name))
+      : selected.map((each) => ({
           ...each,
           next: each.nextFireAt === null ? [] : [each.nextFireAt],
           lastJob: null,
         }))
-  return { schedules: shown.map((each) => scheduleAnswer(each, board)) }
+  return { schedules: shown.map((each) => toScheduleResponse(each, context)) }
 }
 
-function scheduleAnswer(schedule: ScheduleOverview, { redaction }: Board): ScheduleAnswer {
+function toScheduleResponse(
+  schedule: ScheduleOverview,
+  { redaction }: RouteContext,
+): ScheduleResponse {
   const { name, kind, queue, cron, everyMs, timezone, catchUp, overlap, paused, lastJob } = schedule
   const next = paused ? [] : schedule.next
   return {
@@ -82,6 +88,6 @@ function scheduleAnswer(schedule: ScheduleOverview, { redaction }: Board): Sched
     catchUp: typeof catchUp === 'string' ? catchUp : `all, at most ${catchUp.all}`,
     next: next.map((time) => time.toISOString()),
     lastFireAt: timeOrNull(schedule.lastFireAt),
-    lastJob: lastJob === null ? null : jobAnswer(lastJob, redaction),
+    lastJob: lastJob === null ? null : toJobResponse(lastJob, redaction),
   }
 }

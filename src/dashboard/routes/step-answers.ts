@@ -1,38 +1,38 @@
 import { JsonText } from '../../index.ts'
 import type { CallCounts, JobStep, ListOptions } from '../../index.ts'
-import type { DocumentAnswer, StepAnswer } from '../api-types/jobs.ts'
-import type { PageAnswer } from '../api-types/values.ts'
-import type { Board, Call } from '../route.ts'
+import type { DocumentResponse, StepResponse } from '../api-types/jobs.ts'
+import type { PageResponse } from '../api-types/values.ts'
+import type { RouteContext, Call } from '../route.ts'
 import { errorWithStack } from './entry-answer.ts'
 import type { EntryContext } from './entry-answer.ts'
 import { timeOrNull } from './job-answer.ts'
 
-const STEPS = 50
+const STEPS_PAGE_SIZE = 50
 // Larger values are sent only on demand.
-const LONGEST = 2_000
+const MAX_INLINE_VALUE_BYTES = 2_000
 
-interface StepsWanted extends ListOptions {
+interface StepsQuery extends ListOptions {
   readonly kind: string
-  readonly isWhole?: boolean
+  readonly isFull?: boolean
 }
 
 /** A page of steps, by default the newest. */
 export async function readSteps(
   { id, seesPayloads }: Call,
-  { mill, redaction }: Board,
-  { kind, isWhole = false, order = 'newest', limit = STEPS, cursor }: StepsWanted,
-): Promise<PageAnswer<StepAnswer>> {
+  { mill, redaction }: RouteContext,
+  { kind, isFull = false, order = 'newest', limit = STEPS_PAGE_SIZE, cursor }: StepsQuery,
+): Promise<PageResponse<StepResponse>> {
   const options = { order, limit: Math.max(1, limit), cursor, text: true }
   const { items, next } = await mill.jobs.steps(id, options).page()
-  const context = { kind, seesPayloads, redaction, isWhole }
-  return { items: items.map((step) => stepAnswer(step, context)), next, looked: null }
+  const context = { kind, seesPayloads, redaction, isFull }
+  return { items: items.map((step) => toStepResponse(step, context)), next, looked: null }
 }
 
 interface StepContext extends EntryContext {
-  readonly isWhole: boolean
+  readonly isFull: boolean
 }
 
-function stepAnswer(step: JobStep, context: StepContext): StepAnswer {
+function toStepResponse(step: JobStep, context: StepContext): StepResponse {
   const { entry, type, outcome, child, children } = step
   const redacted = (text: string): string =>
     context.redaction.text(text, { kind: context.kind, part: 'step' })
@@ -63,11 +63,11 @@ function stepAnswer(step: JobStep, context: StepContext): StepAnswer {
 
 function valueOf(
   { type, value }: JobStep,
-  { kind, redaction, isWhole }: StepContext,
-): DocumentAnswer | null {
+  { kind, redaction, isFull }: StepContext,
+): DocumentResponse | null {
   if (!(value instanceof JsonText)) return null
   const bytes = Buffer.byteLength(value.text)
-  if (bytes > LONGEST && !isWhole) return { text: null, bytes }
+  if (bytes > MAX_INLINE_VALUE_BYTES && !isFull) return { text: null, bytes }
   return redaction.document(value, { kind, part: type === 'signal' ? 'input' : 'result' }, true)
 }
 

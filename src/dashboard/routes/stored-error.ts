@@ -1,12 +1,12 @@
 import { InvalidOptionError } from '../../errors.ts'
 import { errorKey } from '../../index.ts'
 import type { ErrorKey, FailureGroup, Mill } from '../../index.ts'
-import type { Board } from '../route.ts'
+import type { RouteContext } from '../route.ts'
 import { hideSecrets } from '../secrets/hide-secrets.ts'
 import { HIDDEN } from '../secrets/secret-names.ts'
 
 /** An error as a viewer saw it, with secrets redacted. */
-export interface ShownError extends ErrorKey {
+export interface RedactedError extends ErrorKey {
   /** `groupName` of its group. */
   readonly group: string | undefined
   /** Undefined: jobs of any kind. */
@@ -25,28 +25,31 @@ export function groupName({ example, lastAt }: Pick<FailureGroup, 'example' | 'l
  * Finds the stored error for a redacted one, which would match no job. Without a group name it searches the
  * groups of the last 30 days. Throws `InvalidOptionError` if several of them look the same.
  */
-export async function storedError(shown: ShownError, board: Board): Promise<ErrorKey> {
-  const { name, message, group, kind } = shown
-  const { mill, redaction, settings } = board
+export async function findStoredError(
+  redacted: RedactedError,
+  context: RouteContext,
+): Promise<ErrorKey> {
+  const { name, message, group, kind } = redacted
+  const { mill, redaction, settings } = context
   if (settings.redact === hideSecrets && !message.includes(HIDDEN)) return { name, message }
-  const isShown = (error: ErrorKey, of: string): boolean => {
+  const matchesRedacted = (error: ErrorKey, of: string): boolean => {
     const seen = redaction.error(error, of)
     return seen.name === name && seen.message === message
   }
   const named = group === undefined ? undefined : await errorOf(group, mill)
-  if (named !== undefined && isShown(named.error, named.kind)) return named.error
+  if (named !== undefined && matchesRedacted(named.error, named.kind)) return named.error
   const { groups } = await mill.jobs.failures({ last: '30d', kind })
-  const [found, ...others] = groups.filter((each) => isShown(each.error, each.kind))
+  const [found, ...others] = groups.filter((each) => matchesRedacted(each.error, each.kind))
   if (found === undefined) return { name, message }
   if (others.every(({ error }) => isSame(error, found.error))) return found.error
-  throw new InvalidOptionError('error', message, SEVERAL)
+  throw new InvalidOptionError('error', message, AMBIGUOUS_MESSAGE)
 }
 
-const SEVERAL =
+const AMBIGUOUS_MESSAGE =
   'several groups of failures look like this after redaction. Pass the group field of the error that GET api/failures returns.'
 
 /** A job that failed more often since then is not worth a longer search. */
-const ENTRIES = 200
+const MAX_SCANNED_ENTRIES = 200
 
 async function errorOf(
   group: string,
@@ -55,7 +58,9 @@ async function errorOf(
   const [id = '', at] = group.split('@')
   const job = await mill.jobs.get(id)
   if (job === null) return undefined
-  const { items } = await mill.jobs.journal(id, { order: 'newest', limit: ENTRIES }).page()
+  const { items } = await mill.jobs
+    .journal(id, { order: 'newest', limit: MAX_SCANNED_ENTRIES })
+    .page()
   for (const entry of items) {
     if (entry.at.getTime() !== Number(at) || !('error' in entry) || entry.error === null) continue
     return { error: errorKey(entry.error), kind: job.kind }

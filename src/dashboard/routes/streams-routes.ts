@@ -1,40 +1,40 @@
 import { defineStream, typed } from '../../index.ts'
 import type { Json, Mill, StreamDefinition, StreamRecord } from '../../index.ts'
-import type { EventsAnswer, StreamAnswer, StreamsAnswer } from '../api-types/operations.ts'
-import type { Board, Call, Routes } from '../route.ts'
+import type { EventsResponse, StreamResponse, StreamsResponse } from '../api-types/operations.ts'
+import type { RouteContext, Call, Routes } from '../route.ts'
 
-const MOST_EVENTS = 200
+const MAX_EVENTS = 200
 /** `mill.streams.list` stops counting at this number. */
-const MOST_WAITING = 10_000
+const MAX_WAITING_COUNT = 10_000
 
 export const streamsRoutes: Routes = {
   'GET streams': {
-    does: 'look',
-    async answer({ parameters }, { looks, mill }) {
+    type: 'cached',
+    async handle({ parameters }, { cache, mill }) {
       parameters.only()
-      return looks.look(
+      return cache.get(
         { key: 'streams' },
-        async (): Promise<Omit<StreamsAnswer, 'at' | 'refresh'>> => {
+        async (): Promise<Omit<StreamsResponse, 'at' | 'refresh'>> => {
           const streams = await mill.streams.list()
-          return { streams: await Promise.all(streams.map((each) => streamAnswer(each, mill))) }
+          return { streams: await Promise.all(streams.map((each) => toStreamResponse(each, mill))) }
         },
       )
     },
   },
   'GET streams/events': {
-    does: 'look',
-    async answer(call, board) {
+    type: 'cached',
+    async handle(call, context) {
       call.parameters.only('stream', 'after', 'limit')
-      const stream = named(call.parameters.required('stream'))
-      const after = call.parameters.count('after', Number.MAX_SAFE_INTEGER)
-      const limit = call.parameters.count('limit', MOST_EVENTS) ?? 50
+      const stream = streamByName(call.parameters.required('stream'))
+      const after = call.parameters.integer('after', Number.MAX_SAFE_INTEGER)
+      const limit = call.parameters.integer('limit', MAX_EVENTS) ?? 50
       const key = JSON.stringify(['events', stream.name, after, limit, call.seesPayloads])
-      return board.looks.look({ key }, () => readEvents(call, board, { stream, after, limit }))
+      return context.cache.get({ key }, () => readEvents(call, context, { stream, after, limit }))
     },
   },
 }
 
-interface EventsWanted {
+interface EventsQuery {
   readonly stream: StreamDefinition
   readonly after: number | undefined
   readonly limit: number
@@ -42,9 +42,9 @@ interface EventsWanted {
 
 async function readEvents(
   { seesPayloads }: Call,
-  { mill, redaction }: Board,
-  { stream, after, limit }: EventsWanted,
-): Promise<Omit<EventsAnswer, 'at' | 'refresh'>> {
+  { mill, redaction }: RouteContext,
+  { stream, after, limit }: EventsQuery,
+): Promise<Omit<EventsResponse, 'at' | 'refresh'>> {
   // This route must not write, so events that no consumer has seen yet may be missing.
   const options = { after, limit, sequence: false, onTrimmed: 'skip' } as const
   const events = await mill.streams.read(stream, options)
@@ -57,18 +57,18 @@ async function readEvents(
   }
 }
 
-async function streamAnswer(record: StreamRecord, mill: Mill): Promise<StreamAnswer> {
+async function toStreamResponse(record: StreamRecord, mill: Mill): Promise<StreamResponse> {
   const { stream, head, events, waiting } = record
   return {
     stream,
     head,
     events,
-    waiting: { value: waiting, exact: waiting < MOST_WAITING },
-    consumers: await mill.streams.consumers(named(stream)),
+    waiting: { value: waiting, exact: waiting < MAX_WAITING_COUNT },
+    consumers: await mill.streams.consumers(streamByName(stream)),
   }
 }
 
 /** A stream by its name. Its schema is known to the application only, so any data will do. */
-function named(name: string): StreamDefinition {
+function streamByName(name: string): StreamDefinition {
   return defineStream(name, { data: typed<Json>() })
 }

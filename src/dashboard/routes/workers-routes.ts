@@ -1,23 +1,23 @@
 import type { WorkerRecord } from '../../index.ts'
-import type { WorkerAnswer } from '../api-types/operations.ts'
+import type { WorkerResponse } from '../api-types/operations.ts'
 import type { Routes } from '../route.ts'
 import type { Redaction } from '../secrets/redaction.ts'
-import { jobAnswer, timeOrNull } from './job-answer.ts'
+import { toJobResponse, timeOrNull } from './job-answer.ts'
 
 export const workersRoutes: Routes = {
   'GET workers': {
-    does: 'look',
-    async answer({ parameters }, { looks, numbers, redaction }) {
+    type: 'cached',
+    async handle({ parameters }, { cache, statsCache, redaction }) {
       parameters.only()
-      return looks.look({ key: 'workers' }, async () => {
-        const workers = await numbers.workers.get()
-        return { workers: workers.map((each) => workerAnswer(each, redaction)) }
+      return cache.get({ key: 'workers' }, async () => {
+        const workers = await statsCache.workers.get()
+        return { workers: workers.map((each) => toWorkerResponse(each, redaction)) }
       })
     },
   },
 }
 
-function workerAnswer(worker: WorkerRecord, redaction: Redaction): WorkerAnswer {
+function toWorkerResponse(worker: WorkerRecord, redaction: Redaction): WorkerResponse {
   const { id, startedAt, seenAt, isAlive, concurrency, busy, queues, kinds, running } = worker
   const { lastStall } = worker
   return {
@@ -31,7 +31,7 @@ function workerAnswer(worker: WorkerRecord, redaction: Redaction): WorkerAnswer 
     kinds,
     ...(lastStall && { lastStall: { ...lastStall, at: lastStall.at.toISOString() } }),
     running: running.map((job) => ({
-      ...jobAnswer(job, redaction),
+      ...toJobResponse(job, redaction),
       leaseEndsAt: job.leaseEndsAt.toISOString(),
       cancelRequestedAt: timeOrNull(job.cancelRequestedAt),
     })),

@@ -1,37 +1,37 @@
 import { UnknownJobError } from '../../errors.ts'
 import { defineJob, JsonText, typed } from '../../index.ts'
 import type { JobSummary, Mill } from '../../index.ts'
-import type { ChangedAnswer, ChildrenAnswer } from '../api-types/jobs.ts'
-import type { Look } from '../api-types/values.ts'
-import type { Board, Call, Routes } from '../route.ts'
-import { jobAnswer } from './job-answer.ts'
+import type { ChangeResponse, ChildrenResponse } from '../api-types/jobs.ts'
+import type { PolledResponse } from '../api-types/values.ts'
+import type { RouteContext, Call, Routes } from '../route.ts'
+import { toJobResponse } from './job-answer.ts'
 import { readSteps } from './step-answers.ts'
 
-const CHILDREN = 10
+const MAX_CHILDREN = 10
 
 export const workflowRoutes: Routes = {
   'GET jobs/<id>/steps': {
-    does: 'read',
-    async answer(call, board) {
+    type: 'read',
+    async handle(call, context) {
       const { parameters } = call
       parameters.only('cursor', 'limit', 'order', 'full')
-      return readSteps(call, board, {
+      return readSteps(call, context, {
         order: parameters.oneOf('order', ['newest', 'oldest']),
-        limit: parameters.count('limit', 200),
-        cursor: parameters.text('cursor'),
-        isWhole: parameters.flag('full'),
-        kind: await kindOf(board.mill, call.id),
+        limit: parameters.integer('limit', 200),
+        cursor: parameters.string('cursor'),
+        isFull: parameters.boolean('full'),
+        kind: await kindOf(context.mill, call.id),
       })
     },
   },
   'GET jobs/<id>/children': {
-    does: 'look',
-    async answer({ id, parameters }, board) {
+    type: 'cached',
+    async handle({ id, parameters }, context) {
       parameters.only()
-      return board.looks.look({ key: `children ${id}` }, () => readChildren(id, board))
+      return context.cache.get({ key: `children ${id}` }, () => readChildren(id, context))
     },
   },
-  'POST jobs/signal': { does: 'change', answer: sendSignal },
+  'POST jobs/signal': { type: 'change', handle: sendSignal },
 }
 
 async function kindOf(mill: Mill, id: string): Promise<string> {
@@ -45,12 +45,12 @@ const SEARCH = { bodies: false, within: '100ms' } as const
 
 async function readChildren(
   parent: string,
-  { mill, redaction }: Board,
-): Promise<Omit<ChildrenAnswer, keyof Look>> {
-  const page = await mill.jobs.list({ parent }, { ...SEARCH, limit: CHILDREN }).page()
+  { mill, redaction }: RouteContext,
+): Promise<Omit<ChildrenResponse, keyof PolledResponse>> {
+  const page = await mill.jobs.list({ parent }, { ...SEARCH, limit: MAX_CHILDREN }).page()
   const items = []
   for (const job of page.items.toReversed()) {
-    items.push({ ...jobAnswer(job, redaction), hasChildren: await hasChildren(mill, job) })
+    items.push({ ...toJobResponse(job, redaction), hasChildren: await hasChildren(mill, job) })
   }
   return { items, hasMore: page.next !== null }
 }
@@ -62,14 +62,14 @@ async function hasChildren(mill: Mill, { id, run }: JobSummary): Promise<boolean
 }
 
 /** The dashboard does not know the signals of the kind. The worker checks the data when it reads it. */
-async function sendSignal({ parameters }: Call, { mill }: Board): Promise<ChangedAnswer> {
+async function sendSignal({ parameters }: Call, { mill }: RouteContext): Promise<ChangeResponse> {
   parameters.only('id', 'name', 'data', 'signalId')
   const id = parameters.required('id')
   const name = parameters.required('name')
-  const text = parameters.text('data')
+  const text = parameters.string('data')
   const [declared = ''] = name.split(':')
   const kind = defineJob(await kindOf(mill, id), { signals: { [declared]: typed<unknown>() } })
   const data = text === undefined ? undefined : new JsonText(text)
-  const options = { id: parameters.text('signalId') }
+  const options = { id: parameters.string('signalId') }
   return { ...(await mill.jobs.signal(kind, id, name, data, options)), next: null }
 }

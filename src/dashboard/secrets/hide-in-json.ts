@@ -21,11 +21,11 @@ export function hideInJson(text: string): string {
       continue
     }
     const end = endOfString(text, at)
-    const value = startOfMember(text, end)
+    const value = startOfPropertyValue(text, end)
     if (value === undefined) {
       const token = text.slice(at, end)
-      const shown = hideInString(token)
-      if (shown !== token) replace(at, end, shown)
+      const redacted = hideInString(token)
+      if (redacted !== token) replace(at, end, redacted)
       at = end
     } else if (isSecretName(nameOf(text.slice(at, end)))) {
       at = endOfValue(text, value)
@@ -44,8 +44,8 @@ function nameOf(token: string): string {
 function hideInString(token: string): string {
   if (!token.includes('\\')) return `"${hideInText(token.slice(1, -1))}"`
   const value = String(JSON.parse(token))
-  const shown = hideInText(value)
-  return shown === value ? token : JSON.stringify(shown)
+  const redacted = hideInText(value)
+  return redacted === value ? token : JSON.stringify(redacted)
 }
 
 /** The index after the closing quote of the string that starts at `start`. */
@@ -56,7 +56,7 @@ function endOfString(text: string, start: number): number {
 }
 
 /** The index of the value, if the string that ends at `end` is a property name. */
-function startOfMember(text: string, end: number): number | undefined {
+function startOfPropertyValue(text: string, end: number): number | undefined {
   const colon = skipSpace(text, end)
   return text[colon] === ':' ? skipSpace(text, colon + 1) : undefined
 }

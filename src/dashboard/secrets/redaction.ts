@@ -1,4 +1,4 @@
-import type { DocumentAnswer, ErrorAnswer } from '../api-types/jobs.ts'
+import type { DocumentResponse, JobErrorResponse } from '../api-types/jobs.ts'
 import { hideInJson } from './hide-in-json.ts'
 import { hideSecrets } from './hide-secrets.ts'
 
@@ -17,18 +17,18 @@ export type Redact = (value: unknown, about: RedactAbout) => unknown
 export interface Redaction {
   /** The text of an error or a note. */
   text(text: string, about: RedactAbout): string
-  error(error: ErrorAnswer, kind: string): ErrorAnswer
+  error(error: JobErrorResponse, kind: string): JobErrorResponse
   /** A document of a job: a value, or a `JsonText`. Null if there is none. */
-  document(stored: unknown, about: RedactAbout, isWhole?: boolean): DocumentAnswer | null
+  document(stored: unknown, about: RedactAbout, isFull?: boolean): DocumentResponse | null
 }
 
 // Larger documents are sent only on demand.
-const LONGEST = 64 * 1024
+const MAX_INLINE_DOCUMENT_BYTES = 64 * 1024
 
 export function createRedaction(redact: Redact): Redaction {
   function text(text: string, about: RedactAbout): string {
-    const shown = redact(text, about)
-    return typeof shown === 'string' ? shown : (JSON.stringify(shown) ?? '')
+    const redacted = redact(text, about)
+    return typeof redacted === 'string' ? redacted : (JSON.stringify(redacted) ?? '')
   }
 
   function jsonOf(stored: string, about: RedactAbout): string {
@@ -43,11 +43,14 @@ export function createRedaction(redact: Redact): Redaction {
   return {
     text,
     error: ({ name, message }, kind) => ({ name, message: text(message, { kind, part: 'error' }) }),
-    document(stored, about, isWhole = false) {
+    document(stored, about, isFull = false) {
       const json = textOf(stored)
       if (json === undefined) return null
       const bytes = Buffer.byteLength(json)
-      return { text: bytes > LONGEST && !isWhole ? null : jsonOf(json, about), bytes }
+      return {
+        text: bytes > MAX_INLINE_DOCUMENT_BYTES && !isFull ? null : jsonOf(json, about),
+        bytes,
+      }
     },
   }
 }

@@ -1,9 +1,9 @@
 import { render } from 'preact'
 import { App } from './layout/app.tsx'
-import { listenToKeys } from './layout/keyboard.ts'
+import { listenForShortcuts } from './layout/keyboard.ts'
 import { loadSession } from './store/session.ts'
 
 const root = document.querySelector('#page')
 if (root !== null) render(<App />, root)
-listenToKeys()
+listenForShortcuts()
 void loadSession()

@@ -1,9 +1,9 @@
 import { expect, test } from 'vitest'
-import { browsing } from './browsing.ts'
+import { useBrowser } from './browsing.ts'
 import { hasNoBrowser } from './chromium.ts'
 import { charge, fail, orders } from './shop.ts'
 
-const { show } = browsing()
+const { show } = useBrowser()
 
 const PAGES = 'overview jobs failures queues workers schedules streams locks outboxes server'.split(
   ' ',
@@ -13,8 +13,8 @@ test.skipIf(hasNoBrowser)(
   'a read-only viewer sees no action buttons and no job input',
   async () => {
     const { mill, page, address, go } = await show({ access: () => 'view' })
-    const answers: string[] = []
-    page.on('response', async (response) => answers.push(await response.text().catch(() => '')))
+    const responses: string[] = []
+    page.on('response', async (response) => responses.push(await response.text().catch(() => '')))
     const secret = 'ada@example.org'
     const { id } = await mill.enqueue(charge, { order: secret, amount: 1 }, { dedup: secret })
     await mill.enqueueMany(charge, orders(2))
@@ -28,8 +28,8 @@ test.skipIf(hasNoBrowser)(
         ...(await page.getByRole('button', { name: buttons }).allInnerTexts()),
       ]).toEqual([name])
     }
-    expect(answers.length).toBeGreaterThan(12)
-    expect(answers.filter((text) => text.includes(secret))).toEqual([])
+    expect(responses.length).toBeGreaterThan(12)
+    expect(responses.filter((text) => text.includes(secret))).toEqual([])
     const { status } = await fetch(`${address}/api/jobs/retry`, {
       method: 'POST',
       headers: { 'content-type': 'application/json' },

@@ -3,12 +3,12 @@ import type { RequestListener } from 'node:http'
 import { dashboard } from 'millrace/dashboard'
 import { expect, test } from 'vitest'
 import { setup } from '../../support/mill.ts'
-import { browsing } from './browsing.ts'
+import { useBrowser } from './browsing.ts'
 import { hasNoBrowser } from './chromium.ts'
 import { serve } from './serve.ts'
 import { charge, orders } from './shop.ts'
 
-const { open, later } = browsing()
+const { open, onCleanup } = useBrowser()
 
 /** Sends each request to the next of the servers, and logs its URL. */
 function balancer(origins: readonly string[], log: string[]): RequestListener {
@@ -16,9 +16,9 @@ function balancer(origins: readonly string[], log: string[]): RequestListener {
     const { url = '/', method = 'GET', headers } = request
     const origin = origins[log.length % origins.length] ?? ''
     log.push(`${method} ${url} ${headers.referer ?? ''}`)
-    const sent = send(`${origin}${url}`, { method, headers }, (answer) => {
-      response.writeHead(answer.statusCode ?? 500, answer.headers)
-      answer.pipe(response)
+    const sent = send(`${origin}${url}`, { method, headers }, (upstream) => {
+      response.writeHead(upstream.statusCode ?? 500, upstream.headers)
+      upstream.pipe(response)
     })
     request.pipe(sent)
   }
@@ -28,19 +28,19 @@ test.skipIf(hasNoBrowser)(
   'two servers behind a load balancer handle every action, and no URL contains personal data',
   async () => {
     const one = await setup()
-    later(one.close)
+    onCleanup(one.close)
     const other = await setup({ schema: one.schema })
-    later(other.close)
+    onCleanup(other.close)
     const log: string[] = []
     const origins: string[] = []
     for (const { mill } of [one, other]) {
       const board = dashboard(mill, { access: () => 'operate' })
       const served = await serve((request, response) => void board.node(request, response))
-      later(served.close)
+      onCleanup(served.close)
       origins.push(served.origin)
     }
     const front = await serve(balancer(origins, log))
-    later(front.close)
+    onCleanup(front.close)
 
     const person = 'ada@example.org'
     await one.mill.enqueueMany(charge, orders(100))

@@ -20,7 +20,7 @@ export interface ShowOptions extends Partial<DashboardOptions<unknown>> {
   readonly browser?: BrowserContextOptions
 }
 
-export interface Shown extends Setup {
+export interface OpenDashboard extends Setup {
   readonly page: Page
   /** The dashboard's URL: `http://127.0.0.1:<port>/admin/jobs` */
   readonly address: string
@@ -29,27 +29,27 @@ export interface Shown extends Setup {
 }
 
 /** The browser fixture of a test file. */
-export interface Browsing {
+export interface BrowserFixture {
   /** A dashboard with its own data, in its own page. Both are closed after the test. */
-  show(options?: ShowOptions): Promise<Shown>
+  show(options?: ShowOptions): Promise<OpenDashboard>
   /** Another page, such as one of another viewer. It fails the test if it sends a request to another host. */
   open(address: string, options?: BrowserContextOptions): Promise<Page>
   /** Registers a cleanup function that runs after the test. */
-  later(close: () => unknown): void
+  onCleanup(close: () => unknown): void
 }
 
 /** One browser for the tests of a file. A test fails if its page throws or violates its security headers. */
-export function browsing(): Browsing {
+export function useBrowser(): BrowserFixture {
   let browser: Promise<Browser> | undefined
-  const endings: (() => unknown)[] = []
-  const faults: string[] = []
+  const cleanups: (() => unknown)[] = []
+  const problems: string[] = []
   const pages: Page[] = []
 
   afterEach(async ({ task }) => {
     if (task.result?.state === 'fail') for (const page of pages) await printPage(page)
     pages.length = 0
-    for (const end of endings.splice(0).toReversed()) await end()
-    expect(faults.splice(0), 'what went wrong in the page').toEqual([])
+    for (const end of cleanups.splice(0).toReversed()) await end()
+    expect(problems.splice(0), 'what went wrong in the page').toEqual([])
   })
   afterAll(async () => {
     await (await browser)?.close()
@@ -65,19 +65,19 @@ export function browsing(): Browsing {
       colorScheme: 'light',
       ...options,
     })
-    endings.push(() => context.close())
+    cleanups.push(() => context.close())
     const page = await context.newPage()
     pages.push(page)
     const { origin } = new URL(address)
-    page.on('pageerror', (error) => faults.push(error.stack || String(error)))
+    page.on('pageerror', (error) => problems.push(error.stack || String(error)))
     page.on('console', (message) => {
       // The browser reports each response with a status of 400 or above.
-      const isAnswer = message.text().startsWith('Failed to load resource')
-      if (message.type() === 'error' && !isAnswer) faults.push(message.text())
+      const isHttpError = message.text().startsWith('Failed to load resource')
+      if (message.type() === 'error' && !isHttpError) problems.push(message.text())
     })
     page.on('request', (request) => {
       const isOwn = request.url().startsWith(`${origin}/`) || request.url().startsWith('data:')
-      if (!isOwn) faults.push(`it requested ${request.url()}`)
+      if (!isOwn) problems.push(`it requested ${request.url()}`)
     })
     await page.goto(address)
     return page
@@ -85,16 +85,20 @@ export function browsing(): Browsing {
 
   return {
     open,
-    later: (close) => endings.push(close),
+    onCleanup: (close) => cleanups.push(close),
     async show({ at = '/', fill, as = same, database, browser: context, ...options } = {}) {
-      const made = await setup({ database })
-      endings.push(made.close)
-      await fill?.(made.mill)
-      const board = dashboard(as(made.mill), { access: () => 'operate', title: 'shop', ...options })
+      const fixture = await setup({ database })
+      cleanups.push(fixture.close)
+      await fill?.(fixture.mill)
+      const board = dashboard(as(fixture.mill), {
+        access: () => 'operate',
+        title: 'shop',
+        ...options,
+      })
       const { origin, close } = await serve((request, response) => {
         void board.node(request, response)
       })
-      endings.push(close)
+      cleanups.push(close)
       const address = `${origin}/admin/jobs`
       const page = await open(`${address}#${at}`, context)
       const go = async (fragment: string): Promise<void> => {
@@ -102,7 +106,7 @@ export function browsing(): Browsing {
         await page.locator('.live time').waitFor()
         await expect.poll(() => page.locator('[aria-busy=true]').count()).toBe(0)
       }
-      return { ...made, page, address, go }
+      return { ...fixture, page, address, go }
     },
   }
 }

@@ -2,11 +2,11 @@ import type { Mill } from 'millrace'
 import { expect, test } from 'vitest'
 import { collect } from '../../support/collect.ts'
 import { gate } from '../../support/gate.ts'
-import { browsing } from './browsing.ts'
+import { useBrowser } from './browsing.ts'
 import { hasNoBrowser } from './chromium.ts'
 import { charge, fail, orders } from './shop.ts'
 
-const { show } = browsing()
+const { show } = useBrowser()
 
 test.skipIf(hasNoBrowser)('selected jobs are counted, and cancelled with a reason', async () => {
   const { mill, page } = await show({
@@ -33,7 +33,7 @@ test.skipIf(hasNoBrowser)(
   async () => {
     const { mill, sql, page } = await show({
       at: '/failures',
-      as: inSmallSteps,
+      as: inSmallBatches,
       async fill(mill) {
         await mill.enqueueMany(charge, orders(10_000))
         for (let round = 0; round < 5; round += 1) {
@@ -73,7 +73,7 @@ test.skipIf(hasNoBrowser)(
 )
 
 /** As on a large table, where a request returns before all jobs are changed. */
-function inSmallSteps(mill: Mill): Mill {
+function inSmallBatches(mill: Mill): Mill {
   const retry: typeof mill.jobs.retry = (which, options) =>
     mill.jobs.retry(which, { ...options, within: 1 })
   return Object.create(mill, { jobs: { value: { ...mill.jobs, retry } } })

@@ -1,20 +1,20 @@
 import { expect, test } from 'vitest'
-import { browsing } from './browsing.ts'
+import { useBrowser } from './browsing.ts'
 import { hasNoBrowser } from './chromium.ts'
-import { faultsOfPages } from './every-page.ts'
+import { findProblemsOnAllPages } from './every-page.ts'
 
-const browser = browsing()
+const browser = useBrowser()
 
 test.skipIf(hasNoBrowser)(
   'hostile text stays text on every page, in the light theme on a wide screen',
   async () => {
-    expect(await faultsOfPages(browser, { colorScheme: 'light', width: 1280 })).toEqual({})
+    expect(await findProblemsOnAllPages(browser, { colorScheme: 'light', width: 1280 })).toEqual({})
   },
 )
 
 test.skipIf(hasNoBrowser)(
   'hostile text stays text on every page, in the dark theme on a phone',
   async () => {
-    expect(await faultsOfPages(browser, { colorScheme: 'dark', width: 375 })).toEqual({})
+    expect(await findProblemsOnAllPages(browser, { colorScheme: 'dark', width: 375 })).toEqual({})
   },
 )

@@ -1,29 +1,32 @@
 import axe from 'axe-core'
 import type { Mill } from 'millrace'
 import type { Page } from 'playwright-core'
-import type { Browsing } from './browsing.ts'
+import type { BrowserFixture } from './browsing.ts'
 import { HOSTILE, fillWith } from './hostile.ts'
 
-interface Look {
+interface Appearance {
   readonly colorScheme: 'light' | 'dark'
   readonly width: number
 }
 
 /** Opens every page with hostile names in every field. Returns the problems of each page. */
-export async function faultsOfPages(
-  { show, later }: Browsing,
-  look: Look,
+export async function findProblemsOnAllPages(
+  { show, onCleanup }: BrowserFixture,
+  appearance: Appearance,
 ): Promise<Readonly<Record<string, unknown>>> {
   const { mill, page, go } = await show({
-    browser: { colorScheme: look.colorScheme, viewport: { width: look.width, height: 800 } },
-    fill: async (mill) => later(await fillWith(mill, HOSTILE)),
+    browser: {
+      colorScheme: appearance.colorScheme,
+      viewport: { width: appearance.width, height: 800 },
+    },
+    fill: async (mill) => onCleanup(await fillWith(mill, HOSTILE)),
   })
   await page.evaluate(axe.source)
   const found: Record<string, unknown> = {}
   for (const fragment of await fragments(mill)) {
     await go(fragment)
-    const faults = await faultsOf(page)
-    if (faults.length > 0) found[fragment.slice(0, 30)] = faults
+    const problems = await findProblems(page)
+    if (problems.length > 0) found[fragment.slice(0, 30)] = problems
   }
   return found
 }
@@ -45,7 +48,7 @@ async function fragments(mill: Mill): Promise<readonly string[]> {
 }
 
 /** Returns the problems of the current page, which must have loaded axe. */
-export async function faultsOf(page: Page): Promise<readonly string[]> {
+export async function findProblems(page: Page): Promise<readonly string[]> {
   const wide = await page.evaluate<readonly string[]>(WIDE)
   const { violations } = await page.evaluate<axe.AxeResults>('axe.run()')
   const isHacked = await page.evaluate<boolean>('"hacked" in window')

@@ -1,9 +1,9 @@
 import { expect, test } from 'vitest'
-import { browsing } from './browsing.ts'
+import { useBrowser } from './browsing.ts'
 import { hasNoBrowser } from './chromium.ts'
 import { charge, fail } from './shop.ts'
 
-const { show } = browsing()
+const { show } = useBrowser()
 const order = { order: 'ord_1', amount: 900 }
 
 test.skipIf(hasNoBrowser)(

@@ -2,11 +2,11 @@ import { defineJob } from 'millrace'
 import type { Page } from 'playwright-core'
 import { expect, test } from 'vitest'
 import { gate } from '../../support/gate.ts'
-import { browsing } from './browsing.ts'
+import { useBrowser } from './browsing.ts'
 import { hasNoBrowser } from './chromium.ts'
 import { charge, fail, orders } from './shop.ts'
 
-const { show } = browsing()
+const { show } = useBrowser()
 const mail = defineJob('send-receipt', { queue: 'mail' })
 
 /** Waits until the list has this many rows. */
@@ -72,15 +72,15 @@ test.skipIf(hasNoBrowser)(
       fill: (mill) => mill.enqueueMany(charge, orders(120)),
     })
     await rows(page, 50)
-    using answers = gate()
+    using responses = gate()
     await page.route('**/api/jobs/query', async (route) => {
-      await answers.enter('page')
+      await responses.enter('page')
       await route.continue()
     })
     await page.getByRole('button', { name: 'Older' }).click()
     await expect.poll(() => page.getByRole('button', { name: 'Newer' }).count()).toBe(1)
     await page.keyboard.press(']')
-    answers.open()
+    responses.open()
     await page.getByRole('button', { name: 'Older', disabled: false }).waitFor()
     await page.keyboard.press(']')
     await rows(page, 20)
@@ -110,10 +110,10 @@ test.skipIf(hasNoBrowser)('rows are updated in place; Pause stops that', async (
   await rows(page, 2)
   await page.getByRole('button', { name: 'Pause' }).click()
   await page.getByText('Paused at').waitFor()
-  const asked: string[] = []
-  page.on('request', (request) => asked.push(request.url()))
+  const requests: string[] = []
+  page.on('request', (request) => requests.push(request.url()))
   await page.clock.runFor(60_000)
-  expect(asked).toEqual([])
+  expect(requests).toEqual([])
   await page.getByRole('button', { name: 'Resume' }).click()
   const next = page.waitForRequest(/api/)
   await page.clock.runFor(10_000)

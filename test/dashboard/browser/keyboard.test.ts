@@ -1,11 +1,11 @@
 import { defineJob } from 'millrace'
 import type { Page } from 'playwright-core'
 import { expect, test } from 'vitest'
-import { browsing } from './browsing.ts'
+import { useBrowser } from './browsing.ts'
 import { hasNoBrowser } from './chromium.ts'
 import { charge, fail, orders } from './shop.ts'
 
-const { show, later } = browsing()
+const { show, onCleanup } = useBrowser()
 
 /** Presses Tab until the focus is on the control with this text, and then Enter. */
 async function press(page: Page, text: string): Promise<void> {
@@ -58,7 +58,7 @@ test.skipIf(hasNoBrowser)('every other action works with Tab and Enter', async (
       await fail(mill, 2, 'card declined')
       await mill.schedule('nightly', { cron: '30 2 * * *', kind: report })
       const lock = await mill.lock('import', { ttl: '10m' })
-      later(() => lock?.release())
+      onCleanup(() => lock?.release())
     },
   })
   await press(page, 'Retry 2 dead jobs')

@@ -1,17 +1,17 @@
 import { expect, test } from 'vitest'
 import { databaseOfFile } from '../../support/file-database.ts'
 import { proxyTo } from '../../support/proxy.ts'
-import { browsing } from './browsing.ts'
+import { useBrowser } from './browsing.ts'
 import { hasNoBrowser } from './chromium.ts'
 import { charge, orders } from './shop.ts'
 
-const { show, later } = browsing()
+const { show, onCleanup } = useBrowser()
 
 test.skipIf(hasNoBrowser)(
   'the numbers stay while the database is down, and update when it is back',
   async () => {
     const database = await proxyTo(await databaseOfFile())
-    later(() => database.close())
+    onCleanup(() => database.close())
     const { mill, page } = await show({
       database: database.url,
       fill: (mill) => mill.enqueueMany(charge, orders(2)),

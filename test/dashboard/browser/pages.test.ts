@@ -2,11 +2,11 @@ import { once } from 'node:events'
 import { defineJob, defineOutbox, defineStream, typed } from 'millrace'
 import { expect, test } from 'vitest'
 import { gate } from '../../support/gate.ts'
-import { browsing } from './browsing.ts'
+import { useBrowser } from './browsing.ts'
 import { hasNoBrowser } from './chromium.ts'
 import { charge, fail, orders } from './shop.ts'
 
-const { show, later } = browsing()
+const { show, onCleanup } = useBrowser()
 
 test.skipIf(hasNoBrowser)(
   'the overview shows job counts and findings, and links to the details',
@@ -68,7 +68,7 @@ test.skipIf(hasNoBrowser)('a worker shows what it runs, and is asked to stop one
         await Promise.race([held.enter(order), once(signal, 'abort')])
       })
       await worker.start()
-      later(() => worker.stop())
+      onCleanup(() => worker.stop())
       await expect.poll(() => held.now).toBe(2)
     },
     at: '/workers',
@@ -128,7 +128,7 @@ test.skipIf(hasNoBrowser)('a lock is released', async () => {
     at: '/locks',
     async fill(mill) {
       const lock = await mill.lock('import', { ttl: '10m' })
-      later(() => lock?.release())
+      onCleanup(() => lock?.release())
     },
   })
   await page.getByRole('button', { name: 'Release' }).click()

@@ -11,12 +11,12 @@ import {
   untilSuspended,
   workOnChildren,
 } from '../../workflows/flows.ts'
-import { browsing } from './browsing.ts'
+import { useBrowser } from './browsing.ts'
 import { hasNoBrowser } from './chromium.ts'
-import { faultsOf } from './every-page.ts'
+import { findProblems } from './every-page.ts'
 import { HOSTILE } from './hostile.ts'
 
-const { show } = browsing()
+const { show } = useBrowser()
 
 describe.skipIf(hasNoBrowser)('a workflow', () => {
   test('is found from the overview, and gets its signal by keyboard', async () => {
@@ -76,7 +76,7 @@ describe.skipIf(hasNoBrowser)('a workflow', () => {
     const repeated = page.getByLabel('These steps run again').getByRole('listitem')
     await expect.poll(() => repeated.allInnerTexts()).toEqual(['charge', 'notify'])
     await page.evaluate(axe.source)
-    expect(await faultsOf(page)).toEqual([])
+    expect(await findProblems(page)).toEqual([])
     await page.getByRole('button', { name: 'Retry 1 job' }).click()
     await until(() => keys.length === 2)
     expect(await endOf(at, id)).toBe(true)
@@ -122,7 +122,7 @@ describe.skipIf(hasNoBrowser)('a workflow', () => {
     await page.getByText('3.0 kB').click()
     await page.getByText(/^"long x/).waitFor()
     expect(await page.getByLabel('Steps').getByRole('listitem').count()).toBe(62)
-    expect(await page.locator('.acts button').count()).toBe(0)
+    expect(await page.locator('.actions button').count()).toBe(0)
   })
 
   test('whose hook has run links to it, and is retried only after a confirmation', async () => {
@@ -154,12 +154,12 @@ describe.skipIf(hasNoBrowser)('a workflow', () => {
     await go(`/jobs/${id}`)
     await page.getByRole('heading', { name: 'Child jobs' }).waitFor()
     await page.evaluate(axe.source)
-    expect(await faultsOf(page)).toEqual([])
+    expect(await findProblems(page)).toEqual([])
     await page.setViewportSize({ width: 375, height: 800 })
     await page.emulateMedia({ colorScheme: 'dark' })
-    expect(await faultsOf(page)).toEqual([])
+    expect(await findProblems(page)).toEqual([])
     await page.getByRole('button', { name: 'Send a signal' }).click()
     await page.getByRole('dialog').waitFor()
-    expect(await faultsOf(page)).toEqual([])
+    expect(await findProblems(page)).toEqual([])
   })
 })

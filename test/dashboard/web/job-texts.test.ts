@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest'
-import type { EntryAnswer, JobDetailsAnswer } from '../../../src/dashboard/api-types/jobs.ts'
+import type { EntryResponse, JobDetailsResponse } from '../../../src/dashboard/api-types/jobs.ts'
 import { entryText } from '../../../src/dashboard/web/pages/job/entry-text.ts'
 import { explainJob } from '../../../src/dashboard/web/pages/job/explain-job.ts'
 import { stripOf } from '../../../src/dashboard/web/pages/job/strip-marks.ts'
@@ -7,7 +7,7 @@ import { stripOf } from '../../../src/dashboard/web/pages/job/strip-marks.ts'
 const NOW = Date.parse('2026-12-20T14:28:04.000Z')
 const at = (seconds: number): string => new Date(NOW + seconds * 1_000).toISOString()
 
-const JOB: JobDetailsAnswer = {
+const JOB: JobDetailsResponse = {
   id: '01KD5ZM0G4T8Q3V6W9X2Y5Z7AB',
   kind: 'sync-crm',
   queue: 'partners',
@@ -41,7 +41,7 @@ const JOB: JobDetailsAnswer = {
   note: null,
 }
 
-const ENTRY: EntryAnswer = {
+const ENTRY: EntryResponse = {
   outcome: 'retried',
   at: at(-600),
   run: 1,
@@ -73,7 +73,7 @@ test('the first sentence about a job says why it does not run, then all other re
   )
 })
 
-function text(job: Partial<JobDetailsAnswer>): string {
+function text(job: Partial<JobDetailsResponse>): string {
   return explainJob({ job: { ...JOB, ...job }, explain: { summary: '', reasons: [] } }, NOW)
 }
 
@@ -110,7 +110,7 @@ test('a decision names who made it and why; without a name it only says what hap
 })
 
 test('the strip has one linear scale from the first moment to the next run', () => {
-  const strip = stripOf(JOB, { entries: [ENTRY], isWhole: true, now: NOW })
+  const strip = stripOf(JOB, { entries: [ENTRY], isComplete: true, now: NOW })
   expect(strip.runs.map(({ kind }) => kind)).toEqual(['failed', 'next'])
   expect(strip.runs[0]?.left).toBeCloseTo((900 / 1_806) * 100)
   expect(strip.runs[1]?.left).toBe(100)
@@ -125,7 +125,7 @@ test('the strip has one linear scale from the first moment to the next run', () 
 
 test('marks that would overlap are omitted, and a job that was just created has a strip too', () => {
   const job = { ...JOB, createdAt: at(0), dueAt: at(0) }
-  const strip = stripOf(job, { entries: [], isWhole: true, now: NOW })
+  const strip = stripOf(job, { entries: [], isComplete: true, now: NOW })
   expect(strip.marks).toHaveLength(1)
   expect(strip.runs).toEqual([])
 })

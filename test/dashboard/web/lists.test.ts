@@ -1,12 +1,12 @@
 import { expect, test } from 'vitest'
-import type { ChangedAnswer, JobAnswer } from '../../../src/dashboard/api-types/jobs.ts'
+import type { ChangeResponse, JobResponse } from '../../../src/dashboard/api-types/jobs.ts'
 import { mergePage } from '../../../src/dashboard/web/pages/job-list/merge-page.ts'
-import { runSteps } from '../../../src/dashboard/web/store/run-steps.ts'
-import type { Steps } from '../../../src/dashboard/web/store/run-steps.ts'
+import { runBatches } from '../../../src/dashboard/web/store/run-batches.ts'
+import type { BulkProgress } from '../../../src/dashboard/web/store/run-batches.ts'
 import { cronText } from '../../../src/dashboard/web/format/cron-text.ts'
 import { idTime } from '../../../src/dashboard/web/format/id-time.ts'
 
-const job = (id: string, run = 1): JobAnswer => ({
+const job = (id: string, run = 1): JobResponse => ({
   id,
   run,
   kind: 'welcome',
@@ -40,21 +40,24 @@ test('a list of only new jobs counts them all, and an empty response changes not
   expect(mergePage([job('a')], [])).toMatchObject({ newer: 0, items: [job('a')] })
 })
 
-const NONE: Steps = { matched: 0, applied: 0, next: null }
+const NONE: BulkProgress = { matched: 0, applied: 0, next: null }
 
 test('each batch continues from the last cursor, also after a stop', async () => {
   const cursors: (string | null)[] = []
-  const step = async (cursor: string | null): Promise<ChangedAnswer> => {
+  const runBatch = async (cursor: string | null): Promise<ChangeResponse> => {
     cursors.push(cursor)
     const done = Number(cursor ?? 0) + 500
     return { matched: 500, applied: 499, next: done === 1_500 ? null : String(done) }
   }
-  const half = await runSteps(step, NONE, {
-    onStep: () => undefined,
+  const half = await runBatches(runBatch, NONE, {
+    onBatch: () => undefined,
     isStopped: () => cursors.length === 2,
   })
   expect(half).toEqual({ matched: 1_000, applied: 998, next: '1000' })
-  const whole = await runSteps(step, half, { onStep: () => undefined, isStopped: () => false })
+  const whole = await runBatches(runBatch, half, {
+    onBatch: () => undefined,
+    isStopped: () => false,
+  })
   expect(whole).toEqual({ matched: 1_500, applied: 1_497, next: null })
   expect(cursors).toEqual([null, '500', '1000'])
 })
@@ -68,8 +71,8 @@ test.each([
   ['0 0 1 * *', 'on day 1 of each month at 0:00'],
   ['0 0 1 1 *', null],
   ['* * * * * *', null],
-])('the pattern %s is described as %s', (cron, words) => {
-  expect(cronText(cron)).toBe(words)
+])('the pattern %s is described as %s', (cron, description) => {
+  expect(cronText(cron)).toBe(description)
 })
 
 test('an id contains its timestamp', () => {

@@ -1,100 +1,102 @@
 import { expect, test } from 'vitest'
-import type { Look } from '../../../src/dashboard/api-types/values.ts'
+import type { PolledResponse } from '../../../src/dashboard/api-types/values.ts'
 import type { Clock } from '../../../src/dashboard/web/clock.ts'
-import { Fault } from '../../../src/dashboard/web/store/fault.ts'
-import type { Answered } from '../../../src/dashboard/web/store/fault.ts'
-import { createLooks } from '../../../src/dashboard/web/store/looks.ts'
-import type { Looks } from '../../../src/dashboard/web/store/looks.ts'
+import { ApiError } from '../../../src/dashboard/web/store/api-error.ts'
+import type { ApiResult } from '../../../src/dashboard/web/store/api-error.ts'
+import { createQueryCache } from '../../../src/dashboard/web/store/query-cache.ts'
+import type { QueryCache } from '../../../src/dashboard/web/store/query-cache.ts'
 
 const AT = '2026-12-20T14:28:04.000Z'
 
 test('a query is refetched after the interval in its response, once for all listeners', async () => {
-  const { looks, asked, advance } = setUp(() => answer(2_000))
-  looks.watch('workers', () => undefined)
-  looks.watch('workers', () => undefined)
+  const { queryCache, requests, advance } = setUp(() => result(2_000))
+  queryCache.watch('workers', () => undefined)
+  queryCache.watch('workers', () => undefined)
   await advance(0)
-  expect(asked).toHaveLength(1)
+  expect(requests).toHaveLength(1)
   await advance(1_999)
-  expect(asked).toHaveLength(1)
+  expect(requests).toHaveLength(1)
   await advance(1)
-  expect(asked).toHaveLength(2)
+  expect(requests).toHaveLength(2)
 })
 
 test('nothing is polled while paused or hidden, but a newly opened page is fetched once', async () => {
-  const { looks, asked, advance } = setUp(() => answer(2_000))
-  looks.hold('paused', true)
-  looks.watch('workers', () => undefined)
+  const { queryCache, requests, advance } = setUp(() => result(2_000))
+  queryCache.hold('paused', true)
+  queryCache.watch('workers', () => undefined)
   await advance(60_000)
-  expect(asked).toHaveLength(1)
-  looks.hold('hidden', true)
-  looks.watch('locks', () => undefined)
-  looks.hold('paused', false)
+  expect(requests).toHaveLength(1)
+  queryCache.hold('hidden', true)
+  queryCache.watch('locks', () => undefined)
+  queryCache.hold('paused', false)
   await advance(60_000)
-  expect(asked).toHaveLength(1)
-  looks.hold('hidden', false)
+  expect(requests).toHaveLength(1)
+  queryCache.hold('hidden', false)
   await advance(0)
-  expect(asked).toHaveLength(3)
+  expect(requests).toHaveLength(3)
 })
 
 test('a query that cannot change, or has no listener, is not refetched', async () => {
-  const { looks, asked, advance } = setUp((path) => answer(path === 'jobs/done' ? null : 2_000))
-  looks.watch('jobs/done', () => undefined)
-  const end = looks.watch('workers', () => undefined)
+  const { queryCache, requests, advance } = setUp((path) =>
+    result(path === 'jobs/done' ? null : 2_000),
+  )
+  queryCache.watch('jobs/done', () => undefined)
+  const end = queryCache.watch('workers', () => undefined)
   await advance(0)
   end()
   await advance(600_000)
-  expect(asked).toEqual(['jobs/done', 'workers'])
+  expect(requests).toEqual(['jobs/done', 'workers'])
 })
 
 test('after a failure the data is kept, and the retry delay doubles up to a minute', async () => {
   let isDown = false
-  const { looks, asked, advance } = setUp(() => {
-    if (isDown) throw new Fault('failed', 'DATABASE', 'the database is not responding')
-    return answer(2_000)
+  const { queryCache, requests, advance } = setUp(() => {
+    if (isDown) throw new ApiError('failed', 'DATABASE', 'the database is not responding')
+    return result(2_000)
   })
-  looks.watch('workers', () => undefined)
+  queryCache.watch('workers', () => undefined)
   await advance(0)
   isDown = true
   await advance(2_000)
-  expect(looks.state('workers')).toMatchObject({
+  expect(queryCache.state('workers')).toMatchObject({
     data: { at: AT },
     at: Date.parse(AT),
-    fault: { code: 'DATABASE' },
+    error: { code: 'DATABASE' },
     retryAt: 7_000,
   })
   await advance(5_000)
-  expect(asked).toHaveLength(3)
+  expect(requests).toHaveLength(3)
   await advance(9_999)
-  expect(asked).toHaveLength(3)
+  expect(requests).toHaveLength(3)
   isDown = false
   await advance(1)
-  expect(looks.state('workers')).toMatchObject({ fault: null, retryAt: null })
+  expect(queryCache.state('workers')).toMatchObject({ error: null, retryAt: null })
 })
 
 test('with 304 the timestamp of the data advances', async () => {
   let count = 0
-  const { looks, advance } = setUp(() => {
+  const { queryCache, advance } = setUp(() => {
     count += 1
-    return count === 1 ? answer(2_000) : { data: null, etag: 'a', at: 0 }
+    return count === 1 ? result(2_000) : { data: null, etag: 'a', at: 0 }
   })
-  looks.watch('workers', () => undefined)
+  queryCache.watch('workers', () => undefined)
   await advance(0)
   await advance(2_000)
-  expect(looks.state('workers').at).toBe(Date.parse(AT) + 2_000)
+  expect(queryCache.state('workers').at).toBe(Date.parse(AT) + 2_000)
 })
 
-function answer(refresh: number | null): Answered<Look> {
+function result(refresh: number | null): ApiResult<PolledResponse> {
   return { data: { at: AT, refresh }, etag: 'a', at: 0 }
 }
 
 interface SetUp {
-  readonly looks: Looks
-  readonly asked: string[]
+  readonly queryCache: QueryCache
+  readonly requests: string[]
   readonly advance: (ms: number) => Promise<void>
 }
 
-function setUp(reply: (path: string) => Answered<Look>): SetUp {
-  const asked: string[] = []
+function setUp(reply: (path: string) => ApiResult<PolledResponse>): SetUp {
+  const requests: string[] = []
   const timers = new Set<{ at: number; callback: () => void }>()
   let now = 0
   const clock: Clock = {
@@ -105,8 +107,8 @@ function setUp(reply: (path: string) => Answered<Look>): SetUp {
       return () => timers.delete(timer)
     },
   }
-  const ask = async (path: string): Promise<Answered<Look>> => {
-    asked.push(path)
+  const fetchApi = async (path: string): Promise<ApiResult<PolledResponse>> => {
+    requests.push(path)
     return reply(path)
   }
   async function advance(ms: number): Promise<void> {
@@ -119,5 +121,5 @@ function setUp(reply: (path: string) => Answered<Look>): SetUp {
     // Flushes the responses, which are already settled promises.
     await new Promise((resolve) => setImmediate(resolve))
   }
-  return { looks: createLooks({ ask, clock }), asked, advance }
+  return { queryCache: createQueryCache({ fetchApi, clock }), requests, advance }
 }

@@ -6,9 +6,9 @@ import { indentJson } from '../../../src/dashboard/web/format/indent-json.ts'
 import {
   fullMomentText,
   momentText,
-  withMoments,
+  formatTimestamps,
 } from '../../../src/dashboard/web/format/moment.ts'
-import { countText, shareText, someText } from '../../../src/dashboard/web/format/numbers.ts'
+import { countText, shareText, pluralize } from '../../../src/dashboard/web/format/numbers.ts'
 import { topOf } from '../../../src/dashboard/web/format/scale.ts'
 
 const SECOND = 1_000
@@ -38,22 +38,24 @@ test.each([
 })
 
 test('a time is as short as it can be without ambiguity', () => {
-  const seen = { now: Date.parse('2026-12-20T14:28:04Z'), zone: 'utc' } as const
-  const text = (at: string): string => momentText(Date.parse(at), seen)
+  const timeContext = { now: Date.parse('2026-12-20T14:28:04Z'), zone: 'utc' } as const
+  const text = (at: string): string => momentText(Date.parse(at), timeContext)
   expect(text('2026-12-20T02:30:00Z')).toBe('02:30:00')
   expect(text('2026-12-21T01:00:00Z')).toBe('01:00:00')
   expect(text('2026-12-18T14:27:00Z')).toBe('Fri 14:27')
   expect(text('2026-11-02T14:27:00Z')).toBe('2 Nov 14:27')
   expect(text('2025-11-02T14:27:00Z')).toBe('2 Nov 2025')
-  expect(momentText(Number.POSITIVE_INFINITY, seen)).toMatch(/\d/)
-  expect(fullMomentText(seen.now, 'utc')).toBe('2026-12-20 14:28:04.000 UTC')
-  expect(withMoments('due since 2026-12-20T14:00:01.123Z.', seen)).toBe('due since 14:00:01.')
+  expect(momentText(Number.POSITIVE_INFINITY, timeContext)).toMatch(/\d/)
+  expect(fullMomentText(timeContext.now, 'utc')).toBe('2026-12-20 14:28:04.000 UTC')
+  expect(formatTimestamps('due since 2026-12-20T14:00:01.123Z.', timeContext)).toBe(
+    'due since 14:00:01.',
+  )
 })
 
 test('a count that reached its cap says so, and one thing has no plural', () => {
   expect(countText({ value: 100_000, exact: false })).toBe('100,000+')
-  expect(someText(1, 'job')).toBe('1 job')
-  expect(someText({ value: 1, exact: false }, 'job')).toBe('1+ jobs')
+  expect(pluralize(1, 'job')).toBe('1 job')
+  expect(pluralize({ value: 1, exact: false }, 'job')).toBe('1+ jobs')
   expect([0, 0.0004, 0.0796, 0.0996, 1].map(shareText)).toEqual([
     '0',
     '< 0.1 %',

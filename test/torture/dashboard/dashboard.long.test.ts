@@ -9,11 +9,11 @@ test('every dashboard request succeeds and is timed, and fifty viewers cost litt
     jobs: 5_000,
     rounds: 1,
     pollMs: 5_000,
-    say: () => undefined,
+    log: () => undefined,
   })
   expect(times.length).toBeGreaterThan(25)
-  for (const { look, p95 } of times) {
-    expect(p95, `${look.page} ${look.what}`).toBeGreaterThan(0)
+  for (const { request, p95 } of times) {
+    expect(p95, `${request.page} ${request.what}`).toBeGreaterThan(0)
   }
   // One read more or less counts for much in such a short time.
   expect(gate.ratio).toBeGreaterThan(0)

@@ -4,9 +4,9 @@ import { atMost } from '../ratio.ts'
 import type { Gate } from '../ratio.ts'
 import { fillJobs } from './fill-jobs.ts'
 import { fillOthers } from './fill-others.ts'
-import { timeLooks } from './look-times.ts'
-import type { LookTime } from './look-times.ts'
-import { looksAt } from './looks.ts'
+import { timeRequests } from './look-times.ts'
+import type { RequestTime } from './look-times.ts'
+import { listRequests } from './looks.ts'
 import { serveDashboard } from './served-dashboard.ts'
 import { urlFor } from './server-work.ts'
 import { countViewerCalls } from './viewers.ts'
@@ -18,22 +18,22 @@ export interface DashboardOptions {
   readonly rounds: number
   /** How long viewers poll. */
   readonly pollMs: number
-  readonly say: (line: string) => void
+  readonly log: (line: string) => void
 }
 
 export interface DashboardReport {
-  readonly times: readonly LookTime[]
+  readonly times: readonly RequestTime[]
   readonly gate: Gate
 }
 
 const DUE = 0.0252
 const DEAD = 0.0028
-const MOST_CALLS = 1.1
+const MAX_CALL_RATIO = 1.1
 
 /** On an empty database of a server that was started with `COUNTING_SETTINGS`. */
 export async function measureDashboard(
   url: string,
-  { jobs, rounds, pollMs, say }: DashboardOptions,
+  { jobs, rounds, pollMs, log }: DashboardOptions,
 ): Promise<DashboardReport> {
   const sql = new Client({ connectionString: url })
   await sql.connect()
@@ -42,7 +42,7 @@ export async function measureDashboard(
     await sql.query('create extension if not exists pg_stat_statements')
     await sql.query('set search_path to millrace, public')
     const due = Math.round(jobs * DUE)
-    await fillJobs(sql, { due, dead: Math.round(jobs * DEAD), ended: jobs - due }, say)
+    await fillJobs(sql, { due, dead: Math.round(jobs * DEAD), ended: jobs - due }, log)
     await fillOthers(sql)
     await sql.query('vacuum analyze')
     // The first change of a page after a checkpoint logs all of it: not while it is measured.
@@ -50,12 +50,16 @@ export async function measureDashboard(
 
     const role = 'dashboard_reader'
     await using board = await serveDashboard(await urlFor(sql, url, role))
-    const times = await timeLooks(sql, board, { looks: await looksAt(sql), rounds, role })
+    const times = await timeRequests(sql, board, {
+      requests: await listRequests(sql),
+      rounds,
+      role,
+    })
     const { one, many } = await countViewerCalls(sql, url, pollMs)
-    say(`statements for one viewer: ${one}, for fifty: ${many}`)
+    log(`statements for one viewer: ${one}, for fifty: ${many}`)
     return {
       times,
-      gate: atMost(MOST_CALLS, 'statements of fifty viewers to those of one', many / one),
+      gate: atMost(MAX_CALL_RATIO, 'statements of fifty viewers to those of one', many / one),
     }
   } finally {
     await sql.end()

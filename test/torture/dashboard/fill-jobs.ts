@@ -36,14 +36,14 @@ const RUNNING = 48
 export async function fillJobs(
   sql: Client,
   { ended, dead, due }: JobSizes,
-  say: (line: string) => void,
+  log: (line: string) => void,
 ): Promise<void> {
   await sql.query(MAKE_ID)
   const stepUs = Math.floor((7 * 86_400_000_000) / ended)
   for (let from = 1; from <= ended; from += CHUNK) {
     const to = Math.min(ended, from + CHUNK - 1)
     await sql.query(endedJobs({ from, to, ended, stepUs, deadEvery: Math.floor(ended / dead) }))
-    say(`${to} of ${ended} jobs ended`)
+    log(`${to} of ${ended} jobs ended`)
   }
   await sql.query(pendingJobs({ ...DUE, count: due }))
   await sql.query(pendingJobs({ ...LATER, count: SCHEDULED }))

@@ -1,20 +1,20 @@
 import type { Client } from 'pg'
 import { median, quantile } from '../ratio.ts'
-import type { Look } from './looks.ts'
+import type { TimedRequest } from './looks.ts'
 import type { ServedDashboard } from './served-dashboard.ts'
 import { workFor, workSince } from './server-work.ts'
 
 /** The database time of a request, in milliseconds. */
-export interface LookTime {
-  readonly look: Look
+export interface RequestTime {
+  readonly request: TimedRequest
   /** On a busy machine, this is closest to the true cost of the request. */
-  readonly least: number
+  readonly min: number
   readonly median: number
   readonly p95: number
 }
 
-export interface LookTimesOptions {
-  readonly looks: readonly Look[]
+export interface RequestTimesOptions {
+  readonly requests: readonly TimedRequest[]
   /** How often each request is sent. */
   readonly rounds: number
   /** The role of the dashboard's client. */
@@ -22,45 +22,45 @@ export interface LookTimesOptions {
 }
 
 /** Sends the requests round-robin, so that noise on the machine affects all of them equally. */
-export async function timeLooks(
+export async function timeRequests(
   sql: Client,
   board: ServedDashboard,
-  { looks, rounds, role }: LookTimesOptions,
-): Promise<readonly LookTime[]> {
-  const timed = looks.map((look) => ({ look, times: [] as number[] }))
+  { requests, rounds, role }: RequestTimesOptions,
+): Promise<readonly RequestTime[]> {
+  const timed = requests.map((request) => ({ request, times: [] as number[] }))
   // The first round loads tables into memory and does not count.
   for (let round = 0; round <= rounds; round += 1) {
-    for (const { look, times } of timed) {
-      board.forget()
-      if (look.isBesideOverview === true) await board.ask({ route: 'overview' })
+    for (const { request, times } of timed) {
+      board.clearCache()
+      if (request.sharesOverviewStats === true) await board.send({ route: 'overview' })
       const before = await workFor(sql, role)
-      await board.ask(look)
+      await board.send(request)
       const { ms } = workSince(before, await workFor(sql, role))
       if (round > 0) times.push(ms)
     }
   }
-  return timed.map(({ look, times }) => ({
-    look,
-    least: Math.min(...times),
+  return timed.map(({ request, times }) => ({
+    request,
+    min: Math.min(...times),
     median: median(times),
     p95: quantile(times, 0.95),
   }))
 }
 
-export function isWithin({ look, p95 }: LookTime): boolean {
-  return p95 <= look.budget
+export function isWithinBudget({ request, p95 }: RequestTime): boolean {
+  return p95 <= request.budget
 }
 
 /** A table with a row for each request. */
-export function lookTimesText(times: readonly LookTime[]): string {
+export function requestTimesText(times: readonly RequestTime[]): string {
   const rows = times.map((time) => [
-    time.look.page,
-    time.look.what,
-    time.least.toFixed(0),
+    time.request.page,
+    time.request.what,
+    time.min.toFixed(0),
     time.median.toFixed(0),
     time.p95.toFixed(0),
-    String(time.look.budget),
-    isWithin(time) ? '' : 'EXCEEDED',
+    String(time.request.budget),
+    isWithinBudget(time) ? '' : 'EXCEEDED',
   ])
   return tableText([['page', '', 'min ms', 'median ms', 'p95 ms', 'budget ms', ''], ...rows])
 }

@@ -2,7 +2,7 @@ import type { Client } from 'pg'
 import { FILLED } from './fill-jobs.ts'
 
 /** A request of the dashboard's JSON API, and how much database time it may take. */
-export interface Look {
+export interface TimedRequest {
   readonly page: string
   /** What is special about it. */
   readonly what: string
@@ -13,13 +13,13 @@ export interface Look {
   /** Sent by POST. */
   readonly body?: object
   /** It also shows the overview's statistics, which are cached for all pages and counted there. */
-  readonly isBesideOverview?: boolean
+  readonly sharesOverviewStats?: boolean
 }
 
-const SEARCH = 1_000
+const SEARCH_BUDGET_MS = 1_000
 
 /** All pages, each with its slowest requests. */
-export async function looksAt(sql: Client): Promise<readonly Look[]> {
+export async function listRequests(sql: Client): Promise<readonly TimedRequest[]> {
   const ids = await idsOf(sql)
   return [
     { page: 'Overview', what: '', budget: 500, route: 'overview' },
@@ -30,14 +30,14 @@ export async function looksAt(sql: Client): Promise<readonly Look[]> {
     ...SEARCHES.map(([what, filter]) => ({
       page: 'Jobs',
       what,
-      budget: SEARCH,
+      budget: SEARCH_BUDGET_MS,
       route: 'jobs/query',
       body: filter,
     })),
     {
       page: 'Jobs',
       what: 'retry by error, dry run',
-      budget: SEARCH,
+      budget: SEARCH_BUDGET_MS,
       route: 'jobs/retry',
       body: { filter: { state: ['dead'], error: ERROR }, dryRun: true },
     },
@@ -46,7 +46,7 @@ export async function looksAt(sql: Client): Promise<readonly Look[]> {
       what: state,
       budget: 60,
       route: `jobs/${id}`,
-      isBesideOverview: true,
+      sharesOverviewStats: true,
     })),
     { page: 'Failures', what: 'last hour', budget: 400, route: 'failures' },
     { page: 'Failures', what: 'last week', budget: 400, route: 'failures?last=7d' },
@@ -66,7 +66,7 @@ export async function looksAt(sql: Client): Promise<readonly Look[]> {
       budget: 100,
       route: `streams/events?stream=${FILLED.stream}&after=0`,
     },
-    { page: 'Outboxes', what: '', budget: 100, route: 'outboxes', isBesideOverview: true },
+    { page: 'Outboxes', what: '', budget: 100, route: 'outboxes', sharesOverviewStats: true },
   ]
 }
 

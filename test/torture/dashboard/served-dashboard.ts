@@ -2,14 +2,14 @@ import { once } from 'node:events'
 import { createServer } from 'node:http'
 import { open } from 'millrace'
 import { dashboard } from 'millrace/dashboard'
-import type { Look } from './looks.ts'
+import type { TimedRequest } from './looks.ts'
 
 /** A dashboard behind `node:http`, with a client of its own. */
 export interface ServedDashboard extends AsyncDisposable {
   /** Returns the parsed response. Rejects on an error status. */
-  ask(look: Pick<Look, 'route' | 'body'>): Promise<unknown>
+  send(request: Pick<TimedRequest, 'route' | 'body'>): Promise<unknown>
   /** Drops all cached responses. */
-  forget(): void
+  clearCache(): void
 }
 
 export async function serveDashboard(url: string): Promise<ServedDashboard> {
@@ -22,7 +22,7 @@ export async function serveDashboard(url: string): Promise<ServedDashboard> {
   const address = server.address()
   const port = typeof address === 'object' ? address?.port : undefined
   return {
-    async ask({ route, body }) {
+    async send({ route, body }) {
       const response = await fetch(`http://127.0.0.1:${port}/api/${route}`, {
         method: body === undefined ? 'GET' : 'POST',
         headers: { 'content-type': 'application/json' },
@@ -31,7 +31,7 @@ export async function serveDashboard(url: string): Promise<ServedDashboard> {
       if (response.ok) return response.json()
       throw new Error(`${route} responded with ${response.status}: ${await response.text()}`)
     },
-    forget() {
+    clearCache() {
       board = fresh()
     },
     async [Symbol.asyncDispose]() {

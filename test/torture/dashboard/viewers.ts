@@ -19,11 +19,11 @@ export interface ViewerCalls {
 export async function countViewerCalls(
   sql: Client,
   url: string,
-  forMs: number,
+  durationMs: number,
 ): Promise<ViewerCalls> {
   const [one, many] = await Promise.all([
-    callsOf(sql, url, { role: 'one_viewer', viewers: 1, forMs }),
-    callsOf(sql, url, { role: 'many_viewers', viewers: MANY, forMs }),
+    callsOf(sql, url, { role: 'one_viewer', viewers: 1, durationMs }),
+    callsOf(sql, url, { role: 'many_viewers', viewers: MANY, durationMs }),
   ])
   return { one, many }
 }
@@ -31,17 +31,17 @@ export async function countViewerCalls(
 interface Polling {
   readonly role: string
   readonly viewers: number
-  readonly forMs: number
+  readonly durationMs: number
 }
 
 async function callsOf(
   sql: Client,
   url: string,
-  { role, viewers, forMs }: Polling,
+  { role, viewers, durationMs }: Polling,
 ): Promise<number> {
   const own = await urlFor(sql, url, role)
   await using board = await serveDashboard(own)
-  const end = performance.now() + forMs
+  const end = performance.now() + durationMs
   await Promise.all(Array.from({ length: viewers }, () => poll(board, end)))
   return (await workFor(sql, role)).calls
 }
@@ -49,14 +49,14 @@ async function callsOf(
 /** Polls like the page does, after the interval in the last response. */
 async function poll(board: ServedDashboard, end: number): Promise<void> {
   while (performance.now() < end) {
-    const answer = await board.ask({ route: 'overview' })
-    await sleep(Math.min(refreshOf(answer), Math.max(0, end - performance.now())))
+    const response = await board.send({ route: 'overview' })
+    await sleep(Math.min(refreshOf(response), Math.max(0, end - performance.now())))
   }
 }
 
-function refreshOf(answer: unknown): number {
-  if (typeof answer === 'object' && answer !== null && 'refresh' in answer) {
-    if (typeof answer.refresh === 'number') return answer.refresh
+function refreshOf(response: unknown): number {
+  if (typeof response === 'object' && response !== null && 'refresh' in response) {
+    if (typeof response.refresh === 'number') return response.refresh
   }
   throw new TypeError('expected a refresh interval in the overview')
 }

@@ -1,14 +1,14 @@
 import type { VNode } from 'preact'
 import { useEffect, useRef, useState } from 'preact/hooks'
 import { formatNumber } from '../../../core/numbers.ts'
-import type { ChangedAnswer } from '../../api-types/jobs.ts'
+import type { ChangeResponse } from '../../api-types/jobs.ts'
 import type { RetryRequest } from '../../api-types/requests.ts'
-import { faultText } from '../store/act.ts'
-import { ask } from '../store/ask.ts'
-import { looks } from '../store/page-looks.ts'
-import { runSteps } from '../store/run-steps.ts'
-import type { Steps } from '../store/run-steps.ts'
-import { someText } from '../format/numbers.ts'
+import { formatError } from '../store/mutate.ts'
+import { fetchApi } from '../store/fetch-api.ts'
+import { queryCache } from '../store/use-query.ts'
+import { runBatches } from '../store/run-batches.ts'
+import type { BulkProgress } from '../store/run-batches.ts'
+import { pluralize } from '../format/numbers.ts'
 import { Dialog } from './dialog.tsx'
 import { MomentInput } from './moment-input.tsx'
 import { RetryPreview } from './retry-preview.tsx'
@@ -17,14 +17,14 @@ export type BulkVerb = 'Retry' | 'Cancel' | 'Reschedule'
 
 export interface Bulk {
   readonly verb: BulkVerb
-  readonly which: Pick<RetryRequest, 'ids' | 'filter' | 'from'>
+  readonly selection: Pick<RetryRequest, 'ids' | 'filter' | 'from'>
   /** Describes the jobs: `all dead jobs of kind charge-card`. */
-  readonly words: string
+  readonly description: string
 }
 
 const PATHS = { Retry: 'jobs/retry', Cancel: 'jobs/cancel', Reschedule: 'jobs/reschedule' } as const
 const DONE = { Retry: 'retried', Cancel: 'cancelled', Reschedule: 'rescheduled' } as const
-const NONE: Steps = { matched: 0, applied: 0, next: null }
+const NONE: BulkProgress = { matched: 0, applied: 0, next: null }
 
 interface BulkDialogProps extends Bulk {
   readonly close: () => void
@@ -36,27 +36,33 @@ interface BulkDialogProps extends Bulk {
  * Runs a bulk action: counts the jobs, prompts for a reason, and then works in batches that can be stopped.
  * Stopping does not undo earlier batches.
  */
-export function BulkDialog({ verb, which, words, close, changed }: BulkDialogProps): VNode {
-  const [count, setCount] = useState<Steps | null>(null)
-  const [done, setDone] = useState<Steps | null>(null)
+export function BulkDialog({
+  verb,
+  selection,
+  description,
+  close,
+  changed,
+}: BulkDialogProps): VNode {
+  const [count, setCount] = useState<BulkProgress | null>(null)
+  const [done, setDone] = useState<BulkProgress | null>(null)
   const [phase, setPhase] = useState<'confirming' | 'running' | 'finished'>('confirming')
-  const [fault, setFault] = useState<string | null>(null)
+  const [errorText, setErrorText] = useState<string | null>(null)
   const [why, setWhy] = useState('')
   const [at, setAt] = useState<number | null>(null)
   const [isForced, setForced] = useState(false)
   const isCounted = useRef(false)
   const isStopped = useRef(false)
 
-  const step =
+  const runBatch =
     (more: object) =>
-    async (cursor: string | null): Promise<ChangedAnswer> => {
+    async (cursor: string | null): Promise<ChangeResponse> => {
       const body = {
-        ...which,
+        ...selection,
         ...more,
         ...(isForced && { force: true }),
         ...(cursor === null ? {} : { cursor }),
       }
-      const { data } = await ask<ChangedAnswer>(PATHS[verb], { body })
+      const { data } = await fetchApi<ChangeResponse>(PATHS[verb], { body })
       return data ?? { matched: 0, applied: 0, next: null }
     }
 
@@ -64,12 +70,12 @@ export function BulkDialog({ verb, which, words, close, changed }: BulkDialogPro
     const time = verb === 'Reschedule' ? { at: new Date(0).toISOString() } : {}
     let isStale = false
     const control = {
-      onStep: (sum: Steps) => (isStale ? undefined : setCount(sum)),
+      onBatch: (progress: BulkProgress) => (isStale ? undefined : setCount(progress)),
       isStopped: () => isStale || isCounted.current,
     }
     setCount(null)
-    runSteps(step({ ...time, dryRun: true }), NONE, control).catch((error: unknown) => {
-      if (!control.isStopped()) setFault(`Could not count the jobs: ${faultText(error)}`)
+    runBatches(runBatch({ ...time, dryRun: true }), NONE, control).catch((error: unknown) => {
+      if (!control.isStopped()) setErrorText(`Could not count the jobs: ${formatError(error)}`)
     })
     return () => {
       isStale = true
@@ -77,31 +83,34 @@ export function BulkDialog({ verb, which, words, close, changed }: BulkDialogPro
     }
   }, [isForced])
 
-  async function run(from: Steps): Promise<void> {
+  async function run(from: BulkProgress): Promise<void> {
     // Changed jobs no longer match, so a count that continued would be wrong.
     isCounted.current = true
     isStopped.current = false
     setPhase('running')
-    setFault(null)
+    setErrorText(null)
     const time = at === null ? {} : { at: new Date(at).toISOString() }
     const more = { ...time, ...(why === '' ? {} : { why }) }
     try {
       setDone(from)
-      await runSteps(step(more), from, { onStep: setDone, isStopped: () => isStopped.current })
+      await runBatches(runBatch(more), from, {
+        onBatch: setDone,
+        isStopped: () => isStopped.current,
+      })
     } catch (error) {
-      setFault(`The action stopped: ${faultText(error)}`)
+      setErrorText(`The action stopped: ${formatError(error)}`)
     }
     setPhase('finished')
-    looks.again()
+    queryCache.refetch()
     changed?.()
   }
 
   const isCounting = count === null || count.next !== null
   const jobs =
-    count === null ? 'jobs' : someText({ value: count.matched, exact: !isCounting }, 'job')
+    count === null ? 'jobs' : pluralize({ value: count.matched, exact: !isCounting }, 'job')
   return (
     <Dialog title={phase === 'confirming' ? `${verb} ${jobs}` : `${verb} jobs`} close={close}>
-      <p>{words}</p>
+      <p>{description}</p>
       {phase === 'confirming' ? (
         <>
           <RetryPreview count={count} isForced={isForced} setForced={setForced} />
@@ -112,16 +121,16 @@ export function BulkDialog({ verb, which, words, close, changed }: BulkDialogPro
           </label>
         </>
       ) : (
-        <DoneLine
+        <ProgressLine
           {...{ verb, done: done ?? NONE, count: isCounting ? null : (count?.matched ?? null) }}
         />
       )}
-      {fault === null ? null : (
+      {errorText === null ? null : (
         <p role="alert" class="dead">
-          {fault}
+          {errorText}
         </p>
       )}
-      <div class="acts">
+      <div class="actions">
         {phase === 'confirming' ? (
           <button
             type="button"
@@ -139,7 +148,7 @@ export function BulkDialog({ verb, which, words, close, changed }: BulkDialogPro
             Stop
           </button>
         ) : null}
-        {phase === 'finished' && done !== null && (done.next !== null || fault !== null) ? (
+        {phase === 'finished' && done !== null && (done.next !== null || errorText !== null) ? (
           <button type="button" class="main" onClick={() => void run(done)}>
             Continue
           </button>
@@ -154,23 +163,23 @@ export function BulkDialog({ verb, which, words, close, changed }: BulkDialogPro
   )
 }
 
-interface DoneLineProps {
+interface ProgressLineProps {
   readonly verb: BulkVerb
-  readonly done: Steps
+  readonly done: BulkProgress
   readonly count: number | null
 }
 
-function DoneLine({ verb, done, count }: DoneLineProps): VNode {
-  const left = done.matched - done.applied
+function ProgressLine({ verb, done, count }: ProgressLineProps): VNode {
+  const unchanged = done.matched - done.applied
   return (
     <>
       {count === null ? null : (
         <progress value={done.matched} max={Math.max(count, 1)} aria-label="Done" />
       )}
       <p role="status">
-        {someText(done.applied, 'job')} {done.applied === 1 ? 'was' : 'were'} {DONE[verb]}.
-        {left > 0
-          ? ` ${formatNumber(left)} ${done.blocked === undefined ? 'had a different state' : 'did not change'}.`
+        {pluralize(done.applied, 'job')} {done.applied === 1 ? 'was' : 'were'} {DONE[verb]}.
+        {unchanged > 0
+          ? ` ${formatNumber(unchanged)} ${done.blocked === undefined ? 'had a different state' : 'did not change'}.`
           : ''}
       </p>
     </>

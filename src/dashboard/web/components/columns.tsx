@@ -1,15 +1,15 @@
 import type { VNode } from 'preact'
 import { useState } from 'preact/hooks'
 import { formatNumber } from '../../../core/numbers.ts'
-import type { RatesAnswer } from '../../api-types/overview.ts'
+import type { RatesResponse } from '../../api-types/overview.ts'
 import { minuteText } from '../format/moment.ts'
 import { topOf } from '../format/scale.ts'
 import { Table } from './table.tsx'
-import { useSeen } from './time.tsx'
+import { useTimeContext } from './time.tsx'
 
 /** Completed and failed runs by minute, each on its own scale: ten failures among 3,000 runs are visible. */
-export function RunColumns({ rates }: { rates: RatesAnswer }): VNode {
-  const { zone } = useSeen()
+export function RunColumns({ rates }: { rates: RatesResponse }): VNode {
+  const { zone } = useTimeContext()
   const [isTable, setTable] = useState(false)
   const from = Date.parse(rates.from)
   const steps = Math.max(rates.completed.length, rates.failed.length)
@@ -28,9 +28,9 @@ export function RunColumns({ rates }: { rates: RatesAnswer }): VNode {
             label="Runs per minute"
             class="minutes"
             columns={[
-              { label: 'Minute', is: 'main' },
-              { label: 'Completed', is: 'n side' },
-              { label: 'Failed', is: 'n side' },
+              { label: 'Minute', className: 'main' },
+              { label: 'Completed', className: 'n side' },
+              { label: 'Failed', className: 'n side' },
             ]}
           >
             {Array.from({ length: steps }, (_, back) => steps - 1 - back).map((step) => (
@@ -69,8 +69,8 @@ interface ColumnsProps {
 function Columns({ label, values, height, at }: ColumnsProps): VNode {
   const top = topOf(values)
   const sum = values.reduce((all, value) => all + value, 0)
-  const most = Math.max(0, ...values)
-  const when = most === 0 ? '' : `, peak at ${at(values.indexOf(most))}: ${formatNumber(most)}`
+  const peak = Math.max(0, ...values)
+  const when = peak === 0 ? '' : `, peak at ${at(values.indexOf(peak))}: ${formatNumber(peak)}`
   return (
     <figure class="plot">
       <figcaption>

@@ -3,18 +3,23 @@ import { useState } from 'preact/hooks'
 
 /** Copies a string to the clipboard, and shows the result in its label. */
 export function CopyButton({ text, label = 'Copy' }: { text: string; label?: string }): VNode {
-  const [said, say] = useState<string | null>(null)
+  const [feedback, setFeedback] = useState<string | null>(null)
   const copy = async (): Promise<void> => {
-    say((await copied(text)) ? 'Copied' : 'Could not copy')
+    setFeedback((await copyToClipboard(text)) ? 'Copied' : 'Could not copy')
   }
   return (
-    <button type="button" onClick={() => void copy()} onBlur={() => say(null)} aria-live="polite">
-      {said ?? label}
+    <button
+      type="button"
+      onClick={() => void copy()}
+      onBlur={() => setFeedback(null)}
+      aria-live="polite"
+    >
+      {feedback ?? label}
     </button>
   )
 }
 
-async function copied(text: string): Promise<boolean> {
+async function copyToClipboard(text: string): Promise<boolean> {
   // Browsers have no clipboard object on plain HTTP outside of loopback.
   if (navigator.clipboard !== undefined) {
     return await navigator.clipboard.writeText(text).then(

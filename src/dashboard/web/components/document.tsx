@@ -1,7 +1,7 @@
 import type { VNode } from 'preact'
 import { useMemo, useState } from 'preact/hooks'
-import type { DocumentAnswer } from '../../api-types/jobs.ts'
-import { faultText } from '../store/act.ts'
+import type { DocumentResponse } from '../../api-types/jobs.ts'
+import { formatError } from '../store/mutate.ts'
 import { notice } from '../store/notice.ts'
 import { indentJson } from '../format/indent-json.ts'
 import { bytesText } from '../format/numbers.ts'
@@ -9,9 +9,9 @@ import { CopyButton } from './copy-button.tsx'
 
 interface DocumentProps {
   readonly title: string
-  readonly of: DocumentAnswer
+  readonly of: DocumentResponse
   /** Loads a document that was omitted because of its size. */
-  readonly load: () => Promise<DocumentAnswer | null>
+  readonly load: () => Promise<DocumentResponse | null>
 }
 
 /** A stored document, exactly as it is stored, but indented. */
@@ -22,7 +22,7 @@ export function Document({ title, of, load }: DocumentProps): VNode {
     try {
       setLoaded((await load())?.text ?? null)
     } catch (error) {
-      notice.set({ text: `${title} could not be loaded: ${faultText(error)}`, isFault: true })
+      notice.set({ text: `${title} could not be loaded: ${formatError(error)}`, isError: true })
     }
   }
   return (

@@ -1,9 +1,9 @@
 import type { VNode } from 'preact'
 import { useState } from 'preact/hooks'
-import type { EntryAnswer } from '../../api-types/jobs.ts'
+import type { EntryResponse } from '../../api-types/jobs.ts'
 import { foldFrames } from '../format/fold-frames.ts'
 
-type RecordedError = NonNullable<EntryAnswer['error']>
+type RecordedError = NonNullable<EntryResponse['error']>
 
 /** An error: its first line, and its stack if there is one. */
 export function ErrorText({ error, isOpen }: { error: RecordedError; isOpen: boolean }): VNode {
@@ -24,8 +24,8 @@ function restOf(stack: string, text: string): string {
 }
 
 function Stack({ text }: { text: string }): VNode {
-  const [isWhole, showWhole] = useState(false)
-  if (isWhole) return <pre tabIndex={0}>{text}</pre>
+  const [isExpanded, setExpanded] = useState(false)
+  if (isExpanded) return <pre tabIndex={0}>{text}</pre>
   return (
     <pre tabIndex={0}>
       {foldFrames(text).map((line, at) =>
@@ -33,7 +33,7 @@ function Stack({ text }: { text: string }): VNode {
           `${line.text}\n`
         ) : (
           <>
-            <button key={at} type="button" class="folded" onClick={() => showWhole(true)}>
+            <button key={at} type="button" class="folded" onClick={() => setExpanded(true)}>
               {line.text}
             </button>
             {'\n'}

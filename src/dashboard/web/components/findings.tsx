@@ -1,11 +1,11 @@
 import type { VNode } from 'preact'
-import type { FindingAnswer, PageName } from '../../api-types/overview.ts'
+import type { FindingResponse, PageName } from '../../api-types/overview.ts'
 import { cureParts } from '../format/cure-parts.ts'
 import { sentence } from '../format/states.ts'
 import type { GlyphName } from '../format/states.ts'
 import { Glyph } from './glyph.tsx'
 import { Sentence } from './time.tsx'
-import { To } from './words.tsx'
+import { Link } from './link.tsx'
 
 const GLYPHS: Readonly<Record<string, GlyphName>> = {
   'runs-fail': 'retrying',
@@ -31,9 +31,9 @@ const LINKS: Readonly<Record<PageName, string>> = {
  * One line for each finding, with a link to the page that has the details. That page and the server page
  * show the suggested fix instead.
  */
-export function Findings({ of, here }: { of: readonly FindingAnswer[]; here: PageName }): VNode {
+export function Findings({ of, here }: { of: readonly FindingResponse[]; here: PageName }): VNode {
   return (
-    <ul class="things">
+    <ul class="findings">
       {of.map((finding) => (
         <li key={`${finding.code} ${finding.subject}`}>
           <Glyph
@@ -41,20 +41,20 @@ export function Findings({ of, here }: { of: readonly FindingAnswer[]; here: Pag
             tone={finding.level === 'error' ? 'dead' : 'retrying'}
           />
           <p>
-            <span class="unseen">{finding.level === 'error' ? 'Error: ' : 'Warning: '}</span>
+            <span class="sr-only">{finding.level === 'error' ? 'Error: ' : 'Warning: '}</span>
             <Message {...finding} />
             {(here === 'server' || finding.page.name === here) && finding.cure !== '' ? (
               <Cure {...finding} />
             ) : null}
           </p>
-          {finding.page.name === here ? null : <More {...finding} />}
+          {finding.page.name === here ? null : <DetailsLink {...finding} />}
         </li>
       ))}
     </ul>
   )
 }
 
-function Message({ subject, message }: FindingAnswer): VNode {
+function Message({ subject, message }: FindingResponse): VNode {
   const isNamed = subject === null || message.startsWith(subject)
   const rest = subject !== null && isNamed ? message.slice(subject.length) : message
   return (
@@ -70,7 +70,7 @@ function Message({ subject, message }: FindingAnswer): VNode {
   )
 }
 
-function Cure({ cure }: FindingAnswer): VNode {
+function Cure({ cure }: FindingResponse): VNode {
   return (
     <span class="cure">
       {cureParts(cure).map(({ text, isCommand }) =>
@@ -80,15 +80,15 @@ function Cure({ cure }: FindingAnswer): VNode {
   )
 }
 
-function More({ page: { name, of } }: FindingAnswer): VNode {
+function DetailsLink({ page: { name, of } }: FindingResponse): VNode {
   const isFilter = name === 'failures' || name === 'jobs'
   return isFilter ? (
-    <To page={name} query={{ kind: of }}>
+    <Link page={name} query={{ kind: of }}>
       {LINKS[name]}
-    </To>
+    </Link>
   ) : (
-    <To page={name} of={of}>
+    <Link page={name} of={of}>
       {LINKS[name]}
-    </To>
+    </Link>
   )
 }

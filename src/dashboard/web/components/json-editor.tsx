@@ -4,10 +4,10 @@ interface JsonEditorProps {
   readonly label: string
   readonly value: string
   readonly set: (value: string) => void
-  readonly fault: string | null
+  readonly error: string | null
 }
 
-export function JsonEditor({ label, value, set, fault }: JsonEditorProps): VNode {
+export function JsonEditor({ label, value, set, error }: JsonEditorProps): VNode {
   return (
     <>
       <label>
@@ -17,19 +17,19 @@ export function JsonEditor({ label, value, set, fault }: JsonEditorProps): VNode
           rows={10}
           spellcheck={false}
           value={value}
-          aria-invalid={fault !== null}
+          aria-invalid={error !== null}
           onInput={(event) => set(event.currentTarget.value)}
         />
       </label>
       <p role="status" class="dead">
-        {fault}
+        {error}
       </p>
     </>
   )
 }
 
 /** Returns an error message, or null if `text` is valid JSON. */
-export function jsonFault(text: string): string | null {
+export function validateJson(text: string): string | null {
   try {
     JSON.parse(text)
     return null

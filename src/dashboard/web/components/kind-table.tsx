@@ -1,5 +1,5 @@
 import type { VNode } from 'preact'
-import type { KindAnswer } from '../../api-types/overview.ts'
+import type { KindResponse } from '../../api-types/overview.ts'
 import { durationText } from '../format/duration.ts'
 import { shareText } from '../format/numbers.ts'
 import { Glyph } from './glyph.tsx'
@@ -7,10 +7,11 @@ import { Table } from './table.tsx'
 import type { Column } from './table.tsx'
 import { Since } from './time.tsx'
 import { Trend } from './trend.tsx'
-import { Count, Name, To } from './words.tsx'
+import { Count, Name } from './labels.tsx'
+import { Link } from './link.tsx'
 
 interface KindTableProps {
-  readonly kinds: readonly KindAnswer[]
+  readonly kinds: readonly KindResponse[]
   readonly pausedQueues: readonly string[]
   readonly isLoading: boolean
   /** All rows belong to one queue, which the page's heading names. */
@@ -23,9 +24,9 @@ interface KindTableProps {
 /** Statistics for each queue and kind. */
 export function KindTable({ kinds, pausedQueues, isLoading, ...props }: KindTableProps): VNode {
   const { isSorted = false, isOneQueue = false, sort = () => undefined } = props
-  const column = (label: string, is: string, title?: string): Column => ({
+  const column = (label: string, className: string, title?: string): Column => ({
     label,
-    is,
+    className,
     ...(title === undefined ? {} : { title }),
     sort: sort(label),
   })
@@ -68,13 +69,13 @@ export function KindTable({ kinds, pausedQueues, isLoading, ...props }: KindTabl
 }
 
 /** How many rows from this index on belong to the same queue. */
-function countOf(kinds: readonly KindAnswer[], from: number): number {
+function countOf(kinds: readonly KindResponse[], from: number): number {
   const end = kinds.findIndex(({ queue }, at) => at > from && queue !== kinds[from]?.queue)
   return (end === -1 ? kinds.length : end) - from
 }
 
 interface RowProps {
-  readonly kind: KindAnswer
+  readonly kind: KindResponse
   readonly isPaused: boolean
   readonly hasSuspended: boolean
   /** How many rows the queue cell spans; 0 if an earlier row has it. */
@@ -82,15 +83,15 @@ interface RowProps {
 }
 
 function Row({ kind, isPaused, hasSuspended, rows }: RowProps): VNode {
-  const isLeft = kind.due.value > 0 && kind.workers === 0 && !isPaused
+  const hasNoWorker = kind.due.value > 0 && kind.workers === 0 && !isPaused
   const failed = kind.failedShare ?? 0
   return (
     <tr class={rows > 0 ? 'first' : ''}>
       {rows === 0 ? null : (
         <th scope="rowgroup" rowSpan={rows} class="q">
-          <To page="queues" of={kind.queue}>
+          <Link page="queues" of={kind.queue}>
             <Name>{kind.queue}</Name>
-          </To>
+          </Link>
           {isPaused ? (
             <span class="tag">
               <Glyph name="paused" /> paused
@@ -99,19 +100,19 @@ function Row({ kind, isPaused, hasSuspended, rows }: RowProps): VNode {
         </th>
       )}
       <td class="k">
-        <To page="jobs" query={{ kind: kind.kind, queue: kind.queue }} isRow>
+        <Link page="jobs" query={{ kind: kind.kind, queue: kind.queue }} isRow>
           <Name>{kind.kind}</Name>
-        </To>
-        {isLeft ? (
+        </Link>
+        {hasNoWorker ? (
           <span class="tag dead">
             <Glyph name="warn" tone="dead" /> no worker
           </span>
         ) : null}
       </td>
-      <td class={`n due ${isLeft ? 'dead b' : ''} ${kind.due.value === 0 ? 'none' : ''}`}>
+      <td class={`n due ${hasNoWorker ? 'dead b' : ''} ${kind.due.value === 0 ? 'none' : ''}`}>
         <Count of={kind.due} />
       </td>
-      <td class={`n old ${isLeft ? 'dead' : 'dim'}`}>
+      <td class={`n old ${hasNoWorker ? 'dead' : 'dim'}`}>
         {kind.oldestDueAt === null ? null : <Since at={kind.oldestDueAt} />}
       </td>
       <td class="n w">

@@ -1,7 +1,7 @@
 import type { VNode } from 'preact'
 import { zone } from '../store/settings.ts'
 import { useValue } from '../store/value.ts'
-import { inputText, readInput } from '../format/moment.ts'
+import { inputText, parseInput } from '../format/moment.ts'
 
 interface MomentInputProps {
   readonly label: string
@@ -11,15 +11,15 @@ interface MomentInputProps {
 
 /** A date and time input in the page's time zone. */
 export function MomentInput({ label, at, set }: MomentInputProps): VNode {
-  const known = useValue(zone)
+  const timeZone = useValue(zone)
   return (
     <label>
-      {label}, {known === 'utc' ? 'UTC' : 'local time'}
+      {label}, {timeZone === 'utc' ? 'UTC' : 'local time'}
       <input
         type="datetime-local"
         step="1"
-        value={at === null ? '' : inputText(at, known)}
-        onChange={(event) => set(readInput(event.currentTarget.value, known))}
+        value={at === null ? '' : inputText(at, timeZone)}
+        onChange={(event) => set(parseInput(event.currentTarget.value, timeZone))}
       />
     </label>
   )

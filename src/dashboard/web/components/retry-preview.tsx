@@ -1,9 +1,9 @@
 import type { VNode } from 'preact'
-import type { Steps } from '../store/run-steps.ts'
+import type { BulkProgress } from '../store/run-batches.ts'
 
 interface RetryPreviewProps {
   /** The result of the dry run. */
-  readonly count: Steps | null
+  readonly count: BulkProgress | null
   readonly isForced: boolean
   readonly setForced: (isForced: boolean) => void
 }

@@ -6,7 +6,7 @@ import type { ComponentChildren, VNode } from 'preact'
  */
 export interface Column {
   readonly label: string
-  readonly is?: string
+  readonly className?: string
   readonly title?: string
   readonly sort?: Sort | undefined
 }
@@ -52,9 +52,9 @@ export function Table({
   )
 }
 
-function Heading({ label, is, title, sort }: Column): VNode {
+function Heading({ label, className, title, sort }: Column): VNode {
   return (
-    <th scope="col" class={is} title={title} aria-sort={sort?.order ?? undefined}>
+    <th scope="col" class={className} title={title} aria-sort={sort?.order ?? undefined}>
       {sort === undefined ? (
         label
       ) : (

@@ -5,54 +5,55 @@ import { clock } from '../clock.ts'
 import { zone } from '../store/settings.ts'
 import { useValue } from '../store/value.ts'
 import { distanceText, durationText } from '../format/duration.ts'
-import { exactTimeText, fullMomentText, momentText, withMoments } from '../format/moment.ts'
+import { exactTimeText, fullMomentText, momentText, formatTimestamps } from '../format/moment.ts'
 import type { Zone } from '../format/moment.ts'
 
 /** The timestamp of the page's data. All relative times are computed from it, so they agree. */
 export const Now: Context<number | null> = createContext<number | null>(null)
 
-export interface Seen {
+export interface TimeContext {
   readonly now: number
   readonly zone: Zone
 }
 
-export function useSeen(): Seen {
+export function useTimeContext(): TimeContext {
   const now = useContext(Now)
   return { now: now ?? clock.now(), zone: useValue(zone) }
 }
 
 /** `14:27:59`, with the day if it is not today, and the full timestamp on hover. */
 export function Moment({ at, exact = false }: { at: string | number; exact?: boolean }): VNode {
-  const seen = useSeen()
+  const timeContext = useTimeContext()
   const time = typeof at === 'number' ? at : Date.parse(at)
-  const isToday = Math.abs(seen.now - time) < 12 * 3_600_000
-  const text = exact && isToday ? exactTimeText(time, seen.zone) : momentText(time, seen)
+  const isToday = Math.abs(timeContext.now - time) < 12 * 3_600_000
+  const text =
+    exact && isToday ? exactTimeText(time, timeContext.zone) : momentText(time, timeContext)
   return (
-    <time dateTime={new Date(time).toISOString()} title={fullMomentText(time, seen.zone)}>
+    <time dateTime={new Date(time).toISOString()} title={fullMomentText(time, timeContext.zone)}>
       {text}
     </time>
   )
 }
 
 /** `in 42 s`, `26 min ago` */
-export function Distance({ at }: { at: string }): VNode {
-  const seen = useSeen()
+export function RelativeTime({ at }: { at: string }): VNode {
+  const timeContext = useTimeContext()
   const time = Date.parse(at)
-  const text = distanceText(time - seen.now)
+  const text = distanceText(time - timeContext.now)
   return (
-    <time dateTime={at} title={fullMomentText(time, seen.zone)}>
-      {time > seen.now ? `in ${text}` : `${text} ago`}
+    <time dateTime={at} title={fullMomentText(time, timeContext.zone)}>
+      {time > timeContext.now ? `in ${text}` : `${text} ago`}
     </time>
   )
 }
 
 /** How long it has been since a time: `2 h 14 min`. */
 export function Since({ at, exact = false }: { at: string; exact?: boolean }): VNode {
-  const seen = useSeen()
+  const timeContext = useTimeContext()
   const time = Date.parse(at)
-  const length = Math.max(0, seen.now - time)
+  const length = Math.max(0, timeContext.now - time)
   return (
-    <time dateTime={at} title={`since ${fullMomentText(time, seen.zone)}`}>
+    <time dateTime={at} title={`since ${fullMomentText(time, timeContext.zone)}`}>
       {exact ? durationText(length) : distanceText(length)}
     </time>
   )
@@ -60,6 +61,6 @@ export function Since({ at, exact = false }: { at: string; exact?: boolean }): V
 
 /** A sentence from the server, with its timestamps formatted for this page. */
 export function Sentence({ text }: { text: string }): VNode {
-  const seen = useSeen()
-  return <>{withMoments(text, seen)}</>
+  const timeContext = useTimeContext()
+  return <>{formatTimestamps(text, timeContext)}</>
 }

@@ -26,7 +26,7 @@ export function Trend({
 }
 
 /** A small bar chart with one bar for each bucket. */
-export function Steps({ values, label }: { values: readonly number[]; label: string }): VNode {
+export function TrendBars({ values, label }: { values: readonly number[]; label: string }): VNode {
   const top = Math.max(1, ...values)
   const width = WIDTH / Math.max(1, values.length)
   return (

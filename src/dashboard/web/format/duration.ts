@@ -8,31 +8,31 @@ export function durationText(ms: number): string {
   const length = Math.max(0, ms)
   if (length < 999.5) return `${Math.round(length)} ms`
   if (length < 9_950) return `${(length / SECOND).toFixed(1)} s`
-  return long(length, Number.POSITIVE_INFINITY)
+  return formatLong(length, Number.POSITIVE_INFINITY)
 }
 
 /** A distance in time, for quick comparison: the second unit is shown only while it matters. */
 export function distanceText(ms: number): string {
   const length = Math.abs(ms)
   if (length < 50) return '0 s'
-  return length < 950 ? `${(length / SECOND).toFixed(1)} s` : long(length, 10)
+  return length < 950 ? `${(length / SECOND).toFixed(1)} s` : formatLong(length, 10)
 }
 
 /** The second unit is omitted once the count of the first reaches `below`. */
-function long(ms: number, below: number): string {
+function formatLong(ms: number, below: number): string {
   const seconds = Math.round(ms / SECOND)
   if (seconds < 120 && seconds !== 60) return `${seconds} s`
   const length = seconds * SECOND
-  if (length < HOUR) return two(length, [MINUTE, 'min'], [SECOND, 's'], below)
+  if (length < HOUR) return formatTwoUnits(length, [MINUTE, 'min'], [SECOND, 's'], below)
   const minutes = Math.round(length / MINUTE) * MINUTE
-  if (minutes < DAY) return two(minutes, [HOUR, 'h'], [MINUTE, 'min'], below)
-  return two(Math.round(length / HOUR) * HOUR, [DAY, 'd'], [HOUR, 'h'], below)
+  if (minutes < DAY) return formatTwoUnits(minutes, [HOUR, 'h'], [MINUTE, 'min'], below)
+  return formatTwoUnits(Math.round(length / HOUR) * HOUR, [DAY, 'd'], [HOUR, 'h'], below)
 }
 
 type Unit = readonly [ms: number, name: string]
 
 // eslint-disable-next-line eslint/max-params -- A length, its two units, and when to drop the second.
-function two(ms: number, first: Unit, second: Unit, below: number): string {
+function formatTwoUnits(ms: number, first: Unit, second: Unit, below: number): string {
   const count = Math.floor(ms / first[0])
   const rest = Math.floor((ms - count * first[0]) / second[0])
   const head = `${count} ${first[1]}`

@@ -6,7 +6,7 @@ export interface StackLine {
 }
 
 const FRAME = /^\s*at /
-const FOREIGN = /node_modules|[( ]node:|<anonymous>|\(native/
+const THIRD_PARTY = /node_modules|[( ]node:|<anonymous>|\(native/
 
 /** Folds consecutive frames from `node_modules` and Node into one line. */
 export function foldFrames(stack: string): readonly StackLine[] {
@@ -19,7 +19,7 @@ export function foldFrames(stack: string): readonly StackLine[] {
     folded = 0
   }
   for (const text of stack.split('\n')) {
-    if (FRAME.test(text) && FOREIGN.test(text)) {
+    if (FRAME.test(text) && THIRD_PARTY.test(text)) {
       const source = text.includes('node_modules') ? 'node_modules' : 'Node'
       from = folded === 0 || from === source ? source : 'node_modules and Node'
       folded += 1

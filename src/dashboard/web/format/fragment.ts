@@ -1,7 +1,7 @@
 import type { PageName } from '../../api-types/overview.ts'
 
 /** A route of the dashboard, parsed from the URL fragment: `#/jobs?state=dead`. */
-export interface Place {
+export interface Route {
   readonly page: PageName
   /** The item that the page shows, such as a job id or a queue name. */
   readonly of: string | null
@@ -22,7 +22,7 @@ export const PAGES: readonly (readonly [name: PageName, title: string])[] = [
 ]
 
 /** A fragment without a known page leads to the overview. */
-export function readFragment(fragment: string): Place {
+export function parseFragment(fragment: string): Route {
   const [path = '', ...query] = fragment.replace(/^#?\/?/, '').split('?')
   const [name = '', ...rest] = path.split('/')
   const page = name === 'server' ? name : PAGES.find(([known]) => known === name)?.[0]

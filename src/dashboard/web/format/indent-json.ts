@@ -4,8 +4,9 @@
  */
 export function indentJson(text: string): string {
   const tokens =
-    text.replaceAll(TURNS, escaped).match(/"[^"\\]*(?:\\.[^"\\]*)*"?|[[\]{},:]|[^\s[\]{},:"]+/gs) ??
-    []
+    text
+      .replaceAll(BIDI_CONTROLS, escaped)
+      .match(/"[^"\\]*(?:\\.[^"\\]*)*"?|[[\]{},:]|[^\s[\]{},:"]+/gs) ?? []
   const flat = flatEnds(tokens)
   const out: string[] = []
   let depth = 0
@@ -28,18 +29,18 @@ export function indentJson(text: string): string {
 }
 
 // Bidirectional control characters can make a line read as something else. Escaping them keeps the value.
-const TURNS = /[\u202A-\u202E\u2066-\u2069]/g
+const BIDI_CONTROLS = /[\u202A-\u202E\u2066-\u2069]/g
 
 function escaped(character: string): string {
   return `\\u${character.charCodeAt(0).toString(16)}`
 }
 
-const WIDTH = 76
+const MAX_LINE_WIDTH = 76
 // Deeper levels are not indented further: a string of only brackets would need gigabytes of spaces.
-const DEEPEST = 24
+const MAX_INDENT_DEPTH = 24
 
 function line(depth: number): string {
-  return `\n${'  '.repeat(Math.min(Math.max(depth, 0), DEEPEST))}`
+  return `\n${'  '.repeat(Math.min(Math.max(depth, 0), MAX_INDENT_DEPTH))}`
 }
 
 /** For each container that stays on one line: its start and end index. */
@@ -56,7 +57,8 @@ function flatEnds(tokens: readonly string[]): ReadonlyMap<number, number> {
       width = 2 * depth
     } else if (token === '}' || token === ']') {
       // The outermost container spans several lines, unless it is empty.
-      if (start !== -1 && width <= WIDTH && (depth > 1 || at === start + 1)) ends.set(start, at)
+      if (start !== -1 && width <= MAX_LINE_WIDTH && (depth > 1 || at === start + 1))
+        ends.set(start, at)
       depth -= 1
       start = -1
     }

@@ -2,8 +2,8 @@ export type Zone = 'utc' | 'local'
 
 const MONTHS = ['Jan', 'Feb', 'Mar', 'Apr', 'May', 'Jun', 'Jul', 'Aug', 'Sep', 'Oct', 'Nov', 'Dec']
 const DAYS = ['Sun', 'Mon', 'Tue', 'Wed', 'Thu', 'Fri', 'Sat']
-const HALF_A_DAY = 12 * 3_600_000
-const WEEK = 6 * 24 * 3_600_000
+const HALF_DAY_MS = 12 * 3_600_000
+const WEEKDAY_RANGE_MS = 6 * 24 * 3_600_000
 
 /** The shortest form of a time, relative to `now`: `14:27:59`, `Fri 14:27`, `18 Dec 14:27`, `18 Dec 2025`. */
 export function momentText(at: number, { now, zone }: { now: number; zone: Zone }): string {
@@ -11,8 +11,8 @@ export function momentText(at: number, { now, zone }: { now: number; zone: Zone 
   const today = shifted(now, zone)
   const iso = time.toISOString()
   const isToday = iso.slice(0, 10) === today.toISOString().slice(0, 10)
-  if (isToday || Math.abs(at - now) < HALF_A_DAY) return iso.slice(11, 19)
-  if (Math.abs(at - now) < WEEK) return `${DAYS[time.getUTCDay()]} ${iso.slice(11, 16)}`
+  if (isToday || Math.abs(at - now) < HALF_DAY_MS) return iso.slice(11, 19)
+  if (Math.abs(at - now) < WEEKDAY_RANGE_MS) return `${DAYS[time.getUTCDay()]} ${iso.slice(11, 16)}`
   const day = `${time.getUTCDate()} ${MONTHS[time.getUTCMonth()]}`
   const isThisYear = time.getUTCFullYear() === today.getUTCFullYear()
   return isThisYear ? `${day} ${iso.slice(11, 16)}` : `${day} ${time.getUTCFullYear()}`
@@ -40,7 +40,7 @@ export function inputText(at: number, zone: Zone): string {
 }
 
 /** Parses the value of such an input; null if it is empty or invalid. */
-export function readInput(text: string, zone: Zone): number | null {
+export function parseInput(text: string, zone: Zone): number | null {
   const at = Date.parse(zone === 'utc' && text !== '' ? `${text}Z` : text)
   return Number.isNaN(at) ? null : at
 }
@@ -48,25 +48,25 @@ export function readInput(text: string, zone: Zone): number | null {
 const INSTANT = /\d{4}-\d\d-\d\dT\d\d:\d\d:\d\d(?:\.\d+)?Z/g
 
 /** Formats the ISO timestamps in a sentence from the server. */
-export function withMoments(text: string, seen: { now: number; zone: Zone }): string {
+export function formatTimestamps(text: string, timeContext: { now: number; zone: Zone }): string {
   return text.replaceAll(INSTANT, (instant) => {
     // The name of a step may only look like a time.
     const at = Date.parse(instant)
-    return Number.isNaN(at) ? instant : momentText(at, seen)
+    return Number.isNaN(at) ? instant : momentText(at, timeContext)
   })
 }
 
 /** A date whose UTC fields show the time in `zone`. Out-of-range times are clamped. */
 function shifted(at: number, zone: Zone): Date {
-  const known = Math.min(Math.max(at, -6e13), 2.5e14)
-  const offset = zone === 'utc' ? 0 : new Date(known).getTimezoneOffset()
-  return new Date(known - offset * 60_000)
+  const clamped = Math.min(Math.max(at, -6e13), 2.5e14)
+  const offset = zone === 'utc' ? 0 : new Date(clamped).getTimezoneOffset()
+  return new Date(clamped - offset * 60_000)
 }
 
-const two = (value: number): string => String(Math.floor(value)).padStart(2, '0')
+const padTwo = (value: number): string => String(Math.floor(value)).padStart(2, '0')
 
 function offsetText(at: number): string {
   const minutes = -new Date(at).getTimezoneOffset()
   const size = Math.abs(minutes)
-  return `${minutes < 0 ? '−' : '+'}${two(size / 60)}:${two(size % 60)}`
+  return `${minutes < 0 ? '−' : '+'}${padTwo(size / 60)}:${padTwo(size % 60)}`
 }

@@ -1,13 +1,13 @@
 import { formatNumber } from '../../../core/numbers.ts'
-import type { CountAnswer } from '../../api-types/values.ts'
+import type { CountResponse } from '../../api-types/values.ts'
 
 /** `100,000+` if the count is a lower bound. */
-export function countText({ value, exact }: CountAnswer): string {
+export function countText({ value, exact }: CountResponse): string {
   return `${formatNumber(value)}${exact ? '' : '+'}`
 }
 
 /** `1 job`, `2 jobs` */
-export function someText(count: number | CountAnswer, noun: string): string {
+export function pluralize(count: number | CountResponse, noun: string): string {
   const known = typeof count === 'number' ? { value: count, exact: true } : count
   const isOne = known.value === 1 && known.exact
   return `${countText(known)} ${noun}${isOne ? '' : 's'}`
@@ -23,7 +23,7 @@ export function shareText(share: number): string {
 
 /** `1.2 kB` */
 export function bytesText(bytes: number): string {
-  if (bytes < 1_000) return someText(bytes, 'byte')
+  if (bytes < 1_000) return pluralize(bytes, 'byte')
   const kilo = bytes / 1_000
   return kilo < 1_000 ? `${kilo.toFixed(kilo < 10 ? 1 : 0)} kB` : `${(kilo / 1_000).toFixed(1)} MB`
 }

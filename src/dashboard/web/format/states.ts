@@ -1,7 +1,7 @@
-import type { JobAnswer } from '../../api-types/jobs.ts'
+import type { JobResponse } from '../../api-types/jobs.ts'
 
 /** The displayed status of a job: why it waits if it is pending, otherwise its state. */
-export type Doing =
+export type JobStatus =
   | 'due'
   | 'scheduled'
   | 'retrying'
@@ -13,9 +13,9 @@ export type Doing =
   | 'cancelled'
 
 /** The available icons. */
-export type GlyphName = Doing | 'decision' | 'merged' | 'warn' | 'find'
+export type GlyphName = JobStatus | 'decision' | 'merged' | 'warn' | 'find'
 
-export const DOINGS: readonly Doing[] = [
+export const JOB_STATUSES: readonly JobStatus[] = [
   'due',
   'running',
   'retrying',
@@ -27,7 +27,7 @@ export const DOINGS: readonly Doing[] = [
   'cancelled',
 ]
 
-export function doingOf(job: Pick<JobAnswer, 'state' | 'waiting'>): Doing {
+export function statusOf(job: Pick<JobResponse, 'state' | 'waiting'>): JobStatus {
   return job.state === 'pending' ? (job.waiting ?? 'due') : job.state
 }
 

@@ -12,14 +12,14 @@ import { QueuesPage } from '../pages/queue-list/queue-list.tsx'
 import { SchedulesPage } from '../pages/schedule-list/schedule-list.tsx'
 import { StreamsPage } from '../pages/stream-list/stream-list.tsx'
 import { WorkersPage } from '../pages/worker-list/worker-list.tsx'
-import { place } from '../store/place.ts'
-import { sessionFault } from '../store/session.ts'
+import { route } from '../store/route.ts'
+import { sessionError } from '../store/session.ts'
 import { theme } from '../store/settings.ts'
 import { useValue } from '../store/value.ts'
 import { Footer } from './footer.tsx'
 import { Header } from './header.tsx'
 import { NoticeBar } from './notice-bar.tsx'
-import { SignedOut } from './trouble.tsx'
+import { SignedOut } from './error-banner.tsx'
 import type { PageProps } from './page.tsx'
 
 const PAGES: Readonly<Record<PageName, (props: PageProps) => VNode>> = {
@@ -36,29 +36,30 @@ const PAGES: Readonly<Record<PageName, (props: PageProps) => VNode>> = {
 }
 
 export function App(): VNode {
-  const here = useValue(place)
-  const fault = useValue(sessionFault)
+  const current = useValue(route)
+  const error = useValue(sessionError)
   const chosen = useValue(theme)
   useLayoutEffect(() => {
     document.documentElement.dataset['theme'] = chosen
   }, [chosen])
   const main = useRef<HTMLElement>(null)
   const isFirst = useRef(true)
-  const key = `${here.page}/${here.of ?? ''}`
+  const key = `${current.page}/${current.of ?? ''}`
   useEffect(() => {
     // A page that was opened by a link starts at the top, also for screen readers.
     if (!isFirst.current) main.current?.focus()
     if (!isFirst.current) scrollTo(0, 0)
     isFirst.current = false
   }, [key])
-  if (fault?.kind === 'no-access') return <Alone>You have no access to this dashboard.</Alone>
-  const Page = PAGES[here.page]
+  if (error?.kind === 'no-access')
+    return <FullPageMessage>You have no access to this dashboard.</FullPageMessage>
+  const Page = PAGES[current.page]
   return (
     <>
       <GlyphShapes />
-      <Header page={here.page} />
+      <Header page={current.page} />
       <main ref={main} tabIndex={-1}>
-        {fault?.kind === 'signed-out' ? <SignedOut /> : <Page key={key} place={here} />}
+        {error?.kind === 'signed-out' ? <SignedOut /> : <Page key={key} route={current} />}
       </main>
       <Footer />
       <NoticeBar />
@@ -66,7 +67,7 @@ export function App(): VNode {
   )
 }
 
-function Alone({ children }: { children: string }): VNode {
+function FullPageMessage({ children }: { children: string }): VNode {
   return (
     <main class="alone">
       <h1>{children}</h1>

@@ -4,7 +4,7 @@ import { session } from '../store/session.ts'
 import { theme, zone } from '../store/settings.ts'
 import { useValue } from '../store/value.ts'
 import type { Value } from '../store/value.ts'
-import { Keys } from './keys.tsx'
+import { ShortcutsDialog } from './shortcuts-dialog.tsx'
 
 const TIMES = [
   ['utc', 'UTC'],
@@ -18,23 +18,23 @@ const THEMES = [
 
 /** The current viewer, and the settings that apply to all pages. */
 export function Footer(): VNode {
-  const known = useValue(session)
-  const [areKeysOpen, openKeys] = useState(false)
-  const by = known?.by === null || known?.by === undefined ? '' : ` as ${known.by}`
+  const viewer = useValue(session)
+  const [areShortcutsOpen, setShortcutsOpen] = useState(false)
+  const by = viewer?.by === null || viewer?.by === undefined ? '' : ` as ${viewer.by}`
   return (
     <footer>
       <Choice label="Times" of={zone} choices={TIMES} />
       <Choice label="Theme" of={theme} choices={THEMES} />
-      <button type="button" class="quiet" data-key="?" onClick={() => openKeys(true)}>
+      <button type="button" class="quiet" data-key="?" onClick={() => setShortcutsOpen(true)}>
         Shortcuts <kbd>?</kbd>
       </button>
       <a href="#/server">Check the server</a>
-      {known === null ? null : (
+      {viewer === null ? null : (
         <span class="who">
-          {known.level === 'view' ? `Read-only${by}` : `Signed in${by}`}. Millrace {known.version}
+          {viewer.level === 'view' ? `Read-only${by}` : `Signed in${by}`}. Millrace {viewer.version}
         </span>
       )}
-      {areKeysOpen ? <Keys close={() => openKeys(false)} /> : null}
+      {areShortcutsOpen ? <ShortcutsDialog close={() => setShortcutsOpen(false)} /> : null}
     </footer>
   )
 }

@@ -1,7 +1,7 @@
 import type { VNode } from 'preact'
 import { useEffect, useRef } from 'preact/hooks'
-import type { OverviewAnswer, PageName } from '../../api-types/overview.ts'
-import { useLook } from '../store/page-looks.ts'
+import type { OverviewResponse, PageName } from '../../api-types/overview.ts'
+import { useQuery } from '../store/use-query.ts'
 import { session } from '../store/session.ts'
 import { useValue } from '../store/value.ts'
 import { PAGES, fragmentOf } from '../format/fragment.ts'
@@ -9,11 +9,11 @@ import { countText } from '../format/numbers.ts'
 import { Search } from './search.tsx'
 
 // The header polls less often than the overview, which uses the same query.
-const EVERY = 30_000
+const POLL_INTERVAL_MS = 30_000
 
 export function Header({ page }: { page: PageName }): VNode {
-  const known = useValue(session)
-  const { data } = useLook<OverviewAnswer>('overview', EVERY)
+  const viewer = useValue(session)
+  const { data } = useQuery<OverviewResponse>('overview', POLL_INTERVAL_MS)
   const dead = data?.deadInLastHour
   const nav = useRef<HTMLElement>(null)
   useEffect(() => {
@@ -23,11 +23,11 @@ export function Header({ page }: { page: PageName }): VNode {
   return (
     <header>
       <div class="bar">
-        <a class="name-of-all" href="#/">
+        <a class="brand" href="#/">
           Millrace
         </a>
-        <bdi class="env" title={known?.title}>
-          {known?.title}
+        <bdi class="env" title={viewer?.title}>
+          {viewer?.title}
         </bdi>
         <nav aria-label="Pages" ref={nav}>
           {PAGES.map(([name, title], at) => (

@@ -1,29 +1,29 @@
-import { singleKeys } from '../store/settings.ts'
+import { shortcutsEnabled } from '../store/settings.ts'
 
 /**
  * Single-key shortcuts. An element declares its key with `data-key`, so a key does exactly what its button
  * does, and nothing if there is no button. `j` and `k` move between the links that open the rows of a page.
  */
-export function listenToKeys(): void {
+export function listenForShortcuts(): void {
   document.addEventListener('keydown', (event) => {
     if (event.ctrlKey || event.metaKey || event.altKey || event.defaultPrevented) return
     if (isTyping(event.target) || document.querySelector('dialog[open]') !== null) return
     const { key } = event
-    if (key !== 'Escape' && singleKeys.get() === 'off') return
+    if (key !== 'Escape' && shortcutsEnabled.get() === 'off') return
     if (key === 'j' || key === 'k') move(key === 'j' ? 1 : -1)
     else if (key === 'x') rowOf(document.activeElement)?.querySelector('input')?.click()
-    else if (!work(key)) return
+    else if (!activate(key)) return
     event.preventDefault()
   })
 }
 
 function isTyping(target: EventTarget | null): boolean {
   if (!(target instanceof HTMLElement)) return false
-  const isBox = target instanceof HTMLInputElement && target.type === 'checkbox'
-  return target.matches('input, textarea, select') && !isBox
+  const isCheckbox = target instanceof HTMLInputElement && target.type === 'checkbox'
+  return target.matches('input, textarea, select') && !isCheckbox
 }
 
-function work(key: string): boolean {
+function activate(key: string): boolean {
   const element = document.querySelector<HTMLElement>(`[data-key="${CSS.escape(key)}"]`)
   if (element === null) return false
   if (element instanceof HTMLInputElement) element.focus()

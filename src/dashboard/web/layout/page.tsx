@@ -3,19 +3,19 @@ import { useEffect, useState } from 'preact/hooks'
 import { clock } from '../clock.ts'
 import { Glyph } from '../components/glyph.tsx'
 import { Now, Moment } from '../components/time.tsx'
-import type { LookState } from '../store/looks.ts'
-import { isPaused } from '../store/page-looks.ts'
-import type { FullPlace } from '../store/place.ts'
+import type { QueryState } from '../store/query-cache.ts'
+import { isPaused } from '../store/use-query.ts'
+import type { FullRoute } from '../store/route.ts'
 import { session } from '../store/session.ts'
 import { zone } from '../store/settings.ts'
 import { useValue } from '../store/value.ts'
-import { Trouble } from './trouble.tsx'
+import { ErrorBanner } from './error-banner.tsx'
 
 export interface PageProps {
-  readonly place: FullPlace
+  readonly route: FullRoute
 }
 
-interface FrameProps {
+interface PageLayoutProps {
   /** For the browser's tab, and the heading if there is no other. */
   readonly title: string
   readonly heading?: ComponentChildren
@@ -23,19 +23,19 @@ interface FrameProps {
   readonly beside?: ComponentChildren
   /** Breadcrumbs. */
   readonly crumbs?: ComponentChildren
-  readonly look: LookState<unknown>
-  readonly again: () => void
+  readonly query: QueryState<unknown>
+  readonly refetch: () => void
   readonly children: ComponentChildren
 }
 
 /** The layout of every page: the heading, the time of its data, the Pause button, and the error banner. */
-export function Page({ title, look, again, ...props }: FrameProps): VNode {
+export function Page({ title, query, refetch, ...props }: PageLayoutProps): VNode {
   const environment = useValue(session)?.title
   useEffect(() => {
     document.title = [title, environment ?? 'Millrace'].join(', ')
   }, [title, environment])
   return (
-    <Now.Provider value={look.data === null ? null : look.at}>
+    <Now.Provider value={query.data === null ? null : query.at}>
       {props.crumbs === undefined ? null : (
         <nav class="crumbs" aria-label="Breadcrumbs">
           {props.crumbs}
@@ -44,32 +44,32 @@ export function Page({ title, look, again, ...props }: FrameProps): VNode {
       <div class="title">
         <h1>{props.heading ?? title}</h1>
         {props.beside}
-        <Live isKnown={look.data !== null} isFailed={look.fault !== null} at={look.at} />
+        <LiveStatus hasData={query.data !== null} isFailed={query.error !== null} at={query.at} />
       </div>
-      <Trouble look={look} again={again} />
+      <ErrorBanner query={query} refetch={refetch} />
       {props.children}
     </Now.Provider>
   )
 }
 
-interface LiveProps {
+interface LiveStatusProps {
   readonly at: number
-  readonly isKnown: boolean
+  readonly hasData: boolean
   readonly isFailed: boolean
 }
 
-function Live({ at, isKnown, isFailed }: LiveProps): VNode {
+function LiveStatus({ at, hasData, isFailed }: LiveStatusProps): VNode {
   const paused = useValue(isPaused)
   const isUtc = useValue(zone) === 'utc'
   return (
     <div class="live">
-      {isKnown ? (
+      {hasData ? (
         <span>
           {paused ? 'Paused at ' : ''}
           <Moment at={at} /> {isUtc ? 'UTC' : 'local time'}
         </span>
       ) : isFailed ? null : (
-        <Waiting />
+        <LoadingIndicator />
       )}
       <button
         type="button"
@@ -85,8 +85,8 @@ function Live({ at, isKnown, isFailed }: LiveProps): VNode {
 }
 
 /** Shown only if the first response is slow, to avoid flicker. */
-function Waiting(): VNode {
-  const [isLong, setLong] = useState(false)
-  useEffect(() => clock.after(1_000, () => setLong(true)), [])
-  return <span role="status">{isLong ? 'Loading…' : ''}</span>
+function LoadingIndicator(): VNode {
+  const [isSlow, setSlow] = useState(false)
+  useEffect(() => clock.after(1_000, () => setSlow(true)), [])
+  return <span role="status">{isSlow ? 'Loading…' : ''}</span>
 }

@@ -1,8 +1,8 @@
 import type { VNode } from 'preact'
 import { useRef, useState } from 'preact/hooks'
 import { Glyph } from '../components/glyph.tsx'
-import { looks } from '../store/page-looks.ts'
-import { go } from '../store/place.ts'
+import { queryCache } from '../store/use-query.ts'
+import { navigate } from '../store/route.ts'
 import { session } from '../store/session.ts'
 import { useValue } from '../store/value.ts'
 import { suggest } from './suggestions.ts'
@@ -15,14 +15,14 @@ export function Search(): VNode {
   const [isOpen, setOpen] = useState(false)
   const input = useRef<HTMLInputElement>(null)
   const seesPayloads = useValue(session)?.seesPayloads === true
-  const found = isOpen ? suggest(text, looks, seesPayloads) : []
+  const found = isOpen ? suggest(text, queryCache, seesPayloads) : []
 
   function open(suggestion: Suggestion | undefined): void {
     if (suggestion === undefined) return
     setText('')
     setOpen(false)
     input.current?.blur()
-    go(suggestion.fragment, suggestion.hidden)
+    navigate(suggestion.fragment, suggestion.hidden)
   }
 
   function press(event: KeyboardEvent): void {
@@ -65,7 +65,7 @@ export function Search(): VNode {
       <ul id="found" role="listbox" aria-label="Suggestions" hidden={found.length === 0}>
         {found.map((suggestion, at) => (
           <li
-            key={`${suggestion.what} ${suggestion.name}`}
+            key={`${suggestion.category} ${suggestion.name}`}
             id={`found-${at}`}
             role="option"
             aria-selected={at === chosen}
@@ -74,7 +74,7 @@ export function Search(): VNode {
             onMouseDown={(event) => event.preventDefault()}
             onClick={() => open(suggestion)}
           >
-            <span class="faint">{suggestion.what}</span> <bdi>{suggestion.name}</bdi>
+            <span class="faint">{suggestion.category}</span> <bdi>{suggestion.name}</bdi>
           </li>
         ))}
       </ul>

@@ -1,69 +1,69 @@
 import type {
-  LocksAnswer,
-  OutboxesAnswer,
-  SchedulesAnswer,
-  StreamsAnswer,
+  LocksResponse,
+  OutboxesResponse,
+  SchedulesResponse,
+  StreamsResponse,
 } from '../../api-types/operations.ts'
-import type { OverviewAnswer } from '../../api-types/overview.ts'
-import type { Looks } from '../store/looks.ts'
-import type { Hidden } from '../store/place.ts'
+import type { OverviewResponse } from '../../api-types/overview.ts'
+import type { QueryCache } from '../store/query-cache.ts'
+import type { HiddenParams } from '../store/route.ts'
 import { fragmentOf } from '../format/fragment.ts'
 
 export interface Suggestion {
-  readonly what: string
+  readonly category: string
   readonly name: string
   readonly fragment: string
-  readonly hidden?: Hidden
+  readonly hidden?: HiddenParams
 }
 
 const ID = /^[0-7][0-9A-HJKMNP-TV-Z]{25}$/i
-const MOST = 8
+const MAX_SUGGESTIONS = 8
 
 /** Suggestions for a search: a job id, a name that the page has loaded, or a text search in inputs. */
 export function suggest(
   text: string,
-  looks: Pick<Looks, 'state'>,
+  queryCache: Pick<QueryCache, 'state'>,
   seesPayloads: boolean,
 ): readonly Suggestion[] {
-  const wanted = text.trim()
-  if (wanted === '') return []
-  if (ID.test(wanted)) {
-    const id = wanted.toUpperCase()
-    return [{ what: 'Job', name: id, fragment: fragmentOf('jobs', id) }]
+  const term = text.trim()
+  if (term === '') return []
+  if (ID.test(term)) {
+    const id = term.toUpperCase()
+    return [{ category: 'Job', name: id, fragment: fragmentOf('jobs', id) }]
   }
-  const lower = wanted.toLowerCase()
-  const found = known(looks)
+  const lower = term.toLowerCase()
+  const found = cachedNames(queryCache)
     .filter(({ name }) => name.toLowerCase().includes(lower))
     .toSorted((one, other) => rank(one, lower) - rank(other, lower))
-    .slice(0, MOST)
+    .slice(0, MAX_SUGGESTIONS)
   if (!seesPayloads) return found
   const search = {
-    what: 'Search inputs for',
-    name: wanted,
+    category: 'Search inputs for',
+    name: term,
     fragment: '#/jobs',
-    hidden: { text: wanted },
+    hidden: { text: term },
   }
   return [...found, search]
 }
 
 /** Names that start with the text come first. */
-function rank({ name }: Suggestion, wanted: string): number {
-  return name.toLowerCase().startsWith(wanted) ? 0 : 1
+function rank({ name }: Suggestion, term: string): number {
+  return name.toLowerCase().startsWith(term) ? 0 : 1
 }
 
-function known(looks: Pick<Looks, 'state'>): readonly Suggestion[] {
-  const kinds = looks.state<OverviewAnswer>('overview').data?.kinds ?? []
-  const schedules = looks.state<SchedulesAnswer>('schedules').data?.schedules ?? []
-  const streams = looks.state<StreamsAnswer>('streams').data?.streams ?? []
-  const locks = looks.state<LocksAnswer>('locks').data?.locks ?? []
-  const outboxes = looks.state<OutboxesAnswer>('outboxes').data?.outboxes ?? []
-  const of = (names: readonly string[], make: (name: string) => Suggestion): Suggestion[] =>
-    [...new Set(names)].map(make)
+function cachedNames(queryCache: Pick<QueryCache, 'state'>): readonly Suggestion[] {
+  const kinds = queryCache.state<OverviewResponse>('overview').data?.kinds ?? []
+  const schedules = queryCache.state<SchedulesResponse>('schedules').data?.schedules ?? []
+  const streams = queryCache.state<StreamsResponse>('streams').data?.streams ?? []
+  const locks = queryCache.state<LocksResponse>('locks').data?.locks ?? []
+  const outboxes = queryCache.state<OutboxesResponse>('outboxes').data?.outboxes ?? []
+  const of = (names: readonly string[], create: (name: string) => Suggestion): Suggestion[] =>
+    [...new Set(names)].map(create)
   return [
     ...of(
       kinds.map(({ kind }) => kind),
       (name) => ({
-        what: 'Kind',
+        category: 'Kind',
         name,
         fragment: fragmentOf('jobs', null, { kind: name }),
       }),
@@ -71,7 +71,7 @@ function known(looks: Pick<Looks, 'state'>): readonly Suggestion[] {
     ...of(
       kinds.map(({ queue }) => queue),
       (name) => ({
-        what: 'Queue',
+        category: 'Queue',
         name,
         fragment: fragmentOf('queues', name),
       }),
@@ -79,7 +79,7 @@ function known(looks: Pick<Looks, 'state'>): readonly Suggestion[] {
     ...of(
       schedules.map(({ name }) => name),
       (name) => ({
-        what: 'Schedule',
+        category: 'Schedule',
         name,
         fragment: fragmentOf('schedules', name),
       }),
@@ -87,7 +87,7 @@ function known(looks: Pick<Looks, 'state'>): readonly Suggestion[] {
     ...of(
       streams.map(({ stream }) => stream),
       (name) => ({
-        what: 'Stream',
+        category: 'Stream',
         name,
         fragment: fragmentOf('streams', name),
       }),
@@ -95,7 +95,7 @@ function known(looks: Pick<Looks, 'state'>): readonly Suggestion[] {
     ...of(
       locks.map(({ name }) => name),
       (name) => ({
-        what: 'Lock',
+        category: 'Lock',
         name,
         fragment: '#/locks',
         hidden: { name },
@@ -104,7 +104,7 @@ function known(looks: Pick<Looks, 'state'>): readonly Suggestion[] {
     ...of(
       outboxes.map(({ outbox }) => outbox),
       (name) => ({
-        what: 'Outbox',
+        category: 'Outbox',
         name,
         fragment: fragmentOf('outboxes', name),
       }),

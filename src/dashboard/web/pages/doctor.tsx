@@ -1,24 +1,24 @@
 import type { VNode } from 'preact'
-import type { DoctorAnswer } from '../../api-types/overview.ts'
+import type { DoctorResponse } from '../../api-types/overview.ts'
 import { Page } from '../layout/page.tsx'
 import { Findings } from '../components/findings.tsx'
 import { Glyph } from '../components/glyph.tsx'
 import { Sentence } from '../components/time.tsx'
-import { looks, useLook } from '../store/page-looks.ts'
+import { queryCache, useQuery } from '../store/use-query.ts'
 import { sentence } from '../format/states.ts'
 import type { GlyphName } from '../format/states.ts'
 
 /** Shows the same checks as `millrace doctor`. */
 export function DoctorPage(): VNode {
-  const look = useLook<DoctorAnswer>('doctor')
-  const { data } = look
+  const query = useQuery<DoctorResponse>('doctor')
+  const { data } = query
   const count = data?.findings.length ?? 0
   return (
     <Page
       title="Server"
       heading={data === null ? 'Server' : headingOf(count)}
-      look={look}
-      again={() => looks.again('doctor')}
+      query={query}
+      refetch={() => queryCache.refetch('doctor')}
     >
       <p class="lead">
         What <code>millrace doctor</code> finds in the server and the jobs.

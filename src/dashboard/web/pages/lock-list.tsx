@@ -1,29 +1,29 @@
 import type { VNode } from 'preact'
 import { useState } from 'preact/hooks'
 import { formatNumber } from '../../../core/numbers.ts'
-import type { LockAnswer, LocksAnswer } from '../../api-types/operations.ts'
+import type { LockResponse, LocksResponse } from '../../api-types/operations.ts'
 import { Page } from '../layout/page.tsx'
 import type { PageProps } from '../layout/page.tsx'
 import { Dialog } from '../components/dialog.tsx'
 import { Empty, Table } from '../components/table.tsx'
-import { Distance, Moment } from '../components/time.tsx'
-import { Count, Name } from '../components/words.tsx'
-import { act } from '../store/act.ts'
-import { looks, useLook } from '../store/page-looks.ts'
+import { RelativeTime, Moment } from '../components/time.tsx'
+import { Count, Name } from '../components/labels.tsx'
+import { mutate } from '../store/mutate.ts'
+import { queryCache, useQuery } from '../store/use-query.ts'
 import { useMayOperate } from '../store/session.ts'
 
 // The server's limit.
-const MOST = 1_000
+const MAX_LOCKS = 1_000
 
 /** The held locks, with their holders and the number of waiters. */
-export function LocksPage({ place }: PageProps): VNode {
-  const look = useLook<LocksAnswer>('locks')
+export function LocksPage({ route }: PageProps): VNode {
+  const query = useQuery<LocksResponse>('locks')
   const mayOperate = useMayOperate()
-  const [released, release] = useState<LockAnswer | null>(null)
-  const { data } = look
+  const [released, release] = useState<LockResponse | null>(null)
+  const { data } = query
   const locks = data?.locks ?? []
   return (
-    <Page title="Locks" look={look} again={() => looks.again('locks')}>
+    <Page title="Locks" query={query} refetch={() => queryCache.refetch('locks')}>
       {data !== null && locks.length === 0 ? (
         <Empty>
           No lock is held. <code>{"mill.withLock('name', async () => …)"}</code> takes one.
@@ -34,16 +34,16 @@ export function LocksPage({ place }: PageProps): VNode {
           class="locks"
           isLoading={data === null}
           columns={[
-            { label: 'Lock', is: 'k' },
-            { label: 'Held by', is: 'owner' },
-            { label: 'Since', is: 'w' },
-            { label: 'Expires', is: 'w', title: 'Unless its holder renews it' },
-            { label: 'Waiting', is: 'n' },
-            mayOperate ? { label: 'Action', is: 'act' } : null,
+            { label: 'Lock', className: 'k' },
+            { label: 'Held by', className: 'owner' },
+            { label: 'Since', className: 'w' },
+            { label: 'Expires', className: 'w', title: 'Unless its holder renews it' },
+            { label: 'Waiting', className: 'n' },
+            mayOperate ? { label: 'Action', className: 'act' } : null,
           ]}
         >
           {locks.map((lock) => (
-            <tr key={lock.name} class={place.hidden.name === lock.name ? 'opened' : ''}>
+            <tr key={lock.name} class={route.hidden.name === lock.name ? 'opened' : ''}>
               <td class="k">
                 <Name>{lock.name}</Name>
               </td>
@@ -54,7 +54,7 @@ export function LocksPage({ place }: PageProps): VNode {
                 <Moment at={lock.acquiredAt} />
               </td>
               <td class="w">
-                <Distance at={lock.expiresAt} />
+                <RelativeTime at={lock.expiresAt} />
               </td>
               <td class="n waits">
                 <Count of={lock.waiting} />
@@ -70,8 +70,8 @@ export function LocksPage({ place }: PageProps): VNode {
           ))}
         </Table>
       )}
-      {locks.length < MOST ? null : (
-        <p class="list-end dim">These are the first {formatNumber(MOST)} locks by name.</p>
+      {locks.length < MAX_LOCKS ? null : (
+        <p class="list-end dim">These are the first {formatNumber(MAX_LOCKS)} locks by name.</p>
       )}
       {released === null ? null : <Release lock={released} close={() => release(null)} />}
     </Page>
@@ -79,15 +79,19 @@ export function LocksPage({ place }: PageProps): VNode {
 }
 
 /** This cannot be undone, so it needs a confirmation. */
-function Release({ lock, close }: { lock: LockAnswer; close: () => void }): VNode {
+function Release({ lock, close }: { lock: LockResponse; close: () => void }): VNode {
   const send = (): void => {
     close()
-    void act('locks/release', { name: lock.name }, { text: `The lock ${lock.name} was released.` })
+    void mutate(
+      'locks/release',
+      { name: lock.name },
+      { text: `The lock ${lock.name} was released.` },
+    )
   }
   return (
     <Dialog title={`Release ${lock.name}`} close={close}>
       <p>Its holder may still be running. Its writes must check the lock's token.</p>
-      <div class="acts">
+      <div class="actions">
         <button type="button" class="main" onClick={send}>
           Release the lock
         </button>

@@ -1,41 +1,46 @@
 import type { VNode } from 'preact'
 import { useState } from 'preact/hooks'
-import type { HaltedAnswer, OutboxAnswer, OutboxesAnswer } from '../../api-types/operations.ts'
+import type {
+  HaltedKeyResponse,
+  OutboxResponse,
+  OutboxesResponse,
+} from '../../api-types/operations.ts'
 import { Page } from '../layout/page.tsx'
 import type { PageProps } from '../layout/page.tsx'
 import { Dialog } from '../components/dialog.tsx'
 import { KindTable } from '../components/kind-table.tsx'
 import { Empty, Table } from '../components/table.tsx'
 import { Since } from '../components/time.tsx'
-import { Count, Name, To } from '../components/words.tsx'
-import { looks, useLook } from '../store/page-looks.ts'
+import { Count, Name } from '../components/labels.tsx'
+import { Link } from '../components/link.tsx'
+import { queryCache, useQuery } from '../store/use-query.ts'
 import { useMayOperate } from '../store/session.ts'
 import { retry, skipMessage } from './job/job-actions.ts'
 
 /** The outboxes, with their halted keys and undelivered messages. */
-export function OutboxesPage({ place }: PageProps): VNode {
-  const look = useLook<OutboxesAnswer>('outboxes')
-  const { data } = look
-  const isWanted = (name: string): boolean => place.of === null || place.of === name
-  const halted = (data?.halted ?? []).filter(({ outbox }) => isWanted(outbox))
-  const outboxes = (data?.outboxes ?? []).filter(({ outbox }) => isWanted(outbox))
-  const kinds = (data?.kinds ?? []).filter(({ kind }) => isWanted(kind))
+export function OutboxesPage({ route }: PageProps): VNode {
+  const query = useQuery<OutboxesResponse>('outboxes')
+  const { data } = query
+  const isSelected = (name: string): boolean => route.of === null || route.of === name
+  const halted = (data?.halted ?? []).filter(({ outbox }) => isSelected(outbox))
+  const outboxes = (data?.outboxes ?? []).filter(({ outbox }) => isSelected(outbox))
+  const kinds = (data?.kinds ?? []).filter(({ kind }) => isSelected(kind))
   const crumbs = (
     <>
-      <To page="outboxes">Outboxes</To> / <bdi>{place.of}</bdi>
+      <Link page="outboxes">Outboxes</Link> / <bdi>{route.of}</bdi>
     </>
   )
   return (
     <Page
-      title={place.of === null ? 'Outboxes' : `Outbox ${place.of}`}
-      look={look}
-      again={() => looks.again('outboxes')}
-      crumbs={place.of === null ? undefined : crumbs}
+      title={route.of === null ? 'Outboxes' : `Outbox ${route.of}`}
+      query={query}
+      refetch={() => queryCache.refetch('outboxes')}
+      crumbs={route.of === null ? undefined : crumbs}
     >
       {data !== null && outboxes.length === 0 && halted.length === 0 ? (
         <Empty>
           All messages with a key are delivered. Messages without a key are plain jobs:{' '}
-          <To page="queues">Queues</To> shows their statistics.
+          <Link page="queues">Queues</Link> shows their statistics.
         </Empty>
       ) : (
         <>
@@ -61,26 +66,26 @@ export function OutboxesPage({ place }: PageProps): VNode {
   )
 }
 
-function Messages({ of, isLoading }: { of: readonly OutboxAnswer[]; isLoading: boolean }): VNode {
+function Messages({ of, isLoading }: { of: readonly OutboxResponse[]; isLoading: boolean }): VNode {
   return (
     <Table
       label="Messages"
       class="messages"
       isLoading={isLoading}
       columns={[
-        { label: 'Outbox', is: 'k' },
-        { label: 'Waiting', is: 'n' },
-        { label: 'Running', is: 'n w' },
-        { label: 'Keys', is: 'n w', title: 'Keys with messages that are not delivered yet' },
-        { label: 'Halted', is: 'n', title: 'Keys that a dead message halts' },
+        { label: 'Outbox', className: 'k' },
+        { label: 'Waiting', className: 'n' },
+        { label: 'Running', className: 'n w' },
+        { label: 'Keys', className: 'n w', title: 'Keys with messages that are not delivered yet' },
+        { label: 'Halted', className: 'n', title: 'Keys that a dead message halts' },
       ]}
     >
       {of.map(({ outbox, waiting, running, keys, halted }) => (
         <tr key={outbox}>
           <td class="k">
-            <To page="jobs" query={{ kind: outbox }} isRow>
+            <Link page="jobs" query={{ kind: outbox }} isRow>
               <Name>{outbox}</Name>
-            </To>
+            </Link>
           </td>
           <td class="n waits">
             <Count of={waiting} />
@@ -100,9 +105,15 @@ function Messages({ of, isLoading }: { of: readonly OutboxAnswer[]; isLoading: b
   )
 }
 
-function Halted({ of, isLoading }: { of: readonly HaltedAnswer[]; isLoading: boolean }): VNode {
+function Halted({
+  of,
+  isLoading,
+}: {
+  of: readonly HaltedKeyResponse[]
+  isLoading: boolean
+}): VNode {
   const mayOperate = useMayOperate()
-  const [skipped, skip] = useState<HaltedAnswer | null>(null)
+  const [skipped, skip] = useState<HaltedKeyResponse | null>(null)
   return (
     <>
       <Table
@@ -110,20 +121,20 @@ function Halted({ of, isLoading }: { of: readonly HaltedAnswer[]; isLoading: boo
         class="halted"
         isLoading={isLoading}
         columns={[
-          { label: 'Outbox', is: 'k' },
-          { label: 'Key', is: 'key' },
-          { label: 'Halted for', is: 'n w' },
-          { label: 'Waiting', is: 'n' },
-          { label: 'Error', is: 'err' },
-          mayOperate ? { label: 'Action', is: 'act' } : null,
+          { label: 'Outbox', className: 'k' },
+          { label: 'Key', className: 'key' },
+          { label: 'Halted for', className: 'n w' },
+          { label: 'Waiting', className: 'n' },
+          { label: 'Error', className: 'err' },
+          mayOperate ? { label: 'Action', className: 'act' } : null,
         ]}
       >
         {of.map((halt) => (
           <tr key={halt.id}>
             <td class="k">
-              <To page="jobs" of={halt.id} isRow>
+              <Link page="jobs" of={halt.id} isRow>
                 <Name>{halt.outbox}</Name>
-              </To>
+              </Link>
             </td>
             <td class="key">
               {halt.key === null ? <span class="faint">not shown</span> : <Name>{halt.key}</Name>}
@@ -165,7 +176,7 @@ function Halted({ of, isLoading }: { of: readonly HaltedAnswer[]; isLoading: boo
 }
 
 /** This cannot be undone, so it needs a confirmation. */
-function Skip({ halt, close }: { halt: HaltedAnswer; close: () => void }): VNode {
+function Skip({ halt, close }: { halt: HaltedKeyResponse; close: () => void }): VNode {
   const send = (): void => {
     close()
     void skipMessage(halt.outbox, halt.id)
@@ -175,7 +186,7 @@ function Skip({ halt, close }: { halt: HaltedAnswer; close: () => void }): VNode
       <p>
         It will not be delivered. The <Count of={halt.waiting} /> behind it follow.
       </p>
-      <div class="acts">
+      <div class="actions">
         <button type="button" class="main" onClick={send}>
           Skip the message
         </button>

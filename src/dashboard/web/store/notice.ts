@@ -4,9 +4,9 @@ import type { Value } from './value.ts'
 /** The result of an action. It stays until it is closed or another one follows. */
 export interface Notice {
   readonly text: string
-  readonly isFault?: boolean
+  readonly isError?: boolean
   /** The action that undoes it, if there is one. */
-  readonly back?: { readonly label: string; readonly run: () => void } | undefined
+  readonly undo?: { readonly label: string; readonly run: () => void } | undefined
 }
 
 export const notice: Value<Notice | null> = createValue<Notice | null>(null)

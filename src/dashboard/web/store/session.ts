@@ -1,25 +1,25 @@
-import type { SessionAnswer } from '../../api-types/overview.ts'
+import type { SessionResponse } from '../../api-types/overview.ts'
 import { clock } from '../clock.ts'
-import { ask } from './ask.ts'
-import { Fault } from './fault.ts'
+import { fetchApi } from './fetch-api.ts'
+import { ApiError } from './api-error.ts'
 import { createValue, useValue } from './value.ts'
 import type { Value } from './value.ts'
 
 /** The current viewer and their permissions. The page shows no actions until it has loaded. */
-export const session: Value<SessionAnswer | null> = createValue<SessionAnswer | null>(null)
-export const sessionFault: Value<Fault | null> = createValue<Fault | null>(null)
+export const session: Value<SessionResponse | null> = createValue<SessionResponse | null>(null)
+export const sessionError: Value<ApiError | null> = createValue<ApiError | null>(null)
 
-const RETRY = 5_000
+const RETRY_DELAY_MS = 5_000
 
 export async function loadSession(): Promise<void> {
   try {
-    const { data } = await ask<SessionAnswer>('session')
+    const { data } = await fetchApi<SessionResponse>('session')
     session.set(data)
-    sessionFault.set(null)
+    sessionError.set(null)
   } catch (error) {
-    if (!(error instanceof Fault)) throw error
-    sessionFault.set(error)
-    if (error.kind === 'failed') clock.after(RETRY, () => void loadSession())
+    if (!(error instanceof ApiError)) throw error
+    sessionError.set(error)
+    if (error.kind === 'failed') clock.after(RETRY_DELAY_MS, () => void loadSession())
   }
 }
 

@@ -5,12 +5,12 @@ import type { Value } from './value.ts'
 export type Theme = 'system' | 'light' | 'dark'
 
 /** The viewer's settings for all pages, stored in this browser. */
-export const zone: Value<Zone> = kept('time', ['utc', 'local'])
-export const theme: Value<Theme> = kept('theme', ['system', 'light', 'dark'])
-export const singleKeys: Value<'on' | 'off'> = kept('keys', ['on', 'off'])
+export const zone: Value<Zone> = createSetting('time', ['utc', 'local'])
+export const theme: Value<Theme> = createSetting('theme', ['system', 'light', 'dark'])
+export const shortcutsEnabled: Value<'on' | 'off'> = createSetting('keys', ['on', 'off'])
 
 /** The first choice is the default. Without storage the choice lasts as long as the page. */
-function kept<T extends string>(name: string, choices: readonly [T, ...T[]]): Value<T> {
+function createSetting<T extends string>(name: string, choices: readonly [T, ...T[]]): Value<T> {
   const key = `millrace.${name}`
   const value = createValue<T>(choices.find((choice) => choice === stored(key)) ?? choices[0])
   value.listen(() => {

@@ -26,12 +26,12 @@ export function createValue<T>(initial: T): Value<T> {
 
 /** Returns the value, and re-renders the component when it changes. */
 export function useValue<T>(value: Value<T>): T {
-  const [, redraw] = useReducer<number, void>((count) => count + 1, 0)
-  const drawn = value.get()
+  const [, rerender] = useReducer<number, void>((count) => count + 1, 0)
+  const rendered = value.get()
   useLayoutEffect(() => {
     // It may have changed since the render.
-    if (!Object.is(value.get(), drawn)) redraw()
-    return value.listen(() => redraw())
+    if (!Object.is(value.get(), rendered)) rerender()
+    return value.listen(() => rerender())
   }, [value])
-  return drawn
+  return rendered
 }

@@ -1,17 +1,21 @@
 import type { VNode } from 'preact'
 import { useState } from 'preact/hooks'
-import type { FailureAnswer, FailuresAnswer, OverviewAnswer } from '../../../api-types/overview.ts'
+import type {
+  FailureResponse,
+  FailuresResponse,
+  OverviewResponse,
+} from '../../../api-types/overview.ts'
 import { Page } from '../../layout/page.tsx'
 import type { PageProps } from '../../layout/page.tsx'
 import { Select } from '../../components/select.tsx'
 import { Empty, Table } from '../../components/table.tsx'
 import { Moment } from '../../components/time.tsx'
-import { looks, useLook } from '../../store/page-looks.ts'
-import { go } from '../../store/place.ts'
+import { queryCache, useQuery } from '../../store/use-query.ts'
+import { navigate } from '../../store/route.ts'
 import { fragmentOf } from '../../format/fragment.ts'
 import { FailureRow } from './failure-row.tsx'
 
-const LASTS = [
+const PERIODS = [
   ['15m', '15 minutes'],
   ['1h', 'hour'],
   ['6h', '6 hours'],
@@ -21,22 +25,22 @@ const LASTS = [
 ] as const
 
 /** Failed runs grouped by kind and error, with when each error first and last occurred. */
-export function FailuresPage({ place }: PageProps): VNode {
-  const last = place.query.get('last') ?? '1h'
-  const kind = place.query.get('kind') ?? ''
+export function FailuresPage({ route }: PageProps): VNode {
+  const last = route.query.get('last') ?? '1h'
+  const kind = route.query.get('kind') ?? ''
   const params = new URLSearchParams({ last, ...(kind === '' ? {} : { kind }) })
   const path = `failures?${params.toString()}`
-  const look = useLook<FailuresAnswer>(path)
+  const query = useQuery<FailuresResponse>(path)
   const [opened, open] = useState<string | null>(null)
-  const { data } = look
+  const { data } = query
   const groups = data?.groups ?? []
-  const period = LASTS.find(([name]) => name === last)?.[1] ?? last
+  const period = PERIODS.find(([name]) => name === last)?.[1] ?? last
   const isEmpty = data !== null && groups.length === 0
   return (
-    <Page title="Failures" look={look} again={() => looks.again(path)}>
+    <Page title="Failures" query={query} refetch={() => queryCache.refetch(path)}>
       <div class="filters open">
         <div class="fields">
-          <Select label="Last" value={last} of={LASTS} set={(last) => set({ last, kind })} />
+          <Select label="Last" value={last} of={PERIODS} set={(last) => set({ last, kind })} />
           <Select
             label="Kind"
             value={kind}
@@ -55,13 +59,13 @@ export function FailuresPage({ place }: PageProps): VNode {
           class="failures"
           isLoading={data === null}
           columns={[
-            { label: 'Kind', is: 'k' },
-            { label: 'Error', is: 'err' },
-            { label: 'Runs', is: 'n', title: 'Runs that failed with this error' },
-            { label: 'Dead', is: 'n w', title: 'Jobs that are dead because of it' },
-            { label: 'First', is: 'w' },
-            { label: 'Last', is: 'w' },
-            { label: 'Trend', is: 'w' },
+            { label: 'Kind', className: 'k' },
+            { label: 'Error', className: 'err' },
+            { label: 'Runs', className: 'n', title: 'Runs that failed with this error' },
+            { label: 'Dead', className: 'n w', title: 'Jobs that are dead because of it' },
+            { label: 'First', className: 'w' },
+            { label: 'Last', className: 'w' },
+            { label: 'Trend', className: 'w' },
           ]}
         >
           {groups.map((group, at) => {
@@ -94,16 +98,16 @@ export function FailuresPage({ place }: PageProps): VNode {
   )
 }
 
-function textOf({ kind, error }: FailureAnswer): string {
+function textOf({ kind, error }: FailureResponse): string {
   return `${kind} ${error.name} ${error.message}`
 }
 
-function set(query: { last: string; kind: string }): void {
-  go(fragmentOf('failures', null, query), {}, true)
+function set(filter: { last: string; kind: string }): void {
+  navigate(fragmentOf('failures', null, filter), {}, true)
 }
 
 function kindsOf(chosen: string): readonly (readonly [string, string])[] {
-  const kinds = looks.state<OverviewAnswer>('overview').data?.kinds ?? []
+  const kinds = queryCache.state<OverviewResponse>('overview').data?.kinds ?? []
   const names = new Set(kinds.map(({ kind }) => kind))
   if (chosen !== '') names.add(chosen)
   return [['', 'Any'], ...[...names].toSorted().map((name) => [name, name] as const)]

@@ -1,16 +1,17 @@
 import type { VNode } from 'preact'
 import { useState } from 'preact/hooks'
 import { formatNumber } from '../../../../core/numbers.ts'
-import type { FailureAnswer } from '../../../api-types/overview.ts'
+import type { FailureResponse } from '../../../api-types/overview.ts'
 import { BulkDialog } from '../../components/bulk-dialog.tsx'
 import { Moment } from '../../components/time.tsx'
-import { Steps } from '../../components/trend.tsx'
-import { Count, Name, To } from '../../components/words.tsx'
+import { TrendBars } from '../../components/trend.tsx'
+import { Count, Name } from '../../components/labels.tsx'
+import { Link } from '../../components/link.tsx'
 import { useMayOperate } from '../../store/session.ts'
-import { someText } from '../../format/numbers.ts'
+import { pluralize } from '../../format/numbers.ts'
 
 interface FailureRowProps {
-  readonly group: FailureAnswer
+  readonly group: FailureResponse
   /** False: only the newest failures were counted, and the group may have more. */
   readonly isComplete: boolean
   readonly isOpen: boolean
@@ -44,7 +45,7 @@ export function FailureRow({ group, isComplete, isOpen, toggle }: FailureRowProp
           <Moment at={group.lastAt} />
         </td>
         <td class="w">
-          <Steps values={group.trend} label={`Failed runs of ${kind} over time`} />
+          <TrendBars values={group.trend} label={`Failed runs of ${kind} over time`} />
         </td>
       </tr>
       {isOpen ? (
@@ -66,7 +67,7 @@ function Detail({
   frame,
   example,
   isComplete,
-}: FailureAnswer & { isComplete: boolean }): VNode {
+}: FailureResponse & { isComplete: boolean }): VNode {
   const [isRetrying, setRetrying] = useState(false)
   const mayOperate = useMayOperate()
   const text = `${error.name}: ${error.message}`
@@ -76,33 +77,33 @@ function Detail({
         {text}
         {frame === null ? '' : `\n    ${frame.trim()}`}
       </pre>
-      <div class="acts">
-        <span class="becomes">
+      <div class="actions">
+        <span class="job-states">
           {isComplete ? '' : 'Among the newest failures: '}
           {dead === 0
             ? 'No job is dead.'
-            : `${someText(dead, 'job')} ${dead === 1 ? 'is' : 'are'} dead.`}
-          {retrying === 0 ? '' : ` ${someText(retrying, 'job')} will be retried automatically.`}
+            : `${pluralize(dead, 'job')} ${dead === 1 ? 'is' : 'are'} dead.`}
+          {retrying === 0 ? '' : ` ${pluralize(retrying, 'job')} will be retried automatically.`}
         </span>
         {mayOperate && dead > 0 ? (
           <button type="button" class="main" data-key="r" onClick={() => setRetrying(true)}>
-            Retry {isComplete ? someText(dead, 'dead job') : 'all dead jobs with this error'}
+            Retry {isComplete ? pluralize(dead, 'dead job') : 'all dead jobs with this error'}
           </button>
         ) : null}
         {dead > 0 ? (
-          <To page="jobs" query={{ state: 'dead', kind }} hidden={{ error }}>
+          <Link page="jobs" query={{ state: 'dead', kind }} hidden={{ error }}>
             Show the dead jobs
-          </To>
+          </Link>
         ) : null}
-        <To page="jobs" of={example}>
+        <Link page="jobs" of={example}>
           Open an example
-        </To>
+        </Link>
       </div>
       {isRetrying ? (
         <BulkDialog
           verb="Retry"
-          which={{ filter: { state: ['dead'], kind: [kind], error } }}
-          words={`Dead jobs of kind ${kind} with the error ${text}.`}
+          selection={{ filter: { state: ['dead'], kind: [kind], error } }}
+          description={`Dead jobs of kind ${kind} with the error ${text}.`}
           close={() => setRetrying(false)}
         />
       ) : null}

@@ -1,29 +1,29 @@
 import type { VNode } from 'preact'
 import { useState } from 'preact/hooks'
-import type { OverviewAnswer } from '../../../api-types/overview.ts'
+import type { OverviewResponse } from '../../../api-types/overview.ts'
 import { Select } from '../../components/select.tsx'
-import { looks } from '../../store/page-looks.ts'
+import { queryCache } from '../../store/use-query.ts'
 import { session } from '../../store/session.ts'
 import { useValue } from '../../store/value.ts'
-import { DOINGS, capitalized } from '../../format/states.ts'
-import { AGES, filterWords } from './jobs-wanted.ts'
-import type { Wanted } from './jobs-wanted.ts'
+import { JOB_STATUSES, capitalized } from '../../format/states.ts'
+import { AGES, activeFilters } from './job-filters.ts'
+import type { JobFilters } from './job-filters.ts'
 
 interface FiltersProps {
-  readonly wanted: Wanted
-  readonly set: (wanted: Wanted) => void
+  readonly filters: JobFilters
+  readonly set: (filters: JobFilters) => void
 }
 
 const ANY = ['', 'Any'] as const
 
 /** On a phone the filters collapse into one button, which shows how many are active. */
-export function Filters({ wanted, set }: FiltersProps): VNode {
+export function Filters({ filters, set }: FiltersProps): VNode {
   const [isOpen, setOpen] = useState(false)
   const seesPayloads = useValue(session)?.seesPayloads === true
-  const kinds = looks.state<OverviewAnswer>('overview').data?.kinds ?? []
-  const words = filterWords(wanted)
-  const change = (part: Partial<Wanted>): void => set({ ...wanted, ...part, cursor: '' })
-  const states = [ANY, ...DOINGS.map((doing) => [doing, capitalized(doing)] as const)]
+  const kinds = queryCache.state<OverviewResponse>('overview').data?.kinds ?? []
+  const active = activeFilters(filters)
+  const change = (part: Partial<JobFilters>): void => set({ ...filters, ...part, cursor: '' })
+  const states = [ANY, ...JOB_STATUSES.map((status) => [status, capitalized(status)] as const)]
   const ages = [
     ANY,
     ...AGES.map(([name, text]) => [name, capitalized(text.replace('in the ', ''))] as const),
@@ -31,48 +31,61 @@ export function Filters({ wanted, set }: FiltersProps): VNode {
   return (
     <form class={`filters ${isOpen ? 'open' : ''}`} onSubmit={(event) => event.preventDefault()}>
       <button type="button" class="fold" aria-expanded={isOpen} onClick={() => setOpen(!isOpen)}>
-        Filters{words.length === 0 ? '' : ` (${words.length})`}
+        Filters{active.length === 0 ? '' : ` (${active.length})`}
       </button>
       <div class="fields">
-        <Select label="State" value={wanted.state} of={states} set={(state) => change({ state })} />
-        <Words
+        <Select
+          label="State"
+          value={filters.state}
+          of={states}
+          set={(state) => change({ state })}
+        />
+        <TextFilter
           label="Kind"
-          value={wanted.kind}
-          offers={kinds.map(({ kind }) => kind)}
+          value={filters.kind}
+          suggestions={kinds.map(({ kind }) => kind)}
           set={(kind) => change({ kind })}
         />
-        <Words
+        <TextFilter
           label="Queue"
-          value={wanted.queue}
-          offers={kinds.map(({ queue }) => queue)}
+          value={filters.queue}
+          suggestions={kinds.map(({ queue }) => queue)}
           set={(queue) => change({ queue })}
         />
         <Select
           label="Created"
-          value={wanted.created}
+          value={filters.created}
           of={ages}
           set={(created) => change({ created })}
         />
         {seesPayloads ? (
           <>
-            <Words label="Key" value={wanted.dedupKey} set={(dedupKey) => change({ dedupKey })} />
-            <Words label="Input contains" value={wanted.text} set={(text) => change({ text })} />
+            <TextFilter
+              label="Key"
+              value={filters.dedupKey}
+              set={(dedupKey) => change({ dedupKey })}
+            />
+            <TextFilter
+              label="Input contains"
+              value={filters.text}
+              set={(text) => change({ text })}
+            />
           </>
         ) : null}
-        {wanted.schedule === '' ? null : (
-          <Chip text={`of schedule ${wanted.schedule}`} remove={() => change({ schedule: '' })} />
+        {filters.schedule === '' ? null : (
+          <Chip text={`of schedule ${filters.schedule}`} remove={() => change({ schedule: '' })} />
         )}
-        {wanted.parent === '' ? null : (
-          <Chip text={`called by ${wanted.parent}`} remove={() => change({ parent: '' })} />
+        {filters.parent === '' ? null : (
+          <Chip text={`called by ${filters.parent}`} remove={() => change({ parent: '' })} />
         )}
-        {wanted.error === null ? null : (
+        {filters.error === null ? null : (
           <Chip
-            text={`${wanted.error.name}: ${wanted.error.message}`}
+            text={`${filters.error.name}: ${filters.error.message}`}
             remove={() => change({ error: null })}
           />
         )}
-        {words.length === 0 ? null : (
-          <button type="button" class="quiet" onClick={() => set(clear(wanted))}>
+        {active.length === 0 ? null : (
+          <button type="button" class="quiet" onClick={() => set(clear(filters))}>
             Clear all
           </button>
         )}
@@ -81,9 +94,9 @@ export function Filters({ wanted, set }: FiltersProps): VNode {
   )
 }
 
-export function clear(wanted: Wanted): Wanted {
-  const [first] = filterWords(wanted)
-  return first === undefined ? { ...wanted, cursor: '', from: '' } : clear(first[1])
+export function clear(filters: JobFilters): JobFilters {
+  const [first] = activeFilters(filters)
+  return first === undefined ? { ...filters, cursor: '', from: '' } : clear(first[1])
 }
 
 /** A filter that came with a link and has no field. */
@@ -95,15 +108,15 @@ function Chip({ text, remove }: { text: string; remove: () => void }): VNode {
   )
 }
 
-interface WordsProps {
+interface TextFilterProps {
   readonly label: string
   readonly value: string
-  readonly offers?: readonly string[]
+  readonly suggestions?: readonly string[]
   readonly set: (value: string) => void
 }
 
 /** Applies on Enter, on choosing a suggestion, and on blur. Other names can be typed too. */
-function Words({ label, value, offers = [], set }: WordsProps): VNode {
+function TextFilter({ label, value, suggestions = [], set }: TextFilterProps): VNode {
   const list = `offers-${label}`
   return (
     <label>
@@ -112,15 +125,15 @@ function Words({ label, value, offers = [], set }: WordsProps): VNode {
         type="search"
         value={value}
         placeholder="Any"
-        list={offers.length === 0 ? undefined : list}
+        list={suggestions.length === 0 ? undefined : list}
         autocomplete="off"
         spellcheck={false}
         onChange={(event) => set(event.currentTarget.value.trim())}
       />
-      {offers.length === 0 ? null : (
+      {suggestions.length === 0 ? null : (
         <datalist id={list}>
-          {[...new Set(offers)].map((offer) => (
-            <option key={offer} value={offer} />
+          {[...new Set(suggestions)].map((suggestion) => (
+            <option key={suggestion} value={suggestion} />
           ))}
         </datalist>
       )}

@@ -4,48 +4,48 @@ import { Page } from '../../layout/page.tsx'
 import type { PageProps } from '../../layout/page.tsx'
 import { BulkDialog } from '../../components/bulk-dialog.tsx'
 import type { BulkVerb } from '../../components/bulk-dialog.tsx'
-import { go } from '../../store/place.ts'
+import { navigate } from '../../store/route.ts'
 import { useMayOperate } from '../../store/session.ts'
 import { fragmentOf } from '../../format/fragment.ts'
 import { capitalized } from '../../format/states.ts'
 import { Filters } from './filters.tsx'
 import { JobRows } from './job-rows.tsx'
-import { filterOf, filterSentence, placeOf, wantedOf } from './jobs-wanted.ts'
-import type { Wanted } from './jobs-wanted.ts'
+import { toApiFilter, describeFilters, filtersToRoute, filtersFromRoute } from './job-filters.ts'
+import type { JobFilters } from './job-filters.ts'
 import { ListEnd } from './list-end.tsx'
 import { Newer } from './newer.tsx'
 import { NoMatch } from './no-match.tsx'
 import { Selection } from './selection.tsx'
-import { isInOrderOfClaim, useJobs } from './use-jobs.ts'
+import { isInClaimOrder, useJobs } from './use-jobs.ts'
 
 const NONE: ReadonlySet<string> = new Set()
 
 /** The searchable list of jobs, with bulk actions. */
-export function JobList({ place }: PageProps): VNode {
-  const wanted = wantedOf(place)
-  const jobs = useJobs(wanted)
+export function JobList({ route }: PageProps): VNode {
+  const filters = filtersFromRoute(route)
+  const jobs = useJobs(filters)
   const mayOperate = useMayOperate()
   const [selected, select] = useState(NONE)
   const [isAll, selectAll] = useState(false)
   const [verb, setVerb] = useState<BulkVerb | null>(null)
-  const { data, at } = jobs.look
+  const { data, at } = jobs.query
   const clearSelection = (): void => {
     select(NONE)
     selectAll(false)
   }
-  const key = JSON.stringify(wanted)
+  const key = JSON.stringify(filters)
   useEffect(clearSelection, [key])
-  useEffect(() => scrollTo(0, 0), [wanted.cursor])
+  useEffect(() => scrollTo(0, 0), [filters.cursor])
 
   const isEmpty = data !== null && data.items.length === 0
-  const which = isAll ? { filter: filterOf(wanted, at) } : { ids: [...selected] }
+  const selection = isAll ? { filter: toApiFilter(filters, at) } : { ids: [...selected] }
   const areSuspended = isAll
-    ? wanted.state === 'suspended'
+    ? filters.state === 'suspended'
     : data?.items.every(({ id, waiting }) => !selected.has(id) || waiting === 'suspended')
   return (
-    <Page title="Jobs" look={jobs.look} again={jobs.again}>
-      <Filters wanted={wanted} set={show} />
-      <div class="above" hidden={isEmpty && !jobs.isOld}>
+    <Page title="Jobs" query={jobs.query} refetch={jobs.refetch}>
+      <Filters filters={filters} set={show} />
+      <div class="above" hidden={isEmpty && !jobs.isStale}>
         {selected.size > 0 || isAll ? (
           <Selection
             ids={selected}
@@ -56,15 +56,15 @@ export function JobList({ place }: PageProps): VNode {
             start={setVerb}
           />
         ) : (
-          <Newer jobs={jobs} isInOrder={isInOrderOfClaim(wanted)} />
+          <Newer jobs={jobs} isInOrder={isInClaimOrder(filters)} />
         )}
       </div>
       {isEmpty ? (
-        <NoMatch wanted={wanted} set={show} isSure={data.next === null} />
+        <NoMatch filters={filters} set={show} isSearchComplete={data.next === null} />
       ) : (
         <JobRows
           label="Jobs"
-          isOld={jobs.isOld}
+          isStale={jobs.isStale}
           jobs={data?.items ?? []}
           isLoading={data === null}
           gone={data?.gone ?? NONE}
@@ -76,22 +76,22 @@ export function JobList({ place }: PageProps): VNode {
         />
       )}
       {data === null ? null : (
-        <ListEnd {...{ wanted, jobs, data, show }} trail={place.hidden.trail ?? []} />
+        <ListEnd {...{ filters, jobs, data, show }} trail={route.hidden.trail ?? []} />
       )}
       {verb === null ? null : (
         <BulkDialog
           verb={verb}
-          which={which}
-          words={`${capitalized(isAll ? filterSentence(wanted) : 'the selected jobs')}.`}
+          selection={selection}
+          description={`${capitalized(isAll ? describeFilters(filters) : 'the selected jobs')}.`}
           close={() => setVerb(null)}
-          changed={jobs.again}
+          changed={jobs.refetch}
         />
       )}
     </Page>
   )
 }
 
-function show(next: Wanted, trail: readonly string[] = []): void {
-  const { query, hidden } = placeOf(next)
-  go(fragmentOf('jobs', null, query), trail.length === 0 ? hidden : { ...hidden, trail })
+function show(next: JobFilters, trail: readonly string[] = []): void {
+  const { query, hidden } = filtersToRoute(next)
+  navigate(fragmentOf('jobs', null, query), trail.length === 0 ? hidden : { ...hidden, trail })
 }

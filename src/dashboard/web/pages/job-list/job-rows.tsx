@@ -1,17 +1,18 @@
 import type { VNode } from 'preact'
-import type { JobAnswer } from '../../../api-types/jobs.ts'
+import type { JobResponse } from '../../../api-types/jobs.ts'
 import { Table } from '../../components/table.tsx'
-import { Distance, Moment, Since } from '../../components/time.tsx'
-import { Name, State, To } from '../../components/words.tsx'
+import { RelativeTime, Moment, Since } from '../../components/time.tsx'
+import { Name, State } from '../../components/labels.tsx'
+import { Link } from '../../components/link.tsx'
 import { durationText } from '../../format/duration.ts'
-import { doingOf } from '../../format/states.ts'
+import { statusOf } from '../../format/states.ts'
 
 interface JobRowsProps {
   readonly label: string
-  readonly jobs: readonly JobAnswer[]
+  readonly jobs: readonly JobResponse[]
   readonly isLoading?: boolean
   /** These rows are stale, and their replacement is loading. */
-  readonly isOld?: boolean
+  readonly isStale?: boolean
   /** Jobs that left the list since it was read. */
   readonly gone?: ReadonlySet<string>
   /** Null: nothing can be selected. */
@@ -31,21 +32,21 @@ export function JobRows({ label, jobs, isLoading = false, ...props }: JobRowsPro
   return (
     <Table
       label={label}
-      class={`jobs ${selected === null ? '' : 'with-boxes'} ${props.isOld === true ? 'old' : ''}`}
+      class={`jobs ${selected === null ? '' : 'with-boxes'} ${props.isStale === true ? 'old' : ''}`}
       isLoading={isLoading}
       columns={[
-        selected === null ? null : { label: 'Select', is: 'box unseen-label' },
-        { label: 'State', is: 'st' },
-        { label: 'Kind', is: 'k' },
-        { label: 'Queue', is: 'w' },
-        { label: 'Created', is: 'at' },
+        selected === null ? null : { label: 'Select', className: 'box sr-only-label' },
+        { label: 'State', className: 'st' },
+        { label: 'Kind', className: 'k' },
+        { label: 'Queue', className: 'w' },
+        { label: 'Created', className: 'at' },
         {
           label: 'Ran',
-          is: 'n w',
+          className: 'n w',
           title: 'How long the last run took, or when the next one starts',
         },
-        { label: 'Runs', is: 'n w' },
-        { label: 'Last error', is: 'err' },
+        { label: 'Runs', className: 'n w' },
+        { label: 'Last error', className: 'err' },
       ]}
     >
       {jobs.map((job) => (
@@ -61,12 +62,12 @@ export function JobRows({ label, jobs, isLoading = false, ...props }: JobRowsPro
             </td>
           )}
           <td class="st">
-            <State of={doingOf(job)} />
+            <State of={statusOf(job)} />
           </td>
           <td class="k">
-            <To page="jobs" of={job.id} isRow>
+            <Link page="jobs" of={job.id} isRow>
               <Name>{job.kind}</Name>
-            </To>
+            </Link>
           </td>
           <td class="w">
             <Name>{job.queue}</Name>
@@ -94,7 +95,7 @@ export function JobRows({ label, jobs, isLoading = false, ...props }: JobRowsPro
   )
 }
 
-function Ran({ state, waiting, dueAt, startedAt, finishedAt }: JobAnswer): VNode | null {
+function Ran({ state, waiting, dueAt, startedAt, finishedAt }: JobResponse): VNode | null {
   if (state === 'pending') {
     if (dueAt === null) return <>waiting for its turn</>
     return waiting === 'due' ? (
@@ -102,7 +103,7 @@ function Ran({ state, waiting, dueAt, startedAt, finishedAt }: JobAnswer): VNode
         waiting <Since at={dueAt} />
       </>
     ) : (
-      <Distance at={dueAt} />
+      <RelativeTime at={dueAt} />
     )
   }
   if (startedAt === null) return null

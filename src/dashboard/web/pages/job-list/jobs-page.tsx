@@ -5,8 +5,8 @@ import { JobPage } from '../job/job.tsx'
 import { NoRecord } from '../job/no-record.tsx'
 import { JobList } from './job-list.tsx'
 
-export function JobsPage({ place }: PageProps): VNode {
-  if (place.of === null) return <JobList place={place} />
-  const id = place.of.toUpperCase()
-  return idTime(id) === null ? <NoRecord id={place.of} /> : <JobPage key={id} id={id} />
+export function JobsPage({ route }: PageProps): VNode {
+  if (route.of === null) return <JobList route={route} />
+  const id = route.of.toUpperCase()
+  return idTime(id) === null ? <NoRecord id={route.of} /> : <JobPage key={id} id={id} />
 }

@@ -2,33 +2,34 @@ import type { VNode } from 'preact'
 import { formatNumber } from '../../../../core/numbers.ts'
 import { MomentInput } from '../../components/moment-input.tsx'
 import { Moment } from '../../components/time.tsx'
-import { someText } from '../../format/numbers.ts'
-import { filterWords } from './jobs-wanted.ts'
-import type { Wanted } from './jobs-wanted.ts'
-import { PAGE } from './use-jobs.ts'
+import { pluralize } from '../../format/numbers.ts'
+import { activeFilters } from './job-filters.ts'
+import type { JobFilters } from './job-filters.ts'
+import { PAGE_SIZE } from './use-jobs.ts'
 import type { Jobs, JobsState } from './use-jobs.ts'
 
 interface ListEndProps {
-  readonly wanted: Wanted
+  readonly filters: JobFilters
   readonly jobs: JobsState
   readonly data: Jobs
   /** The cursors of the newer pages. */
   readonly trail: readonly string[]
-  readonly show: (wanted: Wanted, trail?: readonly string[]) => void
+  readonly show: (filters: JobFilters, trail?: readonly string[]) => void
 }
 
 /** Shows how far the search got, and the pagination controls. */
-export function ListEnd({ wanted, jobs, data, trail, show }: ListEndProps): VNode {
+export function ListEnd({ filters, jobs, data, trail, show }: ListEndProps): VNode {
   const { next, looked, items } = data
   // A page that is not full ran out of time. Further results belong to the same page.
-  const isCut = next !== null && items.length < PAGE
-  const isWhole = next === null && wanted.cursor === '' && wanted.from === '' && items.length > 0
-  const isFiltered = filterWords(wanted).length > 0
+  const isPartial = next !== null && items.length < PAGE_SIZE
+  const isComplete =
+    next === null && filters.cursor === '' && filters.from === '' && items.length > 0
+  const isFiltered = activeFilters(filters).length > 0
   return (
     <div class="list-end">
       <span class="dim">
-        {isWhole ? (
-          `${someText(items.length, 'job')} ${items.length === 1 ? 'matches' : 'match'}.`
+        {isComplete ? (
+          `${pluralize(items.length, 'job')} ${items.length === 1 ? 'matches' : 'match'}.`
         ) : looked === null || !isFiltered ? null : (
           <>
             {formatNumber(items.length)} of {formatNumber(looked.count)} jobs match
@@ -41,28 +42,28 @@ export function ListEnd({ wanted, jobs, data, trail, show }: ListEndProps): VNod
           </>
         )}
       </span>
-      {isCut ? (
-        <button type="button" disabled={jobs.isSearching || jobs.isOld} onClick={jobs.goOn}>
+      {isPartial ? (
+        <button type="button" disabled={jobs.isSearching || jobs.isStale} onClick={jobs.loadMore}>
           {jobs.isSearching ? 'Searching' : 'Continue searching'}
         </button>
       ) : null}
-      {wanted.cursor === '' ? null : (
+      {filters.cursor === '' ? null : (
         <button
           type="button"
           data-key="["
-          onClick={() => show({ ...wanted, cursor: trail.at(-1) ?? '' }, trail.slice(0, -1))}
+          onClick={() => show({ ...filters, cursor: trail.at(-1) ?? '' }, trail.slice(0, -1))}
         >
           {trail.length === 0 ? 'Newest' : 'Newer'}
         </button>
       )}
-      {next === null || isCut ? null : (
+      {next === null || isPartial ? null : (
         <button
           type="button"
           data-key="]"
           // Until the page arrives, `next` is that of the previous one. A disabled button would lose the focus.
-          aria-disabled={jobs.isOld}
+          aria-disabled={jobs.isStale}
           onClick={() => {
-            if (!jobs.isOld) show({ ...wanted, cursor: next }, [...trail, wanted.cursor])
+            if (!jobs.isStale) show({ ...filters, cursor: next }, [...trail, filters.cursor])
           }}
         >
           Older
@@ -70,9 +71,9 @@ export function ListEnd({ wanted, jobs, data, trail, show }: ListEndProps): VNod
       )}
       <MomentInput
         label="Go to"
-        at={wanted.from === '' ? null : Date.parse(wanted.from)}
+        at={filters.from === '' ? null : Date.parse(filters.from)}
         set={(at) =>
-          show({ ...wanted, cursor: '', from: at === null ? '' : new Date(at).toISOString() })
+          show({ ...filters, cursor: '', from: at === null ? '' : new Date(at).toISOString() })
         }
       />
     </div>

@@ -1,18 +1,18 @@
 import type { VNode } from 'preact'
-import { filterWords } from './jobs-wanted.ts'
-import type { Wanted } from './jobs-wanted.ts'
+import { activeFilters } from './job-filters.ts'
+import type { JobFilters } from './job-filters.ts'
 
 interface NoMatchProps {
-  readonly wanted: Wanted
-  readonly set: (wanted: Wanted) => void
+  readonly filters: JobFilters
+  readonly set: (filters: JobFilters) => void
   /** All jobs were searched. */
-  readonly isSure: boolean
+  readonly isSearchComplete: boolean
 }
 
 /** The empty state, with a button to remove each filter. */
-export function NoMatch({ wanted, set, isSure }: NoMatchProps): VNode {
-  const words = filterWords(wanted)
-  if (words.length === 0) {
+export function NoMatch({ filters, set, isSearchComplete }: NoMatchProps): VNode {
+  const active = activeFilters(filters)
+  if (active.length === 0) {
     return (
       <p class="empty">
         There are no jobs yet. <code>mill.enqueue(kind, input)</code> adds one.
@@ -22,11 +22,11 @@ export function NoMatch({ wanted, set, isSure }: NoMatchProps): VNode {
   return (
     <div class="empty">
       <p>
-        {isSure ? 'No job matches.' : 'No matches so far. Continue searching, or'}{' '}
-        {isSure ? 'Remove a filter:' : 'remove a filter:'}
+        {isSearchComplete ? 'No job matches.' : 'No matches so far. Continue searching, or'}{' '}
+        {isSearchComplete ? 'Remove a filter:' : 'remove a filter:'}
       </p>
-      <p class="acts">
-        {words.map(([text, without]) => (
+      <p class="actions">
+        {active.map(([text, without]) => (
           <button key={text} type="button" onClick={() => set(without)}>
             <bdi class="name">{text}</bdi> ×
           </button>

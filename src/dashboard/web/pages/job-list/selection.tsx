@@ -1,7 +1,7 @@
 import type { VNode } from 'preact'
 import { CopyButton } from '../../components/copy-button.tsx'
 import type { BulkVerb } from '../../components/bulk-dialog.tsx'
-import { someText } from '../../format/numbers.ts'
+import { pluralize } from '../../format/numbers.ts'
 
 interface SelectionProps {
   readonly ids: ReadonlySet<string>
@@ -32,7 +32,7 @@ export function Selection({
   return (
     <div class="selection" role="group" aria-label="Selected jobs">
       <span role="status">
-        {isAll ? 'All matching jobs are selected' : `${someText(ids.size, 'job')} selected`}
+        {isAll ? 'All matching jobs are selected' : `${pluralize(ids.size, 'job')} selected`}
       </span>
       {VERBS.filter(([verb]) => canReschedule || verb !== 'Reschedule').map(([verb, key]) => (
         <button key={verb} type="button" data-key={key} onClick={() => start(verb)}>

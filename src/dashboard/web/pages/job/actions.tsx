@@ -1,8 +1,8 @@
 import type { VNode } from 'preact'
 import { useState } from 'preact/hooks'
-import type { JobPageAnswer } from '../../../api-types/jobs.ts'
-import { useSeen } from '../../components/time.tsx'
-import { To } from '../../components/words.tsx'
+import type { JobPageResponse } from '../../../api-types/jobs.ts'
+import { useTimeContext } from '../../components/time.tsx'
+import { Link } from '../../components/link.tsx'
 import { useMayOperate } from '../../store/session.ts'
 import { CopyDialog } from './copy-dialog.tsx'
 import { cancel, force, remedyOf, retry } from './job-actions.ts'
@@ -11,9 +11,9 @@ import { RescheduleDialog } from './reschedule-dialog.tsx'
 import { RetryButton } from './retry-button.tsx'
 import { SignalButton } from './signal-dialog.tsx'
 
-type Answer = Pick<JobPageAnswer, 'job' | 'explain'>
+type ExplainedJob = Pick<JobPageResponse, 'job' | 'explain'>
 
-const FULL = new Set(['no-worker', 'kind-at-cap', 'queue-at-cap', 'worker-full'])
+const CAPACITY_REASONS = new Set(['no-worker', 'kind-at-cap', 'queue-at-cap', 'worker-full'])
 
 /** The actions for a job. Those that remove the reason why it waits come first. */
 export function Actions({
@@ -21,8 +21,8 @@ export function Actions({
   explain,
   steps,
   hasHook,
-}: Answer & Pick<JobPageAnswer, 'steps'> & { hasHook: boolean }): VNode {
-  const { now } = useSeen()
+}: ExplainedJob & Pick<JobPageResponse, 'steps'> & { hasHook: boolean }): VNode {
+  const { now } = useTimeContext()
   const [open, setOpen] = useState<'reschedule' | 'copy' | null>(null)
   const mayOperate = useMayOperate()
   const other = explain.reasons.find((reason) => reason.job !== null)?.job ?? null
@@ -31,7 +31,7 @@ export function Actions({
     mayOperate && !hasRetryDialog ? buttonsOf({ job, explain }, new Date(now).toISOString()) : []
   const close = (): void => setOpen(null)
   return (
-    <div class="acts">
+    <div class="actions">
       {mayOperate && job.finishedAt === null && steps.items.length > 0 ? (
         <SignalButton job={job} steps={steps.items} />
       ) : null}
@@ -58,12 +58,12 @@ export function Actions({
         </button>
       ) : null}
       {other === null ? null : (
-        <To page="jobs" of={other}>
+        <Link page="jobs" of={other}>
           Open the other job
-        </To>
+        </Link>
       )}
-      {explain.reasons.some(({ code }) => FULL.has(code)) ? (
-        <To page="workers">Show workers</To>
+      {explain.reasons.some(({ code }) => CAPACITY_REASONS.has(code)) ? (
+        <Link page="workers">Show workers</Link>
       ) : null}
       {open === 'reschedule' ? <RescheduleDialog job={job} close={close} /> : null}
       {open === 'copy' ? <CopyDialog job={job} close={close} /> : null}
@@ -73,7 +73,7 @@ export function Actions({
 
 const KEYS: Readonly<Record<string, string>> = { Retry: 'r', 'Run now': 'r', Cancel: 'c' }
 
-function buttonsOf({ job, explain }: Answer, now: string): readonly Remedy[] {
+function buttonsOf({ job, explain }: ExplainedJob, now: string): readonly Remedy[] {
   const stop = { label: 'Cancel', run: () => cancel(job) }
   if (job.state === 'pending') {
     const remedies = explain.reasons.map((reason) => remedyOf(job, reason, now))

@@ -1,24 +1,25 @@
 import type { VNode } from 'preact'
 import { useState } from 'preact/hooks'
-import type { ChildrenAnswer } from '../../../api-types/jobs.ts'
+import type { ChildrenResponse } from '../../../api-types/jobs.ts'
 import { Moment } from '../../components/time.tsx'
-import { Name, State, To } from '../../components/words.tsx'
-import { faultText } from '../../store/act.ts'
-import { useLook } from '../../store/page-looks.ts'
-import { doingOf } from '../../format/states.ts'
+import { Name, State } from '../../components/labels.tsx'
+import { Link } from '../../components/link.tsx'
+import { formatError } from '../../store/mutate.ts'
+import { useQuery } from '../../store/use-query.ts'
+import { statusOf } from '../../format/states.ts'
 
 /** The child jobs of a workflow as a tree. A level is polled while it is expanded. */
 export function Children({ parent }: { parent: string }): VNode | null {
-  const { data, fault } = useLook<ChildrenAnswer>(`jobs/${parent}/children`)
+  const { data, error } = useQuery<ChildrenResponse>(`jobs/${parent}/children`)
   const hasAny = data !== null && (data.items.length > 0 || data.hasMore)
-  if (!hasAny && fault === null) return null
+  if (!hasAny && error === null) return null
   return (
     <section class="tree" aria-label="Child jobs">
       <div class="h">
         <h2>Child jobs</h2>
-        <To page="jobs" query={{ parent }}>
+        <Link page="jobs" query={{ parent }}>
           Show as a list
-        </To>
+        </Link>
       </div>
       <Level parent={parent} />
     </section>
@@ -26,31 +27,31 @@ export function Children({ parent }: { parent: string }): VNode | null {
 }
 
 function Level({ parent }: { parent: string }): VNode {
-  const { data, fault } = useLook<ChildrenAnswer>(`jobs/${parent}/children`)
+  const { data, error } = useQuery<ChildrenResponse>(`jobs/${parent}/children`)
   return (
-    <ul aria-busy={data === null && fault === null}>
+    <ul aria-busy={data === null && error === null}>
       {data?.items.map((job) => (
         <Child key={job.id} job={job} />
       ))}
-      {fault === null ? null : (
-        <li class="links dead">Could not load the child jobs: {faultText(fault)}</li>
+      {error === null ? null : (
+        <li class="links dead">Could not load the child jobs: {formatError(error)}</li>
       )}
       {data?.hasMore === true ? (
         <li class="links">
           <span class="dim">These are the newest.</span>
-          <To page="jobs" query={{ parent }}>
+          <Link page="jobs" query={{ parent }}>
             Show all
-          </To>
-          <To page="jobs" query={{ parent, state: 'dead' }}>
+          </Link>
+          <Link page="jobs" query={{ parent, state: 'dead' }}>
             Show dead ones
-          </To>
+          </Link>
         </li>
       ) : null}
     </ul>
   )
 }
 
-function Child({ job }: { job: ChildrenAnswer['items'][number] }): VNode {
+function Child({ job }: { job: ChildrenResponse['items'][number] }): VNode {
   const [isOpen, setOpen] = useState(false)
   return (
     <li>
@@ -67,10 +68,10 @@ function Child({ job }: { job: ChildrenAnswer['items'][number] }): VNode {
             </svg>
           </button>
         ) : null}
-        <To page="jobs" of={job.id} isRow>
+        <Link page="jobs" of={job.id} isRow>
           <Name>{job.kind}</Name> <span class="mono faint">…{job.id.slice(-6)}</span>
-        </To>
-        <State of={doingOf(job)} />
+        </Link>
+        <State of={statusOf(job)} />
         <span class="t">
           {job.finishedAt === null ? null : <Moment at={job.finishedAt} exact />}
         </span>

@@ -1,28 +1,28 @@
 import type { VNode } from 'preact'
 import { useState } from 'preact/hooks'
-import type { CopiedAnswer } from '../../../api-types/requests.ts'
-import type { JobDetailsAnswer } from '../../../api-types/jobs.ts'
+import type { CopyResponse } from '../../../api-types/requests.ts'
+import type { JobDetailsResponse } from '../../../api-types/jobs.ts'
 import { Dialog } from '../../components/dialog.tsx'
-import { JsonEditor, jsonFault } from '../../components/json-editor.tsx'
-import { act } from '../../store/act.ts'
-import { go } from '../../store/place.ts'
+import { JsonEditor, validateJson } from '../../components/json-editor.tsx'
+import { mutate } from '../../store/mutate.ts'
+import { navigate } from '../../store/route.ts'
 import { fragmentOf } from '../../format/fragment.ts'
 import { indentJson } from '../../format/indent-json.ts'
 
 /** Enqueues a copy of a job, optionally with an edited input. */
-export function CopyDialog({ job, close }: { job: JobDetailsAnswer; close: () => void }): VNode {
+export function CopyDialog({ job, close }: { job: JobDetailsResponse; close: () => void }): VNode {
   const stored = job.input?.text ?? null
-  const begin = stored === null ? '' : indentJson(stored)
-  const [input, setInput] = useState(begin)
-  const fault = input === begin ? null : faultOf(input)
+  const initialInput = stored === null ? '' : indentJson(stored)
+  const [input, setInput] = useState(initialInput)
+  const error = input === initialInput ? null : validateInput(input)
   const send = async (): Promise<void> => {
     close()
     // If the input is unchanged, the server copies the stored one, including what this page does not show.
-    const body = input === begin ? { id: job.id } : { id: job.id, input }
-    const copied = await act<CopiedAnswer>('jobs/copy', body, {
+    const body = input === initialInput ? { id: job.id } : { id: job.id, input }
+    const copied = await mutate<CopyResponse>('jobs/copy', body, {
       text: `A copy of ${job.kind} was enqueued.`,
     })
-    if (copied !== null) go(fragmentOf('jobs', copied.id))
+    if (copied !== null) navigate(fragmentOf('jobs', copied.id))
   }
   return (
     <Dialog title={`Enqueue a copy of ${job.kind}`} close={close}>
@@ -33,10 +33,10 @@ export function CopyDialog({ job, close }: { job: JobDetailsAnswer; close: () =>
       {stored === null ? (
         <p>It has the stored input, which this page does not show.</p>
       ) : (
-        <JsonEditor label="Input" value={input} set={setInput} fault={fault} />
+        <JsonEditor label="Input" value={input} set={setInput} error={error} />
       )}
-      <div class="acts">
-        <button type="button" class="main" disabled={fault !== null} onClick={() => void send()}>
+      <div class="actions">
+        <button type="button" class="main" disabled={error !== null} onClick={() => void send()}>
           Enqueue
         </button>
         <button type="button" onClick={close}>
@@ -47,8 +47,8 @@ export function CopyDialog({ job, close }: { job: JobDetailsAnswer; close: () =>
   )
 }
 
-function faultOf(text: string): string | null {
+function validateInput(text: string): string | null {
   // A copy with the placeholder instead of a secret would fail later, with no hint of the cause.
   const isHidden = /: "hidden"/.test(text)
-  return jsonFault(text) ?? (isHidden ? 'Replace "hidden" with the real value.' : null)
+  return validateJson(text) ?? (isHidden ? 'Replace "hidden" with the real value.' : null)
 }

@@ -1,4 +1,4 @@
-import type { EntryAnswer } from '../../../api-types/jobs.ts'
+import type { EntryResponse } from '../../../api-types/jobs.ts'
 import type { GlyphName } from '../../format/states.ts'
 
 /** The display text of a history entry. */
@@ -9,7 +9,7 @@ export interface EntryText {
   readonly detail: string | null
 }
 
-export function entryText(entry: EntryAnswer, isWorkflow = false): EntryText {
+export function entryText(entry: EntryResponse, isWorkflow = false): EntryText {
   const run = entry.run === null ? 'A run' : `Run ${entry.run}`
   switch (entry.outcome) {
     case 'completed':
@@ -47,7 +47,7 @@ export function entryText(entry: EntryAnswer, isWorkflow = false): EntryText {
   }
 }
 
-function lostText({ recoveredBy }: EntryAnswer): string {
+function lostText({ recoveredBy }: EntryResponse): string {
   const who = recoveredBy ?? 'Another worker'
   return `Its lease expired without a renewal. ${who} put the job back in the queue.`
 }
@@ -66,7 +66,7 @@ function mergedText(decision: string | null): string {
   return 'It had the same key. The two inputs were merged.'
 }
 
-function decisionTitle({ outcome, by, at, dueAt }: EntryAnswer): string {
+function decisionTitle({ outcome, by, at, dueAt }: EntryResponse): string {
   if (outcome === 'cancelled') return by === null ? 'It was cancelled' : `${by} cancelled it`
   if (outcome === 'redriven') return by === null ? 'It was retried manually' : `${by} retried it`
   if (outcome !== 'rescheduled') return outcome

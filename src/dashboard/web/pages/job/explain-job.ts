@@ -1,11 +1,11 @@
-import type { JobPageAnswer } from '../../../api-types/jobs.ts'
+import type { JobPageResponse } from '../../../api-types/jobs.ts'
 import { distanceText } from '../../format/duration.ts'
-import { someText } from '../../format/numbers.ts'
+import { pluralize } from '../../format/numbers.ts'
 import { sentence } from '../../format/states.ts'
 
 /** Explains the state of a job in sentences. Times are ISO strings, which the page formats later. */
 export function explainJob(
-  { job, explain }: Pick<JobPageAnswer, 'job' | 'explain'>,
+  { job, explain }: Pick<JobPageResponse, 'job' | 'explain'>,
   now: number,
 ): string {
   switch (job.state) {
@@ -24,17 +24,17 @@ export function explainJob(
   }
 }
 
-type Job = JobPageAnswer['job']
+type Job = JobPageResponse['job']
 
 function pendingText(
-  { job, explain }: Pick<JobPageAnswer, 'job' | 'explain'>,
+  { job, explain }: Pick<JobPageResponse, 'job' | 'explain'>,
   now: number,
 ): string {
   const [first, ...others] = explain.reasons
   if (first === undefined) return 'It is due. A worker may take it at any moment.'
-  const begin = first.code === 'not-due' ? notDueText(job, now) : sentence(first.text)
+  const opening = first.code === 'not-due' ? notDueText(job, now) : sentence(first.text)
   const more = others.map(({ text }) => sentence(text))
-  return [begin, failuresText(job), ...more].filter((text) => text !== '').join(' ')
+  return [opening, failuresText(job), ...more].filter((text) => text !== '').join(' ')
 }
 
 function notDueText({ waiting, dueAt }: Job, now: number): string {
@@ -47,14 +47,14 @@ function notDueText({ waiting, dueAt }: Job, now: number): string {
 function failuresText({ failures, failureLimit }: Job): string {
   return failures === 0
     ? ''
-    : `It has ${someText(failures, 'failure')}; the limit is ${failureLimit}.`
+    : `It has ${pluralize(failures, 'failure')}; the limit is ${failureLimit}.`
 }
 
 function runningText({ startedAt, worker, cancelRequestedAt }: Job, now: number): string {
   const since = startedAt === null ? '' : ` for ${distanceText(now - Date.parse(startedAt))}`
-  const begin = `It has been running${since} in ${worker ?? 'a worker'}.`
-  if (cancelRequestedAt === null) return begin
-  return `${begin} It was asked to stop ${distanceText(now - Date.parse(cancelRequestedAt))} ago.`
+  const opening = `It has been running${since} in ${worker ?? 'a worker'}.`
+  if (cancelRequestedAt === null) return opening
+  return `${opening} It was asked to stop ${distanceText(now - Date.parse(cancelRequestedAt))} ago.`
 }
 
 function tookText({ startedAt, finishedAt, run }: Job): string {

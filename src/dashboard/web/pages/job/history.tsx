@@ -1,24 +1,24 @@
 import type { VNode } from 'preact'
 import { useState } from 'preact/hooks'
-import type { EntryAnswer, JobAnswer, JobPageAnswer } from '../../../api-types/jobs.ts'
-import type { PageAnswer } from '../../../api-types/values.ts'
+import type { EntryResponse, JobResponse, JobPageResponse } from '../../../api-types/jobs.ts'
+import type { PageResponse } from '../../../api-types/values.ts'
 import { ErrorText } from '../../components/error-text.tsx'
 import { Glyph } from '../../components/glyph.tsx'
 import { Moment, Sentence } from '../../components/time.tsx'
-import { faultText } from '../../store/act.ts'
-import { ask } from '../../store/ask.ts'
+import { formatError } from '../../store/mutate.ts'
+import { fetchApi } from '../../store/fetch-api.ts'
 import { notice } from '../../store/notice.ts'
 import { durationText } from '../../format/duration.ts'
 import { entryText } from './entry-text.ts'
 import { RunStrip } from './strip.tsx'
 
-interface HistoryProps extends Pick<JobPageAnswer, 'job' | 'journal'> {
+interface HistoryProps extends Pick<JobPageResponse, 'job' | 'journal'> {
   readonly isWorkflow: boolean
 }
 
 /** Every run and every decision, newest first. Older ones are loaded on demand. */
 export function History({ job, journal, isWorkflow }: HistoryProps): VNode {
-  const [older, setOlder] = useState<PageAnswer<EntryAnswer> | null>(null)
+  const [older, setOlder] = useState<PageResponse<EntryResponse> | null>(null)
   const newest = journal.items
   // New entries move the others down, so an older page may start with some that are already shown.
   const known = new Set(newest.map(keyOf))
@@ -29,13 +29,13 @@ export function History({ job, journal, isWorkflow }: HistoryProps): VNode {
   const next = older === null ? journal.next : older.next
   const opened = entries.findIndex(({ error }) => error !== null)
 
-  async function goOn(cursor: string): Promise<void> {
+  async function loadMore(cursor: string): Promise<void> {
     try {
       const path = `jobs/${job.id}/journal?cursor=${encodeURIComponent(cursor)}`
-      const { data } = await ask<PageAnswer<EntryAnswer>>(path)
+      const { data } = await fetchApi<PageResponse<EntryResponse>>(path)
       if (data !== null) setOlder({ ...data, items: [...(older?.items ?? []), ...data.items] })
     } catch (error) {
-      notice.set({ text: `Could not load older entries: ${faultText(error)}`, isFault: true })
+      notice.set({ text: `Could not load older entries: ${formatError(error)}`, isError: true })
     }
   }
 
@@ -61,7 +61,7 @@ export function History({ job, journal, isWorkflow }: HistoryProps): VNode {
         ) : null}
       </ol>
       {next === null ? null : (
-        <button type="button" class="more" onClick={() => void goOn(next)}>
+        <button type="button" class="more" onClick={() => void loadMore(next)}>
           Show older entries
         </button>
       )}
@@ -71,20 +71,20 @@ export function History({ job, journal, isWorkflow }: HistoryProps): VNode {
 
 /** The final entry of a job has no run times: those are stored on the job. */
 function withLastRun(
-  entry: EntryAnswer,
-  { startedAt, finishedAt, run, worker }: JobAnswer,
-): EntryAnswer {
+  entry: EntryResponse,
+  { startedAt, finishedAt, run, worker }: JobResponse,
+): EntryResponse {
   const isEnd = entry.at === finishedAt && entry.run === run && entry.startedAt === null
   if (!isEnd || startedAt === null) return entry
   return { ...entry, startedAt, worker, durationMs: Date.parse(finishedAt) - Date.parse(startedAt) }
 }
 
-function keyOf({ at, outcome, run }: EntryAnswer): string {
+function keyOf({ at, outcome, run }: EntryResponse): string {
   return `${at} ${outcome} ${run}`
 }
 
 interface EntryProps {
-  readonly entry: EntryAnswer
+  readonly entry: EntryResponse
   readonly isOpen: boolean
   readonly isWorkflow: boolean
 }

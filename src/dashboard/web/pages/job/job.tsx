@@ -1,20 +1,25 @@
 import type { VNode } from 'preact'
 import { formatNumber } from '../../../../core/numbers.ts'
-import type { DocumentAnswer, JobDetailsAnswer, JobPageAnswer } from '../../../api-types/jobs.ts'
+import type {
+  DocumentResponse,
+  JobDetailsResponse,
+  JobPageResponse,
+} from '../../../api-types/jobs.ts'
 import { Page } from '../../layout/page.tsx'
 import { CopyButton } from '../../components/copy-button.tsx'
 import { Document } from '../../components/document.tsx'
-import { Sentence, useSeen } from '../../components/time.tsx'
-import { Name, State, To } from '../../components/words.tsx'
-import { ask } from '../../store/ask.ts'
-import { looks, useLook } from '../../store/page-looks.ts'
+import { Sentence, useTimeContext } from '../../components/time.tsx'
+import { Name, State } from '../../components/labels.tsx'
+import { Link } from '../../components/link.tsx'
+import { fetchApi } from '../../store/fetch-api.ts'
+import { queryCache, useQuery } from '../../store/use-query.ts'
 import { session } from '../../store/session.ts'
 import { useValue } from '../../store/value.ts'
-import { doingOf } from '../../format/states.ts'
+import { statusOf } from '../../format/states.ts'
 import { Actions } from './actions.tsx'
 import { Children } from './children.tsx'
 import { explainJob } from './explain-job.ts'
-import { Facts, KindFacts, Progress } from './facts.tsx'
+import { JobDetails, KindStats, Progress } from './details.tsx'
 import { History } from './history.tsx'
 import { NoRecord } from './no-record.tsx'
 import { Signals } from './signals.tsx'
@@ -23,25 +28,25 @@ import { Steps } from './steps.tsx'
 /** The details, history and actions of one job. */
 export function JobPage({ id }: { id: string }): VNode {
   const path = `jobs/${encodeURIComponent(id)}`
-  const look = useLook<JobPageAnswer>(path)
-  const { data, fault } = look
-  if (fault?.code === 'UNKNOWN_JOB') return <NoRecord id={id} />
+  const query = useQuery<JobPageResponse>(path)
+  const { data, error } = query
+  if (error?.code === 'UNKNOWN_JOB') return <NoRecord id={id} />
   const job = data?.job
   return (
     <Page
-      title={job === undefined ? 'Job' : `${job.kind}, ${doingOf(job)}`}
+      title={job === undefined ? 'Job' : `${job.kind}, ${statusOf(job)}`}
       heading={job === undefined ? 'Job' : <bdi>{job.kind}</bdi>}
-      beside={job === undefined ? null : <State of={doingOf(job)} />}
-      look={look}
-      again={() => looks.again(path)}
+      beside={job === undefined ? null : <State of={statusOf(job)} />}
+      query={query}
+      refetch={() => queryCache.refetch(path)}
       crumbs={
         <>
-          <To page="jobs">Jobs</To> /{' '}
+          <Link page="jobs">Jobs</Link> /{' '}
           {job === undefined ? null : (
             <>
-              <To page="jobs" query={{ kind: job.kind }}>
+              <Link page="jobs" query={{ kind: job.kind }}>
                 <Name>{job.kind}</Name>
-              </To>{' '}
+              </Link>{' '}
               /{' '}
             </>
           )}
@@ -49,12 +54,12 @@ export function JobPage({ id }: { id: string }): VNode {
         </>
       }
     >
-      {data === null ? null : <Known {...data} />}
+      {data === null ? null : <JobContent {...data} />}
     </Page>
   )
 }
 
-function Known({
+function JobContent({
   job,
   explain,
   journal,
@@ -63,21 +68,21 @@ function Known({
   parent,
   hook,
   kind,
-}: JobPageAnswer): VNode {
-  const { now } = useSeen()
+}: JobPageResponse): VNode {
+  const { now } = useTimeContext()
   // The error of an earlier run says nothing about a job that runs or has completed.
-  const isInTrouble = job.state === 'dead' || job.waiting === 'retrying'
+  const isFailing = job.state === 'dead' || job.waiting === 'retrying'
   const isWorkflow = steps.items.length > 0
   const command = `npx --no-install millrace jobs ${isWorkflow ? 'steps' : 'journal'} ${job.id}`
   return (
     <>
       <p class="why">
         <Sentence text={explainJob({ job, explain }, now)} />{' '}
-        {kind !== null && kind.sameError > 1 && isInTrouble ? (
+        {kind !== null && kind.sameError > 1 && isFailing ? (
           <>
-            <To page="failures" query={{ kind: job.kind }}>
+            <Link page="failures" query={{ kind: job.kind }}>
               {formatNumber(kind.sameError)} runs of this kind
-            </To>{' '}
+            </Link>{' '}
             had the same error in the last hour.
           </>
         ) : null}
@@ -93,8 +98,8 @@ function Known({
           <Documents job={job} />
         </div>
         <aside>
-          <Facts job={job} parent={parent} hook={hook} />
-          {kind === null ? null : <KindFacts name={job.kind} of={kind} />}
+          <JobDetails job={job} parent={parent} hook={hook} />
+          {kind === null ? null : <KindStats name={job.kind} of={kind} />}
           <section>
             <div class="h">
               <h2>On the command line</h2>
@@ -117,7 +122,7 @@ const PARTS = [
   ['attachment', 'Attachment'],
 ] as const
 
-function Documents({ job }: { job: JobDetailsAnswer }): VNode {
+function Documents({ job }: { job: JobDetailsResponse }): VNode {
   const seesPayloads = useValue(session)?.seesPayloads === true
   if (!seesPayloads) {
     return (
@@ -127,8 +132,8 @@ function Documents({ job }: { job: JobDetailsAnswer }): VNode {
       </section>
     )
   }
-  const load = async (part: (typeof PARTS)[number][0]): Promise<DocumentAnswer | null> => {
-    const { data } = await ask<JobPageAnswer>(`jobs/${job.id}?full=true`)
+  const load = async (part: (typeof PARTS)[number][0]): Promise<DocumentResponse | null> => {
+    const { data } = await fetchApi<JobPageResponse>(`jobs/${job.id}?full=true`)
     return data?.job[part] ?? null
   }
   return (

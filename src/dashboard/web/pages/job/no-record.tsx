@@ -1,6 +1,6 @@
 import type { VNode } from 'preact'
 import { Moment } from '../../components/time.tsx'
-import { To } from '../../components/words.tsx'
+import { Link } from '../../components/link.tsx'
 import { idTime } from '../../format/id-time.ts'
 
 /** Shown for a job that was deleted or never existed. */
@@ -9,7 +9,7 @@ export function NoRecord({ id }: { id: string }): VNode {
   return (
     <>
       <nav class="crumbs" aria-label="Breadcrumbs">
-        <To page="jobs">Jobs</To> / <span class="mono">{id}</span>
+        <Link page="jobs">Jobs</Link> / <span class="mono">{id}</span>
       </nav>
       <h1>There is no record of this job</h1>
       <p class="why">

@@ -1,9 +1,9 @@
 import type { VNode } from 'preact'
 import { useState } from 'preact/hooks'
-import type { JobAnswer } from '../../../api-types/jobs.ts'
+import type { JobResponse } from '../../../api-types/jobs.ts'
 import { Dialog } from '../../components/dialog.tsx'
 import { MomentInput } from '../../components/moment-input.tsx'
-import { useSeen } from '../../components/time.tsx'
+import { useTimeContext } from '../../components/time.tsx'
 import { setTime } from './job-actions.ts'
 
 const DELAYS = [
@@ -13,8 +13,8 @@ const DELAYS = [
 ] as const
 
 /** Sets a new due time for one job, with a reason. */
-export function RescheduleDialog({ job, close }: { job: JobAnswer; close: () => void }): VNode {
-  const { now } = useSeen()
+export function RescheduleDialog({ job, close }: { job: JobResponse; close: () => void }): VNode {
+  const { now } = useTimeContext()
   const [at, setAt] = useState<number | null>(job.dueAt === null ? now : Date.parse(job.dueAt))
   const [why, setWhy] = useState('')
   const send = (event: Event): void => {
@@ -27,7 +27,7 @@ export function RescheduleDialog({ job, close }: { job: JobAnswer; close: () => 
     <Dialog title={`Reschedule ${job.kind}`} close={close}>
       <form onSubmit={send}>
         <MomentInput label="Runs at" at={at} set={setAt} />
-        <div class="acts">
+        <div class="actions">
           {DELAYS.map(([text, minutes]) => (
             <button key={text} type="button" onClick={() => setAt(now + minutes * 60_000)}>
               {text}
@@ -38,7 +38,7 @@ export function RescheduleDialog({ job, close }: { job: JobAnswer; close: () => 
           Reason, kept in its history
           <input value={why} onInput={(event) => setWhy(event.currentTarget.value)} />
         </label>
-        <div class="acts">
+        <div class="actions">
           <button type="submit" class="main" disabled={at === null}>
             Reschedule
           </button>

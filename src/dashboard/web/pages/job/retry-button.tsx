@@ -1,13 +1,13 @@
 import type { VNode } from 'preact'
 import { useState } from 'preact/hooks'
-import type { JobAnswer, StepAnswer } from '../../../api-types/jobs.ts'
+import type { JobResponse, StepResponse } from '../../../api-types/jobs.ts'
 import { BulkDialog } from '../../components/bulk-dialog.tsx'
 import { useMayOperate } from '../../store/session.ts'
 
 interface RetryProps {
-  readonly job: JobAnswer
+  readonly job: JobResponse
   /** The first step to repeat. Without it only the failure is repeated. */
-  readonly from?: StepAnswer
+  readonly from?: StepResponse
 }
 
 /** Retries a workflow, after a dialog has shown what that means for its steps. */
@@ -30,8 +30,8 @@ export function RetryButton({ job, from }: RetryProps): VNode | null {
       {isOpen ? (
         <BulkDialog
           verb="Retry"
-          which={{ ids: [job.id], ...(from !== undefined && { from: from.entry }) }}
-          words={
+          selection={{ ids: [job.id], ...(from !== undefined && { from: from.entry }) }}
+          description={
             from === undefined
               ? 'The job runs again. A workflow repeats the failure that ended it; completed steps and handled failures stay recorded.'
               : `The workflow discards the step “${from.name}” and all later ones.`

@@ -1,14 +1,14 @@
 import type { VNode } from 'preact'
 import { useState } from 'preact/hooks'
-import type { ChangedAnswer, JobAnswer, StepAnswer } from '../../../api-types/jobs.ts'
+import type { ChangeResponse, JobResponse, StepResponse } from '../../../api-types/jobs.ts'
 import type { SignalRequest } from '../../../api-types/requests.ts'
 import { Dialog } from '../../components/dialog.tsx'
-import { JsonEditor, jsonFault } from '../../components/json-editor.tsx'
-import { act } from '../../store/act.ts'
+import { JsonEditor, validateJson } from '../../components/json-editor.tsx'
+import { mutate } from '../../store/mutate.ts'
 
 interface SignalProps {
-  readonly job: JobAnswer
-  readonly steps: readonly StepAnswer[]
+  readonly job: JobResponse
+  readonly steps: readonly StepResponse[]
 }
 
 /** It is the main action while the workflow waits for a signal. */
@@ -30,7 +30,7 @@ export function SignalButton({ job, steps }: SignalProps): VNode {
   )
 }
 
-function awaitedSignals(steps: readonly StepAnswer[]): readonly string[] {
+function awaitedSignals(steps: readonly StepResponse[]): readonly string[] {
   const open = steps.filter(({ outcome }) => outcome === 'waiting')
   return [...new Set(open.flatMap(({ signal, signals }) => signals ?? signal ?? []))]
 }
@@ -41,7 +41,7 @@ function SignalDialog({ job, steps, close }: SignalProps & { close: () => void }
   const [name, setName] = useState(awaited.length === 1 ? (awaited[0] ?? '') : '')
   const [data, setData] = useState('')
   const hasData = data.trim() !== ''
-  const fault = hasData ? jsonFault(data) : null
+  const error = hasData ? validateJson(data) : null
   const isAwaited = awaited.includes(name)
   const isEnded =
     !isAwaited &&
@@ -50,7 +50,7 @@ function SignalDialog({ job, steps, close }: SignalProps & { close: () => void }
     event.preventDefault()
     close()
     const body: SignalRequest = { id: job.id, name, ...(hasData ? { data } : {}) }
-    void act<ChangedAnswer>('jobs/signal', body, {
+    void mutate<ChangeResponse>('jobs/signal', body, {
       text({ applied, stored }) {
         if (applied > 0) return `The signal “${name}” was sent.`
         return stored === undefined
@@ -87,12 +87,12 @@ function SignalDialog({ job, steps, close }: SignalProps & { close: () => void }
             ? 'No recent step waits for this name. The signal is kept until one does.'
             : null}
         </p>
-        <JsonEditor label="Data as JSON (optional)" value={data} set={setData} fault={fault} />
-        <div class="acts">
+        <JsonEditor label="Data as JSON (optional)" value={data} set={setData} error={error} />
+        <div class="actions">
           <button
             type="submit"
             class="main"
-            disabled={name.trim() === '' || isEnded || fault !== null}
+            disabled={name.trim() === '' || isEnded || error !== null}
           >
             Send
           </button>

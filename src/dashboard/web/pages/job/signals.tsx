@@ -1,10 +1,10 @@
 import type { VNode } from 'preact'
-import type { JobPageAnswer } from '../../../api-types/jobs.ts'
+import type { JobPageResponse } from '../../../api-types/jobs.ts'
 import { Glyph } from '../../components/glyph.tsx'
 import { Moment } from '../../components/time.tsx'
 
 /** The signals that arrived. One that stays unread often has a misspelled name. */
-export function Signals({ signals }: Pick<JobPageAnswer, 'signals'>): VNode | null {
+export function Signals({ signals }: Pick<JobPageResponse, 'signals'>): VNode | null {
   if (signals.length === 0) return null
   return (
     <section>

@@ -1,6 +1,6 @@
-import type { StepAnswer } from '../../../api-types/jobs.ts'
+import type { StepResponse } from '../../../api-types/jobs.ts'
 import { distanceText, durationText } from '../../format/duration.ts'
-import { countText, someText } from '../../format/numbers.ts'
+import { countText, pluralize } from '../../format/numbers.ts'
 import type { GlyphName } from '../../format/states.ts'
 
 /** The text that follows the name of a step. Times are ISO strings, which the page formats later. */
@@ -11,19 +11,19 @@ export interface StepText {
 }
 
 /** `isOver`: the job has ended, so it waits for nothing. */
-export function stepText(step: StepAnswer, now: number, isOver: boolean): StepText {
-  const base = outcomeText(step, now, isOver)
+export function stepText(step: StepResponse, now: number, hasEnded: boolean): StepText {
+  const base = outcomeText(step, now, hasEnded)
   const { failures = 0, outcome } = step
   if (failures === 0 || (outcome === 'failed' && failures === 1)) return base
-  return { ...base, text: `${base.text}; ${someText(failures, 'failed attempt')}` }
+  return { ...base, text: `${base.text}; ${pluralize(failures, 'failed attempt')}` }
 }
 
-function outcomeText(step: StepAnswer, now: number, isOver: boolean): StepText {
+function outcomeText(step: StepResponse, now: number, hasEnded: boolean): StepText {
   const { type, startedAt, finishedAt } = step
   const took = durationText(Date.parse(finishedAt ?? startedAt) - Date.parse(startedAt))
   switch (step.outcome) {
     case 'waiting':
-      if (isOver)
+      if (hasEnded)
         return { glyph: 'cancelled', tone: 'faint', text: 'still open when the job ended' }
       return { glyph: 'suspended', tone: 'running', text: waitingText(step, now) }
     case 'timed-out':
@@ -38,7 +38,7 @@ function outcomeText(step: StepAnswer, now: number, isOver: boolean): StepText {
   }
 }
 
-const COMPLETED: Readonly<Record<StepAnswer['type'], string>> = {
+const COMPLETED: Readonly<Record<StepResponse['type'], string>> = {
   step: 'took',
   sleep: 'slept for',
   signal: 'signal received after',
@@ -46,18 +46,18 @@ const COMPLETED: Readonly<Record<StepAnswer['type'], string>> = {
   'call-many': 'ended after',
 }
 
-function completedText({ type, children, signals }: StepAnswer, took: string): StepText {
+function completedText({ type, children, signals }: StepResponse, took: string): StepText {
   if (signals !== undefined) return { glyph: 'completed', text: `waited for ${took}` }
   if (children === null) return { glyph: 'completed', text: `${COMPLETED[type]} ${took}` }
-  const text = `${someText(children.started, 'child job')} ${COMPLETED[type]} ${took}`
-  const isWhole = children.ended?.completed === children.started
-  return isWhole ? { glyph: 'completed', text } : { glyph: 'warn', tone: 'retrying', text }
+  const text = `${pluralize(children.started, 'child job')} ${COMPLETED[type]} ${took}`
+  const allCompleted = children.ended?.completed === children.started
+  return allCompleted ? { glyph: 'completed', text } : { glyph: 'warn', tone: 'retrying', text }
 }
 
-function waitingText({ type, until, children, signals }: StepAnswer, now: number): string {
+function waitingText({ type, until, children, signals }: StepResponse, now: number): string {
   const signal = signals === undefined ? 'the signal' : `the signal ${signals.join(' or ')}`
   if (children !== null) {
-    return `waiting for ${countText(children.unfinished)} of ${someText(children.started, 'child job')}`
+    return `waiting for ${countText(children.unfinished)} of ${pluralize(children.started, 'child job')}`
   }
   if (type === 'call') return 'waiting for the child job'
   if (until === null)

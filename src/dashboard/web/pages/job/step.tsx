@@ -1,29 +1,29 @@
 import type { VNode } from 'preact'
 import { useState } from 'preact/hooks'
 import { formatNumber } from '../../../../core/numbers.ts'
-import type { DocumentAnswer, JobAnswer, StepAnswer } from '../../../api-types/jobs.ts'
-import type { PageAnswer } from '../../../api-types/values.ts'
+import type { DocumentResponse, JobResponse, StepResponse } from '../../../api-types/jobs.ts'
+import type { PageResponse } from '../../../api-types/values.ts'
 import { Json } from '../../components/document.tsx'
 import { ErrorText } from '../../components/error-text.tsx'
 import { Glyph } from '../../components/glyph.tsx'
-import { Moment, Sentence, useSeen } from '../../components/time.tsx'
-import { To } from '../../components/words.tsx'
-import { faultText } from '../../store/act.ts'
-import { ask } from '../../store/ask.ts'
+import { Moment, Sentence, useTimeContext } from '../../components/time.tsx'
+import { Link } from '../../components/link.tsx'
+import { formatError } from '../../store/mutate.ts'
+import { fetchApi } from '../../store/fetch-api.ts'
 import { notice } from '../../store/notice.ts'
 import { bytesText } from '../../format/numbers.ts'
 import { RetryButton } from './retry-button.tsx'
 import { stepText } from './step-text.ts'
 
 interface StepProps {
-  readonly job: JobAnswer
-  readonly step: StepAnswer
+  readonly job: JobResponse
+  readonly step: StepResponse
   /** The API path that returns this step's page with its large values. */
   readonly fullPath: string
 }
 
 export function Step({ job, step, fullPath }: StepProps): VNode {
-  const { now } = useSeen()
+  const { now } = useTimeContext()
   const { glyph, tone = glyph, text } = stepText(step, now, job.finishedAt !== null)
   const name = <bdi class="b">{step.name}</bdi>
   const ended = step.children?.ended ?? null
@@ -34,9 +34,9 @@ export function Step({ job, step, fullPath }: StepProps): VNode {
         {step.child === null ? (
           name
         ) : (
-          <To page="jobs" of={step.child} isRow>
+          <Link page="jobs" of={step.child} isRow>
             {name}
-          </To>
+          </Link>
         )}{' '}
         <span class="dim">
           <Sentence text={text} />
@@ -50,9 +50,9 @@ export function Step({ job, step, fullPath }: StepProps): VNode {
           {Object.entries(ended)
             .filter(([, count]) => count > 0)
             .map(([state, count]) => (
-              <To key={state} page="jobs" query={{ parent: job.id, state }}>
+              <Link key={state} page="jobs" query={{ parent: job.id, state }}>
                 {formatNumber(count)} {state}
-              </To>
+              </Link>
             ))}
         </p>
       )}
@@ -66,7 +66,7 @@ export function Step({ job, step, fullPath }: StepProps): VNode {
 }
 
 interface ValueProps {
-  readonly of: DocumentAnswer
+  readonly of: DocumentResponse
   readonly entry: number
   readonly fullPath: string
 }
@@ -79,10 +79,10 @@ function Value({ of, entry, fullPath }: ValueProps): VNode {
   async function read(isOpen: boolean): Promise<void> {
     if (!isOpen || text !== null) return
     try {
-      const { data } = await ask<PageAnswer<StepAnswer>>(fullPath)
+      const { data } = await fetchApi<PageResponse<StepResponse>>(fullPath)
       setLoaded(data?.items.find((step) => step.entry === entry)?.value?.text ?? null)
     } catch (error) {
-      notice.set({ text: `Could not load the value: ${faultText(error)}`, isFault: true })
+      notice.set({ text: `Could not load the value: ${formatError(error)}`, isError: true })
     }
   }
 

@@ -1,15 +1,15 @@
 import type { VNode } from 'preact'
 import { useEffect, useState } from 'preact/hooks'
-import type { JobAnswer, JobPageAnswer, StepAnswer } from '../../../api-types/jobs.ts'
-import type { PageAnswer } from '../../../api-types/values.ts'
+import type { JobResponse, JobPageResponse, StepResponse } from '../../../api-types/jobs.ts'
+import type { PageResponse } from '../../../api-types/values.ts'
 import { Glyph } from '../../components/glyph.tsx'
-import { faultText } from '../../store/act.ts'
-import { ask } from '../../store/ask.ts'
+import { formatError } from '../../store/mutate.ts'
+import { fetchApi } from '../../store/fetch-api.ts'
 import { notice } from '../../store/notice.ts'
 import { Step } from './step.tsx'
 
 /** The steps of a workflow from top to bottom, like its code. Earlier ones are loaded on demand. */
-export function Steps({ job, steps }: Pick<JobPageAnswer, 'job' | 'steps'>): VNode {
+export function Steps({ job, steps }: Pick<JobPageResponse, 'job' | 'steps'>): VNode {
   return (
     <section>
       <h2>Steps</h2>
@@ -35,8 +35,8 @@ export function Steps({ job, steps }: Pick<JobPageAnswer, 'job' | 'steps'>): VNo
 }
 
 interface RowsProps {
-  readonly job: JobAnswer
-  readonly page: PageAnswer<StepAnswer>
+  readonly job: JobResponse
+  readonly page: PageResponse<StepResponse>
   readonly fullPath: string
 }
 
@@ -52,33 +52,33 @@ function Rows({ job, page, fullPath }: RowsProps): VNode {
 }
 
 /** The page before another one. It is refetched when new steps move the cursor, and after each run. */
-function Earlier({ job, cursor }: { job: JobAnswer; cursor: string }): VNode {
-  const [isWanted, setWanted] = useState(false)
-  const [page, setPage] = useState<PageAnswer<StepAnswer> | null>(null)
+function Earlier({ job, cursor }: { job: JobResponse; cursor: string }): VNode {
+  const [isRequested, setRequested] = useState(false)
+  const [page, setPage] = useState<PageResponse<StepResponse> | null>(null)
   const path = `jobs/${job.id}/steps?cursor=${encodeURIComponent(cursor)}`
 
   async function read(signal: AbortSignal): Promise<void> {
     try {
-      setPage((await ask<PageAnswer<StepAnswer>>(path, { signal })).data)
+      setPage((await fetchApi<PageResponse<StepResponse>>(path, { signal })).data)
     } catch (error) {
       if (signal.aborted) return
-      setWanted(false)
+      setRequested(false)
       setPage(null)
-      notice.set({ text: `Could not load earlier steps: ${faultText(error)}`, isFault: true })
+      notice.set({ text: `Could not load earlier steps: ${formatError(error)}`, isError: true })
     }
   }
 
   useEffect(() => {
     const abort = new AbortController()
-    if (isWanted) void read(abort.signal)
+    if (isRequested) void read(abort.signal)
     return () => abort.abort()
-  }, [isWanted, path, job.run, job.state])
+  }, [isRequested, path, job.run, job.state])
 
   if (page !== null) return <Rows job={job} page={page} fullPath={`${path}&full=true`} />
   return (
     <li>
       <div class="d">
-        <button type="button" onClick={() => setWanted(true)}>
+        <button type="button" onClick={() => setRequested(true)}>
           Show earlier steps
         </button>
       </div>

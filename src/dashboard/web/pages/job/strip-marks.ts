@@ -1,4 +1,4 @@
-import type { EntryAnswer, JobAnswer } from '../../../api-types/jobs.ts'
+import type { EntryResponse, JobResponse } from '../../../api-types/jobs.ts'
 
 export interface Run {
   /** Percent of the width. */
@@ -22,61 +22,65 @@ export interface Strip {
 }
 
 // In percent of the width. Closer labels would overlap on a phone.
-const APART = 12
+const MIN_MARK_GAP = 12
 
-type Job = Pick<JobAnswer, 'createdAt' | 'dueAt' | 'startedAt' | 'finishedAt' | 'state'>
+type Job = Pick<JobResponse, 'createdAt' | 'dueAt' | 'startedAt' | 'finishedAt' | 'state'>
 
 /** The timeline of a job on one linear scale: runs as blocks, and waiting between them. */
 export function stripOf(
   job: Job,
-  { entries, isWhole, now }: { entries: readonly EntryAnswer[]; isWhole: boolean; now: number },
+  {
+    entries,
+    isComplete,
+    now,
+  }: { entries: readonly EntryResponse[]; isComplete: boolean; now: number },
 ): Strip {
   const spans = entries.flatMap((entry) => spanOf(entry))
   const created = Date.parse(job.createdAt)
-  const from = isWhole ? created : Math.min(now, ...spans.map(({ start }) => start))
-  const isOver = job.finishedAt !== null && job.state !== 'pending' && job.state !== 'running'
+  const from = isComplete ? created : Math.min(now, ...spans.map(({ start }) => start))
+  const hasEnded = job.finishedAt !== null && job.state !== 'pending' && job.state !== 'running'
   const next = job.state === 'pending' && job.dueAt !== null ? Date.parse(job.dueAt) : null
-  const present = isOver ? Date.parse(job.finishedAt ?? '') : now
+  const present = hasEnded ? Date.parse(job.finishedAt ?? '') : now
   const end = Math.max(present, next ?? 0, from + 1)
-  const place = (at: number): number =>
+  const positionOf = (at: number): number =>
     Math.min(100, Math.max(0, ((at - from) / (end - from)) * 100))
 
   const runs: Run[] = spans.map(({ start, stop, kind }) => {
-    return { left: place(start), width: place(stop) - place(start), kind }
+    return { left: positionOf(start), width: positionOf(stop) - positionOf(start), kind }
   })
   if (job.state === 'running' && job.startedAt !== null) {
-    const left = place(Date.parse(job.startedAt))
-    runs.push({ left, width: place(now) - left, kind: 'running' })
+    const left = positionOf(Date.parse(job.startedAt))
+    runs.push({ left, width: positionOf(now) - left, kind: 'running' })
   }
   const isLater = next !== null && next > now
-  if (isLater) runs.push({ left: place(next), width: 0, kind: 'next' })
-  const last = spans.reduce((most, { start }) => Math.max(most, start), from)
-  const wanted = [isOver ? end : null, isLater ? next : undefined, from, last]
+  if (isLater) runs.push({ left: positionOf(next), width: 0, kind: 'next' })
+  const last = spans.reduce((max, { start }) => Math.max(max, start), from)
+  const candidates = [hasEnded ? end : null, isLater ? next : undefined, from, last]
   return {
     runs,
     marks: marksOf(
-      wanted.filter((at) => at !== undefined),
-      (at) => place(at ?? now),
+      candidates.filter((at) => at !== undefined),
+      (at) => positionOf(at ?? now),
     ),
-    now: isOver ? null : place(now),
+    now: hasEnded ? null : positionOf(now),
     runCount: spans.length + (job.state === 'running' ? 1 : 0),
   }
 }
 
 /** The first ones matter most; a mark that would overlap another is omitted. */
 function marksOf(
-  wanted: readonly (number | null)[],
-  place: (at: number | null) => number,
+  candidates: readonly (number | null)[],
+  positionOf: (at: number | null) => number,
 ): readonly Mark[] {
   const marks: Mark[] = []
-  for (const at of wanted) {
-    const left = place(at)
-    if (marks.every((mark) => Math.abs(mark.left - left) >= APART)) marks.push({ left, at })
+  for (const at of candidates) {
+    const left = positionOf(at)
+    if (marks.every((mark) => Math.abs(mark.left - left) >= MIN_MARK_GAP)) marks.push({ left, at })
   }
   return marks
 }
 
-function spanOf({ outcome, startedAt, at, durationMs }: EntryAnswer): readonly Span[] {
+function spanOf({ outcome, startedAt, at, durationMs }: EntryResponse): readonly Span[] {
   if (startedAt === null) return []
   const start = Date.parse(startedAt)
   const stop = durationMs === null ? Date.parse(at) : start + durationMs

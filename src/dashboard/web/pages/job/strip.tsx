@@ -1,18 +1,18 @@
 import type { VNode } from 'preact'
-import type { JobPageAnswer } from '../../../api-types/jobs.ts'
-import { useSeen } from '../../components/time.tsx'
+import type { JobPageResponse } from '../../../api-types/jobs.ts'
+import { useTimeContext } from '../../components/time.tsx'
 import { minuteText, momentText } from '../../format/moment.ts'
-import { someText } from '../../format/numbers.ts'
+import { pluralize } from '../../format/numbers.ts'
 import { stripOf } from './strip-marks.ts'
 
-const A_DAY = 24 * 3_600_000
+const DAY_MS = 24 * 3_600_000
 
 /** A timeline that shows waiting as a line and runs as blocks. */
-export function RunStrip({ job, journal }: Pick<JobPageAnswer, 'job' | 'journal'>): VNode {
-  const { now, zone } = useSeen()
-  const isWhole = journal.next === null
-  const strip = stripOf(job, { entries: journal.items, isWhole, now })
-  const isLong = now - Date.parse(job.createdAt) > A_DAY
+export function RunStrip({ job, journal }: Pick<JobPageResponse, 'job' | 'journal'>): VNode {
+  const { now, zone } = useTimeContext()
+  const isComplete = journal.next === null
+  const strip = stripOf(job, { entries: journal.items, isComplete, now })
+  const isLong = now - Date.parse(job.createdAt) > DAY_MS
   const text = (at: number): string =>
     isLong ? momentText(at, { now, zone }) : minuteText(at, zone)
   const times = strip.marks.map(({ at }) => (at === null ? 'now' : text(at))).join(', ')
@@ -21,7 +21,7 @@ export function RunStrip({ job, journal }: Pick<JobPageAnswer, 'job' | 'journal'
       <div
         class="line"
         role="img"
-        aria-label={`${someText(strip.runCount, 'run')} on a timeline: ${times}`}
+        aria-label={`${pluralize(strip.runCount, 'run')} on a timeline: ${times}`}
       >
         <i class="past" style={{ width: `${strip.now ?? 100}%` }} />
         {strip.runs.map(({ left, width, kind }, at) => (

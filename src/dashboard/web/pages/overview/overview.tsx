@@ -1,30 +1,30 @@
 import type { VNode } from 'preact'
 import { useState } from 'preact/hooks'
-import type { OverviewAnswer } from '../../../api-types/overview.ts'
+import type { OverviewResponse } from '../../../api-types/overview.ts'
 import { Page } from '../../layout/page.tsx'
 import { RunColumns } from '../../components/columns.tsx'
 import { Findings } from '../../components/findings.tsx'
 import { KindTable } from '../../components/kind-table.tsx'
-import { looks, useLook } from '../../store/page-looks.ts'
-import { Causes } from './causes.tsx'
-import { Sums } from './sums.tsx'
+import { queryCache, useQuery } from '../../store/use-query.ts'
+import { TopFailures } from './top-failures.tsx'
+import { StateCounts } from './state-counts.tsx'
 
 const NO_RATES = { from: '1970-01-01T00:00:00.000Z', everyMs: 60_000, completed: [], failed: [] }
 // Further rows are shown on demand. Anything that needs attention is listed above the table.
-const ROWS = 40
+const INITIAL_ROWS = 40
 
 /** The start page: findings, job counts, run rates and queues. */
 export function OverviewPage(): VNode {
-  const look = useLook<OverviewAnswer>('overview')
-  const [isWhole, showWhole] = useState(false)
-  const { data } = look
+  const query = useQuery<OverviewResponse>('overview')
+  const [isExpanded, setExpanded] = useState(false)
+  const { data } = query
   const kinds = data?.kinds ?? []
-  const shown = isWhole ? kinds : kinds.slice(0, ROWS)
+  const shown = isExpanded ? kinds : kinds.slice(0, INITIAL_ROWS)
   return (
     <Page
       title={data === null ? 'Overview' : headingOf(data.attention.length)}
-      look={look}
-      again={() => looks.again('overview')}
+      query={query}
+      refetch={() => queryCache.refetch('overview')}
     >
       {data === null || data.attention.length === 0 ? null : (
         <Findings of={data.attention} here="overview" />
@@ -33,10 +33,10 @@ export function OverviewPage(): VNode {
         <FirstJob />
       ) : (
         <>
-          <Sums of={data} />
+          <StateCounts of={data} />
           <div class="two">
             <RunColumns rates={data?.rates ?? NO_RATES} />
-            <Causes of={data?.failures ?? null} />
+            <TopFailures of={data?.failures ?? null} />
           </div>
           <section>
             <div class="h">
@@ -48,7 +48,7 @@ export function OverviewPage(): VNode {
               isLoading={data === null}
             />
             {shown.length < kinds.length ? (
-              <button type="button" class="more" onClick={() => showWhole(true)}>
+              <button type="button" class="more" onClick={() => setExpanded(true)}>
                 Show all {kinds.length} rows
               </button>
             ) : null}

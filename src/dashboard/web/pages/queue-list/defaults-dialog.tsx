@@ -1,27 +1,27 @@
 import type { VNode } from 'preact'
 import { useState } from 'preact/hooks'
-import type { QueueAnswer } from '../../../api-types/operations.ts'
+import type { QueueResponse } from '../../../api-types/operations.ts'
 import { Dialog } from '../../components/dialog.tsx'
-import { JsonEditor, jsonFault } from '../../components/json-editor.tsx'
-import { act } from '../../store/act.ts'
+import { JsonEditor, validateJson } from '../../components/json-editor.tsx'
+import { mutate } from '../../store/mutate.ts'
 
 interface DefaultsDialogProps {
   readonly queue: string
-  readonly defaults: QueueAnswer['defaults']
+  readonly defaults: QueueResponse['defaults']
   readonly close: () => void
 }
 
 export function DefaultsDialog({ queue, defaults, close }: DefaultsDialogProps): VNode {
   const before = defaults ?? {}
   const [text, setText] = useState(JSON.stringify(before, null, 2))
-  const fault = jsonFault(text)
-  const save = async (wanted: object): Promise<void> => {
-    await act(
+  const error = validateJson(text)
+  const save = async (values: object): Promise<void> => {
+    await mutate(
       'queues/defaults',
-      { queue, defaults: wanted },
+      { queue, defaults: values },
       {
         text: `New jobs of ${queue} have these defaults.`,
-        back: { label: 'Undo', run: () => void save(before) },
+        undo: { label: 'Undo', run: () => void save(before) },
       },
     )
   }
@@ -37,9 +37,9 @@ export function DefaultsDialog({ queue, defaults, close }: DefaultsDialogProps):
           They apply where neither the kind nor the call sets the option: <code>priority</code>,{' '}
           <code>retry</code>, <code>timeout</code> and others of <code>defineJob</code>.
         </p>
-        <JsonEditor label="Defaults" value={text} set={setText} fault={fault} />
-        <div class="acts">
-          <button type="submit" class="main" disabled={fault !== null}>
+        <JsonEditor label="Defaults" value={text} set={setText} error={error} />
+        <div class="actions">
+          <button type="submit" class="main" disabled={error !== null}>
             Save
           </button>
           <button type="button" onClick={close}>

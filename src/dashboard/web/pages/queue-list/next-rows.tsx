@@ -1,15 +1,16 @@
 import type { VNode } from 'preact'
-import type { JobAnswer } from '../../../api-types/jobs.ts'
+import type { JobResponse } from '../../../api-types/jobs.ts'
 import { Table } from '../../components/table.tsx'
 import { Moment, Since } from '../../components/time.tsx'
-import { Name, To } from '../../components/words.tsx'
+import { Name } from '../../components/labels.tsx'
+import { Link } from '../../components/link.tsx'
 
 /** Due jobs in the order in which workers take them. */
 export function NextRows({
   jobs,
   isLoading,
 }: {
-  jobs: readonly JobAnswer[]
+  jobs: readonly JobResponse[]
   isLoading: boolean
 }): VNode {
   return (
@@ -18,21 +19,21 @@ export function NextRows({
       class="next-jobs"
       isLoading={isLoading}
       columns={[
-        { label: 'Position', is: 'n place' },
-        { label: 'Kind', is: 'k' },
-        { label: 'Due since', is: 'w' },
-        { label: 'Waiting', is: 'n' },
-        { label: 'Priority', is: 'n w', title: '0 is first' },
-        { label: 'Runs', is: 'n w' },
+        { label: 'Position', className: 'n position' },
+        { label: 'Kind', className: 'k' },
+        { label: 'Due since', className: 'w' },
+        { label: 'Waiting', className: 'n' },
+        { label: 'Priority', className: 'n w', title: '0 is first' },
+        { label: 'Runs', className: 'n w' },
       ]}
     >
       {jobs.map((job, at) => (
         <tr key={job.id}>
-          <td class="n place faint">{at + 1}</td>
+          <td class="n position faint">{at + 1}</td>
           <td class="k">
-            <To page="jobs" of={job.id} isRow>
+            <Link page="jobs" of={job.id} isRow>
               <Name>{job.kind}</Name>
-            </To>
+            </Link>
           </td>
           <td class="w">{job.dueAt === null ? null : <Moment at={job.dueAt} />}</td>
           <td class="n">{job.dueAt === null ? null : <Since at={job.dueAt} />}</td>

@@ -20,7 +20,7 @@ export function PauseDialog({ queue, close }: { queue: string; close: () => void
           Reason, shown while it is paused
           <input value={why} onInput={(event) => setWhy(event.currentTarget.value)} />
         </label>
-        <div class="acts">
+        <div class="actions">
           <button type="submit" class="main">
             Pause queue
           </button>

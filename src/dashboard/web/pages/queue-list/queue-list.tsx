@@ -1,14 +1,15 @@
 import type { VNode } from 'preact'
 import { useState } from 'preact/hooks'
-import type { QueueAnswer, QueuesAnswer } from '../../../api-types/operations.ts'
-import type { KindAnswer } from '../../../api-types/overview.ts'
+import type { QueueResponse, QueuesResponse } from '../../../api-types/operations.ts'
+import type { KindResponse } from '../../../api-types/overview.ts'
 import { Page } from '../../layout/page.tsx'
 import type { PageProps } from '../../layout/page.tsx'
 import { Glyph } from '../../components/glyph.tsx'
 import { KindTable } from '../../components/kind-table.tsx'
 import { Empty } from '../../components/table.tsx'
-import { Name, To } from '../../components/words.tsx'
-import { looks, useLook } from '../../store/page-looks.ts'
+import { Name } from '../../components/labels.tsx'
+import { Link } from '../../components/link.tsx'
+import { queryCache, useQuery } from '../../store/use-query.ts'
 import { QueuePage } from './queue.tsx'
 
 type Order = 'Queue' | 'Due' | 'Oldest' | 'Failed'
@@ -20,27 +21,27 @@ const DIRECTIONS = {
   Failed: 'descending',
 } as const
 
-const VALUES: Readonly<Partial<Record<string, (kind: KindAnswer) => number>>> = {
+const VALUES: Readonly<Partial<Record<string, (kind: KindResponse) => number>>> = {
   Due: ({ due }) => due.value,
   Oldest: ({ oldestDueAt }) => (oldestDueAt === null ? -Infinity : -Date.parse(oldestDueAt)),
   Failed: ({ failedShare }) => failedShare ?? 0,
 }
 
-export function QueuesPage({ place }: PageProps): VNode {
-  return place.of === null ? <QueueList /> : <QueuePage queue={place.of} />
+export function QueuesPage({ route }: PageProps): VNode {
+  return route.of === null ? <QueueList /> : <QueuePage queue={route.of} />
 }
 
 /** Statistics for all queues. Sorted by name by default, so that rows keep their positions. */
 function QueueList(): VNode {
-  const look = useLook<QueuesAnswer>('queues')
+  const query = useQuery<QueuesResponse>('queues')
   const [order, setOrder] = useState<Order>('Queue')
-  const { data } = look
+  const { data } = query
   const value = VALUES[order]
   const kinds = data?.kinds ?? []
   const sorted =
     value === undefined ? kinds : kinds.toSorted((one, other) => value(other) - value(one))
   return (
-    <Page title="Queues" look={look} again={() => looks.again('queues')}>
+    <Page title="Queues" query={query} refetch={() => queryCache.refetch('queues')}>
       {data !== null && kinds.length === 0 ? (
         <Empty>
           There are no queues yet. A queue is created by its first job:{' '}
@@ -71,7 +72,7 @@ function QueueList(): VNode {
 }
 
 /** Queues that have settings but no jobs. A forgotten pause on one would be a surprise later. */
-function Idle({ of }: { of: readonly QueueAnswer[] }): VNode | null {
+function Idle({ of }: { of: readonly QueueResponse[] }): VNode | null {
   if (of.length === 0) return null
   return (
     <section>
@@ -79,9 +80,9 @@ function Idle({ of }: { of: readonly QueueAnswer[] }): VNode | null {
       <ul class="names">
         {of.map(({ queue, pausedSince }) => (
           <li key={queue}>
-            <To page="queues" of={queue}>
+            <Link page="queues" of={queue}>
               <Name>{queue}</Name>
-            </To>
+            </Link>
             {pausedSince === null ? null : (
               <span class="tag">
                 <Glyph name="paused" /> paused

@@ -2,19 +2,20 @@ import type { VNode } from 'preact'
 import { useState } from 'preact/hooks'
 import { testOf } from '../../../../core/queue-patterns.ts'
 import type {
-  NextAnswer,
-  QueueAnswer,
-  QueuesAnswer,
-  WorkersAnswer,
+  NextJobsResponse,
+  QueueResponse,
+  QueuesResponse,
+  WorkersResponse,
 } from '../../../api-types/operations.ts'
-import type { OverviewAnswer } from '../../../api-types/overview.ts'
+import type { OverviewResponse } from '../../../api-types/overview.ts'
 import { Page } from '../../layout/page.tsx'
 import { Findings } from '../../components/findings.tsx'
 import { KindTable } from '../../components/kind-table.tsx'
 import { Empty } from '../../components/table.tsx'
 import { Moment } from '../../components/time.tsx'
-import { Name, To } from '../../components/words.tsx'
-import { looks, useLook } from '../../store/page-looks.ts'
+import { Name } from '../../components/labels.tsx'
+import { Link } from '../../components/link.tsx'
+import { queryCache, useQuery } from '../../store/use-query.ts'
 import { useMayOperate } from '../../store/session.ts'
 import { resumeQueue } from '../job/job-actions.ts'
 import { DefaultsDialog } from './defaults-dialog.tsx'
@@ -23,33 +24,33 @@ import { PauseDialog } from './pause-dialog.tsx'
 
 /** One queue: its next jobs, its workers and its defaults. */
 export function QueuePage({ queue }: { queue: string }): VNode {
-  const look = useLook<QueuesAnswer>('queues')
+  const query = useQuery<QueuesResponse>('queues')
   const path = `queues/next?queue=${encodeURIComponent(queue)}`
-  const next = useLook<NextAnswer>(path)
-  const overview = useLook<OverviewAnswer>('overview', 5_000)
-  const { data } = look
+  const next = useQuery<NextJobsResponse>(path)
+  const overview = useQuery<OverviewResponse>('overview', 5_000)
+  const { data } = query
   const findings = (overview.data?.attention ?? []).filter(
     ({ page }) => page.name === 'queues' && page.of === queue,
   )
-  const known = data?.queues.find((one) => one.queue === queue)
+  const settings = data?.queues.find((one) => one.queue === queue)
   const kinds = (data?.kinds ?? []).filter((one) => one.queue === queue)
-  const isPaused = known !== undefined && known.pausedSince !== null
+  const isPaused = settings !== undefined && settings.pausedSince !== null
   const jobs = next.data?.jobs ?? []
   return (
     <Page
       title={`Queue ${queue}`}
       heading={<bdi>{queue}</bdi>}
-      look={look}
-      again={() => looks.again()}
+      query={query}
+      refetch={() => queryCache.refetch()}
       crumbs={
         <>
-          <To page="queues">Queues</To> / <bdi>{queue}</bdi>
+          <Link page="queues">Queues</Link> / <bdi>{queue}</bdi>
         </>
       }
     >
-      {isPaused ? <Pause of={known} /> : null}
+      {isPaused ? <Pause of={settings} /> : null}
       {findings.length === 0 ? null : <Findings of={findings} here="queues" />}
-      {data === null ? null : <Actions queue={queue} known={known} isPaused={isPaused} />}
+      {data === null ? null : <Actions queue={queue} settings={settings} isPaused={isPaused} />}
       <section>
         <KindTable
           isOneQueue
@@ -71,7 +72,7 @@ export function QueuePage({ queue }: { queue: string }): VNode {
           <Workers queue={queue} />
           <section>
             <h2>Defaults for new jobs</h2>
-            <Defaults of={known?.defaults ?? null} />
+            <Defaults of={settings?.defaults ?? null} />
           </section>
         </aside>
       </div>
@@ -79,7 +80,7 @@ export function QueuePage({ queue }: { queue: string }): VNode {
   )
 }
 
-function Pause({ of: { pausedSince, pausedBy, pausedWhy } }: { of: QueueAnswer }): VNode {
+function Pause({ of: { pausedSince, pausedBy, pausedWhy } }: { of: QueueResponse }): VNode {
   return (
     <p class="why">
       {pausedBy === null ? 'It was paused' : `${pausedBy} paused it`} at{' '}
@@ -91,16 +92,16 @@ function Pause({ of: { pausedSince, pausedBy, pausedWhy } }: { of: QueueAnswer }
 
 interface ActionsProps {
   readonly queue: string
-  readonly known: QueueAnswer | undefined
+  readonly settings: QueueResponse | undefined
   readonly isPaused: boolean
 }
 
-function Actions({ queue, known, isPaused }: ActionsProps): VNode | null {
+function Actions({ queue, settings, isPaused }: ActionsProps): VNode | null {
   const [open, setOpen] = useState<'pause' | 'defaults' | null>(null)
   const close = (): void => setOpen(null)
   if (!useMayOperate()) return null
   return (
-    <div class="acts">
+    <div class="actions">
       {isPaused ? (
         <button type="button" class="main" onClick={() => void resumeQueue(queue)}>
           Resume queue
@@ -115,14 +116,14 @@ function Actions({ queue, known, isPaused }: ActionsProps): VNode | null {
       </button>
       {open === 'pause' ? <PauseDialog queue={queue} close={close} /> : null}
       {open === 'defaults' ? (
-        <DefaultsDialog queue={queue} defaults={known?.defaults ?? null} close={close} />
+        <DefaultsDialog queue={queue} defaults={settings?.defaults ?? null} close={close} />
       ) : null}
     </div>
   )
 }
 
 function Workers({ queue }: { queue: string }): VNode {
-  const { data } = useLook<WorkersAnswer>('workers')
+  const { data } = useQuery<WorkersResponse>('workers')
   const workers = (data?.workers ?? []).filter(
     ({ isAlive, queues }) => isAlive && queues.some(({ name }) => testOf(name)(queue)),
   )
@@ -141,9 +142,9 @@ function Workers({ queue }: { queue: string }): VNode {
         <ul class="names">
           {workers.map(({ worker, busy, concurrency }) => (
             <li key={worker}>
-              <To page="workers" of={worker}>
+              <Link page="workers" of={worker}>
                 <Name>{worker}</Name>
-              </To>{' '}
+              </Link>{' '}
               <span class="faint">
                 {busy} of {concurrency} busy
               </span>
@@ -155,7 +156,7 @@ function Workers({ queue }: { queue: string }): VNode {
   )
 }
 
-function Defaults({ of }: { of: QueueAnswer['defaults'] }): VNode {
+function Defaults({ of }: { of: QueueResponse['defaults'] }): VNode {
   const entries = Object.entries(of ?? {}).filter(([, value]) => value !== null)
   if (entries.length === 0) return <p>None were set. Each kind has its own.</p>
   return (

@@ -1,20 +1,20 @@
 import type { VNode } from 'preact'
 import { useState } from 'preact/hooks'
-import type { SchedulesAnswer } from '../../../api-types/operations.ts'
+import type { SchedulesResponse } from '../../../api-types/operations.ts'
 import { Page } from '../../layout/page.tsx'
 import type { PageProps } from '../../layout/page.tsx'
 import { Empty, Table } from '../../components/table.tsx'
-import { looks, useLook } from '../../store/page-looks.ts'
+import { queryCache, useQuery } from '../../store/use-query.ts'
 import { ScheduleRow } from './schedule-row.tsx'
 
 /** The schedules, with their next times and last jobs. */
-export function SchedulesPage({ place }: PageProps): VNode {
-  const look = useLook<SchedulesAnswer>('schedules')
-  const [opened, open] = useState(place.of)
-  const { data } = look
+export function SchedulesPage({ route }: PageProps): VNode {
+  const query = useQuery<SchedulesResponse>('schedules')
+  const [opened, open] = useState(route.of)
+  const { data } = query
   const schedules = data?.schedules ?? []
   return (
-    <Page title="Schedules" look={look} again={() => looks.again('schedules')}>
+    <Page title="Schedules" query={query} refetch={() => queryCache.refetch('schedules')}>
       {data !== null && schedules.length === 0 ? (
         <Empty>
           There are no schedules. Your application creates them, for example with{' '}
@@ -26,11 +26,11 @@ export function SchedulesPage({ place }: PageProps): VNode {
           class="schedules"
           isLoading={data === null}
           columns={[
-            { label: 'Schedule', is: 'k' },
-            { label: 'When', is: 'when' },
-            { label: 'Next', is: 'next' },
-            { label: 'Last', is: 'w' },
-            { label: 'Last job', is: 'st' },
+            { label: 'Schedule', className: 'k' },
+            { label: 'When', className: 'when' },
+            { label: 'Next', className: 'next' },
+            { label: 'Last', className: 'w' },
+            { label: 'Last job', className: 'st' },
           ]}
         >
           {schedules.map((schedule) => (

@@ -1,17 +1,18 @@
 import type { VNode } from 'preact'
-import type { ScheduleAnswer, SchedulesAnswer } from '../../../api-types/operations.ts'
+import type { ScheduleResponse, SchedulesResponse } from '../../../api-types/operations.ts'
 import { Glyph } from '../../components/glyph.tsx'
-import { Distance, Moment } from '../../components/time.tsx'
-import { Name, State, To } from '../../components/words.tsx'
-import { act } from '../../store/act.ts'
-import { useLook } from '../../store/page-looks.ts'
+import { RelativeTime, Moment } from '../../components/time.tsx'
+import { Name, State } from '../../components/labels.tsx'
+import { Link } from '../../components/link.tsx'
+import { mutate } from '../../store/mutate.ts'
+import { useQuery } from '../../store/use-query.ts'
 import { useMayOperate } from '../../store/session.ts'
 import { cronText } from '../../format/cron-text.ts'
 import { durationText } from '../../format/duration.ts'
-import { doingOf } from '../../format/states.ts'
+import { statusOf } from '../../format/states.ts'
 
 interface ScheduleRowProps {
-  readonly schedule: ScheduleAnswer
+  readonly schedule: ScheduleResponse
   readonly isOpen: boolean
   readonly toggle: () => void
 }
@@ -19,7 +20,7 @@ interface ScheduleRowProps {
 /** When expanded, it shows the next times and the actions. */
 export function ScheduleRow({ schedule, isOpen, toggle }: ScheduleRowProps): VNode {
   const { name, cron, everyMs, timezone, next, lastFireAt, lastJob, isPaused } = schedule
-  const words = cron === null ? null : cronText(cron)
+  const description = cron === null ? null : cronText(cron)
   const [first] = next
   return (
     <>
@@ -30,7 +31,9 @@ export function ScheduleRow({ schedule, isOpen, toggle }: ScheduleRowProps): VNo
           </button>
         </td>
         <td class="when">
-          {cron === null ? `every ${durationText(everyMs ?? 0)}` : (words ?? <code>{cron}</code>)}
+          {cron === null
+            ? `every ${durationText(everyMs ?? 0)}`
+            : (description ?? <code>{cron}</code>)}
           {cron === null ? null : <span class="faint"> {timezone}</span>}
         </td>
         <td class="next">
@@ -41,7 +44,7 @@ export function ScheduleRow({ schedule, isOpen, toggle }: ScheduleRowProps): VNo
           ) : first === undefined ? (
             'never'
           ) : (
-            <Distance at={first} />
+            <RelativeTime at={first} />
           )}
         </td>
         <td class="w">
@@ -49,9 +52,9 @@ export function ScheduleRow({ schedule, isOpen, toggle }: ScheduleRowProps): VNo
         </td>
         <td class="st">
           {lastJob === null ? null : (
-            <To page="jobs" of={lastJob.id}>
-              <State of={doingOf(lastJob)} />
-            </To>
+            <Link page="jobs" of={lastJob.id}>
+              <State of={statusOf(lastJob)} />
+            </Link>
           )}
         </td>
       </tr>
@@ -74,10 +77,10 @@ function Detail({
   isPaused,
   overlap,
   ...schedule
-}: ScheduleAnswer): VNode {
+}: ScheduleResponse): VNode {
   const mayOperate = useMayOperate()
   // With many schedules the list has only the next time of each.
-  const { data } = useLook<SchedulesAnswer>(`schedules?name=${encodeURIComponent(name)}`)
+  const { data } = useQuery<SchedulesResponse>(`schedules?name=${encodeURIComponent(name)}`)
   const next = data?.schedules[0]?.next ?? schedule.next
   return (
     <>
@@ -92,15 +95,15 @@ function Detail({
       {next.length === 0 ? null : (
         <p>
           Next:{' '}
-          {next.map((at, place) => (
+          {next.map((at, index) => (
             <>
-              {place === 0 ? '' : ', '}
+              {index === 0 ? '' : ', '}
               <Moment at={at} />
             </>
           ))}
         </p>
       )}
-      <div class="acts">
+      <div class="actions">
         {mayOperate ? (
           <>
             <button type="button" onClick={() => void runNow(name)}>
@@ -111,25 +114,25 @@ function Detail({
             </button>
           </>
         ) : null}
-        <To page="jobs" query={{ schedule: name }}>
+        <Link page="jobs" query={{ schedule: name }}>
           Show its jobs
-        </To>
+        </Link>
       </div>
     </>
   )
 }
 
 async function runNow(name: string): Promise<void> {
-  await act('schedules/run', { name }, { text: `${name} enqueued a job.` })
+  await mutate('schedules/run', { name }, { text: `${name} enqueued a job.` })
 }
 
 async function setPaused(name: string, isPaused: boolean): Promise<void> {
-  await act(
+  await mutate(
     `schedules/${isPaused ? 'pause' : 'resume'}`,
     { name },
     {
       text: `${name} was ${isPaused ? 'paused' : 'resumed'}.`,
-      back: {
+      undo: {
         label: isPaused ? 'Resume' : 'Pause it again',
         run: () => void setPaused(name, !isPaused),
       },

@@ -1,22 +1,22 @@
 import type { VNode } from 'preact'
 import { useState } from 'preact/hooks'
 import { formatNumber } from '../../../../core/numbers.ts'
-import type { EventsAnswer } from '../../../api-types/operations.ts'
+import type { EventsResponse } from '../../../api-types/operations.ts'
 import { Json } from '../../components/document.tsx'
 import { Empty } from '../../components/table.tsx'
 import { Moment } from '../../components/time.tsx'
-import { useLook } from '../../store/page-looks.ts'
+import { useQuery } from '../../store/use-query.ts'
 import { bytesText } from '../../format/numbers.ts'
 
-const ROWS = 50
+const PAGE_SIZE = 50
 
 /** The events of a stream, newest first. Reading them changes no offset. */
 export function Events({ stream, head }: { stream: string; head: number }): VNode {
   // Null: always the newest.
   const [after, setAfter] = useState<number | null>(null)
-  const from = after ?? Math.max(0, head - ROWS)
+  const from = after ?? Math.max(0, head - PAGE_SIZE)
   const path = `streams/events?stream=${encodeURIComponent(stream)}&after=${from}`
-  const { data } = useLook<EventsAnswer>(path)
+  const { data } = useQuery<EventsResponse>(path)
   const events = data?.events ?? []
   return (
     <section>
@@ -42,13 +42,17 @@ export function Events({ stream, head }: { stream: string; head: number }): VNod
           <button
             type="button"
             data-key="["
-            onClick={() => setAfter(from + ROWS >= head ? null : from + ROWS)}
+            onClick={() => setAfter(from + PAGE_SIZE >= head ? null : from + PAGE_SIZE)}
           >
             Newer
           </button>
         )}
         {from === 0 ? null : (
-          <button type="button" data-key="]" onClick={() => setAfter(Math.max(0, from - ROWS))}>
+          <button
+            type="button"
+            data-key="]"
+            onClick={() => setAfter(Math.max(0, from - PAGE_SIZE))}
+          >
             Older
           </button>
         )}
@@ -58,7 +62,7 @@ export function Events({ stream, head }: { stream: string; head: number }): VNod
 }
 
 /** One line that expands to the full data on click. */
-function EventData({ data }: { data: EventsAnswer['events'][number]['data'] }): VNode {
+function EventData({ data }: { data: EventsResponse['events'][number]['data'] }): VNode {
   const [isOpen, setOpen] = useState(false)
   if (data === null) return <span class="dim">not visible to you</span>
   if (data.text === null) return <span class="dim">{bytesText(data.bytes)}, too large to show</span>

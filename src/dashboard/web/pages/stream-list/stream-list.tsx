@@ -1,32 +1,37 @@
 import type { VNode } from 'preact'
 import { formatNumber } from '../../../../core/numbers.ts'
-import type { ConsumerAnswer, StreamAnswer, StreamsAnswer } from '../../../api-types/operations.ts'
+import type {
+  ConsumerResponse,
+  StreamResponse,
+  StreamsResponse,
+} from '../../../api-types/operations.ts'
 import { Page } from '../../layout/page.tsx'
 import type { PageProps } from '../../layout/page.tsx'
 import { Glyph } from '../../components/glyph.tsx'
 import { Empty, Table } from '../../components/table.tsx'
-import { Count, Name, To } from '../../components/words.tsx'
-import { looks, useLook } from '../../store/page-looks.ts'
+import { Count, Name } from '../../components/labels.tsx'
+import { Link } from '../../components/link.tsx'
+import { queryCache, useQuery } from '../../store/use-query.ts'
 import { Events } from './events.tsx'
 
 /** The streams, with the lag of each consumer. */
-export function StreamsPage({ place }: PageProps): VNode {
-  const look = useLook<StreamsAnswer>('streams')
-  const { data } = look
-  const { of } = place
+export function StreamsPage({ route }: PageProps): VNode {
+  const query = useQuery<StreamsResponse>('streams')
+  const { data } = query
+  const { of } = route
   const streams = (data?.streams ?? []).filter(({ stream }) => of === null || stream === of)
   const [one] = streams
   const crumbs = (
     <>
-      <To page="streams">Streams</To> / <bdi>{of}</bdi>
+      <Link page="streams">Streams</Link> / <bdi>{of}</bdi>
     </>
   )
   return (
     <Page
       title={of === null ? 'Streams' : `Stream ${of}`}
       heading={of === null ? 'Streams' : <bdi>{of}</bdi>}
-      look={look}
-      again={() => looks.again('streams')}
+      query={query}
+      refetch={() => queryCache.refetch('streams')}
       crumbs={of === null ? undefined : crumbs}
     >
       {data !== null && streams.length === 0 ? (
@@ -40,13 +45,13 @@ export function StreamsPage({ place }: PageProps): VNode {
           class="streams kinds"
           isLoading={data === null}
           columns={[
-            { label: 'Stream', is: 'q' },
-            { label: 'Events', is: 'n w' },
-            { label: 'Newest', is: 'n w', title: 'The offset of the newest event' },
-            { label: 'Consumer', is: 'k' },
-            { label: 'Offset', is: 'n w' },
-            { label: 'Behind', is: 'n', title: 'Events that it has not read yet' },
-            { label: 'Read by', is: 'w' },
+            { label: 'Stream', className: 'q' },
+            { label: 'Events', className: 'n w' },
+            { label: 'Newest', className: 'n w', title: 'The offset of the newest event' },
+            { label: 'Consumer', className: 'k' },
+            { label: 'Offset', className: 'n w' },
+            { label: 'Behind', className: 'n', title: 'Events that it has not read yet' },
+            { label: 'Read by', className: 'w' },
           ]}
         >
           {streams.flatMap((stream) => rowsOf(stream))}
@@ -57,7 +62,7 @@ export function StreamsPage({ place }: PageProps): VNode {
   )
 }
 
-function rowsOf(stream: StreamAnswer): readonly VNode[] {
+function rowsOf(stream: StreamResponse): readonly VNode[] {
   const consumers = stream.consumers.length === 0 ? [null] : stream.consumers
   return consumers.map((consumer, at) => (
     <tr key={`${stream.stream}\n${consumer?.as}`} class={at === 0 ? 'first' : ''}>
@@ -73,14 +78,14 @@ function rowsOf(stream: StreamAnswer): readonly VNode[] {
   ))
 }
 
-function StreamCells({ stream, rows }: { stream: StreamAnswer; rows: number }): VNode {
+function StreamCells({ stream, rows }: { stream: StreamResponse; rows: number }): VNode {
   const { waiting } = stream
   return (
     <>
       <th scope="rowgroup" rowSpan={rows} class="q">
-        <To page="streams" of={stream.stream} isRow>
+        <Link page="streams" of={stream.stream} isRow>
           <Name>{stream.stream}</Name>
-        </To>
+        </Link>
         {waiting.value > 0 ? (
           <span class="tag faint" title="Published, and without an offset until a consumer reads">
             <Count of={waiting} /> more waiting
@@ -97,7 +102,7 @@ function StreamCells({ stream, rows }: { stream: StreamAnswer; rows: number }): 
   )
 }
 
-function ConsumerCells({ as, offset, lag, holder }: ConsumerAnswer): VNode {
+function ConsumerCells({ as, offset, lag, holder }: ConsumerResponse): VNode {
   const isStopped = holder === null && lag > 0
   return (
     <>

@@ -1,34 +1,34 @@
 import type { VNode } from 'preact'
 import { useState } from 'preact/hooks'
 import { formatNumber } from '../../../../core/numbers.ts'
-import type { WorkerAnswer, WorkersAnswer } from '../../../api-types/operations.ts'
+import type { WorkerResponse, WorkersResponse } from '../../../api-types/operations.ts'
 import { Page } from '../../layout/page.tsx'
 import type { PageProps } from '../../layout/page.tsx'
 import { Empty, Table } from '../../components/table.tsx'
 import type { Column } from '../../components/table.tsx'
-import { looks, useLook } from '../../store/page-looks.ts'
-import { someText } from '../../format/numbers.ts'
+import { queryCache, useQuery } from '../../store/use-query.ts'
+import { pluralize } from '../../format/numbers.ts'
 import { WorkerRow } from './worker-row.tsx'
 
 const COLUMNS: readonly Column[] = [
-  { label: 'Worker', is: 'k' },
-  { label: 'Seen', is: 'w' },
-  { label: 'Started', is: 'w' },
-  { label: 'Busy', is: 'busy' },
-  { label: 'Queues', is: 'w' },
-  { label: 'Kinds', is: 'n w' },
-  { label: 'Longest run', is: 'w' },
+  { label: 'Worker', className: 'k' },
+  { label: 'Seen', className: 'w' },
+  { label: 'Started', className: 'w' },
+  { label: 'Busy', className: 'busy' },
+  { label: 'Queues', className: 'w' },
+  { label: 'Kinds', className: 'n w' },
+  { label: 'Longest run', className: 'w' },
 ]
 
 /** The workers, with their running jobs and free slots. */
-export function WorkersPage({ place }: PageProps): VNode {
-  const look = useLook<WorkersAnswer>('workers')
-  const [opened, open] = useState(place.of)
-  const { data } = look
+export function WorkersPage({ route }: PageProps): VNode {
+  const query = useQuery<WorkersResponse>('workers')
+  const [opened, open] = useState(route.of)
+  const { data } = query
   const workers = data?.workers ?? []
   const alive = workers.filter(({ isAlive }) => isAlive)
   const lost = workers.filter(({ isAlive }) => !isAlive)
-  const rows = (of: readonly WorkerAnswer[]): readonly VNode[] =>
+  const rows = (of: readonly WorkerResponse[]): readonly VNode[] =>
     of.map((worker) => (
       <WorkerRow
         key={worker.worker}
@@ -38,7 +38,7 @@ export function WorkersPage({ place }: PageProps): VNode {
       />
     ))
   return (
-    <Page title="Workers" look={look} again={() => looks.again('workers')}>
+    <Page title="Workers" query={query} refetch={() => queryCache.refetch('workers')}>
       {data !== null && workers.length === 0 ? (
         <Empty>
           No worker was seen in the last day. <code>npx --no-install millrace work</code> starts
@@ -64,10 +64,10 @@ export function WorkersPage({ place }: PageProps): VNode {
   )
 }
 
-function sumText(workers: readonly WorkerAnswer[]): string {
+function sumText(workers: readonly WorkerResponse[]): string {
   if (workers.length === 0) return 'No live worker. Jobs wait until one starts.'
   const busy = workers.reduce((sum, worker) => sum + worker.busy, 0)
   const slots = workers.reduce((sum, worker) => sum + worker.concurrency, 0)
   const full = busy >= slots ? ' All are busy.' : ''
-  return `${formatNumber(busy)} of ${someText(slots, 'slot')} of ${someText(workers.length, 'live worker')} busy.${full}`
+  return `${formatNumber(busy)} of ${pluralize(slots, 'slot')} of ${pluralize(workers.length, 'live worker')} busy.${full}`
 }

@@ -1,15 +1,20 @@
 import type { VNode } from 'preact'
-import type { LimitAnswer, RunningAnswer, WorkerAnswer } from '../../../api-types/operations.ts'
+import type {
+  LimitResponse,
+  RunningJobResponse,
+  WorkerResponse,
+} from '../../../api-types/operations.ts'
 import { Glyph } from '../../components/glyph.tsx'
 import { Table } from '../../components/table.tsx'
-import { Distance, Moment, Since } from '../../components/time.tsx'
-import { Name, To } from '../../components/words.tsx'
+import { RelativeTime, Moment, Since } from '../../components/time.tsx'
+import { Name } from '../../components/labels.tsx'
+import { Link } from '../../components/link.tsx'
 import { useMayOperate } from '../../store/session.ts'
 import { cancel } from '../job/job-actions.ts'
 import { durationText } from '../../format/duration.ts'
 
 interface WorkerRowProps {
-  readonly worker: WorkerAnswer
+  readonly worker: WorkerResponse
   readonly isOpen: boolean
   readonly toggle: () => void
 }
@@ -81,7 +86,7 @@ export function WorkerRow({ worker, isOpen, toggle }: WorkerRowProps): VNode {
   )
 }
 
-function StallRow({ at, durationMs, jobs }: NonNullable<WorkerAnswer['lastStall']>): VNode {
+function StallRow({ at, durationMs, jobs }: NonNullable<WorkerResponse['lastStall']>): VNode {
   return (
     <tr class="detail">
       <td colSpan={7}>
@@ -95,9 +100,9 @@ function StallRow({ at, durationMs, jobs }: NonNullable<WorkerAnswer['lastStall'
           {jobs.map(({ id, kind }, index) => (
             <span key={id}>
               {index === 0 ? ' ' : ', '}
-              <To page="jobs" of={id}>
+              <Link page="jobs" of={id}>
                 <Name>{kind}</Name>
-              </To>
+              </Link>
             </span>
           ))}
         </p>
@@ -106,36 +111,42 @@ function StallRow({ at, durationMs, jobs }: NonNullable<WorkerAnswer['lastStall'
   )
 }
 
-function Limits({ of }: { of: readonly LimitAnswer[] }): VNode {
+function Limits({ of }: { of: readonly LimitResponse[] }): VNode {
   const text = of
     .map(({ name, limit }) => (limit === null ? name : `${name} (${limit})`))
     .join(', ')
   return <Name>{text === '' ? 'those of its kinds' : text}</Name>
 }
 
-function Running({ jobs, isAlive }: { jobs: readonly RunningAnswer[]; isAlive: boolean }): VNode {
+function Running({
+  jobs,
+  isAlive,
+}: {
+  jobs: readonly RunningJobResponse[]
+  isAlive: boolean
+}): VNode {
   const mayOperate = useMayOperate()
   return (
     <Table
       label="Running jobs"
       class="running-jobs"
       columns={[
-        { label: 'Kind', is: 'k' },
-        { label: 'Running for', is: 'n' },
-        { label: 'Lease ends', is: 'w' },
-        mayOperate ? { label: 'Action', is: 'act' } : null,
+        { label: 'Kind', className: 'k' },
+        { label: 'Running for', className: 'n' },
+        { label: 'Lease ends', className: 'w' },
+        mayOperate ? { label: 'Action', className: 'act' } : null,
       ]}
     >
       {jobs.map((job) => (
         <tr key={job.id}>
           <td class="k">
-            <To page="jobs" of={job.id}>
+            <Link page="jobs" of={job.id}>
               <Name>{job.kind}</Name>
-            </To>
+            </Link>
           </td>
           <td class="n">{job.startedAt === null ? null : <Since at={job.startedAt} />}</td>
           <td class="w">
-            {isAlive ? <Distance at={job.leaseEndsAt} /> : <Moment at={job.leaseEndsAt} />}
+            {isAlive ? <RelativeTime at={job.leaseEndsAt} /> : <Moment at={job.leaseEndsAt} />}
           </td>
           {mayOperate ? (
             <td class="act">

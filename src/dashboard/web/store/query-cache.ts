@@ -1,14 +1,14 @@
-import type { Look } from '../../api-types/values.ts'
+import type { PolledResponse } from '../../api-types/values.ts'
 import type { Clock } from '../clock.ts'
-import { Fault } from './fault.ts'
-import type { Answered } from './fault.ts'
+import { ApiError } from './api-error.ts'
+import type { ApiResult } from './api-error.ts'
 
 /** The state of a polled query. */
-export interface LookState<T> {
+export interface QueryState<T> {
   readonly data: T | null
   /** The server's timestamp of `data`. All relative times on the page are computed from it. */
   readonly at: number
-  readonly fault: Fault | null
+  readonly error: ApiError | null
   /**
    * When the query is retried after an error, by the browser's clock; null if it is not retried
    * automatically.
@@ -16,44 +16,47 @@ export interface LookState<T> {
   readonly retryAt: number | null
 }
 
-export interface Looks {
-  state<T>(path: string): LookState<T>
+export interface QueryCache {
+  state<T>(path: string): QueryState<T>
   /**
    * Calls `listener` after each change. Fetches immediately, then polls as often as the response's
    * `refresh` says, but at most once per `minIntervalMs`. Returns a function that unsubscribes.
    */
-  watch(path: string, listener: () => void, every?: number): () => void
+  watch(path: string, listener: () => void, minIntervalMs?: number): () => void
   /** Refetches immediately, for example after an action. Without a path it refetches all watched queries. */
-  again(path?: string): void
+  refetch(path?: string): void
   /** Suspends polling while any reason applies: the tab is hidden, or the viewer paused updates. */
   hold(reason: string, isHeld: boolean): void
 }
 
 interface Entry {
-  state: LookState<Look>
+  state: QueryState<PolledResponse>
   etag: string | null
   /** Infinite for a response that only a manual action can change. */
   refresh: number
-  askedAt: number
+  requestedAt: number
   receivedAt: number
-  isAsking: boolean
+  isFetching: boolean
   failures: number
   cancel: () => void
   readonly watchers: Map<() => void, number>
 }
 
-interface Means {
-  readonly ask: (path: string, question: { etag: string | null }) => Promise<Answered<Look>>
+interface Dependencies {
+  readonly fetchApi: (
+    path: string,
+    options: { etag: string | null },
+  ) => Promise<ApiResult<PolledResponse>>
   readonly clock: Clock
 }
 
-const EMPTY: LookState<never> = { data: null, at: 0, fault: null, retryAt: null }
-const FIRST_RETRY = 5_000
-const LAST_RETRY = 60_000
+const EMPTY: QueryState<never> = { data: null, at: 0, error: null, retryAt: null }
+const INITIAL_RETRY_DELAY_MS = 5_000
+const MAX_RETRY_DELAY_MS = 60_000
 // Visited job pages stay cached for back navigation, up to this limit.
-const KEPT = 60
+const MAX_ENTRIES = 60
 
-export function createLooks({ ask, clock }: Means): Looks {
+export function createQueryCache({ fetchApi, clock }: Dependencies): QueryCache {
   const entries = new Map<string, Entry>()
   const holds = new Set<string>()
 
@@ -61,16 +64,16 @@ export function createLooks({ ask, clock }: Means): Looks {
     const known = entries.get(path)
     if (known !== undefined) return known
     for (const [old, { watchers }] of entries) {
-      if (entries.size < KEPT) break
+      if (entries.size < MAX_ENTRIES) break
       if (watchers.size === 0) entries.delete(old)
     }
     const entry: Entry = {
       state: EMPTY,
       etag: null,
       refresh: 0,
-      askedAt: Number.NEGATIVE_INFINITY,
+      requestedAt: Number.NEGATIVE_INFINITY,
       receivedAt: 0,
-      isAsking: false,
+      isFetching: false,
       failures: 0,
       cancel: () => undefined,
       watchers: new Map(),
@@ -79,25 +82,25 @@ export function createLooks({ ask, clock }: Means): Looks {
     return entry
   }
 
-  function plan(path: string, entry: Entry): void {
+  function scheduleFetch(path: string, entry: Entry): void {
     entry.cancel()
-    if (entry.isAsking || entry.watchers.size === 0 || holds.size > 0) return
-    const { fault, retryAt } = entry.state
-    const pace = Math.max(entry.refresh, Math.min(...entry.watchers.values()))
-    const next = fault === null ? entry.askedAt + pace : retryAt
+    if (entry.isFetching || entry.watchers.size === 0 || holds.size > 0) return
+    const { error, retryAt } = entry.state
+    const intervalMs = Math.max(entry.refresh, Math.min(...entry.watchers.values()))
+    const next = error === null ? entry.requestedAt + intervalMs : retryAt
     if (next === null || next === Number.POSITIVE_INFINITY) return
     entry.cancel = clock.after(Math.max(0, next - clock.now()), () => void load(path, entry))
   }
 
   async function load(path: string, entry: Entry): Promise<void> {
     entry.cancel()
-    if (entry.isAsking) return
-    entry.isAsking = true
-    entry.askedAt = clock.now()
+    if (entry.isFetching) return
+    entry.isFetching = true
+    entry.requestedAt = clock.now()
     try {
-      const { data, etag } = await ask(path, { etag: entry.etag })
+      const { data, etag } = await fetchApi(path, { etag: entry.etag })
       const known = data ?? entry.state.data
-      if (known === null) throw new Fault('failed', 'NO_ANSWER', 'the response was empty')
+      if (known === null) throw new ApiError('failed', 'NO_ANSWER', 'the response was empty')
       const at =
         data === null ? entry.state.at + clock.now() - entry.receivedAt : Date.parse(data.at)
       Object.assign(entry, {
@@ -106,43 +109,44 @@ export function createLooks({ ask, clock }: Means): Looks {
         receivedAt: clock.now(),
         failures: 0,
       })
-      entry.state = { data: known, at, fault: null, retryAt: null }
+      entry.state = { data: known, at, error: null, retryAt: null }
     } catch (error) {
-      entry.state = failed(entry, error)
+      entry.state = toErrorState(entry, error)
     }
-    entry.isAsking = false
+    entry.isFetching = false
     for (const listener of entry.watchers.keys()) listener()
-    plan(path, entry)
+    scheduleFetch(path, entry)
   }
 
-  function failed(entry: Entry, error: unknown): LookState<Look> {
-    const apiError = error instanceof Fault ? error : new Fault('failed', 'PAGE', String(error))
-    const wait = Math.min(FIRST_RETRY * 2 ** entry.failures, LAST_RETRY)
+  function toErrorState(entry: Entry, error: unknown): QueryState<PolledResponse> {
+    const apiError =
+      error instanceof ApiError ? error : new ApiError('failed', 'PAGE', String(error))
+    const wait = Math.min(INITIAL_RETRY_DELAY_MS * 2 ** entry.failures, MAX_RETRY_DELAY_MS)
     entry.failures += 1
     return {
       ...entry.state,
-      fault: apiError,
+      error: apiError,
       retryAt: apiError.kind === 'failed' ? clock.now() + wait : null,
     }
   }
 
   return {
     // oxlint-disable-next-line typescript/no-unsafe-type-assertion -- the path determines the type of the response
-    state: <T>(path: string) => (entries.get(path)?.state ?? EMPTY) as LookState<T>,
-    watch(path, listener, every = 0) {
+    state: <T>(path: string) => (entries.get(path)?.state ?? EMPTY) as QueryState<T>,
+    watch(path, listener, minIntervalMs = 0) {
       const entry = entryOf(path)
       const isFirst = entry.watchers.size === 0
-      entry.watchers.set(listener, every)
-      const isStale = clock.now() - entry.askedAt > Math.max(entry.refresh, 1_000)
+      entry.watchers.set(listener, minIntervalMs)
+      const isStale = clock.now() - entry.requestedAt > Math.max(entry.refresh, 1_000)
       // A newly opened page loads current data, even while updates are paused.
       if (isFirst && isStale && !holds.has('hidden')) void load(path, entry)
-      else plan(path, entry)
+      else scheduleFetch(path, entry)
       return () => {
         entry.watchers.delete(listener)
         if (entry.watchers.size === 0) entry.cancel()
       }
     },
-    again(path) {
+    refetch(path) {
       for (const [known, entry] of entries) {
         if (entry.watchers.size > 0 && (path ?? known) === known) void load(known, entry)
       }
@@ -150,7 +154,7 @@ export function createLooks({ ask, clock }: Means): Looks {
     hold(reason, isHeld) {
       if (isHeld) holds.add(reason)
       else holds.delete(reason)
-      for (const [path, entry] of entries) plan(path, entry)
+      for (const [path, entry] of entries) scheduleFetch(path, entry)
     },
   }
 }

@@ -1,9 +1,9 @@
 import type { VNode } from 'preact'
 import { Dialog } from '../components/dialog.tsx'
-import { singleKeys } from '../store/settings.ts'
+import { shortcutsEnabled } from '../store/settings.ts'
 import { useValue } from '../store/value.ts'
 
-const KEYS: readonly (readonly [keys: string, does: string])[] = [
+const SHORTCUTS: readonly (readonly [keys: string, action: string])[] = [
   ['/', 'Search'],
   ['1 … 9', 'Go to a page'],
   ['j k', 'Next, previous row'],
@@ -17,29 +17,29 @@ const KEYS: readonly (readonly [keys: string, does: string])[] = [
   ['Esc', 'Close, clear the selection'],
 ]
 
-export function Keys({ close }: { close: () => void }): VNode {
-  const areOn = useValue(singleKeys) === 'on'
+export function ShortcutsDialog({ close }: { close: () => void }): VNode {
+  const isEnabled = useValue(shortcutsEnabled) === 'on'
   return (
     <Dialog title="Keyboard shortcuts" close={close}>
       <dl class="keys">
-        {KEYS.map(([keys, does]) => (
+        {SHORTCUTS.map(([keys, action]) => (
           <div key={keys}>
             <dt>
               {keys.split(' ').map((key) => (key === '…' ? ' … ' : <kbd key={key}>{key}</kbd>))}
             </dt>
-            <dd>{does}</dd>
+            <dd>{action}</dd>
           </div>
         ))}
       </dl>
       <label class="check">
         <input
           type="checkbox"
-          checked={areOn}
-          onChange={() => singleKeys.set(areOn ? 'off' : 'on')}
+          checked={isEnabled}
+          onChange={() => shortcutsEnabled.set(isEnabled ? 'off' : 'on')}
         />
         Enable single-key shortcuts
       </label>
-      <div class="acts">
+      <div class="actions">
         <button type="button" onClick={close}>
           Close
         </button>

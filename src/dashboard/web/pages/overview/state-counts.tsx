@@ -1,20 +1,20 @@
 import type { ComponentChildren, VNode } from 'preact'
 import { formatNumber } from '../../../../core/numbers.ts'
-import type { OverviewAnswer } from '../../../api-types/overview.ts'
-import type { CountAnswer } from '../../../api-types/values.ts'
+import type { OverviewResponse } from '../../../api-types/overview.ts'
+import type { CountResponse } from '../../../api-types/values.ts'
 import { Glyph } from '../../components/glyph.tsx'
-import { Distance, Moment, Since } from '../../components/time.tsx'
-import { To } from '../../components/words.tsx'
-import { countText, someText } from '../../format/numbers.ts'
+import { RelativeTime, Moment, Since } from '../../components/time.tsx'
+import { Link } from '../../components/link.tsx'
+import { countText, pluralize } from '../../format/numbers.ts'
 import { capitalized } from '../../format/states.ts'
-import type { Doing } from '../../format/states.ts'
+import type { JobStatus } from '../../format/states.ts'
 
 /** Job counts by state, each linked to its jobs. `suspended` is shown only while workflows are waiting. */
-export function Sums({ of }: { of: OverviewAnswer | null }): VNode {
+export function StateCounts({ of }: { of: OverviewResponse | null }): VNode {
   const total = of?.total
   return (
     <dl class="sum">
-      <Sum name="due" count={total?.due}>
+      <StateCount name="due" count={total?.due}>
         {total?.oldestDueAt ? (
           <>
             oldest <Since at={total.oldestDueAt} />
@@ -22,20 +22,20 @@ export function Sums({ of }: { of: OverviewAnswer | null }): VNode {
         ) : (
           'none waiting'
         )}
-      </Sum>
-      <Sum name="running" count={total?.running}>
+      </StateCount>
+      <StateCount name="running" count={total?.running}>
         {of === null ? '' : workersText(of.workers)}
-      </Sum>
-      <Sum name="retrying" count={total?.retrying}>
+      </StateCount>
+      <StateCount name="retrying" count={total?.retrying}>
         {of?.nextRetryAt ? (
           <>
-            next <Distance at={of.nextRetryAt} />
+            next <RelativeTime at={of.nextRetryAt} />
           </>
         ) : (
           'after failed runs'
         )}
-      </Sum>
-      <Sum name="scheduled" count={total?.scheduled}>
+      </StateCount>
+      <StateCount name="scheduled" count={total?.scheduled}>
         {of?.nextScheduledAt ? (
           <>
             next at <Moment at={of.nextScheduledAt} />
@@ -43,34 +43,34 @@ export function Sums({ of }: { of: OverviewAnswer | null }): VNode {
         ) : (
           'for later'
         )}
-      </Sum>
-      <Sum name="paused" count={total?.paused}>
+      </StateCount>
+      <StateCount name="paused" count={total?.paused}>
         by their handlers
-      </Sum>
+      </StateCount>
       {total === undefined || total.suspended.value === 0 ? null : (
-        <Sum name="suspended" count={total.suspended}>
+        <StateCount name="suspended" count={total.suspended}>
           waiting workflows
-        </Sum>
+        </StateCount>
       )}
-      <Sum name="dead" count={total?.dead}>
+      <StateCount name="dead" count={total?.dead}>
         {of === null ? '' : `${countText(of.deadInLastHour)} in the last hour`}
-      </Sum>
+      </StateCount>
     </dl>
   )
 }
 
-function workersText({ alive, slots }: OverviewAnswer['workers']): string {
+function workersText({ alive, slots }: OverviewResponse['workers']): string {
   if (alive === 0) return 'no live worker'
-  return `of ${someText(slots, 'slot')}, ${someText(alive, 'worker')}`
+  return `of ${pluralize(slots, 'slot')}, ${pluralize(alive, 'worker')}`
 }
 
-interface SumProps {
-  readonly name: Doing
-  readonly count: number | CountAnswer | undefined
+interface StateCountProps {
+  readonly name: JobStatus
+  readonly count: number | CountResponse | undefined
   readonly children: ComponentChildren
 }
 
-function Sum({ name, count, children }: SumProps): VNode {
+function StateCount({ name, count, children }: StateCountProps): VNode {
   return (
     <div>
       <dt>
@@ -80,9 +80,9 @@ function Sum({ name, count, children }: SumProps): VNode {
         {count === undefined ? (
           '\u00A0'
         ) : (
-          <To page="jobs" query={{ state: name }}>
+          <Link page="jobs" query={{ state: name }}>
             {typeof count === 'number' ? formatNumber(count) : countText(count)}
-          </To>
+          </Link>
         )}
       </dd>
       <dd class="x">{count === undefined ? '\u00A0' : children}</dd>

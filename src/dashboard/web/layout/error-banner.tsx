@@ -3,39 +3,39 @@ import { useEffect, useState } from 'preact/hooks'
 import { clock } from '../clock.ts'
 import { Glyph } from '../components/glyph.tsx'
 import { Moment } from '../components/time.tsx'
-import type { LookState } from '../store/looks.ts'
+import type { QueryState } from '../store/query-cache.ts'
 import { sentence } from '../format/states.ts'
 
 /** Shown when the page could not be updated. The last data stays visible. */
-export function Trouble({
-  look,
-  again,
+export function ErrorBanner({
+  query,
+  refetch,
 }: {
-  look: LookState<unknown>
-  again: () => void
+  query: QueryState<unknown>
+  refetch: () => void
 }): VNode | null {
-  const { fault, data, retryAt } = look
-  if (fault === null) return null
-  if (fault.kind === 'signed-out') return <SignedOut />
-  if (fault.kind === 'no-access') {
-    return <p class="trouble">You have no access to this dashboard.</p>
+  const { error, data, retryAt } = query
+  if (error === null) return null
+  if (error.kind === 'signed-out') return <SignedOut />
+  if (error.kind === 'no-access') {
+    return <p class="error-banner">You have no access to this dashboard.</p>
   }
   return (
-    <p class="trouble" role="alert">
+    <p class="error-banner" role="alert">
       <Glyph name="warn" tone="dead" />
       <span>
         {data === null ? (
           <>
-            {sentence(fault.message)} <code>{fault.code}</code>
+            {sentence(error.message)} <code>{error.code}</code>
           </>
         ) : (
           <>
-            Not updated since <Moment at={look.at} />: {fault.message}.
+            Not updated since <Moment at={query.at} />: {error.message}.
           </>
         )}{' '}
         {retryAt === null ? null : <Countdown key={retryAt} until={retryAt} />}
       </span>
-      <button type="button" onClick={again}>
+      <button type="button" onClick={refetch}>
         Try again
       </button>
     </p>
@@ -44,7 +44,7 @@ export function Trouble({
 
 export function SignedOut(): VNode {
   return (
-    <p class="trouble" role="alert">
+    <p class="error-banner" role="alert">
       <Glyph name="warn" tone="dead" />
       <span>
         You are signed out.{' '}

@@ -1,100 +1,103 @@
 import type { ComponentChildren, VNode } from 'preact'
 import { formatNumber } from '../../../../core/numbers.ts'
-import type { JobPageAnswer } from '../../../api-types/jobs.ts'
-import { Distance, Moment } from '../../components/time.tsx'
-import { Name, To } from '../../components/words.tsx'
+import type { JobPageResponse } from '../../../api-types/jobs.ts'
+import { RelativeTime, Moment } from '../../components/time.tsx'
+import { Name } from '../../components/labels.tsx'
+import { Link } from '../../components/link.tsx'
 import { session } from '../../store/session.ts'
 import { useValue } from '../../store/value.ts'
 import { durationText } from '../../format/duration.ts'
-import { someText } from '../../format/numbers.ts'
+import { pluralize } from '../../format/numbers.ts'
 
-type Job = JobPageAnswer['job']
+type Job = JobPageResponse['job']
 
-export function Facts({
+export function JobDetails({
   job,
   parent,
   hook,
-}: Pick<JobPageAnswer, 'job' | 'parent'> & { hook: JobPageAnswer['hook'] }): VNode {
+}: Pick<JobPageResponse, 'job' | 'parent'> & { hook: JobPageResponse['hook'] }): VNode {
   const links = useValue(session)?.links
   return (
     <section>
       <h2>Details</h2>
       <dl class="facts">
-        <Fact name="Parent">
+        <Detail name="Parent">
           {parent === null ? null : (
-            <To page="jobs" of={parent.id}>
+            <Link page="jobs" of={parent.id}>
               <bdi>{parent.kind}</bdi>
-            </To>
+            </Link>
           )}
-        </Fact>
-        <Fact name="Hook">
+        </Detail>
+        <Detail name="Hook">
           {hook === undefined ? null : (
             <>
-              <To page="jobs" of={hook.id}>
+              <Link page="jobs" of={hook.id}>
                 <bdi>{hook.kind}</bdi>
-              </To>
+              </Link>
               , {hook.state}
             </>
           )}
-        </Fact>
-        <Fact name="Queue">
-          <To page="queues" of={job.queue}>
+        </Detail>
+        <Detail name="Queue">
+          <Link page="queues" of={job.queue}>
             <bdi>{job.queue}</bdi>
-          </To>
-        </Fact>
-        <Fact name="Priority">{job.priority}; 0 is first</Fact>
-        <Fact name="Key">
+          </Link>
+        </Detail>
+        <Detail name="Priority">{job.priority}; 0 is first</Detail>
+        <Detail name="Key">
           {job.dedupKey === null ? null : <bdi class="mono">{job.dedupKey}</bdi>}
-        </Fact>
-        <Fact name="Schedule">
+        </Detail>
+        <Detail name="Schedule">
           {job.schedule === null ? null : (
             <>
-              <To page="schedules" of={job.schedule.name}>
+              <Link page="schedules" of={job.schedule.name}>
                 <bdi>{job.schedule.name}</bdi>
-              </To>
+              </Link>
               , for <Moment at={job.schedule.boundary} />
             </>
           )}
-        </Fact>
-        <Fact name="Created">
-          <Moment at={job.createdAt} />, <Distance at={job.createdAt} />
-        </Fact>
-        <Fact name="Runs">{formatNumber(job.run)}</Fact>
-        <Fact name="Failures">
+        </Detail>
+        <Detail name="Created">
+          <Moment at={job.createdAt} />, <RelativeTime at={job.createdAt} />
+        </Detail>
+        <Detail name="Runs">{formatNumber(job.run)}</Detail>
+        <Detail name="Failures">
           {job.failures} of {job.failureLimit}
-        </Fact>
-        <Fact name="Crash limit">{job.crashLimit ?? null}</Fact>
-        <Fact name="Worker">{job.state === 'running' ? job.worker : null}</Fact>
-        <Fact name="Lease">
+        </Detail>
+        <Detail name="Crash limit">{job.crashLimit ?? null}</Detail>
+        <Detail name="Worker">{job.state === 'running' ? job.worker : null}</Detail>
+        <Detail name="Lease">
           {job.leaseEndsAt === null ? null : (
             <>
               ends at <Moment at={job.leaseEndsAt} />
             </>
           )}
-        </Fact>
-        <Fact name="Expires">{job.expiresAt === null ? null : <Moment at={job.expiresAt} />}</Fact>
-        <Fact name="Kept until">
+        </Detail>
+        <Detail name="Expires">
+          {job.expiresAt === null ? null : <Moment at={job.expiresAt} />}
+        </Detail>
+        <Detail name="Kept until">
           {job.keptUntil === null ? null : <Moment at={job.keptUntil} />}
-        </Fact>
-        <Fact name="Note">{job.note}</Fact>
-        <Fact name="Trace">
+        </Detail>
+        <Detail name="Note">{job.note}</Detail>
+        <Detail name="Trace">
           {job.traceId === null ? null : <Trace id={job.traceId} link={links?.trace ?? null} />}
-        </Fact>
-        <Fact name="Logs">
-          {links?.logs ? <a href={filled(links.logs, job)}>of this job</a> : null}
-        </Fact>
+        </Detail>
+        <Detail name="Logs">
+          {links?.logs ? <a href={fillTemplate(links.logs, job)}>of this job</a> : null}
+        </Detail>
       </dl>
     </section>
   )
 }
 
 /** Statistics of all jobs of its kind, for comparison. */
-export function KindFacts({
+export function KindStats({
   name,
   of,
 }: {
   name: string
-  of: NonNullable<JobPageAnswer['kind']>
+  of: NonNullable<JobPageResponse['kind']>
 }): VNode {
   return (
     <section>
@@ -102,15 +105,17 @@ export function KindFacts({
         <Name>{name}</Name>, last hour
       </h2>
       <dl class="facts">
-        <Fact name="Runs">
+        <Detail name="Runs">
           {formatNumber(of.completed)} completed, {formatNumber(of.failed)} failed
-        </Fact>
-        <Fact name="Run time">
+        </Detail>
+        <Detail name="Run time">
           {of.runMs === null
             ? null
             : `p50 ${durationText(of.runMs.p50)}, p95 ${durationText(of.runMs.p95)}`}
-        </Fact>
-        <Fact name="Wait">{of.waitMs === null ? null : `p95 ${durationText(of.waitMs.p95)}`}</Fact>
+        </Detail>
+        <Detail name="Wait">
+          {of.waitMs === null ? null : `p95 ${durationText(of.waitMs.p95)}`}
+        </Detail>
       </dl>
     </section>
   )
@@ -119,7 +124,7 @@ export function KindFacts({
 export function Progress({ of }: { of: NonNullable<Job['progress']> }): VNode {
   const text =
     of.total === null
-      ? someText(of.done, 'step')
+      ? pluralize(of.done, 'step')
       : `${formatNumber(of.done)} of ${formatNumber(of.total)}`
   return (
     <p class="progress">
@@ -130,7 +135,7 @@ export function Progress({ of }: { of: NonNullable<Job['progress']> }): VNode {
 }
 
 /** Renders nothing if the value is unknown or does not apply. */
-function Fact({ name, children }: { name: string; children: ComponentChildren }): VNode | null {
+function Detail({ name, children }: { name: string; children: ComponentChildren }): VNode | null {
   if (children === null || children === undefined) return null
   return (
     <>
@@ -146,7 +151,7 @@ function Trace({ id, link }: { id: string; link: string | null }): VNode {
   return <a href={link.replaceAll('{traceId}', encodeURIComponent(id))}>{short}</a>
 }
 
-function filled(link: string, { id, worker, traceId }: Job): string {
+function fillTemplate(link: string, { id, worker, traceId }: Job): string {
   return link
     .replaceAll('{id}', encodeURIComponent(id))
     .replaceAll('{worker}', encodeURIComponent(worker ?? ''))

@@ -1,10 +1,10 @@
-import type { ErrorAnswer, StateName, WaitingName } from '../../../api-types/jobs.ts'
+import type { JobErrorResponse, StateName, WaitingName } from '../../../api-types/jobs.ts'
 import type { JobsFilter } from '../../../api-types/requests.ts'
-import type { FullPlace, Hidden } from '../../store/place.ts'
-import { DOINGS } from '../../format/states.ts'
+import type { FullRoute, HiddenParams } from '../../store/route.ts'
+import { JOB_STATUSES } from '../../format/states.ts'
 
 /** The filters of the page, as stored in the URL and the history entry. */
-export interface Wanted {
+export interface JobFilters {
   readonly state: string
   readonly kind: string
   readonly queue: string
@@ -14,7 +14,7 @@ export interface Wanted {
   readonly parent: string
   readonly dedupKey: string
   readonly text: string
-  readonly error: ErrorAnswer | null
+  readonly error: JobErrorResponse | null
   /** Not filters, but positions in the list. */
   readonly from: string
   readonly cursor: string
@@ -27,7 +27,10 @@ export const AGES: readonly (readonly [name: string, text: string, ms: number])[
   ['7d', 'in the last 7 days', 604_800_000],
 ]
 
-export function wantedOf({ query, hidden }: Pick<FullPlace, 'query' | 'hidden'>): Wanted {
+export function filtersFromRoute({
+  query,
+  hidden,
+}: Pick<FullRoute, 'query' | 'hidden'>): JobFilters {
   const text = (name: string): string => query.get(name) ?? ''
   return {
     state: text('state'),
@@ -45,8 +48,11 @@ export function wantedOf({ query, hidden }: Pick<FullPlace, 'query' | 'hidden'>)
 }
 
 /** Splits the filters into those for the URL and those that must not appear in it. */
-export function placeOf(wanted: Wanted): { query: Record<string, string>; hidden: Hidden } {
-  const { dedupKey, text, error, ...query } = wanted
+export function filtersToRoute(filters: JobFilters): {
+  query: Record<string, string>
+  hidden: HiddenParams
+} {
+  const { dedupKey, text, error, ...query } = filters
   return {
     query,
     hidden: {
@@ -58,10 +64,10 @@ export function placeOf(wanted: Wanted): { query: Record<string, string>; hidden
 }
 
 /** The filter as the API takes it. `now` is the server's time. */
-export function filterOf(wanted: Wanted, now: number): JobsFilter {
-  const age = AGES.find(([name]) => name === wanted.created)?.[2]
-  const state = stateOf(wanted.state)
-  const { kind, queue, schedule, parent, dedupKey, text, error } = wanted
+export function toApiFilter(filters: JobFilters, now: number): JobsFilter {
+  const age = AGES.find(([name]) => name === filters.created)?.[2]
+  const state = stateOf(filters.state)
+  const { kind, queue, schedule, parent, dedupKey, text, error } = filters
   return {
     ...(state === null ? {} : { state: [state] }),
     ...(kind === '' ? {} : { kind: [kind] }),
@@ -76,33 +82,33 @@ export function filterOf(wanted: Wanted, now: number): JobsFilter {
 }
 
 function stateOf(name: string): StateName | WaitingName | null {
-  return DOINGS.find((doing) => doing === name) ?? null
+  return JOB_STATUSES.find((status) => status === name) ?? null
 }
 
 /** For each active filter: its label, and the filters that remain without it. */
-export function filterWords(
-  wanted: Wanted,
-): readonly (readonly [words: string, without: Wanted])[] {
-  const { state, kind, queue, created, schedule, parent, dedupKey, text, error } = wanted
+export function activeFilters(
+  filters: JobFilters,
+): readonly (readonly [labels: string, without: JobFilters])[] {
+  const { state, kind, queue, created, schedule, parent, dedupKey, text, error } = filters
   const age = AGES.find(([name]) => name === created)?.[1]
-  const words: (readonly [string, Wanted])[] = []
-  if (state !== '') words.push([state, { ...wanted, state: '' }])
-  if (kind !== '') words.push([`of kind ${kind}`, { ...wanted, kind: '' }])
-  if (queue !== '') words.push([`in queue ${queue}`, { ...wanted, queue: '' }])
-  if (age !== undefined) words.push([`created ${age}`, { ...wanted, created: '' }])
-  if (schedule !== '') words.push([`of schedule ${schedule}`, { ...wanted, schedule: '' }])
-  if (parent !== '') words.push([`called by ${parent}`, { ...wanted, parent: '' }])
-  if (dedupKey !== '') words.push([`with key ${dedupKey}`, { ...wanted, dedupKey: '' }])
-  if (text !== '') words.push([`whose input contains “${text}”`, { ...wanted, text: '' }])
+  const labels: (readonly [string, JobFilters])[] = []
+  if (state !== '') labels.push([state, { ...filters, state: '' }])
+  if (kind !== '') labels.push([`of kind ${kind}`, { ...filters, kind: '' }])
+  if (queue !== '') labels.push([`in queue ${queue}`, { ...filters, queue: '' }])
+  if (age !== undefined) labels.push([`created ${age}`, { ...filters, created: '' }])
+  if (schedule !== '') labels.push([`of schedule ${schedule}`, { ...filters, schedule: '' }])
+  if (parent !== '') labels.push([`called by ${parent}`, { ...filters, parent: '' }])
+  if (dedupKey !== '') labels.push([`with key ${dedupKey}`, { ...filters, dedupKey: '' }])
+  if (text !== '') labels.push([`whose input contains “${text}”`, { ...filters, text: '' }])
   if (error !== null) {
-    words.push([`with error ${error.name}: ${error.message}`, { ...wanted, error: null }])
+    labels.push([`with error ${error.name}: ${error.message}`, { ...filters, error: null }])
   }
-  return words
+  return labels
 }
 
 /** `dead jobs of kind charge-card` */
-export function filterSentence(wanted: Wanted): string {
-  const words = filterWords(wanted).map(([text]) => text)
-  const first = wanted.state === '' ? 'all' : words.shift()
-  return [`${first} jobs`, ...words].join(' ')
+export function describeFilters(filters: JobFilters): string {
+  const labels = activeFilters(filters).map(([text]) => text)
+  const first = filters.state === '' ? 'all' : labels.shift()
+  return [`${first} jobs`, ...labels].join(' ')
 }

@@ -1,11 +1,11 @@
 import type { VNode } from 'preact'
 import { formatNumber } from '../../../../core/numbers.ts'
-import type { FailureAnswer } from '../../../api-types/overview.ts'
+import type { FailureResponse } from '../../../api-types/overview.ts'
 import { Empty } from '../../components/table.tsx'
-import { To } from '../../components/words.tsx'
+import { Link } from '../../components/link.tsx'
 
 /** The most frequent errors. Null while loading. */
-export function Causes({ of }: { of: readonly FailureAnswer[] | null }): VNode {
+export function TopFailures({ of }: { of: readonly FailureResponse[] | null }): VNode {
   return (
     <section aria-labelledby="causes">
       <div class="h">
@@ -19,9 +19,9 @@ export function Causes({ of }: { of: readonly FailureAnswer[] | null }): VNode {
             const text = `${error.name}: ${error.message}`
             return (
               <li key={`${kind} ${text}`}>
-                <To page="failures" query={{ kind }}>
+                <Link page="failures" query={{ kind }}>
                   <bdi>{kind}</bdi>
-                </To>
+                </Link>
                 <span>{formatNumber(runs)}</span>
                 <small title={text}>{text}</small>
               </li>

@@ -1,19 +1,19 @@
 /** Why a request failed. The first two have their own views; `failed` is shown with its message. */
-export type FaultKind = 'signed-out' | 'no-access' | 'failed'
+export type ApiErrorKind = 'signed-out' | 'no-access' | 'failed'
 
-export class Fault extends Error {
+export class ApiError extends Error {
   override readonly name = 'ApiError'
-  readonly kind: FaultKind
+  readonly kind: ApiErrorKind
   readonly code: string
 
-  constructor(kind: FaultKind, code: string, message: string) {
+  constructor(kind: ApiErrorKind, code: string, message: string) {
     super(message)
     this.kind = kind
     this.code = code
   }
 }
 
-export interface Answered<T> {
+export interface ApiResult<T> {
   /** Null if the caller's cached data is still current (304). */
   readonly data: T | null
   readonly etag: string | null

@@ -1,0 +1,34 @@
+import type { VNode } from 'preact'
+import { formatNumber } from '../../../core/numbers.ts'
+import type { CountResponse } from '../../api-types/values.ts'
+import { countText } from '../format/numbers.ts'
+import { capitalized } from '../format/states.ts'
+import type { JobStatus } from '../format/states.ts'
+import { Glyph } from './glyph.tsx'
+
+/** A stored name on one line, truncated if too long. Its text direction does not affect its neighbours. */
+export function Name({ children }: { children: string }): VNode {
+  return (
+    <bdi class="name" title={children.length > 24 ? children : undefined}>
+      {children === '' ? '(no name)' : children}
+    </bdi>
+  )
+}
+
+/** A number. Zeros are dimmed, so that other values stand out. */
+export function Count({ of }: { of: number | CountResponse }): VNode {
+  const count = typeof of === 'number' ? { value: of, exact: true } : of
+  if (count.value === 0) return <span class="faint">0</span>
+  if (count.exact) return <>{formatNumber(count.value)}</>
+  const title = `There are more: counted up to ${formatNumber(count.value)}.`
+  return <span title={title}>{countText(count)}</span>
+}
+
+/** A state: its glyph and its label. */
+export function State({ of }: { of: JobStatus }): VNode {
+  return (
+    <span class={`state ${of}`}>
+      <Glyph name={of} /> {capitalized(of)}
+    </span>
+  )
+}

@@ -1,0 +1,38 @@
+import type { ComponentChildren, VNode } from 'preact'
+import type { PageName } from '../../api-types/overview.ts'
+import { navigate } from '../store/route.ts'
+import type { HiddenParams } from '../store/route.ts'
+import { fragmentOf } from '../format/fragment.ts'
+
+interface LinkProps {
+  readonly page: PageName
+  readonly of?: string | null
+  readonly query?: Parameters<typeof fragmentOf>[2]
+  /** Values that must not appear in the URL. */
+  readonly hidden?: HiddenParams
+  readonly children: ComponentChildren
+  /** Marks the link that opens a row, for `j`, `k` and Enter. */
+  readonly isRow?: boolean
+}
+
+/** A link to a route of the dashboard. */
+export function Link({
+  page,
+  of = null,
+  query = {},
+  hidden,
+  children,
+  isRow = false,
+}: LinkProps): VNode {
+  const href = fragmentOf(page, of, query)
+  const open = (event: MouseEvent): void => {
+    if (hidden === undefined || event.ctrlKey || event.metaKey || event.shiftKey) return
+    event.preventDefault()
+    navigate(href, hidden)
+  }
+  return (
+    <a href={href} onClick={open} data-row={isRow ? '' : undefined}>
+      {children}
+    </a>
+  )
+}

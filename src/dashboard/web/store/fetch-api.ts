@@ -1,0 +1,70 @@
+import type { ErrorResponse } from '../../api-types/requests.ts'
+import { clock } from '../clock.ts'
+import { ApiError } from './api-error.ts'
+import type { ApiResult } from './api-error.ts'
+
+interface FetchOptions {
+  readonly etag?: string | null
+  readonly body?: unknown
+  readonly signal?: AbortSignal
+}
+
+// The script is in `assets`, next to `api`, so the dashboard works under any path.
+const API = new URL(/* @vite-ignore */ '../api/', import.meta.url)
+
+/** Calls the API, with POST if there is a body. Rejects with an `ApiError`. */
+export async function fetchApi<T>(path: string, options: FetchOptions = {}): Promise<ApiResult<T>> {
+  const response = await send(path, options)
+  const at = Date.parse(response.headers.get('date') ?? '') || clock.now()
+  if (response.status === 304) return { data: null, etag: options.etag ?? null, at }
+  const json = await readJson(response)
+  if (!response.ok) throw toApiError(response.status, json)
+  // oxlint-disable-next-line typescript/no-unsafe-type-assertion -- server and page are built together
+  const data = json as T
+  return { data, etag: response.headers.get('etag'), at }
+}
+
+async function send(path: string, { etag, body, signal }: FetchOptions): Promise<Response> {
+  const headers: Record<string, string> = { accept: 'application/json' }
+  if (typeof etag === 'string') headers['if-none-match'] = etag
+  if (body !== undefined) headers['content-type'] = 'application/json'
+  try {
+    return await fetch(new URL(path, API), {
+      method: body === undefined ? 'GET' : 'POST',
+      headers,
+      cache: 'no-store',
+      // A redirect leads to a login page: the viewer is signed out.
+      redirect: 'manual',
+      ...(body === undefined ? {} : { body: JSON.stringify(body) }),
+      ...(signal === undefined ? {} : { signal }),
+    })
+  } catch (error) {
+    if (signal?.aborted === true) throw error
+    throw new ApiError('failed', 'NO_ANSWER', 'the dashboard server is not responding')
+  }
+}
+
+async function readJson(response: Response): Promise<unknown> {
+  const { status } = response
+  const isJson = response.headers.get('content-type')?.includes('json') === true
+  if (isJson) {
+    try {
+      return await response.json()
+    } catch {
+      throw new ApiError('failed', 'NO_ANSWER', 'the response was truncated')
+    }
+  }
+  if (status >= 500)
+    throw new ApiError('failed', String(status), `a proxy responded with ${status}`)
+  if (status === 403) throw new ApiError('no-access', 'NO_ACCESS', 'no access')
+  throw new ApiError('signed-out', 'SIGNED_OUT', 'signed out')
+}
+
+function toApiError(status: number, json: unknown): ApiError {
+  const { error } = (json ?? {}) as Partial<ErrorResponse>
+  const code = error?.code ?? String(status)
+  if (status === 401) return new ApiError('signed-out', code, 'signed out')
+  if (code === 'NO_ACCESS') return new ApiError('no-access', code, 'no access')
+  if (code === 'DATABASE') return new ApiError('failed', code, 'the database is not responding')
+  return new ApiError('failed', code, error?.message ?? `the server responded with ${status}`)
+}

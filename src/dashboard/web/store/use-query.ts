@@ -1,0 +1,26 @@
+import { useLayoutEffect, useReducer } from 'preact/hooks'
+import { clock } from '../clock.ts'
+import { fetchApi } from './fetch-api.ts'
+import { createQueryCache } from './query-cache.ts'
+import type { QueryCache, QueryState } from './query-cache.ts'
+import { createValue } from './value.ts'
+import type { Value } from './value.ts'
+
+export const queryCache: QueryCache = createQueryCache({ fetchApi, clock })
+
+/** Whether the viewer stopped the updates. */
+export const isPaused: Value<boolean> = createValue(false)
+
+isPaused.listen(() => queryCache.hold('paused', isPaused.get()))
+document.addEventListener('visibilitychange', () => queryCache.hold('hidden', document.hidden))
+queryCache.hold('hidden', document.hidden)
+
+/** Polls a query while the component is mounted, at most once per `minIntervalMs`. */
+export function useQuery<T>(path: string, minIntervalMs = 0): QueryState<T> {
+  const [, rerender] = useReducer<number, void>((count) => count + 1, 0)
+  useLayoutEffect(
+    () => queryCache.watch(path, () => rerender(), minIntervalMs),
+    [path, minIntervalMs],
+  )
+  return queryCache.state<T>(path)
+}
