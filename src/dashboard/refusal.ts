@@ -1,7 +1,7 @@
 import { DatabaseError, MillraceError } from '../errors.ts'
 
-/** An answer other than 200: its status, a code for programs, and a sentence for people. */
-export class Refusal extends Error {
+/** An error response: its status, a machine-readable code, and a human-readable message. */
+export class HttpError extends Error {
   readonly status: number
   readonly code: string
 
@@ -25,20 +25,20 @@ const STATUSES: ReadonlyMap<string, number> = new Map([
 ])
 
 /**
- * The answer for an error of a call. Undefined for an error that the dashboard does not expect: its
- * message may hold anything, so it goes to the log only.
+ * Maps an error to its response. Returns undefined for an unexpected error: its message may contain
+ * anything, so it is only logged.
  */
-export function refusalOf(error: unknown): Refusal | undefined {
-  if (error instanceof Refusal) return error
-  if (error instanceof DatabaseError) return databaseRefusal(error)
+export function toHttpError(error: unknown): HttpError | undefined {
+  if (error instanceof HttpError) return error
+  if (error instanceof DatabaseError) return fromDatabaseError(error)
   if (!(error instanceof MillraceError)) return undefined
   const status = STATUSES.get(error.code)
   if (status === undefined) return undefined
-  return new Refusal(status, error.code, error.message)
+  return new HttpError(status, error.code, error.message)
 }
 
-function databaseRefusal({ code, sqlstate }: DatabaseError): Refusal {
+function fromDatabaseError({ code, sqlstate }: DatabaseError): HttpError {
   const why = sqlstate === null ? '' : ` (SQLSTATE ${sqlstate})`
-  const message = `the database does not answer${why}. The log of this server has the details.`
-  return new Refusal(503, code, message)
+  const message = `the database is not responding${why}. See the server log for details.`
+  return new HttpError(503, code, message)
 }

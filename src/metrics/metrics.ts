@@ -1,35 +1,35 @@
 import type { IncomingMessage, ServerResponse } from 'node:http'
 import { contextOf } from '../core/contracts/client-context.ts'
 import type { Mill } from '../index.ts'
-import { readFacts } from './facts.ts'
+import { readSnapshot } from './facts.ts'
 import { metricsOf } from './families.ts'
-import { CONTENT_TYPE, textOf } from './text-format.ts'
+import { CONTENT_TYPE, formatMetrics } from './text-format.ts'
 
 /** The metrics of a database for Prometheus. */
 export interface Metrics {
   /**
-   * Answers a request of the web platform, for Hono, Next.js and others.
+   * Handles a Fetch API request, for Hono, Next.js and others.
    *
    * @example
-   * app.get('/metrics', (c) => numbers.fetch(c.req.raw))
+   * app.get('/metrics', (c) => exporter.fetch(c.req.raw))
    */
   fetch(request: Request): Promise<Response>
   /**
-   * Answers a request of `node:http`, for Express, Fastify and others. Never rejects.
+   * Handles a `node:http` request, for Express, Fastify and others. Never rejects.
    *
    * @example
-   * app.get('/metrics', numbers.node)
+   * app.get('/metrics', exporter.node)
    */
   node(request: IncomingMessage, response: ServerResponse): Promise<void>
-  /** The text that both answer. Throws `DatabaseError` if the database cannot be read. */
+  /** The response body of `fetch` and `node`. Throws `DatabaseError` if the database cannot be read. */
   text(): Promise<string>
 }
 
-const KEPT_FOR = 10_000
+const CACHE_TTL_MS = 10_000
 
 /**
- * Makes the metrics of all processes that use the client's database and schema. Scrape one process only:
- * each has the same numbers. The database is read once in ten seconds, however many scrape.
+ * Exports the metrics of all processes that use the client's database and schema. Scrape one process only:
+ * all report the same values. The result is cached for ten seconds, however many scrapers there are.
  *
  * @example
  * import { metrics } from 'millrace/metrics'
@@ -41,18 +41,18 @@ export function metrics(mill: Mill): Metrics {
   let readAt = 0
 
   async function read(): Promise<string> {
-    return textOf(metricsOf(await readFacts(mill)))
+    return formatMetrics(metricsOf(await readSnapshot(mill)))
   }
 
   function text(): Promise<string> {
-    if (last === undefined || clock.elapsed() >= readAt + KEPT_FOR) {
+    if (last === undefined || clock.elapsed() >= readAt + CACHE_TTL_MS) {
       readAt = clock.elapsed()
       last = read()
     }
     return last
   }
 
-  async function answer(method: string): Promise<Answer> {
+  async function respond(method: string): Promise<MetricsResponse> {
     if (method !== 'GET' && method !== 'HEAD') {
       return { status: 405, headers: { ...PLAIN, allow: 'GET, HEAD' }, body: 'Use GET.\n' }
     }
@@ -68,11 +68,11 @@ export function metrics(mill: Mill): Metrics {
   return {
     text,
     async fetch({ method }) {
-      const { status, headers, body } = await answer(method)
+      const { status, headers, body } = await respond(method)
       return new Response(method === 'HEAD' ? null : body, { status, headers })
     },
     async node({ method = 'GET' }, response) {
-      const { status, headers, body } = await answer(method)
+      const { status, headers, body } = await respond(method)
       response.writeHead(status, headers).end(method === 'HEAD' ? undefined : body)
     },
   }
@@ -80,7 +80,7 @@ export function metrics(mill: Mill): Metrics {
 
 const PLAIN = { 'content-type': 'text/plain; charset=utf-8' }
 
-interface Answer {
+interface MetricsResponse {
   readonly status: number
   readonly headers: Readonly<Record<string, string>>
   readonly body: string

@@ -18,16 +18,16 @@ import { contextOf, linksTo, spanContextFrom } from './trace-context.ts'
 export interface TracingOptions {
   /**
    * Makes each run a child of the span that enqueued its job, so that one trace leads from the
-   * request to the job. Default false: each run begins a trace of its own, with a link to that span.
+   * request to the job. Default false: each run starts its own trace, with a link to that span.
    */
   parent?: boolean | undefined
-  /** Makes a span for each statement that records the outcomes of runs. Default false. */
+  /** Creates a span for each statement that records the outcomes of runs. Default false. */
   settle?: boolean | undefined
 }
 
 /**
  * Traces jobs with OpenTelemetry: a span for each enqueue and one for each run, and the metrics of
- * messaging clients. Spans that a handler makes are children of the run's.
+ * messaging clients. Spans that a handler creates are children of the run's span.
  *
  * Register your OpenTelemetry SDK before you call `open`. Names and attributes follow version 1.44.0
  * of the semantic conventions for messaging. These are still in development, so names may change.
@@ -44,7 +44,7 @@ export function tracing(options: TracingOptions = {}): Tracing {
       throw new InvalidOptionError(name, value, 'tracing() has the options parent and settle.')
     }
     if (value !== undefined && typeof value !== 'boolean') {
-      throw new InvalidOptionError(name, value, 'give true or false.')
+      throw new InvalidOptionError(name, value, 'expected true or false.')
     }
   }
   return { connect: (elapsed) => traceJobs(elapsed, options) }
@@ -57,7 +57,7 @@ function traceJobs(elapsed: () => number, { parent, settle }: TracingOptions): J
   const instruments = createInstruments()
 
   function send(call: Parameters<JobTracing['send']>[0]): SendSpan {
-    const begunAt = elapsed()
+    const startedAt = elapsed()
     const attributes = commonAttributes('send', call)
     const kind = SpanKind.PRODUCER
     const span = tracer.startSpan(spanName('send', call.kind), { kind, attributes })
@@ -71,7 +71,7 @@ function traceJobs(elapsed: () => number, { parent, settle }: TracingOptions): J
       span.setAttributes({ ...shared, ...own })
       span.end()
       instruments.sent(count, shared)
-      instruments.operation(elapsed() - begunAt, shared)
+      instruments.operation(elapsed() - startedAt, shared)
     }
 
     return {
@@ -87,7 +87,7 @@ function traceJobs(elapsed: () => number, { parent, settle }: TracingOptions): J
   }
 
   function process(run: TracedRun): ProcessSpan {
-    const begunAt = elapsed()
+    const startedAt = elapsed()
     const attributes = commonAttributes('process', run)
     const enqueued = spanContextFrom(run.context)
     const isChild = parent === true && enqueued !== null
@@ -97,8 +97,8 @@ function traceJobs(elapsed: () => number, { parent, settle }: TracingOptions): J
       links: linksTo([run.context]),
       root: !isChild,
     }
-    const above = isChild ? trace.setSpanContext(ROOT_CONTEXT, enqueued) : ROOT_CONTEXT
-    const span = tracer.startSpan(spanName('process', run.kind), options, above)
+    const parentContext = isChild ? trace.setSpanContext(ROOT_CONTEXT, enqueued) : ROOT_CONTEXT
+    const span = tracer.startSpan(spanName('process', run.kind), options, parentContext)
     return {
       within: withinOf(trace.setSpan(ROOT_CONTEXT, span)),
       end({ outcome, error }) {
@@ -106,35 +106,35 @@ function traceJobs(elapsed: () => number, { parent, settle }: TracingOptions): J
         const failed = error === null ? {} : { 'error.type': fail(span, error) }
         span.end()
         instruments.consumed(1, { ...attributes, ...failed })
-        instruments.processed(elapsed() - begunAt, { ...attributes, ...failed })
+        instruments.processed(elapsed() - startedAt, { ...attributes, ...failed })
       },
     }
   }
 
-  function receive(jobs: readonly TracedRun[], begunAt: number): void {
+  function receive(jobs: readonly TracedRun[], startedAt: number): void {
     const [first] = jobs
     if (first === undefined) return
-    const about = {
+    const destination = {
       kind: commonValue(jobs.map(({ kind }) => kind)),
       queue: commonValue(jobs.map(({ queue }) => queue)),
     }
-    const attributes = commonAttributes('receive', about)
+    const attributes = commonAttributes('receive', destination)
     const single = jobs.length === 1 ? runAttributes(first) : {}
     const count = { 'messaging.batch.message_count': jobs.length }
     const options = {
       kind: SpanKind.CONSUMER,
       attributes: { ...attributes, ...count, ...single },
       links: linksTo(jobs.map((job) => job.context)),
-      // OpenTelemetry takes times of `performance.now()`, too.
-      startTime: begunAt,
+      // OpenTelemetry also accepts `performance.now()` timestamps.
+      startTime: startedAt,
     }
-    tracer.startSpan(spanName('receive', about.kind), options).end()
+    tracer.startSpan(spanName('receive', destination.kind), options).end()
     instruments.consumed(jobs.length, attributes)
-    instruments.operation(elapsed() - begunAt, attributes)
+    instruments.operation(elapsed() - startedAt, attributes)
   }
 
   async function settleRuns<T>(runs: readonly SettledRun[], write: () => Promise<T>): Promise<T> {
-    const begunAt = elapsed()
+    const startedAt = elapsed()
     const queue = commonValue(runs.map((run) => run.queue))
     const attributes = commonAttributes('settle', { queue })
     const count = { 'messaging.batch.message_count': runs.length }
@@ -152,7 +152,7 @@ function traceJobs(elapsed: () => number, { parent, settle }: TracingOptions): J
       throw error
     } finally {
       span.end()
-      instruments.operation(elapsed() - begunAt, { ...attributes, ...failed })
+      instruments.operation(elapsed() - startedAt, { ...attributes, ...failed })
     }
   }
 
@@ -168,7 +168,7 @@ function traceJobs(elapsed: () => number, { parent, settle }: TracingOptions): J
       return contextOf(span)
     },
     process,
-    // The name of a step often has an id in it, so it is an attribute only.
+    // The name of a step often contains an id, so it is an attribute only.
     async step({ name, attempt }, work) {
       const attributes = { 'messaging.millrace.step': name, 'messaging.millrace.attempt': attempt }
       const span = tracer.startSpan('step', { attributes })

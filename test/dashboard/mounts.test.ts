@@ -13,11 +13,11 @@ import type { Mill } from 'millrace'
 import { dashboard } from 'millrace/dashboard'
 import type { Dashboard } from 'millrace/dashboard'
 import { afterAll, beforeAll, expect, test } from 'vitest'
-import { browsing } from './browser/browsing.ts'
+import { useBrowser } from './browser/browsing.ts'
 import { hasNoBrowser } from './browser/chromium.ts'
 import { assertQueuePauses } from './browser/mounted.ts'
 
-const browser = browsing()
+const browser = useBrowser()
 const job = defineJob('mounted')
 const started: Server[] = []
 
@@ -50,7 +50,7 @@ function portOf(server: Server): number {
   return (server.address() as AddressInfo).port
 }
 
-/** Sends requests on to the next of the addresses, with another beginning of the path. */
+/** Forwards requests to the addresses in turn, and replaces the path prefix. */
 function proxy(to: readonly string[], [from, path]: readonly [string, string]): RequestListener {
   let turn = 0
   return (request, response) => {
@@ -58,9 +58,9 @@ function proxy(to: readonly string[], [from, path]: readonly [string, string]): 
     turn += 1
     const url = `${target}${(request.url ?? '/').replace(from, path)}`
     const { method = 'GET', headers } = request
-    const sent = proxied(url, { method, headers }, (answer) => {
-      response.writeHead(answer.statusCode ?? 500, answer.headers)
-      answer.pipe(response)
+    const sent = proxied(url, { method, headers }, (upstream) => {
+      response.writeHead(upstream.statusCode ?? 500, upstream.headers)
+      upstream.pipe(response)
     })
     request.pipe(sent)
   }
@@ -172,17 +172,17 @@ test('two processes behind a proxy that alternates need no session', async () =>
   for (let turn = 0; turn < 10; turn += 1) await assertUsable(`${outer}/jobs`)
 })
 
-test('a body over 1 MB is refused, and the connection stays', async () => {
+test('a body over 1 MB is rejected, and the connection stays open', async () => {
   const address = await serve(
     createServer((request, response) => void board.node(request, response)),
   )
   const body = JSON.stringify({ ids: ['x'.repeat(1_100_000)] })
   const headers = { 'content-type': 'application/json' }
-  const answer = await fetch(`${address}/api/jobs/retry`, { method: 'POST', headers, body })
-  expect(answer.status).toBe(413)
+  const upstream = await fetch(`${address}/api/jobs/retry`, { method: 'POST', headers, body })
+  expect(upstream.status).toBe(413)
 })
 
-test('a client that goes away and a strange method do no harm', async () => {
+test('a client that disconnects and an unsupported method do no harm', async () => {
   const outcomes: Promise<void>[] = []
   const address = await serve(
     createServer((request, response) => void outcomes.push(board.node(request, response))),
@@ -198,7 +198,7 @@ test('a client that goes away and a strange method do no harm', async () => {
   expect(await Promise.all(outcomes)).toEqual([undefined, undefined])
 })
 
-test('a login of Express reaches access with the request', async () => {
+test('the user set by Express middleware is passed to access', async () => {
   const app = express()
   app.use((request, _response, next) => {
     Object.assign(request, { user: { name: 'ada' } })

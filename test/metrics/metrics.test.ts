@@ -77,7 +77,7 @@ test.skipIf(!hasPromtool)('promtool has no complaint about the text', async () =
   expect(promtool(['check', 'metrics'], await metrics(t.mill).text())).toBe('')
 })
 
-test('the database is read once in ten seconds, however many scrape', async () => {
+test('the database is read once in ten seconds, however many scrapers there are', async () => {
   await using t = await manualSetup()
   const { fetch, text } = metrics(t.mill)
   using watched = watchStatements(t.schema)
@@ -92,9 +92,9 @@ test('the database is read once in ten seconds, however many scrape', async () =
   expect(reads()).toBe(2)
 })
 
-test('it answers requests of the web and of node:http, and only reads', async () => {
+test('it serves Fetch API and node:http requests, and only GET and HEAD', async () => {
   await using t = await manualSetup()
-  const { fetch: answer, node } = metrics(t.mill)
+  const { fetch: handle, node } = metrics(t.mill)
   const server = createServer((request, response) => void node(request, response))
   server.listen(0, '127.0.0.1')
   await once(server, 'listening')
@@ -102,13 +102,13 @@ test('it answers requests of the web and of node:http, and only reads', async ()
   const port = typeof address === 'object' ? address?.port : undefined
   const url = `http://127.0.0.1:${port}/metrics`
   try {
-    for (const ask of [(request: Request) => fetch(request), answer]) {
-      const found = await ask(new Request(url))
-      expect(found.status).toBe(200)
-      expect(found.headers.get('content-type')).toBe('text/plain; version=0.0.4; charset=utf-8')
-      expect(await found.text()).toContain('millrace_workers 0\n')
-      expect(await (await ask(new Request(url, { method: 'HEAD' }))).text()).toBe('')
-      expect((await ask(new Request(url, { method: 'POST' }))).status).toBe(405)
+    for (const send of [(request: Request) => fetch(request), handle]) {
+      const response = await send(new Request(url))
+      expect(response.status).toBe(200)
+      expect(response.headers.get('content-type')).toBe('text/plain; version=0.0.4; charset=utf-8')
+      expect(await response.text()).toContain('millrace_workers 0\n')
+      expect(await (await send(new Request(url, { method: 'HEAD' }))).text()).toBe('')
+      expect((await send(new Request(url, { method: 'POST' }))).status).toBe(405)
     }
   } finally {
     server.closeAllConnections()
@@ -116,7 +116,7 @@ test('it answers requests of the web and of node:http, and only reads', async ()
   }
 })
 
-test('if the database cannot be read the answer is 503', async () => {
+test('if the database cannot be read the status is 503', async () => {
   await using t = await manualSetup()
   const { fetch } = metrics(t.mill)
   await t.mill.close()
@@ -125,6 +125,6 @@ test('if the database cannot be read the answer is 503', async () => {
 })
 
 test('metrics takes a client', () => {
-  // @ts-expect-error -- a URL is no client
+  // @ts-expect-error -- a URL is not a client
   expect(() => metrics('postgres://localhost/app')).toThrow(InvalidOptionError)
 })

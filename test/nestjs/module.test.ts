@@ -11,7 +11,7 @@ const ping = defineJob('ping', { result: typed<string>(), retry: { failures: 1 }
 
 class Pings {
   @Handle(ping)
-  answer(): string {
+  handle(): string {
     return 'pong'
   }
 }
@@ -49,7 +49,7 @@ test('an application without handlers starts, with options from a class, and clo
   await expect(mill.enqueue(ping)).rejects.toThrow(ClosedError)
 })
 
-test('with worker: false jobs wait, and findHandlers gives the methods to another worker', async () => {
+test('with worker: false jobs wait, and findHandlers passes the methods to another worker', async () => {
   const imports = [MillraceModule.forRoot({ ...(await freshOptions()), worker: false })]
   const { app, mill } = await start({ imports, providers: [Pings] })
   const { id } = await mill.enqueue(ping)
@@ -69,7 +69,7 @@ test('middleware of the worker runs around that of the method, and Nest logs the
     }
   class Failing {
     @Handle(ping, { middleware: [named('method')] })
-    answer(): never {
+    handle(): never {
       throw new Error('no answer')
     }
   }
@@ -107,7 +107,7 @@ test('the worker starts after all providers and stops before them, and the clien
   class Slow {
     @Inject(Pool) readonly pool!: Pool
     @Handle(ping)
-    async answer(_input: unknown, run: Run<typeof ping>): Promise<string> {
+    async handle(_input: unknown, run: Run<typeof ping>): Promise<string> {
       run.signal.addEventListener('abort', held.open)
       await held.enter('run')
       events.push('handled')
@@ -123,11 +123,11 @@ test('the worker starts after all providers and stops before them, and the clien
   expect(events).toEqual(['ready, job pending', 'handled', 'destroyed', 'enqueued'])
 })
 
-test('a job that outlasts the grace is handed back without a failure', async () => {
+test('a job that outlasts the grace period is released without a failure', async () => {
   using held = gate()
   class Stuck {
     @Handle(ping)
-    answer(): Promise<string> {
+    handle(): Promise<string> {
       return held.enter('run').then(() => 'pong')
     }
   }
@@ -151,7 +151,7 @@ test.each<readonly [options: object, message: RegExp]>([
   await expect(start({ imports })).rejects.toThrow(message)
 })
 
-test('a second forRoot is refused', async () => {
+test('a second forRoot is rejected', async () => {
   const imports = [
     MillraceModule.forRoot(await freshOptions()),
     MillraceModule.forRoot(await freshOptions()),

@@ -31,21 +31,21 @@ const HOSTILE = [
 ]
 
 // Linear work on a million characters takes some milliseconds, quadratic work takes minutes.
-const WITHIN = 2_000
+const TIME_LIMIT_MS = 2_000
 
 test.each(HOSTILE)(
-  'a million characters of %j are parsed or refused quickly, wherever text is read',
+  'a million characters of %j are parsed or rejected quickly, wherever text is read',
   (part) => {
     const text = long(part)
-    const began = performance.now()
+    const startedAt = performance.now()
     for (const read of READERS) {
       try {
         read(text)
       } catch {
-        // It may be refused. Only the time counts.
+        // It may be rejected. Only the time counts.
       }
     }
-    expect(performance.now() - began).toBeLessThan(WITHIN)
+    expect(performance.now() - startedAt).toBeLessThan(TIME_LIMIT_MS)
   },
 )
 
@@ -80,22 +80,22 @@ test.each([
   ['the last of each month', '0 0 L * *'],
   ['as long as it may be', `${'0,'.repeat(490)}0 * * * *`],
 ])('a cron pattern is read in bounded time: %s', (_what, pattern) => {
-  const began = performance.now()
+  const startedAt = performance.now()
   try {
     checkCron(pattern)
   } catch {
-    // It may be refused. Only the time counts.
+    // It may be rejected. Only the time counts.
   }
-  expect(performance.now() - began).toBeLessThan(WITHIN)
+  expect(performance.now() - startedAt).toBeLessThan(TIME_LIMIT_MS)
 })
 
-test('an option with a very long name is refused with the list of options and without a suggestion', () => {
+test('an option with a very long name is rejected with the list of options and without a suggestion', () => {
   expect(() => checkOptions('enqueue()', { [long('d')]: 1 }, ['delay'])).toThrow(
     /^option "d{100}\.\.\." got 1: enqueue\(\) has no such option\. It has: delay\.$/,
   )
 })
 
-test('members such as __proto__ or constructor are plain data', () => {
+test('properties such as __proto__ or constructor are plain data', () => {
   const text = '{"__proto__":{"isAdmin":true},"constructor":1}'
   expect(encodeJson(JSON.parse(text))).toBe(text)
   expect(() => checkOptions('enqueue()', JSON.parse(text), ['delay'])).toThrow('no such option')

@@ -12,8 +12,8 @@ const visit = defineJob('visit', {
   retry: { failures: 2, backoff: { type: 'fixed', base: '20ms' } },
 })
 
-/** A logger that keeps its messages. */
-function keeping() {
+/** A logger that records its messages. */
+function createRecordingLogger() {
   const lines: { readonly level: string; readonly message: string; readonly facts: object }[] = []
   const at = (level: string) => (facts: object, message: string) =>
     void lines.push({ level, message, facts })
@@ -21,7 +21,7 @@ function keeping() {
 }
 
 test('each failure is logged with its job, the next step and where it was thrown, and a dead job as an error', async () => {
-  const logger = keeping()
+  const logger = createRecordingLogger()
   await using t = await setup({ logger })
   const worker = t.mill.worker().handle(visit, (name) => {
     if (name === 'hopeless') throw new GiveUp('there is no use')
@@ -58,7 +58,7 @@ test('each failure is logged with its job, the next step and where it was thrown
 })
 
 test('a run whose worker died and an expired job are logged, too', async () => {
-  const logger = keeping()
+  const logger = createRecordingLogger()
   await using t = await manualSetup({ logger })
   const lost = await t.mill.enqueue(visit, 'lost')
   await t.mill.claim({ kinds: [visit], lease: '10s' })
@@ -72,7 +72,7 @@ test('a run whose worker died and an expired job are logged, too', async () => {
   })
   expect(logger.lines).toContainEqual({
     level: 'warn',
-    message: expect.stringMatching(/^the worker of a run went away; the job runs again /),
+    message: expect.stringMatching(/^a run lost its worker; the job runs again /),
     facts: expect.objectContaining({ job: lost.id, run: 1 }),
   })
   expect(logger.lines).toContainEqual({
@@ -82,9 +82,9 @@ test('a run whose worker died and an expired job are logged, too', async () => {
   })
 })
 
-test('of thousands of equal failures only a few are logged, with their number', () => {
+test('of thousands of identical failures only a few are logged, followed by a count', () => {
   const origin = { schema: 'a', prefix: '' }
-  const logger = keeping()
+  const logger = createRecordingLogger()
   const stop = logNotices(origin, logger)
   const clock = createManualClock(0)
   const events = createJobEvents(origin, clock.now)

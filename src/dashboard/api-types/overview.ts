@@ -1,15 +1,15 @@
-import type { GroupErrorAnswer } from './jobs.ts'
-import type { CountAnswer, Look, PercentilesAnswer, Time } from './values.ts'
+import type { GroupErrorResponse } from './jobs.ts'
+import type { CountResponse, PolledResponse, PercentilesResponse, Time } from './values.ts'
 
-/** `GET api/session`: who looks, and what they may do. */
-export interface SessionAnswer {
+/** `GET api/session`: the current viewer and their permissions. */
+export interface SessionResponse {
   readonly level: 'view' | 'operate'
   readonly by: string | null
   readonly title: string
   readonly version: string
   /** Whether this viewer sees inputs, results, carries, attachments and keys. */
   readonly seesPayloads: boolean
-  /** Addresses with `{traceId}`, `{id}` and `{worker}` in them. */
+  /** URL templates with the placeholders `{traceId}`, `{id}` and `{worker}`. */
   readonly links: { readonly trace: string | null; readonly logs: string | null }
 }
 
@@ -25,9 +25,9 @@ export type PageName =
   | 'outboxes'
   | 'server'
 
-/** Something that needs attention, and its cure. */
-export interface FindingAnswer {
-  /** One word, such as `no-worker`. */
+/** Something that needs attention, and how to fix it. */
+export interface FindingResponse {
+  /** A stable code, such as `no-worker`. */
   readonly code: string
   readonly level: 'error' | 'warning'
   /** The queue, kind, schedule, stream or outbox; null: the server. */
@@ -35,28 +35,28 @@ export interface FindingAnswer {
   readonly message: string
   readonly cure: string
   readonly since: Time | null
-  /** The page that shows more, and the name of the thing there. */
+  /** The page with the details, and the name of the item on it. */
   readonly page: { readonly name: PageName; readonly of: string | null }
 }
 
 /** `GET api/doctor`: findings about the server and the jobs. */
-export interface DoctorAnswer extends Look {
-  readonly findings: readonly FindingAnswer[]
-  /** What was checked and is as it should be: a sentence each. */
+export interface DoctorResponse extends PolledResponse {
+  readonly findings: readonly FindingResponse[]
+  /** The checks that passed, one sentence each. */
   readonly passed: readonly string[]
   /** What could not be checked, and why. */
   readonly skipped: readonly string[]
 }
 
-/** Numbers of one queue and kind, or of all. */
-export interface NumbersAnswer {
-  readonly due: CountAnswer
-  readonly scheduled: CountAnswer
-  readonly retrying: CountAnswer
-  readonly paused: CountAnswer
-  readonly suspended: CountAnswer
+/** Statistics of one queue and kind, or of all. */
+export interface StatsResponse {
+  readonly due: CountResponse
+  readonly scheduled: CountResponse
+  readonly retrying: CountResponse
+  readonly paused: CountResponse
+  readonly suspended: CountResponse
   readonly running: number
-  readonly dead: CountAnswer
+  readonly dead: CountResponse
   readonly oldestDueAt: Time | null
   readonly perMinute: {
     readonly completed: number
@@ -65,24 +65,24 @@ export interface NumbersAnswer {
   }
 }
 
-export interface KindAnswer extends NumbersAnswer {
+export interface KindResponse extends StatsResponse {
   readonly queue: string
   readonly kind: string
   /** Live workers that claim this kind from this queue. */
   readonly workers: number
-  /** Of the last hour: the share of runs that failed, from 0 to 1; null if nothing ran. */
+  /** The share of runs that failed in the last hour, from 0 to 1; null if nothing ran. */
   readonly failedShare: number | null
-  /** Whether so many runs failed in the last hour that they need attention, as in the finding `runs-fail`. */
+  /** Whether enough runs failed in the last hour to need attention, as in the finding `runs-fail`. */
   readonly failsOften: boolean
-  /** Of the last hour; null if nothing ran. */
-  readonly runMs: PercentilesAnswer | null
-  readonly waitMs: PercentilesAnswer | null
-  /** Completed runs of the last hour, in 30 steps. */
+  /** For the last hour; null if nothing ran. */
+  readonly runMs: PercentilesResponse | null
+  readonly waitMs: PercentilesResponse | null
+  /** Completed runs of the last hour, in 30 buckets. */
   readonly trend: readonly number[]
 }
 
 /** Runs of the last hour by minute, oldest first. */
-export interface RatesAnswer {
+export interface RatesResponse {
   readonly from: Time
   readonly everyMs: number
   readonly completed: readonly number[]
@@ -90,42 +90,42 @@ export interface RatesAnswer {
 }
 
 /** `GET api/overview` */
-export interface OverviewAnswer extends Look {
-  readonly attention: readonly FindingAnswer[]
-  readonly total: NumbersAnswer
+export interface OverviewResponse extends PolledResponse {
+  readonly attention: readonly FindingResponse[]
+  readonly total: StatsResponse
   readonly workers: { readonly alive: number; readonly slots: number; readonly busy: number }
   readonly nextRetryAt: Time | null
   readonly nextScheduledAt: Time | null
-  readonly deadInLastHour: CountAnswer
-  readonly rates: RatesAnswer
+  readonly deadInLastHour: CountResponse
+  readonly rates: RatesResponse
   /** The first five. */
-  readonly failures: readonly FailureAnswer[]
-  readonly kinds: readonly KindAnswer[]
+  readonly failures: readonly FailureResponse[]
+  readonly kinds: readonly KindResponse[]
   readonly pausedQueues: readonly string[]
 }
 
 /** Failed runs of one kind with the same error. Digits in messages are replaced by `#`. */
-export interface FailureAnswer {
+export interface FailureResponse {
   readonly kind: string
-  readonly error: GroupErrorAnswer
+  readonly error: GroupErrorResponse
   readonly runs: number
   readonly dead: number
-  /** Jobs that will be retried by themselves. */
+  /** Jobs that will be retried automatically. */
   readonly retrying: number
   readonly firstAt: Time
   readonly lastAt: Time
   /** A job with this error. */
   readonly example: string
-  /** The first line of its stack that is the application's own. */
+  /** The first stack frame in the application's own code. */
   readonly frame: string | null
-  /** Failed runs, in 12 steps from `from` to now. */
+  /** Failed runs, in 12 buckets from `from` to now. */
   readonly trend: readonly number[]
 }
 
 /** `GET api/failures` */
-export interface FailuresAnswer extends Look {
+export interface FailuresResponse extends PolledResponse {
   readonly from: Time
-  readonly groups: readonly FailureAnswer[]
+  readonly groups: readonly FailureResponse[]
   /** False: only the newest failures were read, back to `until`. */
   readonly isComplete: boolean
   readonly until: Time

@@ -1,27 +1,30 @@
 /**
- * What the answers of the dashboard's JSON API have in common. The server writes the answers; the page
- * and scripts read them. Times are ISO 8601 in UTC with milliseconds.
+ * Types shared by the responses of the dashboard's JSON API, which the page and scripts read. Times are ISO
+ * 8601 in UTC with milliseconds.
  */
 export type Time = string
 
-/** A number. With `exact: false` there are at least so many. */
-export interface CountAnswer {
+/** A count. With `exact: false` it is a lower bound. */
+export interface CountResponse {
   readonly value: number
   readonly exact: boolean
 }
 
-/** What is read again and again. */
-export interface Look {
+/** The common fields of responses that clients poll. */
+export interface PolledResponse {
   readonly at: Time
-  /** Ask again after so many milliseconds. Null: it changes only by hand, as a job that has ended. */
+  /**
+   * Poll again after this many milliseconds. Null if only a manual action can change it, as for a finished
+   * job.
+   */
   readonly refresh: number | null
 }
 
 /** A page of a list. An empty page with `next` ran out of time. Pass `next` as `cursor`. */
-export interface PageAnswer<T> {
+export interface PageResponse<T> {
   readonly items: readonly T[]
   readonly next: string | null
-  /** How far a search went; null where nothing was searched. */
+  /** How far a search got; null if nothing was searched. */
   readonly looked: {
     readonly count: number
     readonly until: Time | null
@@ -30,7 +33,7 @@ export interface PageAnswer<T> {
 }
 
 /** Milliseconds. */
-export interface PercentilesAnswer {
+export interface PercentilesResponse {
   readonly p50: number
   readonly p95: number
   readonly p99: number

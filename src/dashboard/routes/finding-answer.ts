@@ -1,15 +1,15 @@
 import type { Finding } from '../../index.ts'
-import type { FindingAnswer, PageName } from '../api-types/overview.ts'
+import type { FindingResponse, PageName } from '../api-types/overview.ts'
 import { timeOrNull } from './job-answer.ts'
 
-export function findingAnswer(finding: Finding): FindingAnswer {
+export function toFindingResponse(finding: Finding): FindingResponse {
   const { code, level, subject, message, cure, since } = finding
   const name = PAGES.get(code) ?? 'server'
   const page = { name, of: name === 'server' ? null : subject }
   return { code, level, subject, message, cure, since: timeOrNull(since), page }
 }
 
-/** Where a viewer sees more. All others are about the server. */
+/** The page with the details of each finding. All other findings are about the server. */
 const PAGES: ReadonlyMap<string, PageName> = new Map<string, PageName>([
   ['no-worker', 'queues'],
   ['waits-too-long', 'queues'],

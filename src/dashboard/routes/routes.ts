@@ -1,7 +1,7 @@
 import type { Route, Routes } from '../route.ts'
 import { failuresRoutes } from './failures-routes.ts'
 import { jobRoutes } from './job-routes.ts'
-import { jobsChanges } from './jobs-changes.ts'
+import { jobChangeRoutes } from './jobs-changes.ts'
 import { jobsRoutes } from './jobs-routes.ts'
 import { locksRoutes } from './locks-routes.ts'
 import { outboxesRoutes } from './outboxes-routes.ts'
@@ -17,7 +17,7 @@ const ALL: Routes = {
   ...sessionRoutes,
   ...overviewRoutes,
   ...jobsRoutes,
-  ...jobsChanges,
+  ...jobChangeRoutes,
   ...jobRoutes,
   ...workflowRoutes,
   ...failuresRoutes,
@@ -32,7 +32,7 @@ const ALL: Routes = {
 /** All routes, by method and name: `GET overview`. */
 export const ROUTES: ReadonlyMap<string, Route> = new Map(Object.entries(ALL))
 
-/** The names of the routes, whatever their method. The handler answers `health` itself. */
+/** The names of the routes, whatever their method. The handler serves `health` itself. */
 export const ROUTE_NAMES: ReadonlySet<string> = new Set([
   'health',
   ...Object.keys(ALL).map((key) => key.slice(key.indexOf(' ') + 1)),

@@ -1,20 +1,20 @@
 import { expect, test } from 'vitest'
-import { browsing } from './browsing.ts'
+import { useBrowser } from './browsing.ts'
 import { hasNoBrowser } from './chromium.ts'
 import { charge, fail, orders } from './shop.ts'
 
-const { show } = browsing()
+const { show } = useBrowser()
 
 const PAGES = 'overview jobs failures queues workers schedules streams locks outboxes server'.split(
   ' ',
 )
 
 test.skipIf(hasNoBrowser)(
-  'a viewer gets no button that changes something, and no input',
+  'a read-only viewer sees no action buttons and no job input',
   async () => {
     const { mill, page, address, go } = await show({ access: () => 'view' })
-    const answers: string[] = []
-    page.on('response', async (response) => answers.push(await response.text().catch(() => '')))
+    const responses: string[] = []
+    page.on('response', async (response) => responses.push(await response.text().catch(() => '')))
     const secret = 'ada@example.org'
     const { id } = await mill.enqueue(charge, { order: secret, amount: 1 }, { dedup: secret })
     await mill.enqueueMany(charge, orders(2))
@@ -28,8 +28,8 @@ test.skipIf(hasNoBrowser)(
         ...(await page.getByRole('button', { name: buttons }).allInnerTexts()),
       ]).toEqual([name])
     }
-    expect(answers.length).toBeGreaterThan(12)
-    expect(answers.filter((text) => text.includes(secret))).toEqual([])
+    expect(responses.length).toBeGreaterThan(12)
+    expect(responses.filter((text) => text.includes(secret))).toEqual([])
     const { status } = await fetch(`${address}/api/jobs/retry`, {
       method: 'POST',
       headers: { 'content-type': 'application/json' },
@@ -40,20 +40,23 @@ test.skipIf(hasNoBrowser)(
   },
 )
 
-test.skipIf(hasNoBrowser)('who is signed out, or has no access, reads so', async () => {
-  let access: 'operate' | 'none' | Response = 'operate'
-  const { page } = await show({
-    access: () => (access instanceof Response ? access.clone() : access),
-    fill: (mill) => mill.enqueueMany(charge, orders(2)),
-  })
-  await page.getByRole('table', { name: 'Queues' }).getByText('charge-card').waitFor()
-  access = new Response('<form>', { status: 200, headers: { 'content-type': 'text/html' } })
-  await page.getByText('You are signed out.').waitFor()
-  access = 'operate'
-  await page.getByRole('link', { name: 'Load the page again' }).click()
-  await page.getByRole('table', { name: 'Queues' }).getByText('charge-card').waitFor()
-  access = 'none'
-  await page.getByText('You have no access to this dashboard').waitFor()
-  await page.reload()
-  expect(await page.locator('body').innerText()).toContain('You have no access')
-})
+test.skipIf(hasNoBrowser)(
+  'a viewer who is signed out or has no access sees a message',
+  async () => {
+    let access: 'operate' | 'none' | Response = 'operate'
+    const { page } = await show({
+      access: () => (access instanceof Response ? access.clone() : access),
+      fill: (mill) => mill.enqueueMany(charge, orders(2)),
+    })
+    await page.getByRole('table', { name: 'Queues' }).getByText('charge-card').waitFor()
+    access = new Response('<form>', { status: 200, headers: { 'content-type': 'text/html' } })
+    await page.getByText('You are signed out.').waitFor()
+    access = 'operate'
+    await page.getByRole('link', { name: 'Reload the page' }).click()
+    await page.getByRole('table', { name: 'Queues' }).getByText('charge-card').waitFor()
+    access = 'none'
+    await page.getByText('You have no access to this dashboard').waitFor()
+    await page.reload()
+    expect(await page.locator('body').innerText()).toContain('You have no access')
+  },
+)

@@ -2,11 +2,11 @@ import type { Mill } from 'millrace'
 import { expect, test } from 'vitest'
 import { collect } from '../../support/collect.ts'
 import { gate } from '../../support/gate.ts'
-import { browsing } from './browsing.ts'
+import { useBrowser } from './browsing.ts'
 import { hasNoBrowser } from './chromium.ts'
 import { charge, fail, orders } from './shop.ts'
 
-const { show } = browsing()
+const { show } = useBrowser()
 
 test.skipIf(hasNoBrowser)('selected jobs are counted, and cancelled with a reason', async () => {
   const { mill, page } = await show({
@@ -29,11 +29,11 @@ test.skipIf(hasNoBrowser)('selected jobs are counted, and cancelled with a reaso
 })
 
 test.skipIf(hasNoBrowser)(
-  'a group of failures is retried in steps; after Stop it goes on, and each job is retried once',
+  'a group of failures is retried in batches, continues after Stop, and each job is retried once',
   async () => {
     const { mill, sql, page } = await show({
       at: '/failures',
-      as: inSmallSteps,
+      as: inSmallBatches,
       async fill(mill) {
         await mill.enqueueMany(charge, orders(10_000))
         for (let round = 0; round < 5; round += 1) {
@@ -58,7 +58,7 @@ test.skipIf(hasNoBrowser)(
     await page.getByText(/^2,500 jobs were retried/).waitFor()
     await page.getByRole('button', { name: 'Stop' }).click()
     held.open()
-    await page.getByRole('button', { name: 'Go on' }).click()
+    await page.getByRole('button', { name: 'Continue' }).click()
     await page.getByText(/^5,000 jobs were retried/).waitFor()
 
     expect((await mill.jobs.stats()).total).toMatchObject({
@@ -72,8 +72,8 @@ test.skipIf(hasNoBrowser)(
   },
 )
 
-/** As on a large table, where a step ends before all is done. */
-function inSmallSteps(mill: Mill): Mill {
+/** As on a large table, where a request returns before all jobs are changed. */
+function inSmallBatches(mill: Mill): Mill {
   const retry: typeof mill.jobs.retry = (which, options) =>
     mill.jobs.retry(which, { ...options, within: 1 })
   return Object.create(mill, { jobs: { value: { ...mill.jobs, retry } } })

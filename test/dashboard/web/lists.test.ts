@@ -1,12 +1,12 @@
 import { expect, test } from 'vitest'
-import type { ChangedAnswer, JobAnswer } from '../../../src/dashboard/api-types/jobs.ts'
+import type { ChangeResponse, JobResponse } from '../../../src/dashboard/api-types/jobs.ts'
 import { mergePage } from '../../../src/dashboard/web/pages/job-list/merge-page.ts'
-import { runSteps } from '../../../src/dashboard/web/store/run-steps.ts'
-import type { Steps } from '../../../src/dashboard/web/store/run-steps.ts'
+import { runBatches } from '../../../src/dashboard/web/store/run-batches.ts'
+import type { BulkProgress } from '../../../src/dashboard/web/store/run-batches.ts'
 import { cronText } from '../../../src/dashboard/web/format/cron-text.ts'
 import { idTime } from '../../../src/dashboard/web/format/id-time.ts'
 
-const job = (id: string, run = 1): JobAnswer => ({
+const job = (id: string, run = 1): JobResponse => ({
   id,
   run,
   kind: 'welcome',
@@ -25,7 +25,7 @@ const job = (id: string, run = 1): JobAnswer => ({
   error: null,
 })
 
-test('rows keep their places while they are updated; new jobs are counted', () => {
+test('rows keep their positions while they are updated; new jobs are counted', () => {
   const shown = [job('e'), job('d'), job('c'), job('b')]
   const fresh = [job('g'), job('f'), job('e'), job('c', 2)]
   const { items, newer, gone } = mergePage(shown, fresh)
@@ -35,26 +35,29 @@ test('rows keep their places while they are updated; new jobs are counted', () =
   expect([...gone]).toEqual(['d'])
 })
 
-test('a list in which all is new says so, and an empty answer changes nothing', () => {
+test('a list of only new jobs counts them all, and an empty response changes nothing', () => {
   expect(mergePage([job('a')], [job('c'), job('b')])).toMatchObject({ newer: 2 })
   expect(mergePage([job('a')], [])).toMatchObject({ newer: 0, items: [job('a')] })
 })
 
-const NONE: Steps = { matched: 0, applied: 0, next: null }
+const NONE: BulkProgress = { matched: 0, applied: 0, next: null }
 
-test('steps go on where the last one ended, and after a stop from there', async () => {
+test('each batch continues from the last cursor, also after a stop', async () => {
   const cursors: (string | null)[] = []
-  const step = async (cursor: string | null): Promise<ChangedAnswer> => {
+  const runBatch = async (cursor: string | null): Promise<ChangeResponse> => {
     cursors.push(cursor)
     const done = Number(cursor ?? 0) + 500
     return { matched: 500, applied: 499, next: done === 1_500 ? null : String(done) }
   }
-  const half = await runSteps(step, NONE, {
-    onStep: () => undefined,
+  const half = await runBatches(runBatch, NONE, {
+    onBatch: () => undefined,
     isStopped: () => cursors.length === 2,
   })
   expect(half).toEqual({ matched: 1_000, applied: 998, next: '1000' })
-  const whole = await runSteps(step, half, { onStep: () => undefined, isStopped: () => false })
+  const whole = await runBatches(runBatch, half, {
+    onBatch: () => undefined,
+    isStopped: () => false,
+  })
   expect(whole).toEqual({ matched: 1_500, applied: 1_497, next: null })
   expect(cursors).toEqual([null, '500', '1000'])
 })
@@ -68,11 +71,11 @@ test.each([
   ['0 0 1 * *', 'on day 1 of each month at 0:00'],
   ['0 0 1 1 *', null],
   ['* * * * * *', null],
-])('the pattern %s is %s in words', (cron, words) => {
-  expect(cronText(cron)).toBe(words)
+])('the pattern %s is described as %s', (cron, description) => {
+  expect(cronText(cron)).toBe(description)
 })
 
-test('an id has its time', () => {
+test('an id contains its timestamp', () => {
   expect(idTime('01KD5ZM0G4T8Q3V6W9X2Y5Z7AB')).toBeGreaterThan(Date.parse('2025-01-01T00:00:00Z'))
   expect(idTime('nothing')).toBeNull()
 })

@@ -10,7 +10,7 @@ export interface JobSizes {
   readonly due: number
 }
 
-/** What to look for: names that the filled jobs have. */
+/** Names that the generated jobs have, for searches. */
 export const FILLED = {
   queue: 'reports',
   kind: 'build-report',
@@ -30,20 +30,20 @@ const SCHEDULED = 1_200
 const RUNNING = 48
 
 /**
- * Writes jobs straight into the tables of an empty database, in the order of time. Each third dead
+ * Writes jobs straight into the tables of an empty database, in the order of time. Every third dead
  * job has the same error. A journal has the failed runs, and twice as many pauses.
  */
 export async function fillJobs(
   sql: Client,
   { ended, dead, due }: JobSizes,
-  say: (line: string) => void,
+  log: (line: string) => void,
 ): Promise<void> {
   await sql.query(MAKE_ID)
   const stepUs = Math.floor((7 * 86_400_000_000) / ended)
   for (let from = 1; from <= ended; from += CHUNK) {
     const to = Math.min(ended, from + CHUNK - 1)
     await sql.query(endedJobs({ from, to, ended, stepUs, deadEvery: Math.floor(ended / dead) }))
-    say(`${to} of ${ended} jobs ended`)
+    log(`${to} of ${ended} jobs ended`)
   }
   await sql.query(pendingJobs({ ...DUE, count: due }))
   await sql.query(pendingJobs({ ...LATER, count: SCHEDULED }))

@@ -1,5 +1,5 @@
 import type { VNode } from 'preact'
-import type { KindAnswer } from '../../api-types/overview.ts'
+import type { KindResponse } from '../../api-types/overview.ts'
 import { durationText } from '../format/duration.ts'
 import { shareText } from '../format/numbers.ts'
 import { Glyph } from './glyph.tsx'
@@ -7,25 +7,26 @@ import { Table } from './table.tsx'
 import type { Column } from './table.tsx'
 import { Since } from './time.tsx'
 import { Trend } from './trend.tsx'
-import { Count, Name, To } from './words.tsx'
+import { Count, Name } from './labels.tsx'
+import { Link } from './link.tsx'
 
 interface KindTableProps {
-  readonly kinds: readonly KindAnswer[]
+  readonly kinds: readonly KindResponse[]
   readonly pausedQueues: readonly string[]
   readonly isLoading: boolean
-  /** All are of one queue, whose name stands above. */
+  /** All rows belong to one queue, which the page's heading names. */
   readonly isOneQueue?: boolean
-  /** Sorted by a number: each row names its queue. Else a queue is named once. */
+  /** When sorted by a number, each row names its queue. Otherwise each queue is named once. */
   readonly isSorted?: boolean
   readonly sort?: (label: string) => Column['sort']
 }
 
-/** The numbers of each queue and kind. */
+/** Statistics for each queue and kind. */
 export function KindTable({ kinds, pausedQueues, isLoading, ...props }: KindTableProps): VNode {
   const { isSorted = false, isOneQueue = false, sort = () => undefined } = props
-  const column = (label: string, is: string, title?: string): Column => ({
+  const column = (label: string, className: string, title?: string): Column => ({
     label,
-    is,
+    className,
     ...(title === undefined ? {} : { title }),
     sort: sort(label),
   })
@@ -43,12 +44,12 @@ export function KindTable({ kinds, pausedQueues, isLoading, ...props }: KindTabl
         column('Running', 'n'),
         column('Retrying', 'n'),
         column('Scheduled', 'n'),
-        hasSuspended ? column('Suspended', 'n', 'Workflows that wait') : null,
+        hasSuspended ? column('Suspended', 'n', 'Waiting workflows') : null,
         column('Dead', 'n'),
         column('Done/min', 'n', 'Completed runs per minute'),
-        column('Failed', 'n', 'Share of the runs of the last hour that failed'),
-        column('Run p95', 'n', '95 of 100 runs of the last hour were faster'),
-        column('Last hour', 'sp', 'Completed runs of the last hour'),
+        column('Failed', 'n', 'Share of runs that failed in the last hour'),
+        column('Run p95', 'n', '95th percentile of run time in the last hour'),
+        column('Last hour', 'sp', 'Completed runs in the last hour'),
       ]}
     >
       {kinds.map((kind, at) => {
@@ -67,30 +68,30 @@ export function KindTable({ kinds, pausedQueues, isLoading, ...props }: KindTabl
   )
 }
 
-/** How many rows from here on are of the same queue. */
-function countOf(kinds: readonly KindAnswer[], from: number): number {
+/** How many rows from this index on belong to the same queue. */
+function countOf(kinds: readonly KindResponse[], from: number): number {
   const end = kinds.findIndex(({ queue }, at) => at > from && queue !== kinds[from]?.queue)
   return (end === -1 ? kinds.length : end) - from
 }
 
 interface RowProps {
-  readonly kind: KindAnswer
+  readonly kind: KindResponse
   readonly isPaused: boolean
   readonly hasSuspended: boolean
-  /** How many rows the name of the queue stands for; 0: it stands above. */
+  /** How many rows the queue cell spans; 0 if an earlier row has it. */
   readonly rows: number
 }
 
 function Row({ kind, isPaused, hasSuspended, rows }: RowProps): VNode {
-  const isLeft = kind.due.value > 0 && kind.workers === 0 && !isPaused
+  const hasNoWorker = kind.due.value > 0 && kind.workers === 0 && !isPaused
   const failed = kind.failedShare ?? 0
   return (
     <tr class={rows > 0 ? 'first' : ''}>
       {rows === 0 ? null : (
         <th scope="rowgroup" rowSpan={rows} class="q">
-          <To page="queues" of={kind.queue}>
+          <Link page="queues" of={kind.queue}>
             <Name>{kind.queue}</Name>
-          </To>
+          </Link>
           {isPaused ? (
             <span class="tag">
               <Glyph name="paused" /> paused
@@ -99,19 +100,19 @@ function Row({ kind, isPaused, hasSuspended, rows }: RowProps): VNode {
         </th>
       )}
       <td class="k">
-        <To page="jobs" query={{ kind: kind.kind, queue: kind.queue }} isRow>
+        <Link page="jobs" query={{ kind: kind.kind, queue: kind.queue }} isRow>
           <Name>{kind.kind}</Name>
-        </To>
-        {isLeft ? (
+        </Link>
+        {hasNoWorker ? (
           <span class="tag dead">
             <Glyph name="warn" tone="dead" /> no worker
           </span>
         ) : null}
       </td>
-      <td class={`n due ${isLeft ? 'dead b' : ''} ${kind.due.value === 0 ? 'none' : ''}`}>
+      <td class={`n due ${hasNoWorker ? 'dead b' : ''} ${kind.due.value === 0 ? 'none' : ''}`}>
         <Count of={kind.due} />
       </td>
-      <td class={`n old ${isLeft ? 'dead' : 'dim'}`}>
+      <td class={`n old ${hasNoWorker ? 'dead' : 'dim'}`}>
         {kind.oldestDueAt === null ? null : <Since at={kind.oldestDueAt} />}
       </td>
       <td class="n w">

@@ -1,7 +1,7 @@
-import type { JobAnswer } from '../../api-types/jobs.ts'
+import type { JobResponse } from '../../api-types/jobs.ts'
 
-/** What a job does, in one word: why it waits, or its state. */
-export type Doing =
+/** The displayed status of a job: why it waits if it is pending, otherwise its state. */
+export type JobStatus =
   | 'due'
   | 'scheduled'
   | 'retrying'
@@ -12,10 +12,10 @@ export type Doing =
   | 'dead'
   | 'cancelled'
 
-/** What can be drawn. */
-export type GlyphName = Doing | 'decision' | 'merged' | 'warn' | 'find'
+/** The available icons. */
+export type GlyphName = JobStatus | 'decision' | 'merged' | 'warn' | 'find'
 
-export const DOINGS: readonly Doing[] = [
+export const JOB_STATUSES: readonly JobStatus[] = [
   'due',
   'running',
   'retrying',
@@ -27,7 +27,7 @@ export const DOINGS: readonly Doing[] = [
   'cancelled',
 ]
 
-export function doingOf(job: Pick<JobAnswer, 'state' | 'waiting'>): Doing {
+export function statusOf(job: Pick<JobResponse, 'state' | 'waiting'>): JobStatus {
   return job.state === 'pending' ? (job.waiting ?? 'due') : job.state
 }
 
@@ -35,7 +35,7 @@ export function capitalized(text: string): string {
   return text.charAt(0).toUpperCase() + text.slice(1)
 }
 
-/** A sentence of the server as one of this page: a capital at the beginning, and a full stop. */
+/** Capitalizes a message from the server and ends it with a full stop. */
 export function sentence(text: string): string {
   const whole = capitalized(text.trim())
   return /[.!?…]$/.test(whole) ? whole : `${whole}.`

@@ -1,28 +1,28 @@
 import type { VNode } from 'preact'
 import { useRef, useState } from 'preact/hooks'
 import { Glyph } from '../components/glyph.tsx'
-import { looks } from '../store/page-looks.ts'
-import { go } from '../store/place.ts'
+import { queryCache } from '../store/use-query.ts'
+import { navigate } from '../store/route.ts'
 import { session } from '../store/session.ts'
 import { useValue } from '../store/value.ts'
 import { suggest } from './suggestions.ts'
 import type { Suggestion } from './suggestions.ts'
 
-/** Finds a job by its id, things by their names, and jobs by what their inputs contain. */
+/** Finds a job by its id, other items by name, and jobs by the content of their input. */
 export function Search(): VNode {
   const [text, setText] = useState('')
   const [chosen, choose] = useState(0)
   const [isOpen, setOpen] = useState(false)
   const input = useRef<HTMLInputElement>(null)
   const seesPayloads = useValue(session)?.seesPayloads === true
-  const found = isOpen ? suggest(text, looks, seesPayloads) : []
+  const found = isOpen ? suggest(text, queryCache, seesPayloads) : []
 
   function open(suggestion: Suggestion | undefined): void {
     if (suggestion === undefined) return
     setText('')
     setOpen(false)
     input.current?.blur()
-    go(suggestion.fragment, suggestion.hidden)
+    navigate(suggestion.fragment, suggestion.hidden)
   }
 
   function press(event: KeyboardEvent): void {
@@ -62,10 +62,10 @@ export function Search(): VNode {
         onKeyDown={press}
       />
       <kbd aria-hidden="true">/</kbd>
-      <ul id="found" role="listbox" aria-label="Found" hidden={found.length === 0}>
+      <ul id="found" role="listbox" aria-label="Suggestions" hidden={found.length === 0}>
         {found.map((suggestion, at) => (
           <li
-            key={`${suggestion.what} ${suggestion.name}`}
+            key={`${suggestion.category} ${suggestion.name}`}
             id={`found-${at}`}
             role="option"
             aria-selected={at === chosen}
@@ -74,7 +74,7 @@ export function Search(): VNode {
             onMouseDown={(event) => event.preventDefault()}
             onClick={() => open(suggestion)}
           >
-            <span class="faint">{suggestion.what}</span> <bdi>{suggestion.name}</bdi>
+            <span class="faint">{suggestion.category}</span> <bdi>{suggestion.name}</bdi>
           </li>
         ))}
       </ul>

@@ -1,31 +1,31 @@
 import type { VNode } from 'preact'
-import type { DoctorAnswer } from '../../api-types/overview.ts'
+import type { DoctorResponse } from '../../api-types/overview.ts'
 import { Page } from '../layout/page.tsx'
 import { Findings } from '../components/findings.tsx'
 import { Glyph } from '../components/glyph.tsx'
 import { Sentence } from '../components/time.tsx'
-import { looks, useLook } from '../store/page-looks.ts'
+import { queryCache, useQuery } from '../store/use-query.ts'
 import { sentence } from '../format/states.ts'
 import type { GlyphName } from '../format/states.ts'
 
-/** Is the server set up well? The same list as that of `millrace doctor`. */
+/** Shows the same checks as `millrace doctor`. */
 export function DoctorPage(): VNode {
-  const look = useLook<DoctorAnswer>('doctor')
-  const { data } = look
+  const query = useQuery<DoctorResponse>('doctor')
+  const { data } = query
   const count = data?.findings.length ?? 0
   return (
     <Page
       title="Server"
       heading={data === null ? 'Server' : headingOf(count)}
-      look={look}
-      again={() => looks.again('doctor')}
+      query={query}
+      refetch={() => queryCache.refetch('doctor')}
     >
       <p class="lead">
         What <code>millrace doctor</code> finds in the server and the jobs.
       </p>
       {count === 0 ? null : <Findings of={data?.findings ?? []} here="server" />}
       <Checks title="Not checked" glyph="due" of={data?.skipped ?? []} />
-      <Checks title="As it should be" glyph="completed" of={data?.passed ?? []} />
+      <Checks title="Passed" glyph="completed" of={data?.passed ?? []} />
     </Page>
   )
 }
@@ -56,6 +56,6 @@ function Checks({ title, glyph, of }: ChecksProps): VNode | null {
 }
 
 function headingOf(count: number): string {
-  if (count === 0) return 'The server is as it should be'
+  if (count === 0) return 'No problems found'
   return count === 1 ? '1 finding' : `${count} findings`
 }

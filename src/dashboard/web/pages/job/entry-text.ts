@@ -1,7 +1,7 @@
-import type { EntryAnswer } from '../../../api-types/jobs.ts'
+import type { EntryResponse } from '../../../api-types/jobs.ts'
 import type { GlyphName } from '../../format/states.ts'
 
-/** An entry of the history, in words. */
+/** The display text of a history entry. */
 export interface EntryText {
   readonly glyph: GlyphName
   readonly tone?: string
@@ -9,7 +9,7 @@ export interface EntryText {
   readonly detail: string | null
 }
 
-export function entryText(entry: EntryAnswer, isWorkflow = false): EntryText {
+export function entryText(entry: EntryResponse, isWorkflow = false): EntryText {
   const run = entry.run === null ? 'A run' : `Run ${entry.run}`
   switch (entry.outcome) {
     case 'completed':
@@ -17,13 +17,13 @@ export function entryText(entry: EntryAnswer, isWorkflow = false): EntryText {
     case 'retried':
       return { glyph: 'retrying', title: `${run} failed`, detail: null }
     case 'paused':
-      if (isWorkflow) return { glyph: 'suspended', title: `${run} began to wait`, detail: null }
+      if (isWorkflow) return { glyph: 'suspended', title: `${run} was suspended`, detail: null }
       return { glyph: 'paused', title: `${run} paused itself`, detail: null }
     case 'released':
       return {
         glyph: 'due',
-        title: `${run} was given back`,
-        detail: 'Its worker stopped. This is no failure.',
+        title: `${run} was released`,
+        detail: 'Its worker stopped. This does not count as a failure.',
       }
     case 'stale-recovered':
       return {
@@ -47,7 +47,7 @@ export function entryText(entry: EntryAnswer, isWorkflow = false): EntryText {
   }
 }
 
-function lostText({ recoveredBy }: EntryAnswer): string {
+function lostText({ recoveredBy }: EntryResponse): string {
   const who = recoveredBy ?? 'Another worker'
   return `Its lease expired without a renewal. ${who} put the job back in the queue.`
 }
@@ -57,7 +57,7 @@ function deadTitle(run: string, reason: string | null): string {
   if (reason === 'gave-up') return `${run} gave up`
   return reason === 'undecodable'
     ? 'Its input could not be read'
-    : `${run} failed, and it was the last`
+    : `${run} failed, with no retries left`
 }
 
 function mergedText(decision: string | null): string {
@@ -66,13 +66,13 @@ function mergedText(decision: string | null): string {
   return 'It had the same key. The two inputs were merged.'
 }
 
-function decisionTitle({ outcome, by, at, dueAt }: EntryAnswer): string {
+function decisionTitle({ outcome, by, at, dueAt }: EntryResponse): string {
   if (outcome === 'cancelled') return by === null ? 'It was cancelled' : `${by} cancelled it`
-  if (outcome === 'redriven') return by === null ? 'It was retried by hand' : `${by} retried it`
+  if (outcome === 'redriven') return by === null ? 'It was retried manually' : `${by} retried it`
   if (outcome !== 'rescheduled') return outcome
   if (dueAt === null)
-    return `${by === null ? 'It was rescheduled' : `${by} rescheduled it`}, but it still waits`
-  // A worker may take it within the same moment.
+    return `${by === null ? 'It was rescheduled' : `${by} rescheduled it`}, but it is still waiting`
+  // A worker may claim it immediately.
   const isNow = Date.parse(dueAt) - Date.parse(at) < 1_000
   const when = isNow ? 'now' : `at ${dueAt}`
   return by === null ? `It was set to run ${when}` : `${by} set it to run ${when}`

@@ -1,15 +1,15 @@
 import type { VNode } from 'preact'
 import { formatNumber } from '../../../../core/numbers.ts'
-import type { FailureAnswer } from '../../../api-types/overview.ts'
+import type { FailureResponse } from '../../../api-types/overview.ts'
 import { Empty } from '../../components/table.tsx'
-import { To } from '../../components/words.tsx'
+import { Link } from '../../components/link.tsx'
 
-/** The most frequent errors. Null: not known yet. */
-export function Causes({ of }: { of: readonly FailureAnswer[] | null }): VNode {
+/** The most frequent errors. Null while loading. */
+export function TopFailures({ of }: { of: readonly FailureResponse[] | null }): VNode {
   return (
     <section aria-labelledby="causes">
       <div class="h">
-        <h2 id="causes">Failures of the last hour</h2>
+        <h2 id="causes">Failures in the last hour</h2>
       </div>
       {of?.length === 0 ? (
         <Empty>No run failed in the last hour.</Empty>
@@ -19,9 +19,9 @@ export function Causes({ of }: { of: readonly FailureAnswer[] | null }): VNode {
             const text = `${error.name}: ${error.message}`
             return (
               <li key={`${kind} ${text}`}>
-                <To page="failures" query={{ kind }}>
+                <Link page="failures" query={{ kind }}>
                   <bdi>{kind}</bdi>
-                </To>
+                </Link>
                 <span>{formatNumber(runs)}</span>
                 <small title={text}>{text}</small>
               </li>

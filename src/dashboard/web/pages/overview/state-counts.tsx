@@ -1,0 +1,91 @@
+import type { ComponentChildren, VNode } from 'preact'
+import { formatNumber } from '../../../../core/numbers.ts'
+import type { OverviewResponse } from '../../../api-types/overview.ts'
+import type { CountResponse } from '../../../api-types/values.ts'
+import { Glyph } from '../../components/glyph.tsx'
+import { RelativeTime, Moment, Since } from '../../components/time.tsx'
+import { Link } from '../../components/link.tsx'
+import { countText, pluralize } from '../../format/numbers.ts'
+import { capitalized } from '../../format/states.ts'
+import type { JobStatus } from '../../format/states.ts'
+
+/** Job counts by state, each linked to its jobs. `suspended` is shown only while workflows are waiting. */
+export function StateCounts({ of }: { of: OverviewResponse | null }): VNode {
+  const total = of?.total
+  return (
+    <dl class="sum">
+      <StateCount name="due" count={total?.due}>
+        {total?.oldestDueAt ? (
+          <>
+            oldest <Since at={total.oldestDueAt} />
+          </>
+        ) : (
+          'none waiting'
+        )}
+      </StateCount>
+      <StateCount name="running" count={total?.running}>
+        {of === null ? '' : workersText(of.workers)}
+      </StateCount>
+      <StateCount name="retrying" count={total?.retrying}>
+        {of?.nextRetryAt ? (
+          <>
+            next <RelativeTime at={of.nextRetryAt} />
+          </>
+        ) : (
+          'after failed runs'
+        )}
+      </StateCount>
+      <StateCount name="scheduled" count={total?.scheduled}>
+        {of?.nextScheduledAt ? (
+          <>
+            next at <Moment at={of.nextScheduledAt} />
+          </>
+        ) : (
+          'for later'
+        )}
+      </StateCount>
+      <StateCount name="paused" count={total?.paused}>
+        by their handlers
+      </StateCount>
+      {total === undefined || total.suspended.value === 0 ? null : (
+        <StateCount name="suspended" count={total.suspended}>
+          waiting workflows
+        </StateCount>
+      )}
+      <StateCount name="dead" count={total?.dead}>
+        {of === null ? '' : `${countText(of.deadInLastHour)} in the last hour`}
+      </StateCount>
+    </dl>
+  )
+}
+
+function workersText({ alive, slots }: OverviewResponse['workers']): string {
+  if (alive === 0) return 'no live worker'
+  return `of ${pluralize(slots, 'slot')}, ${pluralize(alive, 'worker')}`
+}
+
+interface StateCountProps {
+  readonly name: JobStatus
+  readonly count: number | CountResponse | undefined
+  readonly children: ComponentChildren
+}
+
+function StateCount({ name, count, children }: StateCountProps): VNode {
+  return (
+    <div>
+      <dt>
+        <Glyph name={name} /> {capitalized(name)}
+      </dt>
+      <dd class="v">
+        {count === undefined ? (
+          '\u00A0'
+        ) : (
+          <Link page="jobs" query={{ state: name }}>
+            {typeof count === 'number' ? formatNumber(count) : countText(count)}
+          </Link>
+        )}
+      </dd>
+      <dd class="x">{count === undefined ? '\u00A0' : children}</dd>
+    </div>
+  )
+}

@@ -1,0 +1,22 @@
+/** Why a request failed. The first two have their own views; `failed` is shown with its message. */
+export type ApiErrorKind = 'signed-out' | 'no-access' | 'failed'
+
+export class ApiError extends Error {
+  override readonly name = 'ApiError'
+  readonly kind: ApiErrorKind
+  readonly code: string
+
+  constructor(kind: ApiErrorKind, code: string, message: string) {
+    super(message)
+    this.kind = kind
+    this.code = code
+  }
+}
+
+export interface ApiResult<T> {
+  /** Null if the caller's cached data is still current (304). */
+  readonly data: T | null
+  readonly etag: string | null
+  /** The server's time. */
+  readonly at: number
+}
