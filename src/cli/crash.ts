@@ -3,7 +3,7 @@ import type { Worker } from '../index.ts'
 import type { Output } from './output/output.ts'
 
 /**
- * Hands jobs back if an error is about to end the process, which most often is an unhandled
+ * Releases the running jobs if an error is about to end the process, which most often is an unhandled
  * rejection. It prints the running jobs, stops the worker, and then throws the error again, so that
  * Node prints it and exits. If the module has its own listener for such errors, this one does
  * nothing.
@@ -24,7 +24,7 @@ export function handBackAtCrash(worker: Worker<string>, output: Output): () => v
       `an unhandled error ends this worker. Running jobs: ${names.join(', ') || 'none'}`,
     )
     // A job that causes the crash would do so in every run, without counting a failure. So after
-    // three runs it is not handed back, and counts a failure when its lease ends.
+    // three runs it is not released, and counts a failure when its lease ends.
     const isRepeated = running.some(({ run }) => run > MOST_RUNS)
     if (!isRepeated) await Promise.race([worker.stop({ grace: 0 }), pause(PATIENCE)]).catch(() => 0)
     process.off('uncaughtException', onError)
@@ -40,5 +40,5 @@ export function handBackAtCrash(worker: Worker<string>, output: Output): () => v
 }
 
 const MOST_RUNS = 3
-// Milliseconds. Do not wait longer: the error may come from the database.
+// Do not wait longer: the error may come from the database.
 const PATIENCE = 5_000

@@ -21,11 +21,11 @@ import {
 export type ExitCode = 0 | 1 | 2 | 3 | 4
 
 export const DONE: ExitCode = 0
-/** The answer is no: for example there is no such job, or the tables are not ready. */
+/** The command ran, but the result is negative: for example there is no such job, or the tables are not ready. */
 export const NO: ExitCode = 1
 /** The command line is wrong: an unknown option or a bad value. */
 export const MISUSED: ExitCode = 2
-/** The database did not answer, or refused the connection. */
+/** The database did not respond, or refused the connection. */
 export const UNREACHABLE: ExitCode = 3
 /** Something else failed. */
 export const FAILED: ExitCode = 4

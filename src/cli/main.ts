@@ -1,7 +1,7 @@
 #!/usr/bin/env node
 import { runProgram } from './program.ts'
 
-// The reader may close the pipe early, as in `millrace jobs list | head`. That is no error.
+// The reader may close the pipe early, as in `millrace jobs list | head`. That is not an error.
 process.stdout.on('error', (error: NodeJS.ErrnoException) => {
   process.exit(error.code === 'EPIPE' ? 0 : 4)
 })

@@ -23,8 +23,8 @@ export interface DiagnoseOptions {
 }
 
 /**
- * The same as `mill.health.diagnose()`, without a client. So it also works where `open()` fails: before
- * there are tables, with too few rights, and while the server cannot be reached.
+ * The same as `mill.health.diagnose()`, without a client. So it also works where `open()` fails:
+ * before the tables exist, with missing privileges, and while the server cannot be reached.
  *
  * Throws `InvalidOptionError` and `InvalidNameError`.
  *
@@ -37,7 +37,7 @@ export function diagnose(database: Database, options: DiagnoseOptions = {}): Pro
   return diagnoseWithin(database, options, LIMITS)
 }
 
-/** The same with limits of the caller's own, for tests. */
+/** The same with custom limits, for tests. */
 export async function diagnoseWithin(
   database: Database,
   { schema, prefix, targets }: DiagnoseOptions,

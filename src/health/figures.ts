@@ -1,6 +1,6 @@
 import { formatNumber } from '../core/numbers.ts'
 
-/** Numbers and durations in the sentences of findings. */
+/** Formats numbers and durations for the messages of findings. */
 
 /** `1 job`, `2,704 jobs`. */
 export function counted(value: number, one: string, several = `${one}s`): string {

@@ -8,17 +8,17 @@ export interface Finding {
    * repeat it, so print both.
    */
   readonly subject: string | null
-  /** What is wrong, in sentences with numbers. Holds no inputs and no dedup keys. */
+  /** What is wrong, in sentences with numbers. Contains no inputs and no dedup keys. */
   readonly message: string
   /** The command, call or statement that helps. */
   readonly cure: string
-  /** Since when, where that is known. */
+  /** When the problem started, if that is known. */
   readonly since: Date | null
 }
 
 export type FindingCode = AttentionCode | DoctorCode
 
-/** What `mill.health.diagnose()` finds beside these. */
+/** What `mill.health.diagnose()` finds in addition to the attention codes. */
 export type DoctorCode =
   | 'unreachable'
   | 'not-migrated'
@@ -48,13 +48,13 @@ export interface Diagnosis {
   readonly at: Date
   /** Errors first. Empty: nothing is wrong. */
   readonly findings: readonly Finding[]
-  /** What was checked and is as it should be: a sentence each. */
+  /** The checks that passed, one sentence each. */
   readonly passed: readonly string[]
-  /** What could not be checked, and why: for example since the role may not see other sessions. */
+  /** What could not be checked, and why: for example because the role may not see other sessions. */
   readonly skipped: readonly string[]
 }
 
-/** What `mill.health.attention()` looks for, in the order of its list. */
+/** What `mill.health.attention()` checks for, in the order of its results. */
 export type AttentionCode =
   | 'no-worker'
   | 'waits-too-long'

@@ -31,12 +31,12 @@ export interface Health {
    */
   attention(options?: HealthOptions): Promise<readonly Finding[]>
   /**
-   * Does the same, and examines the server: version and settings, tables, rights, connections, clocks,
-   * notifications, the pooler, old snapshots, dead rows, and expired leases. It also says what is as it
-   * should be, and what this role may not see.
+   * Does the same, and examines the server: version and settings, tables, privileges, connections,
+   * clocks, notifications, the pooler, old snapshots, dead rows, and expired leases. It also reports
+   * which checks passed, and what this role may not see.
    *
-   * It takes about a second, on two connections of its own. Every statement only reads, and ends after
-   * five seconds at most. Throws `InvalidOptionError`; a database that cannot be reached is a finding.
+   * It takes about a second, on two dedicated connections. Every statement is read-only, and times out
+   * after five seconds. Throws `InvalidOptionError`; a database that cannot be reached is a finding.
    *
    * @example
    * const { findings, passed } = await mill.health.diagnose()

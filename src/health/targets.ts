@@ -13,7 +13,7 @@ export function readTargets(
     throw new InvalidOptionError(
       'targets',
       targets,
-      "give a duration for each queue: { mail: '1m' }.",
+      "expected a duration for each queue: { mail: '1m' }.",
     )
   }
   const known = new Map(

@@ -16,8 +16,8 @@ import type { Target } from './target.ts'
 const SOURCES = { 'pg-boss': openPgBoss, 'graphile-worker': openGraphileWorker, bullmq: openBullmq }
 
 /**
- * Moves the schedules of another queue, and then the jobs that wait at that moment. It looks at
- * each job once, so it ends even if old producers go on.
+ * Moves the schedules of another queue, and then the jobs that wait at that moment. It visits each job
+ * once, so it terminates even if old producers keep enqueueing.
  */
 export function importFrom(options: ImportOptions): Promise<ImportReport> {
   checkImportOptions(options)
@@ -73,7 +73,7 @@ function nameWarnings(reports: Reports, { only, renamed }: ImportOptions): reado
     origins.set(each.kind, (origins.get(each.kind) ?? new Set<string>()).add(each.from))
   }
   return [
-    ...only.filter((name) => !found.has(name)).map((name) => `Nothing waits in "${name}".`),
+    ...only.filter((name) => !found.has(name)).map((name) => `No jobs are waiting in "${name}".`),
     ...[...origins]
       .filter(([, from]) => from.size > 1)
       .map(

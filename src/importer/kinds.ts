@@ -16,7 +16,7 @@ export interface NewKind {
 
 export type Kinds = ReadonlyMap<string, NewKind>
 
-/** The kinds and outboxes that a module exports, also in an object or a list, as CommonJS does. */
+/** The kinds and outboxes that a module exports, also in an object or an array, as CommonJS does. */
 export function exportedKinds(path: string, exported: object): Kinds {
   const kinds = new Map<string, NewKind>()
   const values: readonly unknown[] = Object.values(exported)
@@ -53,7 +53,7 @@ export function findKind({ from, jobName }: OldWork, { kinds, renamed }: Naming)
   return (
     kinds.get(name) ??
     kinds.get(given ?? from) ??
-    `the module exports no kind "${name}". Export it, or name another with --kind`
+    `the module exports no kind "${name}". Export it, or choose another with --kind`
   )
 }
 

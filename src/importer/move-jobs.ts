@@ -18,7 +18,7 @@ export interface PlannedJob {
 /**
  * Moves a batch in one transaction: locks the old jobs, writes the new ones, deletes the old ones.
  * Old workers skip locked jobs, and the importer skips theirs. So a job is always in exactly one of
- * the two queues, also if this process is killed.
+ * the two queues, even if this process is killed.
  */
 export async function moveJobs(
   batch: Batch,
@@ -55,22 +55,22 @@ export async function moveJobs(
   })
 }
 
-const KNOWN = 'imported before, so only deleted there'
-const KEY_TAKEN = 'a job with its key is here already, and both run'
-const LINE_BEGUN = 'messages with its key are here already, and go first'
+const KNOWN = 'imported before, so only deleted from the old queue'
+const KEY_TAKEN = 'a job with its key already exists in Millrace, and both run'
+const LINE_BEGUN = 'messages with its key already exist in Millrace, and are delivered first'
 
 function movesOf(planned: readonly PlannedJob[]): readonly Move[] {
   return planned.flatMap(({ plan }) => (plan.type === 'move' ? [plan] : []))
 }
 
-// If a part of a line moved, one of its jobs would run here while another runs there.
+// If only some jobs of a serial key moved, one could run in Millrace while another runs in the old queue.
 function keepLineWhole(planned: readonly PlannedJob[]): readonly PlannedJob[] {
   const line = planned.filter(({ old }) => old.line !== undefined)
   const moves = movesOf(line)
   const isWhole = moves.length === line.length
   if (isWhole && new Set(moves.map(({ job }) => job.kind)).size <= 1) return planned
   const why = isWhole
-    ? 'runs one at a time with jobs of another kind. Give them one outbox with --kind'
+    ? 'runs one at a time with jobs of another kind. Map them to one outbox with --kind'
     : 'runs one at a time with a job that stays'
   return planned.map(({ old, plan }) => ({
     old,

@@ -12,8 +12,9 @@ import type { OldSchedule } from './source.ts'
 import { writeJobs } from './write-jobs.ts'
 
 /**
- * Registers the schedules here and stops them there, in one transaction. Each goes on at the first
- * time that the old queue has not served, so that no time gets two jobs or none.
+ * Registers the schedules in Millrace and stops them in the old queue, in one transaction. Each
+ * continues at the first fire time that the old queue has not served, so that no time gets two jobs or
+ * none.
  */
 export function moveSchedules({
   source,
@@ -35,13 +36,21 @@ export function moveSchedules({
       if (plan.type === 'stay') return { name, from, outcome: 'stays', notes: [plan.why] }
       const { kind, queue } = plan.registration
       if (movedNames.has(name) || (kindOf.get(name) ?? kind) !== kind) {
-        return { name, from, outcome: 'stays', notes: ['another schedule here has its name'] }
+        return {
+          name,
+          from,
+          outcome: 'stays',
+          notes: ['another schedule in Millrace has the same name'],
+        }
       }
       movedNames.add(name)
       if (!isDryRun) await old.remove()
       const moved = { name, from, outcome: 'moves', kind, queue } as const
       if (kindOf.has(name))
-        return { ...moved, notes: ['registered here already, so only stopped there'] }
+        return {
+          ...moved,
+          notes: ['already registered in Millrace, so only stopped in the old queue'],
+        }
       if (!isDryRun) await writeSchedule(runner, plan, now)
       const twin = nameOf.has(kind) ? [`the schedule "${nameOf.get(kind)}" has this kind too`] : []
       const owed = plan.owesJob

@@ -4,8 +4,8 @@ import { idTime } from '../core/id.ts'
 import type { OldJob } from './source.ts'
 
 /**
- * The id of a moved job: a ULID of the time at which the old job was created, and a hash of what
- * names it. So a job that comes back with a restored backup is not enqueued again.
+ * The id of a moved job: a ULID of the time at which the old job was created, and a hash of its
+ * identity. So a job that comes back with a restored backup is not enqueued again.
  *
  * Jobs that are due at the same time start in the order of their ids. If the old queue numbers its
  * jobs, that number therefore takes the first 30 bits of the hash.

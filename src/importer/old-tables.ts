@@ -3,8 +3,8 @@ import { quoted } from '../database/namespace.ts'
 import { InvalidOptionError } from '../errors.ts'
 
 /**
- * SQL for the tables of another queue, written for that queue's default schema. It is no
- * `Statement`, because `millrace verify` checks all of those, also where these tables do not exist.
+ * SQL for the tables of another queue, written for that queue's default schema. It is not a
+ * `Statement`, because `millrace verify` checks all of those, even where these tables do not exist.
  */
 export interface OldQuery<Result> {
   readonly name: string
@@ -31,7 +31,7 @@ export function createOldTables(session: Queryable, schema: string): OldTables {
 
 const DEFAULT_SCHEMA = /\b(?:pgboss|graphile_worker|bullmq)\./g
 
-/** SQL for the members of a parameter that is a JSON array. */
+/** SQL for the elements of a parameter that is a JSON array. */
 export function arrayOf(parameter: string, type: 'text' | 'uuid' | 'bigint' = 'text'): string {
   return `array(select json_array_elements_text(${parameter}::text::json)::${type})`
 }
@@ -58,7 +58,7 @@ export function missingTables({ schema }: OldTables, what: string, more = ''): I
   return new InvalidOptionError(
     '--from-schema',
     schema,
-    `this schema has no tables of ${what}. Name the schema that has them; it must be in the same database as Millrace's tables.${more}`,
+    `this schema has no tables of ${what}. Pass the schema that has them; it must be in the same database as Millrace's tables.${more}`,
   )
 }
 

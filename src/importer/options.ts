@@ -12,7 +12,7 @@ export interface ImportOptions
   readonly movesSchedules: boolean
   /** The schedules of graphile-worker, which its tables do not hold. */
   readonly crontab: readonly CronItem[]
-  /** For BullMQ's schedulers that name no time zone. */
+  /** For BullMQ's schedulers without a time zone. */
   readonly timezone: string | undefined
 }
 

@@ -51,7 +51,7 @@ interface Instance {
   readonly line?: string | undefined
 }
 
-/** Checks a job, or the job of a schedule, as `enqueue` does. What is refused stays. */
+/** Checks a job, or the job of a schedule, as `enqueue` does. A job that is rejected stays. */
 export async function planWork(old: OldWork, rules: Rules, instance: Instance = {}): Promise<Plan> {
   if (!isSelected(old, rules)) return stay('--only does not name it')
   if (old.obstacle !== undefined) return stay(old.obstacle)
@@ -88,7 +88,7 @@ export function isSelected({ from }: OldWork, { only }: SourceOptions): boolean 
   return only.length === 0 || only.includes(from)
 }
 
-/** For an error of a check, or of a function among the options of a kind. */
+/** For an error thrown by a check, or by a function among the options of a kind. */
 export function refused(error: unknown): Stay {
   if (error instanceof PayloadTooLargeError) return stay('the input is larger than --max-payload')
   return stay(error instanceof Error ? error.message : String(error))

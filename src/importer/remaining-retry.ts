@@ -2,7 +2,7 @@ import type { Retry } from '../jobs/define/stamped-options.ts'
 
 /** How another queue retries a job. Times are in milliseconds. */
 export interface OldRetry {
-  /** How many runs it allows in all. */
+  /** How many runs it allows in total. */
   readonly runs: number
   readonly failed: number
   /** Undefined: the backoff of the kind applies. */
@@ -10,17 +10,17 @@ export interface OldRetry {
 }
 
 export interface OldCurve {
-  /** The wait after the first failure. */
+  /** The delay after the first failure. */
   readonly base: number
-  /** 1 for a fixed wait. */
+  /** 1 for a fixed delay. */
   readonly factor: number
   readonly jitter: number
   readonly cap?: number | undefined
 }
 
 /**
- * A moved job begins with no failures. So it gets the runs that it had left, and its backoff begins
- * at the wait that it had reached.
+ * A moved job starts with no failures. So it gets the runs that it had left, and its backoff starts at
+ * the delay that it had reached.
  */
 export function remainingRetry({ runs, failed, curve }: OldRetry): Retry {
   const failures = clamp(runs - failed, MOST_FAILURES)

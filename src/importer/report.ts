@@ -27,7 +27,7 @@ export type JobsReport = Outcome & {
 export interface Note {
   readonly text: string
   count: number
-  /** Of the first jobs: old ids if they stay, new ids if they move. */
+  /** The ids of the first jobs: old ids if they stay, new ids if they move. */
   readonly ids: string[]
 }
 
@@ -62,7 +62,7 @@ export function createTally(): Tally {
   }
 }
 
-// A text may hold a value of its job, such as the priority, and so differ for each job. Texts with
+// A note may contain a value of its job, such as the priority, and so differ for each job. Notes with
 // the same first word have a limit of their own, so that they hide no other note.
 const MOST_ALIKE = 12
 const MOST_NOTES = 60

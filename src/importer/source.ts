@@ -9,7 +9,7 @@ import type { OldTables } from './old-tables.ts'
 export interface Source {
   /** What the user should know, whatever moves. */
   readonly warnings: readonly string[]
-  /** The ids of all jobs that have not ended. The jobs of a line are one batch, in their order. */
+  /** The ids of all jobs that have not ended. The jobs of a serial key are one batch, in their order. */
   listJobs(tables: OldTables): Promise<readonly Batch[]>
   /** Locks the jobs that wait, and skips those that another session has locked. */
   lockJobs(tables: OldTables, batch: Batch): Promise<readonly { readonly id: string }[]>
@@ -29,14 +29,17 @@ export interface SourceOptions {
 /** Jobs that move in one transaction. */
 export interface Batch {
   readonly queue: string
-  /** A JSON array of texts, which takes less memory than a list. */
+  /** An array of strings as JSON, which takes less memory than a parsed array. */
   readonly ids: string
 }
 
 /** Small, because producers and workers of the old queue may wait for a locked job. */
 export const BATCH_SIZE = 200
 
-/** What holds a job back there and would not here. Such a job stays, unless the user ignores it. */
+/**
+ * A restriction that the old queue applies to a job and Millrace would not. Such a job stays, unless
+ * the user ignores it.
+ */
 export type Feature = 'order' | 'pause' | 'limits' | 'ends' | 'flags' | 'dead-letters'
 
 /** What jobs and schedules have in common. */
@@ -48,12 +51,12 @@ export interface OldWork {
   /** The stored JSON text. */
   readonly payload: string
   readonly options: StampedOptions
-  /** As the old queue counts. 0 is the default of each. */
+  /** On the scale of the old queue. 0 is the default of each. */
   readonly priority: number
   readonly dedupKey: string | undefined
   /** Why it cannot move. */
   readonly obstacle: string | undefined
-  /** Each with a text for the report. */
+  /** Each with a description for the report. */
   readonly features: { readonly [F in Feature]?: string | false }
   /** What is different after the move. */
   readonly notes: readonly (string | false)[]
@@ -75,7 +78,7 @@ export interface OldSchedule extends OldWork {
   readonly catchUp: CatchUp
   /** The first time for which the old queue will run no job: at an instant, or the first one after it. */
   readonly resumes: { readonly at: number } | { readonly after: number }
-  /** Stops it there, in the transaction that has read it. */
+  /** Stops it in the old queue, in the transaction that has read it. */
   remove(): Promise<unknown>
 }
 

@@ -37,7 +37,7 @@ export interface TargetOptions {
   readonly isDryRun: boolean
 }
 
-/** Connects, checks Millrace's tables as `open` does, and closes all after the work. */
+/** Connects, checks Millrace's tables as `open` does, and closes everything after the work. */
 export async function withTarget<T>(
   { database, schema, prefix, fromSchema, isDryRun }: TargetOptions,
   work: (target: Target) => Promise<T>,

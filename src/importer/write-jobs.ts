@@ -11,7 +11,7 @@ import type { Move } from './plan.ts'
 import { BATCH_SIZE } from './source.ts'
 
 /**
- * Writes each job as one of its own, and returns the ids of those that were not there yet. No job
+ * Inserts each job as an independent job, and returns the ids of those that did not exist yet. No job
  * is merged, throttled or debounced: the old queue has accepted it, and its older input must not
  * replace a newer one.
  */
@@ -60,7 +60,7 @@ function asksOf(moves: readonly Move[]): string {
   return JSON.stringify(moves.map(({ job }) => ({ ...newJobRow(job), dedup_key: job.keyed?.key })))
 }
 
-/** The ids of the jobs whose key another job has, which waits or runs here. */
+/** The ids of the jobs whose key is taken by a job that is pending or running in Millrace. */
 export async function findTakenKeys(
   runner: Runner,
   moves: readonly Move[],
@@ -72,7 +72,8 @@ export async function findTakenKeys(
   return new Set(rows.map(({ id }) => id))
 }
 
-// Not made by `statement()`, so that the list of `millrace verify` is the same with and without the importer.
+// Not created with `statement()`, so that the list of `millrace verify` is the same with and without
+// the importer.
 const takenKeys: Statement<{ keys: string }, { id: string }> = {
   name: 'taken_keys',
   parameters: ['keys'],

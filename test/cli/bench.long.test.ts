@@ -14,9 +14,9 @@ beforeAll(async () => {
 afterAll(() => database.drop())
 
 test.each<readonly [when: string, hasCome: () => Promise<boolean>]>([
-  ['as soon as it has made its schema', async () => (await benchSchemas()).length === 1],
+  ['as soon as it has created its schema', async () => (await benchSchemas()).length === 1],
   ['while it drains', hasDrained],
-])('SIGINT ends a bench and drops its schema: %s', async (_when, hasCome) => {
+])('SIGINT ends the benchmark and drops its schema: %s', async (_when, hasCome) => {
   const child = startMillrace(['bench', '-d', database.url, '--jobs', '6000', '-c', '1'])
   const ended = new Promise((resolve) => child.on('close', resolve))
   let out = ''

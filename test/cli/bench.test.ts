@@ -17,7 +17,7 @@ const SLOW = { timeout: 90_000 }
 const TINY = ['--jobs', '40', '--concurrency', '3']
 
 test(
-  'a bench measures every phase in a schema of its own, and drops it at the end',
+  'the benchmark measures every phase in a temporary schema, and drops it at the end',
   SLOW,
   async () => {
     const { code, out, err } = await millrace(['bench', '-d', database.url, '--json', ...TINY])
@@ -57,7 +57,7 @@ interface Report {
   readonly latency: { readonly jobs: number; readonly p50: number; readonly p99: number }
 }
 
-test('without --json the bench prints a table and where it measured', SLOW, async () => {
+test('without --json the benchmark prints a table and where it measured', SLOW, async () => {
   const env = { DATABASE_URL: withPassword(database.url), MILLRACE_SCHEMA: 'millrace' }
 
   const { code, out, err } = await millrace(['bench', ...TINY], { env })
@@ -70,7 +70,7 @@ test('without --json the bench prints a table and where it measured', SLOW, asyn
   expect(out + err).not.toContain('secret')
 })
 
-test('a bench that fails drops its schema', SLOW, async () => {
+test('a benchmark that fails drops its schema', SLOW, async () => {
   await using other = await freshDatabase()
   await runSql(other.url, REFUSE_TABLES)
 
@@ -116,7 +116,7 @@ create event trigger refuse on ddl_command_start when tag in ('DROP SCHEMA')
 execute function refuse()`
 
 test(
-  'without the right to create a schema the bench says which right is missing',
+  'without the privilege to create a schema the benchmark reports which privilege is missing',
   SLOW,
   async () => {
     await using other = await freshDatabase()
@@ -131,18 +131,18 @@ test(
     expect(err).toMatch(
       /^DATABASE: the schema "millrace_bench_\w+" could not be created: permission/m,
     )
-    expect(err).toContain('Give the role CREATE')
+    expect(err).toContain('Grant the role CREATE')
   },
 )
 
 test.each<readonly [what: string, words: readonly string[], why: string]>([
-  ['no database', [], 'no database is named'],
-  ['an embedded one', ['-d', './data'], 'the bench needs a server'],
+  ['no database', [], 'no database is specified'],
+  ['an embedded one', ['-d', './data'], 'the benchmark needs a server'],
   ['a schema', ['-d', 'postgres://localhost/none', '-s', 'orders'], 'a new schema'],
   ['a prefix', ['-d', 'postgres://localhost/none', '-p', 'x_'], 'a new schema'],
-  ['no jobs', ['-d', 'postgres://localhost/none', '--jobs', '0'], 'a whole number, at least 1'],
-  ['no runs', ['-d', 'postgres://localhost/none', '-c', 'many'], 'a whole number, at least 1'],
-])('invalid arguments are refused with exit code 2: %s', async (_what, words, why) => {
+  ['no jobs', ['-d', 'postgres://localhost/none', '--jobs', '0'], 'an integer of at least 1'],
+  ['no runs', ['-d', 'postgres://localhost/none', '-c', 'many'], 'an integer of at least 1'],
+])('invalid arguments are rejected with exit code 2: %s', async (_what, words, why) => {
   const { code, err } = await millrace(['bench', ...words])
   expect(err).toContain(why)
   expect(code).toBe(2)

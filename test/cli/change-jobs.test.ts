@@ -99,17 +99,17 @@ test('cleanup removes records of ended jobs', async () => {
 })
 
 test.each([
-  [['jobs', 'cancel'], 'say which jobs'],
-  [['jobs', 'cancel', UNKNOWN, '--kind', 'visit'], 'give either ids'],
+  [['jobs', 'cancel'], 'specify which jobs'],
+  [['jobs', 'cancel', UNKNOWN, '--kind', 'visit'], 'pass either ids'],
   [['jobs', 'cancel', 'x'], 'pass the id'],
-  [['jobs', 'retry', '--state', 'gone'], 'give one of pending'],
+  [['jobs', 'retry', '--state', 'gone'], 'expected one of pending'],
   [['jobs', 'reschedule', UNKNOWN], 'pass at, delay or priority'],
   [['jobs', 'reschedule', UNKNOWN, '--at', '2100-01-01', '--delay', '1s'], 'Pass one of them'],
   [['jobs', 'reschedule', UNKNOWN, '--priority', '10'], '0 (first) to 9'],
   [['jobs', 'wait', 'x'], 'pass the id'],
   [['cleanup'], '--older-than 30d'],
   [['cleanup', '--older-than', '1d', '--state', 'running'], 'Allowed choices'],
-])('invalid arguments are refused with exit code 2: %j', async (words, why) => {
+])('invalid arguments are rejected with exit code 2: %j', async (words, why) => {
   const { code, out, err } = await millrace([
     ...words,
     '-d',

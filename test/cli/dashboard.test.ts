@@ -38,7 +38,7 @@ async function statusFor(address: URL, host: string): Promise<number | undefined
   return answer.statusCode
 }
 
-test('without a password it answers on this machine only, and to its own names', async () => {
+test('without a password it listens on loopback only, and accepts only loopback host names', async () => {
   const address = await start(['--port', '0', '--read-only', '--title', 'shop'])
   const session = await fetch(new URL('api/session', address))
   expect(await session.json()).toMatchObject({ level: 'view', title: 'shop', seesPayloads: true })
@@ -54,7 +54,7 @@ test('without a password it answers on this machine only, and to its own names',
   expect(statuses).toEqual([200, 200, 200, 403, 403])
 })
 
-test('with a password it asks for it, and records the name', async () => {
+test('with a password it requires Basic authentication, and records the user name', async () => {
   const address = await start(['--port', '0'], 'correct horse')
   const ask = (login: string): Promise<Response> =>
     fetch(new URL('api/session', address), {
@@ -76,13 +76,13 @@ test('with a password it asks for it, and records the name', async () => {
   expect(performance.now() - begin).toBeGreaterThan(900)
 })
 
-test('for other machines it needs a password, and says what else to do', async () => {
+test('for other machines it needs a password, and lists the alternatives', async () => {
   const { code, err } = await millrace(['dashboard', ...place.words, '--host', '0.0.0.0'])
   expect(code).toBe(2)
   expect(err).toMatch(/MILLRACE_DASHBOARD_PASSWORD[^]*ssh -L[^]*mount/)
 })
 
-test('a port that is taken ends it with 4', async () => {
+test('it exits with code 4 if the port is in use', async () => {
   const server = createServer().listen(0, '127.0.0.1')
   await once(server, 'listening')
   // oxlint-disable-next-line typescript/no-unsafe-type-assertion -- it listens on a port
@@ -90,5 +90,5 @@ test('a port that is taken ends it with 4', async () => {
   const { code, err } = await millrace(['dashboard', ...place.words, '--port', String(port)])
   server.close()
   expect(code).toBe(4)
-  expect(err).toContain(`port ${port} is taken`)
+  expect(err).toContain(`port ${port} is already in use`)
 })

@@ -16,7 +16,7 @@ afterAll(() => rm(folder, { recursive: true }))
 
 test('the demo processes 329 webhooks on an embedded database, its sums are right, and the commands it suggests work', async () => {
   await using database = await freshDatabase()
-  // A real database of the user: without being told to, the demo must not touch it.
+  // A real database of the user: without --database the demo must not touch it.
   const env = { TMPDIR: folder, DATABASE_URL: database.url }
 
   const { code, out, err } = await millrace(['demo', '--json'], { env })

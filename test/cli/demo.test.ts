@@ -3,7 +3,7 @@ import { millrace } from '../support/command-line.ts'
 import { freshDatabase } from '../support/database.ts'
 import { runSql } from '../support/sql.ts'
 
-test('a schema that was not made by the demo is refused and left unchanged', async () => {
+test('a schema that was not created by the demo is rejected and left unchanged', async () => {
   await using other = await freshDatabase()
   await runSql(other.url, 'create schema orders; create table orders.precious as select 1 as one')
 
@@ -26,14 +26,14 @@ test('the demo exits with code 3 if it cannot reach the server', async () => {
 })
 
 test.each<readonly [what: string, words: readonly string[], why: string]>([
-  ['a directory, which another process may have open', ['-d', './data'], 'give a server'],
-  ['nothing to remove from', ['--remove'], 'name the server'],
+  ['a directory, which another process may have open', ['-d', './data'], 'expected a server URL'],
+  ['nothing to remove from', ['--remove'], 'specify the server'],
   [
-    'a schema whose name leaves no room',
+    'a schema whose name is too long for the suffix',
     ['-d', 'postgres://localhost/none', '-s', 's'.repeat(60)],
     'at most 59 bytes',
   ],
-])('invalid arguments are refused with exit code 2: %s', async (_what, words, why) => {
+])('invalid arguments are rejected with exit code 2: %s', async (_what, words, why) => {
   const { code, err } = await millrace(['demo', ...words])
   expect(err).toContain(why)
   expect(code).toBe(2)

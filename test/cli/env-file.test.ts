@@ -49,7 +49,7 @@ test.each<readonly [string, string | Buffer]>([
   ['unclosed quote', 'DATABASE_URL="./secret\nA="1"'],
   ['use single quotes', 'DATABASE_URL=".\\new"'],
   ['not valid UTF-8', Buffer.from('DATABASE_URL=./secreté', 'latin1')],
-  ['zero bytes', Buffer.from('DATABASE_URL=./secret', 'utf16le')],
+  ['NUL bytes', Buffer.from('DATABASE_URL=./secret', 'utf16le')],
 ])('"%s" stops only commands that need the database, and shows no value', async (text, content) => {
   writeFileSync('.env', content)
   const { code, err } = await run('stats')
@@ -74,21 +74,21 @@ test('database, schema and prefix come from the file, and are named without the 
     schema: 'own',
     prefix: '',
   })
-  // The file says nothing about a database that is named elsewhere.
+  // The file says nothing about a database that is specified elsewhere.
   expect(await status(` -d ${url}`)).toMatchObject({ schema: 'millrace', prefix: '' })
   expect(await status('', { DATABASE_URL: url })).toMatchObject({ schema: 'millrace', prefix: '' })
 })
 
 test('an empty flag or variable does not fall back to the file', async () => {
   writeFileSync('.env', 'DATABASE_URL=./data')
-  const refused = { code: 2, err: expect.stringContaining('no database is named') }
+  const refused = { code: 2, err: expect.stringContaining('no database is specified') }
   expect(await run('stats --database=')).toMatchObject(refused)
   expect(await run('stats', { DATABASE_URL: '' })).toMatchObject(refused)
 })
 
 test('a directory named .env is ignored', async () => {
   mkdirSync('.env')
-  expect((await run('stats')).err).toContain('no database is named')
+  expect((await run('stats')).err).toContain('no database is specified')
 })
 
 test('commands that write SQL take only the namespace, and the demo takes nothing', async () => {
@@ -96,7 +96,7 @@ test('commands that write SQL take only the namespace, and the demo takes nothin
   for (const line of ['migrate export --to sql', 'migrate grants --role web --dry-run']) {
     expect(await run(line)).toMatchObject({ code: 0, err: 'Using schema app from .env\n' })
   }
-  expect((await run('demo --remove')).err).toMatch(/^INVALID_OPTION.*name the server/)
+  expect((await run('demo --remove')).err).toMatch(/^INVALID_OPTION.*specify the server/)
 })
 
 test('a worker checks the environment that the file names', async () => {

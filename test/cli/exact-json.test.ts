@@ -112,8 +112,8 @@ describe('standard input', () => {
   test.each([
     ['UTF-8', Buffer.from(`${SAID}\n`)],
     ['UTF-8 with a byte-order mark', Buffer.from(`\uFEFF${SAID}\r\n`)],
-    ['UTF-16, little end first, as PowerShell writes it', utf16],
-    ['UTF-16, big end first', Buffer.from(utf16).swap16()],
+    ['UTF-16, little-endian, as PowerShell writes it', utf16],
+    ['UTF-16, big-endian', Buffer.from(utf16).swap16()],
   ])('in %s is read', async (_encoding, bytes) => {
     expect(await inputOf(await enqueued(['said', '-'], bytes))).toBe(SAID)
   })
@@ -121,13 +121,13 @@ describe('standard input', () => {
   test.each([
     ['Latin-1', Buffer.from('{\n"city":"Zürich"}', 'latin1'), 'line 2 is not UTF-8'],
     ['UTF-16 without a mark', Buffer.from(SAID, 'utf16le'), 'UTF-16 without a byte-order mark'],
-    ['UTF-16 that was cut', utf16.subarray(0, 9), 'ends in the middle of a character'],
+    ['UTF-16 that is truncated', utf16.subarray(0, 9), 'ends in the middle of a character'],
     ['UTF-32', Buffer.from([0xff, 0xfe, 0, 0, 0x31, 0, 0, 0]), 'it is UTF-32'],
     ['nothing', Buffer.from(' \n'), 'standard input is empty'],
     ['several documents', Buffer.from('{"a":1}\n{"a":2}\n'), 'it has 2 documents'],
     ['a space of a web page', Buffer.from('{\u00A0"a":1}'), 'it contains U+00A0'],
     ['curly quotes', Buffer.from('{“a”:1}'), 'it contains “, a typographic quote'],
-  ])('in %s is refused, with the cause', async (_what, bytes, why) => {
+  ])('in %s is rejected, with the cause', async (_what, bytes, why) => {
     for (const words of [
       ['enqueue', 'k', '-'],
       ['schedules', 'set', 's', 'k', '-', '--every', '1h'],
@@ -146,7 +146,7 @@ describe('standard input', () => {
 })
 
 test.runIf(process.platform === 'linux')(
-  'arguments that are not UTF-8 are refused, but a typed U+FFFD is accepted',
+  'arguments that are not UTF-8 are rejected, but a typed U+FFFD is accepted',
   async () => {
     expect(await inputOf(await enqueued(['typed', '"\uFFFD"']))).toBe('"\uFFFD"')
     const main = new URL('../../dist/cli/main.js', import.meta.url).pathname

@@ -14,11 +14,21 @@ test.each<readonly [what: string, words: readonly string[], code: number, text: 
   ['a command is mistyped', ['migrat'], 2, /Did you mean migrate\?/],
   ['an option is unknown', ['migrate', 'up', '--frob'], 2, /unknown option '--frob'/],
   ['an argument is missing', ['jobs', 'show'], 2, /missing required argument 'id'/],
-  ['no database is named', ['jobs', 'list'], 2, /set DATABASE_URL/],
-  ['a database is none', ['jobs', 'list', '-d', 'frob'], 2, /did you mean ".\/frob"/],
-  ['a schema is none', ['migrate', 'status', '-s', 'pg_x', ...nowhere], 2, /INVALID_NAME: "pg_x"/],
-  ['a state is none', ['jobs', 'list', '--state', 'done', ...nowhere], 2, /pending, running/],
-  ['nothing answers', ['migrate', 'status', ...nowhere], 3, /^DATABASE: connecting .*ECONNREFUSED/],
+  ['no database is specified', ['jobs', 'list'], 2, /set DATABASE_URL/],
+  ['the database is invalid', ['jobs', 'list', '-d', 'frob'], 2, /did you mean ".\/frob"/],
+  [
+    'the schema is invalid',
+    ['migrate', 'status', '-s', 'pg_x', ...nowhere],
+    2,
+    /INVALID_NAME: "pg_x"/,
+  ],
+  ['the state is invalid', ['jobs', 'list', '--state', 'done', ...nowhere], 2, /pending, running/],
+  [
+    'the server does not respond',
+    ['migrate', 'status', ...nowhere],
+    3,
+    /^DATABASE: connecting .*ECONNREFUSED/,
+  ],
 ])('exit code: %s', async (_what, words, code, text) => {
   const result = await millrace(words)
 
@@ -69,7 +79,7 @@ test('--version prints the version of package.json', async () => {
   expect((await millrace(['--version'])).out).toBe(`${manifest.version}\n`)
 })
 
-test('output is coloured only if the environment asks for it', async () => {
+test('output is coloured only if the environment enables it', async () => {
   const escape = '\u001b['
   const words = ['migrate', 'status', ...nowhere]
 

@@ -86,11 +86,11 @@ test('stats --attention lists what needs attention, and exits with 1 if there is
   expect(JSON.parse(json.out)).toMatchObject([{ code: 'no-worker', subject: 'front' }])
 })
 
-test('verify accepts a migrated database, and else exits 1 and lists every difference', async () => {
+test('verify accepts a migrated database, and otherwise exits 1 and lists every difference', async () => {
   const sound = await millrace(['verify', ...place()])
   expect(sound).toMatchObject({
     code: 0,
-    out: expect.stringMatching(/^all \d+ statements fit the database\n$/),
+    out: expect.stringMatching(/^all \d+ statements match the database\n$/),
   })
 
   await runSql(database.url, 'alter table inside.workers rename column busy to active')

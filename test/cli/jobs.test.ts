@@ -51,17 +51,17 @@ test('enqueue reads its input from standard input, and prints JSON with --json',
 })
 
 test.each([
-  [['enqueue', 'welcome', '{'], 'is not JSON'],
+  [['enqueue', 'welcome', '{'], 'is not valid JSON'],
   [['enqueue', ' '], 'cannot be a kind'],
   [['enqueue', 'a', '1', '--priority', '10'], '0 (first) to 9'],
   [['enqueue', 'a', '1', '--delay', 'soon'], 'soon'],
-  [['enqueue', 'a', '1', '--at', 'tomorrow'], 'give a time with its zone'],
-  [['enqueue', 'a', '1', '--at', '2030-01-01T00:00'], 'give a time with its zone'],
+  [['enqueue', 'a', '1', '--at', 'tomorrow'], 'expected a time with a time zone'],
+  [['enqueue', 'a', '1', '--at', '2030-01-01T00:00'], 'expected a time with a time zone'],
   [['enqueue', 'a', '1', '--at', '2030-01-01', '--delay', '1s'], 'cannot be used with'],
-  [['enqueue', 'a', '1', '--failures', 'x'], 'whole number'],
+  [['enqueue', 'a', '1', '--failures', 'x'], 'an integer'],
   [['jobs', 'list', '--limit', '0'], 'at least 1'],
   [['jobs', 'list', '--state', 'done'], 'pending, running'],
-])('invalid arguments are refused with exit code 2: %j', async (words, why) => {
+])('invalid arguments are rejected with exit code 2: %j', async (words, why) => {
   const { code, out, err } = await millrace([
     ...words,
     '-d',
@@ -119,7 +119,7 @@ test('list --no-bodies leaves out inputs, and list says when a search ran out of
   expect(JSON.parse(brief.out)).toMatchObject({ kind: 'one' })
   expect(brief.out).not.toContain('secret')
   expect(search).toMatchObject({ code: 0, out: 'no jobs so far\n' })
-  expect(search.err).toMatch(/The time for the search was up.*\nmore: --cursor \S+\n/)
+  expect(search.err).toMatch(/The search reached its time limit.*\nmore: --cursor \S+\n/)
 })
 
 test('list --json prints one line per job, and --all prints all of them', async () => {

@@ -9,7 +9,7 @@ import { until } from '../support/until.ts'
 const schema = schemaOf(1)
 const mail = defineJob('mail')
 
-test('a staging worker refuses a copy of production until the copy is relabelled and its jobs are cancelled', async () => {
+test('a staging worker rejects a copy of production until the copy is relabelled and its jobs are cancelled', async () => {
   await using database = await freshDatabase(TEMPLATE)
   const mill = await open(database.url, { schema, environment: 'production' })
   const { id } = await mill.enqueue(mail)
@@ -72,13 +72,13 @@ test("relabelling cancels the jobs of an unlabelled copy on request, but never i
   expect(await copy.jobs.get(own.id)).toMatchObject({ state: 'pending' })
 })
 
-test('--cancel-work fires no hook, also not that of a child', async () => {
+test('--cancel-work fires no hook, not even that of a child', async () => {
   await using database = await freshDatabase(TEMPLATE)
   await using copy = await open(database.url, { schema, logger: false })
   const refund = defineJob('refund', { input: typed<HookInput>() })
   const order = defineJob('order', { whenCancelled: refund })
   const { id } = await copy.enqueue(order)
-  // With so many the child is not in the chunk of its parent.
+  // With this many jobs the child is not in the chunk of its parent.
   await copy.enqueueMany(
     mail,
     Array.from({ length: 500 }, () => undefined),

@@ -85,7 +85,7 @@ test.each<readonly [what: string, words: readonly string[], text: string]>([
   ['no messages at all', ['listen', 'prices', '--count', '0'], '--count'],
   ['an empty name', ['locks', 'release', ''], 'INVALID_NAME'],
   ['too many locks', ['locks', 'list', '--limit', '2000'], 'up to 1000'],
-])('%s is refused with exit code 2', async (_what, words, text) => {
+])('%s is rejected with exit code 2', async (_what, words, text) => {
   const result = await run(words)
   expect(result.code).toBe(2)
   expect(result.err).toContain(text)

@@ -10,7 +10,7 @@ test.each<readonly [words: readonly string[], code: number, text: string]>([
   [['cleanup', '--finished-before', '2030-02-31'], 2, 'no such day'],
   [['jobs', 'cancel', '-k', 'a', '--why', '--dry-run'], 2, 'its value is missing'],
   [['jobs', 'retry', '-k', '--queue=mail'], 2, 'write --kind=--queue=mail'],
-  [['enqueue', 'a', '--delay', '30000'], 2, '"--delay" got "30000": give a number and a unit'],
+  [['enqueue', 'a', '--delay', '30000'], 2, '"--delay" got "30000": expected a number and a unit'],
   [['enqueue', 'a', '-q', 'x', '-q', 'y'], 0, '--queue takes one value'],
   [['queues', 'pause', 'all'], 0, 'no waiting job or worker has the queue "all"'],
   [['queues', 'resume', '*'], 0, 'not a wildcard'],
@@ -21,7 +21,7 @@ test.each<readonly [words: readonly string[], code: number, text: string]>([
   [['stats', '--every', '1s'], 0, '--every has no effect without --watch'],
   [['stats', '--attention', '--watch'], 0, '--watch has no effect'],
   [['metrics', '--host', '127.0.0.1'], 0, '--host has no effect without --port'],
-])('%j exits with %i and says: %s', async (words, code, text) => {
+])('%j exits with %i and prints: %s', async (words, code, text) => {
   const result = await millrace([...words, ...(await freshPlace()).words])
   expect(result).toMatchObject({ code, err: expect.stringContaining(text) })
 })
@@ -50,5 +50,5 @@ test('the command line sets a crash limit, and says which defaults it replaces',
 })
 
 test('an empty host does not mean all interfaces', () => {
-  expect(() => hostOption('')).toThrow('give an address')
+  expect(() => hostOption('')).toThrow('expected an address')
 })

@@ -5,7 +5,7 @@ import { databaseOfFile, freshSchema } from '../support/file-database.ts'
 export interface Place {
   readonly url: string
   readonly schema: string
-  /** The options that name it on the command line. */
+  /** The options that select it on the command line. */
   readonly words: readonly string[]
 }
 

@@ -42,7 +42,7 @@ test('schedules pause, resume, run and remove report what they did', async () =>
   const words = ['jobs', 'list', '--schedule', 'daily', '--json', ...where]
   expect(JSON.parse((await millrace(words)).out)).toMatchObject({ id: ran.id })
   expect(await run(['remove', 'daily'])).toEqual({ code: 0, out: 'daily removed\n', err: '' })
-  expect(await run(['remove', 'daily'])).toMatchObject({ code: 1, out: 'daily was not there\n' })
+  expect(await run(['remove', 'daily'])).toMatchObject({ code: 1, out: 'daily does not exist\n' })
   expect(JSON.parse((await run(['remove', 'daily', '--json'])).out)).toEqual({
     name: 'daily',
     removed: false,
@@ -77,7 +77,7 @@ test('schedules set registers a schedule by the name of its kind, and repeating 
   ]) {
     expect(await run(['set', 'wrong', 'visit', ...wrong])).toMatchObject({ code: 2, out: '' })
   }
-  expect((await run(['set', 'wrong', 'visit'])).err).toContain('give --cron, like')
+  expect((await run(['set', 'wrong', 'visit'])).err).toContain('pass --cron, like')
 })
 
 test('a missing schedule exits with code 1, an invalid value with code 2', async () => {

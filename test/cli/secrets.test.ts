@@ -3,7 +3,7 @@ import { shownUrl } from '../../src/cli/input/server-url.ts'
 import { millrace } from '../support/command-line.ts'
 import { freshDatabase } from '../support/database.ts'
 
-// Port 1 refuses at once; the others are refused before anything is opened.
+// Port 1 refuses connections at once; the others are rejected before anything is opened.
 const DATABASES = [
   'postgres://user:geheim@127.0.0.1:1/app',
   'postgres://127.0.0.1:1/app?user=user&password=geheim',
@@ -28,7 +28,7 @@ test.each(COMMANDS)('%s %s prints no password if it cannot open the database', a
   }
 })
 
-// It uses a server only if one is named explicitly.
+// It uses a server only if one is passed explicitly.
 test('demo prints no password if it cannot open the database', async () => {
   const runs = DATABASES.map((database) => millrace(['demo', '--database', database]))
   for (const { code, out, err } of await Promise.all(runs)) {

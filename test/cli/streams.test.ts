@@ -75,7 +75,7 @@ test('streams offsets lists consumers, trim removes the oldest events, and readi
   expect((await run(['streams', 'read', 'orders', '--after', '-1'])).code).toBe(2)
 })
 
-test('streams follow prints events from an offset on, as they get theirs', async () => {
+test('streams follow prints events from an offset on, as they are assigned offsets', async () => {
   const { run, url, schema } = await setup()
   await using mill = await open(url, { schema })
   await mill.publishMany(orders, numbered(1, 3))
@@ -88,7 +88,7 @@ test('streams follow prints events from an offset on, as they get theirs', async
   expect(out).toMatch(/^2 {2}\S+ {2}- {2}\{"n":2\}\n3 .*\n4 .*\n5 .*\n$/)
 })
 
-test('streams follow says so if events are waiting for their offsets', async () => {
+test('streams follow prints a notice if events are waiting for their offsets', async () => {
   const { url, schema, where } = await setup()
   await using mill = await open(url, { schema })
   await mill.publish(orders, { n: 1 })

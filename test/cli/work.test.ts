@@ -100,7 +100,7 @@ test.each([
     '"options" is not an object',
   ],
 ])(
-  'a module without handlers is refused, and the error shows the lines to write: %s',
+  'a module without handlers is rejected, and the error shows the lines to write: %s',
   async (source, why) => {
     await using folder = await moduleFolder({ 'handlers.mjs': source })
 

@@ -24,7 +24,7 @@ test('the program in the README is examples/hello.ts', () => {
   expect(read('README.md')).toContain(`\`\`\`ts\n${read('examples/hello.ts')}\`\`\``)
 })
 
-// The other pages bring their programs with them: guide.test.ts.
+// The other pages are self-contained: guide.test.ts.
 const pages = readdirSync(join(root, 'docs/guide')).filter((name) =>
   examples.includes(name.replace(/\.md$/, '.ts')),
 )
@@ -36,7 +36,7 @@ test.each(pages)('each region of the example is on the page docs/guide/%s', (pag
   expect(parts.filter((part) => !text.includes(`\`\`\`ts\n${part}\`\`\``))).toEqual([])
 })
 
-/** What stands between `// #region` and `// #endregion`. */
+/** The code between `// #region` and `// #endregion`. */
 function regions(program: string): readonly string[] {
   return [...program.matchAll(/\/\/ #region .*\n([^]*?)\/\/ #endregion/g)].map(
     ([, part = '']) => part,

@@ -24,8 +24,8 @@ const runnable = pages.flatMap(({ path, page }) =>
   page.runnable.map((block) => [`${path} line ${block.line}`, block] as const),
 )
 
-// What a page with an example of its name shows are parts of that program (examples.test.ts), unless
-// it says what the rest of it assumes.
+// A page with an example of the same name shows parts of that program (examples.test.ts), unless it
+// declares what its code assumes.
 function bringsItsProgram(path: string): boolean {
   const example = join(root, 'examples', `${basename(path, '.md')}.ts`)
   return !existsSync(example) || readFileSync(join(root, path), 'utf8').includes('<!-- assumes')
@@ -36,10 +36,10 @@ test('all TypeScript in the README and the guide compiles, and errors are report
     [fileName(path), page.program] as const,
     ...page.runnable.map((block) => [fileName(path, block.line), block.program] as const),
   ])
-  const { program: mistaken } = readPage(MISTAKEN)
-  // One run of the compiler for both: to start it takes longer than all the pages.
-  const errors = compilerErrors(new Map([...programs, ['mistaken.ts', mistaken]]))
-  expect(errors).toEqual([expect.stringMatching(/^mistaken\.ts\(11,\d+\): error TS2322/)])
+  const { program: invalid } = readPage(MISTAKEN)
+  // One run of the compiler for both: starting it takes longer than compiling all the pages.
+  const errors = compilerErrors(new Map([...programs, ['invalid.ts', invalid]]))
+  expect(errors).toEqual([expect.stringMatching(/^invalid\.ts\(11,\d+\): error TS2322/)])
 })
 
 const MISTAKEN = `# A page
@@ -88,7 +88,7 @@ test('the programs of a page keep their line numbers and their expected output',
   expect(() => readPage('```ts\nx')).toThrow('the block that begins in line 1 does not end')
 })
 
-/** What the compiler says, one line an error. */
+/** The output of the compiler, one line per error. */
 function compilerErrors(programs: ReadonlyMap<string, string>): readonly string[] {
   mkdirSync(join(root, 'build'), { recursive: true })
   const project = mkdtempSync(join(root, 'build', 'guide-'))

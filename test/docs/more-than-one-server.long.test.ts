@@ -16,7 +16,7 @@ const [clients = '', enqueue = '', work = ''] = [...page.matchAll(/^```ts\n([^]*
   ([, code = '']) => code,
 )
 
-// What the page assumes: a kind and its handler, which writes down each order.
+// What the page assumes: a kind and its handler, which records each order.
 const KIND = `
 import { defineHandlers, defineJob, typed } from 'millrace'
 const invoice = defineJob('invoice', { input: typed<{ order: string }>() })
@@ -27,7 +27,7 @@ const handlers = defineHandlers().handle(invoice, async ({ order }, run) => {
 
 const WORKER = `${KIND}${clients}${work}process.exit(0)\n`
 
-// Enqueues for the tenants of both servers until it is told to stop, and repeats what failed with the same id.
+// Enqueues for the tenants of both servers until SIGTERM, and retries what failed with the same id.
 const PRODUCER = `${KIND}${clients}
 import { ulid } from 'ulid'
 let isOver = false
@@ -59,7 +59,7 @@ interface Program {
   stop(): Promise<void>
 }
 
-test('one of two servers is killed: the tenants of the other go on, and no job is lost or doubled', async () => {
+test('one of two servers is killed: the tenants of the other continue, and no job is lost or duplicated', async () => {
   await using eu = await startServer()
   await using us = await startServer()
   const env = { EU_DATABASE_URL: eu.url(), US_DATABASE_URL: us.url() }

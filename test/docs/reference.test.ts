@@ -20,7 +20,7 @@ test('every page of the reference lists its tables and errors', () => {
   expect(pages.get('errors.md')).toContain('## NotMigratedError `NOT_MIGRATED`\n')
 })
 
-test('a new column needs a text on the page about the schema', async () => {
+test('a new column needs a description on the page about the schema', async () => {
   const column = { relation: 'jobs', name: 'colour', type: 'text' }
   const page = schemaPage(async (query) => (query.includes('pg_attribute') ? [column] : []))
   await expect(page).rejects.toThrow('lacks a text for [jobs.colour]')

@@ -3,7 +3,7 @@ import { until } from '../support/until.ts'
 import { createProject } from './project.ts'
 import { assertWelcomed, migratedDatabase, signUp } from './signup.ts'
 
-// A handler that is still at work when the process is asked to stop.
+// A handler that is still running when the process is asked to stop.
 const SLOW_SERVICE = `
   import { once } from 'node:events'
   import type { Run } from 'millrace'

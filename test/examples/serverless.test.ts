@@ -13,7 +13,7 @@ import { runSql } from '../support/sql.ts'
 const PLATFORM = `
   const { handler } = require('./function.cjs')
   process.on('message', (event) =>
-    handler(event).catch(({ name }) => ({ error: name })).then((answer) => process.send(answer)))`
+    handler(event).catch(({ name }) => ({ error: name })).then((response) => process.send(response)))`
 const CUT = `select pg_terminate_backend(pid, 60000) from pg_stat_activity
   where datname = current_database() and pid <> pg_backend_pid()`
 

@@ -77,7 +77,7 @@ test('each rule reads what it needs from the tables', async () => {
   expect(JSON.stringify(found)).not.toContain('ada')
 })
 
-test('a wrong target is refused', async () => {
+test('an invalid target is rejected', async () => {
   await using t = await manualSetup()
   // @ts-expect-error -- a number without a unit
   const wrong = t.mill.health.attention({ targets: { mail: '5' } })

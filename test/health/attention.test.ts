@@ -9,7 +9,7 @@ const SECOND = 1_000
 const MINUTE = 60_000
 const HOUR = 60 * MINUTE
 
-/** Facts of a healthy database, but for those that are given. */
+/** Facts of a healthy database, with overrides. */
 function facts(
   given: Partial<Facts> & {
     workers?: WorkerRow[]
@@ -66,12 +66,12 @@ test.each<readonly [what: string, facts: Facts, expected: readonly string[]]>([
     ['no-worker mail'],
   ],
   [
-    'a pattern that fits',
+    'a pattern that matches',
     facts({ due: [due('mail', 'letter', 0)], workers: [worker({ queues: '{"m*":null}' })] }),
     [],
   ],
   [
-    'a star that is no pattern',
+    'a star that is not a wildcard',
     facts({ due: [due('mail', 'letter', 0)], workers: [worker({ queues: '{"m[*]":null}' })] }),
     ['no-worker mail'],
   ],
@@ -165,7 +165,7 @@ test.each<readonly [what: string, facts: Facts, expected: readonly string[]]>([
     [],
   ],
   [
-    'a second worker has room',
+    'a second worker has capacity',
     facts({
       due: [due('mail', 'letter', MINUTE + 1)],
       running: busy(10),
@@ -197,7 +197,7 @@ test.each<readonly [what: string, facts: Facts, expected: readonly string[]]>([
   expect(found(given)).toEqual(expected)
 })
 
-test('a queue can have a target of its own', () => {
+test('a queue can have its own target', () => {
   const given = facts({ due: [due('mail', 'letter', 2 * MINUTE)] })
   expect(found(given, { mail: MINUTE })).toEqual(['waits-too-long mail'])
   expect(found(given, { post: MINUTE })).toEqual([])

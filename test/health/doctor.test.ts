@@ -13,7 +13,7 @@ import { proxyTo } from '../support/proxy.ts'
 import { runSql } from '../support/sql.ts'
 import { until } from '../support/until.ts'
 
-// The faults of a whole server, so it has one of its own.
+// These tests inject faults into the whole server, so they start their own.
 const SETTINGS = {
   fsync: 'on',
   max_connections: '60',
@@ -55,12 +55,12 @@ async function found(code: string, diagnosis: Promise<Diagnosis>): Promise<Findi
   return finding
 }
 
-test('on a sound server there are no findings, and everything that was checked is listed', async () => {
+test('on a healthy server there are no findings, and everything that was checked is listed', async () => {
   const { findings, passed, skipped } = await mill.health.diagnose()
   expect(findings).toEqual([])
   expect(skipped).toEqual([])
   expect(passed).toContain('notifications arrive')
-  expect(passed).toContain('role postgres has the rights that it needs')
+  expect(passed).toContain('role postgres has the privileges that it needs')
   expect(passed.length).toBeGreaterThan(12)
 })
 
@@ -73,7 +73,7 @@ test.each([
   expect(versionFindings(version, number)[0]?.level).toBe(level)
 })
 
-test('without tables it names the command that creates them, and examines the server all the same', async () => {
+test('without tables it names the command that creates them, and still examines the server', async () => {
   const diagnosis = await diagnose(url, { schema: 'no where' })
   expect(diagnosis.findings).toMatchObject([
     {
@@ -96,14 +96,14 @@ test.each([
   expect(passed).toEqual([])
 })
 
-test('a table that was changed by hand is a finding', async () => {
+test('a table that was changed manually is a finding', async () => {
   await sql('alter table millrace.workers rename column busy to active')
   const finding = await found('schema-differs', examined())
   await sql('alter table millrace.workers rename column active to busy')
   expect(finding.cure).toContain('add column "busy"')
 })
 
-test('a role with few rights gets what it may see, and reads what it lacks', async () => {
+test('a role with few privileges gets the checks it may run, and a list of what it lacks', async () => {
   await sql(`create role app login connection limit 5`)
   const app = url.replace('postgres@', 'app@')
   const closed = await found('rights-missing', diagnose(app))
@@ -123,7 +123,7 @@ test('a role with few rights gets what it may see, and reads what it lacks', asy
   expect(skipped).toEqual([expect.stringContaining('grant pg_read_all_stats to "app"')])
 })
 
-test('a database that refuses writes is a finding', async () => {
+test('a database that rejects writes is a finding', async () => {
   await sql('alter database app set default_transaction_read_only = on')
   const finding = await found('read-only', examined())
   await runSql(server.url(), 'alter database app reset default_transaction_read_only')
@@ -137,20 +137,20 @@ test('commits that do not wait for the disk are a finding', async () => {
   expect(finding.cure).toBe('alter role "postgres" set synchronous_commit = on')
 })
 
-test('checkpoints that the size of the log forces are a finding', async () => {
+test('checkpoints forced by the WAL size are a finding', async () => {
   for (let count = 0; count < 3; count += 1) await sql('checkpoint')
   const finding = await until(() => found('early-checkpoints', examined({ earlyCheckpoints: 2 })))
   expect(finding.cure).toContain("max_wal_size = '4GB'")
 })
 
-test('a clock of this machine that is wrong is a finding', async () => {
+test('a wrong clock on this machine is a finding', async () => {
   const { now } = Date
   vi.spyOn(Date, 'now').mockImplementation(() => now() + 3_600_000)
   const finding = await found('clock-offset', examined()).finally(() => vi.restoreAllMocks())
   expect(finding.message).toMatch(/^the clock of this machine is (?:1 h|59 min 59 s) ahead/)
 })
 
-test('a clock of the server that was set back is a finding', async () => {
+test('a server clock that was set back is a finding', async () => {
   await sql(`insert into millrace.rollups (at, queue, kind, enqueued, completed, failed)
     values (now() + interval '2 h', 'q', 'k', 0, 0, 0)`)
   const finding = await found('clock-jumped', examined())
@@ -173,7 +173,7 @@ test.skipIf(pgBouncerVersion() === undefined)(
   },
 )
 
-/** Those that the check has prepared, on the connections that a pooler gives to others next. */
+/** The statements that the check has prepared, on the connections that a pooler gives to others next. */
 async function leftStatements(through: string): Promise<readonly unknown[]> {
   return runSql(through, `select name from pg_prepared_statements where name like 'doctor%'`)
 }
@@ -185,7 +185,7 @@ test('notifications that do not arrive are a finding', async () => {
   expect(finding.cure).toContain("wake: 'poll'")
 })
 
-test('a queue of notifications that fills is a finding', async () => {
+test('a notification queue that fills up is a finding', async () => {
   const listener = new Client(url)
   await listener.connect()
   await listener.query('listen elsewhere')
@@ -197,10 +197,10 @@ test('a queue of notifications that fills is a finding', async () => {
   end $$`)
   const finding = await found('notifications-pile-up', examined({ notifications: 0.1 }))
   await listener.end()
-  expect(finding.message).toContain('a session listens')
+  expect(finding.message).toContain('a listening session')
 })
 
-test('who holds an old snapshot is a finding: a session, or a prepared transaction', async () => {
+test('the holder of an old snapshot is a finding: a session, or a prepared transaction', async () => {
   const report = new Client({ connectionString: url, application_name: 'report' })
   await report.connect()
   await report.query('begin isolation level repeatable read')
@@ -222,7 +222,7 @@ test('who holds an old snapshot is a finding: a session, or a prepared transacti
   expect(prepared.cure).toContain(`rollback prepared 'half''done'`)
 })
 
-test('an unused replication slot that keeps the log is a finding', async () => {
+test('an unused replication slot that retains WAL is a finding', async () => {
   await sql(`select pg_create_physical_replication_slot('gone', true)`)
   await sql('create table some_log as select 1; select pg_switch_wal()')
   const finding = await found('slot-keeps-log', examined({ slotBytes: 1 }))
@@ -262,7 +262,7 @@ test('a lease that no worker takes over is a finding', async () => {
   expect(finding.message).toMatch(/^1 job /)
 })
 
-test('jobs that no worker would take when they are due are a finding', async () => {
+test('jobs that no worker would claim when they are due are a finding', async () => {
   const { id } = await mill.enqueue(visit, undefined, { queue: 'later', delay: '1h' })
   const { findings } = await mill.health.diagnose()
   await mill.jobs.cancel(id)
@@ -277,7 +277,7 @@ test('it works on an embedded database', async () => {
   const { findings, passed, skipped } = await embedded.health.diagnose()
   expect(findings).toEqual([])
   expect(passed).toContain(
-    'the tables are at the version of this release, and nothing was changed by hand',
+    'the tables are at the version of this release, and nothing was changed manually',
   )
   expect(skipped).toEqual([])
 })

@@ -100,7 +100,7 @@ test('flows stay, and so do paused and limited queues unless the user ignores th
   expect(report.warnings[0]).toContain('limited and post get one kind')
 })
 
-test('a scheduler goes on at its next time, and its next job is not moved as well', async () => {
+test('a scheduler continues at its next time, and its next job is not moved as well', async () => {
   await using scene = await createScene('bullmq')
   const { queue } = await startBullmq(scene)
   const template = { name: 'mail', data: { n: 1 } }

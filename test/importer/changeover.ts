@@ -62,7 +62,7 @@ export async function assertEachRunsOnce(scene: Scene, old: OldQueue): Promise<v
   await until(async () => (await count('finished')) === (await count('jobs')))
 
   process.stdout.write(
-    `${JOBS} jobs: ${there.length} ran there, ${here.length} here; ${killed} importers killed\n`,
+    `${JOBS} jobs: ${there.length} ran in the old queue, ${here.length} in Millrace; ${killed} importers killed\n`,
   )
   expect([...there, ...here].toSorted((a, b) => a - b)).toEqual(numbers)
   expect(here.length).toBeGreaterThan(0)

@@ -9,18 +9,18 @@ import { databaseUrl, postgresUrl } from '../support/database.ts'
 test.each([
   ['sidekiq', 'pg-boss, graphile-worker, bullmq'],
   ['pg-boss --kind mail', 'write old=new'],
-  ['pg-boss --kind a=b --kind a=c', 'a is there twice'],
+  ['pg-boss --kind a=b --kind a=c', 'a appears twice'],
   ['pg-boss --kind a=millrace.b', 'belong to Millrace'],
-  ['pg-boss --priority top=1', 'whole number'],
+  ['pg-boss --priority top=1', 'an integer'],
   ['pg-boss --priority 1=10', '10'],
-  ['pg-boss --ignore all', 'give one of order'],
+  ['pg-boss --ignore all', 'expected one of order'],
   ['pg-boss --max-payload 1MB', '1MB'],
   ['pg-boss --crontab crontab', 'it is for graphile-worker'],
   ['pg-boss --timezone UTC', 'it is for bullmq'],
   ['pg-boss ./absent.js', 'no such file'],
   ['bullmq --timezone Berlin', 'Europe/Berlin'],
   ['graphile-worker --crontab ./absent', 'cannot be read'],
-])('import %s is refused before it connects', async (words, message) => {
+])('import %s is rejected before it connects', async (words, message) => {
   const url = databaseUrl(await postgresUrl(), 'absent')
   const { code, err } = await millrace(['import', ...words.split(' '), '-d', url])
   expect([code, err]).toEqual([2, expect.stringContaining(message)])
@@ -65,10 +65,10 @@ test.each([
   ['0 4 * * mail', 'write five fields'],
   ['0 4 * * * mail ?tries=3', 'there is no option "tries"'],
   ['0 4 * * * mail ?fill=2', 'fill cannot be "2"'],
-  ['0 4 * * * mail ?max=1&max=2', 'max is there twice'],
+  ['0 4 * * * mail ?max=1&max=2', 'max appears twice'],
   ['0 4 * * * mail {a:}', 'the payload cannot be read'],
   ['0 4 * * * sweep', 'an earlier line has the id'],
-])('the crontab line "%s" is refused with its number', (line, message) => {
+])('the crontab line "%s" is rejected with its number', (line, message) => {
   expect(() => parseCrontab(`* * * * * sweep\n${line}`)).toThrow(`line 2: ${message}`)
 })
 

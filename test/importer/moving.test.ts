@@ -43,7 +43,7 @@ mail: 2 would move to kind mail, queue post
 mail: 1 left
       1  it is never due (id 3)
 other: 1 left
-      1  the module exports no kind "other". Export it, or name another with --kind (id 4)
+      1  the module exports no kind "other". Export it, or choose another with --kind (id 4)
 
 Jobs: 2 would move, 2 left. Schedules: 0 would move, 0 left.
 No live Millrace worker claims mail from queue post.
@@ -53,7 +53,7 @@ No live Millrace worker claims mail from queue post.
   expect(await sql('select from graphile_worker.jobs')).toHaveLength(4)
 })
 
-test('inputs keep their text, and one that is refused holds back no other', async () => {
+test('inputs keep their text, and one that is rejected holds back no other', async () => {
   const text = String.raw`{ "n":1.0, "n":9007199254740993, "s":"\u0000é" }`
   await add(
     `(task_id, payload) values (1, '{"n":"x"}'), (1, '${text}'), (2, '{}'), (2, '{"a":1}'), (4, to_json(repeat('x', 200)))`,
@@ -114,7 +114,7 @@ test('an old job does not replace a newer one with its key, and is not debounced
   ).toHaveLength(2)
 })
 
-test('a schedule that is here already stays as it is, and one of another kind is not replaced', async () => {
+test('a schedule that already exists is unchanged, and one of another kind is not replaced', async () => {
   await sql(`insert into graphile_worker.known_crontabs values ('a'), ('b'), ('c'), ('forgotten')`)
   const file = `${module}.crontab`
   await writeFile(file, ['a', 'b', 'c', 'd'].map((id) => `0 6 1 1 * sweep ?id=${id}\n`).join(''))
@@ -128,14 +128,14 @@ test('a schedule that is here already stays as it is, and one of another kind is
   expect((await mill.schedules.list()).map(({ cron }) => cron)).toEqual([null, null, '0 6 1 1 *'])
 })
 
-test('the name of the old schema may be any text', async () => {
+test('the name of the old schema may be any string', async () => {
   await add('(id) values (1)')
   await sql('alter schema graphile_worker rename to "a""; $1 $& _private_"')
   expect(await run('--from-schema', 'a"; $1 $& _private_')).toMatchObject({ moved: 1 })
 })
 
 test.each(['pg-boss', 'graphile-worker', 'bullmq'])(
-  'a schema without tables of %s is refused',
+  'a schema without tables of %s is rejected',
   async (source) => {
     const { code, err } = await millrace([
       'import',
@@ -149,7 +149,7 @@ test.each(['pg-boss', 'graphile-worker', 'bullmq'])(
   },
 )
 
-test('a role from which row security hides the jobs is refused', async () => {
+test('a role from which row security hides the jobs is rejected', async () => {
   const url = new URL(scene.url)
   url.username = url.pathname.slice(1)
   await sql(
@@ -158,7 +158,7 @@ test('a role from which row security hides the jobs is refused', async () => {
   await expect(run('-d', url.href, '--dry-run')).rejects.toThrow('Connect as its owner')
 })
 
-test('a named queue moves whole or not at all, and keeps its order', async () => {
+test('a named queue moves completely or not at all, and keeps its order', async () => {
   await add(
     '(task_id, job_queue_id, payload, priority) select 3, 1, to_json(n), -n from generate_series(1, 20) n',
   )

@@ -11,7 +11,7 @@ export interface Peers extends AsyncDisposable {
 
 /**
  * Installs the other queues by the lock file of the bench, into a folder of this test file's own.
- * To try other releases, install them in a folder and name it in MILLRACE_TEST_PEERS.
+ * To try other releases, install them in a folder and set MILLRACE_TEST_PEERS to it.
  */
 export async function installPeers(): Promise<Peers> {
   const own = await moduleFolder({

@@ -75,7 +75,7 @@ test('a job keeps its text, its time and the retries that it had left', async ()
   expect(await boss.getJobById('mail', id)).toBeNull()
 })
 
-test('a dry run names what cannot move, and the import does what it said', async () => {
+test('a dry run names what cannot move, and the import does what it reported', async () => {
   await using scene = await createScene('pg-boss')
   const boss = await startBoss(scene)
   for (const policy of ['short', 'stately', 'singleton']) {
@@ -106,7 +106,7 @@ test('a dry run names what cannot move, and the import does what it said', async
     'mail 2 part of a flow',
     'singleton 1 policy singleton',
     'stately 1 running',
-    'stately 1 must not run beside',
+    'stately 1 must not run concurrently',
   ]) {
     expect(reasons(dry)).toContain(line)
   }

@@ -6,8 +6,9 @@ import { afterAll, beforeAll, expect, test } from 'vitest'
 import { application, type Application, clusterId, installed, run } from '../support/application.ts'
 import { freshDatabase } from '../support/database.ts'
 
-// What a bundler cannot follow is missing where the bundle runs: files that are read, names made at run
-// time, packages that are not installed. The bundles here run in a folder with nothing else in it.
+// What a bundler cannot follow is missing where the bundle runs: files that are read, names computed
+// at run time, packages that are not installed. The bundles here run in a folder with nothing else in
+// it.
 let app: Application
 let elsewhere: string
 
@@ -25,7 +26,7 @@ const program = `
 
   const double = defineJob('double', { input: typed<number>(), result: typed<number>() })
 
-  export async function live(database, url) {
+  export async function runJob(database, url) {
     const mill = await open(database, { migrate: 'auto', logger: false })
     const { id } = await mill.enqueue(double, 21)
     await mill.worker().use(defineHandlers().handle(double, (n) => n * 2)).start()
@@ -53,7 +54,7 @@ test.each<readonly [what: string, ...options: string[]]>([
   'a program bundled by esbuild as %s opens, migrates and runs jobs',
   async (_what, ...options) => {
     await using database = await freshDatabase()
-    const bundle = bundled('live(process.argv[2], process.argv[2])', elsewhere, options)
+    const bundle = bundled('runJob(process.argv[2], process.argv[2])', elsewhere, options)
     expect(JSON.parse(run('node', [bundle, database.url], { cwd: elsewhere }))).toEqual(lived)
   },
 )
@@ -62,7 +63,7 @@ test('postgres.js is in the bundle of an application that uses it', async () => 
   await using database = await freshDatabase()
   const main = `
     const sql = postgres(process.argv[2])
-    live(sql, process.argv[2]).then(() => sql.end())`
+    runJob(sql, process.argv[2]).then(() => sql.end())`
   const bundle = bundled(`import postgres from 'postgres'\n${main}`, elsewhere)
   expect(JSON.parse(run('node', [bundle, database.url], { cwd: elsewhere }))).toEqual(lived)
 })
@@ -70,17 +71,18 @@ test('postgres.js is in the bundle of an application that uses it', async () => 
 test('a bundle finds the embedded database if it is installed, by npm or by pnpm', () => {
   using strict = application('strict')
   const made = [app, strict].map(({ folder }) => {
-    const bundle = bundled('live("./data")', folder)
+    const bundle = bundled('runJob("./data")', folder)
     const printed = run('node', ['--liftoff-only', bundle], { cwd: folder })
     expect(JSON.parse(printed)).toEqual(lived)
     return clusterId(join(folder, 'data'))
   })
-  // A database made by `initdb` has a number of its own. The same number means that both were copied from the package.
+  // A database created by `initdb` has a unique cluster id. The same id means that both were copied
+  // from the package.
   expect(made[0]).toBe(made[1])
 })
 
 test('a bundle without an installed embedded database says what is missing', async () => {
-  const bundle = bundled('live("memory:").catch((e) => console.log(e.message))', elsewhere)
+  const bundle = bundled('runJob("memory:").catch((e) => console.log(e.message))', elsewhere)
   expect(run('node', [bundle], { cwd: elsewhere })).toContain(
     '@electric-sql/pglite is not installed where the program runs',
   )
@@ -94,7 +96,7 @@ test('kinds from millrace/define can be bundled for a browser', async () => {
 
 let count = 0
 
-/** @returns the path of the bundle; throws where esbuild has as much as a warning. */
+/** @returns the path of the bundle; throws if esbuild prints even a warning. */
 function bundled(
   main: string,
   folder: string,

@@ -35,7 +35,7 @@ test('every link on a page of the package leads to a file or folder in it', () =
   expect(dead).toEqual([])
 })
 
-// Not within the site of another, and not within the page.
+// Excludes external links and anchors within the page.
 const LINK = /\]\((?!\w+:|#)([^)#\s]+)/g
 
 test('the migrations in the package equal the files of the repository', async () => {

@@ -35,9 +35,9 @@ test('tools without support for ES modules get CommonJS files with the same expo
   expect(texts.filter((text) => /\bimport\(|\bimport\.meta\b/.test(text))).toEqual([])
 
   const program = `
-    for (const door of ['index', 'define', 'dashboard/index', 'testing/index', 'otel/index', 'nestjs/index', 'metrics/index']) {
-      const required = require('./node_modules/millrace/dist/' + door + '.cjs')
-      const names = import('./node_modules/millrace/dist/' + door + '.js').then(Object.keys)
+    for (const entryPoint of ['index', 'define', 'dashboard/index', 'testing/index', 'otel/index', 'nestjs/index', 'metrics/index']) {
+      const required = require('./node_modules/millrace/dist/' + entryPoint + '.cjs')
+      const names = import('./node_modules/millrace/dist/' + entryPoint + '.js').then(Object.keys)
       names.then((names) => console.log(String(names) === String(Object.keys(required).sort())))
     }`
   expect(run('node', ['--eval', program], { cwd: app.folder })).toBe('true\n'.repeat(7))

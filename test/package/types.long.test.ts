@@ -22,9 +22,9 @@ const program = `
   import { tracing, type TracingOptions } from 'millrace/otel'
 
   const double = defineJob('double', { input: typed<number>(), result: typed<number>() })
-  class Refused extends GiveUp {}
+  class Rejected extends GiveUp {}
   const handlers = defineHandlers().handle(double, (n) => {
-    if (n < 0) throw new Refused('not less than nothing')
+    if (n < 0) throw new Rejected('must not be negative')
     return n * 2
   })
 
@@ -32,7 +32,7 @@ const program = `
     const options: TracingOptions = { parent: true }
     const mill: Mill = await open('memory:', { tracing: tracing(options) })
     const { id } = await mill.enqueue(double, 21)
-    // @ts-expect-error a text is no number
+    // @ts-expect-error a string is not a number
     await mill.enqueue(double, '21')
     await mill.worker().use(handlers).start()
     const job = await mill.jobs.wait(double, id)

@@ -2,8 +2,8 @@ import { jobsPerSecond, millisecondsEach } from './figures.ts'
 import type { Figures, Phase, PhaseName } from './figures.ts'
 
 /**
- * Says what limits a phase, as far as the client can see: the commit, this process, or otherwise the
- * server and the network. This and the advice are pure functions of the figures.
+ * Describes the bottleneck of a phase, as far as the client can see: the commit, this process, or
+ * otherwise the server and the network. This and the advice are pure functions of the results.
  */
 export function boundOf(phase: Phase, { roundTripMs, commitMs }: Figures): string {
   const busy = `${Math.round(share(phase) * 100)} % of a core`
@@ -17,7 +17,7 @@ export function boundOf(phase: Phase, { roundTripMs, commitMs }: Figures): strin
   return `the server or the network; this process uses ${busy}`
 }
 
-/** Returns advice for figures that stand out. */
+/** Returns advice for results that stand out. */
 export function adviceOf(figures: Figures): readonly string[] {
   return [
     ...aboutCommits(figures),
@@ -78,8 +78,8 @@ function aboutDrain({ phases }: Figures): readonly string[] {
       : `The higher concurrency runs ${ratio.toFixed(1)} × as many jobs as the default.`
   const processes =
     share(drain) < BUSY
-      ? 'More worker processes help only if the server has idle processors.'
-      : 'A worker uses one core. A second process helps if the server has idle processors.'
+      ? 'More worker processes help only if the server has idle CPU cores.'
+      : 'A worker uses one core. A second process helps if the server has idle CPU cores.'
   return [more, processes]
 }
 

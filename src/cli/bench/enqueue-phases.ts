@@ -4,7 +4,7 @@ import { NOOP } from './noop.ts'
 import type { NoopInput } from './noop.ts'
 import { startStopwatch } from './stopwatch.ts'
 
-/** The client, and the signal that stops the bench. */
+/** The client, and the signal that stops the benchmark. */
 export interface Bench {
   readonly mill: Mill
   readonly signal: AbortSignal

@@ -1,4 +1,4 @@
-/** The results of a bench. Times are in milliseconds. */
+/** The results of a benchmark. Times are in milliseconds. */
 export interface Figures {
   readonly server: ServerFacts
   /** The median time of `select 1`. */
@@ -22,7 +22,7 @@ export interface Phase {
   readonly title: string
   readonly jobs: number
   readonly elapsedMs: number
-  /** Processor time of this process, all threads. */
+  /** CPU time of this process, all threads. */
   readonly nodeMs: number
 }
 
@@ -45,8 +45,8 @@ export function millisecondsEach({ jobs, elapsedMs }: Phase): number {
 const SHORTEST = 0.001
 
 /**
- * How many jobs each phase has. Phases that wait for each commit have fewer, so that a bench takes
- * only some seconds.
+ * How many jobs each phase has. Phases that wait for each commit have fewer, so that the benchmark
+ * takes only a few seconds.
  */
 export interface Sizes {
   readonly oneByOne: number

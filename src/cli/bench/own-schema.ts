@@ -3,9 +3,9 @@ import type pg from 'pg'
 import { DatabaseError } from '../../errors.ts'
 
 /**
- * The schema of a bench. It has a new random name, and a plain `create schema` fails if the name
- * exists. So the bench drops only what it created. If the process is killed, the schema stays, with a
- * comment that says what it is.
+ * The temporary schema of a benchmark. It has a new random name, and a plain `create schema` fails if
+ * the name exists. So the benchmark drops only what it created. If the process is killed, the schema
+ * stays, with a comment that says what it is.
  */
 export interface OwnSchema extends AsyncDisposable {
   readonly name: string
@@ -50,7 +50,7 @@ export async function onServer<T>(
 const MARK =
   'Created by millrace bench, which drops it at the end. If no bench is running, drop it.'
 const GIVE_CREATE =
-  'Give the role CREATE on the database, or name another database with --database.'
+  'Grant the role CREATE on the database, or pass another database with --database.'
 
 function schemaError(what: string, cause: unknown, cure: string): DatabaseError {
   const why = cause instanceof Error ? cause.message : String(cause)

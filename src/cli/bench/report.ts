@@ -3,11 +3,11 @@ import { adviceOf, boundOf, ms } from './bounds.ts'
 import { jobsPerSecond, millisecondsEach } from './figures.ts'
 import type { Figures } from './figures.ts'
 
-/** The report of a bench. */
+/** The report of a benchmark. */
 export interface Report {
   /** The URL without its password. */
   readonly database: string
-  /** The schema of the bench, which is already dropped. */
+  /** The temporary schema, which has already been dropped. */
   readonly schema: string
   readonly figures: Figures
 }

@@ -32,7 +32,7 @@ export async function runBench(options: BenchOptions, output: Output): Promise<E
   output.remark(`measuring ${href}, in the new schema ${schema.name}`)
   const measuring = { ...options, schema: schema.name, signal, output }
   const figures = await measure(measuring).catch((error: unknown) => {
-    // After an interruption any error is expected. Errors of dropping the schema are still reported.
+    // After an interruption any error is expected. Errors from dropping the schema are still reported.
     if (!signal.aborted) throw error
     return null
   })
@@ -45,7 +45,7 @@ export async function runBench(options: BenchOptions, output: Output): Promise<E
   return DONE
 }
 
-const CURE = 'the bench needs a server: postgres://user@host/name.'
+const CURE = 'the benchmark needs a server: postgres://user@host/name.'
 
 interface Measuring extends BenchOptions {
   readonly schema: string

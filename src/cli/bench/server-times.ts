@@ -5,7 +5,7 @@ import { percentile } from '../../core/numbers.ts'
 
 /**
  * Measures the network and the disk of the server without Millrace: the time of a round trip and of a
- * commit. They stand beside the results, for comparison.
+ * commit. They are printed next to the results, for comparison.
  */
 export async function measureServer(
   client: pg.Client,

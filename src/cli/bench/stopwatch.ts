@@ -1,9 +1,9 @@
-/** The milliseconds since `begin`, by a monotonic clock. */
+/** The milliseconds since `start`, by a monotonic clock. */
 export function elapsedSince(begin: bigint): number {
   return Number(process.hrtime.bigint() - begin) / 1e6
 }
 
-/** How long some work took, and how much processor time this process used for it. */
+/** How long some work took, and how much CPU time this process used for it. */
 export interface Usage {
   readonly elapsedMs: number
   readonly nodeMs: number

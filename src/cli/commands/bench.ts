@@ -32,7 +32,7 @@ interface BenchFlags {
   readonly concurrency: string
 }
 
-// The variables of the environment are for other commands, so they are ignored. An explicit option
+// The environment variables are meant for other commands, so they are ignored. An explicit option
 // would not have the effect that the user expects, so it is an error.
 function rejectNames(command: Command): void {
   for (const option of ['schema', 'prefix']) {
@@ -41,7 +41,7 @@ function rejectNames(command: Command): void {
     throw new InvalidOptionError(
       `--${option}`,
       value,
-      'leave it out: the bench always creates a new schema, and uses no other.',
+      'leave it out: the benchmark always creates a new schema, and uses no other.',
     )
   }
 }

@@ -10,11 +10,12 @@ import { durationOption, instantOption } from '../input/values.ts'
 export function addCleanupCommand(program: Command): void {
   program
     .command('cleanup')
-    .description('delete the records of ended jobs, even if their option keep says otherwise')
+    .description('delete the records of ended jobs, regardless of their keep option')
     .addOption(
-      new Option('--older-than <duration>', 'jobs that ended longer ago: 30d').conflicts(
-        'finishedBefore',
-      ),
+      new Option(
+        '--older-than <duration>',
+        'jobs that ended at least this long ago: 30d',
+      ).conflicts('finishedBefore'),
     )
     .option('--finished-before <time>', 'jobs that ended before this time')
     .option('-k, --kind <name>', 'only jobs of this kind')
@@ -34,7 +35,7 @@ export function addCleanupCommand(program: Command): void {
 }
 
 const SEARCH = `
-It reads the records of all ended jobs, also with --dry-run. With many millions that takes minutes.`
+It reads the records of all ended jobs, even with --dry-run. With many millions that takes minutes.`
 
 const ENDS = ['completed', 'dead', 'cancelled'] as const
 
@@ -56,5 +57,9 @@ function filterOf({ olderThan, finishedBefore, kind, state }: CleanupFlags): Cle
   if (finishedBefore !== undefined) {
     return { finishedBefore: instantOption('--finished-before', finishedBefore), ...only }
   }
-  throw new InvalidOptionError('--older-than', olderThan, 'say which records: --older-than 30d.')
+  throw new InvalidOptionError(
+    '--older-than',
+    olderThan,
+    'specify which records to delete: --older-than 30d.',
+  )
 }

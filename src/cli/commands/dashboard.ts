@@ -8,16 +8,16 @@ import { warnIfGiven } from '../input/option-warnings.ts'
 export function addDashboardCommand(program: Command): void {
   program
     .command('dashboard')
-    .description('serve a page that shows what is wrong with your jobs, until Ctrl-C')
+    .description('serve the web dashboard until Ctrl-C')
     .option('--port <number>', 'the port (default: 4311, or the next free one)')
     .option(
       '--host <address>',
-      'where to listen; any other than loopback needs MILLRACE_DASHBOARD_PASSWORD',
+      'the address to listen on; a non-loopback address requires MILLRACE_DASHBOARD_PASSWORD',
       '127.0.0.1',
     )
-    .option('--read-only', 'change nothing')
+    .option('--read-only', 'disable all actions that change data')
     .option('--title <text>', 'shown in the header (default: the name of the database)')
-    .option('--demo', 'show an invented shop at work; no database is needed')
+    .option('--demo', 'show a simulated shop; no database is needed')
     .action((given: DashboardFlags, command: Command) =>
       runCommand(command, async ({ config, output }) => {
         // Imported here, because no other command needs a server.
@@ -31,7 +31,7 @@ export function addDashboardCommand(program: Command): void {
         if (given.demo === true) {
           warnIfGiven(command, 'database', 'with --demo')
           const { openShop } = await import('../dashboard/demo/open-shop.ts')
-          output.remark('Inventing a shop. This takes some seconds.')
+          output.remark('Generating demo data. This takes a few seconds.')
           await using shop = await openShop()
           return await servePage(shop.mill, { ...settings, ...SHOP }, output)
         }

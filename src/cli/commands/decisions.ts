@@ -8,9 +8,9 @@ import { countOption } from '../input/values.ts'
 export function addDecisionsCommand(program: Command): void {
   program
     .command('decisions')
-    .description('list who paused, resumed, released or skipped something, the newest first')
+    .description('list who paused, resumed, released or skipped something, newest first')
     .argument('[name]', 'of a queue, schedule, lock or outbox')
-    .option('-n, --limit <number>', 'how many', '20')
+    .option('-n, --limit <number>', 'the maximum number of entries', '20')
     .action((name: string | undefined, given: { readonly limit: string }, command: Command) => {
       const limit = countOption('--limit', given.limit, 1)
       return runReading(command, async (mill, { output }) => {

@@ -34,6 +34,6 @@ function requireServer({ database }: Config): void {
   throw new InvalidOptionError(
     '--remove',
     true,
-    'name the server: --database postgres://user@host/name. If the demo used an embedded database, delete its directory.',
+    'specify the server: --database postgres://user@host/name. If the demo used an embedded database, delete its directory.',
   )
 }

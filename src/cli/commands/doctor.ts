@@ -11,7 +11,7 @@ export function addDoctorCommand(program: Command): void {
   program
     .command('doctor')
     .description(
-      'find out what is wrong with the server and the jobs; exits with 1 if there is an error',
+      'diagnose problems with the server and the jobs; exits with 1 if there is an error',
     )
     .action((_options: object, command: Command) =>
       runCommand(command, async ({ config, output }) => {

@@ -24,12 +24,12 @@ export function addEnqueueCommand(program: Command): void {
     .option('-q, --queue <name>', 'the queue (default: default)')
     .option('--priority <0-9>', '0 is first; or high, normal, low (default: normal)')
     .addOption(
-      new Option('--delay <duration>', 'start it after this time: 30s, 5m').conflicts('at'),
+      new Option('--delay <duration>', 'start it after this delay: 30s, 5m').conflicts('at'),
     )
     .option('--at <time>', 'start it at this time: 2030-01-31T12:00:00Z')
-    .option('--expires <duration>', 'do not start it after this time: 1h')
+    .option('--expires <duration>', 'expire it if it has not started within this duration: 1h')
     .option('--timeout <duration>', 'how long a run may take (default: no limit)')
-    .option('--id <ulid>', 'your own id; the same id again changes nothing')
+    .option('--id <ulid>', 'your own id; enqueueing the same id again has no effect')
     .action(async (...[kind, json, given, command]: Arguments) => {
       const job = { kind, input: await inputOf(json), options: enqueueOptions(given) }
       await runWithMill(command, (mill, { output }) => enqueue(mill, output, job))

@@ -13,20 +13,24 @@ export function addImportCommand(program: Command): void {
       new Argument('<source>', 'the old queue').choices(['pg-boss', 'graphile-worker', 'bullmq']),
     )
     .argument('[module]', 'a module that exports your kinds and outboxes: ./jobs.js')
-    .option('--dry-run', 'change nothing; say what would move, and what cannot')
+    .option('--dry-run', 'only report what would move and what cannot')
     .option('--from-schema <name>', 'the schema of the old tables (default: that of the source)')
     .option('--only <name>', 'only this old queue or task; repeat for more', collectValues)
     .option('--kind <old=new>', 'the kind for an old queue or task; repeat for more', collectValues)
-    .option('--priority <old=new>', 'the priority for an old one; repeat for more', collectValues)
+    .option(
+      '--priority <old=new>',
+      'the new priority for an old priority; repeat for more',
+      collectValues,
+    )
     .option(
       '--ignore <feature>',
-      'move jobs although they lose it: order, pause, limits, ends, flags, dead-letters',
+      'move jobs even if they lose this feature: order, pause, limits, ends, flags, dead-letters',
       collectValues,
     )
     .option('--no-schedules', 'move only jobs')
     .option('--crontab <file>', 'graphile-worker: the crontab of the old workers')
     .option('--timezone <zone>', 'bullmq: the time zone of the old workers')
-    .option('--max-payload <bytes>', 'larger inputs stay', '262144')
+    .option('--max-payload <bytes>', 'leave jobs with a larger input in the old queue', '262144')
     .action((...[source, module, given, command]: Arguments) =>
       runCommand(command, async ({ config, output }) => {
         const request = await importOptions({ ...given, source, module }, config)

@@ -12,7 +12,7 @@ import { runCommand } from '../run-command.ts'
 export function addLabelCommand(migrate: Command): void {
   migrate
     .command('label')
-    .description('say which environment the data belongs to, for a copy of production')
+    .description('set which environment the data belongs to, for a copy of production')
     .argument('<environment>', "the name that clients use: open(…, { environment: 'staging' })")
     .addOption(
       new Option('--cancel-work', 'first cancel the jobs and pause the schedules').conflicts(

@@ -13,7 +13,7 @@ export function addListenCommand(program: Command): void {
     .command('listen')
     .description('print the messages of a channel until you stop it')
     .argument('<channel>')
-    .option('--count <number>', 'stop after so many messages')
+    .option('--count <number>', 'stop after this many messages')
     .action((channel: string, given: { readonly count?: string }, command: Command) => {
       const count = given.count === undefined ? Infinity : countOption('--count', given.count, 1)
       return runWithMill(command, (mill, { output }) => listen(mill, output, { channel, count }))
@@ -32,7 +32,7 @@ async function listen(
 ): Promise<ExitCode> {
   const signal = shutdownSignal()
   await using listener = mill.listen(channel, { signal })
-  // If the user stops it while the database is not available, that is no error.
+  // If the user stops it while the database is not available, that is not an error.
   await listener.ready().catch((error: unknown) => {
     if (!signal.aborted) throw error
   })

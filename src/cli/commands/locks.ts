@@ -10,12 +10,12 @@ import type { SaidFlags } from '../input/decision-options.ts'
 import { countOption } from '../input/values.ts'
 
 export function addLocksCommands(program: Command): void {
-  const group = program.command('locks').description('look at locks, and release one by hand')
+  const group = program.command('locks').description('inspect locks, and release one manually')
   group
     .command('list')
-    .description('list the locks that are held, and how many wait for each')
+    .description('list the locks that are held, and the number of waiters for each')
     .option('--after <name>', 'only names after this one')
-    .option('--limit <number>', 'how many, at most 1000', '1000')
+    .option('--limit <number>', 'the maximum number of locks, at most 1000', '1000')
     .action((given: ListFlags, command: Command) => {
       const limit = countOption('--limit', given.limit, 1)
       return runReading(command, async (mill, { output }) => {
@@ -24,7 +24,7 @@ export function addLocksCommands(program: Command): void {
       })
     })
   addSaidOptions(group.command('release'))
-    .description('take a lock away from its holder; exits with 1 if it was free')
+    .description('force the release of a lock; exits with 1 if it was not held')
     .argument('<name>')
     .action((name: string, given: SaidFlags, command: Command) =>
       runWithMill(command, async (mill, { output }) => {

@@ -15,7 +15,7 @@ export function addMetricsCommand(program: Command): void {
     .command('metrics')
     .description('print metrics for Prometheus, or serve them with --port until Ctrl-C')
     .option('--port <number>', 'serve them on this port, for example 9464')
-    .option('--host <address>', 'where to listen', '127.0.0.1')
+    .option('--host <address>', 'the address to listen on', '127.0.0.1')
     .action((given: MetricsFlags, command: Command) => {
       if (given.port === undefined) warnIfGiven(command, 'host', 'without --port')
       const host = given.port === undefined ? given.host : hostOption(given.host)

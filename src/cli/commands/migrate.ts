@@ -14,7 +14,7 @@ export function addMigrateCommands(program: Command): void {
   const group = program.command('migrate').description('create, update and check the tables')
   group
     .command('up')
-    .description('create or update the tables; safe to repeat, and to start in many processes')
+    .description('create or update the tables; idempotent, and safe to run concurrently')
     .option('--late', 'also apply migrations that are older than the newest applied one')
     .action((options: { late?: boolean }, command: Command) =>
       runMigrations(command, requireDatabase, (tables, output) => up(tables, output, options)),
@@ -37,7 +37,7 @@ export function addMigrateCommands(program: Command): void {
     )
   group
     .command('grants')
-    .description('give the role of the application the rights it needs')
+    .description('grant the role of the application the privileges it needs')
     .requiredOption('--role <name>', 'the role of the application')
     .option('--dry-run', 'only print the SQL; needs no database')
     .action((options: GrantsOptions, command: Command) =>
@@ -85,7 +85,7 @@ async function up(
 function upText({ applied, restored, granted = [], advanced = [] }: Migrated): string {
   const lines = [
     ...applied.map((name) => `applied ${name}`),
-    ...granted.map((role) => `granted rights on new objects to ${role}`),
+    ...granted.map((role) => `granted privileges on new objects to ${role}`),
     ...advanced.map((name) => `advanced the sequence ${name}`),
   ]
   if (restored !== undefined)

@@ -6,7 +6,7 @@ import { standardInput } from '../input/standard-input.ts'
 export function addNotifyCommand(program: Command): void {
   program
     .command('notify')
-    .description('send a message to all processes that listen on a channel now')
+    .description('send a message to all processes that are currently listening on a channel')
     .argument('<channel>')
     .argument('[payload]', 'text of at most 7999 bytes; - reads it from standard input', '')
     .action(async (...[channel, given, , command]: Arguments) => {

@@ -13,10 +13,10 @@ import type { SaidFlags } from '../input/decision-options.ts'
 export function addOutboxesCommands(program: Command): void {
   const group = program
     .command('outboxes')
-    .description('look at messages with a key, and let keys continue that a dead message stops')
+    .description('inspect messages with a key, and resume keys that a dead message has halted')
   group
     .command('list')
-    .description('list outboxes with messages that wait, run or are stopped')
+    .description('list outboxes with waiting, running or halted messages')
     .action((_options: object, command: Command) =>
       runReading(command, async (mill, { output }) =>
         list(await mill.outboxes.list(), output, numbersText),
@@ -24,7 +24,9 @@ export function addOutboxesCommands(program: Command): void {
     )
   group
     .command('halted')
-    .description('list keys that a dead message stops; "millrace jobs retry <id>" sends it again')
+    .description(
+      'list keys that a dead message has halted; "millrace jobs retry <id>" sends it again',
+    )
     .argument('[outbox]')
     .action((outbox: string | undefined, _options: object, command: Command) =>
       runReading(command, async (mill, { output }) =>
@@ -33,7 +35,7 @@ export function addOutboxesCommands(program: Command): void {
     )
   addSaidOptions(group.command('skip'))
     .description(
-      'let the next message of a key go; the dead one stays dead; exits with 1 if the key was not stopped',
+      'resume a key with its next message; the dead one stays dead; exits with 1 if the key was not halted',
     )
     .argument('<outbox>')
     .argument('<key>')

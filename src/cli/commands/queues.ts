@@ -21,16 +21,16 @@ import type { RetryFlags } from '../input/values.ts'
 export function addQueuesCommands(program: Command): void {
   const group = program
     .command('queues')
-    .description('look at queues, pause them and set their defaults')
+    .description('inspect queues, pause them and set their defaults')
   group
     .command('list')
     .description('list queues with waiting jobs, with workers, or with settings')
     .action((_options: object, command: Command) => runReading(command, list))
   group
     .command('next')
-    .description('list the due jobs of a queue in the order in which workers take them')
+    .description('list the due jobs of a queue in the order in which workers claim them')
     .argument('<queue>')
-    .option('-n, --limit <number>', 'how many', '20')
+    .option('-n, --limit <number>', 'the maximum number of jobs', '20')
     .action((queue: string, given: { readonly limit: string }, command: Command) => {
       const limit = countOption('--limit', given.limit, 1)
       return runReading(command, async (mill, { output }) => {
@@ -41,7 +41,7 @@ export function addQueuesCommands(program: Command): void {
       })
     })
   addSaidOptions(group.command('pause'))
-    .description('let workers take no more jobs from a queue; running jobs continue')
+    .description('stop workers from claiming jobs from a queue; running jobs continue')
     .argument('<queue>')
     .action((queue: string, given: SaidFlags, command: Command) =>
       runWithMill(command, async (mill, { output }) => {
@@ -55,7 +55,7 @@ export function addQueuesCommands(program: Command): void {
       }),
     )
   addSaidOptions(group.command('resume'))
-    .description('let workers take jobs from a queue again')
+    .description('let workers claim jobs from a queue again')
     .argument('<queue>')
     .action((queue: string, given: SaidFlags, command: Command) =>
       runWithMill(command, async (mill, { output }) => {
@@ -67,9 +67,9 @@ export function addQueuesCommands(program: Command): void {
     .description('set defaults for new jobs of a queue; without options it removes them')
     .argument('<queue>')
     .option('--priority <0-9>', '0 is first; or high, normal, low')
-    .option('--lease <duration>', 'how long a worker that is lost keeps a job: 30s, 5m')
+    .option('--lease <duration>', 'how long a job stays leased to an unresponsive worker: 30s, 5m')
     .option('--timeout <duration>', 'how long a run may take')
-    .option('--expires <duration>', 'do not start jobs after this time')
+    .option('--expires <duration>', 'expire jobs that have not started within this duration')
     .action(async (queue: string, given: SetFlags, command: Command) => {
       const defaults = defaultsOf(given)
       await runWithMill(command, async (mill, { output }) => {

@@ -11,7 +11,7 @@ import { countOption } from '../input/values.ts'
 import { addSetCommand, nextText } from './set-schedule.ts'
 
 export function addSchedulesCommands(program: Command): void {
-  const group = program.command('schedules').description('look at schedules and change them')
+  const group = program.command('schedules').description('inspect and change schedules')
   addReadingCommands(group)
   addSetCommand(group)
   addChangingCommands(group)
@@ -30,13 +30,13 @@ export function addSchedulesCommands(program: Command): void {
 function addReadingCommands(group: Command): void {
   group
     .command('list')
-    .description('list schedules with their next and last times')
+    .description('list schedules with their next and last fire times')
     .action((_options: object, command: Command) => runReading(command, list))
   group
     .command('next')
-    .description('show the next times of a schedule, also of a paused one')
+    .description('show the next fire times of a schedule, even if it is paused')
     .argument('<schedule>')
-    .option('--count <number>', 'how many', '5')
+    .option('--count <number>', 'the number of fire times', '5')
     .action(async (name: string, given: { readonly count: string }, command: Command) => {
       const count = countOption('--count', given.count, 1)
       await runReading(command, async (mill, { output }) => {
@@ -65,7 +65,10 @@ function addChangingCommands(group: Command): void {
     .action((name: string, given: SaidFlags, command: Command) =>
       runWithMill(command, async (mill, { output }) => {
         const removed = await mill.schedules.remove(name, saidOf(given))
-        output.document({ name, removed }, () => `${name} ${removed ? 'removed' : 'was not there'}`)
+        output.document(
+          { name, removed },
+          () => `${name} ${removed ? 'removed' : 'does not exist'}`,
+        )
         return removed ? DONE : NO
       }),
     )
@@ -73,7 +76,7 @@ function addChangingCommands(group: Command): void {
 
 const WHAT_IT_DOES = {
   pause: 'pause a schedule',
-  resume: 'let a schedule run again, from its next time on',
+  resume: 'resume a schedule from its next fire time',
 } as const
 
 async function list(mill: Mill, { output }: { readonly output: Output }): Promise<ExitCode> {
@@ -99,7 +102,7 @@ function timingText({ cron, everyMs, timezone }: ScheduleRecord): string {
   return cron === null ? `every ${intervalText(everyMs ?? 0)}` : `${cron} ${timezone}`
 }
 
-/** Written in the largest unit that gives a whole number. */
+/** Uses the largest unit that divides the interval evenly. */
 function intervalText(everyMs: number): string {
   const [unit, length] = UNITS.find(([, each]) => everyMs % each === 0) ?? MILLISECOND
   return `${everyMs / length}${unit}`

@@ -25,13 +25,13 @@ export function addSetCommand(group: Command): void {
     .argument('<schedule>')
     .argument('<kind>', 'the kind of its jobs')
     .argument('[json]', 'the input of its jobs; - reads it from standard input')
-    .option('--cron <pattern>', "when: '30 2 * * MON-FRI', or @daily")
+    .option('--cron <pattern>', "the cron pattern: '30 2 * * MON-FRI', or @daily")
     .option('--timezone <zone>', 'the time zone of the pattern: Europe/Berlin (default: UTC)')
     .addOption(
       new Option('--every <duration>', 'the interval: 10m').conflicts(['cron', 'timezone']),
     )
-    .option('--catch-up <number>', 'how many missed times get a job, 0 for none (default: 1)')
-    .option('--skip-overlap', 'enqueue no job while its last one has not ended')
+    .option('--catch-up <number>', 'how many missed fire times get a job, 0 for none (default: 1)')
+    .option('--skip-overlap', 'skip a fire time while the previous job has not ended')
     .option('-q, --queue <name>', 'the queue of its jobs (default: default)')
     .option('--priority <0-9>', '0 is first; or high, normal, low (default: normal)')
     .action(async (...[name, kind, json, given, command]: Arguments) => {
@@ -49,7 +49,7 @@ export function addSetCommand(group: Command): void {
     })
 }
 
-/** Says when the schedule fires next. */
+/** Describes when the schedule fires next. */
 export function nextText({ name, nextFireAt }: ScheduleRecord): string {
   return `${name} ${nextFireAt === null ? 'is paused' : `fires next at ${nextFireAt.toISOString()}`}`
 }
@@ -75,7 +75,7 @@ interface ScheduleFlags extends RetryFlags {
 function timingOf({ cron, timezone, every }: ScheduleFlags) {
   if (every !== undefined) return { every: durationOption('--every', every) }
   if (cron !== undefined) return { cron, timezone }
-  throw new InvalidOptionError('--cron', cron, "give --cron, like '0 6 * * *', or --every 10m.")
+  throw new InvalidOptionError('--cron', cron, "pass --cron, like '0 6 * * *', or --every 10m.")
 }
 
 function settingsOf({ catchUp, skipOverlap, queue, priority, ...limits }: ScheduleFlags) {

@@ -16,8 +16,8 @@ export function addStatsCommand(program: Command): void {
   program
     .command('stats')
     .description('show how many jobs are due, scheduled, running and dead, by queue and kind')
-    .option('-w, --watch', 'print again and again until you stop it')
-    .option('--every <duration>', 'how often with --watch', '2s')
+    .option('-w, --watch', 'refresh until you stop it')
+    .option('--every <duration>', 'the refresh interval of --watch', '2s')
     .option('--attention', 'list only what needs attention; exits with 1 if there is anything')
     .action((given: StatsFlags, command: Command) => {
       const everyMs = durationOption('--every', given.every)

@@ -15,17 +15,17 @@ import { withReconnects } from '../reconnect.ts'
 export function addStreamsCommands(program: Command): void {
   const group = program
     .command('streams')
-    .description('look at streams, publish events and trim streams')
+    .description('inspect streams, publish events and trim streams')
   group
     .command('list')
     .description('list streams with their newest offset')
     .action((_options: object, command: Command) => runReading(command, list))
   group
     .command('read')
-    .description('print events, the oldest first')
+    .description('print events, oldest first')
     .argument('<stream>')
     .option('--after <offset>', 'only events after this offset (default: all)')
-    .option('--limit <number>', 'how many (default: 100)')
+    .option('--limit <number>', 'the maximum number of events (default: 100)')
     .option('--key <text>', 'only events with this key')
     .action((stream: string, given: ReadFlags, command: Command) =>
       runReading(command, (mill, { output }) => read(mill, output, { stream, ...given })),
@@ -35,7 +35,7 @@ export function addStreamsCommands(program: Command): void {
     .description('print new events until you stop it')
     .argument('<stream>')
     .option('--after <offset>', 'start after this offset (default: with the next event)')
-    .option('--limit <number>', 'stop after so many')
+    .option('--limit <number>', 'stop after this many events')
     .action((stream: string, given: FollowFlags, command: Command) =>
       runReading(command, (mill, { output }) => follow(mill, output, { stream, ...given })),
     )
@@ -44,8 +44,8 @@ export function addStreamsCommands(program: Command): void {
     .description('publish an event')
     .argument('<stream>')
     .argument('[json]', 'its data; - reads it from standard input')
-    .option('--key <text>', 'what the event is about')
-    .option('--id <ulid>', 'your own id; the same id again changes nothing')
+    .option('--key <text>', 'the key of the event, such as the id of an entity')
+    .option('--id <ulid>', 'your own id; publishing the same id again has no effect')
     .action(async (...[stream, json, given, command]: PublishArguments) => {
       const data = await inputOf(json)
       await runWithMill(command, async (mill, { output }) => {
@@ -56,7 +56,7 @@ export function addStreamsCommands(program: Command): void {
     })
   group
     .command('offsets')
-    .description('show how far each consumer of a stream is, and which process reads for it')
+    .description('show the offset of each consumer of a stream, and which process holds it')
     .argument('<stream>')
     .action((stream: string, _options: object, command: Command) =>
       runReading(command, (mill, { output }) => offsets(mill, output, stream)),

@@ -9,7 +9,7 @@ export function addVerifyCommand(program: Command): void {
   program
     .command('verify')
     .description(
-      'have the server check every SQL statement against the tables; exits with 1 if one does not fit',
+      'check every SQL statement against the tables on the server; exits with 1 if one does not match',
     )
     .action((_options: object, command: Command) =>
       runCommand(command, async ({ config, output }) => {
@@ -22,7 +22,7 @@ export function addVerifyCommand(program: Command): void {
 }
 
 function verificationText({ described, disagreements }: Verification): string {
-  if (disagreements.length === 0) return `all ${described} statements fit the database`
+  if (disagreements.length === 0) return `all ${described} statements match the database`
   return [...disagreements.map(line), `problems: ${disagreements.length}`].join('\n')
 }
 

@@ -14,20 +14,23 @@ import { warnIfGiven } from '../input/option-warnings.ts'
 export function addWorkCommand(program: Command): void {
   program
     .command('work')
-    .description('run a worker until SIGTERM or Ctrl-C, then let its jobs end')
+    .description('run a worker until SIGTERM or Ctrl-C, then let its running jobs finish')
     .argument('<module>', 'a JavaScript module that exports handlers')
     .option(
       '-q, --queue <name>',
-      "take jobs from this queue; repeat it for more. mail=5 runs at most 5 jobs of mail at once, 'tenant-*' is all queues that begin so, '*' is all",
+      "claim jobs from this queue; repeat it for more. mail=5 runs at most 5 jobs of mail at once, 'tenant-*' matches all queues with this prefix, '*' matches all",
       collectValues,
     )
     .option('-c, --concurrency <number>', 'how many jobs run at once (default: 10)')
     .option(
       '--connections <number>',
-      'the max number of connections, at least 4 (default: no limit)',
+      'the maximum number of connections, at least 4 (default: no limit)',
     )
-    .option('--grace <duration>', 'how long runs may take to end (default: 25s)')
-    .option('--poll <duration>', 'how often to look for jobs without a notification')
+    .option(
+      '--grace <duration>',
+      'how long running jobs may take to finish at shutdown (default: 25s)',
+    )
+    .option('--poll <duration>', 'how often to poll for jobs without a notification')
     .addOption(
       new Option(
         '--environment <name>',
@@ -39,7 +42,7 @@ export function addWorkCommand(program: Command): void {
         if (given[option] === '') warnIfGiven(command, option, 'with an empty value')
       }
       const job = { path, options: workerOptions(given) }
-      // `MILLRACE_ENVIRONMENT=` sets an empty text, which means none.
+      // `MILLRACE_ENVIRONMENT=` sets an empty string, which means none.
       const environment = given.environment || undefined
       const connections =
         given.connections === undefined
@@ -76,7 +79,7 @@ async function work(
   const found = await importWork(path, mill)
   const worker = mill.worker({ ...found.options, ...options }).use(...found.handlers)
   output.remark(
-    `worker ${worker.id} started; Ctrl-C lets its jobs end, a second Ctrl-C stops it at once`,
+    `worker ${worker.id} started; Ctrl-C lets its jobs finish, a second Ctrl-C stops it at once`,
   )
   const stopWatching = handBackAtCrash(worker, output)
   await worker.run({ signal }).finally(stopWatching)
@@ -84,7 +87,7 @@ async function work(
   return DONE
 }
 
-// Only the options that were given, so that those of the module apply otherwise.
+// Only the options that were passed, so that those of the module apply otherwise.
 function workerOptions(given: WorkFlags): WorkerOptions {
   return {
     ...(given.queue && { queues: queuesOf(given.queue) }),

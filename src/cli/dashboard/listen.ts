@@ -10,7 +10,7 @@ export interface Place {
   readonly port: number | undefined
 }
 
-/** Starts to listen, and returns the address to open. */
+/** Starts listening, and returns the URL to open. */
 export async function listen(server: Server, { host, port }: Place): Promise<string> {
   for (let next = port ?? PORT; ; next += 1) {
     try {
@@ -32,8 +32,10 @@ function addressOf(server: Server, host: string): string {
 }
 
 function portTaken(port: number): Error {
-  const error = new Error(`port ${port} is taken. Pass another one with --port, or leave it out.`)
-  // The stack would say nothing.
+  const error = new Error(
+    `port ${port} is already in use. Pass another one with --port, or leave it out.`,
+  )
+  // A stack trace would not help the user.
   error.stack = error.message
   return error
 }

@@ -2,12 +2,11 @@ import { createHash, timingSafeEqual } from 'node:crypto'
 import type { IncomingMessage } from 'node:http'
 import { setTimeout } from 'node:timers/promises'
 
-/** Wrong passwords of one address that are answered at once. */
+/** How many wrong passwords from one address get an immediate response. */
 const FREE = 5
-/** Then each attempt of the address waits for its turn. */
+/** After that, its attempts are queued, and each waits this long. */
 const PAUSE = 1_000
 const MOST_WAITING = 20
-/** How many addresses are remembered. */
 const KEPT = 10_000
 
 interface Attempts {
@@ -17,11 +16,11 @@ interface Attempts {
 }
 
 /**
- * Asks for a password by HTTP Basic authentication. Returns the name that the viewer gave, or the answer
- * that makes a browser ask.
+ * Requires a password through HTTP Basic authentication. Returns the user name that the viewer
+ * entered, or the response that makes a browser prompt for one.
  *
- * After five wrong passwords an address has one attempt a second, also for the right one: otherwise an
- * answer at once would tell it from the wrong ones. The right password ends that.
+ * After five wrong passwords an address is limited to one attempt per second. This includes the right
+ * password, which an immediate response would otherwise reveal. The right password resets the limit.
  */
 export function createPasswordCheck(
   password: string,
@@ -31,7 +30,7 @@ export function createPasswordCheck(
 
   return async ({ headers, socket }) => {
     const given = credentialsOf(headers.authorization)
-    // A browser asks without a password first.
+    // A browser sends its first request without credentials.
     if (given === undefined) return unauthorized()
     const address = socket.remoteAddress ?? ''
     const attempts = addresses.get(address)
@@ -42,7 +41,7 @@ export function createPasswordCheck(
       await attempts.turn
       attempts.waiting -= 1
     }
-    // Digests have the same length, so the time says nothing about the password.
+    // Digests have the same length, so the timing reveals nothing about the password.
     if (timingSafeEqual(digest(given.password), expected)) {
       addresses.delete(address)
       return given.name

@@ -30,7 +30,7 @@ export function serveSettings(given: {
   const { port, host = '127.0.0.1', readOnly = false, title } = given
   const password = given.password || undefined
   if (port !== undefined && port > 65_535) {
-    throw new InvalidOptionError('--port', port, 'give a number up to 65535.')
+    throw new InvalidOptionError('--port', port, 'expected a number up to 65535.')
   }
   if (password === undefined && !isLoopback(host)) {
     throw new InvalidOptionError('--host', host, NO_PASSWORD)
@@ -38,7 +38,7 @@ export function serveSettings(given: {
   return { port, host, readOnly, title, password }
 }
 
-const NO_PASSWORD = `without a password anyone in the network could change jobs. Do one of these:
+const NO_PASSWORD = `without a password anyone on the network could change jobs. Do one of these:
 - set MILLRACE_DASHBOARD_PASSWORD
 - leave --host out and use a tunnel: ssh -L 4311:127.0.0.1:4311 <this machine>
 - mount the dashboard in your application, behind its login: see docs/guide/dashboard.md`
@@ -48,7 +48,7 @@ export interface ServeOptions extends ServeSettings {
   readonly schema: string | undefined
 }
 
-/** Serves the dashboard of a client until a signal to stop arrives. */
+/** Serves the dashboard of a client until a shutdown signal arrives. */
 export async function servePage(
   mill: Mill,
   options: ServeOptions,
@@ -68,8 +68,8 @@ export async function servePage(
 
   const board = dashboard(mill, { access, title: options.title ?? name, payloads: 'view' })
   const server = createServer((request, response) => {
-    // A page of another site can make its own name mean this machine (DNS rebinding). It cannot change
-    // the name in the header.
+    // A page of another site can make its own host name resolve to this machine (DNS rebinding). It
+    // cannot change the name in the header.
     if (password === undefined && !isOwnHost(request.headers.host)) {
       response.writeHead(403, { 'content-type': 'text/plain' }).end(OTHER_HOST)
       return
@@ -107,7 +107,7 @@ export function databaseName(database: string): string {
   const { pathname, username } = URL.canParse(database)
     ? new URL(database)
     : { pathname: '', username: '' }
-  // PostgreSQL takes the name of the user where none is given.
+  // PostgreSQL defaults to the user name if the URL has no database name.
   return decodeURIComponent(pathname.slice(1) || username) || 'postgres'
 }
 

@@ -49,7 +49,7 @@ function subjectOf(event: string, payload: Payload): string {
   return words
 }
 
-// The members of a payload that say what an event is about. The most specific ones come first.
+// The fields of a payload that describe what an event is about. The most specific ones come first.
 const THINGS = [
   'issue',
   'pull_request',

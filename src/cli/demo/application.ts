@@ -3,7 +3,7 @@ import { migrations } from '../../index.ts'
 import type { Database } from '../../index.ts'
 
 /**
- * The demo plays an application with its own database library: it writes its own tables on its own
+ * The demo simulates an application with its own database library: it writes its own tables on its own
  * connections, and passes its own transactions to `mill.in`. On a server that is a pg.Pool. An
  * embedded database has only one connection, which the application shares with Millrace.
  */
@@ -53,8 +53,7 @@ export async function embeddedApplication(directory: string): Promise<Applicatio
 }
 
 /**
- * Lets Millrace create the database, because it has the files ready. PGlite needs seconds to make
- * them.
+ * Lets Millrace create the database, because it has the files ready. PGlite needs seconds to create them.
  */
 async function makeDirectory(directory: string): Promise<void> {
   await using tables = migrations(directory)

@@ -3,7 +3,7 @@ import type { Delivery } from './payloads.ts'
 import { recount } from './recount.ts'
 import { RULES } from './rules.ts'
 
-/** A rule, and the faults that break it. */
+/** A rule, and its violations. `faults` is a field of the `--json` output. */
 export interface Finding {
   readonly rule: string
   readonly faults: readonly string[]

@@ -11,7 +11,7 @@ import { shellWord } from '../../core/text.ts'
 
 /**
  * The database of a demo: two schemas on a server, or an embedded database in a new directory. An
- * existing directory is refused. The application opens it with its own library, which would not
+ * existing directory is rejected. The application opens it with its own library, which would not
  * notice another process that uses it.
  */
 export interface DemoDatabase extends AsyncDisposable {
@@ -24,7 +24,7 @@ export interface DemoDatabase extends AsyncDisposable {
   /** The command that removes everything. */
   readonly cleanup: string
   /**
-   * Keeps the directory, so that the user can look at the result. Without this call it is deleted.
+   * Keeps the directory, so that the user can inspect the result. Without this call it is deleted.
    */
   keep(): void
 }
@@ -36,7 +36,7 @@ export async function openDemoDatabase(config: Config): Promise<DemoDatabase> {
 const OWN_SCHEMA = 'millrace'
 const SCHEMA_ON_A_SERVER = 'millrace_demo'
 const OTHERWISE =
-  'give a server: postgres://user@host/name. Without --database the demo creates an embedded database in a new directory.'
+  'expected a server URL: postgres://user@host/name. Without --database the demo creates an embedded database in a new directory.'
 
 async function openEmbedded(config: Config): Promise<DemoDatabase> {
   const schemas = schemasOf(config.schema ?? OWN_SCHEMA, config.prefix ?? '')

@@ -44,7 +44,7 @@ export async function startDigest(mill: Mill): Promise<string> {
   return (await mill.enqueue(DIGEST)).id
 }
 
-/** Tells the workflow that all webhooks are processed, and waits for its end. */
+/** Signals the workflow that all webhooks are processed, and waits for it to end. */
 export async function finishDigest(mill: Mill, id: string, signal: AbortSignal): Promise<void> {
   await mill.signal(DIGEST, id, 'processed')
   try {

@@ -8,7 +8,7 @@ export interface Evidence {
   readonly processed: readonly string[]
   readonly repositories: readonly RepositoryRow[]
   readonly senders: readonly SenderRow[]
-  /** The counts that the projection made from the stream. */
+  /** The counts that the projection computed from the stream. */
   readonly totals: readonly TotalsRow[]
   /** What the workflow stored. */
   readonly digest: readonly RepositoryRow[]

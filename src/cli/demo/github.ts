@@ -1,7 +1,7 @@
 import { setTimeout as sleep } from 'node:timers/promises'
 
 /**
- * Requests that the application sends to GitHub. The demo needs no network: this simulation answers
+ * Requests that the application sends to GitHub. The demo needs no network: this simulation responds
  * from memory, and fails at first in the ways that GitHub does.
  */
 export interface GitHub {
@@ -25,7 +25,7 @@ export function simulatedGitHub(): GitHub {
       const isFirst = !cached.has(login)
       cached.add(login)
       await latency(login, signal)
-      if (isFirst) throw new Error(`GET /users/${login} answered 503`)
+      if (isFirst) throw new Error(`GET /users/${login} returned 503`)
       return true
     },
     async isMergeable(pull, asOf, signal) {

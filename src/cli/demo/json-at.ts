@@ -1,6 +1,6 @@
 import type { Json } from '../../index.ts'
 
-/** Reads a member of a JSON document from outside. Undefined if it is missing or has another type. */
+/** Reads a field of an untrusted JSON document. Undefined if it is missing or has another type. */
 export function textAt(json: Json, ...path: readonly string[]): string | undefined {
   const found = jsonAt(json, path)
   return typeof found === 'string' ? found : undefined
@@ -11,7 +11,7 @@ export function numberAt(json: Json, ...path: readonly string[]): number | undef
   return typeof found === 'number' ? found : undefined
 }
 
-/** The length of the list there; 0 when there is none. */
+/** The length of the array at the path; 0 when there is none. */
 export function lengthAt(json: Json, ...path: readonly string[]): number {
   const found = jsonAt(json, path)
   return Array.isArray(found) ? found.length : 0

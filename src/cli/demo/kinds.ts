@@ -15,7 +15,7 @@ export type WebhookKind = JobKind<{
 
 export const QUEUE = 'github'
 
-/** Makes a kind for each type of event. */
+/** Defines a kind for each type of event. */
 export function kindsOf(events: Iterable<string>): ReadonlyMap<string, WebhookKind> {
   return new Map([...new Set(events)].map((event) => [event, kindOf(event)]))
 }

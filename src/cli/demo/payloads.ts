@@ -34,8 +34,8 @@ export class MissingPayloadsError extends MillraceError {
 }
 
 /**
- * Reads the webhooks of `@octokit/webhooks-examples`, in the order of the package. Looks for the
- * package from each of `places`, which are paths or URLs of files. Throws `MissingPayloadsError` if
+ * Reads the webhooks of `@octokit/webhooks-examples`, in the order of the package. Resolves the
+ * package from each of `origins`, which are paths or URLs of files. Throws `MissingPayloadsError` if
  * it is not installed.
  */
 export function readDeliveries(places: readonly string[] = OURS_AND_YOURS): readonly Delivery[] {
@@ -83,7 +83,7 @@ function examplesIn(path: string): readonly ExamplesOfEvent[] {
   return events
 }
 
-// The examples have no headers. The id is made from the position in the package, so it is the same in
+// The examples have no headers. The id is derived from the position in the package, so it is the same in
 // every demo. It has the form of GitHub's ids.
 function deliveryId(place: string): string {
   const hash = createHash('sha256').update(place).digest('hex')

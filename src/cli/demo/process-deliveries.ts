@@ -94,7 +94,7 @@ async function arriveAndWatch(
       if (kind !== undefined) await arrive(parts, kind, delivery)
       arrived += 1
       // Lets timers run. Webhooks from a network would do so by themselves, but the embedded database
-      // answers within the process, and a loop over it alone would block the jobs.
+      // runs in this process, and a loop over it alone would block the jobs.
       await nextTurn()
     }
   }

@@ -3,7 +3,7 @@ import type { Output } from '../output/output.ts'
 import type { States } from './states.ts'
 
 /**
- * Shows the progress: a bar on a terminal, otherwise a line now and then, and nothing with `--json`.
+ * Shows the progress: a bar on a terminal, otherwise an occasional line, and nothing with `--json`.
  */
 export interface Progress {
   show(arrived: number, states: States): void

@@ -3,7 +3,7 @@ import type { Delivery } from './payloads.ts'
 
 /**
  * Computes the sums again, only from the bodies of the webhooks. It uses no table, no job and no code
- * of the handlers, so a mistake in these shows as a difference.
+ * of the handlers, so a bug in these shows as a difference.
  */
 export interface Recount {
   readonly repositories: ReadonlyMap<string, RepositoryRow>

@@ -19,7 +19,7 @@ export interface Report {
   readonly stream: StreamFacts
   readonly workflow: DigestFacts | null
   readonly findings: readonly Finding[]
-  /** Commands for looking at the result. */
+  /** Commands to inspect the result. */
   readonly next: readonly string[]
   /** The command that opens the dashboard on this database. */
   readonly dashboard: string
@@ -55,7 +55,7 @@ export function reportText(report: Report): string {
       addsUp(findings) ? 'The result is correct:' : 'The result is wrong:',
       ...findings.flatMap(findingLines),
     ],
-    ['The database is still there. Look at it:', ...report.next.map(indented)],
+    ['The database has been kept. Inspect it:', ...report.next.map(indented)],
     ['Remove it:', indented(report.cleanup)],
     ['Open the dashboard on it, in a browser:', indented(report.dashboard)],
   ]

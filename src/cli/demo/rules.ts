@@ -10,7 +10,7 @@ export interface Facts {
   readonly expected: Recount
 }
 
-/** A sentence that must be true, and a function that returns what contradicts it. */
+/** An invariant, and a function that returns its violations. */
 export interface Rule {
   readonly rule: string
   readonly faults: (facts: Facts) => readonly string[]
@@ -57,7 +57,7 @@ function inputFaults({ evidence }: Facts): readonly string[] {
     evidence.deliveries.map(({ id, body, job }) => [job, `{"delivery":"${id}","payload":${body}}`]),
   )
   const changed = evidence.jobs.filter(({ id, payload }) => payload !== inputs.get(id))
-  return changed.map(({ id }) => `job ${id} has another input`)
+  return changed.map(({ id }) => `job ${id} has a different input`)
 }
 
 function deadFaults({ evidence, expected }: Facts): readonly string[] {
@@ -158,9 +158,9 @@ function differences(
   const wrong = found.flatMap(([name, value]) => {
     const isRepeated = seen.has(name)
     seen.add(name)
-    if (isRepeated) return [`${what} ${name} is there twice`]
+    if (isRepeated) return [`${what} ${name} appears twice`]
     const wanted = expected.get(name)
-    if (wanted === undefined) return [`${what} ${name} should not be there`]
+    if (wanted === undefined) return [`${what} ${name} is unexpected`]
     if (wanted === value) return []
     return [`${what} ${name} is ${short(value)}, expected ${short(wanted)}`]
   })

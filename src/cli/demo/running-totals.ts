@@ -38,7 +38,7 @@ export function totalsHandlers({ application, schemas, say }: TotalsContext): Ha
 export async function startTotals(mill: Mill): Promise<AsyncDisposable> {
   await mill.schedule(SCHEDULE, { every: '1s', kind: KIND, overlap: 'skip', catchUp: 'skip' })
   return {
-    // It is paused and not removed, so that the user can look at it. A later worker on this database
+    // It is paused and not removed, so that the user can inspect it. A later worker on this database
     // has no handler for its jobs.
     [Symbol.asyncDispose]: () => mill.schedules.pause(SCHEDULE),
   }

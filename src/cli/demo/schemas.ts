@@ -8,7 +8,7 @@ export interface DemoSchemas {
   readonly tables: string
 }
 
-/** PostgreSQL shortens longer names, and then the demo would not find its schema again. */
+/** PostgreSQL truncates longer names, and then the demo would not find its schema again. */
 const LONGEST_NAME = 63
 const SUFFIX = '_app'
 
@@ -16,7 +16,7 @@ export function schemasOf(schema: string, prefix: string): DemoSchemas {
   const tables = `${schema}${SUFFIX}`
   if (Buffer.byteLength(tables) <= LONGEST_NAME) return { schema, prefix, tables }
   const most = LONGEST_NAME - SUFFIX.length
-  throw new InvalidOptionError('--schema', schema, `give a name of at most ${most} bytes.`)
+  throw new InvalidOptionError('--schema', schema, `expected a name of at most ${most} bytes.`)
 }
 
 /**
@@ -32,8 +32,8 @@ export function withNames(text: string, { schema, prefix, tables }: DemoSchemas)
 }
 
 /**
- * Creates both schemas, with a comment that says who made them. Replaces those of an earlier demo. If
- * another program created a schema of that name, it throws an error and changes nothing.
+ * Creates both schemas, with a comment that marks them as the demo's. Replaces those of an earlier
+ * demo. If another program created a schema of that name, it throws an error and changes nothing.
  */
 export async function claimSchemas(application: Application, schemas: DemoSchemas): Promise<void> {
   await removeSchemas(application, schemas)

@@ -68,7 +68,7 @@ const FEATURES: readonly Feature[] = ['order', 'pause', 'limits', 'ends', 'flags
 function featureOf(text: string): Feature {
   const feature = FEATURES.find((each) => each === text.trim())
   if (feature !== undefined) return feature
-  throw new InvalidOptionError('--ignore', text, `give one of ${FEATURES.join(', ')}.`)
+  throw new InvalidOptionError('--ignore', text, `expected one of ${FEATURES.join(', ')}.`)
 }
 
 function pairsOf(
@@ -83,7 +83,7 @@ function pairsOf(
       throw new InvalidOptionError(option, text, `write old=new, like ${option} ${example}`)
     }
     if (pairs.has(old))
-      throw new InvalidOptionError(option, text, `${old} is there twice. Remove one.`)
+      throw new InvalidOptionError(option, text, `${old} appears twice. Remove one.`)
     pairs.set(old, value)
   }
   return pairs
@@ -93,7 +93,7 @@ function prioritiesOf(texts: readonly string[] | undefined): ImportOptions['prio
   return new Map(
     [...pairsOf('--priority', texts, '100=high')].map(([old, value]) => {
       if (/^-?\d+$/.test(old)) return [Number(old), priorityOption('--priority', value)]
-      throw new InvalidOptionError('--priority', old, 'give the old priority as a whole number.')
+      throw new InvalidOptionError('--priority', old, 'the old priority must be an integer.')
     }),
   )
 }
@@ -101,7 +101,7 @@ function prioritiesOf(texts: readonly string[] | undefined): ImportOptions['prio
 async function readCrontab(path: string): Promise<string> {
   const bytes = await readFile(path).catch((cause: unknown) => {
     const why = cause instanceof Error ? cause.message : String(cause)
-    const text = `it cannot be read (${why}). Give the path of the file, like ./crontab`
+    const text = `it cannot be read (${why}). Pass the path of the file, like ./crontab`
     throw new InvalidOptionError('--crontab', path, { text, cause })
   })
   return decoded('--crontab', bytes)

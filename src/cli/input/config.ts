@@ -14,7 +14,7 @@ export interface Config {
   readonly isJson: boolean
 }
 
-/** Adds the options of every command. They may stand before or after the command. */
+/** Adds the options of every command. They may come before or after the command. */
 export function addGlobalOptions(program: Command): void {
   program
     .addOption(
@@ -29,14 +29,12 @@ export function addGlobalOptions(program: Command): void {
       ),
     )
     .addOption(
-      new Option('-p, --prefix <text>', 'what the names of the tables begin with').env(
-        'MILLRACE_PREFIX',
-      ),
+      new Option('-p, --prefix <text>', 'the prefix of the table names').env('MILLRACE_PREFIX'),
     )
     .option('--json', 'print JSON: one document, or a line for each record')
 }
 
-/** Reads the options. `DATABASE_URL=` sets an empty text, which means none. */
+/** Reads the options. `DATABASE_URL=` sets an empty string, which means none. */
 export function configOf(command: Command): Config {
   const { database, schema, prefix, json } = command.optsWithGlobals<{
     database?: string
@@ -53,7 +51,7 @@ export function configOf(command: Command): Config {
 }
 
 /**
- * Returns the database, for commands that need one. Throws `InvalidOptionError` if none is named:
+ * Returns the database, for commands that need one. Throws `InvalidOptionError` if none is specified:
  * there is no default.
  */
 export function requireDatabase({ database }: Config): string {
@@ -61,7 +59,7 @@ export function requireDatabase({ database }: Config): string {
   throw new InvalidOptionError(
     '--database',
     database,
-    'no database is named. Pass --database postgres://user@host/name, or set DATABASE_URL in the environment or in ./.env. An empty option or variable does not fall back to the file. For an embedded database pass a directory: --database ./millrace-data',
+    'no database is specified. Pass --database postgres://user@host/name, or set DATABASE_URL in the environment or in ./.env. An empty option or variable does not fall back to the file. For an embedded database pass a directory: --database ./millrace-data',
   )
 }
 
@@ -74,7 +72,7 @@ export function requireExistingDatabase(config: Config): string {
   const directory = directoryOf(database)
   if (directory === undefined || existsSync(directory)) return database
   const what = `there is no embedded database at "${database}"`
-  // cmd.exe knows only double quotes.
+  // cmd.exe supports only double quotes.
   const word = process.platform === 'win32' ? `"${database}"` : `'${database}'`
   const command = `npx --no-install millrace migrate up --database ${word}`
   throw new NotMigratedError(config.schema ?? 'millrace', [{ what, command }])

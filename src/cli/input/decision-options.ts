@@ -10,8 +10,8 @@ export interface SaidFlags {
 
 export function addSaidOptions(command: Command): Command {
   return command
-    .option('--by <name>', 'who does it, for the record; default the user of the system')
-    .option('--why <text>', 'the reason, for the record')
+    .option('--by <name>', 'who makes the change; it is recorded (default: the system user)')
+    .option('--why <text>', 'the reason; it is recorded')
 }
 
 export function saidOf({ by, why }: SaidFlags): DecisionOptions {

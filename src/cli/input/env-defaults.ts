@@ -4,7 +4,7 @@ import { printable } from '../output/output.ts'
 import { withoutPassword } from './server-url.ts'
 
 /**
- * Takes options from `./.env` if neither `--database` nor DATABASE_URL is given. Schema, prefix and
+ * Takes options from `./.env` if neither `--database` nor DATABASE_URL is set. Schema, prefix and
  * environment in the file describe its database, so they never apply to another one.
  */
 export function applyEnvFile(program: Command, command: Command): void {
@@ -24,7 +24,7 @@ export function applyEnvFile(program: Command, command: Command): void {
     }
   }
   if (used.length === 0) return
-  // Also with --json: the user has not named the database that the command may change.
+  // Printed even with --json: the user has not specified the database that the command may change.
   const notice = `Using ${used.join(', ')} from .env`
   const isJson = program.getOptionValue('json') === true
   process.stderr.write(`${isJson ? JSON.stringify({ notice }) : printable(notice)}\n`)

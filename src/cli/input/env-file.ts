@@ -46,12 +46,12 @@ function readBytes(): Buffer {
 function decode(bytes: Buffer): string {
   const text = new TextDecoder(ENCODINGS[bytes.toString('hex', 0, 2)] ?? 'utf-8').decode(bytes)
   if (!text.includes('\0')) return text
-  throw envFileError('it contains zero bytes, as UTF-16 and UTF-32 do. Save it as UTF-8.')
+  throw envFileError('it contains NUL bytes, as UTF-16 and UTF-32 do. Save it as UTF-8.')
 }
 
 const ENCODINGS: Readonly<Record<string, string>> = { fffe: 'utf-16le', feff: 'utf-16be' }
 
-// The parser of Node 20 takes indentation, and lines without `=`, for a part of the next name.
+// The parser of Node 20 treats indentation, and lines without `=`, as part of the next name.
 // Such a line becomes a comment and is not removed, since it may end a quoted multiline value.
 function normalizedLines(text: string): readonly string[] {
   return text
@@ -68,7 +68,7 @@ function problemOf(value: string | undefined, line: string | undefined): string 
     return 'cannot be parsed. Look for an unclosed quote in its line or before it.'
   }
   if (value.includes('\n')) {
-    return 'contains a line break. In double quotes \\n is one: use single quotes.'
+    return 'contains a line break. In double quotes \\n means a line break: use single quotes.'
   }
   if (value.includes('\uFFFD')) return 'is not valid UTF-8. Save the file as UTF-8.'
   if (!/^[^=]*='/.test(line) && /\$\{\w[^}]*\}|(?:^|\/)\$[A-Z_]|@\$[A-Z_][^@]*$/.test(value)) {

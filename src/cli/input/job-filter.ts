@@ -3,7 +3,7 @@ import type { ErrorKey, JobFilter, JobState, Waiting } from '../../index.ts'
 import { InvalidOptionError } from '../../errors.ts'
 import { collectValues, instantOption } from './values.ts'
 
-/** The options that choose jobs. All commands that take a filter have them. */
+/** The options that select jobs. All commands that take a filter have them. */
 export interface FilterFlags {
   readonly kind?: readonly string[]
   readonly queue?: readonly string[]
@@ -85,11 +85,11 @@ function instantOf(option: string, text: string | undefined): Date | undefined {
 function stateOf(text: string): JobState {
   const state = STATES.find((each) => each === text)
   if (state !== undefined) return state
-  throw new InvalidOptionError('--state', text, `give one of ${STATES.join(', ')}.`)
+  throw new InvalidOptionError('--state', text, `expected one of ${STATES.join(', ')}.`)
 }
 
 function waitingOf(text: string): Waiting {
   const why = WAITING.find((each) => each === text)
   if (why !== undefined) return why
-  throw new InvalidOptionError('--waiting', text, `give one of ${WAITING.join(', ')}.`)
+  throw new InvalidOptionError('--waiting', text, `expected one of ${WAITING.join(', ')}.`)
 }

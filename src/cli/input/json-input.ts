@@ -23,30 +23,30 @@ function problemOf(text: string, isRead: boolean, cause: unknown): string {
   if (text === '')
     return isRead ? 'standard input is empty' : 'it is empty. Leave it out for no input'
   const count = documentsIn(text)
-  if (count > 1) return `it has ${count} documents, one a line. Pass them one by one`
+  if (count > 1) return `it has ${count} documents, one per line. Pass them one at a time`
   const bare = text.replaceAll(/"[^"]*"/g, '""')
   const space = ODD_SPACE.exec(bare)?.[0]
   if (space !== undefined) {
     const code = space.charCodeAt(0).toString(16).toUpperCase().padStart(4, '0')
-    return `it is not JSON: it contains U+${code}, a special space. Replace it by a normal one`
+    return `it is not valid JSON: it contains U+${code}, a special space. Replace it with a normal one`
   }
   const quote = ODD_QUOTE.exec(bare)?.[0]
   if (quote !== undefined) {
-    return `it is not JSON: it contains ${quote}, a typographic quote. Replace it by "`
+    return `it is not valid JSON: it contains ${quote}, a typographic quote. Replace it with "`
   }
   const why = cause instanceof Error ? cause.message : String(cause)
-  return `it is not JSON (${why})${isRead ? '' : QUOTE}`
+  return `it is not valid JSON (${why})${isRead ? '' : QUOTE}`
 }
 
 const QUOTE = `. Quote it for the shell: '{"a":1}', or write - and pass it on standard input`
 
-// Web pages and word processors replace spaces by these. They look like normal spaces in a message.
+// Web pages and word processors replace spaces with these. They look like normal spaces in a message.
 const ODD_SPACE = /[\u00A0\u1680\u2000-\u200F\u2028\u2029\u202F\u205F\u2060\u3000\uFEFF]/
 
 const ODD_QUOTE = /[“”„‟«»‘’‚]/
 
 /**
- * Counts JSON documents that stand on a line each, as `--json` prints lists. 0 for any other text.
+ * Counts JSON documents that are on one line each, as `--json` prints lists. 0 for any other text.
  */
 function documentsIn(text: string): number {
   const lines = text.split('\n').filter((line) => line.trim() !== '')

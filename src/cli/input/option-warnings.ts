@@ -1,7 +1,7 @@
 import type { Command, Option } from 'commander'
 import { InvalidOptionError } from '../../errors.ts'
 
-/** Also with `--json`, like the warnings of a client. */
+/** Prints even with `--json`, like the warnings of a client. */
 export function printWarning(message: string): void {
   process.stderr.write(`millrace warn: ${message}\n`)
 }
@@ -12,7 +12,7 @@ export function warnIfGiven(command: Command, option: string, when: string): voi
   printWarning(`--${option} has no effect ${when}.`)
 }
 
-/** Lets all options that take one value warn if they are repeated, since other options add up. */
+/** Makes single-value options warn when they are repeated, since other options accumulate. */
 export function warnOfRepeats(parent: Command): void {
   for (const command of parent.commands) {
     for (const option of command.options) {
@@ -28,7 +28,10 @@ export function warnOfRepeats(parent: Command): void {
   }
 }
 
-/** Throws if an option has taken a flag as its value. With an empty variable, `--why $WHY --dry-run` would be no dry run. */
+/**
+ * Throws if an option has taken a flag as its value. With an empty variable, `--why $WHY --dry-run`
+ * would not be a dry run.
+ */
 export function refuseFlagsAsValues(words: readonly string[], command: Command): void {
   const options = optionsOf(command)
   const optionFor = (word: string): Option | undefined =>

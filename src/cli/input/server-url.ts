@@ -10,7 +10,7 @@ export function serverUrl(database: string, cure: string): URL {
   throw new InvalidOptionError('--database', withoutPassword(database), cure)
 }
 
-/** Returns the URL without secrets, for the screen, and whether there were any. */
+/** Returns the URL without secrets, for display, and whether there were any. */
 export function shownUrl(given: URL): { readonly href: string; readonly hasSecrets: boolean } {
   const url = new URL(given)
   url.password = ''

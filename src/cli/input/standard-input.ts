@@ -6,7 +6,7 @@ import { InvalidOptionError } from '../../errors.ts'
 /**
  * Reads text from standard input. It accepts UTF-8, and UTF-16 with a byte-order mark, which
  * PowerShell writes with `>`. Other encodings cannot be told apart, and a wrong guess would change
- * letters silently. So they are refused.
+ * letters silently. So they are rejected.
  */
 export async function standardInput(option: string): Promise<string> {
   return decoded(option, await buffer(process.stdin))
@@ -25,7 +25,7 @@ export function decoded(option: string, bytes: Buffer): string {
         throw new InvalidOptionError(
           option,
           '-',
-          'it is UTF-16 that ends in the middle of a character. Send all of it.',
+          'it is UTF-16 that ends in the middle of a character. Pass the complete input.',
         )
       }
       return (marked.encoding === 'UTF-16LE' ? body : Buffer.from(body).swap16()).toString(
@@ -39,7 +39,7 @@ export function decoded(option: string, bytes: Buffer): string {
 }
 
 /**
- * Checks the encoding of the arguments. Node decodes them as UTF-8, and replaces invalid bytes by
+ * Checks the encoding of the arguments. Node decodes them as UTF-8, and replaces invalid bytes with
  * U+FFFD. Linux still has the original bytes, which show whether the user typed a U+FFFD.
  */
 export function checkArguments(words: readonly string[]): void {
@@ -65,7 +65,7 @@ const MARKS = [
 
 function utf8(option: string, bytes: Buffer): string {
   if (bytes.includes(0)) {
-    const why = 'it contains zero bytes, as UTF-16 without a byte-order mark does'
+    const why = 'it contains NUL bytes, as UTF-16 without a byte-order mark does'
     throw refused(option, '-', { why, from: 'UTF-16LE' })
   }
   if (isUtf8(bytes)) return bytes.toString('utf8')

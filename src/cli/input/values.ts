@@ -3,7 +3,7 @@ import { duration } from '../../index.ts'
 import type { Priority, Retry, TrimOptions } from '../../index.ts'
 import { InvalidOptionError } from '../../errors.ts'
 
-/** Reads a time. A date alone means its beginning in UTC. */
+/** Reads a time. A date alone means midnight UTC. */
 export function instantOption(option: string, text: string): Date {
   const instant = new Date(text)
   if (ISO.test(text) && !Number.isNaN(instant.getTime())) {
@@ -15,17 +15,17 @@ export function instantOption(option: string, text: string): Date {
   throw new InvalidOptionError(
     option,
     text,
-    'give a time with its zone, like 2030-01-31T12:00:00Z.',
+    'expected a time with a time zone, like 2030-01-31T12:00:00Z.',
   )
 }
 
-/** Reads where to listen. Node would take an empty address for all interfaces. */
+/** Reads the address to listen on. Node would treat an empty one as all interfaces. */
 export function hostOption(text: string): string {
   if (text !== '') return text
   throw new InvalidOptionError(
     '--host',
     text,
-    'give an address: 127.0.0.1, or 0.0.0.0 for all interfaces.',
+    'expected an address: 127.0.0.1, or 0.0.0.0 for all interfaces.',
   )
 }
 
@@ -42,7 +42,7 @@ export function durationOption(option: string, text: string): number {
     return duration(text)
   } catch (error) {
     const rule =
-      'give a number and a unit of ms s m h d w, like 30s: whole milliseconds, at most 100 years.'
+      'expected a number and a unit (ms, s, m, h, d, w), like 30s. It must be whole milliseconds, at most 100 years.'
     throw new InvalidOptionError(option, text, { text: rule, cause: error })
   }
 }
@@ -61,7 +61,7 @@ export function addRetryOptions(command: Command): Command {
     )
 }
 
-/** Undefined if neither limit is given. */
+/** Undefined if neither limit is passed. */
 export function retryOption({ failures, crashes }: RetryFlags): Retry | undefined {
   if (failures === undefined && crashes === undefined) return undefined
   return {
@@ -81,11 +81,11 @@ export function collectValues(
   return [...(before ?? []), value]
 }
 
-/** Reads a whole number that is at least `least`. */
+/** Reads an integer that is at least `min`. */
 export function countOption(option: string, text: string, least: number): number {
   const count = Number(text)
   if (/^\d+$/.test(text) && Number.isSafeInteger(count) && count >= least) return count
-  throw new InvalidOptionError(option, text, `give a whole number, at least ${least}.`)
+  throw new InvalidOptionError(option, text, `expected an integer of at least ${least}.`)
 }
 
 // The time zone is required: without it, the same text would mean another time on another machine.
@@ -111,5 +111,5 @@ const PRIORITIES: ReadonlyMap<string, Priority> = new Map<string, Priority>([
 export function priorityOption(option: string, text: string): Priority {
   const priority = PRIORITIES.get(text)
   if (priority !== undefined) return priority
-  throw new InvalidOptionError(option, text, 'give 0 (first) to 9, or high, normal, low.')
+  throw new InvalidOptionError(option, text, 'expected 0 (first) to 9, or high, normal, low.')
 }

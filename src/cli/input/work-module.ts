@@ -11,7 +11,7 @@ export interface Work {
 }
 
 /**
- * Imports a module and finds its handlers: all exports that `defineHandlers` made, under any name. If
+ * Imports a module and finds its handlers: all exports that `defineHandlers` created, under any name. If
  * there are none, it calls a function that gets the client and returns handlers: the only exported
  * function, or the one named `handlers` or `default`.
  */
@@ -48,7 +48,7 @@ function importProblem(cause: unknown, url: string, command: string): string | u
   const isAbsent =
     code === 'ERR_MODULE_NOT_FOUND' && 'url' in Object(cause) && Object(cause).url === url
   return isAbsent
-    ? 'there is no such file. Give its path from the current directory, like ./worker.js'
+    ? 'there is no such file. Pass its path relative to the current directory, like ./worker.js'
     : undefined
 }
 

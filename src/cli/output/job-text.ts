@@ -145,7 +145,7 @@ function detailsText(entry: JournalEntry): string | null {
   const by = 'by' in entry && entry.by !== null ? `by ${entry.by}` : undefined
   const thrown = 'interruption' in entry ? entry.interruption?.message : undefined
   const interruption =
-    thrown === undefined ? undefined : `at a shutdown the handler threw: ${thrown}`
+    thrown === undefined ? undefined : `during shutdown the handler threw: ${thrown}`
   const parts = [error, interruption, by, 'why' in entry ? entry.why : undefined, entry.note]
   const details = parts.filter((part) => part !== undefined && part !== null)
   return details.length === 0 ? null : details.join('; ')

@@ -2,7 +2,7 @@ import { NO } from '../exit-code.ts'
 import type { ExitCode } from '../exit-code.ts'
 import type { Output } from './output.ts'
 
-/** Says that there is no record of the job. */
+/** Prints that there is no record of the job. */
 export function noJob(output: Output, id: string): ExitCode {
   output.document(null, () => `there is no job ${id}; its record may have been deleted`)
   return NO

@@ -4,9 +4,9 @@ import { MillraceError } from '../../errors.ts'
 import { jsonOf } from './json-output.ts'
 
 /**
- * Prints the output of the commands. For people: tables of aligned columns without lines, which are
+ * Prints the output of the commands. For people: tables of aligned columns without borders, which are
  * also readable in a file or after `grep`, with colour only on a terminal. With `--json`: only the
- * result on standard output, as one document or a line for each record. Errors and remarks go to
+ * result on standard output, as one document or a line for each record. Errors and status messages go to
  * standard error.
  */
 export interface Output {
@@ -55,7 +55,7 @@ export function printJsonError(code: string, message: string): void {
   process.stderr.write(`${jsonText({ error: { code, message } })}\n`)
 }
 
-/** Formats rows as aligned columns with a bold head. */
+/** Formats rows as aligned columns with a bold header. */
 export function table(head: readonly string[], rows: readonly (readonly Cell[])[]): string {
   const made = new Table({
     chars: NO_LINES,
@@ -103,7 +103,7 @@ const NO_LINES = {
   middle: '',
 }
 
-// JSON escapes only some control characters. The others stand in strings, where an escape means the
+// JSON escapes only some control characters. The others occur only in strings, where an escape means the
 // same.
 function jsonText(value: unknown, indent?: number): string {
   return printable(jsonOf(value, indent))
@@ -119,7 +119,7 @@ function cellText(value: Cell): string {
   return printable(String(value)).replaceAll('\n', ' ')
 }
 
-// Escapes control characters in text from other people, such as notes and messages, so that it cannot
+// Escapes control characters in untrusted text, such as notes and messages, so that it cannot
 // control the terminal.
 export function printable(text: string): string {
   return text.replaceAll(UNPRINTABLE, (character) => {
@@ -127,7 +127,7 @@ export function printable(text: string): string {
   })
 }
 
-// Control characters except tab and line feed, and characters that change the direction of writing.
+// Control characters except tab and line feed, and characters that change the text direction.
 const UNPRINTABLE = /(?![\t\n])\p{Cc}|[\u202a-\u202e\u2066-\u2069]/gu
 
 function trimLines(text: string): string {

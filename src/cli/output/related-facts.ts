@@ -4,7 +4,7 @@ import { openStepsText } from './step-text.ts'
 
 const MAX_SIGNALS = 100
 
-/** What `jobs show` prints beside the record. */
+/** What `jobs show` prints in addition to the record. */
 export async function relatedFacts(mill: Mill, job: JobRecord): Promise<RelatedFacts> {
   return {
     waitsFor: await waitsOf(mill, job),

@@ -3,7 +3,7 @@ import { documentText } from './json-output.ts'
 import { table } from './output.ts'
 import { ageText, countText } from './stats-text.ts'
 
-/** The steps of a workflow as text. `isOver`: the job has ended, so it waits for none of them. */
+/** The steps of a workflow as text. `hasEnded`: the job has ended, so it waits for none of them. */
 export function stepTable(steps: readonly JobStep[], isOver: boolean): string {
   return table(
     ['started', 'step', 'type', 'outcome', 'took', 'details'],

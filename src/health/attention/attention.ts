@@ -27,7 +27,7 @@ export function attention(facts: Facts, targetOf: (queue: string) => number): re
   ].flatMap((found) => found.toSorted(bySince))
 }
 
-// Those without a time stay behind, in the order of their rule.
+// Findings without a time come last, in the order of their rule.
 function bySince(one: Finding, other: Finding): number {
   const [first, second] = [one, other].map(({ since }) => since?.getTime() ?? LAST)
   return (first ?? LAST) - (second ?? LAST)

@@ -37,7 +37,8 @@ export function createClaimers(options: ClaimersOptions): Claimers {
   const runningOf = new Map<string, RunningRow[]>(workers.map(({ worker }) => [worker, []]))
   for (const each of running) runningOf.get(each.worker)?.push(each)
   const known = workers.map((row) => readWorker(row, runningOf.get(row.worker) ?? []))
-  // Programs that call `mill.claim` report nothing. They show by the jobs that they hold or have just completed.
+  // Programs that call `mill.claim` report nothing. They are detected by the jobs that they hold or
+  // have just completed.
   const others = running.filter(({ worker }) => !runningOf.has(worker))
 
   const living = known.filter(({ seenAt }) => seenAt > aliveAfter)
@@ -55,7 +56,7 @@ export function createClaimers(options: ClaimersOptions): Claimers {
       const room = alive.map((worker) => worker.roomFor(queue, kind))
       return {
         workers: alive.length + (isManual ? 1 : 0),
-        // It is not known how many jobs such a program takes, so it always has room.
+        // It is not known how many jobs such a program takes, so its capacity counts as unlimited.
         slots: !isManual ? sum(room.map(({ slots }) => slots)) : Number.POSITIVE_INFINITY,
         busy: sum(room.map(({ busy }) => busy)),
         lastSeenAt: able.length === 0 ? null : Math.max(...able.map(({ seenAt }) => seenAt)),

@@ -30,7 +30,7 @@ export interface RunningRow {
   readonly jobs: number
 }
 
-/** The jobs that run, by their worker. A lease that has run out belongs to no worker. */
+/** The running jobs, by worker. An expired lease belongs to no worker. */
 export const runningByWorker: Statement<Record<string, never>, RunningRow> = statement(
   'running_by_worker',
   `
@@ -217,8 +217,8 @@ known as materialized (
   select queue from names where queue is not null
 )`
 
-// Only the oldest jobs of each queue are read, however many wait: those that no worker takes stay at the front. The more
-// queues, the fewer of each.
+// Only the oldest jobs of each queue are read, however many wait: those that no worker claims stay at
+// the front. The more queues, the fewer of each.
 export const dueJobs: Statement<{ most: number }, DueRow> = statement(
   'due_jobs',
   `

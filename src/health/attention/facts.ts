@@ -16,16 +16,16 @@ import type {
   RecentRunsRow,
 } from './facts-statements.ts'
 
-/** Everything that the rules look at. Times are in milliseconds since the Unix epoch. */
+/** Everything that the rules evaluate. Times are in milliseconds since the Unix epoch. */
 export interface Facts {
   readonly now: number
-  /** The command `millrace` with these words, for this namespace. */
+  /** The `millrace` command with these arguments, for this namespace. */
   readonly command: (words: string) => string
   readonly due: readonly DueRow[]
-  /** Since when each paused queue is paused. */
+  /** When each paused queue was paused. */
   readonly pausedSince: ReadonlyMap<string, number>
   readonly claimers: Claimers
-  /** Of the last hour. */
+  /** The runs of the last hour. */
   readonly runs: readonly RecentRunsRow[]
   readonly lateSchedules: readonly LateScheduleRow[]
   readonly haltedKeys: readonly HaltedRow[]
@@ -37,9 +37,9 @@ const MINUTE = 60_000
 
 /** How long a schedule may be late. */
 export const LATE_AFTER: number = 2 * MINUTE
-/** Lost runs are counted over this time. */
+/** Lost runs are counted within this window. */
 export const LOST_WITHIN: number = 10 * MINUTE
-/** How many events a consumer without a process may have to read. */
+/** How many unread events a consumer may have while no process runs it. */
 export const LARGEST_LAG = 10_000
 
 const RUNS_WITHIN = 60 * MINUTE
@@ -50,7 +50,7 @@ const MOST_NAMED = 100
 const MOST_HALTED = 1_000
 const MOST_ENTRIES = 5_000
 
-/** Every statement here is bounded, so it may run beside millions of jobs. */
+/** Every statement here is bounded, so it is safe to run with millions of jobs. */
 export async function readFacts(
   runner: Runner,
   { clock, namespace }: Pick<Executor, 'clock' | 'namespace'>,

@@ -53,7 +53,7 @@ export function waitingTooLong(
       level: 'error',
       subject: queue,
       message: `${jobsText(due)} due, the oldest for ${ageText(facts.now - since)}. The target of this queue is ${target}.`,
-      cure: `Start more workers, or raise their option concurrency. This lists what waits: ${facts.command(`jobs list --state pending --oldest ${flag('--queue', queue)}`)}`,
+      cure: `Start more workers, or raise their concurrency option. To list the waiting jobs: ${facts.command(`jobs list --state pending --oldest ${flag('--queue', queue)}`)}`,
       since: new Date(since),
     }
   })

@@ -8,7 +8,7 @@ import type { Facts } from './facts.ts'
 
 const MOST_LOST = 5
 
-/** Kinds of which many runs failed, the most failures first. */
+/** Kinds with a high failure rate, the most failures first. */
 export function failingRuns({
   runs,
   command,
@@ -21,7 +21,7 @@ export function failingRuns({
       level: 'error',
       subject: kind,
       message: `${counted(failed, 'run')} failed in the last hour, ${Math.floor((failed / all) * 100)} % of all ${formatNumber(all)}.`,
-      cure: `This shows the errors: ${command(`jobs list --state dead ${flag('--kind', kind)}`)}. When the cause is gone: ${command(`jobs retry --state dead ${flag('--kind', kind)}`)}`,
+      cure: `To see the errors: ${command(`jobs list --state dead ${flag('--kind', kind)}`)}. Once the cause is fixed: ${command(`jobs retry --state dead ${flag('--kind', kind)}`)}`,
       since: null,
     }))
 }
@@ -45,14 +45,14 @@ export function lateSchedules({
       cure: needsKind
         ? `Start a worker that has a handler for ${kind}; only such a worker can fire it: ${command('work <module>')}`
         : claimers.alive === 0
-          ? `Start a worker, whatever its kinds: ${command('work <module>')}`
+          ? `Start a worker for any kind: ${command('work <module>')}`
           : `Look for errors in the logs of the workers. To run it now: ${command(`schedules run ${shellWord(schedule)}`)}`,
       since: new Date(next),
     }
   })
 }
 
-/** One finding for each outbox. The keys may name people, so they are not in it. */
+/** One finding for each outbox. The keys may contain personal data, so they are left out. */
 export function haltedOutboxes({ now, command, haltedKeys }: Facts): readonly Finding[] {
   return [...new Set(haltedKeys.map(({ outbox }) => outbox))].map((outbox) => {
     const halted = haltedKeys.filter((each) => each.outbox === outbox)
@@ -63,7 +63,7 @@ export function haltedOutboxes({ now, command, haltedKeys }: Facts): readonly Fi
       level: 'warning',
       subject: outbox,
       message: `${counted(halted.length, 'key')} ${halted.length === 1 ? 'is' : 'are'} halted by a dead message, the first for ${ageText(now - since)}. ${counted(waiting, 'message')} ${waiting === 1 ? 'waits' : 'wait'} behind.`,
-      cure: `This lists them: ${command(`outboxes halted ${shellWord(outbox)}`)}. Send the dead message again: ${command('jobs retry <id>')}. Or go on without it: ${command(`outboxes skip ${shellWord(outbox)} <key>`)}`,
+      cure: `To list them: ${command(`outboxes halted ${shellWord(outbox)}`)}. Send the dead message again: ${command('jobs retry <id>')}. Or continue without it: ${command(`outboxes skip ${shellWord(outbox)} <key>`)}`,
       since: new Date(since),
     }
   })
@@ -74,8 +74,8 @@ export function stoppedConsumers({ now, command, idleConsumers }: Facts): readon
     code: 'consumer-stopped',
     level: 'warning',
     subject: stream,
-    message: `consumer ${consumer} has ${counted(lag, 'event')} to read${since === null ? '' : `, the first for ${ageText(now - since)}`}, and no process reads for it.`,
-    cure: `Start the program that calls mill.subscribe or mill.consume with as: ${JSON.stringify(consumer)}. This shows how far it is: ${command(`streams offsets ${shellWord(stream)}`)}`,
+    message: `consumer ${consumer} has ${counted(lag, 'event')} to read${since === null ? '' : `, the first for ${ageText(now - since)}`}, and no process is running it.`,
+    cure: `Start the program that calls mill.subscribe or mill.consume with as: ${JSON.stringify(consumer)}. To see its offset: ${command(`streams offsets ${shellWord(stream)}`)}`,
     since: since === null ? null : new Date(since),
   }))
 }
@@ -89,12 +89,12 @@ export function lostRuns({
   const text =
     stalled === null
       ? {
-          message: `${counted(lost, 'run')} lost their worker within 10 minutes: its process was killed, hung or was cut off, and their leases expired.`,
+          message: `${counted(lost, 'run')} lost their worker within 10 minutes: its process was killed, hung or lost its connection, and their leases expired.`,
           cure: `Look for processes that ran out of memory, or were killed before their grace period was over. If job ${example ?? '<id>'} is dead, "jobs show" names its worker. Otherwise this does: ${command(`jobs journal ${example ?? '<id>'}`)}`,
         }
       : {
           message: `the lease of ${counted(lost, 'run')} expired within 10 minutes. A worker reports that its event loop was blocked, or its process suspended.`,
-          cure: `Move CPU-heavy work to a worker thread, or raise the lease. This shows for how long, and what was running: ${command(`jobs journal ${stalled}`)}`,
+          cure: `Move CPU-heavy work to a worker thread, or raise the lease. To see for how long, and what was running: ${command(`jobs journal ${stalled}`)}`,
         }
   return [
     {

@@ -13,7 +13,7 @@ export interface Outcome {
 /** What the checks work with. */
 export interface Patient {
   readonly executor: Executor
-  /** A connection of the doctor's own, with short timeouts. */
+  /** A dedicated connection, with short timeouts. */
   readonly session: Session
   /** Sends statements on it. */
   readonly runner: Runner
@@ -21,16 +21,16 @@ export interface Patient {
   readonly limits: Limits
 }
 
-/** From where on something is a finding. Tests lower them. */
+/** The thresholds for findings. Tests lower them. */
 export interface Limits {
   /** How long a snapshot may be held, in milliseconds. */
   readonly snapshotMs: number
-  /** How many transactions may begin meanwhile, for snapshots whose age is not known. */
+  /** How many transactions may start meanwhile, for snapshots whose age is not known. */
   readonly snapshotTransactions: number
   readonly slotBytes: number
   readonly deadRows: number
   readonly earlyCheckpoints: number
-  /** How long after its end a lease may still be there, in milliseconds. */
+  /** How long after it has expired a lease may still exist, in milliseconds. */
   readonly leaseMs: number
   readonly clockMs: number
   /** From 0 to 1. */

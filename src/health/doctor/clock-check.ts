@@ -17,7 +17,7 @@ export function checkOffset({ executor, limits }: Patient, machineNow: () => num
         code: 'clock-offset',
         level: 'warning',
         subject: null,
-        message: `the clock of this machine is ${size} ${offset > 0 ? 'ahead of' : 'behind'} the server's. Millrace uses the server's time, but a date that your code computes, as for the option at, is off by this much.`,
+        message: `the clock of this machine is ${size} ${offset > 0 ? 'ahead of' : 'behind'} the server's. Millrace uses the server's time, but a date that your code computes, as for the at option, is off by this much.`,
         cure: 'Synchronize the clocks of both: timedatectl set-ntp true',
         since: null,
       },
@@ -35,7 +35,7 @@ export async function checkJumps({ runner, limits, executor }: Patient): Promise
     level: 'error',
     subject: null,
     message: `the tables have times that are ${ageText(ahead)} ahead of the server's clock: it was set back, or was wrong before. What was written with these times waits until then.`,
-    cure: `Correct the server's clock: timedatectl set-ntp true. If it is right again, make the jobs due that wait: ${millraceCommand(executor.namespace, 'jobs reschedule --state pending --kind <kind> --delay 0s')}`,
+    cure: `Correct the server's clock: timedatectl set-ntp true. Once it is correct, make the waiting jobs due: ${millraceCommand(executor.namespace, 'jobs reschedule --state pending --kind <kind> --delay 0s')}`,
     since: null,
   }
   return { findings: [finding] }

@@ -21,13 +21,13 @@ export interface ExamineOptions {
   readonly limits: Limits
 }
 
-// In milliseconds. The doctor must not burden a server that has problems already.
+// The doctor must not add load to a server that already has problems.
 const TIMEOUT = 5_000
 
 /**
- * Runs all checks, one after the other, on a connection of its own. Each statement only reads, ends after
- * five seconds, and waits at most a second for a lock. A check that fails is reported as skipped, so that a
- * role with few rights gets the others.
+ * Runs all checks, one after the other, on a dedicated connection. Each statement is read-only, times
+ * out after five seconds, and waits at most a second for a lock. A check that fails is reported as
+ * skipped, so that the others still run for a role with few privileges.
  */
 export async function examine(executor: Executor, options: ExamineOptions): Promise<Diagnosis> {
   const outcomes: Outcome[] = []
@@ -44,7 +44,7 @@ export async function examine(executor: Executor, options: ExamineOptions): Prom
     return patient
   }
 
-  /** If a statement takes too long, its connection is given up, and the next check gets another one. */
+  /** If a statement takes too long, its connection is discarded, and the next check opens a new one. */
   async function check<T extends Outcome>(what: string, run: Check<T>): Promise<T | undefined> {
     const admitted = await admit()
     try {

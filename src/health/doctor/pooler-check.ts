@@ -10,8 +10,8 @@ const ARRIVES_WITHIN = 3_000
 
 /**
  * Whether notifications arrive, and whether the connection leads to the server itself. Behind a pooler in
- * transaction mode each transaction may run on another connection of the server. That shows when a second
- * session is in a transaction and so occupies the one that the first session had.
+ * transaction mode each transaction may run on a different server connection. That becomes visible
+ * when a second session is in a transaction and so occupies the one that the first session had.
  */
 export async function checkPooler(
   patient: Patient,
@@ -23,7 +23,7 @@ export async function checkPooler(
   const options = { purpose: 'doctor', timeoutMs: TIMEOUT, prepare: true }
   await using first = await engine.connect(options)
   const before = await lookAt(first)
-  // Prepared here, and looked for on another connection of the server.
+  // Prepared here, and then tried on a different server connection.
   await first.query(PREPARED)
   const { after, keepsStatements } = await session.transaction(async (transaction) => {
     await transaction.query(LOOK)
@@ -47,7 +47,7 @@ export async function checkPooler(
         level: 'warning',
         subject: null,
         message: `a notification that one connection sent did not reach another one within ${ARRIVES_WITHIN / 1_000} s. Workers poll, so a job starts up to a second late, and mill.listen fails.`,
-        cure: "Connect workers to the server itself. Or accept it: open(url, { wake: 'poll' })",
+        cure: "Connect workers directly to the server. Or accept it: open(url, { wake: 'poll' })",
         since: null,
       },
     ],
@@ -86,7 +86,7 @@ async function isPrepared(session: Session): Promise<boolean> {
   }
 }
 
-// The pooler will give this connection of the server to other clients.
+// The pooler will give this server connection to other clients.
 async function forgetStatement(transaction: TransactionSession): Promise<void> {
   const rows = await transaction.query(LEFT_BEHIND)
   for (const row of rows) await transaction.execute(`deallocate ${quoted(String(row['name']))}`)
@@ -111,12 +111,12 @@ function poolerFinding(keepsSettings: boolean, keepsStatements: boolean): Findin
     level: 'warning',
     subject: null,
     message: `the connection goes through a pooler in transaction mode: ${lost.join('; ')}.`,
-    cure: `Connect workers to the server itself. For clients that only enqueue, or to accept it: open(url, ${options})`,
+    cure: `Connect workers directly to the server. For clients that only enqueue, or to accept it: open(url, ${options})`,
     since: null,
   }
 }
 
-/** On a channel of its own, so that no other process is woken. */
+/** Uses a unique channel, so that no other process is woken. */
 async function doesNotify({ executor, session }: Patient): Promise<boolean> {
   const channel = `millrace_doctor_${Math.floor(chance() * 1e9)}`
   const arrived = new AbortController()

@@ -39,7 +39,7 @@ export function checkServer({ server, executor }: Patient): Outcome {
         ? 'this server is a standby, so no job can be enqueued or run.'
         : 'transactions are read-only for this role, so no job can be enqueued or run.',
       cure: server.is_standby
-        ? 'Connect to the primary server, or name all of them: postgres://a,b/app?target_session_attrs=read-write'
+        ? 'Connect to the primary server, or list all hosts: postgres://a,b/app?target_session_attrs=read-write'
         : `See who set default_transaction_read_only, and why (a full disk?). Then: alter database ${quoted(server.database)} reset default_transaction_read_only`,
       since: null,
     })
@@ -76,7 +76,7 @@ export function checkServer({ server, executor }: Patient): Outcome {
       ...(losing.length === 0 && !isEmbedded
         ? ['commits are on disk before they are confirmed']
         : []),
-      `settings for speed: max_wal_size ${server.max_wal_size}, shared_buffers ${server.shared_buffers}${pages}`,
+      `performance settings: max_wal_size ${server.max_wal_size}, shared_buffers ${server.shared_buffers}${pages}`,
     ],
   }
 }
@@ -87,7 +87,7 @@ const CHECKPOINTS = {
   new: 'select num_timed::float8 as timed, num_requested::float8 as early from pg_catalog.pg_stat_checkpointer',
 }
 
-/** A checkpoint that comes early was forced by the size of the log. After each, writes take longer. */
+/** An early checkpoint was forced by the size of the WAL. After each, writes take longer. */
 export async function checkCheckpoints(patient: Patient): Promise<Outcome> {
   const { session, server, limits } = patient
   const text = server.version_number >= 170_000 ? CHECKPOINTS.new : CHECKPOINTS.old
@@ -95,7 +95,7 @@ export async function checkCheckpoints(patient: Patient): Promise<Outcome> {
   const [row] = await session.query(query)
   const [timed, early] = [Number(row?.['timed'] ?? 0), Number(row?.['early'] ?? 0)]
   if (early < limits.earlyCheckpoints || early <= timed) {
-    return { passed: ['checkpoints come by the clock, not because the log is full'] }
+    return { passed: ['checkpoints are triggered by time, not by WAL size'] }
   }
   return {
     findings: [
@@ -103,7 +103,7 @@ export async function checkCheckpoints(patient: Patient): Promise<Outcome> {
         code: 'early-checkpoints',
         level: 'warning',
         subject: 'max_wal_size',
-        message: `${formatNumber(early)} of ${formatNumber(early + timed)} checkpoints came early, mostly since the log had reached ${server.max_wal_size}. After each one, the first change of a page writes the whole page.`,
+        message: `${formatNumber(early)} of ${formatNumber(early + timed)} checkpoints came early, mostly because the WAL had reached ${server.max_wal_size}. After each one, the first change of a page writes the whole page.`,
         cure: "alter system set max_wal_size = '4GB'; alter system set checkpoint_timeout = '15min'; select pg_reload_conf()",
         since: null,
       },
@@ -111,11 +111,11 @@ export async function checkCheckpoints(patient: Patient): Promise<Outcome> {
   }
 }
 
-/** The queue of notifications fills while a session listens and stays in a transaction. */
+/** The notification queue fills while a session listens and stays in a transaction. */
 export function checkNotificationQueue({ server, limits }: Patient): Outcome {
   const share = Math.round(server.notifications * 100)
   if (server.notifications < limits.notifications) {
-    return { passed: [`the queue of notifications is ${share} % full`] }
+    return { passed: [`the notification queue is ${share} % full`] }
   }
   return {
     findings: [
@@ -123,8 +123,8 @@ export function checkNotificationQueue({ server, limits }: Patient): Outcome {
         code: 'notifications-pile-up',
         level: 'warning',
         subject: null,
-        message: `the server's queue of notifications is ${share} % full, since a session listens and has been in a transaction for long. Workers poll meanwhile; when it is full, mill.notify fails.`,
-        cure: "End that session. The first of this list is probably the one: select pid, application_name, xact_start from pg_stat_activity where state like 'idle in transaction%' order by xact_start; then: select pg_terminate_backend(<pid>)",
+        message: `the server's notification queue is ${share} % full, because a listening session has been in a transaction for a long time. Workers poll meanwhile; when it is full, mill.notify fails.`,
+        cure: "End that session. It is probably the first row of: select pid, application_name, xact_start from pg_stat_activity where state like 'idle in transaction%' order by xact_start; then: select pg_terminate_backend(<pid>)",
         since: null,
       },
     ],

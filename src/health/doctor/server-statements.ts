@@ -19,7 +19,7 @@ export interface ServerRow {
   readonly database: string
   /** Whether the role sees the sessions of others, as with pg_monitor. */
   readonly sees_sessions: boolean
-  /** The share of the queue of notifications that is full, from 0 to 1. */
+  /** The share of the notification queue that is full, from 0 to 1. */
   readonly notifications: number
 }
 
@@ -78,14 +78,14 @@ where a.usesysid is not null and a.datid is not null`,
 
 export interface SnapshotRow {
   readonly what: 'session' | 'slot' | 'prepared'
-  /** The process number, the name of the slot, or the id of the prepared transaction. */
+  /** The process id, the name of the slot, or the id of the prepared transaction. */
   readonly name: string
   readonly application: string
   readonly role: string
   readonly state: string
-  /** In milliseconds. Null where the server does not say. */
+  /** In milliseconds. Null if the server does not report it. */
   readonly age: number | null
-  /** How many transactions have begun since. */
+  /** How many transactions have started since. */
   readonly transactions: number
 }
 
@@ -127,7 +127,7 @@ export interface SlotRow {
   readonly kept: number
 }
 
-/** Replication slots that are not in use, with the bytes of log that the server keeps for them. */
+/** Replication slots that are not in use, with the bytes of WAL that the server retains for them. */
 export const idleSlots: Statement<Record<string, never>, SlotRow> = statement(
   'idle_slots',
   `

@@ -20,7 +20,7 @@ export async function checkSnapshots(patient: Patient): Promise<Outcome> {
   const hidden = server.sees_sessions
     ? []
     : [
-        `sessions of other roles that hold an old snapshot: role ${server.role} may not see them. Let a superuser run: grant pg_read_all_stats to ${quoted(server.role)}`,
+        `sessions of other roles that hold an old snapshot: role ${server.role} may not see them. As a superuser, run: grant pg_read_all_stats to ${quoted(server.role)}`,
       ]
   return {
     skipped: hidden,
@@ -32,7 +32,7 @@ export async function checkSnapshots(patient: Patient): Promise<Outcome> {
         code: 'old-snapshot',
         level: 'warning',
         subject: `${WORDS[what]} ${name}`,
-        message: `${holderText(row)} holds a snapshot${forText(row.age)}. ${formatNumber(row.transactions)} transactions have begun since, and the server cannot remove the rows that they deleted.`,
+        message: `${holderText(row)} holds a snapshot${forText(row.age)}. ${formatNumber(row.transactions)} transactions have started since, and the server cannot remove the rows that they deleted.`,
         cure: CURES[what](name),
         ...sinceAge(now, row.age),
       }
@@ -47,7 +47,7 @@ const quotedText = (text: string): string => `'${text.replaceAll("'", "''")}'`
 const CURES: Readonly<Record<SnapshotRow['what'], (name: string) => string>> = {
   session: (name) => `select pg_terminate_backend(${name})`,
   slot: (name) =>
-    `If its standby is gone for good: select pg_drop_replication_slot(${quotedText(name)})`,
+    `If its standby is permanently gone: select pg_drop_replication_slot(${quotedText(name)})`,
   prepared: (name) => `If its coordinator has forgotten it: rollback prepared ${quotedText(name)}`,
 }
 
@@ -57,7 +57,7 @@ function holderText({ what, application, role, state }: SnapshotRow): string {
   return `${program} (role ${role}, ${state})`
 }
 
-/** Slots that are not in use keep the log until the disk is full. */
+/** Slots that are not in use retain WAL until the disk is full. */
 export async function checkSlots({ runner, server, limits }: Patient): Promise<Outcome> {
   if (server.is_standby) return {}
   const slots = (await runner.run(idleSlots, {})).filter(({ kept }) => kept >= limits.slotBytes)
@@ -66,10 +66,10 @@ export async function checkSlots({ runner, server, limits }: Patient): Promise<O
       code: 'slot-keeps-log',
       level: 'warning',
       subject: `replication slot ${name}`,
-      message: `nothing reads it, and the server keeps ${formatNumber(Math.round(kept / 1_024 ** 2))} MB of log for it. The disk will be full one day.`,
+      message: `nothing reads it, and the server retains ${formatNumber(Math.round(kept / 1_024 ** 2))} MB of WAL for it. The disk will eventually fill up.`,
       cure: CURES.slot(name),
       since: null,
     })),
-    passed: slots.length === 0 ? ['no unused replication slot keeps much of the log'] : [],
+    passed: slots.length === 0 ? ['no unused replication slot retains much WAL'] : [],
   }
 }

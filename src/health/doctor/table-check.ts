@@ -11,7 +11,7 @@ export interface TablesOutcome extends Outcome {
   readonly areReadable: boolean
 }
 
-/** Whether the tables are there, at the right version and unchanged, and the role may use them. */
+/** Whether the tables exist, are at the right version and unchanged, and the role may use them. */
 export async function checkTables(patient: Patient): Promise<TablesOutcome> {
   const { session, executor, server } = patient
   const { namespace } = executor
@@ -44,7 +44,7 @@ export async function checkTables(patient: Patient): Promise<TablesOutcome> {
       level: 'error',
       subject: server.role,
       message: `the role may not write ${namesText(closed.map(({ name }) => name))}.`,
-      cure: `Let the owner of the tables run: ${migrationCommand(namespace, `grants ${flag('--role', server.role)}`)}`,
+      cure: `As the owner of the tables, run: ${migrationCommand(namespace, `grants ${flag('--role', server.role)}`)}`,
       since: null,
     })
   }
@@ -52,8 +52,8 @@ export async function checkTables(patient: Patient): Promise<TablesOutcome> {
     findings,
     areReadable: true,
     passed: [
-      'the tables are at the version of this release, and nothing was changed by hand',
-      ...(closed.length === 0 ? [`role ${server.role} has the rights that it needs`] : []),
+      'the tables are at the version of this release, and nothing was changed manually',
+      ...(closed.length === 0 ? [`role ${server.role} has the privileges that it needs`] : []),
       ...(areSequencesChecked && problems.length === 0 ? ['no sequence is behind its table'] : []),
     ],
     skipped: areSequencesChecked

@@ -24,7 +24,7 @@ join pg_class c on c.oid = s.relid
 order by s.n_dead_tup desc, 1`,
 )
 
-/** The tables that the role may read and not write. */
+/** The tables that the role may read but not write. */
 export const missingRights: Statement<{ schema: string; tables: string }, { name: string }> =
   statement(
     'missing_rights',

@@ -25,13 +25,13 @@ export async function checkLeases({ runner, executor, limits }: Patient): Promis
     level: 'error',
     subject: null,
     message: `${counted(row.leases, 'job')} lost the worker, the first ${ageText(now - row.since)} ago, and no other worker has taken over.`,
-    cure: `Start a worker, whatever its kinds: ${millraceCommand(executor.namespace, 'work <module>')}`,
+    cure: `Start a worker for any kind: ${millraceCommand(executor.namespace, 'work <module>')}`,
     since: new Date(row.since),
   }
   return { findings: [finding] }
 }
 
-/** Workers of an older release run beside this one, but ignore options that they do not know. */
+/** Workers of an older release run alongside this one, but ignore options that they do not know. */
 export async function checkReleases({ runner, executor }: Patient): Promise<Outcome> {
   const rows = await runner.run(olderWorkers, {
     alive_after: instantText(executor.clock.now() - ALIVE_FOR),
@@ -44,7 +44,7 @@ export async function checkReleases({ runner, executor }: Patient): Promise<Outc
     level: 'warning',
     subject: null,
     message: `an older release of Millrace runs in ${counted(rows.length, 'live worker')}: ${names.join(', ')}${rows.length > MAX_NAMES ? ', …' : ''}. It ignores newer options such as retry.crashes.`,
-    cure: `Finish the deploy before you use those options. This lists all workers: ${millraceCommand(executor.namespace, 'workers')}`,
+    cure: `Finish the deploy before you use those options. To list all workers: ${millraceCommand(executor.namespace, 'workers')}`,
     since: null,
   }
   return { findings: [finding] }
@@ -55,7 +55,7 @@ const MAX_NAMES = 5
 // For each queue and priority.
 const MOST_LATER = 100
 
-/** Queues and kinds of jobs that are due later, which no worker would take then. */
+/** Queues and kinds of jobs that are due later, which no worker would claim then. */
 export async function checkFuture({ runner }: Patient, facts: Facts): Promise<Outcome> {
   const { now, claimers, command } = facts
   const later = await runner.run(laterJobs, { most: MOST_LATER })
@@ -83,7 +83,7 @@ export async function checkFuture({ runner }: Patient, facts: Facts): Promise<Ou
         level: 'warning',
         subject: kind,
         message: `a job of this kind is due in ${next}, and no live worker has a handler for it.`,
-        cure: `Deploy a worker with a handler for it: mill.worker().handle(…). If the kind is gone: ${command(`jobs cancel --state pending ${flag('--kind', kind)}`)}`,
+        cure: `Deploy a worker with a handler for it: mill.worker().handle(…). If the kind no longer exists: ${command(`jobs cancel --state pending ${flag('--kind', kind)}`)}`,
         since: null,
       }
     })
@@ -92,7 +92,7 @@ export async function checkFuture({ runner }: Patient, facts: Facts): Promise<Ou
     findings,
     passed:
       findings.length === 0
-        ? ['a live worker serves each queue and kind that has jobs for later']
+        ? ['a live worker serves each queue and kind that has future jobs']
         : [],
   }
 }
@@ -140,7 +140,7 @@ export async function checkDeadRows({
         code: 'dead-rows',
         level: 'warning',
         subject: name,
-        message: `it has ${formatNumber(dead)} dead rows beside ${formatNumber(live)} living ones. An old snapshot keeps them, or autovacuum does not keep up.`,
+        message: `it has ${formatNumber(dead)} dead rows and ${formatNumber(live)} live ones. An old snapshot keeps them, or autovacuum does not keep up.`,
         cure: `End what holds an old snapshot, then: vacuum ${name}`,
         since: null,
       })),

@@ -64,7 +64,7 @@ export function scheduleOf(
     obstacle: schedulerObstacle(row, zone),
     features: {
       ...featuresOf(queue),
-      ends: row.has_end && 'has a limit or an endDate, and would never end here',
+      ends: row.has_end && 'has a limit or an endDate, and would never end in Millrace',
     },
     notes: notesOf(given),
   }
@@ -78,9 +78,9 @@ function obstacleOf(row: JobRow): string | undefined {
 }
 
 function schedulerObstacle(row: SchedulerRow, zone: string | undefined): string | undefined {
-  if (!row.is_waiting) return 'it is firing now, or has ended. Import again, or remove it there'
+  if (!row.is_waiting) return 'it is firing now, or has ended. Import again, or remove it in BullMQ'
   return row.pattern !== null && zone === undefined
-    ? 'it uses the time zone of the old workers. Name that: --timezone UTC'
+    ? 'it uses the time zone of the old workers. Specify it: --timezone UTC'
     : undefined
 }
 

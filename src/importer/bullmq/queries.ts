@@ -112,7 +112,7 @@ where queue = $1::text and dedup_id = any (array(select dedup_id from gone))
   and ((dedup_id, job_id) in (select dedup_id, id from gone)) is true`,
 }
 
-// A scheduler goes on when a worker takes its next job, so the lock of that job stops it.
+// A scheduler advances when a worker takes its next job, so the lock of that job stops it.
 export const lockSchedulers: OldQuery<{ queue: string; id: string }> = {
   name: 'lock_bullmq_schedulers',
   text: `

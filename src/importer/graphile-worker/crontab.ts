@@ -71,9 +71,9 @@ function optionsOf(query: string, refuse: Refuse): ReadonlyMap<string, string> {
   for (const [name, value] of new URLSearchParams(query)) {
     const [form, example] =
       OPTIONS.get(name) ??
-      refuse(`there is no option "${name}". There are: ${[...OPTIONS.keys()].join(', ')}.`)
+      refuse(`there is no option "${name}". The options are: ${[...OPTIONS.keys()].join(', ')}.`)
     if (!form.test(value)) refuse(`${name} cannot be "${value}". Write it like ${name}=${example}`)
-    if (options.has(name)) refuse(`${name} is there twice. Remove one.`)
+    if (options.has(name)) refuse(`${name} appears twice. Remove one.`)
     options.set(name, value)
   }
   return options

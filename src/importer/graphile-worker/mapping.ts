@@ -25,7 +25,8 @@ export function jobOf(row: JobRow): OldJob {
     obstacle: row.is_locked ? 'locked by an old worker' : undefined,
     features: {
       order:
-        row.queue_name !== null && 'a named queue runs one at a time, which needs an outbox here',
+        row.queue_name !== null &&
+        'a named queue runs one at a time, which needs an outbox in Millrace',
       flags: row.has_flags && 'has flags, and Millrace has no forbiddenFlags',
     },
     notes: [row.attempts > 0 && 'has failed, and keeps the attempts that it had left'],

@@ -3,10 +3,10 @@ import type { OldQuery } from '../old-tables.ts'
 import { BATCH_SIZE } from '../source.ts'
 import type { Batch } from '../source.ts'
 
-// A job that has failed for good stays in the table.
+// A job that has failed permanently stays in the table.
 const UNFINISHED = '(j.attempts < j.max_attempts or j.locked_at is not null)'
 
-// A named queue is listed whole, also if only one of its tasks is selected.
+// A named queue is listed in full, even if only one of its tasks is selected.
 export const listJobs: OldQuery<Batch> = {
   name: 'list_graphile_jobs',
   text: `

@@ -41,7 +41,9 @@ export function jobOf(job: JobColumns, context: JobContext): OldJob {
     features: {
       pause: queue?.pausedon !== undefined && PAUSED,
       'dead-letters': isDeadLetter && 'in a dead letter queue',
-      order: isSerial(job) && `policy ${job.policy} runs one at a time, which needs an outbox here`,
+      order:
+        isSerial(job) &&
+        `policy ${job.policy} runs one at a time, which needs an outbox in Millrace`,
       limits: job.groupid !== undefined && GROUP,
     },
     notes: [
@@ -91,22 +93,24 @@ export function scheduleOf(
 
 const GROUP = 'has a group, and Millrace has no limits for groups'
 const THROTTLE = 'the time slot of singletonSeconds does not move'
-const DEAD_LETTER = 'becomes a dead job, not a dead letter, if it fails for good'
+const DEAD_LETTER = 'becomes a dead job, not a dead letter, if it fails permanently'
 
 function obstacleOf(job: JobColumns, { sharesKey, now }: JobContext): string | undefined {
   if (job.state === 'active') return RUNNING
-  if (job.state === 'failed') return 'has failed and blocks its key. Retry or delete it there'
+  if (job.state === 'failed') return 'has failed and blocks its key. Retry or delete it in pg-boss'
   if (/^__(?:pgboss|state)__/.test(job.name)) return 'a job of pg-boss itself, for the old workers'
   if (job.blocked === true || job.blocking === true) return IN_FLOW
   if (timeOf(job.keepuntil) <= now) return 'its retention is over, so pg-boss deletes it'
-  return sharesKey ? 'must not run beside another job of its key. Import again later' : undefined
+  return sharesKey
+    ? 'must not run concurrently with another job of its key. Import again later'
+    : undefined
 }
 
 function patternObstacle(kind: string | undefined, cron: string): string | undefined {
   if (kind === 'rrule') return `${cron} is a recurrence rule, and Millrace takes cron patterns`
   const fields = cron.trim().split(/\s+/)
   return fields.length === 6 && !/^\d+$/.test(fields[0] ?? '')
-    ? `pg-boss fires ${cron} once a minute at most, and Millrace would more often`
+    ? `pg-boss fires ${cron} once a minute at most, and Millrace would fire it more often`
     : undefined
 }
 
@@ -124,7 +128,7 @@ function dedupKeyOf(
   return queue === undefined ? singletonkey || undefined : undefined
 }
 
-// The user did not choose pg-boss's defaults for times, so the kind decides in their place.
+// The user did not choose pg-boss's defaults for times, so the options of the kind apply instead.
 const DEFAULT_TIMEOUT = 900
 const DEFAULT_DELETION = 7 * 86_400
 // The default is 14 days, of which one may have 23 hours.

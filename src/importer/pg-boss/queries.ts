@@ -108,7 +108,7 @@ export const removeJobs: OldQuery<never> = {
   text: `delete from pgboss.job where name = $1::text and id = any (${arrayOf('$2', 'uuid')})`,
 }
 
-// pg-boss updates this row before it looks at its schedules, so the lock delays its next look.
+// pg-boss updates this row before it polls its schedules, so the lock delays its next poll.
 export const lockCron: OldQuery<{ is_recent: boolean | null }> = {
   name: 'lock_pg_boss_cron',
   text: `
@@ -129,8 +129,8 @@ export interface ScheduleRow {
   readonly served_until: number
 }
 
-// pg-boss has served all times up to its last look. It compares them with a clock of its own, so
-// for times close to that look the jobs that it created decide. Release 12.40 records `sent_on`.
+// pg-boss has served all times up to its last poll. It compares them with a clock of its own, so
+// for times close to that poll the jobs that it created decide. Release 12.40 records `sent_on`.
 export const readSchedules: OldQuery<ScheduleRow> = {
   name: 'read_pg_boss_schedules',
   text: `

@@ -81,7 +81,7 @@ function sharedKeys(jobs: readonly JobColumns[]): ReadonlySet<string> {
 }
 
 // pg-boss reads its schedules without a lock and creates their jobs in a later statement. Nothing
-// shows that it is between the two, so a look that has just begun gets this long to end.
+// shows that it is between the two, so a poll that has just started gets this long to finish.
 const LOOK_MS = 3_000
 
 async function lockSchedules(tables: OldTables, clock: Clock): Promise<void> {

@@ -54,7 +54,7 @@ test.each<readonly [what: string, given: Partial<Figures>, advice: RegExp]>([
     /enqueue 20 × as many/,
   ],
   [
-    'a concurrency that pays',
+    'a concurrency that helps',
     { phases: [{ ...drain, name: 'drain-default', jobs: 5_000 }, drain] },
     /^The higher concurrency runs 2\.0 ×/,
   ],

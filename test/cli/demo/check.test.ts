@@ -17,7 +17,7 @@ const deliveries = readDeliveries()
 const place = schemasOf('demo', '')
 let database: FreshDatabase
 
-// One demo, whose tables every test spoils in a transaction that is rolled back.
+// One demo, whose tables every test corrupts in a transaction that is rolled back.
 beforeAll(async () => {
   database = await freshDatabase()
   const application = await serverApplication(database.url)
@@ -77,7 +77,7 @@ const PLANTED: readonly Planted[] = [
     spoil:
       "delete from demo.finished where job_id = (select max(job_id) from demo.finished where kind like 'github.%')",
     rule: PAIRED,
-    fault: 'should not be there',
+    fault: 'is unexpected',
   },
   {
     what: 'a job that never ended',
@@ -88,7 +88,7 @@ const PLANTED: readonly Planted[] = [
     fault: 'is pending',
   },
   {
-    what: 'a job in two places',
+    what: 'a job in two tables',
     spoil: `insert into demo.ready (${PLACE})
       select job_id, queue, kind, now(), 60000, run, failures, 5 from demo.finished where kind like 'github.%' limit 1`,
     rule: ENDED,
@@ -98,14 +98,14 @@ const PLANTED: readonly Planted[] = [
     what: 'an input that changed',
     spoil: `update demo.jobs set payload = '{}' where id = (select max(id) from demo.jobs where kind like 'github.%')`,
     rule: INPUT,
-    fault: 'another input',
+    fault: 'a different input',
   },
   {
     what: 'a second dead job',
     spoil: `update demo.finished set state = 'dead', reason = 'failed'
       where job_id = (select min(job_id) from demo.finished where state = 'completed' and kind like 'github.%')`,
     rule: DEAD,
-    fault: 'should not be there',
+    fault: 'is unexpected',
   },
   {
     what: 'a job that gave up and is called completed',
@@ -120,20 +120,20 @@ const PLANTED: readonly Planted[] = [
     fault: 'is expired, expected gave-up',
   },
   {
-    what: 'a run that is not on record',
+    what: 'a run that is not recorded',
     spoil: 'delete from demo.journal where run = 1',
     rule: RUNS,
     fault: 'started 2 runs, recorded: 2',
   },
   {
-    what: 'a run that is on record twice',
+    what: 'a run that is recorded twice',
     spoil: `insert into demo.journal (job_id, at, started_at, run, failures, outcome)
       select job_id, started_at, started_at, 1, 1, 'released' from demo.finished where run = 2`,
     rule: RUNS,
     fault: 'started 2 runs, recorded: 1, 1, 2',
   },
   {
-    what: 'a failure that is not on record',
+    what: 'a failure that is not recorded',
     spoil: `update demo.finished set error = null where state = 'dead'`,
     rule: FAILURES,
     fault: 'counts 1 failures, recorded: 0',
@@ -149,7 +149,7 @@ const PLANTED: readonly Planted[] = [
     what: 'an effect without a delivery',
     spoil: `insert into demo_app.processed values ('stray', null, null, null, '', 0, 0)`,
     rule: EFFECT,
-    fault: 'effect of delivery stray should not be there',
+    fault: 'effect of delivery stray is unexpected',
   },
   {
     what: 'a repository that was counted twice',
@@ -197,7 +197,7 @@ const PLANTED: readonly Planted[] = [
     what: 'a digest that was stored twice',
     spoil: 'insert into demo_app.digest select * from demo_app.digest',
     rule: 'the digest of the workflow matches the payloads',
-    fault: 'digest of Codertocat/Hello-World is there twice',
+    fault: 'digest of Codertocat/Hello-World appears twice',
   },
 ]
 
@@ -233,7 +233,7 @@ test('empty tables do not pass the check', async () => {
   expect(addsUp(findings)).toBe(false)
 })
 
-/** What the check finds in the tables once they are spoiled; the spoiling is undone. */
+/** What the check finds in the tables after this SQL has corrupted them. It is rolled back. */
 async function findingsAfter(spoil: string): Promise<readonly Finding[]> {
   const client = new Client({ connectionString: database.url })
   await client.connect()

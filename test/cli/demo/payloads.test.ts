@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest'
 import { MissingPayloadsError, readDeliveries } from '../../../src/cli/demo/payloads.ts'
 
-test('the package holds 329 webhooks of 58 events, each with an id of its own', () => {
+test('the package holds 329 webhooks of 58 events, each with a unique id', () => {
   const deliveries = readDeliveries()
   expect(deliveries).toHaveLength(329)
   expect(new Set(deliveries.map(({ event }) => event)).size).toBe(58)

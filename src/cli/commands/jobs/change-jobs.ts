@@ -10,7 +10,7 @@ import type { Output } from '../../output/output.ts'
 import { runWithMill } from '../../run-command.ts'
 
 /**
- * The common parts of the commands that change jobs: choosing jobs by ids or by a filter, the dry
+ * The common parts of the commands that change jobs: selecting jobs by ids or by a filter, the dry
  * run, and the output.
  */
 export interface ChangeFlags extends FilterFlags {
@@ -20,21 +20,23 @@ export interface ChangeFlags extends FilterFlags {
 }
 
 export function addChangeOptions(command: Command): Command {
-  return addFilterOptions(command.argument('[ids...]', 'ids of jobs; or choose them by options'))
-    .option('--by <name>', 'who did it, for the record')
-    .option('--why <text>', 'the reason, for the record')
+  return addFilterOptions(
+    command.argument('[ids...]', 'job ids; or select jobs with the filter options'),
+  )
+    .option('--by <name>', 'who makes the change; it is recorded')
+    .option('--why <text>', 'the reason; it is recorded')
     .option('--dry-run', 'only count the jobs')
 }
 
 export interface JobChange {
-  /** The beginning of the output, before the numbers: `rescheduled`. */
+  /** The start of the output, before the numbers: `rescheduled`. */
   readonly done: string
   readonly apply: (mill: Mill, which: Ids | JobFilter, options: StepOptions) => Promise<Changed>
-  /** Makes a dry run and prints its details. False: the user declined. */
+  /** Does a dry run and prints its details. False: the user declined. */
   readonly confirm?: (mill: Mill, which: Ids | JobFilter, output: Output) => Promise<boolean>
 }
 
-/** Exits with 1 if ids were given and no job was changed. */
+/** Exits with 1 if ids were passed and no job was changed. */
 export function runChange(
   command: Command,
   { ids, given }: { readonly ids: readonly string[]; readonly given: ChangeFlags },
@@ -80,13 +82,13 @@ function chosenJobs(ids: readonly string[], given: ChangeFlags): Ids | JobFilter
   const filter = filterOf(given)
   const isFiltered = Object.keys(filter).length > 0
   if (ids.length > 0 && isFiltered) {
-    throw new InvalidOptionError('ids', ids, 'give either ids, or options like --kind, not both.')
+    throw new InvalidOptionError('ids', ids, 'pass either ids, or options like --kind, not both.')
   }
   if (ids.length === 0 && !isFiltered) {
     throw new InvalidOptionError(
       'ids',
       ids,
-      'say which jobs: give ids, or --kind, --queue, --state and so on.',
+      'specify which jobs: pass ids, or --kind, --queue, --state and so on.',
     )
   }
   return isFiltered ? filter : ids

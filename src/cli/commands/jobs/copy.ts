@@ -7,9 +7,9 @@ import type { SaidFlags } from '../../input/decision-options.ts'
 
 export function addCopyCommand(group: Command): void {
   addSaidOptions(group.command('copy'))
-    .description('enqueue a job like another one, and print its id')
+    .description('enqueue a copy of a job, and print its id')
     .argument('<id>')
-    .argument('[json]', 'another input; - reads it from standard input')
+    .argument('[json]', 'a different input; - reads it from standard input')
     .action(async (...[id, json, said, command]: Arguments) => {
       const input = json === undefined ? undefined : await inputOf(json)
       await runWithMill(command, async (mill, { output }) => {

@@ -7,7 +7,7 @@ import { runReading } from '../../run-command.ts'
 export function addExplainCommand(group: Command): void {
   group
     .command('explain')
-    .description('say why a job is not running; exits with 1 if there is no such job')
+    .description('explain why a job is not running; exits with 1 if there is no such job')
     .argument('<id>')
     .action((id: string, _options: object, command: Command) =>
       runReading(command, async (mill, { output }) => {
@@ -18,7 +18,7 @@ export function addExplainCommand(group: Command): void {
     )
 }
 
-/** The main reason as a sentence, then the other reasons with their code and facts. */
+/** The main reason as a sentence, then the other reasons with their code and details. */
 function explainText({ summary, reasons }: ExplainReport): string {
   const others = reasons.slice(1).map(({ code, ...facts }) => `${code} ${JSON.stringify(facts)}`)
   return [summary, ...others.map((each) => `  also: ${each}`)].join('\n')

@@ -26,13 +26,13 @@ export function addFailureCommands(group: Command): void {
     })
   group
     .command('dead')
-    .description('list dead jobs, the newest death first')
+    .description('list dead jobs, most recently failed first')
     .option('-k, --kind <name>', 'only this kind; repeat it for several', collectValues)
     .option('-q, --queue <name>', 'only this queue; repeat it for several', collectValues)
     .option('--error <error>', ERROR_HELP)
-    .option('-n, --limit <number>', 'how many', '20')
-    .option('--cursor <cursor>', 'continue where the last list ended')
-    .option('--within <duration>', 'how long to search: 10s')
+    .option('-n, --limit <number>', 'the maximum number of jobs', '20')
+    .option('--cursor <cursor>', 'continue from the cursor of the previous page')
+    .option('--within <duration>', 'the time limit of the search: 10s')
     .action((given: DeadFlags, command: Command) => {
       const filter = { kind: given.kind, queue: given.queue, error: errorOf(given.error) }
       const options = {
@@ -79,7 +79,7 @@ async function failures(mill: Mill, output: Output, options: FailuresOptions): P
   )
   if (!found.isComplete) {
     output.remark(
-      `Only the newest failures were read. All since ${found.until.toISOString()} count.`,
+      `Only the newest failures were read. The counts are complete since ${found.until.toISOString()}.`,
     )
   }
   return DONE

@@ -21,18 +21,18 @@ import { addStepsCommand } from './steps.ts'
 import { addWaitCommand } from './wait.ts'
 
 export function addJobsCommands(program: Command): void {
-  const group = program.command('jobs').description('look at jobs and change them')
+  const group = program.command('jobs').description('inspect and change jobs')
   addFilterOptions(group.command('list'))
-    .description('list jobs, the newest first')
-    .option('--oldest', 'the oldest first')
-    .option('-n, --limit <number>', 'how many', '20')
-    .option('--cursor <cursor>', 'continue where the last list ended')
-    .option('--all', 'all of them')
-    .option('--no-bodies', 'with --json: without inputs, results and stacks of errors')
-    .option('--within <duration>', 'how long to search: 10s')
+    .description('list jobs, newest first')
+    .option('--oldest', 'list the oldest first')
+    .option('-n, --limit <number>', 'the maximum number of jobs', '20')
+    .option('--cursor <cursor>', 'continue from the cursor of the previous page')
+    .option('--all', 'list all matching jobs')
+    .option('--no-bodies', 'with --json: omit inputs, results and stack traces')
+    .option('--within <duration>', 'the time limit of the search: 10s')
     .option(
       '--trust-ids',
-      'find times by the ids, which is fast; misses jobs with an --id that was made at another time',
+      'filter by the timestamp in the ids, which is fast; misses jobs whose --id was generated at another time',
     )
     .addHelpText('after', SEARCHES)
     .action((given: ListFlags, command: Command) => {
@@ -53,7 +53,7 @@ export function addJobsCommands(program: Command): void {
   group
     .command('journal')
     .description(
-      'show all runs of a job, and all changes by hand; exits with 1 if there is no such job',
+      'show all runs of a job, and all manual changes; exits with 1 if there is no such job',
     )
     .argument('<id>')
     .action((id: string, _options: object, command: Command) =>
@@ -71,7 +71,7 @@ export function addJobsCommands(program: Command): void {
 }
 
 const SEARCHES = `
-With millions of completed jobs some lists take long: those by --dedup-key, --text or --finished-after, and those
+With millions of completed jobs some lists are slow: those by --dedup-key, --text or --finished-after, and those
 of a rare kind or queue. To make them fast, add --created-after with --trust-ids, or leave out completed jobs:
 --state dead --state cancelled. Or use --within 10s: it ends the search, and prints where to continue.`
 
@@ -127,7 +127,7 @@ async function list(
 }
 
 const OUT_OF_TIME =
-  'The time for the search was up (--within). Continue from the cursor, or make it faster with --created-after and --trust-ids.'
+  'The search reached its time limit (--within). Continue from the cursor, or make it faster with --created-after and --trust-ids.'
 
 async function printAll(jobs: AsyncIterable<JobSummary>, output: Output): Promise<void> {
   let rows: JobSummary[] = []
@@ -179,6 +179,6 @@ async function journal(mill: Mill, output: Output, id: string): Promise<ExitCode
     else entries.push(entry)
   }
   if (!output.isJson)
-    output.text(entries.length === 0 ? 'nothing happened yet' : journalTable(entries))
+    output.text(entries.length === 0 ? 'no journal entries yet' : journalTable(entries))
   return DONE
 }

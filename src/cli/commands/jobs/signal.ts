@@ -16,10 +16,7 @@ export function addSignalCommand(group: Command): void {
     .argument('<id>')
     .argument('<name>', 'the name in run.waitFor() or run.receive()')
     .argument('[json]', 'its data; - reads it from standard input')
-    .option(
-      '--signal-id <text>',
-      'the job stores one signal with this id, so the command can be repeated',
-    )
+    .option('--signal-id <text>', 'an idempotency key: the job stores only one signal with this id')
     .action(async (...[id, name, json, { signalId }, command]: Arguments) => {
       const data = (await inputOf(json)) ?? undefined
       await runWithMill(command, (mill, { output }) =>
@@ -87,5 +84,5 @@ async function warningOf(
   if (hasEnded)
     return `The wait for "${name}" has ended, so the job ignores this signal until it restarts.`
   const others = open.length === 0 ? '' : ` It waits for ${open.slice(0, MOST_NAMED).join(', ')}.`
-  return `The job does not wait for "${name}" now; the signal is kept until it does.${others}`
+  return `The job is not waiting for "${name}"; the signal is kept until it does.${others}`
 }

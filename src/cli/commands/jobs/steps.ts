@@ -17,7 +17,7 @@ export function addStepsCommand(group: Command): void {
     )
 }
 
-// The time to format a table grows faster than its rows.
+// The time to format a table grows faster than its number of rows.
 const ROWS_A_TABLE = 500
 
 async function printSteps(mill: Mill, output: Output, id: string): Promise<ExitCode> {

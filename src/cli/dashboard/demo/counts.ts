@@ -20,7 +20,7 @@ interface Sums {
   readonly waits: number[]
 }
 
-/** Counts the invented runs by minute, as clients count real ones. */
+/** Counts the generated runs by minute, as clients count real ones. */
 export interface Counts {
   addJob(work: Work, createdAt: number): void
   addRun(work: Work, run: PastRun): void

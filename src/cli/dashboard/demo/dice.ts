@@ -1,8 +1,8 @@
-/** Repeatable chance: the shop looks the same at each start. */
+/** A seeded random number generator: the shop looks the same at each start. */
 export interface Dice {
   /** At least 0, less than 1. */
   next(): number
-  /** A whole number from `least` to `most`. */
+  /** An integer from `min` to `max`, inclusive. */
   whole(least: number, most: number): number
   pick<T>(things: readonly [T, ...T[]]): T
 }

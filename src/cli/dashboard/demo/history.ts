@@ -18,7 +18,7 @@ type Row = Readonly<Record<string, unknown>>
 
 const MINUTE = 60_000
 
-/** Invents the jobs of the hour before `now`. Jobs that would not have ended by now are left out. */
+/** Generates the jobs of the hour before `now`. Jobs that would not have ended by now are left out. */
 export function inventHistory(now: number, dice: Dice): History {
   const jobs: Row[] = []
   const finished: Row[] = []

@@ -11,8 +11,8 @@ import { startShop } from './start-shop.ts'
 import { storeHistory } from './store-history.ts'
 
 /**
- * A shop to look around in: a database of its own with an invented hour behind it, workers that go on, and some
- * things that need attention. Closing it deletes the database.
+ * A simulated shop: a temporary database with an hour of generated history, running workers, and some
+ * problems that need attention. Closing it deletes the database.
  */
 export interface Shop extends AsyncDisposable {
   readonly mill: Mill
@@ -26,7 +26,7 @@ export async function openShop(): Promise<Shop> {
     const database = new PGlite(directory)
     const dice = createDice(7)
     await storeHistory(database, inventHistory(await databaseTime(database), dice))
-    // Failures belong to the show: they are in the dashboard, not in the terminal.
+    // Failures are part of the demo: they appear in the dashboard, not in the terminal.
     const mill = await open(database, { logger: false, documents: 'text' })
     const work = await startShop(mill, dice)
     const since = (await databaseTime(database)) - REPORTS_WAIT_MS
@@ -46,7 +46,7 @@ export async function openShop(): Promise<Shop> {
   }
 }
 
-// No worker of the shop takes reports, and that should look like a fault of some hours.
+// No worker of the shop claims reports, which should look like an outage of a few hours.
 // Lists are in the order of ids, so the time in the ids moves too.
 const BACKDATE_REPORTS = `
 with due as (

@@ -2,7 +2,7 @@ import type { Dice } from './dice.ts'
 import { faultOf, runTime } from './work.ts'
 import type { Work } from './work.ts'
 
-/** A run that was invented. */
+/** A generated run. */
 export interface PastRun {
   readonly number: number
   readonly worker: string

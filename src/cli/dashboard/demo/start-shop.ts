@@ -26,7 +26,7 @@ export async function startShop(mill: Mill, dice: Dice): Promise<AsyncDisposable
   const stop = new AbortController()
   const workers = [workerOf(mill, dice), workerOf(mill, dice)]
   workers[0]?.deliver(WEBHOOKS, ({ order }) => {
-    if (order % 1_000 === 0) throw new GiveUp('the receiver answered 410: gone')
+    if (order % 1_000 === 0) throw new GiveUp('the receiver responded with 410: gone')
   })
   for (const worker of workers) await worker.start()
   await prepare(mill, dice)
@@ -58,7 +58,7 @@ async function simulate(work: Work, dice: Dice, { signal }: Run): Promise<void> 
   if (fault !== undefined) throw fault
 }
 
-/** What is there from the start: jobs for later, jobs without a worker, a halted key, a paused queue. */
+/** Creates the initial state: delayed jobs, jobs without a worker, a halted key, a paused queue. */
 async function prepare(mill: Mill, dice: Dice): Promise<void> {
   await Promise.all(
     WORK.slice(0, 5).flatMap(({ kind, input }) =>

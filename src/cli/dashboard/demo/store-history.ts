@@ -1,7 +1,7 @@
 import type { PGlite } from '@electric-sql/pglite'
 import type { History } from './history.ts'
 
-/** Writes the invented hour into the tables of a database that no worker uses yet. */
+/** Writes the generated history into the tables of a database that no worker uses yet. */
 export async function storeHistory(database: PGlite, history: History): Promise<void> {
   await database.transaction(async (tx) => {
     await tx.query(JOBS, [JSON.stringify(history.jobs)])

@@ -5,7 +5,7 @@ import type { Dice } from './dice.ts'
 type Input = Readonly<Record<string, string | number | readonly string[]>>
 type ShopKind = JobKind<KindTypes & { input: Input; parsed: Input }>
 
-/** An error that runs of a kind throw now and then. */
+/** An error that runs of a kind throw occasionally. */
 export interface Fault {
   readonly name: string
   readonly message: (dice: Dice) => string
@@ -20,7 +20,7 @@ export interface Work {
   readonly kind: ShopKind
   readonly queue: string
   readonly perMinute: number
-  /** How long half of the runs take at most. */
+  /** The median duration of a run. */
   readonly medianMs: number
   readonly faults: readonly Fault[]
   readonly input: (dice: Dice) => Input
@@ -50,7 +50,7 @@ const CARTS = work('expire-cart', 'default', {
   input: (dice) => ({ cart: dice.whole(1, 99_999) }),
 })
 
-/** What the shop does all day. */
+/** The regular jobs of the shop. */
 export const WORK: readonly Work[] = [
   work('charge-card', 'billing', {
     perMinute: 14,
@@ -127,7 +127,7 @@ export function runTime({ medianMs }: Work, dice: Dice): number {
 
 const OUTAGE_SHARE = 0.85
 
-/** The error of a run, or undefined if it succeeds. `minutesAgo` is 0 for a run of this moment. */
+/** The error of a run, or undefined if it succeeds. `minutesAgo` is 0 for a live run. */
 export function faultOf({ faults }: Work, minutesAgo: number, dice: Dice): Error | undefined {
   for (const { name, message, share, outage } of faults) {
     const [from, until] = outage ?? [0, 0]
