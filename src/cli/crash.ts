@@ -8,7 +8,7 @@ import type { Output } from './output/output.ts'
  * Node prints it and exits. If the module has its own listener for such errors, this one does
  * nothing.
  */
-export function handBackAtCrash(worker: Worker<string>, output: Output): () => void {
+export function releaseJobsOnCrash(worker: Worker<string>, output: Output): () => void {
   let isEnding = false
 
   function onError(thrown: Error, origin: NodeJS.UncaughtExceptionOrigin): void {
@@ -20,13 +20,12 @@ export function handBackAtCrash(worker: Worker<string>, output: Output): () => v
   async function end(thrown: Error, origin: NodeJS.UncaughtExceptionOrigin): Promise<void> {
     const { running } = worker
     const names = running.map(({ id, kind, run }) => `${kind} ${id} (run ${run})`)
-    output.remark(
-      `an unhandled error ends this worker. Running jobs: ${names.join(', ') || 'none'}`,
-    )
+    output.info(`an unhandled error ends this worker. Running jobs: ${names.join(', ') || 'none'}`)
     // A job that causes the crash would do so in every run, without counting a failure. So after
     // three runs it is not released, and counts a failure when its lease ends.
-    const isRepeated = running.some(({ run }) => run > MOST_RUNS)
-    if (!isRepeated) await Promise.race([worker.stop({ grace: 0 }), pause(PATIENCE)]).catch(() => 0)
+    const isRepeated = running.some(({ run }) => run > MAX_RELEASED_RUNS)
+    if (!isRepeated)
+      await Promise.race([worker.stop({ grace: 0 }), pause(STOP_TIMEOUT_MS)]).catch(() => 0)
     process.off('uncaughtException', onError)
     if (origin === 'unhandledRejection') void Promise.reject(thrown)
     else
@@ -39,6 +38,6 @@ export function handBackAtCrash(worker: Worker<string>, output: Output): () => v
   return () => process.off('uncaughtException', onError)
 }
 
-const MOST_RUNS = 3
+const MAX_RELEASED_RUNS = 3
 // Do not wait longer: the error may come from the database.
-const PATIENCE = 5_000
+const STOP_TIMEOUT_MS = 5_000

@@ -25,20 +25,20 @@ import { addWorkersCommand } from './commands/workers.ts'
 import { addGlobalOptions } from './input/config.ts'
 import { applyEnvFile } from './input/env-defaults.ts'
 import { exitCodeOf } from './exit-code.ts'
-import { refuseFlagsAsValues, warnOfRepeats } from './input/option-warnings.ts'
+import { rejectFlagsAsValues, warnOnRepeatedOptions } from './input/option-warnings.ts'
 import { printError, printJsonError } from './output/output.ts'
 import { checkArguments } from './input/standard-input.ts'
 import { RELEASE } from '../core/packed-release.ts'
 
 /** Runs a command line and sets the exit code of the process. Never throws. */
-export async function runProgram(words: readonly string[]): Promise<void> {
-  const isJson = words.includes('--json')
+export async function runProgram(argv: readonly string[]): Promise<void> {
+  const isJson = argv.includes('--json')
   try {
-    checkArguments(words)
+    checkArguments(argv)
     await createProgram(isJson)
-      .hook('preAction', (_program, command) => refuseFlagsAsValues(words, command))
+      .hook('preAction', (_program, command) => rejectFlagsAsValues(argv, command))
       .hook('preAction', applyEnvFile)
-      .parseAsync(words)
+      .parseAsync(argv)
   } catch (error) {
     process.exitCode = exitCodeOf(error)
     if (!(error instanceof CommanderError)) printError(error, isJson)
@@ -78,7 +78,7 @@ function createProgram(isJson: boolean): Command {
   addStatsCommand(program)
   addDashboardCommand(program)
   addMetricsCommand(program)
-  warnOfRepeats(program)
+  warnOnRepeatedOptions(program)
   return program
 }
 

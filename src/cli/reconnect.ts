@@ -1,8 +1,8 @@
 import { setTimeout as pause } from 'node:timers/promises'
-import { exitCodeOf, UNREACHABLE } from './exit-code.ts'
+import { exitCodeOf, EXIT_UNREACHABLE } from './exit-code.ts'
 
 const MAX_RETRIES = 20
-const PAUSE_MS = 500
+const RETRY_DELAY_MS = 500
 
 /** Retries a read of a command that runs until it is stopped, so that a short outage does not end it. */
 export async function withReconnects<T>(signal: AbortSignal, read: () => Promise<T>): Promise<T> {
@@ -10,9 +10,9 @@ export async function withReconnects<T>(signal: AbortSignal, read: () => Promise
     try {
       return await read()
     } catch (error) {
-      if (exitCodeOf(error) !== UNREACHABLE || retries === MAX_RETRIES || signal.aborted)
+      if (exitCodeOf(error) !== EXIT_UNREACHABLE || retries === MAX_RETRIES || signal.aborted)
         throw error
     }
-    await pause(PAUSE_MS)
+    await pause(RETRY_DELAY_MS)
   }
 }

@@ -4,7 +4,7 @@ import type { Mill, OpenOptions } from '../index.ts'
 import { configOf, requireDatabase, requireExistingDatabase } from './input/config.ts'
 import type { Config } from './input/config.ts'
 import type { ExitCode } from './exit-code.ts'
-import { outputFor } from './output/output.ts'
+import { createOutput } from './output/output.ts'
 import type { Output } from './output/output.ts'
 
 /** The options of every command, and the output. */
@@ -19,7 +19,7 @@ export async function runCommand(
   work: (invocation: Invocation) => Promise<ExitCode>,
 ): Promise<void> {
   const config = configOf(command)
-  process.exitCode = await work({ config, output: outputFor(config.isJson) })
+  process.exitCode = await work({ config, output: createOutput(config.isJson) })
 }
 
 /** The same with a client, which is closed afterwards. */
@@ -36,17 +36,17 @@ export function runWithMill(
   })
 }
 
-const READING: OpenOptions = { migrate: 'check', wake: 'poll', documents: 'text' }
+const READ_ONLY_OPTIONS: OpenOptions = { migrate: 'check', wake: 'poll', documents: 'text' }
 
 /** The same for commands that only read. They create no tables, not even in an embedded database. */
-export function runReading(
+export function runReadOnly(
   command: Command,
   work: (mill: Mill, invocation: Invocation) => Promise<ExitCode>,
 ): Promise<void> {
   return runCommand(command, async (invocation) => {
     const { schema, prefix } = invocation.config
     const database = requireExistingDatabase(invocation.config)
-    await using mill = await open(database, { schema, prefix, ...READING })
+    await using mill = await open(database, { schema, prefix, ...READ_ONLY_OPTIONS })
     return await work(mill, invocation)
   })
 }

@@ -8,7 +8,7 @@ import { createNamespace } from '../database/namespace.ts'
 import { createTiming, STATEMENT_TIMEOUT } from '../database/start.ts'
 import { LIMITS } from './doctor/check.ts'
 import type { Limits } from './doctor/check.ts'
-import { examine } from './doctor/examine.ts'
+import { runDiagnosis } from './doctor/examine.ts'
 import type { Diagnosis } from './finding.ts'
 import { readTargets } from './targets.ts'
 
@@ -34,11 +34,11 @@ export interface DiagnoseOptions {
  */
 export function diagnose(database: Database, options: DiagnoseOptions = {}): Promise<Diagnosis> {
   checkOptions('diagnose()', options, ['schema', 'prefix', 'targets'])
-  return diagnoseWithin(database, options, LIMITS)
+  return diagnoseWithLimits(database, options, LIMITS)
 }
 
 /** The same with custom limits, for tests. */
-export async function diagnoseWithin(
+export async function diagnoseWithLimits(
   database: Database,
   { schema, prefix, targets }: DiagnoseOptions,
   limits: Limits,
@@ -57,7 +57,7 @@ export async function diagnoseWithin(
       prepare: false,
     })
     try {
-      return await examine(executor, { targetOf, machineNow: machineTime, limits })
+      return await runDiagnosis(executor, { targetOf, machineNow: machineTime, limits })
     } finally {
       await executor.close()
     }

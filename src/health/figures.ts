@@ -3,8 +3,8 @@ import { formatNumber } from '../core/numbers.ts'
 /** Formats numbers and durations for the messages of findings. */
 
 /** `1 job`, `2,704 jobs`. */
-export function counted(value: number, one: string, several = `${one}s`): string {
-  return `${formatNumber(value)} ${value === 1 ? one : several}`
+export function formatCount(value: number, singular: string, plural = `${singular}s`): string {
+  return `${formatNumber(value)} ${value === 1 ? singular : plural}`
 }
 
 const UNITS = [
@@ -15,25 +15,25 @@ const UNITS = [
 ] as const
 
 /** At most two units, rounded down: `2 h 14 min`. */
-export function ageText(ms: number): string {
+export function formatAge(ms: number): string {
   const first = UNITS.findIndex(([, size]) => ms >= size)
   if (first === -1) return `${Math.max(0, Math.floor(ms))} ms`
   let rest = ms
   const parts = UNITS.slice(first, first + 2).map(([unit, size]) => {
-    const whole = Math.floor(rest / size)
-    rest -= whole * size
-    return whole === 0 ? '' : `${whole} ${unit}`
+    const count = Math.floor(rest / size)
+    rest -= count * size
+    return count === 0 ? '' : `${count} ${unit}`
   })
   return parts.filter((part) => part !== '').join(' ')
 }
 
 /** The first three names, and how many more there are. */
-export function namesText(names: readonly string[]): string {
-  const shown = names.slice(0, MOST_NAMES)
+export function formatNames(names: readonly string[]): string {
+  const shown = names.slice(0, MAX_LISTED_NAMES)
   const more = names.length - shown.length
   if (more > 0) return `${shown.join(', ')} and ${formatNumber(more)} more`
   const last = shown.pop() ?? ''
   return shown.length === 0 ? last : `${shown.join(', ')} and ${last}`
 }
 
-const MOST_NAMES = 3
+const MAX_LISTED_NAMES = 3

@@ -5,7 +5,7 @@ import type { Executor, Runner } from '../database/connections/executor.ts'
 import { attention } from './attention/attention.ts'
 import { readFacts } from './attention/facts.ts'
 import { LIMITS } from './doctor/check.ts'
-import { examine } from './doctor/examine.ts'
+import { runDiagnosis } from './doctor/examine.ts'
 import type { Diagnosis, Finding } from './finding.ts'
 import { readTargets } from './targets.ts'
 
@@ -59,7 +59,7 @@ export function createHealth({ executor, runner }: HealthParts): Health {
     async diagnose(options = {}) {
       checkOptions('diagnose()', options, ['targets'])
       const targetOf = readTargets(options.targets)
-      return examine(executor, { targetOf, machineNow: machineTime, limits: LIMITS })
+      return runDiagnosis(executor, { targetOf, machineNow: machineTime, limits: LIMITS })
     },
   }
 }

@@ -3,7 +3,7 @@ import type { Duration } from '../core/time/duration.ts'
 import { InvalidOptionError } from '../errors.ts'
 import { queueCapsOf } from '../worker/claim/queues/served-queues.ts'
 
-const DEFAULT_TARGET = 300_000
+const DEFAULT_TARGET_MS = 300_000
 
 /** Returns how long a due job of a queue may wait, in milliseconds. */
 export function readTargets(
@@ -24,5 +24,5 @@ export function readTargets(
   )
   // Names and patterns apply as in the limits of a worker.
   const byPattern = queueCapsOf(known)
-  return (queue) => known.get(queue) ?? byPattern.get(queue) ?? DEFAULT_TARGET
+  return (queue) => known.get(queue) ?? byPattern.get(queue) ?? DEFAULT_TARGET_MS
 }

@@ -30,14 +30,14 @@ export function importFrom(options: ImportOptions): Promise<ImportReport> {
       queues: target.queues,
       isLargestFirst: options.source === 'pg-boss',
     }
-    const moving = { source, target, rules }
-    const schedules = options.movesSchedules ? await moveSchedules(moving) : []
+    const context = { source, target, rules }
+    const schedules = options.movesSchedules ? await moveSchedules(context) : []
     const batches = await target.transaction(async ({ tables }) => {
       await tables.query(allowScans)
       return source.listJobs(tables)
     })
     const tally = createTally()
-    for (const batch of batches) for (const job of await moveJobs(batch, moving)) tally.add(job)
+    for (const batch of batches) for (const job of await moveJobs(batch, context)) tally.add(job)
     const jobs = tally.groups()
     const all = [...jobs, ...schedules]
     const count = (outcome: JobsReport['outcome']): number =>

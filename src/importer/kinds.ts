@@ -47,12 +47,12 @@ export interface Naming {
 /** Returns the kind of a job or a schedule, or why there is none. Throws `InvalidNameError`. */
 export function findKind({ from, jobName }: OldWork, { kinds, renamed }: Naming): NewKind | string {
   const ofJob = jobName === undefined ? undefined : renamed.get(`${from}/${jobName}`)
-  const given = ofJob ?? renamed.get(from)
-  const name = given ?? jobName ?? from
+  const mapped = ofJob ?? renamed.get(from)
+  const name = mapped ?? jobName ?? from
   if (kinds === undefined) return { kind: defineJob(name, { input: typed<unknown>() }) }
   return (
     kinds.get(name) ??
-    kinds.get(given ?? from) ??
+    kinds.get(mapped ?? from) ??
     `the module exports no kind "${name}". Export it, or choose another with --kind`
   )
 }

@@ -4,7 +4,7 @@ import type { Batch, OldJob, Source } from './source.ts'
 import type { Target } from './target.ts'
 import { findTakenKeys, writeJobs } from './write-jobs.ts'
 
-export interface Moving {
+export interface ImportContext {
   readonly source: Source
   readonly target: Target
   readonly rules: Omit<Rules, 'now'>
@@ -22,7 +22,7 @@ export interface PlannedJob {
  */
 export async function moveJobs(
   batch: Batch,
-  { source, target, rules }: Moving,
+  { source, target, rules }: ImportContext,
 ): Promise<readonly PlannedJob[]> {
   const { isDryRun } = target
   const { planned, taken, written } = await target.transaction(async ({ tables, runner }) => {
@@ -36,7 +36,7 @@ export async function moveJobs(
       const isBusy = plan.type === 'move' && !isDryRun && !locked.has(old.id)
       each.push({ old, plan: isBusy ? stay('in use by another session. Import again') : plan })
     }
-    const planned = rules.ignored.includes('order') ? each : keepLineWhole(each)
+    const planned = rules.ignored.includes('order') ? each : keepSerialJobsTogether(each)
     const moves = movesOf(planned)
     const taken = await findTakenKeys(runner, moves)
     if (isDryRun || moves.length === 0) return { planned, taken, written: undefined }
@@ -48,32 +48,33 @@ export async function moveJobs(
   target.countCreated(movesOf(planned).flatMap(({ job }) => (written?.has(job.id) ? [job] : [])))
   return planned.map(({ old, plan }) => {
     if (plan.type === 'stay') return { old, plan }
-    if (written?.has(plan.job.id) === false) return { old, plan: { ...plan, notes: [KNOWN] } }
+    if (written?.has(plan.job.id) === false)
+      return { old, plan: { ...plan, notes: [ALREADY_IMPORTED] } }
     if (!taken.has(plan.job.id)) return { old, plan }
-    const note = plan.halts === undefined ? KEY_TAKEN : LINE_BEGUN
+    const note = plan.halts === undefined ? KEY_TAKEN : KEY_HAS_MESSAGES
     return { old, plan: { ...plan, notes: [...plan.notes, note] } }
   })
 }
 
-const KNOWN = 'imported before, so only deleted from the old queue'
+const ALREADY_IMPORTED = 'imported before, so only deleted from the old queue'
 const KEY_TAKEN = 'a job with its key already exists in Millrace, and both run'
-const LINE_BEGUN = 'messages with its key already exist in Millrace, and are delivered first'
+const KEY_HAS_MESSAGES = 'messages with its key already exist in Millrace, and are delivered first'
 
 function movesOf(planned: readonly PlannedJob[]): readonly Move[] {
   return planned.flatMap(({ plan }) => (plan.type === 'move' ? [plan] : []))
 }
 
 // If only some jobs of a serial key moved, one could run in Millrace while another runs in the old queue.
-function keepLineWhole(planned: readonly PlannedJob[]): readonly PlannedJob[] {
-  const line = planned.filter(({ old }) => old.line !== undefined)
-  const moves = movesOf(line)
-  const isWhole = moves.length === line.length
-  if (isWhole && new Set(moves.map(({ job }) => job.kind)).size <= 1) return planned
-  const why = isWhole
+function keepSerialJobsTogether(planned: readonly PlannedJob[]): readonly PlannedJob[] {
+  const serial = planned.filter(({ old }) => old.serialKey !== undefined)
+  const moves = movesOf(serial)
+  const isComplete = moves.length === serial.length
+  if (isComplete && new Set(moves.map(({ job }) => job.kind)).size <= 1) return planned
+  const why = isComplete
     ? 'runs one at a time with jobs of another kind. Map them to one outbox with --kind'
     : 'runs one at a time with a job that stays'
   return planned.map(({ old, plan }) => ({
     old,
-    plan: old.line !== undefined && plan.type === 'move' ? stay(why) : plan,
+    plan: old.serialKey !== undefined && plan.type === 'move' ? stay(why) : plan,
   }))
 }

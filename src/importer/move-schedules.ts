@@ -4,8 +4,8 @@ import { prepareSchedule } from '../schedules/register.ts'
 import type { Registration } from '../schedules/register.ts'
 import { listSchedules, registerSchedule } from '../schedules/statements.ts'
 import { boundaryAfter, boundaryUntil } from '../schedules/time/timing.ts'
-import type { Moving } from './move-jobs.ts'
-import { isSelected, planWork, refused, stay } from './plan.ts'
+import type { ImportContext } from './move-jobs.ts'
+import { isSelected, planWork, stayOnError, stay } from './plan.ts'
 import type { Move, Rules, Stay } from './plan.ts'
 import type { ScheduleReport } from './report.ts'
 import type { OldSchedule } from './source.ts'
@@ -20,7 +20,7 @@ export function moveSchedules({
   source,
   target,
   rules,
-}: Moving): Promise<readonly ScheduleReport[]> {
+}: ImportContext): Promise<readonly ScheduleReport[]> {
   const { isDryRun, clock } = target
   return target.transaction(async ({ tables, runner }) => {
     const schedules = await source.readSchedules(tables, !isDryRun)
@@ -52,11 +52,17 @@ export function moveSchedules({
           notes: ['already registered in Millrace, so only stopped in the old queue'],
         }
       if (!isDryRun) await writeSchedule(runner, plan, now)
-      const twin = nameOf.has(kind) ? [`the schedule "${nameOf.get(kind)}" has this kind too`] : []
+      const sameKindNotes = nameOf.has(kind)
+        ? [`the schedule "${nameOf.get(kind)}" has this kind too`]
+        : []
       const owed = plan.owesJob
         ? ['gets a job now, for a time that has just passed without one']
         : []
-      return { ...moved, nextFireAt: new Date(plan.next), notes: [...plan.notes, ...owed, ...twin] }
+      return {
+        ...moved,
+        nextFireAt: new Date(plan.next),
+        notes: [...plan.notes, ...owed, ...sameKindNotes],
+      }
     }
 
     const reports: ScheduleReport[] = []
@@ -86,15 +92,16 @@ export async function planSchedule(old: OldSchedule, rules: Rules): Promise<Sche
     const skips = first !== null && first <= now && old.catchUp === 'skip'
     const next = skips ? boundaryAfter(timing, now, first) : first
     if (next === null) return stay('it never fires again')
-    const owesJob = skips && now - (boundaryUntil(timing, now, first) ?? first) < STILL_SERVED
+    const owesJob =
+      skips && now - (boundaryUntil(timing, now, first) ?? first) < LATE_FIRE_WINDOW_MS
     return { ...plan, registration, next, owesJob }
   } catch (error) {
-    return refused(error)
+    return stayOnError(error)
   }
 }
 
 // The old queues serve a time up to a minute late. With `catchUp: 'skip'` our workers would skip it.
-const STILL_SERVED = 60_000
+const LATE_FIRE_WINDOW_MS = 60_000
 
 async function writeSchedule(runner: Runner, plan: ScheduleMove, now: number): Promise<void> {
   const { settings: _settings, ...columns } = plan.registration

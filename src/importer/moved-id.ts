@@ -13,6 +13,7 @@ import type { OldJob } from './source.ts'
 export function movedId(schema: string, { from, id, createdAt, sequence }: OldJob): string {
   const hash = createHash('sha256').update(JSON.stringify([schema, from, id]))
   const digits = Array.from(hash.digest().subarray(0, 16), (byte) => DIGITS[byte % 32]).join('')
-  const place = sequence === undefined ? '' : idTime(Number(BigInt(sequence) % 2n ** 30n)).slice(-6)
-  return idTime(createdAt) + place + digits.slice(place.length)
+  const position =
+    sequence === undefined ? '' : idTime(Number(BigInt(sequence) % 2n ** 30n)).slice(-6)
+  return idTime(createdAt) + position + digits.slice(position.length)
 }

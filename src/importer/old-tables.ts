@@ -54,11 +54,15 @@ export async function tableNames(
   )
 }
 
-export function missingTables({ schema }: OldTables, what: string, more = ''): InvalidOptionError {
+export function missingTablesError(
+  { schema }: OldTables,
+  what: string,
+  hint = '',
+): InvalidOptionError {
   return new InvalidOptionError(
     '--from-schema',
     schema,
-    `this schema has no tables of ${what}. Pass the schema that has them; it must be in the same database as Millrace's tables.${more}`,
+    `this schema has no tables of ${what}. Pass the schema that has them; it must be in the same database as Millrace's tables.${hint}`,
   )
 }
 

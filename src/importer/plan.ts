@@ -42,26 +42,30 @@ export function planJob(old: OldJob, rules: Rules): Promise<Plan> {
   const id = movedId(rules.fromSchema, old)
   // PostgreSQL has times that a Date does not have, such as -infinity.
   const dueAt = Math.max(old.dueAt, rules.now)
-  return planWork(old, rules, { id, dueAt, line: old.line })
+  return planWork(old, rules, { id, dueAt, serialKey: old.serialKey })
 }
 
-interface Instance {
+interface JobIdentity {
   readonly id?: string
   readonly dueAt?: number
-  readonly line?: string | undefined
+  readonly serialKey?: string | undefined
 }
 
 /** Checks a job, or the job of a schedule, as `enqueue` does. A job that is rejected stays. */
-export async function planWork(old: OldWork, rules: Rules, instance: Instance = {}): Promise<Plan> {
+export async function planWork(
+  old: OldWork,
+  rules: Rules,
+  identity: JobIdentity = {},
+): Promise<Plan> {
   if (!isSelected(old, rules)) return stay('--only does not name it')
   if (old.obstacle !== undefined) return stay(old.obstacle)
-  const { id, dueAt = rules.now, line } = instance
+  const { id, dueAt = rules.now, serialKey } = identity
   if (!Number.isFinite(dueAt)) return stay('it is never due')
   try {
     const found = findKind(old, rules)
     if (typeof found === 'string') return stay(found)
     const isMessage = found.halts !== undefined
-    const lost = lostFeatures(old, isMessage && line !== undefined)
+    const lost = lostFeatures(old, isMessage && serialKey !== undefined)
     const needed = lost.find(([feature]) => !rules.ignored.some((each) => each === feature))
     if (needed !== undefined)
       return stay(`${needed[1]}. To move it as it is: --ignore ${needed[0]}`)
@@ -69,7 +73,7 @@ export async function planWork(old: OldWork, rules: Rules, instance: Instance = 
     const due = isMessage ? { delay: Math.ceil(dueAt - rules.now) } : { at: new Date(dueAt) }
     const options = { ...old.options, ...due, id, priority }
     const prepared = await prepare(found.kind, old.payload, { ...rules, options })
-    const job = withKey(prepared, found.kind, isMessage ? line : old.dedupKey)
+    const job = withKey(prepared, found.kind, isMessage ? serialKey : old.dedupKey)
     const notes = [
       dueAt > rules.now && (isMessage && job.keyed !== null ? LATER_MESSAGE : 'due later'),
       note,
@@ -78,7 +82,7 @@ export async function planWork(old: OldWork, rules: Rules, instance: Instance = 
     ]
     return { type: 'move', ...found, job, notes: notes.filter((each) => each !== false) }
   } catch (error) {
-    return refused(error)
+    return stayOnError(error)
   }
 }
 
@@ -89,7 +93,7 @@ export function isSelected({ from }: OldWork, { only }: SourceOptions): boolean 
 }
 
 /** For an error thrown by a check, or by a function among the options of a kind. */
-export function refused(error: unknown): Stay {
+export function stayOnError(error: unknown): Stay {
   if (error instanceof PayloadTooLargeError) return stay('the input is larger than --max-payload')
   return stay(error instanceof Error ? error.message : String(error))
 }

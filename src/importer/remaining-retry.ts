@@ -23,19 +23,19 @@ export interface OldCurve {
  * the delay that it had reached.
  */
 export function remainingRetry({ runs, failed, curve }: OldRetry): Retry {
-  const failures = clamp(runs - failed, MOST_FAILURES)
+  const failures = clamp(runs - failed, MAX_FAILURES)
   if (curve === undefined) return { failures }
   const { factor, jitter } = curve
-  const cap = clamp(curve.cap ?? LONGEST_WAIT, LONGEST_WAIT)
+  const cap = clamp(curve.cap ?? MAX_BACKOFF_MS, MAX_BACKOFF_MS)
   const base = curve.base === 0 ? 1 : clamp(curve.base * factor ** failed, cap)
   return factor === 1 || curve.base === 0
     ? { failures, backoff: { type: 'fixed', base, jitter } }
     : { failures, backoff: { type: 'exponential', base, factor, cap, jitter } }
 }
 
-const MOST_FAILURES = 1_000_000
-const LONGEST_WAIT = 365 * 86_400_000
+const MAX_FAILURES = 1_000_000
+const MAX_BACKOFF_MS = 365 * 86_400_000
 
-function clamp(value: number, most: number): number {
-  return Math.min(Math.max(1, Math.round(value)), most)
+function clamp(value: number, max: number): number {
+  return Math.min(Math.max(1, Math.round(value)), max)
 }

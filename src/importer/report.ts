@@ -64,22 +64,22 @@ export function createTally(): Tally {
 
 // A note may contain a value of its job, such as the priority, and so differ for each job. Notes with
 // the same first word have a limit of their own, so that they hide no other note.
-const MOST_ALIKE = 12
-const MOST_NOTES = 60
-const MOST_IDS = 10
+const MAX_SIMILAR_NOTES = 12
+const MAX_NOTES = 60
+const MAX_IDS_PER_NOTE = 10
 
-function addNote(notes: Note[], given: string, id: string): void {
+function addNote(notes: Note[], noteText: string, id: string): void {
   const find = (text: string): Note | undefined => notes.find((each) => each.text === text)
-  const text = find(given)?.text ?? limited(notes, given)
+  const text = find(noteText)?.text ?? textWithinLimits(notes, noteText)
   const note = find(text) ?? { text, count: 0, ids: [] }
   if (note.count === 0) notes.push(note)
   note.count += 1
-  if (note.ids.length < MOST_IDS) note.ids.push(id)
+  if (note.ids.length < MAX_IDS_PER_NOTE) note.ids.push(id)
 }
 
-function limited(notes: readonly Note[], text: string): string {
-  if (notes.length >= MOST_NOTES) return 'others'
+function textWithinLimits(notes: readonly Note[], text: string): string {
+  if (notes.length >= MAX_NOTES) return 'others'
   const [word = ''] = text.split(' ', 1)
-  const alike = notes.filter((each) => each.text.startsWith(word))
-  return alike.length < MOST_ALIKE ? text : `${word} … (others)`
+  const similar = notes.filter((each) => each.text.startsWith(word))
+  return similar.length < MAX_SIMILAR_NOTES ? text : `${word} … (others)`
 }

@@ -69,7 +69,7 @@ export interface OldJob extends OldWork {
   readonly sequence?: string | undefined
   readonly dueAt: number
   /** The key of jobs that run one at a time. */
-  readonly line?: string | undefined
+  readonly serialKey?: string | undefined
 }
 
 export interface OldSchedule extends OldWork {

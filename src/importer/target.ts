@@ -18,13 +18,13 @@ export interface Target {
   /** The defaults of queues, as they were at the start. */
   readonly queues: KnownDefaults
   /** In a dry run the transaction is read only. */
-  transaction<T>(work: (both: BothSides) => Promise<T>): Promise<T>
+  transaction<T>(work: (transaction: ImportTransaction) => Promise<T>): Promise<T>
   /** Counts committed jobs in the statistics. */
   countCreated(jobs: readonly NewJob[]): void
 }
 
 /** One transaction. */
-export interface BothSides {
+export interface ImportTransaction {
   readonly tables: OldTables
   readonly runner: Runner
 }
@@ -62,17 +62,17 @@ export async function withTarget<T>(
     await settings.ready(lane)
     await using session = await engine.connect({
       purpose: 'import',
-      timeoutMs: TIMEOUT,
+      timeoutMs: IMPORT_TIMEOUT_MS,
       prepare: false,
     })
     return await work({
       clock,
       isDryRun,
       queues: { defaultsOf: settings.defaultsOf, fresh: () => undefined },
-      transaction: (inside) =>
+      transaction: (callback) =>
         session.transaction(async (tx) => {
           if (isDryRun) await tx.execute('set transaction read only')
-          return inside({
+          return callback({
             tables: createOldTables(tx, fromSchema),
             runner: await executor.borrow(tx),
           })
@@ -91,4 +91,4 @@ export async function withTarget<T>(
 }
 
 // The list of ids is one statement, which reads the whole old table.
-const TIMEOUT = 600_000
+const IMPORT_TIMEOUT_MS = 600_000

@@ -22,13 +22,13 @@ export async function writeJobs(
 ): Promise<ReadonlySet<string>> {
   const written = new Set<string>()
   for (let start = 0; start < moves.length; start += BATCH_SIZE) {
-    const rows = await writeSome(runner, moves.slice(start, start + BATCH_SIZE), now)
+    const rows = await writeBatch(runner, moves.slice(start, start + BATCH_SIZE), now)
     for (const { id } of rows) written.add(id)
   }
   return written
 }
 
-async function writeSome(
+async function writeBatch(
   runner: Runner,
   moves: readonly Move[],
   now: number,
@@ -42,13 +42,13 @@ async function writeSome(
   )
   const rows: { readonly id: string }[] = []
   if (plain.length > 0) {
-    rows.push(...(await runner.run(enqueueMissingJobs, { ...times, asks: asksOf(plain) })))
+    rows.push(...(await runner.run(enqueueMissingJobs, { ...times, asks: serializeJobs(plain) })))
   }
   if (keyed.length > 0) {
-    const placed = await runner.run(placeKeyed, { ...times, asks: asksOf(keyed) })
-    const ids = new Set(placed.map(({ id }) => id))
-    const asks = asksOf(keyed.filter(({ job }) => !ids.has(job.id)))
-    rows.push(...placed, ...(await runner.run(placeIndependent, { ...times, asks })))
+    const inserted = await runner.run(placeKeyed, { ...times, asks: serializeJobs(keyed) })
+    const ids = new Set(inserted.map(({ id }) => id))
+    const asks = serializeJobs(keyed.filter(({ job }) => !ids.has(job.id)))
+    rows.push(...inserted, ...(await runner.run(placeIndependent, { ...times, asks })))
   }
   if (messages.length > 0) {
     rows.push(...(await runner.run(sendMessages, { ...times, messages: messageRows(messages) })))
@@ -56,7 +56,7 @@ async function writeSome(
   return rows
 }
 
-function asksOf(moves: readonly Move[]): string {
+function serializeJobs(moves: readonly Move[]): string {
   return JSON.stringify(moves.map(({ job }) => ({ ...newJobRow(job), dedup_key: job.keyed?.key })))
 }
 

@@ -16,12 +16,12 @@ afterAll(() => database.drop())
 test.each<readonly [when: string, hasCome: () => Promise<boolean>]>([
   ['as soon as it has created its schema', async () => (await benchSchemas()).length === 1],
   ['while it drains', hasDrained],
-])('SIGINT ends the benchmark and drops its schema: %s', async (_when, hasCome) => {
+])('SIGINT ends the benchmark and drops its schema: %s', async (_when, isReached) => {
   const child = startMillrace(['bench', '-d', database.url, '--jobs', '6000', '-c', '1'])
   const ended = new Promise((resolve) => child.on('close', resolve))
   let out = ''
   child.stdout.on('data', (chunk) => (out += chunk))
-  await until(hasCome, { ms: 60_000 })
+  await until(isReached, { ms: 60_000 })
 
   child.kill('SIGINT')
 

@@ -72,7 +72,7 @@ test('without --json the benchmark prints a table and where it measured', SLOW, 
 
 test('a benchmark that fails drops its schema', SLOW, async () => {
   await using other = await freshDatabase()
-  await runSql(other.url, REFUSE_TABLES)
+  await runSql(other.url, REJECT_TABLES)
 
   const { code, err } = await millrace(['bench', '-d', other.url, ...TINY])
 
@@ -81,7 +81,7 @@ test('a benchmark that fails drops its schema', SLOW, async () => {
   expect(await schemasOf(other.url)).toEqual(['public'])
 })
 
-const REFUSE_TABLES = `
+const REJECT_TABLES = `
 create function refuse() returns event_trigger language plpgsql as $$
 begin
   raise exception 'no more tables here';
@@ -94,7 +94,7 @@ test(
   SLOW,
   async () => {
     await using other = await freshDatabase()
-    await runSql(other.url, REFUSE_DROPS)
+    await runSql(other.url, REJECT_DROPS)
 
     const { code, err } = await millrace(['bench', '-d', other.url, ...TINY])
 
@@ -107,7 +107,7 @@ test(
   },
 )
 
-const REFUSE_DROPS = `
+const REJECT_DROPS = `
 create function refuse() returns event_trigger language plpgsql as $$
 begin
   raise exception 'nothing goes here';
@@ -135,15 +135,15 @@ test(
   },
 )
 
-test.each<readonly [what: string, words: readonly string[], why: string]>([
+test.each<readonly [what: string, args: readonly string[], why: string]>([
   ['no database', [], 'no database is specified'],
   ['an embedded one', ['-d', './data'], 'the benchmark needs a server'],
   ['a schema', ['-d', 'postgres://localhost/none', '-s', 'orders'], 'a new schema'],
   ['a prefix', ['-d', 'postgres://localhost/none', '-p', 'x_'], 'a new schema'],
   ['no jobs', ['-d', 'postgres://localhost/none', '--jobs', '0'], 'an integer of at least 1'],
   ['no runs', ['-d', 'postgres://localhost/none', '-c', 'many'], 'an integer of at least 1'],
-])('invalid arguments are rejected with exit code 2: %s', async (_what, words, why) => {
-  const { code, err } = await millrace(['bench', ...words])
+])('invalid arguments are rejected with exit code 2: %s', async (_what, args, why) => {
+  const { code, err } = await millrace(['bench', ...args])
   expect(err).toContain(why)
   expect(code).toBe(2)
 })

@@ -5,20 +5,20 @@ import { millrace } from '../support/command-line.ts'
 import { databaseOfFile } from '../support/file-database.ts'
 import type { ProgramResult } from '../support/in-process.ts'
 import { schemaOf } from '../support/migrated-template.ts'
-import { freshPlace } from './place.ts'
+import { freshNamespace } from './place.ts'
 
-interface Bench extends AsyncDisposable {
+interface Fixture extends AsyncDisposable {
   readonly mill: Mill
-  readonly run: (...words: string[]) => Promise<ProgramResult>
+  readonly run: (...args: string[]) => Promise<ProgramResult>
 }
 
 /** A schema with tables, a client of it, and the command that works on it. */
-async function setup(): Promise<Bench> {
-  const { url, schema, words: where } = await freshPlace()
+async function setup(): Promise<Fixture> {
+  const { url, schema, args: namespaceArgs } = await freshNamespace()
   const mill = await open(url, { schema })
   return {
     mill,
-    run: (...words) => millrace([...words, ...where]),
+    run: (...args) => millrace([...args, ...namespaceArgs]),
     [Symbol.asyncDispose]: () => mill.close(),
   }
 }
@@ -27,8 +27,8 @@ const visit = defineJob('visit', { input: typed<string>() })
 const UNKNOWN = '01ARZ3NDEKTSV4RRFFQ69G5FAV'
 
 test('jobs cancel cancels jobs by id or by filter, and prints how many', async () => {
-  await using bench = await setup()
-  const { mill, run } = bench
+  await using fixture = await setup()
+  const { mill, run } = fixture
   const { id } = await mill.enqueue(visit, 'a')
   await mill.enqueueMany(visit, ['b', 'c'], { queue: 'mail' })
 
@@ -45,8 +45,8 @@ test('jobs cancel cancels jobs by id or by filter, and prints how many', async (
 })
 
 test('jobs retry runs ended jobs again', async () => {
-  await using bench = await setup()
-  const { mill, run } = bench
+  await using fixture = await setup()
+  const { mill, run } = fixture
   const { id } = await mill.enqueue(visit, 'a')
   await mill.jobs.cancel(id)
   expect(await run('jobs', 'retry', '--state', 'cancelled')).toMatchObject({
@@ -58,8 +58,8 @@ test('jobs retry runs ended jobs again', async () => {
 })
 
 test('jobs reschedule moves pending jobs', async () => {
-  await using bench = await setup()
-  const { mill, run } = bench
+  await using fixture = await setup()
+  const { mill, run } = fixture
   const { id } = await mill.enqueue(visit, 'a')
   const moved = await run('jobs', 'reschedule', id, '--at', '2100-01-01', '--priority', 'high')
   expect(moved).toMatchObject({ code: 0, out: 'rescheduled 1 of 1\n' })
@@ -67,8 +67,8 @@ test('jobs reschedule moves pending jobs', async () => {
 })
 
 test('jobs wait shows how a job ended, and exits 1 unless it completed in time', async () => {
-  await using bench = await setup()
-  const { mill, run } = bench
+  await using fixture = await setup()
+  const { mill, run } = fixture
   const { id } = await mill.enqueue(visit, 'a')
   const late = await run('jobs', 'wait', id, '--timeout', '100ms')
   await using worker = mill.worker().use(defineHandlers().handle(visit, () => undefined))
@@ -84,8 +84,8 @@ test('jobs wait shows how a job ended, and exits 1 unless it completed in time',
 })
 
 test('cleanup removes records of ended jobs', async () => {
-  await using bench = await setup()
-  const { mill, run } = bench
+  await using fixture = await setup()
+  const { mill, run } = fixture
   const jobs = await mill.enqueueMany(visit, ['a', 'b'])
   await mill.jobs.cancel(jobs.map(({ id }) => id))
 
@@ -109,9 +109,9 @@ test.each([
   [['jobs', 'wait', 'x'], 'pass the id'],
   [['cleanup'], '--older-than 30d'],
   [['cleanup', '--older-than', '1d', '--state', 'running'], 'Allowed choices'],
-])('invalid arguments are rejected with exit code 2: %j', async (words, why) => {
+])('invalid arguments are rejected with exit code 2: %j', async (args, why) => {
   const { code, out, err } = await millrace([
-    ...words,
+    ...args,
     '-d',
     await databaseOfFile(),
     '-s',

@@ -5,13 +5,13 @@ import { createInterface } from 'node:readline'
 import { text } from 'node:stream/consumers'
 import { afterAll, beforeAll, expect, test } from 'vitest'
 import { millrace, startMillrace } from '../support/command-line.ts'
-import { freshPlace } from './place.ts'
-import type { Place } from './place.ts'
+import { freshNamespace } from './place.ts'
+import type { TestNamespace } from './place.ts'
 
-let place: Place
+let namespace: TestNamespace
 
 beforeAll(async () => {
-  place = await freshPlace()
+  namespace = await freshNamespace()
 })
 
 const running: ReturnType<typeof startMillrace>[] = []
@@ -19,9 +19,9 @@ afterAll(() => {
   for (const child of running) child.kill()
 })
 
-async function start(words: readonly string[], password = ''): Promise<URL> {
+async function start(args: readonly string[], password = ''): Promise<URL> {
   const env = password === '' ? {} : { MILLRACE_DASHBOARD_PASSWORD: password }
-  const child = startMillrace(['dashboard', ...place.words, ...words], { env })
+  const child = startMillrace(['dashboard', ...namespace.args, ...args], { env })
   running.push(child)
   for await (const line of createInterface(child.stdout)) {
     const [, address] = /^Dashboard of database \S+, schema \S+: (\S+)$/.exec(line) ?? []
@@ -33,9 +33,9 @@ async function start(words: readonly string[], password = ''): Promise<URL> {
 /** `fetch` sets the header `Host` itself. */
 async function statusFor(address: URL, host: string): Promise<number | undefined> {
   const sent = request(new URL('api/session', address), { headers: { host } }).end()
-  const [answer] = await once(sent, 'response')
-  answer.resume()
-  return answer.statusCode
+  const [response] = await once(sent, 'response')
+  response.resume()
+  return response.statusCode
 }
 
 test('without a password it listens on loopback only, and accepts only loopback host names', async () => {
@@ -56,28 +56,28 @@ test('without a password it listens on loopback only, and accepts only loopback 
 
 test('with a password it requires Basic authentication, and records the user name', async () => {
   const address = await start(['--port', '0'], 'correct horse')
-  const ask = (login: string): Promise<Response> =>
+  const fetchSession = (login: string): Promise<Response> =>
     fetch(new URL('api/session', address), {
       headers:
         login === '' ? {} : { authorization: `Basic ${Buffer.from(login).toString('base64')}` },
     })
-  const refused = await ask('')
-  expect(refused.status).toBe(401)
-  expect(refused.headers.get('www-authenticate')).toContain('Basic')
-  expect((await ask('ada:wrong')).status).toBe(401)
-  expect(await (await ask('ada:correct horse')).json()).toMatchObject({
+  const unauthorized = await fetchSession('')
+  expect(unauthorized.status).toBe(401)
+  expect(unauthorized.headers.get('www-authenticate')).toContain('Basic')
+  expect((await fetchSession('ada:wrong')).status).toBe(401)
+  expect(await (await fetchSession('ada:correct horse')).json()).toMatchObject({
     by: 'ada',
     level: 'operate',
   })
 
-  for (let turn = 0; turn < 5; turn += 1) await ask('ada:wrong')
-  const begin = performance.now()
-  expect((await ask('ada:correct horse')).status).toBe(200)
-  expect(performance.now() - begin).toBeGreaterThan(900)
+  for (let attempt = 0; attempt < 5; attempt += 1) await fetchSession('ada:wrong')
+  const startedAt = performance.now()
+  expect((await fetchSession('ada:correct horse')).status).toBe(200)
+  expect(performance.now() - startedAt).toBeGreaterThan(900)
 })
 
 test('for other machines it needs a password, and lists the alternatives', async () => {
-  const { code, err } = await millrace(['dashboard', ...place.words, '--host', '0.0.0.0'])
+  const { code, err } = await millrace(['dashboard', ...namespace.args, '--host', '0.0.0.0'])
   expect(code).toBe(2)
   expect(err).toMatch(/MILLRACE_DASHBOARD_PASSWORD[^]*ssh -L[^]*mount/)
 })
@@ -87,7 +87,7 @@ test('it exits with code 4 if the port is in use', async () => {
   await once(server, 'listening')
   // oxlint-disable-next-line typescript/no-unsafe-type-assertion -- it listens on a port
   const { port } = server.address() as AddressInfo
-  const { code, err } = await millrace(['dashboard', ...place.words, '--port', String(port)])
+  const { code, err } = await millrace(['dashboard', ...namespace.args, '--port', String(port)])
   server.close()
   expect(code).toBe(4)
   expect(err).toContain(`port ${port} is already in use`)

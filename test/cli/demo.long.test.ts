@@ -38,8 +38,8 @@ test('the demo processes 329 webhooks on an embedded database, its sums are righ
     'completed',
   ])
   for (const command of report.next) {
-    const words = command.replace('npx --no-install millrace ', '').split(' ')
-    const next = await millrace(words)
+    const args = command.replace('npx --no-install millrace ', '').split(' ')
+    const next = await millrace(args)
     expect({ command, code: next.code, err: next.err.replace(/^more: .*\n$/, '') }).toEqual({
       command,
       code: 0,
@@ -47,11 +47,11 @@ test('the demo processes 329 webhooks on an embedded database, its sums are righ
     })
     expect(next.out).toMatch(/github\.|retried|running-totals|digest|"delivery"/)
   }
-  const made = await runSql(
+  const created = await runSql(
     database.url,
     "select nspname from pg_namespace where nspname like '%millrace%'",
   )
-  expect(made).toEqual([])
+  expect(created).toEqual([])
 })
 
 interface Report {
@@ -69,11 +69,11 @@ test('SIGINT shuts the demo down cleanly: exit code 1, and a new directory is re
   const own = await mkdtemp(join(folder, 'stopped-'))
   const child = startMillrace(['demo'], { env: { TMPDIR: own } })
   let out = ''
-  let isAsked = false
+  let isSignalled = false
   child.stdout.on('data', (chunk) => (out += chunk))
   child.stderr.on('data', (chunk) => {
-    if (isAsked || !String(chunk).includes('arrived')) return
-    isAsked = true
+    if (isSignalled || !String(chunk).includes('arrived')) return
+    isSignalled = true
     child.kill('SIGINT')
   })
   const code = await new Promise((resolve) => child.on('close', resolve))

@@ -25,7 +25,7 @@ test('the demo exits with code 3 if it cannot reach the server', async () => {
   expect(err).toContain('DATABASE: ')
 })
 
-test.each<readonly [what: string, words: readonly string[], why: string]>([
+test.each<readonly [what: string, args: readonly string[], why: string]>([
   ['a directory, which another process may have open', ['-d', './data'], 'expected a server URL'],
   ['nothing to remove from', ['--remove'], 'specify the server'],
   [
@@ -33,8 +33,8 @@ test.each<readonly [what: string, words: readonly string[], why: string]>([
     ['-d', 'postgres://localhost/none', '-s', 's'.repeat(60)],
     'at most 59 bytes',
   ],
-])('invalid arguments are rejected with exit code 2: %s', async (_what, words, why) => {
-  const { code, err } = await millrace(['demo', ...words])
+])('invalid arguments are rejected with exit code 2: %s', async (_what, args, why) => {
+  const { code, err } = await millrace(['demo', ...args])
   expect(err).toContain(why)
   expect(code).toBe(2)
 })

@@ -81,9 +81,9 @@ test('database, schema and prefix come from the file, and are named without the 
 
 test('an empty flag or variable does not fall back to the file', async () => {
   writeFileSync('.env', 'DATABASE_URL=./data')
-  const refused = { code: 2, err: expect.stringContaining('no database is specified') }
-  expect(await run('stats --database=')).toMatchObject(refused)
-  expect(await run('stats', { DATABASE_URL: '' })).toMatchObject(refused)
+  const rejected = { code: 2, err: expect.stringContaining('no database is specified') }
+  expect(await run('stats --database=')).toMatchObject(rejected)
+  expect(await run('stats', { DATABASE_URL: '' })).toMatchObject(rejected)
 })
 
 test('a directory named .env is ignored', async () => {

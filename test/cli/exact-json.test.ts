@@ -23,11 +23,11 @@ afterAll(async () => {
   await database.drop()
 })
 
-const run = (words: readonly string[], input?: string | Uint8Array) =>
-  millrace([...words, '-d', database.url], { input })
+const run = (args: readonly string[], input?: string | Uint8Array) =>
+  millrace([...args, '-d', database.url], { input })
 
-async function enqueued(words: readonly string[], input?: string | Uint8Array): Promise<string> {
-  const { out, err } = await run(['enqueue', ...words, '--json'], input)
+async function enqueued(args: readonly string[], input?: string | Uint8Array): Promise<string> {
+  const { out, err } = await run(['enqueue', ...args, '--json'], input)
   expect(err).toBe('')
   const { id }: { id: string } = JSON.parse(out)
   return id
@@ -41,12 +41,12 @@ test('a job keeps its input as the exact text, and every command prints that', a
   const id = await enqueued(['odd', ODD])
 
   expect(await inputOf(id)).toBe(ODD)
-  for (const words of [
+  for (const args of [
     ['show', id],
     ['show', id, '--json'],
     ['list', '--kind', 'odd', '--json'],
   ]) {
-    const { out } = await run(['jobs', ...words])
+    const { out } = await run(['jobs', ...args])
     expect(out).toContain(ODD)
   }
 })
@@ -105,22 +105,26 @@ test('JSON of several lines is printed as one line in a list, and is still the s
   }
 })
 
-const SAID = '{"city":"Zürich ☕ 東京 😀"}'
-const utf16 = Buffer.from(`\uFEFF${SAID}\r\n`, 'utf16le')
+const UNICODE_JSON = '{"city":"Zürich ☕ 東京 😀"}'
+const utf16 = Buffer.from(`\uFEFF${UNICODE_JSON}\r\n`, 'utf16le')
 
 describe('standard input', () => {
   test.each([
-    ['UTF-8', Buffer.from(`${SAID}\n`)],
-    ['UTF-8 with a byte-order mark', Buffer.from(`\uFEFF${SAID}\r\n`)],
+    ['UTF-8', Buffer.from(`${UNICODE_JSON}\n`)],
+    ['UTF-8 with a byte-order mark', Buffer.from(`\uFEFF${UNICODE_JSON}\r\n`)],
     ['UTF-16, little-endian, as PowerShell writes it', utf16],
     ['UTF-16, big-endian', Buffer.from(utf16).swap16()],
   ])('in %s is read', async (_encoding, bytes) => {
-    expect(await inputOf(await enqueued(['said', '-'], bytes))).toBe(SAID)
+    expect(await inputOf(await enqueued(['said', '-'], bytes))).toBe(UNICODE_JSON)
   })
 
   test.each([
     ['Latin-1', Buffer.from('{\n"city":"Zürich"}', 'latin1'), 'line 2 is not UTF-8'],
-    ['UTF-16 without a mark', Buffer.from(SAID, 'utf16le'), 'UTF-16 without a byte-order mark'],
+    [
+      'UTF-16 without a mark',
+      Buffer.from(UNICODE_JSON, 'utf16le'),
+      'UTF-16 without a byte-order mark',
+    ],
     ['UTF-16 that is truncated', utf16.subarray(0, 9), 'ends in the middle of a character'],
     ['UTF-32', Buffer.from([0xff, 0xfe, 0, 0, 0x31, 0, 0, 0]), 'it is UTF-32'],
     ['nothing', Buffer.from(' \n'), 'standard input is empty'],
@@ -128,12 +132,12 @@ describe('standard input', () => {
     ['a space of a web page', Buffer.from('{\u00A0"a":1}'), 'it contains U+00A0'],
     ['curly quotes', Buffer.from('{“a”:1}'), 'it contains “, a typographic quote'],
   ])('in %s is rejected, with the cause', async (_what, bytes, why) => {
-    for (const words of [
+    for (const args of [
       ['enqueue', 'k', '-'],
       ['schedules', 'set', 's', 'k', '-', '--every', '1h'],
       ['streams', 'publish', 's', '-'],
     ]) {
-      const { code, out, err } = await run(words, bytes)
+      const { code, out, err } = await run(args, bytes)
       expect({ code, out }).toEqual({ code: 2, out: '' })
       expect(err).toContain(why)
     }
@@ -151,7 +155,7 @@ test.runIf(process.platform === 'linux')(
     expect(await inputOf(await enqueued(['typed', '"\uFFFD"']))).toBe('"\uFFFD"')
     const main = new URL('../../dist/cli/main.js', import.meta.url).pathname
     const script = `exec "$0" "$1" enqueue latin1 "$(printf '"Z\\374rich"')" -d "$2"`
-    const refused = promisify(execFile)('sh', ['-c', script, process.execPath, main, database.url])
-    await expect(refused).rejects.toThrow('does not write UTF-8')
+    const rejected = promisify(execFile)('sh', ['-c', script, process.execPath, main, database.url])
+    await expect(rejected).rejects.toThrow('does not write UTF-8')
   },
 )

@@ -5,7 +5,7 @@ import { freshDatabase } from '../support/database.ts'
 
 const nowhere = ['--database', 'postgres://nobody@localhost:1/none']
 
-test.each<readonly [what: string, words: readonly string[], code: number, text: RegExp]>([
+test.each<readonly [what: string, args: readonly string[], code: number, text: RegExp]>([
   ['--help', ['--help'], 0, /Usage: millrace/],
   ['--version', ['--version'], 0, /^\d+\.\d+\.\d+/],
   ['a command is missing', [], 2, /Usage: millrace/],
@@ -29,23 +29,23 @@ test.each<readonly [what: string, words: readonly string[], code: number, text: 
     3,
     /^DATABASE: connecting .*ECONNREFUSED/,
   ],
-])('exit code: %s', async (_what, words, code, text) => {
-  const result = await millrace(words)
+])('exit code: %s', async (_what, args, code, text) => {
+  const result = await millrace(args)
 
   expect(result.code).toBe(code)
   expect(code === 0 ? result.out : result.err).toMatch(text)
   expect(code === 0 ? result.err : result.out).toBe('')
 })
 
-test.each<readonly [what: string, words: readonly string[], code: number, error: string]>([
+test.each<readonly [what: string, args: readonly string[], code: number, error: string]>([
   ['a usage error', ['migrate', 'up', '--frob'], 2, 'USAGE'],
   ['a missing command', ['migrate'], 2, 'USAGE'],
   ['a bad option', ['jobs', 'list'], 2, 'INVALID_OPTION'],
   ['an unreachable database', ['migrate', 'up', ...nowhere], 3, 'DATABASE'],
 ])(
   'with --json %s is printed as one document on standard error',
-  async (_what, words, code, error) => {
-    const result = await millrace([...words, '--json'])
+  async (_what, args, code, error) => {
+    const result = await millrace([...args, '--json'])
 
     expect(result.code).toBe(code)
     expect(result.out).toBe('')
@@ -81,12 +81,12 @@ test('--version prints the version of package.json', async () => {
 
 test('output is coloured only if the environment enables it', async () => {
   const escape = '\u001b['
-  const words = ['migrate', 'status', ...nowhere]
+  const args = ['migrate', 'status', ...nowhere]
 
-  expect((await millraceProcess(words, { env: { FORCE_COLOR: '1' } })).err).toContain(escape)
-  expect((await millraceProcess(words, { env: { CI: '1' } })).err).not.toContain(escape)
+  expect((await millraceProcess(args, { env: { FORCE_COLOR: '1' } })).err).toContain(escape)
+  expect((await millraceProcess(args, { env: { CI: '1' } })).err).not.toContain(escape)
   const env = { FORCE_COLOR: '1', NO_COLOR: '1' }
-  expect((await millraceProcess(words, { env })).err).not.toContain(escape)
+  expect((await millraceProcess(args, { env })).err).not.toContain(escape)
 })
 
 test('a closed output pipe is not an error', async () => {

@@ -5,7 +5,7 @@ import { setup } from '../support/mill.ts'
 
 test('failures are grouped, and the dead jobs of a group can be listed and retried', async () => {
   await using t = await setup()
-  const run = (...words: string[]) => millrace([...words, '-d', t.url, '-s', t.schema])
+  const run = (...args: string[]) => millrace([...args, '-d', t.url, '-s', t.schema])
   const [one, other] = [await insertFinished(t.sql), await insertFinished(t.sql, { kind: 'mail' })]
   await t.sql.query(`update finished set finished_at = now() - interval '1 minute'`)
   const error = { name: 'HttpError', message: 'status: 503\nlater' }

@@ -6,7 +6,7 @@ import { freshDatabase } from '../support/database.ts'
 import type { FreshDatabase } from '../support/database.ts'
 import { runSql } from '../support/sql.ts'
 import { until } from '../support/until.ts'
-import { freshPlace } from './place.ts'
+import { freshNamespace } from './place.ts'
 
 const visit = defineJob('visit')
 const schema = 'inside'
@@ -25,12 +25,12 @@ afterAll(async () => {
   await database.drop()
 })
 
-const place = () => ['-d', database.url, '-s', schema]
+const namespaceArgs = () => ['-d', database.url, '-s', schema]
 
 test('jobs explain says in one sentence why a job waits, with the details below', async () => {
   const { id } = await mill.enqueue(visit, undefined, { queue: 'quiet' })
   await mill.queues.pause('quiet')
-  const { code, out } = await millrace(['jobs', 'explain', id, ...place()])
+  const { code, out } = await millrace(['jobs', 'explain', id, ...namespaceArgs()])
   expect(code).toBe(0)
   const [first, second] = out.split('\n')
   expect(first).toMatch(
@@ -38,27 +38,27 @@ test('jobs explain says in one sentence why a job waits, with the details below'
   )
   expect(second).toBe('  also: no-worker {"queue":"quiet","kind":"visit","lastSeenAt":null}')
 
-  const json = await millrace(['jobs', 'explain', id, '--json', ...place()])
+  const json = await millrace(['jobs', 'explain', id, '--json', ...namespaceArgs()])
   expect(JSON.parse(json.out)).toMatchObject({ id, state: 'pending', reasons: [{}, {}] })
-  const none = await millrace(['jobs', 'explain', '01ARZ3NDEKTSV4RRFFQ69G5FAV', ...place()])
+  const none = await millrace(['jobs', 'explain', '01ARZ3NDEKTSV4RRFFQ69G5FAV', ...namespaceArgs()])
   expect(none).toMatchObject({ code: 1, err: expect.stringContaining('UNKNOWN_JOB') })
 })
 
 test('stats prints a line for each queue and kind, or one JSON document', async () => {
   await mill.enqueue(visit, undefined, { queue: 'counted', delay: '1h' })
-  const { code, out } = await millrace(['stats', ...place()])
+  const { code, out } = await millrace(['stats', ...namespaceArgs()])
   expect(code).toBe(0)
   expect(out).toMatch(/^queue +kind +due +oldest +scheduled/)
   expect(out).toMatch(/^counted +visit +0 +- +1 /m)
   expect(out).toMatch(/^total /m)
   expect(out).toMatch(/^next scheduled job in 60 min$/m)
   expect(out).toMatch(/0 workers, 0 of 0 slots busy\n$/)
-  const json = await millrace(['stats', '--json', ...place()])
+  const json = await millrace(['stats', '--json', ...namespaceArgs()])
   expect(JSON.parse(json.out)).toMatchObject({ workers: { alive: 0 }, queues: expect.any(Array) })
 })
 
 test('stats --watch runs until it is interrupted, and prints one JSON line per update', async () => {
-  const child = startMillrace(['stats', '--watch', '--every', '50ms', '--json', ...place()])
+  const child = startMillrace(['stats', '--watch', '--every', '50ms', '--json', ...namespaceArgs()])
   let out = ''
   child.stdout.on('data', (chunk: Buffer) => {
     out += chunk.toString()
@@ -71,31 +71,31 @@ test('stats --watch runs until it is interrupted, and prints one JSON line per u
 })
 
 test('stats --attention lists what needs attention, and exits with 1 if there is anything', async () => {
-  const found = await freshPlace()
-  const none = await millrace(['stats', '--attention', ...found.words])
+  const found = await freshNamespace()
+  const none = await millrace(['stats', '--attention', ...found.args])
   expect(none).toMatchObject({ code: 0, out: 'nothing needs attention\n' })
 
-  await millrace(['enqueue', 'visit', '--queue', 'front', ...found.words])
-  const { code, out } = await millrace(['stats', '--attention', ...found.words])
+  await millrace(['enqueue', 'visit', '--queue', 'front', ...found.args])
+  const { code, out } = await millrace(['stats', '--attention', ...found.args])
   expect(code).toBe(1)
   expect(out).toMatch(
     /^error front: 1 job is due, .* No live worker claims visit .*\n {2}Start a worker/,
   )
-  const json = await millrace(['stats', '--attention', '--json', ...found.words])
+  const json = await millrace(['stats', '--attention', '--json', ...found.args])
   expect(json.code).toBe(1)
   expect(JSON.parse(json.out)).toMatchObject([{ code: 'no-worker', subject: 'front' }])
 })
 
 test('verify accepts a migrated database, and otherwise exits 1 and lists every difference', async () => {
-  const sound = await millrace(['verify', ...place()])
-  expect(sound).toMatchObject({
+  const valid = await millrace(['verify', ...namespaceArgs()])
+  expect(valid).toMatchObject({
     code: 0,
     out: expect.stringMatching(/^all \d+ statements match the database\n$/),
   })
 
   await runSql(database.url, 'alter table inside.workers rename column busy to active')
-  const broken = await millrace(['verify', ...place()])
-  const json = await millrace(['verify', '--json', ...place()])
+  const broken = await millrace(['verify', ...namespaceArgs()])
+  const json = await millrace(['verify', '--json', ...namespaceArgs()])
   await runSql(database.url, 'alter table inside.workers rename column active to busy')
 
   expect(broken.code).toBe(1)

@@ -4,13 +4,13 @@ import { millrace } from '../support/command-line.ts'
 import { databaseOfFile } from '../support/file-database.ts'
 import { schemaOf } from '../support/migrated-template.ts'
 import { runSql } from '../support/sql.ts'
-import { freshPlace } from './place.ts'
+import { freshNamespace } from './place.ts'
 
 /** A schema with tables, and the command that works on it. */
 async function setup() {
-  const { url, schema, words: where } = await freshPlace()
-  const run = (words: readonly string[], input?: string) =>
-    millrace([...words, ...where], { input })
+  const { url, schema, args: namespaceArgs } = await freshNamespace()
+  const run = (args: readonly string[], input?: string) =>
+    millrace([...args, ...namespaceArgs], { input })
   return { run, url, schema }
 }
 
@@ -61,9 +61,9 @@ test.each([
   [['enqueue', 'a', '1', '--failures', 'x'], 'an integer'],
   [['jobs', 'list', '--limit', '0'], 'at least 1'],
   [['jobs', 'list', '--state', 'done'], 'pending, running'],
-])('invalid arguments are rejected with exit code 2: %j', async (words, why) => {
+])('invalid arguments are rejected with exit code 2: %j', async (args, why) => {
   const { code, out, err } = await millrace([
-    ...words,
+    ...args,
     '-d',
     await databaseOfFile(),
     '-s',

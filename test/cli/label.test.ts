@@ -24,9 +24,9 @@ test('a staging worker rejects a copy of production until the copy is relabelled
     'work.mjs': "import { defineHandlers } from 'millrace'\nexport const none = defineHandlers()",
   })
 
-  const refused = await millrace(['work', folder.path('work.mjs')], { env })
-  expect(refused).toMatchObject({ code: 1, out: '' })
-  expect(refused.err).toMatch(
+  const rejected = await millrace(['work', folder.path('work.mjs')], { env })
+  expect(rejected).toMatchObject({ code: 1, out: '' })
+  expect(rejected.err).toMatch(
     /^WRONG_ENVIRONMENT: .*millrace migrate label staging --schema t_1\n$/,
   )
 

@@ -22,8 +22,8 @@ afterAll(async () => {
   await database.drop()
 })
 
-const run = (words: readonly string[], input?: string) =>
-  millrace([...words, '-d', database.url, '-s', schema], { input })
+const run = (args: readonly string[], input?: string) =>
+  millrace([...args, '-d', database.url, '-s', schema], { input })
 
 test('locks list shows the holder of each lock, and release takes the lock away', async () => {
   expect(await run(['locks', 'list'])).toEqual({ code: 0, out: 'no locks\n', err: '' })
@@ -42,18 +42,18 @@ test('locks list shows the holder of each lock, and release takes the lock away'
 })
 
 test('listen prints what notify sends, as text and as JSON', async () => {
-  const place = ['-d', database.url, '-s', schema]
-  const child = startMillrace(['listen', 'prices', '--json', '--count', '3', ...place])
-  const people = startMillrace(['listen', 'prices', ...place])
+  const namespaceArgs = ['-d', database.url, '-s', schema]
+  const child = startMillrace(['listen', 'prices', '--json', '--count', '3', ...namespaceArgs])
+  const plain = startMillrace(['listen', 'prices', ...namespaceArgs])
   let out = ''
   let text = ''
-  let remarks = ''
+  let err = ''
   child.stdout.on('data', (data: Buffer) => (out += data.toString()))
-  people.stdout.on('data', (data: Buffer) => (text += data.toString()))
-  people.stderr.on('data', (data: Buffer) => (remarks += data.toString()))
+  plain.stdout.on('data', (data: Buffer) => (text += data.toString()))
+  plain.stderr.on('data', (data: Buffer) => (err += data.toString()))
   const ended = new Promise<number | null>((resolve) => child.on('close', resolve))
-  const stopped = new Promise<number | null>((resolve) => people.on('close', resolve))
-  await until(() => remarks.includes('listening on prices'))
+  const stopped = new Promise<number | null>((resolve) => plain.on('close', resolve))
+  await until(() => err.includes('listening on prices'))
   // `listen` prints only messages: it is ready once it has received one.
   await until(
     async () => {
@@ -74,19 +74,19 @@ test('listen prints what notify sends, as text and as JSON', async () => {
   expect(lines[0]).toEqual({ type: 'message', payload: 'first' })
   await until(() => text.includes('\nx\n'))
   expect(text).toContain('{"id":7}\na\\u001bb\nx\n')
-  people.kill('SIGINT')
+  plain.kill('SIGINT')
   expect(await stopped).toBe(0)
 })
 
-test.each<readonly [what: string, words: readonly string[], text: string]>([
+test.each<readonly [what: string, args: readonly string[], text: string]>([
   ['a payload too long', ['notify', 'prices', 'x'.repeat(8_000)], 'PAYLOAD_TOO_LARGE'],
   ['a blank channel', ['notify', ' '], 'INVALID_NAME'],
   ['a reserved channel', ['listen', 'millrace.own'], 'INVALID_NAME'],
   ['no messages at all', ['listen', 'prices', '--count', '0'], '--count'],
   ['an empty name', ['locks', 'release', ''], 'INVALID_NAME'],
   ['too many locks', ['locks', 'list', '--limit', '2000'], 'up to 1000'],
-])('%s is rejected with exit code 2', async (_what, words, text) => {
-  const result = await run(words)
+])('%s is rejected with exit code 2', async (_what, args, text) => {
+  const result = await run(args)
   expect(result.code).toBe(2)
   expect(result.err).toContain(text)
 })

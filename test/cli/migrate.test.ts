@@ -75,11 +75,11 @@ test('status --check prints only problems, each with the command that fixes it',
 
 test('with --json the command prints one document on standard output', async () => {
   await using database = await freshDatabase()
-  const words = ['--json', '--database', database.url]
+  const args = ['--json', '--database', database.url]
 
-  const before = await millrace(['migrate', 'status', ...words])
-  const up = await millrace(['migrate', 'up', ...words])
-  const after = await millrace(['migrate', 'status', '--check', ...words])
+  const before = await millrace(['migrate', 'status', ...args])
+  const up = await millrace(['migrate', 'up', ...args])
+  const after = await millrace(['migrate', 'status', '--check', ...args])
 
   expect(before.code).toBe(1)
   expect(JSON.parse(before.out)).toMatchObject({ version: 0, problems: [{ code: 'missing' }] })

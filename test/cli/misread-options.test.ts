@@ -1,9 +1,9 @@
 import { expect, test } from 'vitest'
 import { hostOption } from '../../src/cli/input/values.ts'
 import { millrace } from '../support/command-line.ts'
-import { freshPlace } from './place.ts'
+import { freshNamespace } from './place.ts'
 
-test.each<readonly [words: readonly string[], code: number, text: string]>([
+test.each<readonly [args: readonly string[], code: number, text: string]>([
   [['jobs', 'cancel', '--text', ''], 2, 'it is blank'],
   [['jobs', 'retry', '--kind', 'mail', '--text', ''], 2, 'it is blank'],
   [['queues', 'pause', '*'], 2, 'not a wildcard'],
@@ -21,8 +21,8 @@ test.each<readonly [words: readonly string[], code: number, text: string]>([
   [['stats', '--every', '1s'], 0, '--every has no effect without --watch'],
   [['stats', '--attention', '--watch'], 0, '--watch has no effect'],
   [['metrics', '--host', '127.0.0.1'], 0, '--host has no effect without --port'],
-])('%j exits with %i and prints: %s', async (words, code, text) => {
-  const result = await millrace([...words, ...(await freshPlace()).words])
+])('%j exits with %i and prints: %s', async (args, code, text) => {
+  const result = await millrace([...args, ...(await freshNamespace()).args])
   expect(result).toMatchObject({ code, err: expect.stringContaining(text) })
 })
 
@@ -32,13 +32,13 @@ test.each([
   'jobs list --all',
   'jobs cancel -k a --why=--dry-run',
 ])('%s prints no warning', async (line) => {
-  const result = await millrace([...line.split(' '), ...(await freshPlace()).words])
+  const result = await millrace([...line.split(' '), ...(await freshNamespace()).args])
   expect(result).toMatchObject({ code: 0, err: '' })
 })
 
 test('the command line sets a crash limit, and says which defaults it replaces', async () => {
-  const { words } = await freshPlace()
-  const run = (line: string) => millrace([...line.split(' '), ...words])
+  const { args } = await freshNamespace()
+  const run = (line: string) => millrace([...line.split(' '), ...args])
   await run('queues set sms --failures 1 --crashes 1')
   expect((await run('queues list')).out).toContain('"crashes":1')
   expect((await run('queues set sms --failures 1')).err).toContain(

@@ -2,13 +2,13 @@ import { userInfo } from 'node:os'
 import { expect, test } from 'vitest'
 import { defineJob, open, typed } from 'millrace'
 import { millrace } from '../support/command-line.ts'
-import { freshPlace } from './place.ts'
+import { freshNamespace } from './place.ts'
 
 const visit = defineJob('visit', { input: typed<string>() })
 
 test('queues next, jobs copy, workers and decisions', async () => {
-  const { url, schema, words: where } = await freshPlace()
-  const run = (...words: string[]) => millrace([...words, ...where])
+  const { url, schema, args: namespaceArgs } = await freshNamespace()
+  const run = (...args: string[]) => millrace([...args, ...namespaceArgs])
   expect(await run('workers')).toMatchObject({ code: 0, out: 'no workers within a day\n' })
   expect(await run('queues', 'next', 'default')).toMatchObject({ out: 'no job is due\n' })
   await using mill = await open(url, { schema })

@@ -21,7 +21,7 @@ afterAll(async () => {
   await database.drop()
 })
 
-const run = (...words: readonly string[]) => millrace([...words, '-d', database.url, '-s', schema])
+const run = (...args: readonly string[]) => millrace([...args, '-d', database.url, '-s', schema])
 
 test('outboxes halted lists the keys halted by a dead message, and skip resumes one', async () => {
   const message = typed<string>()

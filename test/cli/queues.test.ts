@@ -1,13 +1,13 @@
 import { expect, test } from 'vitest'
 import { defineJob, open } from 'millrace'
 import { millrace } from '../support/command-line.ts'
-import { freshPlace } from './place.ts'
+import { freshNamespace } from './place.ts'
 
 const visit = defineJob('visit', { queue: 'mail' })
 
 async function setup() {
-  const { url, schema, words: where } = await freshPlace()
-  const run = (words: readonly string[]) => millrace([...words, ...where])
+  const { url, schema, args: namespaceArgs } = await freshNamespace()
+  const run = (args: readonly string[]) => millrace([...args, ...namespaceArgs])
   return { run, url, schema }
 }
 
@@ -42,8 +42,8 @@ test('queues pause and resume report the new state, and list shows it', async ()
 
 test('queues set sets and removes the default options for jobs of a queue', async () => {
   const { run, url, schema } = await setup()
-  const words = ['queues', 'set', 'mail', '--priority', 'low', '--failures', '3', '--lease', '5m']
-  const { code, out } = await run([...words, '--json'])
+  const args = ['queues', 'set', 'mail', '--priority', 'low', '--failures', '3', '--lease', '5m']
+  const { code, out } = await run([...args, '--json'])
   expect(code).toBe(0)
   expect(JSON.parse(out)).toEqual({
     queue: 'mail',

@@ -1,14 +1,14 @@
 import { expect, test } from 'vitest'
 import { defineJob, open } from 'millrace'
 import { millrace } from '../support/command-line.ts'
-import { freshPlace } from './place.ts'
+import { freshNamespace } from './place.ts'
 
 const visit = defineJob('visit')
 
 async function setup() {
-  const { url, schema, words: where } = await freshPlace()
-  const run = (words: readonly string[]) => millrace(['schedules', ...words, ...where])
-  return { run, where, mill: await open(url, { schema }) }
+  const { url, schema, args: namespaceArgs } = await freshNamespace()
+  const run = (args: readonly string[]) => millrace(['schedules', ...args, ...namespaceArgs])
+  return { run, namespaceArgs, mill: await open(url, { schema }) }
 }
 
 test('schedules list and next print schedules and their next fires, as text and as JSON', async () => {
@@ -30,7 +30,7 @@ test('schedules list and next print schedules and their next fires, as text and 
 })
 
 test('schedules pause, resume, run and remove report what they did', async () => {
-  const { run, mill, where } = await setup()
+  const { run, mill, namespaceArgs } = await setup()
   await using _mill = mill
   await mill.enqueue(visit)
   await mill.schedule('daily', { every: '1d', kind: visit })
@@ -39,8 +39,8 @@ test('schedules pause, resume, run and remove report what they did', async () =>
   expect((await run(['resume', 'daily'])).out).toMatch(/^daily fires next at \d{4}-/)
   const ran = JSON.parse((await run(['run', 'daily', '--json'])).out)
   expect(await mill.jobs.get(ran.id)).toMatchObject({ schedule: { name: 'daily' } })
-  const words = ['jobs', 'list', '--schedule', 'daily', '--json', ...where]
-  expect(JSON.parse((await millrace(words)).out)).toMatchObject({ id: ran.id })
+  const args = ['jobs', 'list', '--schedule', 'daily', '--json', ...namespaceArgs]
+  expect(JSON.parse((await millrace(args)).out)).toMatchObject({ id: ran.id })
   expect(await run(['remove', 'daily'])).toEqual({ code: 0, out: 'daily removed\n', err: '' })
   expect(await run(['remove', 'daily'])).toMatchObject({ code: 1, out: 'daily does not exist\n' })
   expect(JSON.parse((await run(['remove', 'daily', '--json'])).out)).toEqual({
@@ -52,15 +52,15 @@ test('schedules pause, resume, run and remove report what they did', async () =>
 test('schedules set registers a schedule by the name of its kind, and repeating it changes nothing', async () => {
   const { run, mill } = await setup()
   await using _mill = mill
-  const words = ['set', 'yearly', 'visit', '{"of":7}', '--cron', '0 0 1 1 *']
+  const args = ['set', 'yearly', 'visit', '{"of":7}', '--cron', '0 0 1 1 *']
   const more = ['--timezone', 'Asia/Kathmandu', '--catch-up', '0', '--skip-overlap', '-q', 'slow']
-  const first = await run([...words, ...more])
+  const first = await run([...args, ...more])
   expect(first.out).toMatch(/^yearly fires next at \d{4}-12-31T18:15:00.000Z\n$/)
   const [record] = await mill.schedules.list()
   expect(record).toMatchObject({ timezone: 'Asia/Kathmandu', catchUp: 'skip', overlap: 'skip' })
   const { id } = await mill.schedules.runNow('yearly')
   expect(await mill.jobs.get(id)).toMatchObject({ kind: 'visit', queue: 'slow', input: { of: 7 } })
-  await run([...words, ...more])
+  await run([...args, ...more])
   expect(await mill.schedules.list()).toMatchObject([{ lastJobId: id }])
   const often = ['set', 'often', 'visit', '--every', '10m', '--catch-up', '3', '--failures', '2']
   expect(JSON.parse((await run([...often, '--json'])).out)).toMatchObject({

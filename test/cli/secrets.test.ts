@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest'
-import { shownUrl } from '../../src/cli/input/server-url.ts'
+import { redactUrl } from '../../src/cli/input/server-url.ts'
 import { millrace } from '../support/command-line.ts'
 import { freshDatabase } from '../support/database.ts'
 
@@ -15,8 +15,8 @@ const DATABASES = [
 
 const COMMANDS = ['jobs list', 'migrate status', 'migrate up', 'verify', 'bench']
 
-test.each(COMMANDS)('%s %s prints no password if it cannot open the database', async (...words) => {
-  const command = words.filter((word) => typeof word === 'string')
+test.each(COMMANDS)('%s %s prints no password if it cannot open the database', async (...args) => {
+  const command = args.filter((arg) => typeof arg === 'string')
   const runs = DATABASES.flatMap((database) => [
     millrace([...command, '--database', database]),
     millrace([...command, '--json'], { env: { DATABASE_URL: database } }),
@@ -39,15 +39,15 @@ test('demo prints no password if it cannot open the database', async () => {
 
 test('a URL is shown without its password, wherever the URL contains it', () => {
   const url = new URL('postgres://user:geheim@h/app?password=geheim&sslpassword=geheim&x=1')
-  expect(shownUrl(url)).toEqual({ href: 'postgres://user@h/app?x=1', hasSecrets: true })
+  expect(redactUrl(url)).toEqual({ href: 'postgres://user@h/app?x=1', hasSecrets: true })
   const clean = 'postgres://user@h/app?x=1'
-  expect(shownUrl(new URL(clean))).toEqual({ href: clean, hasSecrets: false })
+  expect(redactUrl(new URL(clean))).toEqual({ href: clean, hasSecrets: false })
   expect(url.password).toBe('geheim')
 })
 
 test('--json escapes control characters for terminals, and is still the same JSON', async () => {
   await using database = await freshDatabase()
-  const run = (words: readonly string[]) => millrace([...words, '-d', database.url])
+  const run = (args: readonly string[]) => millrace([...args, '-d', database.url])
   await run(['migrate', 'up'])
   const kind = 'C1 \u009B31m and \u202E turned'
   await run(['enqueue', kind, '{"text":"\u009B"}'])

@@ -4,12 +4,13 @@ import { expect, test } from 'vitest'
 import { open } from 'millrace'
 import { millrace, startMillrace } from '../support/command-line.ts'
 import { numbered, orders, takeUntil } from '../support/streams.ts'
-import { freshPlace } from './place.ts'
+import { freshNamespace } from './place.ts'
 
 async function setup() {
-  const { url, schema, words: where } = await freshPlace()
-  const run = (words: readonly string[], input = '') => millrace([...words, ...where], { input })
-  return { run, url, schema, where }
+  const { url, schema, args: namespaceArgs } = await freshNamespace()
+  const run = (args: readonly string[], input = '') =>
+    millrace([...args, ...namespaceArgs], { input })
+  return { run, url, schema, namespaceArgs }
 }
 
 test('streams publish writes an event, and reading does not assign its offset', async () => {
@@ -89,13 +90,13 @@ test('streams follow prints events from an offset on, as they are assigned offse
 })
 
 test('streams follow prints a notice if events are waiting for their offsets', async () => {
-  const { url, schema, where } = await setup()
+  const { url, schema, namespaceArgs } = await setup()
   await using mill = await open(url, { schema })
   await mill.publish(orders, { n: 1 })
-  const words = ['streams', 'follow', 'orders', '--after', '0', '--limit', '1']
-  const following = startMillrace([...words, ...where])
-  const [said] = await once(following.stderr, 'data')
-  expect(String(said)).toBe(
+  const args = ['streams', 'follow', 'orders', '--after', '0', '--limit', '1']
+  const following = startMillrace([...args, ...namespaceArgs])
+  const [notice] = await once(following.stderr, 'data')
+  expect(String(notice)).toBe(
     'events without an offset yet: 1. They get it from a consumer, or within a minute from a worker\n',
   )
   await mill.streams.read(orders)

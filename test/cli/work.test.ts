@@ -15,7 +15,7 @@ beforeAll(async () => {
 
 afterAll(() => database.drop())
 
-const run = (words: readonly string[]) => millrace([...words, '-d', database.url])
+const run = (args: readonly string[]) => millrace([...args, '-d', database.url])
 
 test('work runs the handlers of a module until SIGTERM, then drains and exits 0', async () => {
   await using folder = await moduleFolder({
@@ -84,8 +84,8 @@ test('a module may export a function that receives the client', async () => {
 
   const worker = startMillrace(['work', folder.path('handlers.mjs'), '-d', database.url])
   const ended = new Promise((resolve) => worker.on('close', resolve))
-  const words = ['jobs', 'list', '--kind', 'chain-second', '--state', 'completed']
-  await until(async () => (await run(words)).out.includes('chain-second'))
+  const args = ['jobs', 'list', '--kind', 'chain-second', '--state', 'completed']
+  await until(async () => (await run(args)).out.includes('chain-second'))
   worker.kill('SIGINT')
 
   expect(await ended).toBe(0)

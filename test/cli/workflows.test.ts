@@ -17,7 +17,7 @@ async function suspended(handler: FlowHandler) {
   const at = await setup()
   const id = await begin(at.mill, handler)
   await untilSuspended(at.sql, id)
-  const run = (...words: string[]) => millrace([...words, '-d', at.url, '-s', at.schema])
+  const run = (...args: string[]) => millrace([...args, '-d', at.url, '-s', at.schema])
   return { ...at, id, run }
 }
 
@@ -37,8 +37,8 @@ test('commands say what a suspended job waits for, and list its steps and childr
     [['list', '--waiting', 'suspended'], /\(suspended\).*when a signal or a child wakes it\n$/],
     [['list', '--parent', id], /^id.*\n(\w+ +child .*\n){2}$/],
   ]
-  for (const [words, text] of cases) {
-    const { out } = await run('jobs', ...words)
+  for (const [args, text] of cases) {
+    const { out } = await run('jobs', ...args)
     expect(out).toMatch(text)
     expect(out).not.toContain('275760')
   }
@@ -70,7 +70,7 @@ test('jobs signal wakes a workflow with the exact data, and warns of a name that
 
 test('jobs retry names the steps that followed the failure, and repeats completed ones only when confirmed', async () => {
   await using at = await setup()
-  const run = (...words: string[]) => millrace(['jobs', ...words, '-d', at.url, '-s', at.schema])
+  const run = (...args: string[]) => millrace(['jobs', ...args, '-d', at.url, '-s', at.schema])
   const id = await begin(at.mill, async (each) => {
     await each.step('charge', () => 1)
     await each
@@ -119,7 +119,7 @@ test('jobs signal knows the names of a receive, and can be repeated with an id',
 
 test('jobs retry says why a hook blocks a workflow, and --force retries it', async () => {
   await using at = await setup()
-  const run = (...words: string[]) => millrace([...words, '-d', at.url, '-s', at.schema])
+  const run = (...args: string[]) => millrace([...args, '-d', at.url, '-s', at.schema])
   const id = await hookedWorkflow(at.mill)
 
   expect((await run('jobs', 'show', id)).out).toMatch(/hook +\w{26} \(refund, completed\)/)

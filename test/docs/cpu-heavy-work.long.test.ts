@@ -20,14 +20,14 @@ const primes = defineJob('primes', {
 })
 
 test('the recipe computes for longer than the lease in one run, and a shutdown ends the thread', async () => {
-  await using bench = await setup({ schema: 'millrace' })
-  const { mill, sql } = bench
+  await using fixture = await setup({ schema: 'millrace' })
+  const { mill, sql } = fixture
   mkdirSync(join(root, 'build'), { recursive: true })
   const cwd = mkdtempSync(join(root, 'build', 'threads-'))
   onTestFinished(() => rmSync(cwd, { recursive: true }))
   writeFileSync(join(cwd, 'count-primes.mjs'), block('js'))
   writeFileSync(join(cwd, 'worker.mjs'), transformSync(block('ts'), { loader: 'ts' }).code)
-  const env = { ...process.env, DATABASE_URL: bench.url }
+  const env = { ...process.env, DATABASE_URL: fixture.url }
   const child = spawn(process.execPath, ['worker.mjs'], { cwd, env, stdio: 'inherit' })
   onTestFinished(() => void child.kill('SIGKILL'))
 
@@ -42,9 +42,9 @@ test('the recipe computes for longer than the lease in one run, and a shutdown e
 })
 
 test('a handler that blocks and returns before any timer fires is named in the log', async () => {
-  await using bench = await setup()
-  const { mill } = bench
-  using log = notices(bench.schema)
+  await using fixture = await setup()
+  const { mill } = fixture
+  using log = notices(fixture.schema)
   const { id } = await mill.enqueue(primes, { below: 0 })
   await mill
     .worker()

@@ -16,7 +16,7 @@ import { runProgram } from '../support/program.ts'
 
 const root = fileURLToPath(new URL('../../', import.meta.url))
 const guide = readdirSync(join(root, 'docs/guide')).map((name) => `docs/guide/${name}`)
-const pages = ['README.md', ...guide].filter(bringsItsProgram).map((path) => ({
+const pages = ['README.md', ...guide].filter(isSelfContained).map((path) => ({
   path,
   page: readPage(readFileSync(join(root, path), 'utf8')),
 }))
@@ -26,7 +26,7 @@ const runnable = pages.flatMap(({ path, page }) =>
 
 // A page with an example of the same name shows parts of that program (examples.test.ts), unless it
 // declares what its code assumes.
-function bringsItsProgram(path: string): boolean {
+function isSelfContained(path: string): boolean {
   const example = join(root, 'examples', `${basename(path, '.md')}.ts`)
   return !existsSync(example) || readFileSync(join(root, path), 'utf8').includes('<!-- assumes')
 }
@@ -36,13 +36,13 @@ test('all TypeScript in the README and the guide compiles, and errors are report
     [fileName(path), page.program] as const,
     ...page.runnable.map((block) => [fileName(path, block.line), block.program] as const),
   ])
-  const { program: invalid } = readPage(MISTAKEN)
+  const { program: invalid } = readPage(INVALID_PAGE)
   // One run of the compiler for both: starting it takes longer than compiling all the pages.
   const errors = compilerErrors(new Map([...programs, ['invalid.ts', invalid]]))
   expect(errors).toEqual([expect.stringMatching(/^invalid\.ts\(11,\d+\): error TS2322/)])
 })
 
-const MISTAKEN = `# A page
+const INVALID_PAGE = `# A page
 <!-- assumes
 import { defineJob, open, typed } from 'millrace'
 -->
@@ -61,7 +61,7 @@ test('the guide has programs that run', () => {
 
 test.each(runnable)(
   '%s runs unchanged, and prints what the page says',
-  async (_place, { program, output }) => {
+  async (_location, { program, output }) => {
     const { code, out, err } = await runProgram(program)
     expect({ code, err }).toEqual({ code: 0, err: '' })
     expect(out).toBe(output ?? out)

@@ -14,28 +14,28 @@ export interface Project extends Disposable {
   edit(file: string, change: (text: string) => string): void
   /** Runs one of its scripts without a database. Rejects with the output if it fails. */
   run(script: string): Promise<void>
-  start(script: string, database: string, words?: string): Started
+  start(script: string, database: string, args?: string): Started
 }
 
-const LEFT_BY_A_RUN = new Set(['node_modules', 'package-lock.json', 'dist', '.next'])
+const BUILD_ARTIFACTS = new Set(['node_modules', 'package-lock.json', 'dist', '.next'])
 
 export function createProject(name: string): Project {
   const clone = mkdtempSync(join(tmpdir(), 'millrace-example-'))
   const folder = join(clone, 'examples', name)
   cpSync(join('examples', name), folder, {
     recursive: true,
-    filter: (path) => !LEFT_BY_A_RUN.has(basename(path)),
+    filter: (path) => !BUILD_ARTIFACTS.has(basename(path)),
   })
   const read = (file: string): string => readFileSync(join(folder, file), 'utf8')
 
-  async function npm(...words: readonly string[]): Promise<void> {
+  async function npm(...args: readonly string[]): Promise<void> {
     const env = {
       ...process.env,
       NODE_ENV: undefined,
       DATABASE_URL: undefined,
       NEXT_TELEMETRY_DISABLED: '1',
     }
-    await promisify(execFile)('npm', words, { cwd: folder, env }).catch(
+    await promisify(execFile)('npm', args, { cwd: folder, env }).catch(
       (cause: Error & { stdout: string }) => {
         throw new Error(`${cause.message}\n${cause.stdout}`, { cause })
       },
@@ -49,9 +49,9 @@ export function createProject(name: string): Project {
     },
     edit: (file, change) => writeFileSync(join(folder, file), change(read(file))),
     run: (script) => npm('run', script),
-    start(script, database, words = '') {
+    start(script, database, args = '') {
       const { scripts }: { scripts: Record<string, string> } = JSON.parse(read('package.json'))
-      return startProcess(`${scripts[script]} ${words}`, database, folder)
+      return startProcess(`${scripts[script]} ${args}`, database, folder)
     },
     [Symbol.dispose]: () => rmSync(clone, { recursive: true, force: true, maxRetries: 5 }),
   }

@@ -14,7 +14,7 @@ const PLATFORM = `
   const { handler } = require('./function.cjs')
   process.on('message', (event) =>
     handler(event).catch(({ name }) => ({ error: name })).then((response) => process.send(response)))`
-const CUT = `select pg_terminate_backend(pid, 60000) from pg_stat_activity
+const TERMINATE_CONNECTIONS = `select pg_terminate_backend(pid, 60000) from pg_stat_activity
   where datname = current_database() and pid <> pg_backend_pid()`
 
 test('the bundled function stores each job once, after a failed start, a freeze and lost connections', async () => {
@@ -40,9 +40,9 @@ test('the bundled function stores each job once, after a failed start, a freeze 
   async function invoke(email: string): Promise<unknown> {
     instance.send({ email })
     instance.kill('SIGCONT')
-    const [answer] = await once(instance, 'message')
+    const [response] = await once(instance, 'message')
     instance.kill('SIGSTOP')
-    return answer
+    return response
   }
 
   expect(await invoke('ada@example.org')).toEqual({ error: 'NotMigratedError' })
@@ -53,7 +53,7 @@ test('the bundled function stores each job once, after a failed start, a freeze 
   const first = await invoke('ada@example.org')
   expect(await invoke('ada@example.org')).toEqual(first)
   expect(await invoke('no address')).toEqual({ error: 'InvalidInputError' })
-  expect(await runSql(database.url, CUT)).not.toEqual([])
+  expect(await runSql(database.url, TERMINATE_CONNECTIONS)).not.toEqual([])
   const second = await invoke('grace@example.org')
   instance.kill('SIGKILL')
 

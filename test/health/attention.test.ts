@@ -11,16 +11,16 @@ const HOUR = 60 * MINUTE
 
 /** Facts of a healthy database, with overrides. */
 function facts(
-  given: Partial<Facts> & {
+  overrides: Partial<Facts> & {
     workers?: WorkerRow[]
     running?: RunningRow[]
     completed?: { queue: string; kind: string }[]
   },
 ): Facts {
-  const { workers = [worker()], running = [], completed = [], ...rest } = given
+  const { workers = [worker()], running = [], completed = [], ...rest } = overrides
   return {
     now: NOW,
-    command: (words) => `millrace ${words}`,
+    command: (args) => `millrace ${args}`,
     due: [],
     pausedSince: new Map(),
     claimers: createClaimers({ workers, running, completed, aliveAfter: NOW - 2 * MINUTE }),
@@ -37,13 +37,13 @@ function due(queue: string, kind: string, waited: number, more: Partial<DueRow> 
   return { queue, kind, due: 3, has_more: false, oldest_due_at: NOW - waited, ...more }
 }
 
-function worker(given: Partial<WorkerRow> = {}): WorkerRow {
+function worker(overrides: Partial<WorkerRow> = {}): WorkerRow {
   const seen = { worker: 'app-1', seen_at: NOW - 10 * SECOND, concurrency: 10 }
-  return { ...seen, queues: '{"mail":null}', kinds: '{"letter":null}', ...given }
+  return { ...seen, queues: '{"mail":null}', kinds: '{"letter":null}', ...overrides }
 }
 
-const found = (given: Facts, targets: Readonly<Record<string, number>> = {}) =>
-  attention(given, (queue) => targets[queue] ?? 5 * MINUTE).map(({ code, subject }) =>
+const findingsOf = (input: Facts, targets: Readonly<Record<string, number>> = {}) =>
+  attention(input, (queue) => targets[queue] ?? 5 * MINUTE).map(({ code, subject }) =>
     subject === null ? code : `${code} ${subject}`,
   )
 
@@ -193,30 +193,35 @@ test.each<readonly [what: string, facts: Facts, expected: readonly string[]]>([
     facts({ lostRuns: { lost: 6, since: NOW, example: 'a', stalled: null } }),
     ['runs-lost'],
   ],
-])('attention: %s', (_what, given, expected) => {
-  expect(found(given)).toEqual(expected)
+])('attention: %s', (_what, input, expected) => {
+  expect(findingsOf(input)).toEqual(expected)
 })
 
 test('a queue can have its own target', () => {
-  const given = facts({ due: [due('mail', 'letter', 2 * MINUTE)] })
-  expect(found(given, { mail: MINUTE })).toEqual(['waits-too-long mail'])
-  expect(found(given, { post: MINUTE })).toEqual([])
+  const input = facts({ due: [due('mail', 'letter', 2 * MINUTE)] })
+  expect(findingsOf(input, { mail: MINUTE })).toEqual(['waits-too-long mail'])
+  expect(findingsOf(input, { post: MINUTE })).toEqual([])
 })
 
 test('findings have the order of the rules, and within a rule the oldest come first', () => {
-  const given = facts({
+  const input = facts({
     due: [due('a', 'x', MINUTE), due('b', 'x', HOUR), due('mail', 'letter', HOUR)],
     lostRuns: { lost: 6, since: 0, example: 'a', stalled: null },
   })
-  expect(found(given)).toEqual(['no-worker b', 'no-worker a', 'waits-too-long mail', 'runs-lost'])
+  expect(findingsOf(input)).toEqual([
+    'no-worker b',
+    'no-worker a',
+    'waits-too-long mail',
+    'runs-lost',
+  ])
 })
 
 test('a finding says in numbers what is wrong, and names the command that helps', () => {
-  const given = facts({
+  const input = facts({
     due: [due('re ports', 'build-report', 2 * HOUR + 14 * MINUTE, { due: 10_001, has_more: true })],
     runs: [{ kind: 'charge-card', runs: 33_800, failed: 2_704 }],
   })
-  expect(attention(given, () => HOUR)).toEqual([
+  expect(attention(input, () => HOUR)).toEqual([
     {
       code: 'no-worker',
       level: 'error',

@@ -2,7 +2,7 @@ import { Client } from 'pg'
 import { afterAll, beforeAll, expect, test, vi } from 'vitest'
 import { diagnose, defineJob, migrations, open } from '../../src/index.ts'
 import type { Diagnosis, DiagnoseOptions, Finding, Mill } from '../../src/index.ts'
-import { diagnoseWithin } from '../../src/health/diagnose.ts'
+import { diagnoseWithLimits } from '../../src/health/diagnose.ts'
 import { LIMITS } from '../../src/health/doctor/check.ts'
 import type { Limits } from '../../src/health/doctor/check.ts'
 import { versionFindings } from '../../src/health/doctor/server-check.ts'
@@ -38,16 +38,16 @@ afterAll(async () => {
 
 const sql = (text: string) => runSql(url, text)
 
-async function examined(
+async function runDoctor(
   limits: Partial<Limits> = {},
   options: DiagnoseOptions = {},
   database = url,
 ): Promise<Diagnosis> {
-  return diagnoseWithin(database, options, { ...LIMITS, ...limits })
+  return diagnoseWithLimits(database, options, { ...LIMITS, ...limits })
 }
 
 /** Every finding has a cure that can be pasted or called. */
-async function found(code: string, diagnosis: Promise<Diagnosis>): Promise<Finding> {
+async function expectFinding(code: string, diagnosis: Promise<Diagnosis>): Promise<Finding> {
   const { findings } = await diagnosis
   const finding = findings.find((each) => each.code === code)
   expect(findings.map((each) => each.code)).toContain(code)
@@ -98,7 +98,7 @@ test.each([
 
 test('a table that was changed manually is a finding', async () => {
   await sql('alter table millrace.workers rename column busy to active')
-  const finding = await found('schema-differs', examined())
+  const finding = await expectFinding('schema-differs', runDoctor())
   await sql('alter table millrace.workers rename column active to busy')
   expect(finding.cure).toContain('add column "busy"')
 })
@@ -106,14 +106,14 @@ test('a table that was changed manually is a finding', async () => {
 test('a role with few privileges gets the checks it may run, and a list of what it lacks', async () => {
   await sql(`create role app login connection limit 5`)
   const app = url.replace('postgres@', 'app@')
-  const closed = await found('rights-missing', diagnose(app))
-  expect(closed.cure).toMatch(/grants --role app$/)
+  const noRights = await expectFinding('rights-missing', diagnose(app))
+  expect(noRights.cure).toMatch(/grants --role app$/)
 
   await using tables = migrations(url)
   await tables.grants('app')
   await sql('revoke update on millrace.leases from app')
-  const partly = await found('rights-missing', diagnose(app))
-  expect(partly.message).toBe('the role may not write leases.')
+  const someRights = await expectFinding('rights-missing', diagnose(app))
+  expect(someRights.message).toBe('the role may not write leases.')
 
   await tables.grants('app')
   const { findings, skipped } = await diagnose(app)
@@ -125,35 +125,39 @@ test('a role with few privileges gets the checks it may run, and a list of what 
 
 test('a database that rejects writes is a finding', async () => {
   await sql('alter database app set default_transaction_read_only = on')
-  const finding = await found('read-only', examined())
+  const finding = await expectFinding('read-only', runDoctor())
   await runSql(server.url(), 'alter database app reset default_transaction_read_only')
   expect(finding).toMatchObject({ level: 'error', subject: 'app' })
 })
 
 test('commits that do not wait for the disk are a finding', async () => {
   await sql('alter role postgres set synchronous_commit = off')
-  const finding = await found('not-durable', examined())
+  const finding = await expectFinding('not-durable', runDoctor())
   await sql('alter role postgres reset synchronous_commit')
   expect(finding.cure).toBe('alter role "postgres" set synchronous_commit = on')
 })
 
 test('checkpoints forced by the WAL size are a finding', async () => {
   for (let count = 0; count < 3; count += 1) await sql('checkpoint')
-  const finding = await until(() => found('early-checkpoints', examined({ earlyCheckpoints: 2 })))
+  const finding = await until(() =>
+    expectFinding('early-checkpoints', runDoctor({ earlyCheckpoints: 2 })),
+  )
   expect(finding.cure).toContain("max_wal_size = '4GB'")
 })
 
 test('a wrong clock on this machine is a finding', async () => {
   const { now } = Date
   vi.spyOn(Date, 'now').mockImplementation(() => now() + 3_600_000)
-  const finding = await found('clock-offset', examined()).finally(() => vi.restoreAllMocks())
+  const finding = await expectFinding('clock-offset', runDoctor()).finally(() =>
+    vi.restoreAllMocks(),
+  )
   expect(finding.message).toMatch(/^the clock of this machine is (?:1 h|59 min 59 s) ahead/)
 })
 
 test('a server clock that was set back is a finding', async () => {
   await sql(`insert into millrace.rollups (at, queue, kind, enqueued, completed, failed)
     values (now() + interval '2 h', 'q', 'k', 0, 0, 0)`)
-  const finding = await found('clock-jumped', examined())
+  const finding = await expectFinding('clock-jumped', runDoctor())
   await sql('delete from millrace.rollups')
   expect(finding.message).toMatch(/1 h 59 min ahead/)
 })
@@ -167,21 +171,21 @@ test.skipIf(pgBouncerVersion() === undefined)(
     expect(diagnosis.findings[0]?.message).toContain('notifications do not arrive')
     expect(diagnosis.findings[0]?.cure).toContain("wake: 'poll'")
     expect(diagnosis.skipped).toEqual([])
-    expect(await leftStatements(pooler.url)).toEqual([])
+    expect(await leftoverStatements(pooler.url)).toEqual([])
     await using sessions = await startPgBouncer(url, { mode: 'session' })
     expect((await diagnose(sessions.url)).findings).toEqual([])
   },
 )
 
 /** The statements that the check has prepared, on the connections that a pooler gives to others next. */
-async function leftStatements(through: string): Promise<readonly unknown[]> {
-  return runSql(through, `select name from pg_prepared_statements where name like 'doctor%'`)
+async function leftoverStatements(poolerUrl: string): Promise<readonly unknown[]> {
+  return runSql(poolerUrl, `select name from pg_prepared_statements where name like 'doctor%'`)
 }
 
 test('notifications that do not arrive are a finding', async () => {
   await using proxy = await proxyTo(url)
   proxy.freeze('millrace listen')
-  const finding = await found('no-notifications', examined({}, {}, proxy.url))
+  const finding = await expectFinding('no-notifications', runDoctor({}, {}, proxy.url))
   expect(finding.cure).toContain("wake: 'poll'")
 })
 
@@ -195,7 +199,7 @@ test('a notification queue that fills up is a finding', async () => {
   await sql(`do $$ begin
     for n in 1 .. 30 loop perform pg_notify('elsewhere', n || '${payload}'); end loop;
   end $$`)
-  const finding = await found('notifications-pile-up', examined({ notifications: 0.1 }))
+  const finding = await expectFinding('notifications-pile-up', runDoctor({ notifications: 0.1 }))
   await listener.end()
   expect(finding.message).toContain('a listening session')
 })
@@ -206,7 +210,7 @@ test('the holder of an old snapshot is a finding: a session, or a prepared trans
   await report.query('begin isolation level repeatable read')
   await report.query('select 1')
   const { rows } = await report.query<{ pid: number }>('select pg_backend_pid() as pid')
-  const session = await found('old-snapshot', examined({ snapshotMs: 0 }))
+  const session = await expectFinding('old-snapshot', runDoctor({ snapshotMs: 0 }))
   await report.end()
   expect(session).toMatchObject({
     subject: `session ${rows[0]?.pid}`,
@@ -217,7 +221,7 @@ test('the holder of an old snapshot is a finding: a session, or a prepared trans
   })
 
   await sql(`begin; create table forgotten (); prepare transaction 'half''done'`)
-  const prepared = await found('old-snapshot', examined({ snapshotMs: 0 }))
+  const prepared = await expectFinding('old-snapshot', runDoctor({ snapshotMs: 0 }))
   await sql(`rollback prepared 'half''done'`)
   expect(prepared.cure).toContain(`rollback prepared 'half''done'`)
 })
@@ -225,7 +229,7 @@ test('the holder of an old snapshot is a finding: a session, or a prepared trans
 test('an unused replication slot that retains WAL is a finding', async () => {
   await sql(`select pg_create_physical_replication_slot('gone', true)`)
   await sql('create table some_log as select 1; select pg_switch_wal()')
-  const finding = await found('slot-keeps-log', examined({ slotBytes: 1 }))
+  const finding = await expectFinding('slot-keeps-log', runDoctor({ slotBytes: 1 }))
   await sql(`select pg_drop_replication_slot('gone')`)
   expect(finding.cure).toContain(`select pg_drop_replication_slot('gone')`)
 })
@@ -236,8 +240,8 @@ test('dead rows that stay, and tables without autovacuum, are findings', async (
   await sql(`insert into millrace.journal (job_id, at, run, failures, outcome)
     select 'x', now(), 1, 0, 'retried' from generate_series(1, 500)`)
   await sql('delete from millrace.journal')
-  const finding = await until(() => found('dead-rows', examined({ deadRows: 500 })))
-  const off = await found('autovacuum-off', examined())
+  const finding = await until(() => expectFinding('dead-rows', runDoctor({ deadRows: 500 })))
+  const off = await expectFinding('autovacuum-off', runDoctor())
   await sql('alter table millrace.journal reset (autovacuum_enabled)')
   await sql('vacuum millrace.journal')
   expect(finding).toMatchObject({
@@ -248,7 +252,7 @@ test('dead rows that stay, and tables without autovacuum, are findings', async (
 
   await sql('alter system set autovacuum = off')
   await sql('select pg_reload_conf()')
-  const all = await until(() => found('autovacuum-off', examined()))
+  const all = await until(() => expectFinding('autovacuum-off', runDoctor()))
   await sql('alter system reset autovacuum')
   await sql('select pg_reload_conf()')
   expect(all.subject).toBe('the server')
@@ -257,7 +261,7 @@ test('dead rows that stay, and tables without autovacuum, are findings', async (
 test('a lease that no worker takes over is a finding', async () => {
   const { id } = await mill.enqueue(visit)
   await mill.claim({ kinds: [visit], lease: '10ms' })
-  const finding = await until(() => found('expired-leases', examined({ leaseMs: 0 })))
+  const finding = await until(() => expectFinding('expired-leases', runDoctor({ leaseMs: 0 })))
   await mill.jobs.cancel(id, { force: true })
   expect(finding.message).toMatch(/^1 job /)
 })

@@ -4,8 +4,8 @@ import { setup } from '../support/mill.ts'
 import { until } from '../support/until.ts'
 
 test('doctor names live workers of an older release, and no others', async () => {
-  await using bench = await setup()
-  const { mill, sql } = bench
+  await using fixture = await setup()
+  const { mill, sql } = fixture
   const findings = async () =>
     (await mill.health.diagnose()).findings.filter(({ code }) => code === 'older-workers')
   await mill

@@ -8,8 +8,8 @@ import { until } from '../support/until.ts'
 import { assertEachRunsOnce } from './changeover.ts'
 import type { Input } from './changeover.ts'
 import { installPeers } from './peers.ts'
-import { createScene } from './scene.ts'
-import type { Scene } from './scene.ts'
+import { createFixture } from './scene.ts'
+import type { Fixture } from './scene.ts'
 
 const peers = await installPeers()
 afterAll(() => peers[Symbol.asyncDispose]())
@@ -17,21 +17,21 @@ const bullmq = peers.load('bullmq')
 const hasRedis = spawnSync('redis-server', ['--version']).status === 0
 
 /** Starts a Redis, and saves the script of the guide as a reader would. */
-async function startBullmq(scene: Scene) {
+async function startBullmq(fixture: Fixture) {
   const server = await startRedis()
-  scene.defer(server.close)
+  fixture.defer(server.close)
   const connection = new (peers.load('ioredis').Redis)(server.url, { maxRetriesPerRequest: null })
-  scene.defer(() => connection.disconnect())
-  const create = (type: string, ...given: unknown[]) => {
-    const made = new bullmq[type](...given, { connection, concurrency: 4 })
-    scene.defer(() => made.close())
-    return made
+  fixture.defer(() => connection.disconnect())
+  const create = (type: string, ...args: unknown[]) => {
+    const instance = new bullmq[type](...args, { connection, concurrency: 4 })
+    fixture.defer(() => instance.close())
+    return instance
   }
-  const cwd = dirname(scene.module)
+  const cwd = dirname(fixture.module)
   const page = await readFile(new URL('../../docs/guide/from-bullmq.md', import.meta.url), 'utf8')
   await writeFile(join(cwd, 'move.mjs'), /^\/\/ move\.mjs.*?(?=^```)/ms.exec(page)?.[0] ?? '')
   await symlink(join(peers.folder, 'node_modules'), join(cwd, 'node_modules'))
-  const env = { REDIS_URL: server.url, DATABASE_URL: scene.url }
+  const env = { REDIS_URL: server.url, DATABASE_URL: fixture.url }
   const startImport = () =>
     spawn(process.execPath, ['move.mjs', 'post'], {
       cwd,
@@ -44,9 +44,9 @@ async function startBullmq(scene: Scene) {
 test.runIf(hasRedis)(
   'each job runs once while BullMQ works on Redis and the script is killed',
   async () => {
-    await using scene = await createScene('bullmq')
-    const { create, queue, startImport } = await startBullmq(scene)
-    await assertEachRunsOnce(scene, {
+    await using fixture = await createFixture('bullmq')
+    const { create, queue, startImport } = await startBullmq(fixture)
+    await assertEachRunsOnce(fixture, {
       startImport,
       add: (inputs) =>
         queue.addBulk(
@@ -66,13 +66,13 @@ test.runIf(hasRedis)(
 test.runIf(hasRedis)(
   'the script keeps text, retries and schedulers, and leaves flows and bad input',
   async () => {
-    await using scene = await createScene('bullmq')
-    const { connection, create, queue, startImport } = await startBullmq(scene)
-    const begun = Date.now()
+    await using fixture = await createFixture('bullmq')
+    const { connection, create, queue, startImport } = await startBullmq(fixture)
+    const startedAt = Date.now()
     const job = await queue.add(
       'mail',
       {},
-      { attempts: 4, priority: 2, backoff: 600_000, timestamp: begun - 3_600_000 },
+      { attempts: 4, priority: 2, backoff: 600_000, timestamp: startedAt - 3_600_000 },
     )
     const worker = create('Worker', 'post', () => Promise.reject(new Error('busy')))
     await until(() => job.isDelayed())
@@ -83,20 +83,20 @@ test.runIf(hasRedis)(
     await queue.upsertJobScheduler('a', { pattern: '0 6 1 1 *', tz: 'Europe/Berlin' }, template)
     await queue.upsertJobScheduler('b', { every: 3_600_000 }, template)
     await queue.add('mail', { n: 'one' })
-    const member = { ...template, queueName: 'post' }
-    await create('FlowProducer').add({ ...member, children: [member] })
+    const flowJob = { ...template, queueName: 'post' }
+    await create('FlowProducer').add({ ...flowJob, children: [flowJob] })
 
     expect(await text(startImport().stdout)).toContain('moved, 3 left')
-    const rows = await scene.sql('select id, payload::text from millrace.jobs order by id')
+    const rows = await fixture.sql('select id, payload::text from millrace.jobs order by id')
     expect(rows).toMatchObject([{ payload }, { payload: '{"n":2}' }])
-    expect(await scene.mill.jobs.get(String(rows[0]?.['id']))).toMatchObject({
+    expect(await fixture.mill.jobs.get(String(rows[0]?.['id']))).toMatchObject({
       priority: 7,
       failureLimit: 3,
       dueAt: expect.toSatisfy(
-        (at: Date) => at.getTime() >= begun + 600_000 && at.getTime() <= Date.now() + 600_000,
+        (at: Date) => at.getTime() >= startedAt + 600_000 && at.getTime() <= Date.now() + 600_000,
       ),
     })
-    expect(await scene.mill.schedules.list()).toMatchObject([
+    expect(await fixture.mill.schedules.list()).toMatchObject([
       { name: 'post/a', timezone: 'Europe/Berlin' },
       { name: 'post/b', everyMs: 3_600_000 },
     ])

@@ -5,7 +5,7 @@ import { defineJob, typed } from 'millrace'
 import { expect } from 'vitest'
 import { startMillrace } from '../support/command-line.ts'
 import { until } from '../support/until.ts'
-import type { Scene } from './scene.ts'
+import type { Fixture } from './scene.ts'
 
 export interface Input {
   readonly n: number
@@ -21,24 +21,24 @@ export interface OldQueue {
 const JOBS = 6_000
 
 /** Moves jobs of the kind `mail` while workers of both queues run and importers are killed. */
-export async function assertEachRunsOnce(scene: Scene, old: OldQueue): Promise<void> {
-  const { startImport = () => startMillrace([...scene.words, scene.module]) } = old
-  const there: number[] = []
-  const here: number[] = []
+export async function assertEachRunsOnce(fixture: Fixture, old: OldQueue): Promise<void> {
+  const { startImport = () => startMillrace([...fixture.args, fixture.module]) } = old
+  const ranInOldQueue: number[] = []
+  const ranInMillrace: number[] = []
   const numbers = Array.from({ length: JOBS }, (_, n) => n)
   await old.add(numbers.map((n) => ({ n })))
   const mail = defineJob('mail', { input: typed<Input>(), queue: 'post' })
-  await scene.mill
+  await fixture.mill
     .worker({ concurrency: 50 })
-    .handle(mail, ({ n }) => void here.push(n))
+    .handle(mail, ({ n }) => void ranInMillrace.push(n))
     .start()
   await old.work(async ({ n }) => {
-    there.push(n)
+    ranInOldQueue.push(n)
     await pause(50)
   })
-  await until(() => there.length > 0)
+  await until(() => ranInOldQueue.length > 0)
   const count = async (table: string): Promise<unknown> =>
-    (await scene.sql(`select count(*)::int as n from millrace.${table}`))[0]?.['n']
+    (await fixture.sql(`select count(*)::int as n from millrace.${table}`))[0]?.['n']
 
   let killed = 0
   for (let round = 0; round < 6; round += 1) {
@@ -54,7 +54,7 @@ export async function assertEachRunsOnce(scene: Scene, old: OldQueue): Promise<v
   await until(
     async () => {
       await Promise.all([once(startImport(), 'exit'), once(startImport(), 'exit')])
-      return there.length + here.length >= JOBS
+      return ranInOldQueue.length + ranInMillrace.length >= JOBS
     },
     { ms: 200_000 },
   )
@@ -62,9 +62,9 @@ export async function assertEachRunsOnce(scene: Scene, old: OldQueue): Promise<v
   await until(async () => (await count('finished')) === (await count('jobs')))
 
   process.stdout.write(
-    `${JOBS} jobs: ${there.length} ran in the old queue, ${here.length} in Millrace; ${killed} importers killed\n`,
+    `${JOBS} jobs: ${ranInOldQueue.length} ran in the old queue, ${ranInMillrace.length} in Millrace; ${killed} importers killed\n`,
   )
-  expect([...there, ...here].toSorted((a, b) => a - b)).toEqual(numbers)
-  expect(here.length).toBeGreaterThan(0)
+  expect([...ranInOldQueue, ...ranInMillrace].toSorted((a, b) => a - b)).toEqual(numbers)
+  expect(ranInMillrace.length).toBeGreaterThan(0)
   expect(killed).toBeGreaterThan(0)
 }

@@ -6,8 +6,8 @@ import { until } from '../support/until.ts'
 import { assertEachRunsOnce } from './changeover.ts'
 import type { Input } from './changeover.ts'
 import { installPeers } from './peers.ts'
-import { createScene, reasons } from './scene.ts'
-import type { Scene } from './scene.ts'
+import { createFixture, reasons } from './scene.ts'
+import type { Fixture } from './scene.ts'
 
 const peers = await installPeers()
 afterAll(() => peers[Symbol.asyncDispose]())
@@ -16,68 +16,73 @@ const logger = new graphile.Logger(() => ignore)
 
 function ignore(): void {}
 
-async function startWorker(scene: Scene, options: object): Promise<void> {
+async function startWorker(fixture: Fixture, options: object): Promise<void> {
   const runner = await graphile.run({
-    connectionString: scene.url,
+    connectionString: fixture.url,
     logger,
     noHandleSignals: true,
     concurrency: 4,
     maxPoolSize: 5,
     ...options,
   })
-  scene.defer(() => runner.stop())
+  fixture.defer(() => runner.stop())
 }
 
-async function createGraphileScene(): Promise<Scene> {
-  const scene = await createScene('graphile-worker')
-  await graphile.runMigrations({ connectionString: scene.url, logger })
-  return scene
+async function createGraphileFixture(): Promise<Fixture> {
+  const fixture = await createFixture('graphile-worker')
+  await graphile.runMigrations({ connectionString: fixture.url, logger })
+  return fixture
 }
 
 test('each job runs once while graphile-worker works and importers are killed', async () => {
-  await using scene = await createGraphileScene()
-  await assertEachRunsOnce(scene, {
+  await using fixture = await createGraphileFixture()
+  await assertEachRunsOnce(fixture, {
     add: (inputs) =>
-      scene.sql(
+      fixture.sql(
         `select graphile_worker.add_job('mail', value) from json_array_elements('${JSON.stringify(inputs)}')`,
       ),
-    work: (handle) => startWorker(scene, { taskList: { mail: (input: Input) => handle(input) } }),
+    work: (handle) => startWorker(fixture, { taskList: { mail: (input: Input) => handle(input) } }),
   })
 })
 
 test('a job keeps its text, time, key and attempts; flags and named queues need a decision', async () => {
-  await using scene = await createGraphileScene()
+  await using fixture = await createGraphileFixture()
   const payload = '{ "n":1.0,  "big":9007199254740993}'
-  await scene.sql(`select
+  await fixture.sql(`select
     graphile_worker.add_job('mail', '${payload}', run_at => '2100-01-01Z', max_attempts => 3::smallint, job_key => 'k', priority => -2::smallint),
     graphile_worker.add_job('sweep', flags => '{slow}'),
     graphile_worker.add_job('ledger', queue_name => 'account')`)
-  expect(reasons(await scene.run())).toMatch(/ledger 1 .*--ignore order\nsweep 1 .*--ignore flags/)
-  const [row] = await scene.sql('select id, payload::text from millrace.jobs')
+  expect(reasons(await fixture.run())).toMatch(
+    /ledger 1 .*--ignore order\nsweep 1 .*--ignore flags/,
+  )
+  const [row] = await fixture.sql('select id, payload::text from millrace.jobs')
   expect(row).toMatchObject({ payload })
-  expect(await scene.mill.jobs.get(String(row?.['id']))).toMatchObject({
+  expect(await fixture.mill.jobs.get(String(row?.['id']))).toMatchObject({
     dueAt: new Date('2100-01-01'),
     failureLimit: 3,
     dedupKey: 'k',
     priority: 3,
   })
-  expect(await scene.run(scene.module, '--ignore', 'flags')).toMatchObject({ code: 0, moved: 2 })
+  expect(await fixture.run(fixture.module, '--ignore', 'flags')).toMatchObject({
+    code: 0,
+    moved: 2,
+  })
 })
 
 test('an old worker no longer fires an imported item of its crontab', async () => {
-  await using scene = await createGraphileScene()
+  await using fixture = await createGraphileFixture()
   const crontab = '* * * * * mail ?fill=5m {n:1}\n* * * * * witness'
-  const file = `${scene.module}.crontab`
+  const file = `${fixture.module}.crontab`
   await writeFile(file, crontab)
-  await startWorker(scene, { crontab, taskList: { other: ignore } })
+  await startWorker(fixture, { crontab, taskList: { other: ignore } })
   const [moved] = await until(async () => {
-    const { code, schedules } = await scene.run('--crontab', file, '--only', 'mail')
+    const { code, schedules } = await fixture.run('--crontab', file, '--only', 'mail')
     return code === 0 && schedules
   })
-  expect(await scene.mill.schedules.list()).toMatchObject([{ name: 'mail', catchUp: { all: 5 } }])
+  expect(await fixture.mill.schedules.list()).toMatchObject([{ name: 'mail', catchUp: { all: 5 } }])
   const fired = await until(
     async () => {
-      const rows = await scene.sql(
+      const rows = await fixture.sql(
         `select distinct task_identifier from graphile_worker.jobs where run_at >= '${String(moved?.nextFireAt)}'`,
       )
       return rows.length > 0 && rows
@@ -85,7 +90,7 @@ test('an old worker no longer fires an imported item of its crontab', async () =
     { ms: 180_000, every: 500 },
   )
   expect(fired).toEqual([{ task_identifier: 'witness' }])
-  expect((await scene.run('--crontab', file, '--only', 'mail')).schedules).toEqual([])
+  expect((await fixture.run('--crontab', file, '--only', 'mail')).schedules).toEqual([])
 })
 
 test.each([

@@ -20,9 +20,9 @@ test.each([
   ['pg-boss ./absent.js', 'no such file'],
   ['bullmq --timezone Berlin', 'Europe/Berlin'],
   ['graphile-worker --crontab ./absent', 'cannot be read'],
-])('import %s is rejected before it connects', async (words, message) => {
+])('import %s is rejected before it connects', async (args, message) => {
   const url = databaseUrl(await postgresUrl(), 'absent')
-  const { code, err } = await millrace(['import', ...words.split(' '), '-d', url])
+  const { code, err } = await millrace(['import', ...args.split(' '), '-d', url])
   expect([code, err]).toEqual([2, expect.stringContaining(message)])
 })
 

@@ -4,12 +4,12 @@ import { Client } from 'pg'
 import { afterAll, beforeEach, expect, test } from 'vitest'
 import { millrace } from '../support/command-line.ts'
 import { until } from '../support/until.ts'
-import { createScene, reasons } from './scene.ts'
+import { createFixture, reasons } from './scene.ts'
 
 // The columns that the importer reads of graphile-worker. The long tests use the real packages.
-const scene = await createScene('graphile-worker')
-const { mill, module, run, sql } = scene
-afterAll(() => scene[Symbol.asyncDispose]())
+const fixture = await createFixture('graphile-worker')
+const { mill, module, run, sql } = fixture
+afterAll(() => fixture[Symbol.asyncDispose]())
 beforeEach(async () => {
   await sql(`
     delete from millrace.ready; delete from millrace.jobs; delete from millrace.schedules;
@@ -32,7 +32,7 @@ test('a dry run prints what would move and why the rest stays, and changes nothi
   await add(
     `(task_id, priority, run_at) values (1, 50, '2100-01-01'), (1, 0, '-infinity'), (1, 0, 'infinity'), (5, 0, now())`,
   )
-  expect(await millrace([...scene.words, module, '--dry-run'])).toEqual({
+  expect(await millrace([...fixture.args, module, '--dry-run'])).toEqual({
     code: 1,
     err: '',
     out: `graphile-worker, schema graphile_worker. Dry run: nothing was changed.
@@ -72,7 +72,7 @@ test('options choose the jobs, their kind and their priority', async () => {
 
 test('a job that an old worker is just taking stays', async () => {
   await add('(id) values (1), (2)')
-  const worker = new Client(scene.url)
+  const worker = new Client(fixture.url)
   await worker.connect()
   await worker.query('begin; update graphile_worker.jobs set locked_at = now() where id = 1')
   expect(reasons(await run())).toContain('mail 1 in use')
@@ -141,7 +141,7 @@ test.each(['pg-boss', 'graphile-worker', 'bullmq'])(
       'import',
       source,
       '-d',
-      scene.url,
+      fixture.url,
       '--from-schema',
       'public',
     ])
@@ -150,7 +150,7 @@ test.each(['pg-boss', 'graphile-worker', 'bullmq'])(
 )
 
 test('a role from which row security hides the jobs is rejected', async () => {
-  const url = new URL(scene.url)
+  const url = new URL(fixture.url)
   url.username = url.pathname.slice(1)
   await sql(
     `create role ${url.username} login in role pg_read_all_data, pg_write_all_data; alter table graphile_worker.jobs enable row level security`,

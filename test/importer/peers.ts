@@ -18,11 +18,11 @@ export async function installPeers(): Promise<Peers> {
     'package.json': await benchFile('package.json'),
     'package-lock.json': await benchFile('package-lock.json'),
   })
-  const given = process.env['MILLRACE_TEST_PEERS']
-  const folder = given ?? own.path('.')
-  if (given === undefined) {
-    const words = ['ci', '--ignore-scripts', '--no-audit', '--no-fund', '--prefer-offline']
-    await promisify(execFile)('npm', words, { cwd: folder })
+  const override = process.env['MILLRACE_TEST_PEERS']
+  const folder = override ?? own.path('.')
+  if (override === undefined) {
+    const args = ['ci', '--ignore-scripts', '--no-audit', '--no-fund', '--prefer-offline']
+    await promisify(execFile)('npm', args, { cwd: folder })
   }
   return { ...own, folder, load: createRequire(`${folder}/`) }
 }

@@ -3,16 +3,16 @@ import { until } from '../support/until.ts'
 import { assertEachRunsOnce } from './changeover.ts'
 import type { Input } from './changeover.ts'
 import { installPeers } from './peers.ts'
-import { createScene, reasons } from './scene.ts'
-import type { Scene } from './scene.ts'
+import { createFixture, reasons } from './scene.ts'
+import type { Fixture } from './scene.ts'
 
 const peers = await installPeers()
 afterAll(() => peers[Symbol.asyncDispose]())
 const { PgBoss } = peers.load('pg-boss')
 
-async function startBoss(scene: Scene, options: object = {}) {
+async function startBoss(fixture: Fixture, options: object = {}) {
   const boss = new PgBoss({
-    connectionString: scene.url,
+    connectionString: fixture.url,
     max: 4,
     schedule: false,
     supervise: false,
@@ -20,21 +20,21 @@ async function startBoss(scene: Scene, options: object = {}) {
   })
   boss.on('error', () => undefined)
   await boss.start()
-  scene.defer(() => boss.stop())
+  fixture.defer(() => boss.stop())
   await boss.createQueue('mail')
   return boss
 }
 
 test('each job runs once while pg-boss works and importers are killed', async () => {
-  await using scene = await createScene('pg-boss')
-  const boss = await startBoss(scene)
+  await using fixture = await createFixture('pg-boss')
+  const boss = await startBoss(fixture)
   const options = {
     batchSize: 2,
     localConcurrency: 2,
     burstWhenBatchFull: true,
     pollingIntervalSeconds: 0.5,
   }
-  await assertEachRunsOnce(scene, {
+  await assertEachRunsOnce(fixture, {
     add: (inputs) =>
       boss.insert(
         'mail',
@@ -48,8 +48,8 @@ test('each job runs once while pg-boss works and importers are killed', async ()
 })
 
 test('a job keeps its text, its time and the retries that it had left', async () => {
-  await using scene = await createScene('pg-boss')
-  const boss = await startBoss(scene, { schema: 'old_jobs' })
+  await using fixture = await createFixture('pg-boss')
+  const boss = await startBoss(fixture, { schema: 'old_jobs' })
   const id = await boss.send(
     'mail',
     {},
@@ -57,16 +57,16 @@ test('a job keeps its text, its time and the retries that it had left', async ()
   )
   await boss.fetch('mail')
   await boss.fail('mail', id)
-  const [old] = await scene.sql(
+  const [old] = await fixture.sql(
     `update old_jobs.job set data = '{"n": 9007199254740993}' returning start_after, keep_until`,
   )
-  expect(await scene.run('--from-schema', 'old_jobs')).toMatchObject({ code: 0, moved: 1 })
-  const [row] = await scene.sql('select id, payload::text, options::text from millrace.jobs')
+  expect(await fixture.run('--from-schema', 'old_jobs')).toMatchObject({ code: 0, moved: 1 })
+  const [row] = await fixture.sql('select id, payload::text, options::text from millrace.jobs')
   expect(row).toMatchObject({
     payload: '{"n": 9007199254740993}',
     options: expect.stringContaining('90000'),
   })
-  expect(await scene.mill.jobs.get(String(row?.['id']))).toMatchObject({
+  expect(await fixture.mill.jobs.get(String(row?.['id']))).toMatchObject({
     priority: 3,
     failureLimit: 4,
     dueAt: old?.['start_after'],
@@ -76,8 +76,8 @@ test('a job keeps its text, its time and the retries that it had left', async ()
 })
 
 test('a dry run names what cannot move, and the import does what it reported', async () => {
-  await using scene = await createScene('pg-boss')
-  const boss = await startBoss(scene)
+  await using fixture = await createFixture('pg-boss')
+  const boss = await startBoss(fixture)
   for (const policy of ['short', 'stately', 'singleton']) {
     await boss.createQueue(policy, { policy })
     await boss.send(policy, {}, { singletonKey: 'a' })
@@ -96,7 +96,7 @@ test('a dry run names what cannot move, and the import does what it reported', a
   ])
   await boss.schedule('mail', 'FREQ=MONTHLY;BYDAY=-1FR;BYHOUR=17')
 
-  const dry = await scene.run('--dry-run')
+  const dry = await fixture.run('--dry-run')
   expect(dry.schedules).toMatchObject([
     { outcome: 'stays', notes: [expect.stringContaining('recurrence')] },
   ])
@@ -110,35 +110,35 @@ test('a dry run names what cannot move, and the import does what it reported', a
   ]) {
     expect(reasons(dry)).toContain(line)
   }
-  expect(await scene.run()).toEqual({ ...dry, dryRun: false })
-  expect(await scene.sql('select kind, dedup_key from millrace.ready order by kind')).toEqual([
+  expect(await fixture.run()).toEqual({ ...dry, dryRun: false })
+  expect(await fixture.sql('select kind, dedup_key from millrace.ready order by kind')).toEqual([
     { kind: 'short', dedup_key: 'a' },
     { kind: 'stately', dedup_key: 'b' },
   ])
-  expect(await scene.run('--ignore', 'order,limits,dead-letters')).toMatchObject({
+  expect(await fixture.run('--ignore', 'order,limits,dead-letters')).toMatchObject({
     moved: 3,
     left: 4,
   })
 })
 
 test('a key of a strict queue stays while a job of it runs or has failed', async () => {
-  await using scene = await createScene('pg-boss')
-  const boss = await startBoss(scene)
+  await using fixture = await createFixture('pg-boss')
+  const boss = await startBoss(fixture)
   await boss.createQueue('ledger', { policy: 'key_strict_fifo', retryLimit: 0 })
   for (const singletonKey of ['a', 'a', 'b', 'b']) await boss.send('ledger', {}, { singletonKey })
   const [{ id }] = await boss.fetch('ledger')
-  expect(await scene.run(scene.module)).toMatchObject({ moved: 2, left: 2 })
+  expect(await fixture.run(fixture.module)).toMatchObject({ moved: 2, left: 2 })
   await boss.fail('ledger', id)
-  expect(reasons(await scene.run(scene.module))).toContain('blocks its key')
+  expect(reasons(await fixture.run(fixture.module))).toContain('blocks its key')
   await boss.retry('ledger', id)
-  expect(await scene.run(scene.module)).toMatchObject({ moved: 2, left: 0 })
+  expect(await fixture.run(fixture.module)).toMatchObject({ moved: 2, left: 0 })
 })
 
 test.each([true, false])(
   'a time that has just passed gets one job; pg-boss has fired: %s',
   async (schedule) => {
-    await using scene = await createScene('pg-boss')
-    const boss = await startBoss(scene, {
+    await using fixture = await createFixture('pg-boss')
+    const boss = await startBoss(fixture, {
       schedule,
       cronMonitorIntervalSeconds: 1,
       cronWorkerIntervalSeconds: 1,
@@ -146,15 +146,15 @@ test.each([true, false])(
     const at = new Date(Date.now() - 1_000)
     const cron = `${at.getUTCSeconds()} ${at.getUTCMinutes()} * * * *`
     await boss.schedule('mail', cron, { n: 1 }, { key: 'hourly' })
-    await scene.sql(`update pgboss.schedule set created_on = now() - interval '1 minute'`)
+    await fixture.sql(`update pgboss.schedule set created_on = now() - interval '1 minute'`)
     if (schedule)
       await until(
-        async () => (await scene.sql(`select from pgboss.job where name = 'mail'`)).length,
+        async () => (await fixture.sql(`select from pgboss.job where name = 'mail'`)).length,
       )
-    await until(async () => (await scene.run(scene.module)).code === 0)
+    await until(async () => (await fixture.run(fixture.module)).code === 0)
     expect(await boss.getSchedules()).toEqual([])
-    expect(await scene.sql('select payload from millrace.jobs')).toEqual([{ payload: { n: 1 } }])
-    expect(await scene.mill.schedules.list()).toMatchObject([
+    expect(await fixture.sql('select payload from millrace.jobs')).toEqual([{ payload: { n: 1 } }])
+    expect(await fixture.mill.schedules.list()).toMatchObject([
       {
         name: 'mail/hourly',
         cron,

@@ -6,14 +6,14 @@ import { freshDatabase } from '../support/database.ts'
 import { runSql } from '../support/sql.ts'
 
 /** A database with Millrace's tables, and a module of kinds. */
-export interface Scene extends AsyncDisposable {
+export interface Fixture extends AsyncDisposable {
   readonly url: string
   readonly mill: Mill
   readonly module: string
   /** The command line of an import. */
-  readonly words: readonly string[]
+  readonly args: readonly string[]
   sql(text: string): Promise<Record<string, unknown>[]>
-  run(...words: string[]): Promise<ImportReport & { readonly code: number | null }>
+  run(...args: string[]): Promise<ImportReport & { readonly code: number | null }>
   /** Called before the database is dropped, the last one first. */
   defer(close: () => unknown): void
 }
@@ -26,22 +26,22 @@ export const sweep = defineJob('sweep')
 export const ledger = defineOutbox('ledger', { message: typed() })
 export const draft = defineJob('draft', { input: typed(), dedup: { key: ({ of }) => of, debounce: '1h' } })`
 
-export async function createScene(source: string): Promise<Scene> {
+export async function createFixture(source: string): Promise<Fixture> {
   const { url, drop } = await freshDatabase()
   await using tables = migrations(url)
   await tables.up()
   const mill = await open(url, { logger: false })
   const folder = await moduleFolder({ 'jobs.js': KINDS })
   const closers: (() => unknown)[] = [() => mill.close(), folder[Symbol.asyncDispose], drop]
-  const words = ['import', source, '-d', url]
+  const args = ['import', source, '-d', url]
   return {
     url,
     mill,
-    words,
+    args,
     module: folder.path('jobs.js'),
     sql: (text) => runSql(url, text),
     async run(...more) {
-      const { code, out, err } = await millrace([...words, '--json', ...more])
+      const { code, out, err } = await millrace([...args, '--json', ...more])
       if (out === '') throw new Error(err)
       return { code, ...JSON.parse(out) }
     },

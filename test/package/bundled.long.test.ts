@@ -38,7 +38,7 @@ const program = `
     console.log(JSON.stringify({ state, result, disagreements, isClosed, name: error.name }))
   }
 `
-const lived = {
+const EXPECTED_OUTPUT = {
   state: 'completed',
   result: 42,
   disagreements: [],
@@ -55,7 +55,9 @@ test.each<readonly [what: string, ...options: string[]]>([
   async (_what, ...options) => {
     await using database = await freshDatabase()
     const bundle = bundled('runJob(process.argv[2], process.argv[2])', elsewhere, options)
-    expect(JSON.parse(run('node', [bundle, database.url], { cwd: elsewhere }))).toEqual(lived)
+    expect(JSON.parse(run('node', [bundle, database.url], { cwd: elsewhere }))).toEqual(
+      EXPECTED_OUTPUT,
+    )
   },
 )
 
@@ -65,20 +67,22 @@ test('postgres.js is in the bundle of an application that uses it', async () => 
     const sql = postgres(process.argv[2])
     runJob(sql, process.argv[2]).then(() => sql.end())`
   const bundle = bundled(`import postgres from 'postgres'\n${main}`, elsewhere)
-  expect(JSON.parse(run('node', [bundle, database.url], { cwd: elsewhere }))).toEqual(lived)
+  expect(JSON.parse(run('node', [bundle, database.url], { cwd: elsewhere }))).toEqual(
+    EXPECTED_OUTPUT,
+  )
 })
 
 test('a bundle finds the embedded database if it is installed, by npm or by pnpm', () => {
   using strict = application('strict')
-  const made = [app, strict].map(({ folder }) => {
+  const clusterIds = [app, strict].map(({ folder }) => {
     const bundle = bundled('runJob("./data")', folder)
     const printed = run('node', ['--liftoff-only', bundle], { cwd: folder })
-    expect(JSON.parse(printed)).toEqual(lived)
+    expect(JSON.parse(printed)).toEqual(EXPECTED_OUTPUT)
     return clusterId(join(folder, 'data'))
   })
   // A database created by `initdb` has a unique cluster id. The same id means that both were copied
   // from the package.
-  expect(made[0]).toBe(made[1])
+  expect(clusterIds[0]).toBe(clusterIds[1])
 })
 
 test('a bundle without an installed embedded database says what is missing', async () => {
@@ -106,11 +110,11 @@ function bundled(
   count += 1
   const isCommonJs = options.includes('--format=cjs')
   const bundle = join(folder, 'out', `${count}.${isCommonJs ? 'cjs' : 'mjs'}`)
-  const words = ['--bundle', '--platform=node', `--outfile=${bundle}`, '--log-level=warning']
+  const args = ['--bundle', '--platform=node', `--outfile=${bundle}`, '--log-level=warning']
   const format = isCommonJs ? [] : ['--format=esm', `--banner:js=${REQUIRE}`]
   const source = app.write(`${count}.ts`, `${parts}\n${main}`)
   const command = join(installed('esbuild'), 'bin', 'esbuild')
-  const done = spawnSync(command, [source, ...words, ...format, ...options], { encoding: 'utf8' })
+  const done = spawnSync(command, [source, ...args, ...format, ...options], { encoding: 'utf8' })
   if (done.stderr !== '') throw new Error(done.stderr)
   return bundle
 }

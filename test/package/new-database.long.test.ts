@@ -7,11 +7,17 @@ test('a new embedded database is copied from the package, with import and with r
   const program = `
     const { open } = require(process.argv[1])
     open(process.argv[2]).then((mill) => mill.close())`
-  const made = ['index.js', 'index.cjs'].map((door) => {
-    const directory = join(app.folder, door)
-    const words = ['--liftoff-only', '--eval', program, join(app.millrace, 'dist', door), directory]
-    run('node', words)
+  const clusterIds = ['index.js', 'index.cjs'].map((entryPoint) => {
+    const directory = join(app.folder, entryPoint)
+    const args = [
+      '--liftoff-only',
+      '--eval',
+      program,
+      join(app.millrace, 'dist', entryPoint),
+      directory,
+    ]
+    run('node', args)
     return clusterId(directory)
   })
-  expect(made[0]).toBe(made[1])
+  expect(clusterIds[0]).toBe(clusterIds[1])
 })

@@ -14,8 +14,8 @@ beforeAll(() => {
 afterAll(() => app[Symbol.dispose]())
 
 test('the package contains only what users run and read', () => {
-  const odd = files.filter((name) => /\.\w+$/.test(name) && !EXPECTED.test(name))
-  expect(odd).toEqual([])
+  const unexpected = files.filter((name) => /\.\w+$/.test(name) && !EXPECTED.test(name))
+  expect(unexpected).toEqual([])
   expect(files.length).toBeLessThan(500)
 })
 
@@ -44,13 +44,16 @@ test('the migrations in the package equal the files of the repository', async ()
     pathToFileURL(packed).href
   )
   const folder = fileURLToPath(new URL('../../src/database/migrations/', import.meta.url))
-  const texts = readdirSync(folder).map((name) => [name, readFileSync(join(folder, name), 'utf8')])
-  expect(SQL_FILES).toEqual(Object.fromEntries(texts))
+  const sources = readdirSync(folder).map((name) => [
+    name,
+    readFileSync(join(folder, name), 'utf8'),
+  ])
+  expect(SQL_FILES).toEqual(Object.fromEntries(sources))
 })
 
 test('only the demo looks for other files at run time, to find a package', () => {
-  const looking = files
+  const usingImportMeta = files
     .filter((name) => /^dist\/.*\.c?js$/.test(name))
     .filter((name) => readFileSync(join(app.millrace, name), 'utf8').includes('import.meta'))
-  expect(looking).toEqual(['dist/parts/run-demo.js'])
+  expect(usingImportMeta).toEqual(['dist/parts/run-demo.js'])
 })

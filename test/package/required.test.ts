@@ -28,11 +28,11 @@ test('`millrace/otel` can be required, and is not loaded by the others', () => {
 
 test('tools without support for ES modules get CommonJS files with the same exports and no import()', () => {
   const files = readdirSync(join(app.millrace, 'dist'), { recursive: true, encoding: 'utf8' })
-  const texts = files
+  const sources = files
     .filter((name) => name.endsWith('.cjs'))
     .map((name) => readFileSync(join(app.millrace, 'dist', name), 'utf8'))
-  expect(texts.length).toBeGreaterThan(1)
-  expect(texts.filter((text) => /\bimport\(|\bimport\.meta\b/.test(text))).toEqual([])
+  expect(sources.length).toBeGreaterThan(1)
+  expect(sources.filter((text) => /\bimport\(|\bimport\.meta\b/.test(text))).toEqual([])
 
   const program = `
     for (const entryPoint of ['index', 'define', 'dashboard/index', 'testing/index', 'otel/index', 'nestjs/index', 'metrics/index']) {

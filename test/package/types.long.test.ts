@@ -52,8 +52,8 @@ test.each([
   ['preserve', 'bundler'],
 ])('a project of module %s compiles against the package', (module, resolution) => {
   const settings = ['--module', module, '--moduleResolution', resolution, ...STRICT]
-  const words = [join(modules, 'typescript', 'bin', 'tsc'), ...settings, 'main.ts', 'main.mts']
-  expect(run('node', words, { cwd: app.folder })).toBe('')
+  const args = [join(modules, 'typescript', 'bin', 'tsc'), ...settings, 'main.ts', 'main.mts']
+  expect(run('node', args, { cwd: app.folder })).toBe('')
 })
 
 const STRICT =

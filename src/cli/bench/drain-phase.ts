@@ -12,24 +12,24 @@ import type { Stopwatch } from './stopwatch.ts'
  */
 export async function drain(
   bench: Bench,
-  of: Pick<Phase, 'name' | 'title' | 'jobs'>,
+  phase: Pick<Phase, 'name' | 'title' | 'jobs'>,
   options: WorkerOptions = {},
 ): Promise<Phase> {
   bench.signal.throwIfAborted()
   const worker = bench.mill.worker(options)
-  let begun: Stopwatch | undefined
-  let left = of.jobs
+  let stopwatch: Stopwatch | undefined
+  let remaining = phase.jobs
   const drained = new Promise<void>((resolve) => {
     bench.signal.addEventListener('abort', () => resolve(), { once: true })
     worker.handle(NOOP, () => {
-      begun ??= startStopwatch()
-      left -= 1
-      if (left === 0) resolve()
+      stopwatch ??= startStopwatch()
+      remaining -= 1
+      if (remaining === 0) resolve()
     })
   })
   await worker.start()
   await drained
   await worker.stop()
   bench.signal.throwIfAborted()
-  return { ...of, ...(begun ?? startStopwatch()).stop() }
+  return { ...phase, ...(stopwatch ?? startStopwatch()).stop() }
 }

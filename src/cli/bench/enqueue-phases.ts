@@ -11,29 +11,29 @@ export interface Bench {
 }
 
 export function enqueueOneByOne(bench: Bench, jobs: number): Promise<Phase> {
-  const of = { name: 'one-by-one', title: 'enqueue, one by one', jobs } as const
-  return timed(of, () => enqueueSingly(bench, jobs, 1))
+  const phase = { name: 'one-by-one', title: 'enqueue, one by one', jobs } as const
+  return timed(phase, () => enqueueSingly(bench, jobs, 1))
 }
 
 const CALLERS = 50
 
 export function enqueueByCallers(bench: Bench, jobs: number): Promise<Phase> {
-  const of = { name: 'callers', title: `enqueue, ${CALLERS} callers at once`, jobs } as const
-  return timed(of, () => enqueueSingly(bench, jobs, CALLERS))
+  const phase = { name: 'callers', title: `enqueue, ${CALLERS} callers at once`, jobs } as const
+  return timed(phase, () => enqueueSingly(bench, jobs, CALLERS))
 }
 
 export function enqueueInBulk(bench: Bench, jobs: number): Promise<Phase> {
-  const of = { name: 'bulk', title: 'enqueue, in bulk', jobs } as const
-  return timed(of, () => bench.mill.enqueueMany(NOOP, inputs(jobs, bench.signal)))
+  const phase = { name: 'bulk', title: 'enqueue, in bulk', jobs } as const
+  return timed(phase, () => bench.mill.enqueueMany(NOOP, inputs(jobs, bench.signal)))
 }
 
 async function timed(
-  of: Pick<Phase, 'name' | 'title' | 'jobs'>,
+  phase: Pick<Phase, 'name' | 'title' | 'jobs'>,
   work: () => Promise<unknown>,
 ): Promise<Phase> {
   const stopwatch = startStopwatch()
   await work()
-  return { ...of, ...stopwatch.stop() }
+  return { ...phase, ...stopwatch.stop() }
 }
 
 async function enqueueSingly(

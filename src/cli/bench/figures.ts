@@ -1,6 +1,6 @@
 /** The results of a benchmark. Times are in milliseconds. */
-export interface Figures {
-  readonly server: ServerFacts
+export interface BenchResults {
+  readonly server: ServerInfo
   /** The median time of `select 1`. */
   readonly roundTripMs: number
   /** The median time of an insert of one row, with its commit. */
@@ -9,7 +9,7 @@ export interface Figures {
   readonly latency: Latency
 }
 
-export interface ServerFacts {
+export interface ServerInfo {
   readonly version: string
   readonly synchronousCommit: string
 }
@@ -34,7 +34,7 @@ export interface Latency {
 }
 
 export function jobsPerSecond({ jobs, elapsedMs }: Phase): number {
-  return (jobs / Math.max(elapsedMs, SHORTEST)) * 1_000
+  return (jobs / Math.max(elapsedMs, MIN_ELAPSED_MS)) * 1_000
 }
 
 export function millisecondsEach({ jobs, elapsedMs }: Phase): number {
@@ -42,20 +42,20 @@ export function millisecondsEach({ jobs, elapsedMs }: Phase): number {
 }
 
 // Avoids a division by zero.
-const SHORTEST = 0.001
+const MIN_ELAPSED_MS = 0.001
 
 /**
  * How many jobs each phase has. Phases that wait for each commit have fewer, so that the benchmark
  * takes only a few seconds.
  */
-export interface Sizes {
+export interface PhaseSizes {
   readonly oneByOne: number
   readonly callers: number
   readonly bulk: number
   readonly latency: number
 }
 
-export function sizesOf(jobs: number): Sizes {
+export function phaseSizes(jobs: number): PhaseSizes {
   return {
     oneByOne: Math.min(500, Math.ceil(jobs / 40)),
     callers: Math.min(10_000, Math.ceil(jobs / 2)),

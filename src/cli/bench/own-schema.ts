@@ -7,23 +7,23 @@ import { DatabaseError } from '../../errors.ts'
  * the name exists. So the benchmark drops only what it created. If the process is killed, the schema
  * stays, with a comment that says what it is.
  */
-export interface OwnSchema extends AsyncDisposable {
+export interface TempSchema extends AsyncDisposable {
   readonly name: string
 }
 
-export async function makeSchema(database: string): Promise<OwnSchema> {
+export async function createTempSchema(database: string): Promise<TempSchema> {
   const name = `millrace_bench_${randomBytes(6).toString('hex')}`
   // Both statements are sent as one message, which is one transaction. So there is no schema without
   // the comment.
-  const make = `create schema ${name}; comment on schema ${name} is '${MARK}'`
-  await onServer(database, (client) => client.query(make)).catch((cause: unknown) => {
-    throw schemaError(`the schema "${name}" could not be created`, cause, GIVE_CREATE)
+  const create = `create schema ${name}; comment on schema ${name} is '${SCHEMA_COMMENT}'`
+  await withConnection(database, (client) => client.query(create)).catch((cause: unknown) => {
+    throw schemaError(`the schema "${name}" could not be created`, cause, GRANT_CREATE_HINT)
   })
   return {
     name,
     async [Symbol.asyncDispose]() {
       const drop = `drop schema ${name} cascade`
-      await onServer(database, (client) => client.query(drop)).catch((cause: unknown) => {
+      await withConnection(database, (client) => client.query(drop)).catch((cause: unknown) => {
         throw schemaError(`the schema "${name}" could not be dropped`, cause, `Run: ${drop}`)
       })
     },
@@ -31,7 +31,7 @@ export async function makeSchema(database: string): Promise<OwnSchema> {
 }
 
 /** Opens a new connection for the work. An idle one might be lost by the time it is needed. */
-export async function onServer<T>(
+export async function withConnection<T>(
   database: string,
   work: (client: pg.Client) => Promise<T>,
 ): Promise<T> {
@@ -47,9 +47,9 @@ export async function onServer<T>(
   }
 }
 
-const MARK =
+const SCHEMA_COMMENT =
   'Created by millrace bench, which drops it at the end. If no bench is running, drop it.'
-const GIVE_CREATE =
+const GRANT_CREATE_HINT =
   'Grant the role CREATE on the database, or pass another database with --database.'
 
 function schemaError(what: string, cause: unknown, cure: string): DatabaseError {

@@ -1,7 +1,7 @@
-import { bold, facts, table } from '../output/output.ts'
-import { adviceOf, boundOf, ms } from './bounds.ts'
+import { bold, keyValueTable, table } from '../output/output.ts'
+import { adviceOf, describeBottleneck, formatMs } from './bounds.ts'
 import { jobsPerSecond, millisecondsEach } from './figures.ts'
-import type { Figures } from './figures.ts'
+import type { BenchResults } from './figures.ts'
 
 /** The report of a benchmark. */
 export interface Report {
@@ -9,12 +9,12 @@ export interface Report {
   readonly database: string
   /** The temporary schema, which has already been dropped. */
   readonly schema: string
-  readonly figures: Figures
+  readonly results: BenchResults
 }
 
 /** The report as JSON. */
-export function reportDocument({ database, schema, figures }: Report): object {
-  const { phases, ...others } = figures
+export function reportDocument({ database, schema, results }: Report): object {
+  const { phases, ...others } = results
   return {
     database,
     schema,
@@ -22,46 +22,46 @@ export function reportDocument({ database, schema, figures }: Report): object {
     phases: phases.map((phase) => ({
       ...phase,
       jobsPerSecond: jobsPerSecond(phase),
-      bound: boundOf(phase, figures),
+      bound: describeBottleneck(phase, results),
     })),
-    advice: adviceOf(figures),
+    advice: adviceOf(results),
   }
 }
 
 /** The report as text. */
-export function reportText({ database, figures }: Report): string {
-  const advice = adviceOf(figures)
+export function reportText({ database, results }: Report): string {
+  const advice = adviceOf(results)
   const parts = [
-    serverText(database, figures),
-    phaseTable(figures),
-    latencyText(figures),
+    serverText(database, results),
+    phaseTable(results),
+    latencyText(results),
     ...(advice.length === 0 ? [] : [[bold('Advice:'), ...advice].join('\n  ')]),
     'The handlers do nothing. Machines are noisy, so compare only numbers of the same run.',
   ]
   return parts.join('\n\n')
 }
 
-function serverText(database: string, { server, roundTripMs, commitMs }: Figures): string {
-  return facts([
+function serverText(database: string, { server, roundTripMs, commitMs }: BenchResults): string {
+  return keyValueTable([
     ['database', database],
     ['PostgreSQL', server.version],
     ['synchronous_commit', server.synchronousCommit],
-    ['round trip', ms(roundTripMs)],
-    ['commit', ms(commitMs)],
+    ['round trip', formatMs(roundTripMs)],
+    ['commit', formatMs(commitMs)],
   ])
 }
 
-function phaseTable(figures: Figures): string {
-  const rows = figures.phases.map((phase) => [
+function phaseTable(results: BenchResults): string {
+  const rows = results.phases.map((phase) => [
     phase.title,
     phase.jobs,
     Math.round(jobsPerSecond(phase)),
-    ms(millisecondsEach(phase)),
-    boundOf(phase, figures),
+    formatMs(millisecondsEach(phase)),
+    describeBottleneck(phase, results),
   ])
   return table(['', 'jobs', 'jobs/s', 'each', 'limited by'], rows)
 }
 
-function latencyText({ latency: { jobs, p50, p99 }, commitMs }: Figures): string {
-  return `from enqueue to the start of the handler, ${jobs} jobs, idle worker: p50 ${ms(p50)}, p99 ${ms(p99)}, including a commit of ${ms(commitMs)}`
+function latencyText({ latency: { jobs, p50, p99 }, commitMs }: BenchResults): string {
+  return `from enqueue to the start of the handler, ${jobs} jobs, idle worker: p50 ${formatMs(p50)}, p99 ${formatMs(p99)}, including a commit of ${formatMs(commitMs)}`
 }

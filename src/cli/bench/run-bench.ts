@@ -1,15 +1,15 @@
 import { open, shutdownSignal } from '../../index.ts'
-import { DONE, NO } from '../exit-code.ts'
+import { EXIT_OK, EXIT_NEGATIVE } from '../exit-code.ts'
 import type { ExitCode } from '../exit-code.ts'
 import type { Output } from '../output/output.ts'
-import { checkServer, serverUrl, shownUrl } from '../input/server-url.ts'
+import { checkServer, serverUrl, redactUrl } from '../input/server-url.ts'
 import { drain } from './drain-phase.ts'
 import { enqueueByCallers, enqueueInBulk, enqueueOneByOne } from './enqueue-phases.ts'
 import type { Bench } from './enqueue-phases.ts'
-import { sizesOf } from './figures.ts'
-import type { Figures } from './figures.ts'
+import { phaseSizes } from './figures.ts'
+import type { BenchResults } from './figures.ts'
 import { measureLatency } from './latency-phase.ts'
-import { makeSchema, onServer } from './own-schema.ts'
+import { createTempSchema, withConnection } from './own-schema.ts'
 import { reportDocument, reportText } from './report.ts'
 import { measureServer } from './server-times.ts'
 
@@ -25,59 +25,61 @@ export interface BenchOptions {
  * interruption.
  */
 export async function runBench(options: BenchOptions, output: Output): Promise<ExitCode> {
-  const { href } = shownUrl(serverUrl(options.database, CURE))
+  const { href } = redactUrl(serverUrl(options.database, NEEDS_SERVER))
   const signal = shutdownSignal()
   await checkServer(options.database)
-  await using schema = await makeSchema(options.database)
-  output.remark(`measuring ${href}, in the new schema ${schema.name}`)
-  const measuring = { ...options, schema: schema.name, signal, output }
-  const figures = await measure(measuring).catch((error: unknown) => {
+  await using schema = await createTempSchema(options.database)
+  output.info(`measuring ${href}, in the new schema ${schema.name}`)
+  const context = { ...options, schema: schema.name, signal, output }
+  const results = await measure(context).catch((error: unknown) => {
     // After an interruption any error is expected. Errors from dropping the schema are still reported.
     if (!signal.aborted) throw error
     return null
   })
-  if (figures === null) {
+  if (results === null) {
     output.document(null, () => 'stopped before the end')
-    return NO
+    return EXIT_NEGATIVE
   }
-  const report = { database: href, schema: schema.name, figures }
+  const report = { database: href, schema: schema.name, results }
   output.document(reportDocument(report), () => reportText(report))
-  return DONE
+  return EXIT_OK
 }
 
-const CURE = 'the benchmark needs a server: postgres://user@host/name.'
+const NEEDS_SERVER = 'the benchmark needs a server: postgres://user@host/name.'
 
-interface Measuring extends BenchOptions {
+interface MeasureContext extends BenchOptions {
   readonly schema: string
   readonly signal: AbortSignal
   readonly output: Output
 }
 
-async function measure(measuring: Measuring): Promise<Figures> {
-  const { database, schema } = measuring
-  const times = await onServer(database, (client) => measureServer(client, schema))
-  return { ...times, ...(await measurePhases(measuring)) }
+async function measure(context: MeasureContext): Promise<BenchResults> {
+  const { database, schema } = context
+  const times = await withConnection(database, (client) => measureServer(client, schema))
+  return { ...times, ...(await measurePhases(context)) }
 }
 
-async function measurePhases(measuring: Measuring): Promise<Pick<Figures, 'phases' | 'latency'>> {
-  const { database, schema, jobs, concurrency, signal, output } = measuring
+async function measurePhases(
+  context: MeasureContext,
+): Promise<Pick<BenchResults, 'phases' | 'latency'>> {
+  const { database, schema, jobs, concurrency, signal, output } = context
   await using mill = await open(database, { schema, migrate: 'auto' })
   const bench: Bench = { mill, signal }
-  const sizes = sizesOf(jobs)
-  output.remark('  enqueuing')
+  const sizes = phaseSizes(jobs)
+  output.info('  enqueuing')
   const enqueued = [
     await enqueueOneByOne(bench, sizes.oneByOne),
     await enqueueByCallers(bench, sizes.callers),
     await enqueueInBulk(bench, sizes.bulk),
   ]
   const waiting = enqueued.reduce((sum, phase) => sum + phase.jobs, 0)
-  output.remark('  running jobs')
+  output.info('  running jobs')
   const drained = [
     await drain(bench, { name: 'drain-default', title: 'run, default worker', jobs: waiting }),
   ]
   await enqueueInBulk(bench, jobs)
   const title = `run, ${concurrency} at once`
   drained.push(await drain(bench, { name: 'drain', title, jobs }, { concurrency }))
-  output.remark('  measuring latency')
+  output.info('  measuring latency')
   return { phases: [...enqueued, ...drained], latency: await measureLatency(bench, sizes.latency) }
 }

@@ -1,5 +1,5 @@
 import type pg from 'pg'
-import type { Figures, ServerFacts } from './figures.ts'
+import type { BenchResults, ServerInfo } from './figures.ts'
 import { elapsedSince } from './stopwatch.ts'
 import { percentile } from '../../core/numbers.ts'
 
@@ -10,34 +10,34 @@ import { percentile } from '../../core/numbers.ts'
 export async function measureServer(
   client: pg.Client,
   schema: string,
-): Promise<Pick<Figures, 'server' | 'roundTripMs' | 'commitMs'>> {
-  const server = await serverFacts(client)
-  const roundTripMs = await medianOf(() => client.query('select 1'))
+): Promise<Pick<BenchResults, 'server' | 'roundTripMs' | 'commitMs'>> {
+  const server = await readServerInfo(client)
+  const roundTripMs = await measureMedian(() => client.query('select 1'))
   const table = `${schema}.commits`
   await client.query(`create table ${table} (at timestamptz not null)`)
-  const commitMs = await medianOf(() => client.query(`insert into ${table} values (now())`))
+  const commitMs = await measureMedian(() => client.query(`insert into ${table} values (now())`))
   return { server, roundTripMs, commitMs }
 }
 
-const WARM_UP = 20
-const TIMES = 200
+const WARM_UP_SAMPLES = 20
+const SAMPLES = 200
 
-async function medianOf(query: () => Promise<unknown>): Promise<number> {
+async function measureMedian(query: () => Promise<unknown>): Promise<number> {
   const times: number[] = []
-  for (let count = 0; count < WARM_UP + TIMES; count += 1) {
-    const begin = process.hrtime.bigint()
+  for (let count = 0; count < WARM_UP_SAMPLES + SAMPLES; count += 1) {
+    const start = process.hrtime.bigint()
     await query()
-    if (count >= WARM_UP) times.push(elapsedSince(begin))
+    if (count >= WARM_UP_SAMPLES) times.push(elapsedSince(start))
   }
   return percentile(times, 0.5)
 }
 
-async function serverFacts(client: pg.Client): Promise<ServerFacts> {
-  const { rows } = await client.query<ServerFacts>(READ_FACTS)
+async function readServerInfo(client: pg.Client): Promise<ServerInfo> {
+  const { rows } = await client.query<ServerInfo>(READ_SERVER_INFO)
   return rows[0] ?? { version: 'unknown', synchronousCommit: 'unknown' }
 }
 
-const READ_FACTS = `
+const READ_SERVER_INFO = `
 select
   current_setting('server_version') as version,
   current_setting('synchronous_commit') as "synchronousCommit"`

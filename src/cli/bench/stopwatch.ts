@@ -1,6 +1,6 @@
 /** The milliseconds since `start`, by a monotonic clock. */
-export function elapsedSince(begin: bigint): number {
-  return Number(process.hrtime.bigint() - begin) / 1e6
+export function elapsedSince(start: bigint): number {
+  return Number(process.hrtime.bigint() - start) / 1e6
 }
 
 /** How long some work took, and how much CPU time this process used for it. */
@@ -14,11 +14,11 @@ export interface Stopwatch {
 }
 
 export function startStopwatch(): Stopwatch {
-  const begin = process.hrtime.bigint()
+  const start = process.hrtime.bigint()
   const cpu = process.cpuUsage()
   return {
     stop() {
-      const elapsedMs = elapsedSince(begin)
+      const elapsedMs = elapsedSince(start)
       const { user, system } = process.cpuUsage(cpu)
       return { elapsedMs, nodeMs: (user + system) / 1_000 }
     },

@@ -12,13 +12,13 @@ export function addBenchCommand(program: Command): void {
     )
     .option('--jobs <number>', 'how many jobs to enqueue in bulk, and to run', '20000')
     .option('-c, --concurrency <number>', 'how many jobs the second worker runs at once', '100')
-    .action((given: BenchFlags, command: Command) =>
+    .action((flags: BenchFlags, command: Command) =>
       runCommand(command, async ({ config, output }) => {
-        rejectNames(command)
+        rejectNamespaceOptions(command)
         const options = {
           database: requireDatabase(config),
-          jobs: countOption('--jobs', given.jobs, 1),
-          concurrency: countOption('--concurrency', given.concurrency, 1),
+          jobs: countOption('--jobs', flags.jobs, 1),
+          concurrency: countOption('--concurrency', flags.concurrency, 1),
         }
         // Imported here, because no other command needs it.
         const { runBench } = await import('../bench/run-bench.ts')
@@ -34,7 +34,7 @@ interface BenchFlags {
 
 // The environment variables are meant for other commands, so they are ignored. An explicit option
 // would not have the effect that the user expects, so it is an error.
-function rejectNames(command: Command): void {
+function rejectNamespaceOptions(command: Command): void {
   for (const option of ['schema', 'prefix']) {
     if (command.getOptionValueSourceWithGlobals(option) !== 'cli') continue
     const value: unknown = command.optsWithGlobals()[option]

@@ -2,8 +2,8 @@ import type { Command } from 'commander'
 import { Option } from 'commander'
 import type { CleanupFilter } from '../../index.ts'
 import { InvalidOptionError } from '../../errors.ts'
-import { printChanged, progressOn } from './jobs/change-jobs.ts'
-import { DONE } from '../exit-code.ts'
+import { printChanged, createProgressReporter } from './jobs/change-jobs.ts'
+import { EXIT_OK } from '../exit-code.ts'
 import { runWithMill } from '../run-command.ts'
 import { durationOption, instantOption } from '../input/values.ts'
 
@@ -19,31 +19,31 @@ export function addCleanupCommand(program: Command): void {
     )
     .option('--finished-before <time>', 'jobs that ended before this time')
     .option('-k, --kind <name>', 'only jobs of this kind')
-    .addOption(new Option('--state <state>', 'only jobs in this state').choices(ENDS))
+    .addOption(new Option('--state <state>', 'only jobs in this state').choices(FINAL_STATES))
     .option('--dry-run', 'only count them')
-    .addHelpText('after', SEARCH)
-    .action((given: CleanupFlags, command: Command) => {
-      const filter = filterOf(given)
-      const dryRun = given.dryRun === true
+    .addHelpText('after', SLOW_SCAN_HELP)
+    .action((flags: CleanupFlags, command: Command) => {
+      const filter = filterOf(flags)
+      const dryRun = flags.dryRun === true
       return runWithMill(command, async (mill, { output }) => {
-        const onProgress = progressOn(output)
+        const onProgress = createProgressReporter(output)
         const changed = await mill.jobs.cleanup(filter, { dryRun, onProgress })
         printChanged(output, changed, dryRun ? null : 'deleted')
-        return DONE
+        return EXIT_OK
       })
     })
 }
 
-const SEARCH = `
+const SLOW_SCAN_HELP = `
 It reads the records of all ended jobs, even with --dry-run. With many millions that takes minutes.`
 
-const ENDS = ['completed', 'dead', 'cancelled'] as const
+const FINAL_STATES = ['completed', 'dead', 'cancelled'] as const
 
 interface CleanupFlags {
   readonly olderThan?: string
   readonly finishedBefore?: string
   readonly kind?: string
-  readonly state?: (typeof ENDS)[number]
+  readonly state?: (typeof FINAL_STATES)[number]
   readonly dryRun?: boolean
 }
 

@@ -3,7 +3,7 @@ import { open } from '../../index.ts'
 import { requireExistingDatabase } from '../input/config.ts'
 import { runCommand } from '../run-command.ts'
 import { countOption, hostOption } from '../input/values.ts'
-import { warnIfGiven } from '../input/option-warnings.ts'
+import { warnIfIgnored } from '../input/option-warnings.ts'
 
 export function addDashboardCommand(program: Command): void {
   program
@@ -18,28 +18,28 @@ export function addDashboardCommand(program: Command): void {
     .option('--read-only', 'disable all actions that change data')
     .option('--title <text>', 'shown in the header (default: the name of the database)')
     .option('--demo', 'show a simulated shop; no database is needed')
-    .action((given: DashboardFlags, command: Command) =>
+    .action((flags: DashboardFlags, command: Command) =>
       runCommand(command, async ({ config, output }) => {
         // Imported here, because no other command needs a server.
-        const { servePage, serveSettings } = await import('../dashboard/serve.ts')
+        const { serveDashboard, serveSettings } = await import('../dashboard/serve.ts')
         const settings = serveSettings({
-          ...given,
-          host: hostOption(given.host),
-          port: given.port === undefined ? undefined : countOption('--port', given.port, 0),
+          ...flags,
+          host: hostOption(flags.host),
+          port: flags.port === undefined ? undefined : countOption('--port', flags.port, 0),
           password: process.env['MILLRACE_DASHBOARD_PASSWORD'],
         })
-        if (given.demo === true) {
-          warnIfGiven(command, 'database', 'with --demo')
+        if (flags.demo === true) {
+          warnIfIgnored(command, 'database', 'with --demo')
           const { openShop } = await import('../dashboard/demo/open-shop.ts')
-          output.remark('Generating demo data. This takes a few seconds.')
+          output.info('Generating demo data. This takes a few seconds.')
           await using shop = await openShop()
-          return await servePage(shop.mill, { ...settings, ...SHOP }, output)
+          return await serveDashboard(shop.mill, { ...settings, ...SHOP }, output)
         }
         const database = requireExistingDatabase(config)
         const { schema, prefix } = config
         const options = { schema, prefix, migrate: 'check', documents: 'text' } as const
         await using mill = await open(database, options)
-        return await servePage(mill, { ...settings, database, schema }, output)
+        return await serveDashboard(mill, { ...settings, database, schema }, output)
       }),
     )
 }

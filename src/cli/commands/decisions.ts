@@ -1,8 +1,8 @@
 import type { Command } from 'commander'
 import type { DecisionRecord } from '../../index.ts'
-import { DONE } from '../exit-code.ts'
+import { EXIT_OK } from '../exit-code.ts'
 import { table } from '../output/output.ts'
-import { runReading } from '../run-command.ts'
+import { runReadOnly } from '../run-command.ts'
 import { countOption } from '../input/values.ts'
 
 export function addDecisionsCommand(program: Command): void {
@@ -11,13 +11,13 @@ export function addDecisionsCommand(program: Command): void {
     .description('list who paused, resumed, released or skipped something, newest first')
     .argument('[name]', 'of a queue, schedule, lock or outbox')
     .option('-n, --limit <number>', 'the maximum number of entries', '20')
-    .action((name: string | undefined, given: { readonly limit: string }, command: Command) => {
-      const limit = countOption('--limit', given.limit, 1)
-      return runReading(command, async (mill, { output }) => {
+    .action((name: string | undefined, flags: { readonly limit: string }, command: Command) => {
+      const limit = countOption('--limit', flags.limit, 1)
+      return runReadOnly(command, async (mill, { output }) => {
         const { items } = await mill.decisions.list({ name, limit }).page()
         if (output.isJson) for (const each of items) output.record(each)
         else output.text(items.length === 0 ? 'no decisions' : decisionTable(items))
-        return DONE
+        return EXIT_OK
       })
     })
 }

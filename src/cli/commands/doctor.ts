@@ -2,7 +2,7 @@ import type { Command } from 'commander'
 import { diagnose } from '../../index.ts'
 import type { Diagnosis } from '../../index.ts'
 import { requireExistingDatabase } from '../input/config.ts'
-import { DONE, NO } from '../exit-code.ts'
+import { EXIT_OK, EXIT_NEGATIVE } from '../exit-code.ts'
 import { findingsText } from '../output/findings-text.ts'
 import { printable } from '../output/output.ts'
 import { runCommand } from '../run-command.ts'
@@ -18,7 +18,7 @@ export function addDoctorCommand(program: Command): void {
         const { schema, prefix } = config
         const found = await diagnose(requireExistingDatabase(config), { schema, prefix })
         output.document(found, () => diagnosisText(found))
-        return found.findings.some(({ level }) => level === 'error') ? NO : DONE
+        return found.findings.some(({ level }) => level === 'error') ? EXIT_NEGATIVE : EXIT_OK
       }),
     )
 }

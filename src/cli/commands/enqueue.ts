@@ -2,9 +2,9 @@ import { Option } from 'commander'
 import type { Command } from 'commander'
 import { defineJob, typed } from '../../index.ts'
 import type { EnqueueOptions, Mill } from '../../index.ts'
-import { DONE } from '../exit-code.ts'
+import { EXIT_OK } from '../exit-code.ts'
 import type { ExitCode } from '../exit-code.ts'
-import { inputOf } from '../input/json-input.ts'
+import { readJsonArgument } from '../input/json-input.ts'
 import type { Output } from '../output/output.ts'
 import { runWithMill } from '../run-command.ts'
 import {
@@ -30,8 +30,8 @@ export function addEnqueueCommand(program: Command): void {
     .option('--expires <duration>', 'expire it if it has not started within this duration: 1h')
     .option('--timeout <duration>', 'how long a run may take (default: no limit)')
     .option('--id <ulid>', 'your own id; enqueueing the same id again has no effect')
-    .action(async (...[kind, json, given, command]: Arguments) => {
-      const job = { kind, input: await inputOf(json), options: enqueueOptions(given) }
+    .action(async (...[kind, json, flags, command]: Arguments) => {
+      const job = { kind, input: await readJsonArgument(json), options: enqueueOptions(flags) }
       await runWithMill(command, (mill, { output }) => enqueue(mill, output, job))
     })
 }
@@ -39,7 +39,7 @@ export function addEnqueueCommand(program: Command): void {
 type Arguments = readonly [
   kind: string,
   json: string | undefined,
-  given: EnqueueFlags,
+  flags: EnqueueFlags,
   command: Command,
 ]
 
@@ -63,21 +63,21 @@ async function enqueue(mill: Mill, output: Output, job: NewJob): Promise<ExitCod
   const kind = defineJob(job.kind, { input: typed<unknown>() })
   const result = await mill.enqueue(kind, job.input, job.options)
   output.document(result, () => `${result.id} ${result.outcome}`)
-  return DONE
+  return EXIT_OK
 }
 
-function enqueueOptions(given: EnqueueFlags): EnqueueOptions {
+function enqueueOptions(flags: EnqueueFlags): EnqueueOptions {
   return {
-    queue: given.queue,
+    queue: flags.queue,
     priority:
-      given.priority === undefined ? undefined : priorityOption('--priority', given.priority),
-    expires: millisecondsOf('--expires', given.expires),
-    timeout: millisecondsOf('--timeout', given.timeout),
-    retry: retryOption(given),
-    id: given.id,
-    ...(given.at === undefined
-      ? { delay: millisecondsOf('--delay', given.delay) }
-      : { at: instantOption('--at', given.at) }),
+      flags.priority === undefined ? undefined : priorityOption('--priority', flags.priority),
+    expires: millisecondsOf('--expires', flags.expires),
+    timeout: millisecondsOf('--timeout', flags.timeout),
+    retry: retryOption(flags),
+    id: flags.id,
+    ...(flags.at === undefined
+      ? { delay: millisecondsOf('--delay', flags.delay) }
+      : { at: instantOption('--at', flags.at) }),
   }
 }
 

@@ -31,9 +31,9 @@ export function addImportCommand(program: Command): void {
     .option('--crontab <file>', 'graphile-worker: the crontab of the old workers')
     .option('--timezone <zone>', 'bullmq: the time zone of the old workers')
     .option('--max-payload <bytes>', 'leave jobs with a larger input in the old queue', '262144')
-    .action((...[source, module, given, command]: Arguments) =>
+    .action((...[source, module, flags, command]: Arguments) =>
       runCommand(command, async ({ config, output }) => {
-        const request = await importOptions({ ...given, source, module }, config)
+        const request = await importOptions({ ...flags, source, module }, config)
         // Imported here, because no other command needs it.
         const { runImport } = await import('../import/run-import.ts')
         return runImport(request, output)
@@ -44,6 +44,6 @@ export function addImportCommand(program: Command): void {
 type Arguments = readonly [
   source: SourceName,
   module: string | undefined,
-  given: ImportFlags,
+  flags: ImportFlags,
   command: Command,
 ]

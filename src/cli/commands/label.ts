@@ -4,7 +4,7 @@ import { migrations, open } from '../../index.ts'
 import type { Labelled } from '../../index.ts'
 import { requireDatabase, requireExistingDatabase } from '../input/config.ts'
 import type { Config } from '../input/config.ts'
-import { DONE, NO } from '../exit-code.ts'
+import { EXIT_OK, EXIT_NEGATIVE } from '../exit-code.ts'
 import type { ExitCode } from '../exit-code.ts'
 import type { Output } from '../output/output.ts'
 import { runCommand } from '../run-command.ts'
@@ -20,8 +20,8 @@ export function addLabelCommand(migrate: Command): void {
       ),
     )
     .option('--keep-work', 'let the jobs and schedules run in this environment')
-    .action((environment: string, given: LabelFlags, command: Command) =>
-      runCommand(command, ({ config, output }) => label(config, output, { environment, ...given })),
+    .action((environment: string, flags: LabelFlags, command: Command) =>
+      runCommand(command, ({ config, output }) => label(config, output, { environment, ...flags })),
     )
 }
 
@@ -54,35 +54,37 @@ async function label(
     keepWork = false,
   }: LabelFlags & { readonly environment: string },
 ): Promise<ExitCode> {
-  const { isAnothers, isOwn } = await ownerOf(config, environment)
+  const { isForeign, isOwn } = await ownerOf(config, environment)
   // Data without a label may be a copy too, made before production had one. With --cancel-work its
   // jobs are cancelled as well.
-  const isChecked = cancelWork ? !isOwn : isAnothers && !keepWork
-  const work = isChecked ? await workOf(config, cancelWork) : NONE
+  const isChecked = cancelWork ? !isOwn : isForeign && !keepWork
+  const work = isChecked ? await countOrCancelWork(config, cancelWork) : NONE
   const { jobs, schedules } = work
   if (!cancelWork && jobs + schedules > 0) {
-    output.document({ environment, labelled: false, jobs, schedules }, () => refusal(work))
-    return NO
+    output.document({ environment, labelled: false, jobs, schedules }, () => notLabelledText(work))
+    return EXIT_NEGATIVE
   }
   await using tables = migrations(requireDatabase(config), namespaceOf(config))
   const labelled = await tables.label(environment)
-  output.document({ ...labelled, labelled: true, jobs, schedules }, () => done(labelled, work))
-  return DONE
+  output.document({ ...labelled, labelled: true, jobs, schedules }, () =>
+    labelledText(labelled, work),
+  )
+  return EXIT_OK
 }
 
 /** Checks the name of the environment, and reads which one the data belongs to. */
 async function ownerOf(
   config: Config,
   environment: string,
-): Promise<{ readonly isAnothers: boolean; readonly isOwn: boolean }> {
+): Promise<{ readonly isForeign: boolean; readonly isOwn: boolean }> {
   await using tables = migrations(requireExistingDatabase(config), namespaceOf(config))
   const { former } = await tables.label(environment, { dryRun: true })
   const { environments } = await tables.status()
-  return { isAnothers: former.length > 0, isOwn: former.length === 0 && environments.length > 0 }
+  return { isForeign: former.length > 0, isOwn: former.length === 0 && environments.length > 0 }
 }
 
 /** Counts the jobs and schedules that would run, or stops them. */
-async function workOf(config: Config, isCancelled: boolean): Promise<Work> {
+async function countOrCancelWork(config: Config, shouldCancel: boolean): Promise<Work> {
   await using mill = await open(requireExistingDatabase(config), {
     ...namespaceOf(config),
     migrate: 'check',
@@ -90,10 +92,10 @@ async function workOf(config: Config, isCancelled: boolean): Promise<Work> {
   })
   const active = (await mill.schedules.list()).filter(({ paused }) => !paused)
   // Paused first, so that none enqueues another job after the jobs are cancelled.
-  if (isCancelled) for (const { name } of active) await mill.schedules.pause(name)
+  if (shouldCancel) for (const { name } of active) await mill.schedules.pause(name)
   const { matched } = await mill.jobs.cancel(
     { state: ['pending', 'running'] },
-    { by: 'millrace migrate label', why: 'came with a copy', force: true, dryRun: !isCancelled },
+    { by: 'millrace migrate label', why: 'came with a copy', force: true, dryRun: !shouldCancel },
   )
   return { jobs: matched, schedules: active.length }
 }
@@ -102,14 +104,14 @@ function namespaceOf({ schema, prefix }: Config): Pick<Config, 'schema' | 'prefi
   return { schema, prefix }
 }
 
-function refusal({ jobs, schedules }: Work): string {
+function notLabelledText({ jobs, schedules }: Work): string {
   return (
     `not labelled: ${jobs} jobs and ${schedules} schedules of another environment would run. ` +
     'Add --cancel-work to cancel them first, or --keep-work to let them run.'
   )
 }
 
-function done({ environment, former }: Labelled, { jobs, schedules }: Work): string {
+function labelledText({ environment, former }: Labelled, { jobs, schedules }: Work): string {
   const ended =
     jobs + schedules === 0 ? '' : `, ${jobs} jobs cancelled, ${schedules} schedules paused`
   const was = former.length === 0 ? '' : `, no longer to ${former.join(' and ')}`

@@ -1,7 +1,7 @@
 import type { Command } from 'commander'
 import { shutdownSignal } from '../../index.ts'
 import type { ChannelMessage, Mill } from '../../index.ts'
-import { DONE } from '../exit-code.ts'
+import { EXIT_OK } from '../exit-code.ts'
 import type { ExitCode } from '../exit-code.ts'
 import { printable } from '../output/output.ts'
 import type { Output } from '../output/output.ts'
@@ -14,8 +14,8 @@ export function addListenCommand(program: Command): void {
     .description('print the messages of a channel until you stop it')
     .argument('<channel>')
     .option('--count <number>', 'stop after this many messages')
-    .action((channel: string, given: { readonly count?: string }, command: Command) => {
-      const count = given.count === undefined ? Infinity : countOption('--count', given.count, 1)
+    .action((channel: string, flags: { readonly count?: string }, command: Command) => {
+      const count = flags.count === undefined ? Infinity : countOption('--count', flags.count, 1)
       return runWithMill(command, (mill, { output }) => listen(mill, output, { channel, count }))
     })
 }
@@ -36,18 +36,18 @@ async function listen(
   await listener.ready().catch((error: unknown) => {
     if (!signal.aborted) throw error
   })
-  output.remark(`listening on ${channel}; press Ctrl-C to stop`)
+  output.info(`listening on ${channel}; press Ctrl-C to stop`)
   let messages = 0
   for await (const each of listener) {
     print(each, output)
     if (each.type === 'message') messages += 1
     if (messages >= count) break
   }
-  return DONE
+  return EXIT_OK
 }
 
 function print(message: ChannelMessage, output: Output): void {
   if (output.isJson) output.record(message)
   else if (message.type === 'message') output.text(printable(message.payload))
-  else output.remark('messages may be missing here')
+  else output.info('messages may be missing here')
 }

@@ -3,12 +3,12 @@ import type { Command } from 'commander'
 import { shutdownSignal } from '../../index.ts'
 import type { Mill } from '../../index.ts'
 import { listen } from '../dashboard/listen.ts'
-import { DONE } from '../exit-code.ts'
+import { EXIT_OK } from '../exit-code.ts'
 import type { ExitCode } from '../exit-code.ts'
 import type { Output } from '../output/output.ts'
-import { runReading } from '../run-command.ts'
+import { runReadOnly } from '../run-command.ts'
 import { countOption, hostOption } from '../input/values.ts'
-import { warnIfGiven } from '../input/option-warnings.ts'
+import { warnIfIgnored } from '../input/option-warnings.ts'
 
 export function addMetricsCommand(program: Command): void {
   program
@@ -16,11 +16,11 @@ export function addMetricsCommand(program: Command): void {
     .description('print metrics for Prometheus, or serve them with --port until Ctrl-C')
     .option('--port <number>', 'serve them on this port, for example 9464')
     .option('--host <address>', 'the address to listen on', '127.0.0.1')
-    .action((given: MetricsFlags, command: Command) => {
-      if (given.port === undefined) warnIfGiven(command, 'host', 'without --port')
-      const host = given.port === undefined ? given.host : hostOption(given.host)
-      const port = given.port === undefined ? undefined : countOption('--port', given.port, 0)
-      return runReading(command, (mill, { output }) =>
+    .action((flags: MetricsFlags, command: Command) => {
+      if (flags.port === undefined) warnIfIgnored(command, 'host', 'without --port')
+      const host = flags.port === undefined ? flags.host : hostOption(flags.host)
+      const port = flags.port === undefined ? undefined : countOption('--port', flags.port, 0)
+      return runReadOnly(command, (mill, { output }) =>
         port === undefined ? print(mill, output) : serve(mill, { host, port }, output),
       )
     })
@@ -35,24 +35,24 @@ async function print(mill: Mill, output: Output): Promise<ExitCode> {
   const { metrics } = await import('../../metrics/index.ts')
   const text = await metrics(mill).text()
   output.document({ text }, () => text.trimEnd())
-  return DONE
+  return EXIT_OK
 }
 
 async function serve(
   mill: Mill,
-  place: { readonly host: string; readonly port: number },
+  address: { readonly host: string; readonly port: number },
   output: Output,
 ): Promise<ExitCode> {
   const { metrics } = await import('../../metrics/index.ts')
   const signal = shutdownSignal()
   const { node } = metrics(mill)
   const server = createServer((request, response) => void node(request, response))
-  const url = await listen(server, place)
+  const url = await listen(server, address)
   output.document({ url }, () => `Metrics for Prometheus: ${url}`)
   if (!signal.aborted) {
     await new Promise((resolve) => signal.addEventListener('abort', resolve, { once: true }))
   }
   server.close()
   server.closeAllConnections()
-  return DONE
+  return EXIT_OK
 }

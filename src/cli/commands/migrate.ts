@@ -3,7 +3,7 @@ import { migrations } from '../../index.ts'
 import type { Migrated, Migrations, MigrationStatus } from '../../index.ts'
 import { requireDatabase, requireExistingDatabase } from '../input/config.ts'
 import type { Config } from '../input/config.ts'
-import { DONE, NO } from '../exit-code.ts'
+import { EXIT_OK, EXIT_NEGATIVE } from '../exit-code.ts'
 import type { ExitCode } from '../exit-code.ts'
 import { table } from '../output/output.ts'
 import type { Output } from '../output/output.ts'
@@ -77,9 +77,9 @@ async function up(
   output: Output,
   options: { readonly late?: boolean },
 ): Promise<ExitCode> {
-  const done = await tables.up({ late: options.late })
-  output.document(done, () => upText(done))
-  return DONE
+  const result = await tables.up({ late: options.late })
+  output.document(result, () => upText(result))
+  return EXIT_OK
 }
 
 function upText({ applied, restored, granted = [], advanced = [] }: Migrated): string {
@@ -105,7 +105,7 @@ async function status(
   const text = (): string =>
     [...(options.check === true ? [] : [overview(found)]), ...problemLines(found)].join('\n')
   if (output.isJson || !isReady || options.check !== true) output.document(found, text)
-  return isReady ? DONE : NO
+  return isReady ? EXIT_OK : EXIT_NEGATIVE
 }
 
 function overview({
@@ -117,7 +117,8 @@ function overview({
   migrations: states,
   problems,
 }: MigrationStatus): string {
-  const place = prefix === '' ? `schema "${schema}"` : `schema "${schema}" with prefix "${prefix}"`
+  const namespace =
+    prefix === '' ? `schema "${schema}"` : `schema "${schema}" with prefix "${prefix}"`
   const rows = states.map(({ name, state, appliedAt, release }) => [
     name,
     state,
@@ -125,7 +126,7 @@ function overview({
     release,
   ])
   return [
-    `${place} is at version ${version}, this release needs ${needed}`,
+    `${namespace} is at version ${version}, this release needs ${needed}`,
     ...(environments.length === 0 ? [] : [`its data belongs to ${environments.join(' and ')}`]),
     '',
     table(['migration', 'state', 'applied at', 'by release'], rows),
@@ -140,7 +141,7 @@ function problemLines({ problems }: MigrationStatus): readonly string[] {
 async function exportTo(tables: Migrations, output: Output, directory: string): Promise<ExitCode> {
   const files = await tables.export(directory)
   output.document({ files }, () => files.join('\n'))
-  return DONE
+  return EXIT_OK
 }
 
 async function grants(
@@ -150,5 +151,5 @@ async function grants(
 ): Promise<ExitCode> {
   const statements = await tables.grants(role, { dryRun })
   output.document({ statements }, () => statements.map((statement) => `${statement};`).join('\n'))
-  return DONE
+  return EXIT_OK
 }

@@ -1,13 +1,13 @@
 import type { Command } from 'commander'
 import type { HaltedKey, Mill, OutboxNumbers } from '../../index.ts'
-import { DONE, NO } from '../exit-code.ts'
+import { EXIT_OK, EXIT_NEGATIVE } from '../exit-code.ts'
 import type { ExitCode } from '../exit-code.ts'
 import { table } from '../output/output.ts'
 import type { Output } from '../output/output.ts'
 import { countText } from '../output/stats-text.ts'
-import { runReading, runWithMill } from '../run-command.ts'
-import { addSaidOptions, saidOf } from '../input/decision-options.ts'
-import type { SaidFlags } from '../input/decision-options.ts'
+import { runReadOnly, runWithMill } from '../run-command.ts'
+import { addDecisionOptions, decisionFromFlags } from '../input/decision-options.ts'
+import type { DecisionFlags } from '../input/decision-options.ts'
 
 /** Messages are jobs, so other commands for them are in `millrace jobs`. */
 export function addOutboxesCommands(program: Command): void {
@@ -18,7 +18,7 @@ export function addOutboxesCommands(program: Command): void {
     .command('list')
     .description('list outboxes with waiting, running or halted messages')
     .action((_options: object, command: Command) =>
-      runReading(command, async (mill, { output }) =>
+      runReadOnly(command, async (mill, { output }) =>
         list(await mill.outboxes.list(), output, numbersText),
       ),
     )
@@ -29,22 +29,22 @@ export function addOutboxesCommands(program: Command): void {
     )
     .argument('[outbox]')
     .action((outbox: string | undefined, _options: object, command: Command) =>
-      runReading(command, async (mill, { output }) =>
+      runReadOnly(command, async (mill, { output }) =>
         list(await mill.outboxes.halted(outbox), output, keysText),
       ),
     )
-  addSaidOptions(group.command('skip'))
+  addDecisionOptions(group.command('skip'))
     .description(
       'resume a key with its next message; the dead one stays dead; exits with 1 if the key was not halted',
     )
     .argument('<outbox>')
     .argument('<key>')
-    .action((...[outbox, key, given, command]: Arguments) =>
-      runWithMill(command, (mill, { output }) => skip(mill, output, { outbox, key, given })),
+    .action((...[outbox, key, flags, command]: Arguments) =>
+      runWithMill(command, (mill, { output }) => skip(mill, output, { outbox, key, flags })),
     )
 }
 
-type Arguments = [outbox: string, key: string, given: SaidFlags, command: Command]
+type Arguments = [outbox: string, key: string, flags: DecisionFlags, command: Command]
 
 function list<T extends object>(
   all: readonly T[],
@@ -53,7 +53,7 @@ function list<T extends object>(
 ): ExitCode {
   if (output.isJson) for (const each of all) output.record(each)
   else output.text(text(all))
-  return DONE
+  return EXIT_OK
 }
 
 function numbersText(outboxes: readonly OutboxNumbers[]): string {
@@ -84,13 +84,13 @@ async function skip(
   {
     outbox,
     key,
-    given,
-  }: { readonly outbox: string; readonly key: string; readonly given: SaidFlags },
+    flags,
+  }: { readonly outbox: string; readonly key: string; readonly flags: DecisionFlags },
 ): Promise<ExitCode> {
-  const skipped = await mill.outboxes.skip(outbox, key, saidOf(given))
+  const skipped = await mill.outboxes.skip(outbox, key, decisionFromFlags(flags))
   const id = skipped?.id ?? null
   output.document({ outbox, key, skipped: id }, () =>
     id === null ? `key ${key} is not halted` : `key ${key} continues without ${id}`,
   )
-  return id === null ? NO : DONE
+  return id === null ? EXIT_NEGATIVE : EXIT_OK
 }

@@ -1,80 +1,80 @@
 import type { Command } from 'commander'
 import type { Mill, ScheduleRecord } from '../../index.ts'
-import { DONE, NO } from '../exit-code.ts'
+import { EXIT_OK, EXIT_NEGATIVE } from '../exit-code.ts'
 import type { ExitCode } from '../exit-code.ts'
 import { table } from '../output/output.ts'
 import type { Output } from '../output/output.ts'
-import { runReading, runWithMill } from '../run-command.ts'
-import { addSaidOptions, saidOf } from '../input/decision-options.ts'
-import type { SaidFlags } from '../input/decision-options.ts'
+import { runReadOnly, runWithMill } from '../run-command.ts'
+import { addDecisionOptions, decisionFromFlags } from '../input/decision-options.ts'
+import type { DecisionFlags } from '../input/decision-options.ts'
 import { countOption } from '../input/values.ts'
 import { addSetCommand, nextText } from './set-schedule.ts'
 
 export function addSchedulesCommands(program: Command): void {
   const group = program.command('schedules').description('inspect and change schedules')
-  addReadingCommands(group)
+  addReadCommands(group)
   addSetCommand(group)
-  addChangingCommands(group)
-  addSaidOptions(group.command('run'))
+  addWriteCommands(group)
+  addDecisionOptions(group.command('run'))
     .description('enqueue its job now, even if it is paused')
     .argument('<schedule>')
-    .action((name: string, given: SaidFlags, command: Command) =>
+    .action((name: string, flags: DecisionFlags, command: Command) =>
       runWithMill(command, async (mill, { output }) => {
-        const result = await mill.schedules.runNow(name, saidOf(given))
+        const result = await mill.schedules.runNow(name, decisionFromFlags(flags))
         output.document(result, () => `${result.id} ${result.outcome}`)
-        return DONE
+        return EXIT_OK
       }),
     )
 }
 
-function addReadingCommands(group: Command): void {
+function addReadCommands(group: Command): void {
   group
     .command('list')
     .description('list schedules with their next and last fire times')
-    .action((_options: object, command: Command) => runReading(command, list))
+    .action((_options: object, command: Command) => runReadOnly(command, list))
   group
     .command('next')
     .description('show the next fire times of a schedule, even if it is paused')
     .argument('<schedule>')
     .option('--count <number>', 'the number of fire times', '5')
-    .action(async (name: string, given: { readonly count: string }, command: Command) => {
-      const count = countOption('--count', given.count, 1)
-      await runReading(command, async (mill, { output }) => {
+    .action(async (name: string, flags: { readonly count: string }, command: Command) => {
+      const count = countOption('--count', flags.count, 1)
+      await runReadOnly(command, async (mill, { output }) => {
         const next = await mill.schedules.next(name, count)
         output.document({ name, next }, () => next.map((at) => at.toISOString()).join('\n'))
-        return DONE
+        return EXIT_OK
       })
     })
 }
 
-function addChangingCommands(group: Command): void {
+function addWriteCommands(group: Command): void {
   for (const verb of ['pause', 'resume'] as const) {
-    addSaidOptions(group.command(verb))
-      .description(WHAT_IT_DOES[verb])
+    addDecisionOptions(group.command(verb))
+      .description(DESCRIPTIONS[verb])
       .argument('<schedule>')
-      .action((name: string, given: SaidFlags, command: Command) =>
+      .action((name: string, flags: DecisionFlags, command: Command) =>
         runWithMill(command, async (mill, { output }) => {
-          await mill.schedules[verb](name, saidOf(given))
+          await mill.schedules[verb](name, decisionFromFlags(flags))
           return await printSchedule(mill, output, name)
         }),
       )
   }
-  addSaidOptions(group.command('remove'))
+  addDecisionOptions(group.command('remove'))
     .description('remove a schedule; its jobs stay')
     .argument('<schedule>')
-    .action((name: string, given: SaidFlags, command: Command) =>
+    .action((name: string, flags: DecisionFlags, command: Command) =>
       runWithMill(command, async (mill, { output }) => {
-        const removed = await mill.schedules.remove(name, saidOf(given))
+        const removed = await mill.schedules.remove(name, decisionFromFlags(flags))
         output.document(
           { name, removed },
           () => `${name} ${removed ? 'removed' : 'does not exist'}`,
         )
-        return removed ? DONE : NO
+        return removed ? EXIT_OK : EXIT_NEGATIVE
       }),
     )
 }
 
-const WHAT_IT_DOES = {
+const DESCRIPTIONS = {
   pause: 'pause a schedule',
   resume: 'resume a schedule from its next fire time',
 } as const
@@ -83,7 +83,7 @@ async function list(mill: Mill, { output }: { readonly output: Output }): Promis
   const schedules = await mill.schedules.list()
   if (output.isJson) for (const each of schedules) output.record(each)
   else output.text(schedules.length === 0 ? 'no schedules' : scheduleTable(schedules))
-  return DONE
+  return EXIT_OK
 }
 
 function scheduleTable(schedules: readonly ScheduleRecord[]): string {
@@ -122,5 +122,5 @@ async function printSchedule(mill: Mill, output: Output, name: string): Promise<
   output.document(record ?? null, () =>
     record === undefined ? `there is no schedule ${name}` : nextText(record),
   )
-  return record === undefined ? NO : DONE
+  return record === undefined ? EXIT_NEGATIVE : EXIT_OK
 }

@@ -3,8 +3,8 @@ import type { Command } from 'commander'
 import { defineJob, typed } from '../../index.ts'
 import type { CatchUp, ScheduleRecord } from '../../index.ts'
 import { InvalidOptionError } from '../../errors.ts'
-import { DONE } from '../exit-code.ts'
-import { inputOf } from '../input/json-input.ts'
+import { EXIT_OK } from '../exit-code.ts'
+import { readJsonArgument } from '../input/json-input.ts'
 import { runWithMill } from '../run-command.ts'
 import {
   addRetryOptions,
@@ -34,17 +34,17 @@ export function addSetCommand(group: Command): void {
     .option('--skip-overlap', 'skip a fire time while the previous job has not ended')
     .option('-q, --queue <name>', 'the queue of its jobs (default: default)')
     .option('--priority <0-9>', '0 is first; or high, normal, low (default: normal)')
-    .action(async (...[name, kind, json, given, command]: Arguments) => {
+    .action(async (...[name, kind, json, flags, command]: Arguments) => {
       const options = {
-        ...timingOf(given),
-        ...settingsOf(given),
+        ...timingOf(flags),
+        ...settingsOf(flags),
         kind: defineJob(kind, { input: typed<unknown>() }),
-        input: await inputOf(json),
+        input: await readJsonArgument(json),
       }
       await runWithMill(command, async (mill, { output }) => {
         const record = await mill.schedule(name, options)
         output.document(record, () => nextText(record))
-        return DONE
+        return EXIT_OK
       })
     })
 }
@@ -58,7 +58,7 @@ type Arguments = readonly [
   name: string,
   kind: string,
   json: string | undefined,
-  given: ScheduleFlags,
+  flags: ScheduleFlags,
   command: Command,
 ]
 

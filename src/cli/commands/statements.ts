@@ -2,7 +2,7 @@ import type { Command } from 'commander'
 import { closest } from 'fastest-levenshtein'
 import { statements } from '../../index.ts'
 import type { StatementText } from '../../index.ts'
-import { DONE } from '../exit-code.ts'
+import { EXIT_OK } from '../exit-code.ts'
 import { runCommand } from '../run-command.ts'
 
 export function addStatementsCommand(program: Command): void {
@@ -18,7 +18,7 @@ export function addStatementsCommand(program: Command): void {
           output.document(found, () => psqlText(found))
         } else if (output.isJson) for (const each of all) output.record(each)
         else output.text(all.map((each) => each.name).join('\n'))
-        return DONE
+        return EXIT_OK
       }),
     )
 }

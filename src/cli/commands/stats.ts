@@ -2,14 +2,14 @@ import { setTimeout as pause } from 'node:timers/promises'
 import type { Command } from 'commander'
 import { shutdownSignal } from '../../index.ts'
 import type { Mill, Stats } from '../../index.ts'
-import { DONE, NO } from '../exit-code.ts'
+import { EXIT_OK, EXIT_NEGATIVE } from '../exit-code.ts'
 import type { ExitCode } from '../exit-code.ts'
 import { findingsText } from '../output/findings-text.ts'
 import type { Output } from '../output/output.ts'
-import { runReading } from '../run-command.ts'
+import { runReadOnly } from '../run-command.ts'
 import { statsText } from '../output/stats-text.ts'
 import { withReconnects } from '../reconnect.ts'
-import { warnIfGiven } from '../input/option-warnings.ts'
+import { warnIfIgnored } from '../input/option-warnings.ts'
 import { durationOption } from '../input/values.ts'
 
 export function addStatsCommand(program: Command): void {
@@ -19,13 +19,13 @@ export function addStatsCommand(program: Command): void {
     .option('-w, --watch', 'refresh until you stop it')
     .option('--every <duration>', 'the refresh interval of --watch', '2s')
     .option('--attention', 'list only what needs attention; exits with 1 if there is anything')
-    .action((given: StatsFlags, command: Command) => {
-      const everyMs = durationOption('--every', given.every)
-      if (given.attention === true) warnIfGiven(command, 'watch', 'with --attention')
-      if (given.watch !== true) warnIfGiven(command, 'every', 'without --watch')
-      return runReading(command, (mill, { output }) => {
-        if (given.attention === true) return showAttention(mill, output)
-        return given.watch === true ? watch(mill, output, everyMs) : show(mill, output)
+    .action((flags: StatsFlags, command: Command) => {
+      const everyMs = durationOption('--every', flags.every)
+      if (flags.attention === true) warnIfIgnored(command, 'watch', 'with --attention')
+      if (flags.watch !== true) warnIfIgnored(command, 'every', 'without --watch')
+      return runReadOnly(command, (mill, { output }) => {
+        if (flags.attention === true) return showAttention(mill, output)
+        return flags.watch === true ? watch(mill, output, everyMs) : show(mill, output)
       })
     })
 }
@@ -39,7 +39,7 @@ interface StatsFlags {
 async function show(mill: Mill, output: Output): Promise<ExitCode> {
   const stats = await mill.jobs.stats()
   output.document(stats, () => statsText(stats))
-  return DONE
+  return EXIT_OK
 }
 
 async function showAttention(mill: Mill, output: Output): Promise<ExitCode> {
@@ -47,7 +47,7 @@ async function showAttention(mill: Mill, output: Output): Promise<ExitCode> {
   output.document(findings, () =>
     findings.length === 0 ? 'nothing needs attention' : findingsText(findings),
   )
-  return findings.length === 0 ? DONE : NO
+  return findings.length === 0 ? EXIT_OK : EXIT_NEGATIVE
 }
 
 async function watch(mill: Mill, output: Output, everyMs: number): Promise<ExitCode> {
@@ -57,7 +57,7 @@ async function watch(mill: Mill, output: Output, everyMs: number): Promise<ExitC
     // Ctrl-C ends the pause, and then the loop.
     await pause(everyMs, undefined, { signal }).catch(() => undefined)
   }
-  return DONE
+  return EXIT_OK
 }
 
 function print(stats: Stats, output: Output): void {

@@ -2,13 +2,13 @@ import { setTimeout as pause } from 'node:timers/promises'
 import type { Command } from 'commander'
 import { defineStream, shutdownSignal, typed } from '../../index.ts'
 import type { Mill, StreamDefinition, StreamEvent, StreamRecord } from '../../index.ts'
-import { DONE } from '../exit-code.ts'
+import { EXIT_OK } from '../exit-code.ts'
 import type { ExitCode } from '../exit-code.ts'
-import { inputOf } from '../input/json-input.ts'
+import { readJsonArgument } from '../input/json-input.ts'
 import { documentText } from '../output/json-output.ts'
 import { printable, table } from '../output/output.ts'
 import type { Output } from '../output/output.ts'
-import { runReading, runWithMill } from '../run-command.ts'
+import { runReadOnly, runWithMill } from '../run-command.ts'
 import { beforeOption, countOption } from '../input/values.ts'
 import { withReconnects } from '../reconnect.ts'
 
@@ -19,7 +19,7 @@ export function addStreamsCommands(program: Command): void {
   group
     .command('list')
     .description('list streams with their newest offset')
-    .action((_options: object, command: Command) => runReading(command, list))
+    .action((_options: object, command: Command) => runReadOnly(command, list))
   group
     .command('read')
     .description('print events, oldest first')
@@ -27,8 +27,8 @@ export function addStreamsCommands(program: Command): void {
     .option('--after <offset>', 'only events after this offset (default: all)')
     .option('--limit <number>', 'the maximum number of events (default: 100)')
     .option('--key <text>', 'only events with this key')
-    .action((stream: string, given: ReadFlags, command: Command) =>
-      runReading(command, (mill, { output }) => read(mill, output, { stream, ...given })),
+    .action((stream: string, flags: ReadFlags, command: Command) =>
+      runReadOnly(command, (mill, { output }) => read(mill, output, { stream, ...flags })),
     )
   group
     .command('follow')
@@ -36,8 +36,8 @@ export function addStreamsCommands(program: Command): void {
     .argument('<stream>')
     .option('--after <offset>', 'start after this offset (default: with the next event)')
     .option('--limit <number>', 'stop after this many events')
-    .action((stream: string, given: FollowFlags, command: Command) =>
-      runReading(command, (mill, { output }) => follow(mill, output, { stream, ...given })),
+    .action((stream: string, flags: FollowFlags, command: Command) =>
+      runReadOnly(command, (mill, { output }) => follow(mill, output, { stream, ...flags })),
     )
   group
     .command('publish')
@@ -46,12 +46,12 @@ export function addStreamsCommands(program: Command): void {
     .argument('[json]', 'its data; - reads it from standard input')
     .option('--key <text>', 'the key of the event, such as the id of an entity')
     .option('--id <ulid>', 'your own id; publishing the same id again has no effect')
-    .action(async (...[stream, json, given, command]: PublishArguments) => {
-      const data = await inputOf(json)
+    .action(async (...[stream, json, flags, command]: PublishArguments) => {
+      const data = await readJsonArgument(json)
       await runWithMill(command, async (mill, { output }) => {
-        const published = await mill.publish(anyStream(stream), data, given)
+        const published = await mill.publish(anyStream(stream), data, flags)
         output.document(published, () => published.id)
-        return DONE
+        return EXIT_OK
       })
     })
   group
@@ -59,7 +59,7 @@ export function addStreamsCommands(program: Command): void {
     .description('show the offset of each consumer of a stream, and which process holds it')
     .argument('<stream>')
     .action((stream: string, _options: object, command: Command) =>
-      runReading(command, (mill, { output }) => offsets(mill, output, stream)),
+      runReadOnly(command, (mill, { output }) => offsets(mill, output, stream)),
     )
   group
     .command('trim')
@@ -70,7 +70,7 @@ export function addStreamsCommands(program: Command): void {
       runWithMill(command, async (mill, { output }) => {
         const trimmed = await mill.streams.trim(anyStream(stream), { before: beforeOption(before) })
         output.document(trimmed, () => `${trimmed.removed} removed`)
-        return DONE
+        return EXIT_OK
       }),
     )
 }
@@ -78,7 +78,7 @@ export function addStreamsCommands(program: Command): void {
 type PublishArguments = readonly [
   stream: string,
   json: string | undefined,
-  given: { readonly key?: string; readonly id?: string },
+  flags: { readonly key?: string; readonly id?: string },
   command: Command,
 ]
 
@@ -97,7 +97,7 @@ interface AnyTypes {
   data: unknown
 }
 
-const POLL = 500
+const POLL_INTERVAL_MS = 500
 
 function anyStream(name: string): StreamDefinition<AnyTypes> {
   return defineStream(name, { data: typed<unknown>() })
@@ -111,7 +111,7 @@ async function list(mill: Mill, { output }: { readonly output: Output }): Promis
     const rows = streams.map(({ stream, head, events, waiting }) => [stream, head, events, waiting])
     output.text(table(['stream', 'head', 'events', 'waiting'], rows))
   }
-  return DONE
+  return EXIT_OK
 }
 
 // Commands that read never write, so events without an offset are not shown.
@@ -128,40 +128,41 @@ async function read(
   })
   if (output.isJson) for (const each of events) output.record(each)
   else output.text(events.length === 0 ? 'no events' : eventTable(events))
-  if (!output.isJson) remarkOn(await waitingIn(mill, stream), output)
-  return DONE
+  if (!output.isJson) printWaitingNotice(await waitingIn(mill, stream), output)
+  return EXIT_OK
 }
 
 async function follow(
   mill: Mill,
   output: Output,
-  { stream, after: given, limit }: FollowFlags & { readonly stream: string },
+  { stream, after: rawAfter, limit }: FollowFlags & { readonly stream: string },
 ): Promise<ExitCode> {
   const signal = shutdownSignal()
-  let after = given === undefined ? await headOf(mill, stream) : countOption('--after', given, 0)
-  let isRemarkPrinted = output.isJson
+  let after =
+    rawAfter === undefined ? await headOf(mill, stream) : countOption('--after', rawAfter, 0)
+  let isNoticePrinted = output.isJson
   let waited = 0
-  let left = limit === undefined ? Number.POSITIVE_INFINITY : countOption('--limit', limit, 1)
-  while (!signal.aborted && left > 0) {
-    const options = { after, limit: Math.min(left, 1_000), sequence: false }
+  let remaining = limit === undefined ? Number.POSITIVE_INFINITY : countOption('--limit', limit, 1)
+  while (!signal.aborted && remaining > 0) {
+    const options = { after, limit: Math.min(remaining, 1_000), sequence: false }
     const events = await withReconnects(signal, () => mill.streams.read(anyStream(stream), options))
     for (const each of events) {
       if (output.isJson) output.record(each)
       else output.text(eventLine(each))
     }
-    left -= events.length
+    remaining -= events.length
     after = events.at(-1)?.offset ?? after
     if (events.length > 0) continue
-    if (!isRemarkPrinted) {
+    if (!isNoticePrinted) {
       const waiting = await withReconnects(signal, () => waitingIn(mill, stream))
       // Only if events were waiting twice in a row: a new event may get its offset at any moment.
-      isRemarkPrinted = waited > 0 && waiting > 0
-      if (isRemarkPrinted) remarkOn(waiting, output)
+      isNoticePrinted = waited > 0 && waiting > 0
+      if (isNoticePrinted) printWaitingNotice(waiting, output)
       waited = waiting
     }
-    await pause(POLL, undefined, { signal }).catch(() => undefined)
+    await pause(POLL_INTERVAL_MS, undefined, { signal }).catch(() => undefined)
   }
-  return DONE
+  return EXIT_OK
 }
 
 async function headOf(mill: Mill, stream: string): Promise<number> {
@@ -176,9 +177,9 @@ async function recordOf(mill: Mill, stream: string): Promise<StreamRecord | unde
   return (await mill.streams.list()).find((each) => each.stream === stream)
 }
 
-function remarkOn(waiting: number, output: Output): void {
+function printWaitingNotice(waiting: number, output: Output): void {
   if (waiting === 0) return
-  output.remark(
+  output.info(
     `events without an offset yet: ${waiting}. They get it from a consumer, or within a minute from a worker`,
   )
 }
@@ -191,7 +192,7 @@ async function offsets(mill: Mill, output: Output, stream: string): Promise<Exit
     const rows = consumers.map(({ as, offset, lag, holder }) => [as, offset, lag, holder])
     output.text(table(['consumer', 'offset', 'lag', 'holder'], rows))
   }
-  return DONE
+  return EXIT_OK
 }
 
 function eventTable(events: readonly StreamEvent[]): string {
@@ -202,6 +203,6 @@ function eventTable(events: readonly StreamEvent[]): string {
 }
 
 function eventLine({ offset, publishedAt, key, data }: StreamEvent): string {
-  const words = [String(offset), publishedAt.toISOString(), key ?? '-', documentText(data)]
-  return printable(words.join('  '))
+  const fields = [String(offset), publishedAt.toISOString(), key ?? '-', documentText(data)]
+  return printable(fields.join('  '))
 }

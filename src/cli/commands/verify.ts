@@ -2,7 +2,7 @@ import type { Command } from 'commander'
 import { verify } from '../../index.ts'
 import type { Disagreement, Verification } from '../../index.ts'
 import { requireExistingDatabase } from '../input/config.ts'
-import { DONE, NO } from '../exit-code.ts'
+import { EXIT_OK, EXIT_NEGATIVE } from '../exit-code.ts'
 import { runCommand } from '../run-command.ts'
 
 export function addVerifyCommand(program: Command): void {
@@ -16,7 +16,7 @@ export function addVerifyCommand(program: Command): void {
         const { schema, prefix } = config
         const found = await verify(requireExistingDatabase(config), { schema, prefix })
         output.document(found, () => verificationText(found))
-        return found.disagreements.length === 0 ? DONE : NO
+        return found.disagreements.length === 0 ? EXIT_OK : EXIT_NEGATIVE
       }),
     )
 }
@@ -27,7 +27,7 @@ function verificationText({ described, disagreements }: Verification): string {
 }
 
 function line({ statement, line: number, column, what, command }: Disagreement): string {
-  const place = number === null ? '' : `:${number}:${column}`
+  const position = number === null ? '' : `:${number}:${column}`
   const cure = command === null ? '' : `\n  ${command}`
-  return `${statement === null ? '' : `${statement}${place}: `}${what}${cure}`
+  return `${statement === null ? '' : `${statement}${position}: `}${what}${cure}`
 }

@@ -2,14 +2,14 @@ import { Option } from 'commander'
 import type { Command } from 'commander'
 import { shutdownSignal } from '../../index.ts'
 import type { Mill, WorkerOptions } from '../../index.ts'
-import { handBackAtCrash } from '../crash.ts'
-import { DONE } from '../exit-code.ts'
+import { releaseJobsOnCrash } from '../crash.ts'
+import { EXIT_OK } from '../exit-code.ts'
 import type { ExitCode } from '../exit-code.ts'
 import type { Output } from '../output/output.ts'
 import { runWithMill } from '../run-command.ts'
 import { collectValues, countOption, durationOption } from '../input/values.ts'
-import { importWork } from '../input/work-module.ts'
-import { warnIfGiven } from '../input/option-warnings.ts'
+import { importWorkModule } from '../input/work-module.ts'
+import { warnIfIgnored } from '../input/option-warnings.ts'
 
 export function addWorkCommand(program: Command): void {
   program
@@ -37,17 +37,17 @@ export function addWorkCommand(program: Command): void {
         'exit with 1 if the data belongs to another environment (see: migrate label)',
       ).env('MILLRACE_ENVIRONMENT'),
     )
-    .action((path: string, given: WorkFlags, command: Command) => {
+    .action((path: string, flags: WorkFlags, command: Command) => {
       for (const option of ['concurrency', 'grace', 'poll', 'environment'] as const) {
-        if (given[option] === '') warnIfGiven(command, option, 'with an empty value')
+        if (flags[option] === '') warnIfIgnored(command, option, 'with an empty value')
       }
-      const job = { path, options: workerOptions(given) }
+      const job = { path, options: workerOptions(flags) }
       // `MILLRACE_ENVIRONMENT=` sets an empty string, which means none.
-      const environment = given.environment || undefined
+      const environment = flags.environment || undefined
       const connections =
-        given.connections === undefined
+        flags.connections === undefined
           ? undefined
-          : countOption('--connections', given.connections, 4)
+          : countOption('--connections', flags.connections, 4)
       return runWithMill(command, (mill, { output }) => work(mill, output, job), {
         environment,
         connections,
@@ -76,32 +76,32 @@ async function work(
 ): Promise<ExitCode> {
   // Created before the module is loaded, so that no signal gets lost meanwhile.
   const signal = shutdownSignal()
-  const found = await importWork(path, mill)
+  const found = await importWorkModule(path, mill)
   const worker = mill.worker({ ...found.options, ...options }).use(...found.handlers)
-  output.remark(
+  output.info(
     `worker ${worker.id} started; Ctrl-C lets its jobs finish, a second Ctrl-C stops it at once`,
   )
-  const stopWatching = handBackAtCrash(worker, output)
+  const stopWatching = releaseJobsOnCrash(worker, output)
   await worker.run({ signal }).finally(stopWatching)
-  output.remark(`worker ${worker.id} ended`)
-  return DONE
+  output.info(`worker ${worker.id} ended`)
+  return EXIT_OK
 }
 
 // Only the options that were passed, so that those of the module apply otherwise.
-function workerOptions(given: WorkFlags): WorkerOptions {
+function workerOptions(flags: WorkFlags): WorkerOptions {
   return {
-    ...(given.queue && { queues: queuesOf(given.queue) }),
-    ...(given.concurrency && { concurrency: countOption('--concurrency', given.concurrency, 1) }),
-    ...(given.grace && { grace: durationOption('--grace', given.grace) }),
-    ...(given.poll && { poll: durationOption('--poll', given.poll) }),
+    ...(flags.queue && { queues: queuesOf(flags.queue) }),
+    ...(flags.concurrency && { concurrency: countOption('--concurrency', flags.concurrency, 1) }),
+    ...(flags.grace && { grace: durationOption('--grace', flags.grace) }),
+    ...(flags.poll && { poll: durationOption('--poll', flags.poll) }),
   }
 }
 
-function queuesOf(given: readonly string[]): readonly string[] | Readonly<Record<string, number>> {
-  const capped = given.map((text) => /^(.*)=([^=]*)$/.exec(text))
-  if (capped.every((match) => match === null)) return given
+function queuesOf(values: readonly string[]): readonly string[] | Readonly<Record<string, number>> {
+  const capped = values.map((text) => /^(.*)=([^=]*)$/.exec(text))
+  if (capped.every((match) => match === null)) return values
   return Object.fromEntries(
-    given.map((text, index) => {
+    values.map((text, index) => {
       const [, queue = text, cap] = capped[index] ?? []
       return [queue, cap === undefined ? Number.POSITIVE_INFINITY : countOption('--queue', cap, 1)]
     }),

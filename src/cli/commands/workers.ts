@@ -1,19 +1,19 @@
 import type { Command } from 'commander'
 import type { WorkerLimit, WorkerRecord } from '../../index.ts'
-import { DONE } from '../exit-code.ts'
+import { EXIT_OK } from '../exit-code.ts'
 import { table } from '../output/output.ts'
-import { runReading } from '../run-command.ts'
+import { runReadOnly } from '../run-command.ts'
 
 export function addWorkersCommand(program: Command): void {
   program
     .command('workers')
     .description('list the workers that were seen within a day, and what they run')
     .action((_options: object, command: Command) =>
-      runReading(command, async (mill, { output }) => {
+      runReadOnly(command, async (mill, { output }) => {
         const workers = await mill.workers.list()
         if (output.isJson) for (const each of workers) output.record(each)
         else output.text(workers.length === 0 ? 'no workers within a day' : workerTable(workers))
-        return DONE
+        return EXIT_OK
       }),
     )
 }

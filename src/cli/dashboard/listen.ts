@@ -1,37 +1,37 @@
 import { once } from 'node:events'
 import type { Server } from 'node:http'
 
-const PORT = 4_311
-const TRIED = 20
+const DEFAULT_PORT = 4_311
+const MAX_PORT_OFFSET = 20
 
-export interface Place {
+export interface ListenAddress {
   readonly host: string
   /** Undefined: the first free one. */
   readonly port: number | undefined
 }
 
 /** Starts listening, and returns the URL to open. */
-export async function listen(server: Server, { host, port }: Place): Promise<string> {
-  for (let next = port ?? PORT; ; next += 1) {
+export async function listen(server: Server, { host, port }: ListenAddress): Promise<string> {
+  for (let next = port ?? DEFAULT_PORT; ; next += 1) {
     try {
       server.listen(next, host)
       await once(server, 'listening')
       return addressOf(server, host)
     } catch (error) {
-      const isTaken = error instanceof Error && 'code' in error && error.code === 'EADDRINUSE'
-      if (!isTaken) throw error
-      if (port !== undefined || next >= PORT + TRIED) throw portTaken(next)
+      const isInUse = error instanceof Error && 'code' in error && error.code === 'EADDRINUSE'
+      if (!isInUse) throw error
+      if (port !== undefined || next >= DEFAULT_PORT + MAX_PORT_OFFSET) throw portInUseError(next)
     }
   }
 }
 
 function addressOf(server: Server, host: string): string {
   const address = server.address()
-  const port = typeof address === 'object' && address !== null ? address.port : PORT
+  const port = typeof address === 'object' && address !== null ? address.port : DEFAULT_PORT
   return `http://${host.includes(':') ? `[${host}]` : host}:${port}/`
 }
 
-function portTaken(port: number): Error {
+function portInUseError(port: number): Error {
   const error = new Error(
     `port ${port} is already in use. Pass another one with --port, or leave it out.`,
   )

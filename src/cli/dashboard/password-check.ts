@@ -3,14 +3,14 @@ import type { IncomingMessage } from 'node:http'
 import { setTimeout } from 'node:timers/promises'
 
 /** How many wrong passwords from one address get an immediate response. */
-const FREE = 5
+const MAX_UNTHROTTLED_FAILURES = 5
 /** After that, its attempts are queued, and each waits this long. */
-const PAUSE = 1_000
-const MOST_WAITING = 20
-const KEPT = 10_000
+const THROTTLE_DELAY_MS = 1_000
+const MAX_WAITING_ATTEMPTS = 20
+const MAX_TRACKED_ADDRESSES = 10_000
 
 interface Attempts {
-  wrong: number
+  failures: number
   turn: Promise<unknown>
   waiting: number
 }
@@ -29,33 +29,33 @@ export function createPasswordCheck(
   const addresses = new Map<string, Attempts>()
 
   return async ({ headers, socket }) => {
-    const given = credentialsOf(headers.authorization)
+    const credentials = credentialsOf(headers.authorization)
     // A browser sends its first request without credentials.
-    if (given === undefined) return unauthorized()
+    if (credentials === undefined) return unauthorized()
     const address = socket.remoteAddress ?? ''
     const attempts = addresses.get(address)
-    if (attempts !== undefined && attempts.wrong >= FREE) {
-      if (attempts.waiting >= MOST_WAITING) return tooMany()
+    if (attempts !== undefined && attempts.failures >= MAX_UNTHROTTLED_FAILURES) {
+      if (attempts.waiting >= MAX_WAITING_ATTEMPTS) return tooManyRequests()
       attempts.waiting += 1
-      attempts.turn = attempts.turn.then(() => setTimeout(PAUSE))
+      attempts.turn = attempts.turn.then(() => setTimeout(THROTTLE_DELAY_MS))
       await attempts.turn
       attempts.waiting -= 1
     }
     // Digests have the same length, so the timing reveals nothing about the password.
-    if (timingSafeEqual(digest(given.password), expected)) {
+    if (timingSafeEqual(digest(credentials.password), expected)) {
       addresses.delete(address)
-      return given.name
+      return credentials.name
     }
-    remember(address)
+    recordFailure(address)
     return unauthorized()
   }
 
-  function remember(address: string): void {
-    const attempts = addresses.get(address) ?? { wrong: 0, turn: Promise.resolve(), waiting: 0 }
-    attempts.wrong += 1
+  function recordFailure(address: string): void {
+    const attempts = addresses.get(address) ?? { failures: 0, turn: Promise.resolve(), waiting: 0 }
+    attempts.failures += 1
     addresses.set(address, attempts)
     const [oldest] = addresses.keys()
-    if (addresses.size > KEPT && oldest !== undefined) addresses.delete(oldest)
+    if (addresses.size > MAX_TRACKED_ADDRESSES && oldest !== undefined) addresses.delete(oldest)
   }
 }
 
@@ -86,7 +86,7 @@ function unauthorized(): Response {
   })
 }
 
-function tooMany(): Response {
+function tooManyRequests(): Response {
   return new Response('Too many wrong passwords. Try again in a minute.\n', {
     status: 429,
     headers: { 'retry-after': '60', 'cache-control': 'no-store' },

@@ -8,7 +8,7 @@ import type { Access } from '../../dashboard/index.ts'
 import { InvalidOptionError } from '../../errors.ts'
 import { shutdownSignal } from '../../index.ts'
 import type { Mill } from '../../index.ts'
-import { DONE } from '../exit-code.ts'
+import { EXIT_OK } from '../exit-code.ts'
 import type { ExitCode } from '../exit-code.ts'
 import type { Output } from '../output/output.ts'
 import { listen } from './listen.ts'
@@ -24,11 +24,11 @@ export interface ServeSettings {
 }
 
 /** Checks the options before the database is opened. Throws `InvalidOptionError`. */
-export function serveSettings(given: {
+export function serveSettings(options: {
   readonly [Key in keyof ServeSettings]?: ServeSettings[Key] | undefined
 }): ServeSettings {
-  const { port, host = '127.0.0.1', readOnly = false, title } = given
-  const password = given.password || undefined
+  const { port, host = '127.0.0.1', readOnly = false, title } = options
+  const password = options.password || undefined
   if (port !== undefined && port > 65_535) {
     throw new InvalidOptionError('--port', port, 'expected a number up to 65535.')
   }
@@ -49,7 +49,7 @@ export interface ServeOptions extends ServeSettings {
 }
 
 /** Serves the dashboard of a client until a shutdown signal arrives. */
-export async function servePage(
+export async function serveDashboard(
   mill: Mill,
   options: ServeOptions,
   output: Output,
@@ -61,20 +61,20 @@ export async function servePage(
   const name = databaseName(database)
 
   async function access(_request: Request, incoming: IncomingMessage): Promise<Access> {
-    const by = checkPassword === undefined ? ownName() : await checkPassword(incoming)
+    const by = checkPassword === undefined ? systemUserName() : await checkPassword(incoming)
     if (by instanceof Response) return by
     return by === '' ? level : { level, by }
   }
 
-  const board = dashboard(mill, { access, title: options.title ?? name, payloads: 'view' })
+  const handler = dashboard(mill, { access, title: options.title ?? name, payloads: 'view' })
   const server = createServer((request, response) => {
     // A page of another site can make its own host name resolve to this machine (DNS rebinding). It
     // cannot change the name in the header.
-    if (password === undefined && !isOwnHost(request.headers.host)) {
+    if (password === undefined && !isLoopbackHost(request.headers.host)) {
       response.writeHead(403, { 'content-type': 'text/plain' }).end(OTHER_HOST)
       return
     }
-    void board.node(request, response)
+    void handler.node(request, response)
   })
   const url = await listen(server, options)
   output.document(
@@ -86,14 +86,14 @@ export async function servePage(
   }
   server.close()
   server.closeAllConnections()
-  return DONE
+  return EXIT_OK
 }
 
 const OTHER_HOST =
   'Open this dashboard as http://localhost or http://127.0.0.1 with its port. For other names set MILLRACE_DASHBOARD_PASSWORD.\n'
 
 /** Who started the command; empty if the system has no name for them, as in some containers. */
-function ownName(): string {
+function systemUserName(): string {
   try {
     return userInfo().username
   } catch {
@@ -123,7 +123,7 @@ export function isLoopback(host: string): boolean {
 }
 
 /** Whether a `Host` header names this machine. The port may differ: a tunnel has one of its own. */
-export function isOwnHost(header: string | undefined): boolean {
+export function isLoopbackHost(header: string | undefined): boolean {
   const [, bracketed, plain] = /^(?:\[([\d:a-f]+)\]|([\w.-]+))(?::\d+)?$/i.exec(header ?? '') ?? []
   return isLoopback((bracketed ?? plain ?? '').toLowerCase())
 }

@@ -1,4 +1,4 @@
-import { lengthAt, numberAt, textAt } from './json-at.ts'
+import { lengthAt, numberAt, stringAt } from './json-at.ts'
 import type { Payload } from './payloads.ts'
 
 /** What the application stores of a webhook. */
@@ -18,39 +18,41 @@ export interface Activity {
 
 /** Reads a payload. It is a pure function, so a retry gives the same result. */
 export function activityOf(event: string, payload: Payload): Activity {
-  const repository = textAt(payload, 'repository', 'full_name')
+  const repository = stringAt(payload, 'repository', 'full_name')
   return {
-    repository: repository ?? textAt(payload, 'organization', 'login') ?? null,
-    sender: textAt(payload, 'sender', 'login') ?? null,
-    senderType: textAt(payload, 'sender', 'type') ?? null,
+    repository: repository ?? stringAt(payload, 'organization', 'login') ?? null,
+    sender: stringAt(payload, 'sender', 'login') ?? null,
+    senderType: stringAt(payload, 'sender', 'type') ?? null,
     headline: headlineOf(event, payload),
     commits: event === 'push' ? lengthAt(payload, 'commits') : 0,
-    comments: event.endsWith('_comment') && textAt(payload, 'action') === 'created' ? 1 : 0,
+    comments: event.endsWith('_comment') && stringAt(payload, 'action') === 'created' ? 1 : 0,
   }
 }
 
 function headlineOf(event: string, payload: Payload): string {
-  const action = textAt(payload, 'action')?.replaceAll('_', ' ')
-  const who = textAt(payload, 'sender', 'login') ?? 'GitHub'
+  const action = stringAt(payload, 'action')?.replaceAll('_', ' ')
+  const who = stringAt(payload, 'sender', 'login') ?? 'GitHub'
   const did = action === undefined ? '' : ` ${action}`
   return `${subjectOf(event, payload)}${did} by ${who}`
 }
 
 function subjectOf(event: string, payload: Payload): string {
-  const words = event === 'issues' ? 'issue' : event.replaceAll('_', ' ')
-  if (event === 'push') return `${words} of ${commitsText(payload)} to ${branchOf(payload)}`
-  for (const thing of THINGS) {
-    const number = numberAt(payload, thing, 'number')
-    const name = NAMES.map((key) => textAt(payload, thing, key)).find((text) => text !== undefined)
+  const eventName = event === 'issues' ? 'issue' : event.replaceAll('_', ' ')
+  if (event === 'push') return `${eventName} of ${commitsText(payload)} to ${branchOf(payload)}`
+  for (const field of SUBJECT_FIELDS) {
+    const number = numberAt(payload, field, 'number')
+    const name = NAME_FIELDS.map((key) => stringAt(payload, field, key)).find(
+      (text) => text !== undefined,
+    )
     if (number === undefined && name === undefined) continue
     const label = [number === undefined ? '' : `#${number}`, name === undefined ? '' : `"${name}"`]
-    return [words, ...label].filter((part) => part !== '').join(' ')
+    return [eventName, ...label].filter((part) => part !== '').join(' ')
   }
-  return words
+  return eventName
 }
 
 // The fields of a payload that describe what an event is about. The most specific ones come first.
-const THINGS = [
+const SUBJECT_FIELDS = [
   'issue',
   'pull_request',
   'discussion',
@@ -70,7 +72,7 @@ const THINGS = [
   'forkee',
   'security_advisory',
 ]
-const NAMES = ['title', 'tag_name', 'full_name', 'name', 'summary', 'state']
+const NAME_FIELDS = ['title', 'tag_name', 'full_name', 'name', 'summary', 'state']
 
 function commitsText(payload: Payload): string {
   const count = lengthAt(payload, 'commits')
@@ -78,5 +80,5 @@ function commitsText(payload: Payload): string {
 }
 
 function branchOf(payload: Payload): string {
-  return (textAt(payload, 'ref') ?? 'nowhere').replace(/^refs\/(heads|tags)\//, '')
+  return (stringAt(payload, 'ref') ?? 'nowhere').replace(/^refs\/(heads|tags)\//, '')
 }

@@ -19,9 +19,9 @@ export interface Transaction {
   query(text: string, values?: unknown[]): Promise<unknown>
 }
 
-export async function serverApplication(url: string): Promise<Application> {
+export async function createServerApplication(url: string): Promise<Application> {
   const { default: library } = await import('pg')
-  const pool = new library.Pool({ connectionString: url, max: CONNECTIONS })
+  const pool = new library.Pool({ connectionString: url, max: POOL_SIZE })
   // The pool replaces idle connections that are lost. Without a listener the event would end the
   // process.
   pool.on('error', () => undefined)
@@ -36,9 +36,9 @@ export async function serverApplication(url: string): Promise<Application> {
   }
 }
 
-export async function embeddedApplication(directory: string): Promise<Application> {
+export async function createEmbeddedApplication(directory: string): Promise<Application> {
   const { PGlite } = await import('@electric-sql/pglite')
-  await makeDirectory(directory)
+  await createDataDirectory(directory)
   const database = new PGlite(directory)
   await database.waitReady
   return {
@@ -55,12 +55,12 @@ export async function embeddedApplication(directory: string): Promise<Applicatio
 /**
  * Lets Millrace create the database, because it has the files ready. PGlite needs seconds to create them.
  */
-async function makeDirectory(directory: string): Promise<void> {
+async function createDataDirectory(directory: string): Promise<void> {
   await using tables = migrations(directory)
   await tables.status()
 }
 
-const CONNECTIONS = 5
+const POOL_SIZE = 5
 
 async function inTransaction<T>(
   pool: pg.Pool,

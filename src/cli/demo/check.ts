@@ -14,10 +14,10 @@ export interface Finding {
  * for each rule.
  */
 export function check(evidence: Evidence, deliveries: readonly Delivery[]): readonly Finding[] {
-  const facts = { evidence, deliveries, expected: recount(deliveries) }
-  return RULES.map(({ rule, faults }) => ({ rule, faults: faults(facts) }))
+  const input = { evidence, deliveries, expected: recount(deliveries) }
+  return RULES.map(({ rule, findViolations }) => ({ rule, faults: findViolations(input) }))
 }
 
-export function addsUp(findings: readonly Finding[]): boolean {
+export function isCorrect(findings: readonly Finding[]): boolean {
   return findings.every(({ faults }) => faults.length === 0)
 }

@@ -2,8 +2,8 @@ import { mkdtemp, rm } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import type { Config } from '../input/config.ts'
-import { checkServer, serverUrl, shownUrl } from '../input/server-url.ts'
-import { embeddedApplication, serverApplication } from './application.ts'
+import { checkServer, serverUrl, redactUrl } from '../input/server-url.ts'
+import { createEmbeddedApplication, createServerApplication } from './application.ts'
 import type { Application } from './application.ts'
 import { schemasOf } from './schemas.ts'
 import type { DemoSchemas } from './schemas.ts'
@@ -33,15 +33,15 @@ export async function openDemoDatabase(config: Config): Promise<DemoDatabase> {
   return config.database === undefined ? openEmbedded(config) : openServer(config, config.database)
 }
 
-const OWN_SCHEMA = 'millrace'
-const SCHEMA_ON_A_SERVER = 'millrace_demo'
-const OTHERWISE =
+const DEFAULT_SCHEMA = 'millrace'
+const DEFAULT_SERVER_SCHEMA = 'millrace_demo'
+const NEEDS_SERVER =
   'expected a server URL: postgres://user@host/name. Without --database the demo creates an embedded database in a new directory.'
 
 async function openEmbedded(config: Config): Promise<DemoDatabase> {
-  const schemas = schemasOf(config.schema ?? OWN_SCHEMA, config.prefix ?? '')
+  const schemas = schemasOf(config.schema ?? DEFAULT_SCHEMA, config.prefix ?? '')
   const directory = await mkdtemp(join(tmpdir(), 'millrace-demo-'))
-  const application = await embeddedApplication(directory)
+  const application = await createEmbeddedApplication(directory)
   let isKept = false
   return {
     application,
@@ -60,11 +60,11 @@ async function openEmbedded(config: Config): Promise<DemoDatabase> {
 }
 
 async function openServer(config: Config, database: string): Promise<DemoDatabase> {
-  const schemas = schemasOf(config.schema ?? SCHEMA_ON_A_SERVER, config.prefix ?? '')
-  const shown = shownUrl(serverUrl(database, OTHERWISE))
+  const schemas = schemasOf(config.schema ?? DEFAULT_SERVER_SCHEMA, config.prefix ?? '')
+  const shown = redactUrl(serverUrl(database, NEEDS_SERVER))
   const options = optionsText(shown.hasSecrets ? null : database, schemas)
   await checkServer(database)
-  const application = await serverApplication(database)
+  const application = await createServerApplication(database)
   return {
     application,
     schemas,
@@ -80,7 +80,7 @@ async function openServer(config: Config, database: string): Promise<DemoDatabas
 function optionsText(database: string | null, { schema, prefix }: DemoSchemas): string {
   return [
     database === null ? '' : ` --database ${shellWord(database)}`,
-    schema === OWN_SCHEMA ? '' : ` --schema ${shellWord(schema)}`,
+    schema === DEFAULT_SCHEMA ? '' : ` --schema ${shellWord(schema)}`,
     prefix === '' ? '' : ` --prefix ${shellWord(prefix)}`,
   ].join('')
 }

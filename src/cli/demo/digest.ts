@@ -6,7 +6,7 @@ import { withNames } from './schemas.ts'
 import type { DemoSchemas } from './schemas.ts'
 
 /** How many repositories the digest has. */
-export const BUSIEST = 3
+export const DIGEST_SIZE = 3
 
 const DIGEST = defineJob('digest', { signals: { processed: typed<undefined>() } })
 const SUMMARY = defineJob('summarise-repository', {
@@ -70,7 +70,7 @@ const FIND_BUSIEST = `
 select name
 from {{repositories}}
 order by deliveries desc, name collate "C"
-limit ${BUSIEST}`
+limit ${DIGEST_SIZE}`
 
 const SUMMARISE = `
 select repository as name, count(*)::integer as deliveries, sum(commits)::integer as commits, sum(comments)::integer as comments

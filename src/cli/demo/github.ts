@@ -17,7 +17,7 @@ export interface GitHub {
   isMergeable(pull: string, asOf: string, signal: AbortSignal): Promise<boolean | null>
 }
 
-export function simulatedGitHub(): GitHub {
+export function createSimulatedGitHub(): GitHub {
   const cached = new Set<string>()
   const computed = new Set<string>()
   return {

@@ -3,7 +3,7 @@ import type { Handlers, Run, Transaction } from '../../index.ts'
 import { activityOf } from './activity.ts'
 import type { Activity } from './activity.ts'
 import type { GitHub } from './github.ts'
-import { jsonAt, numberAt, textAt } from './json-at.ts'
+import { jsonAt, numberAt, stringAt } from './json-at.ts'
 import type { WebhookInput, WebhookKind } from './kinds.ts'
 import type { Payload } from './payloads.ts'
 
@@ -11,10 +11,10 @@ import type { Payload } from './payloads.ts'
 export interface Services {
   readonly github: GitHub
   /** Stores the result of a webhook, in the transaction of the run. */
-  readonly record: (done: Done, transaction: Transaction) => Promise<void>
+  readonly record: (processed: ProcessedWebhook, transaction: Transaction) => Promise<void>
 }
 
-export interface Done {
+export interface ProcessedWebhook {
   readonly delivery: string
   readonly event: string
   readonly activity: Activity
@@ -52,7 +52,7 @@ async function processWebhook(event: string, input: WebhookInput, context: Conte
 // GitHub sends a ping for each new hook. This application serves no hooks of organizations. A retry
 // would not help, and a person should look at it.
 function rejectOrganizationHooks(event: string, payload: Payload): void {
-  if (event !== 'ping' || textAt(payload, 'hook', 'type') !== 'Organization') return
+  if (event !== 'ping' || stringAt(payload, 'hook', 'type') !== 'Organization') return
   const hook = numberAt(payload, 'hook', 'id')
   throw new GiveUp(
     `hook ${hook} belongs to an organization; this application serves only repositories`,
@@ -61,7 +61,7 @@ function rejectOrganizationHooks(event: string, payload: Payload): void {
 
 async function awaitMergeability(input: WebhookInput, { run, github }: Context): Promise<void> {
   const { delivery, payload } = input
-  const pull = textAt(payload, 'pull_request', 'url')
+  const pull = stringAt(payload, 'pull_request', 'url')
   if (pull === undefined || jsonAt(payload, ['pull_request', 'mergeable']) !== null) return
   if ((await github.isMergeable(pull, delivery, run.signal)) !== null) return
   const number = numberAt(payload, 'pull_request', 'number')

@@ -1,7 +1,7 @@
 import type { Json } from '../../index.ts'
 
 /** Reads a field of an untrusted JSON document. Undefined if it is missing or has another type. */
-export function textAt(json: Json, ...path: readonly string[]): string | undefined {
+export function stringAt(json: Json, ...path: readonly string[]): string | undefined {
   const found = jsonAt(json, path)
   return typeof found === 'string' ? found : undefined
 }

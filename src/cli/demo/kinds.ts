@@ -16,7 +16,7 @@ export type WebhookKind = JobKind<{
 export const QUEUE = 'github'
 
 /** Defines a kind for each type of event. */
-export function kindsOf(events: Iterable<string>): ReadonlyMap<string, WebhookKind> {
+export function defineKinds(events: Iterable<string>): ReadonlyMap<string, WebhookKind> {
   return new Map([...new Set(events)].map((event) => [event, kindOf(event)]))
 }
 

@@ -38,8 +38,8 @@ export class MissingPayloadsError extends MillraceError {
  * package from each of `origins`, which are paths or URLs of files. Throws `MissingPayloadsError` if
  * it is not installed.
  */
-export function readDeliveries(places: readonly string[] = OURS_AND_YOURS): readonly Delivery[] {
-  return examplesIn(pathOfPackage(places)).flatMap(({ name, examples }) =>
+export function readDeliveries(origins: readonly string[] = DEFAULT_ORIGINS): readonly Delivery[] {
+  return examplesIn(pathOfPackage(origins)).flatMap(({ name, examples }) =>
     examples.map((example, index) => ({
       id: deliveryId(`${name} ${index}`),
       event: name,
@@ -62,14 +62,14 @@ interface ExamplesOfEvent {
 }
 
 // Next to Millrace, or in the project of the user: `npx` installs packages elsewhere.
-const OURS_AND_YOURS: readonly string[] = [import.meta.url, join(cwd(), 'package.json')]
+const DEFAULT_ORIGINS: readonly string[] = [import.meta.url, join(cwd(), 'package.json')]
 
 // The package is a JSON file. Node 20 prints a warning when JSON is imported, so it is read instead.
-function pathOfPackage(places: readonly string[]): string {
+function pathOfPackage(origins: readonly string[]): string {
   const causes: unknown[] = []
-  for (const place of places) {
+  for (const origin of origins) {
     try {
-      return createRequire(place).resolve(PACKAGE)
+      return createRequire(origin).resolve(PACKAGE)
     } catch (cause) {
       causes.push(cause)
     }
@@ -85,8 +85,8 @@ function examplesIn(path: string): readonly ExamplesOfEvent[] {
 
 // The examples have no headers. The id is derived from the position in the package, so it is the same in
 // every demo. It has the form of GitHub's ids.
-function deliveryId(place: string): string {
-  const hash = createHash('sha256').update(place).digest('hex')
+function deliveryId(position: string): string {
+  const hash = createHash('sha256').update(position).digest('hex')
   return [
     hash.slice(0, 8),
     hash.slice(8, 12),

@@ -3,10 +3,10 @@ import type { Mill, Transaction } from '../../index.ts'
 import { ACTIVITIES } from './activities.ts'
 import type { Application } from './application.ts'
 import { digestHandlers, finishDigest, startDigest } from './digest.ts'
-import { simulatedGitHub } from './github.ts'
+import { createSimulatedGitHub } from './github.ts'
 import { webhookHandlers } from './handlers.ts'
-import type { Done } from './handlers.ts'
-import { kindsOf } from './kinds.ts'
+import type { ProcessedWebhook } from './handlers.ts'
+import { defineKinds } from './kinds.ts'
 import type { WebhookKind } from './kinds.ts'
 import { parseBody } from './payloads.ts'
 import type { Delivery } from './payloads.ts'
@@ -39,12 +39,12 @@ export async function processDeliveries(
   progress: Progress,
 ): Promise<void> {
   const { mill } = parts
-  const kinds = kindsOf(deliveries.map(({ event }) => event))
+  const kinds = defineKinds(deliveries.map(({ event }) => event))
   // They end in reverse order: first the schedule, then the worker, then the projection.
   await using projection = startProjection(parts)
   await using worker = mill
     .worker({ concurrency: 10 })
-    .use(handlersFor(kinds, parts), totalsHandlers({ ...parts, say: progress.say }))
+    .use(handlersFor(kinds, parts), totalsHandlers({ ...parts, log: progress.log }))
     .use(digestHandlers(parts))
   await worker.start()
   await using _totals = await startTotals(mill)
@@ -122,14 +122,18 @@ function handlersFor(
 ): ReturnType<typeof webhookHandlers> {
   const text = withNames(RECORD_ACTIVITY, schemas)
   return webhookHandlers(kinds, {
-    github: simulatedGitHub(),
-    record: (done, transaction) => record(text, done, transaction),
+    github: createSimulatedGitHub(),
+    record: (processed, transaction) => record(text, processed, transaction),
   })
 }
 
 /** Writes the row, the sums and the event. They are committed together with the end of the job. */
-async function record(text: string, done: Done, transaction: Transaction): Promise<void> {
-  const { delivery, event, activity } = done
+async function record(
+  text: string,
+  processed: ProcessedWebhook,
+  transaction: Transaction,
+): Promise<void> {
+  const { delivery, event, activity } = processed
   const { repository, sender, senderType, headline, commits, comments } = activity
   const values = [delivery, repository, sender, senderType, headline, commits, comments]
   await transaction.query(text, values)

@@ -8,23 +8,23 @@ import type { States } from './states.ts'
 export interface Progress {
   show(arrived: number, states: States): void
   /** Prints a line. */
-  say(line: string): void
+  log(line: string): void
   end(): void
 }
 
-export function progressFor(output: Output, total: number): Progress {
+export function createProgress(output: Output, total: number): Progress {
   if (output.isJson) return SILENT
-  return process.stderr.isTTY ? barOf(total) : linesOf(output, total)
+  return process.stderr.isTTY ? createBarProgress(total) : createLineProgress(output, total)
 }
 
 /** Prints nothing. */
 export const SILENT: Progress = {
   show: () => undefined,
-  say: () => undefined,
+  log: () => undefined,
   end: () => undefined,
 }
 
-function barOf(total: number): Progress {
+function createBarProgress(total: number): Progress {
   // With a single bar, other lines would break it. A `MultiBar` prints them above.
   const bars = new MultiBar(
     {
@@ -39,23 +39,23 @@ function barOf(total: number): Progress {
   const bar = bars.create(total, 0, { facts: '' })
   return {
     show: (arrived, states) => bar.update(ended(states), { facts: factsText(arrived, states) }),
-    say: (line) => bars.log(`  ${line}\n`),
+    log: (line) => bars.log(`  ${line}\n`),
     end: () => bars.stop(),
   }
 }
 
 const LINES = 4
 
-function linesOf(output: Output, total: number): Progress {
+function createLineProgress(output: Output, total: number): Progress {
   let printed = -1
   return {
     show(arrived, states) {
       const share = Math.floor((LINES * ended(states)) / total)
       if (share <= printed) return
       printed = share
-      output.remark(`  ${ended(states)}/${total} ended, ${factsText(arrived, states)}`)
+      output.info(`  ${ended(states)}/${total} ended, ${factsText(arrived, states)}`)
     },
-    say: (line) => output.remark(`  ${line}`),
+    log: (line) => output.info(`  ${line}`),
     end: () => undefined,
   }
 }

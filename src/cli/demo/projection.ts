@@ -24,8 +24,8 @@ export function startProjection({
   readonly schemas: DemoSchemas
 }): Projection {
   const text = withNames(ADD_TO_TOTALS, schemas)
-  const enough = new AbortController()
-  const options = { as: CONSUMER, signal: enough.signal }
+  const stop = new AbortController()
+  const options = { as: CONSUMER, signal: stop.signal }
   const ended = mill.consume(ACTIVITIES, options, async (events, tx) => {
     for (const { data } of events) {
       await tx.query(text, [data.event, data.commits, data.comments])
@@ -34,7 +34,7 @@ export function startProjection({
   return {
     ended,
     async [Symbol.asyncDispose]() {
-      enough.abort()
+      stop.abort()
       // The caller gets errors from `ended`. Here it only matters that it has stopped.
       await ended.catch(() => undefined)
     },

@@ -10,25 +10,25 @@ export interface Recount {
   readonly senders: ReadonlyMap<string, SenderRow>
   readonly events: ReadonlyMap<string, TotalsRow>
   /** The webhooks that cannot be processed, however often they are retried. */
-  readonly hopeless: ReadonlySet<string>
+  readonly unprocessable: ReadonlySet<string>
 }
 
 export function recount(deliveries: readonly Delivery[]): Recount {
   const repositories = new Map<string, RepositoryRow>()
   const senders = new Map<string, SenderRow>()
   const events = new Map<string, TotalsRow>()
-  const hopeless = new Set<string>()
+  const unprocessable = new Set<string>()
   for (const { id, event, body } of deliveries) {
     const webhook = parse(body)
     if (event === 'ping' && webhook.hook?.type === 'Organization') {
-      hopeless.add(id)
+      unprocessable.add(id)
       continue
     }
     countRepository(repositories, event, webhook)
     countSender(senders, webhook)
     countEvent(events, event, webhook)
   }
-  return { repositories, senders, events, hopeless }
+  return { repositories, senders, events, unprocessable }
 }
 
 interface Webhook {

@@ -1,11 +1,11 @@
 import { bold, table } from '../output/output.ts'
 import { journalTable } from '../output/job-text.ts'
 import { stepTable } from '../output/step-text.ts'
-import { addsUp } from './check.ts'
+import { isCorrect } from './check.ts'
 import type { Finding } from './check.ts'
 import type { DigestFacts } from './digest.ts'
 import type { RepositoryRow, SenderRow } from './evidence.ts'
-import { LARGEST } from './summary.ts'
+import { MAX_LISTED_KINDS } from './summary.ts'
 import type { KindSummary, Summary } from './summary.ts'
 
 /** The report at the end of a demo. */
@@ -37,7 +37,7 @@ export interface StreamFacts {
 
 /** The report as JSON. */
 export function reportDocument(report: Report): object {
-  return { addsUp: addsUp(report.findings), ...report }
+  return { addsUp: isCorrect(report.findings), ...report }
 }
 
 /** The report as text. An empty line separates the parts. */
@@ -52,7 +52,7 @@ export function reportText(report: Report): string {
     gaveUpText(summary),
     workflowText(report),
     [
-      addsUp(findings) ? 'The result is correct:' : 'The result is wrong:',
+      isCorrect(findings) ? 'The result is correct:' : 'The result is wrong:',
       ...findings.flatMap(findingLines),
     ],
     ['The database has been kept. Inspect it:', ...report.next.map(indented)],
@@ -65,8 +65,8 @@ export function reportText(report: Report): string {
     .join('\n')
 }
 
-const MOST_REPOSITORIES = 5
-const MOST_FAULTS = 5
+const MAX_LISTED_REPOSITORIES = 5
+const MAX_LISTED_VIOLATIONS = 5
 
 function overview({ total, durationMs, gaveUp }: Summary): string {
   const retried = total.failures - (gaveUp === null ? 0 : 1)
@@ -76,7 +76,7 @@ function overview({ total, durationMs, gaveUp }: Summary): string {
 
 function kindTable({ kinds, others, total }: Summary): string {
   const head = ['kind', 'jobs', 'runs', 'failures', 'p50', 'p95']
-  const rows = [...kinds.slice(0, LARGEST), ...(others === null ? [] : [others]), total]
+  const rows = [...kinds.slice(0, MAX_LISTED_KINDS), ...(others === null ? [] : [others]), total]
   return table(head, rows.map(kindCells))
 }
 
@@ -93,7 +93,7 @@ function kindCells({
 
 function repositoryTable({ repositories }: Report): string {
   const head = ['repository', 'deliveries', 'commits', 'comments']
-  const largest = repositories.slice(0, MOST_REPOSITORIES)
+  const largest = repositories.slice(0, MAX_LISTED_REPOSITORIES)
   const rows = largest.map((row) => [row.name, row.deliveries, row.commits, row.comments])
   const rest = repositories.length - largest.length
   return rest > 0 ? `${table(head, rows)}\n… and ${rest} more` : table(head, rows)
@@ -123,7 +123,7 @@ function workflowText({ workflow }: Report): readonly string[] {
 }
 
 function findingLines({ rule, faults }: Finding): readonly string[] {
-  const shown = faults.slice(0, MOST_FAULTS).map((fault) => `      ${fault}`)
+  const shown = faults.slice(0, MAX_LISTED_VIOLATIONS).map((violation) => `      ${violation}`)
   const rest = faults.length - shown.length
   const mark = faults.length === 0 ? '✓' : '✗'
   return [indented(`${mark} ${rule}`), ...shown, ...(rest > 0 ? [`      … and ${rest} more`] : [])]

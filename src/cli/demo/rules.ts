@@ -1,10 +1,10 @@
-import { BUSIEST } from './digest.ts'
+import { DIGEST_SIZE } from './digest.ts'
 import type { Evidence, JobRow } from './evidence.ts'
 import type { Delivery } from './payloads.ts'
 import type { Recount } from './recount.ts'
 
 /** The data to compare: the tables, the webhooks, and the sums computed from these. */
-export interface Facts {
+export interface CheckInput {
   readonly evidence: Evidence
   readonly deliveries: readonly Delivery[]
   readonly expected: Recount
@@ -13,46 +13,46 @@ export interface Facts {
 /** An invariant, and a function that returns its violations. */
 export interface Rule {
   readonly rule: string
-  readonly faults: (facts: Facts) => readonly string[]
+  readonly findViolations: (input: CheckInput) => readonly string[]
 }
 
 export const RULES: readonly Rule[] = [
-  { rule: 'every webhook is stored once, unchanged', faults: storedFaults },
-  { rule: 'every webhook has one job, and every job has a webhook', faults: pairFaults },
-  { rule: 'every job has ended, and is listed once', faults: endFaults },
-  { rule: 'every job still has its exact input', faults: inputFaults },
-  { rule: 'one job is dead: the one that gave up', faults: deadFaults },
-  { rule: 'every run is recorded once', faults: runFaults },
-  { rule: 'every failure is recorded', faults: failureFaults },
-  { rule: 'every processed webhook took effect once', faults: effectFaults },
-  { rule: 'the sums by repository match the payloads', faults: repositoryFaults },
-  { rule: 'the sums by sender match the payloads', faults: senderFaults },
-  { rule: 'the sums of the projection match the payloads', faults: totalsFaults },
-  { rule: 'the digest of the workflow matches the payloads', faults: digestFaults },
+  { rule: 'every webhook is stored once, unchanged', findViolations: checkStored },
+  { rule: 'every webhook has one job, and every job has a webhook', findViolations: checkPairs },
+  { rule: 'every job has ended, and is listed once', findViolations: checkEnded },
+  { rule: 'every job still has its exact input', findViolations: checkInputs },
+  { rule: 'one job is dead: the one that gave up', findViolations: checkDeadJobs },
+  { rule: 'every run is recorded once', findViolations: checkRuns },
+  { rule: 'every failure is recorded', findViolations: checkFailures },
+  { rule: 'every processed webhook took effect once', findViolations: checkEffects },
+  { rule: 'the sums by repository match the payloads', findViolations: checkRepositories },
+  { rule: 'the sums by sender match the payloads', findViolations: checkSenders },
+  { rule: 'the sums of the projection match the payloads', findViolations: checkTotals },
+  { rule: 'the digest of the workflow matches the payloads', findViolations: checkDigest },
 ]
 
-function storedFaults({ evidence, deliveries }: Facts): readonly string[] {
-  const given = new Map(deliveries.map(({ id, event, body }) => [id, `${event} ${body}`]))
+function checkStored({ evidence, deliveries }: CheckInput): readonly string[] {
+  const expectedById = new Map(deliveries.map(({ id, event, body }) => [id, `${event} ${body}`]))
   const stored = evidence.deliveries.map(({ id, event, body }) => [id, `${event} ${body}`] as const)
-  return differences('delivery', given, stored)
+  return differences('delivery', expectedById, stored)
 }
 
-function pairFaults({ evidence }: Facts): readonly string[] {
+function checkPairs({ evidence }: CheckInput): readonly string[] {
   const jobs = new Map(evidence.jobs.map(({ id, kind }) => [id, kind]))
   const pairs = evidence.deliveries.map(({ job, event }) => [job, `github.${event}`] as const)
   return differences('job', jobs, pairs)
 }
 
-function endFaults({ evidence }: Facts): readonly string[] {
+function checkEnded({ evidence }: CheckInput): readonly string[] {
   const repeated = evidence.jobs.filter(({ id }, index) => evidence.jobs[index - 1]?.id === id)
-  const living = evidence.jobs.filter(({ state }) => state !== 'completed' && state !== 'dead')
+  const unfinished = evidence.jobs.filter(({ state }) => state !== 'completed' && state !== 'dead')
   return [
     ...repeated.map(({ id }) => `job ${id} is listed twice`),
-    ...living.map(({ id, state }) => `job ${id} is ${state}`),
+    ...unfinished.map(({ id, state }) => `job ${id} is ${state}`),
   ]
 }
 
-function inputFaults({ evidence }: Facts): readonly string[] {
+function checkInputs({ evidence }: CheckInput): readonly string[] {
   const inputs = new Map(
     evidence.deliveries.map(({ id, body, job }) => [job, `{"delivery":"${id}","payload":${body}}`]),
   )
@@ -60,27 +60,29 @@ function inputFaults({ evidence }: Facts): readonly string[] {
   return changed.map(({ id }) => `job ${id} has a different input`)
 }
 
-function deadFaults({ evidence, expected }: Facts): readonly string[] {
+function checkDeadJobs({ evidence, expected }: CheckInput): readonly string[] {
   const jobs = new Map(evidence.deliveries.map(({ id, job }) => [id, job]))
-  const given = new Map([...expected.hopeless].map((id) => [jobs.get(id) ?? '', 'gave-up']))
+  const expectedById = new Map(
+    [...expected.unprocessable].map((id) => [jobs.get(id) ?? '', 'gave-up']),
+  )
   const dead = evidence.jobs.filter(({ state }) => state === 'dead')
   return differences(
     'dead job',
-    given,
+    expectedById,
     dead.map(({ id, detail }) => [id, detail ?? '']),
   )
 }
 
-function runFaults({ evidence }: Facts): readonly string[] {
+function checkRuns({ evidence }: CheckInput): readonly string[] {
   const recorded = byJob(evidence.runs, ({ job }) => job)
   return evidence.jobs.flatMap((job) => {
     const runs = (recorded.get(job.id) ?? []).map(({ run }) => run)
-    const isWhole = runs.length === job.run && runs.every((run, index) => run === index + 1)
-    return isWhole ? [] : [`job ${job.id} started ${job.run} runs, recorded: ${listed(runs)}`]
+    const isComplete = runs.length === job.run && runs.every((run, index) => run === index + 1)
+    return isComplete ? [] : [`job ${job.id} started ${job.run} runs, recorded: ${listed(runs)}`]
   })
 }
 
-function failureFaults({ evidence }: Facts): readonly string[] {
+function checkFailures({ evidence }: CheckInput): readonly string[] {
   const recorded = byJob(evidence.failures, (job) => job)
   const count = ({ id }: JobRow): number => recorded.get(id)?.length ?? 0
   const wrong = evidence.jobs.filter((job) => job.failures !== count(job))
@@ -89,8 +91,8 @@ function failureFaults({ evidence }: Facts): readonly string[] {
   )
 }
 
-function effectFaults({ deliveries, evidence, expected }: Facts): readonly string[] {
-  const possible = deliveries.filter(({ id }) => !expected.hopeless.has(id))
+function checkEffects({ deliveries, evidence, expected }: CheckInput): readonly string[] {
+  const possible = deliveries.filter(({ id }) => !expected.unprocessable.has(id))
   return differences(
     'effect of delivery',
     new Map(possible.map(({ id }) => [id, ''])),
@@ -98,7 +100,7 @@ function effectFaults({ deliveries, evidence, expected }: Facts): readonly strin
   )
 }
 
-function repositoryFaults({ evidence, expected }: Facts): readonly string[] {
+function checkRepositories({ evidence, expected }: CheckInput): readonly string[] {
   return differences(
     'repository',
     new Map([...expected.repositories].map(([name, row]) => [name, JSON.stringify(row)])),
@@ -106,7 +108,7 @@ function repositoryFaults({ evidence, expected }: Facts): readonly string[] {
   )
 }
 
-function senderFaults({ evidence, expected }: Facts): readonly string[] {
+function checkSenders({ evidence, expected }: CheckInput): readonly string[] {
   return differences(
     'sender',
     new Map([...expected.senders].map(([login, row]) => [login, JSON.stringify(row)])),
@@ -114,7 +116,7 @@ function senderFaults({ evidence, expected }: Facts): readonly string[] {
   )
 }
 
-function totalsFaults({ evidence, expected }: Facts): readonly string[] {
+function checkTotals({ evidence, expected }: CheckInput): readonly string[] {
   return differences(
     'projection of event',
     new Map([...expected.events].map(([event, row]) => [event, JSON.stringify(row)])),
@@ -122,10 +124,10 @@ function totalsFaults({ evidence, expected }: Facts): readonly string[] {
   )
 }
 
-function digestFaults({ evidence, expected }: Facts): readonly string[] {
+function checkDigest({ evidence, expected }: CheckInput): readonly string[] {
   const busiest = [...expected.repositories.values()]
     .toSorted((a, b) => b.deliveries - a.deliveries || (a.name < b.name ? -1 : 1))
-    .slice(0, BUSIEST)
+    .slice(0, DIGEST_SIZE)
   return differences(
     'digest of',
     new Map(busiest.map((row) => [row.name, JSON.stringify(row)])),
@@ -159,10 +161,10 @@ function differences(
     const isRepeated = seen.has(name)
     seen.add(name)
     if (isRepeated) return [`${what} ${name} appears twice`]
-    const wanted = expected.get(name)
-    if (wanted === undefined) return [`${what} ${name} is unexpected`]
-    if (wanted === value) return []
-    return [`${what} ${name} is ${short(value)}, expected ${short(wanted)}`]
+    const expectedValue = expected.get(name)
+    if (expectedValue === undefined) return [`${what} ${name} is unexpected`]
+    if (expectedValue === value) return []
+    return [`${what} ${name} is ${truncate(value)}, expected ${truncate(expectedValue)}`]
   })
   return [...missing.map((name) => `${what} ${name} is missing`), ...wrong]
 }
@@ -171,6 +173,6 @@ function listed(runs: readonly number[]): string {
   return runs.length === 0 ? 'none' : runs.join(', ')
 }
 
-function short(text: string): string {
+function truncate(text: string): string {
   return text.length > 100 ? `${text.slice(0, 97)}...` : text
 }

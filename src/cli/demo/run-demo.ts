@@ -1,9 +1,9 @@
 import { open, shutdownSignal } from '../../index.ts'
 import type { Mill } from '../../index.ts'
-import { DONE, NO } from '../exit-code.ts'
+import { EXIT_OK, EXIT_NEGATIVE } from '../exit-code.ts'
 import type { ExitCode } from '../exit-code.ts'
 import type { Invocation } from '../run-command.ts'
-import { addsUp, check } from './check.ts'
+import { isCorrect, check } from './check.ts'
 import { readDigest } from './digest.ts'
 import type { DigestFacts } from './digest.ts'
 import { readEvidence } from './evidence.ts'
@@ -12,7 +12,7 @@ import { readDeliveries } from './payloads.ts'
 import type { Delivery } from './payloads.ts'
 import { claimSchemas, withNames, removeSchemas } from './schemas.ts'
 import { processDeliveries } from './process-deliveries.ts'
-import { progressFor } from './progress.ts'
+import { createProgress } from './progress.ts'
 import { CONSUMER } from './projection.ts'
 import { reportDocument, reportText } from './report.ts'
 import type { Report, StreamFacts } from './report.ts'
@@ -30,20 +30,20 @@ import { CREATE_TABLES } from './tables.ts'
 export async function runDemo({ config, output }: Invocation): Promise<ExitCode> {
   const deliveries = readDeliveries()
   const signal = shutdownSignal()
-  output.remark(startText(deliveries.length, config.database === undefined))
+  output.info(startText(deliveries.length, config.database === undefined))
   await using demoDatabase = await openDemoDatabase(config)
   await using mill = await prepare(demoDatabase)
   const { application, schemas } = demoDatabase
-  const progress = progressFor(output, deliveries.length)
+  const progress = createProgress(output, deliveries.length)
   await processDeliveries({ mill, application, schemas, signal }, deliveries, progress)
   if (signal.aborted) {
     output.document(null, () => 'stopped before the end')
-    return NO
+    return EXIT_NEGATIVE
   }
   demoDatabase.keep()
   const report = await readReport(demoDatabase, mill, deliveries)
   output.document(reportDocument(report), () => reportText(report))
-  return addsUp(report.findings) ? DONE : NO
+  return isCorrect(report.findings) ? EXIT_OK : EXIT_NEGATIVE
 }
 
 /** Runs `millrace demo --remove`, which drops what an earlier demo left on a server. */
@@ -55,7 +55,7 @@ export async function removeDemo({ config, output }: Invocation): Promise<ExitCo
       ? 'nothing to remove'
       : removed.map((name) => `removed ${name}`).join('\n'),
   )
-  return DONE
+  return EXIT_OK
 }
 
 /** Creates the schemas and the tables of the application. Millrace creates its own tables. */

@@ -21,17 +21,17 @@ const KIND: JobKind<{
 export interface TotalsContext {
   readonly application: Application
   readonly schemas: DemoSchemas
-  readonly say: (line: string) => void
+  readonly log: (line: string) => void
 }
 
-export function totalsHandlers({ application, schemas, say }: TotalsContext): Handlers<string> {
+export function totalsHandlers({ application, schemas, log }: TotalsContext): Handlers<string> {
   const text = withNames(READ_TOTALS, schemas)
   return defineHandlers().handle(KIND, async (_input, run) => {
     const [totals] = await application.query<Totals>(text)
     if (totals === undefined) return
     const line = totalsText(totals)
     run.note(line)
-    say(line)
+    log(line)
   })
 }
 

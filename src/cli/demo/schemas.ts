@@ -9,14 +9,14 @@ export interface DemoSchemas {
 }
 
 /** PostgreSQL truncates longer names, and then the demo would not find its schema again. */
-const LONGEST_NAME = 63
+const MAX_NAME_BYTES = 63
 const SUFFIX = '_app'
 
 export function schemasOf(schema: string, prefix: string): DemoSchemas {
   const tables = `${schema}${SUFFIX}`
-  if (Buffer.byteLength(tables) <= LONGEST_NAME) return { schema, prefix, tables }
-  const most = LONGEST_NAME - SUFFIX.length
-  throw new InvalidOptionError('--schema', schema, `expected a name of at most ${most} bytes.`)
+  if (Buffer.byteLength(tables) <= MAX_NAME_BYTES) return { schema, prefix, tables }
+  const maxBytes = MAX_NAME_BYTES - SUFFIX.length
+  throw new InvalidOptionError('--schema', schema, `expected a name of at most ${maxBytes} bytes.`)
 }
 
 /**
@@ -40,7 +40,7 @@ export async function claimSchemas(application: Application, schemas: DemoSchema
   await application.transaction(async (transaction) => {
     for (const name of [schemas.schema, schemas.tables]) {
       await transaction.query(`create schema ${quoted(name)}`)
-      await transaction.query(`comment on schema ${quoted(name)} is '${MARK}'`)
+      await transaction.query(`comment on schema ${quoted(name)} is '${SCHEMA_COMMENT}'`)
     }
   })
 }
@@ -53,8 +53,8 @@ export async function removeSchemas(
   const found = await application.query<FoundSchema>(FIND_SCHEMAS, [
     [schemas.schema, schemas.tables],
   ])
-  const foreign = found.find(({ comment }) => comment !== MARK)
-  if (foreign !== undefined) throw new InvalidOptionError('--schema', foreign.name, NOT_OURS)
+  const foreign = found.find(({ comment }) => comment !== SCHEMA_COMMENT)
+  if (foreign !== undefined) throw new InvalidOptionError('--schema', foreign.name, FOREIGN_SCHEMA)
   await application.transaction(async (transaction) => {
     for (const { name } of found) await transaction.query(`drop schema ${quoted(name)} cascade`)
   })
@@ -62,8 +62,8 @@ export async function removeSchemas(
 }
 
 const VIEWS: ReadonlySet<string> = new Set(['all_jobs', 'timeline', 'errors'])
-const MARK = 'Made by millrace demo, which replaces it.'
-const NOT_OURS =
+const SCHEMA_COMMENT = 'Made by millrace demo, which replaces it.'
+const FOREIGN_SCHEMA =
   'this schema exists, and no demo created it, so it is not replaced. Choose another name: --schema millrace_demo.'
 
 interface FoundSchema {

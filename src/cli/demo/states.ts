@@ -29,21 +29,25 @@ export interface Watch {
  */
 export async function watchStates(watch: Watch): Promise<void> {
   let before = ''
-  for (let unchanged = 0; unchanged < PATIENCE && !watch.signal.aborted; unchanged += 1) {
+  for (
+    let unchanged = 0;
+    unchanged < MAX_UNCHANGED_POLLS && !watch.signal.aborted;
+    unchanged += 1
+  ) {
     const states = await readStates(watch)
     watch.onStates(states)
-    if (isOver(states, watch.total)) return
+    if (isFinished(states, watch.total)) return
     const now = JSON.stringify(states)
     if (now !== before) unchanged = 0
     before = now
-    await sleep(PAUSE)
+    await sleep(POLL_INTERVAL_MS)
   }
 }
 
-const PAUSE = 100
-const PATIENCE = 600
+const POLL_INTERVAL_MS = 100
+const MAX_UNCHANGED_POLLS = 600
 
-function isOver({ completed, dead, unread }: States, total: number): boolean {
+function isFinished({ completed, dead, unread }: States, total: number): boolean {
   return completed + dead >= total && unread <= 0
 }
 

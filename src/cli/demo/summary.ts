@@ -41,20 +41,21 @@ export interface Sources {
 }
 
 /** How many kinds have a line of their own. */
-export const LARGEST = 10
+export const MAX_LISTED_KINDS = 10
 
 export async function readSummary(sources: Sources): Promise<Summary> {
   const runs = await read<RunOfKind>(sources, READ_RUNS)
   const kinds = [...byKind(runs)]
     .map(([kind, group]) => summarise(kind, group))
     .toSorted((a, b) => b.jobs - a.jobs || (a.kind < b.kind ? -1 : 1))
-  const largest = new Set(kinds.slice(0, LARGEST).map(({ kind }) => kind))
+  const largest = new Set(kinds.slice(0, MAX_LISTED_KINDS).map(({ kind }) => kind))
   const rest = runs.filter(({ kind }) => !largest.has(kind))
   const [span] = await read<{ readonly duration: number }>(sources, READ_SPAN)
   return {
     durationMs: span?.duration ?? 0,
     kinds,
-    others: rest.length === 0 ? null : summarise(`${kinds.length - LARGEST} other kinds`, rest),
+    others:
+      rest.length === 0 ? null : summarise(`${kinds.length - MAX_LISTED_KINDS} other kinds`, rest),
     total: summarise('all', runs),
     ...(await readExamples(sources)),
   }

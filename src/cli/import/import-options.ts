@@ -4,7 +4,7 @@ import type { ImportOptions } from '../../importer/options.ts'
 import type { Feature } from '../../importer/source.ts'
 import { requireExistingDatabase } from '../input/config.ts'
 import type { Config } from '../input/config.ts'
-import { decoded } from '../input/standard-input.ts'
+import { decodeText } from '../input/standard-input.ts'
 import { countOption, priorityOption } from '../input/values.ts'
 import { importModule } from '../input/work-module.ts'
 
@@ -32,8 +32,8 @@ export interface ImportRequest extends Omit<ImportOptions, 'crontab' | 'kinds'> 
 }
 
 /** Reads the command line, the crontab and the module. Throws `InvalidOptionError`. */
-export async function importOptions(given: ImportFlags, config: Config): Promise<ImportRequest> {
-  const { source, module, crontab, timezone } = given
+export async function importOptions(flags: ImportFlags, config: Config): Promise<ImportRequest> {
+  const { source, module, crontab, timezone } = flags
   if (crontab !== undefined && source !== 'graphile-worker') {
     throw new InvalidOptionError('--crontab', crontab, 'it is for graphile-worker. Leave it out.')
   }
@@ -45,14 +45,14 @@ export async function importOptions(given: ImportFlags, config: Config): Promise
     database: requireExistingDatabase(config),
     schema: config.schema,
     prefix: config.prefix,
-    fromSchema: given.fromSchema ?? SCHEMAS[source],
-    isDryRun: given.dryRun === true,
-    movesSchedules: given.schedules,
-    only: given.only ?? [],
-    renamed: pairsOf('--kind', given.kind, 'send_mail=send-mail'),
-    priorities: prioritiesOf(given.priority),
-    ignored: (given.ignore ?? []).flatMap((each) => each.split(',')).map(featureOf),
-    maxPayload: countOption('--max-payload', given.maxPayload, 1),
+    fromSchema: flags.fromSchema ?? DEFAULT_SCHEMAS[source],
+    isDryRun: flags.dryRun === true,
+    movesSchedules: flags.schedules,
+    only: flags.only ?? [],
+    renamed: parsePairs('--kind', flags.kind, 'send_mail=send-mail'),
+    priorities: parsePriorities(flags.priority),
+    ignored: (flags.ignore ?? []).flatMap((each) => each.split(',')).map(parseFeature),
+    maxPayload: countOption('--max-payload', flags.maxPayload, 1),
     timezone,
     crontab: crontab === undefined ? '' : await readCrontab(crontab),
     module:
@@ -62,22 +62,26 @@ export async function importOptions(given: ImportFlags, config: Config): Promise
   }
 }
 
-const SCHEMAS = { 'pg-boss': 'pgboss', 'graphile-worker': 'graphile_worker', bullmq: 'bullmq' }
+const DEFAULT_SCHEMAS = {
+  'pg-boss': 'pgboss',
+  'graphile-worker': 'graphile_worker',
+  bullmq: 'bullmq',
+}
 const FEATURES: readonly Feature[] = ['order', 'pause', 'limits', 'ends', 'flags', 'dead-letters']
 
-function featureOf(text: string): Feature {
+function parseFeature(text: string): Feature {
   const feature = FEATURES.find((each) => each === text.trim())
   if (feature !== undefined) return feature
   throw new InvalidOptionError('--ignore', text, `expected one of ${FEATURES.join(', ')}.`)
 }
 
-function pairsOf(
+function parsePairs(
   option: string,
-  texts: readonly string[] | undefined,
+  values: readonly string[] | undefined,
   example: string,
 ): ReadonlyMap<string, string> {
   const pairs = new Map<string, string>()
-  for (const text of texts ?? []) {
+  for (const text of values ?? []) {
     const [, old, value] = /^(.+)=([^=]+)$/s.exec(text) ?? []
     if (old === undefined || value === undefined) {
       throw new InvalidOptionError(option, text, `write old=new, like ${option} ${example}`)
@@ -89,9 +93,9 @@ function pairsOf(
   return pairs
 }
 
-function prioritiesOf(texts: readonly string[] | undefined): ImportOptions['priorities'] {
+function parsePriorities(values: readonly string[] | undefined): ImportOptions['priorities'] {
   return new Map(
-    [...pairsOf('--priority', texts, '100=high')].map(([old, value]) => {
+    [...parsePairs('--priority', values, '100=high')].map(([old, value]) => {
       if (/^-?\d+$/.test(old)) return [Number(old), priorityOption('--priority', value)]
       throw new InvalidOptionError('--priority', old, 'the old priority must be an integer.')
     }),
@@ -104,5 +108,5 @@ async function readCrontab(path: string): Promise<string> {
     const text = `it cannot be read (${why}). Pass the path of the file, like ./crontab`
     throw new InvalidOptionError('--crontab', path, { text, cause })
   })
-  return decoded('--crontab', bytes)
+  return decodeText('--crontab', bytes)
 }

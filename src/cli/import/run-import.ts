@@ -1,7 +1,7 @@
 import { parseCrontab } from '../../importer/graphile-worker/crontab.ts'
 import { importFrom } from '../../importer/import-from.ts'
 import { exportedKinds } from '../../importer/kinds.ts'
-import { DONE, NO } from '../exit-code.ts'
+import { EXIT_OK, EXIT_NEGATIVE } from '../exit-code.ts'
 import type { ExitCode } from '../exit-code.ts'
 import type { Output } from '../output/output.ts'
 import type { ImportRequest } from './import-options.ts'
@@ -19,6 +19,6 @@ export async function runImport(
   })
   output.document(report, () => reportText(report))
   return report.left === 0 && report.schedules.every(({ outcome }) => outcome === 'moves')
-    ? DONE
-    : NO
+    ? EXIT_OK
+    : EXIT_NEGATIVE
 }

@@ -73,8 +73,8 @@ export function requireExistingDatabase(config: Config): string {
   if (directory === undefined || existsSync(directory)) return database
   const what = `there is no embedded database at "${database}"`
   // cmd.exe supports only double quotes.
-  const word = process.platform === 'win32' ? `"${database}"` : `'${database}'`
-  const command = `npx --no-install millrace migrate up --database ${word}`
+  const quotedPath = process.platform === 'win32' ? `"${database}"` : `'${database}'`
+  const command = `npx --no-install millrace migrate up --database ${quotedPath}`
   throw new NotMigratedError(config.schema ?? 'millrace', [{ what, command }])
 }
 

@@ -3,18 +3,18 @@ import type { Command } from 'commander'
 import type { DecisionOptions } from '../../index.ts'
 
 /** The options of commands that record who made a change, and why: see `millrace decisions`. */
-export interface SaidFlags {
+export interface DecisionFlags {
   readonly by?: string
   readonly why?: string
 }
 
-export function addSaidOptions(command: Command): Command {
+export function addDecisionOptions(command: Command): Command {
   return command
     .option('--by <name>', 'who makes the change; it is recorded (default: the system user)')
     .option('--why <text>', 'the reason; it is recorded')
 }
 
-export function saidOf({ by, why }: SaidFlags): DecisionOptions {
+export function decisionFromFlags({ by, why }: DecisionFlags): DecisionOptions {
   return { by: by ?? systemUser(), why }
 }
 

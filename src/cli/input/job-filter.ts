@@ -46,21 +46,21 @@ export function addFilterOptions(command: Command): Command {
   return command
 }
 
-export function filterOf(given: FilterFlags): JobFilter {
+export function filterFromFlags(flags: FilterFlags): JobFilter {
   const filter: JobFilter = {
-    kind: given.kind,
-    queue: given.queue,
-    state: given.state?.map(stateOf),
-    waiting: given.waiting?.map(waitingOf),
-    createdAfter: instantOf('--created-after', given.createdAfter),
-    createdBefore: instantOf('--created-before', given.createdBefore),
-    finishedAfter: instantOf('--finished-after', given.finishedAfter),
-    finishedBefore: instantOf('--finished-before', given.finishedBefore),
-    dedupKey: given.dedupKey,
-    schedule: given.schedule,
-    parent: given.parent,
-    text: given.text,
-    error: errorOf(given.error),
+    kind: flags.kind,
+    queue: flags.queue,
+    state: flags.state?.map(parseState),
+    waiting: flags.waiting?.map(parseWaiting),
+    createdAfter: instantOf('--created-after', flags.createdAfter),
+    createdBefore: instantOf('--created-before', flags.createdBefore),
+    finishedAfter: instantOf('--finished-after', flags.finishedAfter),
+    finishedBefore: instantOf('--finished-before', flags.finishedBefore),
+    dedupKey: flags.dedupKey,
+    schedule: flags.schedule,
+    parent: flags.parent,
+    text: flags.text,
+    error: parseErrorKey(flags.error),
   }
   return Object.fromEntries(Object.entries(filter).filter(([, value]) => value !== undefined))
 }
@@ -69,7 +69,7 @@ export const ERROR_HELP: string =
   'only dead jobs with this error, as "jobs failures" prints it: "TypeError: no card #"'
 
 /** The name of an error ends at the first colon. */
-export function errorOf(text: string | undefined): ErrorKey | undefined {
+export function parseErrorKey(text: string | undefined): ErrorKey | undefined {
   if (text === undefined) return undefined
   const [name = '', ...message] = text.split(': ')
   return { name: name.replace(/:$/, ''), message: message.join(': ') }
@@ -82,13 +82,13 @@ function instantOf(option: string, text: string | undefined): Date | undefined {
   return text === undefined ? undefined : instantOption(option, text)
 }
 
-function stateOf(text: string): JobState {
+function parseState(text: string): JobState {
   const state = STATES.find((each) => each === text)
   if (state !== undefined) return state
   throw new InvalidOptionError('--state', text, `expected one of ${STATES.join(', ')}.`)
 }
 
-function waitingOf(text: string): Waiting {
+function parseWaiting(text: string): Waiting {
   const why = WAITING.find((each) => each === text)
   if (why !== undefined) return why
   throw new InvalidOptionError('--waiting', text, `expected one of ${WAITING.join(', ')}.`)

@@ -1,54 +1,54 @@
 import { JsonText } from '../../index.ts'
 import { InvalidOptionError } from '../../errors.ts'
-import { standardInput } from './standard-input.ts'
+import { readStandardInput } from './standard-input.ts'
 
 /**
  * Reads JSON from the command line, and keeps its exact text; `-` reads it from standard input. Null
  * if there is none.
  */
-export async function inputOf(json: string | undefined): Promise<JsonText | null> {
+export async function readJsonArgument(json: string | undefined): Promise<JsonText | null> {
   if (json === undefined) return null
-  const isRead = json === '-'
+  const isStdin = json === '-'
   // `trim` also removes a byte-order mark, which `$(cat file)` may add.
-  const text = (isRead ? await standardInput('json') : json).trim()
+  const text = (isStdin ? await readStandardInput('json') : json).trim()
   try {
     JSON.parse(text)
   } catch (cause) {
-    throw new InvalidOptionError('json', text, { text: problemOf(text, isRead, cause), cause })
+    throw new InvalidOptionError('json', text, { text: problemOf(text, isStdin, cause), cause })
   }
   return new JsonText(text)
 }
 
-function problemOf(text: string, isRead: boolean, cause: unknown): string {
+function problemOf(text: string, isStdin: boolean, cause: unknown): string {
   if (text === '')
-    return isRead ? 'standard input is empty' : 'it is empty. Leave it out for no input'
-  const count = documentsIn(text)
+    return isStdin ? 'standard input is empty' : 'it is empty. Leave it out for no input'
+  const count = countJsonLines(text)
   if (count > 1) return `it has ${count} documents, one per line. Pass them one at a time`
   const bare = text.replaceAll(/"[^"]*"/g, '""')
-  const space = ODD_SPACE.exec(bare)?.[0]
+  const space = UNICODE_SPACE.exec(bare)?.[0]
   if (space !== undefined) {
     const code = space.charCodeAt(0).toString(16).toUpperCase().padStart(4, '0')
     return `it is not valid JSON: it contains U+${code}, a special space. Replace it with a normal one`
   }
-  const quote = ODD_QUOTE.exec(bare)?.[0]
+  const quote = TYPOGRAPHIC_QUOTE.exec(bare)?.[0]
   if (quote !== undefined) {
     return `it is not valid JSON: it contains ${quote}, a typographic quote. Replace it with "`
   }
   const why = cause instanceof Error ? cause.message : String(cause)
-  return `it is not valid JSON (${why})${isRead ? '' : QUOTE}`
+  return `it is not valid JSON (${why})${isStdin ? '' : QUOTING_HINT}`
 }
 
-const QUOTE = `. Quote it for the shell: '{"a":1}', or write - and pass it on standard input`
+const QUOTING_HINT = `. Quote it for the shell: '{"a":1}', or write - and pass it on standard input`
 
 // Web pages and word processors replace spaces with these. They look like normal spaces in a message.
-const ODD_SPACE = /[\u00A0\u1680\u2000-\u200F\u2028\u2029\u202F\u205F\u2060\u3000\uFEFF]/
+const UNICODE_SPACE = /[\u00A0\u1680\u2000-\u200F\u2028\u2029\u202F\u205F\u2060\u3000\uFEFF]/
 
-const ODD_QUOTE = /[“”„‟«»‘’‚]/
+const TYPOGRAPHIC_QUOTE = /[“”„‟«»‘’‚]/
 
 /**
  * Counts JSON documents that are on one line each, as `--json` prints lists. 0 for any other text.
  */
-function documentsIn(text: string): number {
+function countJsonLines(text: string): number {
   const lines = text.split('\n').filter((line) => line.trim() !== '')
   try {
     for (const line of lines) JSON.parse(line)

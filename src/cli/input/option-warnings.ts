@@ -7,13 +7,13 @@ export function printWarning(message: string): void {
 }
 
 /** Warns if the command line has this option. `when` ends the sentence: `with --all`. */
-export function warnIfGiven(command: Command, option: string, when: string): void {
+export function warnIfIgnored(command: Command, option: string, when: string): void {
   if (command.getOptionValueSourceWithGlobals(option) !== 'cli') return
   printWarning(`--${option} has no effect ${when}.`)
 }
 
 /** Makes single-value options warn when they are repeated, since other options accumulate. */
-export function warnOfRepeats(parent: Command): void {
+export function warnOnRepeatedOptions(parent: Command): void {
   for (const command of parent.commands) {
     for (const option of command.options) {
       let count = 0
@@ -24,7 +24,7 @@ export function warnOfRepeats(parent: Command): void {
         printWarning(`--${option.name()} takes one value here, so only the last one counts.`)
       })
     }
-    warnOfRepeats(command)
+    warnOnRepeatedOptions(command)
   }
 }
 
@@ -32,17 +32,17 @@ export function warnOfRepeats(parent: Command): void {
  * Throws if an option has taken a flag as its value. With an empty variable, `--why $WHY --dry-run`
  * would not be a dry run.
  */
-export function refuseFlagsAsValues(words: readonly string[], command: Command): void {
+export function rejectFlagsAsValues(argv: readonly string[], command: Command): void {
   const options = optionsOf(command)
-  const optionFor = (word: string): Option | undefined =>
-    options.find(({ long, short }) => word === long || word === short)
-  const end = words.includes('--') ? words.indexOf('--') : words.length
-  for (const [index, word] of words.slice(0, end).entries()) {
-    const option = optionFor(word)
-    const next = words[index + 1] ?? ''
+  const optionFor = (arg: string): Option | undefined =>
+    options.find(({ long, short }) => arg === long || arg === short)
+  const end = argv.includes('--') ? argv.indexOf('--') : argv.length
+  for (const [index, arg] of argv.slice(0, end).entries()) {
+    const option = optionFor(arg)
+    const next = argv[index + 1] ?? ''
     if (option?.required !== true || optionFor(next.split('=')[0] ?? '') === undefined) continue
     const rule = `its value is missing, perhaps because a variable is empty. If this is the value, write --${option.name()}=${next}`
-    throw new InvalidOptionError(word, next, rule)
+    throw new InvalidOptionError(arg, next, rule)
   }
 }
 

@@ -11,12 +11,12 @@ export function serverUrl(database: string, cure: string): URL {
 }
 
 /** Returns the URL without secrets, for display, and whether there were any. */
-export function shownUrl(given: URL): { readonly href: string; readonly hasSecrets: boolean } {
-  const url = new URL(given)
+export function redactUrl(original: URL): { readonly href: string; readonly hasSecrets: boolean } {
+  const url = new URL(original)
   url.password = ''
   // Only if it is there: `delete` rewrites the whole query, and may change other values.
   for (const name of SECRETS) if (url.searchParams.has(name)) url.searchParams.delete(name)
-  return { href: url.href, hasSecrets: url.href !== given.href }
+  return { href: url.href, hasSecrets: url.href !== original.href }
 }
 
 // Secrets in the query of a URL for libpq.

@@ -8,15 +8,15 @@ import { InvalidOptionError } from '../../errors.ts'
  * PowerShell writes with `>`. Other encodings cannot be told apart, and a wrong guess would change
  * letters silently. So they are rejected.
  */
-export async function standardInput(option: string): Promise<string> {
-  return decoded(option, await buffer(process.stdin))
+export async function readStandardInput(option: string): Promise<string> {
+  return decodeText(option, await buffer(process.stdin))
 }
 
 /**
  * Decodes the bytes. Throws `InvalidOptionError`, which names the encoding if it can be recognised.
  */
-export function decoded(option: string, bytes: Buffer): string {
-  const marked = MARKS.find(({ mark }) => bytes.subarray(0, mark.length).equals(mark))
+export function decodeText(option: string, bytes: Buffer): string {
+  const marked = BYTE_ORDER_MARKS.find(({ mark }) => bytes.subarray(0, mark.length).equals(mark))
   const body = bytes.subarray(marked?.mark.length ?? 0)
   switch (marked?.encoding) {
     case 'UTF-16LE':
@@ -32,9 +32,9 @@ export function decoded(option: string, bytes: Buffer): string {
         'utf16le',
       )
     case 'UTF-32':
-      throw refused(option, '-', { why: 'it is UTF-32', from: 'UTF-32' })
+      throw encodingError(option, '-', { why: 'it is UTF-32', from: 'UTF-32' })
     default:
-      return utf8(option, body)
+      return decodeUtf8(option, body)
   }
 }
 
@@ -42,20 +42,20 @@ export function decoded(option: string, bytes: Buffer): string {
  * Checks the encoding of the arguments. Node decodes them as UTF-8, and replaces invalid bytes with
  * U+FFFD. Linux still has the original bytes, which show whether the user typed a U+FFFD.
  */
-export function checkArguments(words: readonly string[]): void {
-  const word = words.find((each) => each.includes('\uFFFD'))
-  if (word === undefined || process.platform !== 'linux') return
-  if (!existsSync(WORDS) || isUtf8(readFileSync(WORDS))) return
-  throw refused('argument', word, {
+export function checkArguments(argv: readonly string[]): void {
+  const arg = argv.find((each) => each.includes('\uFFFD'))
+  if (arg === undefined || process.platform !== 'linux') return
+  if (!existsSync(CMDLINE_PATH) || isUtf8(readFileSync(CMDLINE_PATH))) return
+  throw encodingError('argument', arg, {
     why: 'the terminal or the script does not write UTF-8',
-    from: ANY,
+    from: LIKELY_ENCODING,
   })
 }
 
-const WORDS = '/proc/self/cmdline'
-const ANY = 'WINDOWS-1252'
+const CMDLINE_PATH = '/proc/self/cmdline'
+const LIKELY_ENCODING = 'WINDOWS-1252'
 
-const MARKS = [
+const BYTE_ORDER_MARKS = [
   { encoding: 'UTF-32', mark: Buffer.from([0xff, 0xfe, 0, 0]) },
   { encoding: 'UTF-32', mark: Buffer.from([0, 0, 0xfe, 0xff]) },
   { encoding: 'UTF-16LE', mark: Buffer.from([0xff, 0xfe]) },
@@ -63,10 +63,10 @@ const MARKS = [
   { encoding: 'UTF-8', mark: Buffer.from([0xef, 0xbb, 0xbf]) },
 ] as const
 
-function utf8(option: string, bytes: Buffer): string {
+function decodeUtf8(option: string, bytes: Buffer): string {
   if (bytes.includes(0)) {
     const why = 'it contains NUL bytes, as UTF-16 without a byte-order mark does'
-    throw refused(option, '-', { why, from: 'UTF-16LE' })
+    throw encodingError(option, '-', { why, from: 'UTF-16LE' })
   }
   if (isUtf8(bytes)) return bytes.toString('utf8')
   // In UTF-8 the byte of a line feed is never part of another character, so the text can be split
@@ -75,10 +75,10 @@ function utf8(option: string, bytes: Buffer): string {
   const index = lines.findIndex((line) => !isUtf8(Buffer.from(line, 'latin1')))
   const line = Buffer.from(lines[index] ?? '', 'latin1').toString('utf8')
   const why = `line ${index + 1} is not UTF-8; it may be Latin-1 or a Windows code page`
-  throw refused(option, line.trim(), { why, from: ANY })
+  throw encodingError(option, line.trim(), { why, from: LIKELY_ENCODING })
 }
 
-function refused(
+function encodingError(
   option: string,
   got: string,
   { why, from }: { readonly why: string; readonly from: string },

@@ -76,16 +76,16 @@ export function retryOption({ failures, crashes }: RetryFlags): Retry | undefine
  */
 export function collectValues(
   value: string,
-  before: readonly string[] | undefined,
+  previous: readonly string[] | undefined,
 ): readonly string[] {
-  return [...(before ?? []), value]
+  return [...(previous ?? []), value]
 }
 
 /** Reads an integer that is at least `min`. */
-export function countOption(option: string, text: string, least: number): number {
+export function countOption(option: string, text: string, min: number): number {
   const count = Number(text)
-  if (/^\d+$/.test(text) && Number.isSafeInteger(count) && count >= least) return count
-  throw new InvalidOptionError(option, text, `expected an integer of at least ${least}.`)
+  if (/^\d+$/.test(text) && Number.isSafeInteger(count) && count >= min) return count
+  throw new InvalidOptionError(option, text, `expected an integer of at least ${min}.`)
 }
 
 // The time zone is required: without it, the same text would mean another time on another machine.

@@ -5,7 +5,7 @@ import type { Handlers, Mill, WorkerOptions } from '../../index.ts'
 import { InvalidOptionError } from '../../errors.ts'
 
 /** The exports of a module that `millrace work` uses. */
-export interface Work {
+export interface WorkModule {
   readonly handlers: readonly Handlers<string>[]
   readonly options: WorkerOptions
 }
@@ -15,10 +15,10 @@ export interface Work {
  * there are none, it calls a function that gets the client and returns handlers: the only exported
  * function, or the one named `handlers` or `default`.
  */
-export async function importWork(path: string, mill: Mill): Promise<Work> {
+export async function importWorkModule(path: string, mill: Mill): Promise<WorkModule> {
   const exported = await importModule(path, 'work')
   const { options = {} } = exported
-  if (!isOptions(options)) throw refusal(path, 'its export "options" is not an object')
+  if (!isOptions(options)) throw moduleError(path, 'its export "options" is not an object')
   const values = Object.values(exported).filter(isHandlers)
   const handlers = values.length > 0 ? values : await handlersFrom(path, exported, mill)
   return { handlers: [...new Set(handlers)], options }
@@ -60,10 +60,10 @@ async function handlersFrom(
   const functions = Object.values(exported).filter(isFactory)
   const named = [exported['handlers'], exported['default']].find(isFactory)
   const factory = named ?? (functions.length === 1 ? functions[0] : undefined)
-  if (factory === undefined) throw refusal(path, 'it exports no handlers')
-  const answer: unknown = await factory(mill)
-  const found = (Array.isArray(answer) ? answer : [answer]).filter(isHandlers)
-  if (found.length === 0) throw refusal(path, 'its function returns no handlers')
+  if (factory === undefined) throw moduleError(path, 'it exports no handlers')
+  const result: unknown = await factory(mill)
+  const found = (Array.isArray(result) ? result : [result]).filter(isHandlers)
+  if (found.length === 0) throw moduleError(path, 'its function returns no handlers')
   return found
 }
 
@@ -77,11 +77,11 @@ function isOptions(value: unknown): value is WorkerOptions {
   return typeof value === 'object' && value !== null
 }
 
-function refusal(path: string, why: string): InvalidOptionError {
-  return new InvalidOptionError('module', path, `${why}. ${EXPECTED}`)
+function moduleError(path: string, why: string): InvalidOptionError {
+  return new InvalidOptionError('module', path, `${why}. ${EXPORT_HINT}`)
 }
 
-const EXPECTED = `Export handlers:
+const EXPORT_HINT = `Export handlers:
 
   export const mail = defineHandlers().handle(welcome, async (input, run) => { … })
   export const handlers = (mill) => defineHandlers().handle(…)   // or a function, if handlers need the client

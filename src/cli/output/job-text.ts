@@ -1,6 +1,6 @@
 import type { JobRecord, JobSummary, JournalEntry, PendingJob } from '../../index.ts'
 import { documentText } from './json-output.ts'
-import { facts, table } from './output.ts'
+import { keyValueTable, table } from './output.ts'
 import type { Cell } from './output.ts'
 
 /** Jobs and their journals as text. */
@@ -20,17 +20,17 @@ export function jobTable(jobs: readonly JobSummary[]): string {
   )
 }
 
-export interface RelatedFacts {
+export interface RelatedDetails {
   readonly waitsFor?: string | undefined
   readonly unreadSignals?: string | undefined
   readonly hook?: string | undefined
 }
 
-export function jobFacts(
+export function jobDetails(
   job: JobRecord,
-  { waitsFor, unreadSignals, hook }: RelatedFacts = {},
+  { waitsFor, unreadSignals, hook }: RelatedDetails = {},
 ): string {
-  return facts([
+  return keyValueTable([
     ['id', job.id],
     ['kind', job.kind],
     ['queue', job.queue],
@@ -44,7 +44,7 @@ export function jobFacts(
     ['failures', `${job.failures} of ${job.failureLimit}`],
     ['crash limit', job.crashLimit],
     ['created', job.createdAt],
-    ...stateFacts(job),
+    ...stateDetails(job),
     ['dedup key', job.dedupKey],
     ['trace', job.traceId],
     ['carry', storedText(job.carry)],
@@ -67,7 +67,7 @@ export function journalTable(entries: readonly JournalEntry[]): string {
   )
 }
 
-type Fact = readonly [name: string, value: Cell]
+type Detail = readonly [name: string, value: Cell]
 
 function stateText(job: JobSummary): string {
   if (job.state === 'pending' && job.suspended === true) return 'pending (suspended)'
@@ -104,7 +104,7 @@ function dueText(
   return `${prefix}${dueAt.toISOString()}${isSuspended ? ' at the latest' : ''}`
 }
 
-function stateFacts(job: JobRecord): readonly Fact[] {
+function stateDetails(job: JobRecord): readonly Detail[] {
   switch (job.state) {
     case 'pending':
       return [
@@ -119,17 +119,17 @@ function stateFacts(job: JobRecord): readonly Fact[] {
         ['cancel requested', job.cancelRequestedAt],
       ]
     case 'completed':
-      return [...endFacts(job), ['result', storedText(job.result)]]
+      return [...endDetails(job), ['result', storedText(job.result)]]
     case 'dead':
-      return [...endFacts(job), ['error', job.error?.message]]
+      return [...endDetails(job), ['error', job.error?.message]]
     case 'cancelled':
-      return [...endFacts(job), ['cancelled by', job.by], ['why', job.why]]
+      return [...endDetails(job), ['cancelled by', job.by], ['why', job.why]]
     default:
       return job satisfies never
   }
 }
 
-function endFacts(job: Extract<JobRecord, { readonly finishedAt: Date }>): readonly Fact[] {
+function endDetails(job: Extract<JobRecord, { readonly finishedAt: Date }>): readonly Detail[] {
   return [
     ['started', job.startedAt],
     ['ended', job.finishedAt],

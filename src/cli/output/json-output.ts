@@ -5,20 +5,22 @@ import { JsonText } from '../../index.ts'
  * Writes a value as JSON, with stored JSON in it as its exact text: numbers would lose digits if they
  * were parsed and written again. Without an indent it is one line.
  */
-export function jsonOf(value: unknown, indent?: number): string {
-  const texts: string[] = []
-  const made = JSON.stringify(
+export function stringifyExact(value: unknown, indent?: number): string {
+  const rawTexts: string[] = []
+  const json = JSON.stringify(
     value,
-    function hold(this: Readonly<Record<string, unknown>>, key: string, each: unknown) {
-      const held = this[key]
-      if (!(held instanceof JsonText)) return each
-      texts.push(indent === undefined ? onOneLine(held) : held.text.replaceAll(BREAK, '\n'))
-      return PLACE
+    function replacer(this: Readonly<Record<string, unknown>>, key: string, each: unknown) {
+      const original = this[key]
+      if (!(original instanceof JsonText)) return each
+      rawTexts.push(
+        indent === undefined ? onOneLine(original) : original.text.replaceAll(LINE_BREAK, '\n'),
+      )
+      return PLACEHOLDER
     },
     indent,
   )
-  const [first = '', ...rest] = made.split(`"${PLACE}"`)
-  return first + rest.map((each, index) => `${texts[index]}${each}`).join('')
+  const [first = '', ...rest] = json.split(`"${PLACEHOLDER}"`)
+  return first + rest.map((each, index) => `${rawTexts[index]}${each}`).join('')
 }
 
 /** Stored JSON on one line, for tables. */
@@ -27,11 +29,11 @@ export function documentText(document: unknown): string {
 }
 
 function onOneLine({ text }: JsonText): string {
-  return text.replaceAll(BREAK, ' ')
+  return text.replaceAll(LINE_BREAK, ' ')
 }
 
 // Strings in JSON contain no raw line breaks, so these are all between values.
-const BREAK = /\r\n?|\n/g
+const LINE_BREAK = /\r\n?|\n/g
 
 // A placeholder that no stored text can contain.
-const PLACE = randomUUID()
+const PLACEHOLDER = randomUUID()

@@ -1,9 +1,9 @@
-import { NO } from '../exit-code.ts'
+import { EXIT_NEGATIVE } from '../exit-code.ts'
 import type { ExitCode } from '../exit-code.ts'
 import type { Output } from './output.ts'
 
 /** Prints that there is no record of the job. */
-export function noJob(output: Output, id: string): ExitCode {
+export function printJobNotFound(output: Output, id: string): ExitCode {
   output.document(null, () => `there is no job ${id}; its record may have been deleted`)
-  return NO
+  return EXIT_NEGATIVE
 }

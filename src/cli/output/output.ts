@@ -1,7 +1,7 @@
 import Table from 'cli-table3'
 import colors from 'picocolors'
 import { MillraceError } from '../../errors.ts'
-import { jsonOf } from './json-output.ts'
+import { stringifyExact } from './json-output.ts'
 
 /**
  * Prints the output of the commands. For people: tables of aligned columns without borders, which are
@@ -19,10 +19,10 @@ export interface Output {
   /** Prints the text; on a terminal it replaces the last one. */
   screen(text: string): void
   /** Prints to standard error, but not with `--json`. */
-  remark(text: string): void
+  info(text: string): void
 }
 
-export function outputFor(isJson: boolean): Output {
+export function createOutput(isJson: boolean): Output {
   return {
     isJson,
     document: (value, text) => write(isJson ? jsonText(value, 2) : text()),
@@ -32,7 +32,7 @@ export function outputFor(isJson: boolean): Output {
       if (process.stdout.isTTY) process.stdout.write(CLEAR)
       write(text)
     },
-    remark(text) {
+    info(text) {
       if (!isJson) process.stderr.write(`${text}\n`)
     },
   }
@@ -57,23 +57,23 @@ export function printJsonError(code: string, message: string): void {
 
 /** Formats rows as aligned columns with a bold header. */
 export function table(head: readonly string[], rows: readonly (readonly Cell[])[]): string {
-  const made = new Table({
-    chars: NO_LINES,
+  const grid = new Table({
+    chars: NO_BORDERS,
     style: { head: [], border: [], 'padding-left': 0, 'padding-right': 2 },
   })
-  made.push(head.map(bold), ...rows.map((row) => row.map(cellText)))
-  return trimLines(made.toString())
+  grid.push(head.map(bold), ...rows.map((row) => row.map(cellText)))
+  return trimLines(grid.toString())
 }
 
 /** Formats names and values as two columns. Leaves out names without a value. */
-export function facts(pairs: readonly (readonly [name: string, value: Cell])[]): string {
-  const made = new Table({
-    chars: NO_LINES,
+export function keyValueTable(pairs: readonly (readonly [name: string, value: Cell])[]): string {
+  const grid = new Table({
+    chars: NO_BORDERS,
     style: { head: [], border: [], 'padding-left': 0, 'padding-right': 2 },
   })
   const known = pairs.filter(([, value]) => value !== null && value !== undefined)
-  made.push(...known.map(([name, value]) => [bold(name), cellText(value)]))
-  return trimLines(made.toString())
+  grid.push(...known.map(([name, value]) => [bold(name), cellText(value)]))
+  return trimLines(grid.toString())
 }
 
 export type Cell = string | number | boolean | Date | null | undefined
@@ -85,7 +85,7 @@ export function bold(text: string): string {
 // Moves the cursor to the top left corner and clears the screen.
 const CLEAR = '\u001B[H\u001B[J'
 
-const NO_LINES = {
+const NO_BORDERS = {
   top: '',
   'top-mid': '',
   'top-left': '',
@@ -106,7 +106,7 @@ const NO_LINES = {
 // JSON escapes only some control characters. The others occur only in strings, where an escape means the
 // same.
 function jsonText(value: unknown, indent?: number): string {
-  return printable(jsonOf(value, indent))
+  return printable(stringifyExact(value, indent))
 }
 
 function write(text: string): void {

@@ -1,11 +1,11 @@
 import type { JobRecord, Mill } from '../../index.ts'
-import type { RelatedFacts } from './job-text.ts'
+import type { RelatedDetails } from './job-text.ts'
 import { openStepsText } from './step-text.ts'
 
 const MAX_SIGNALS = 100
 
 /** What `jobs show` prints in addition to the record. */
-export async function relatedFacts(mill: Mill, job: JobRecord): Promise<RelatedFacts> {
+export async function readRelatedDetails(mill: Mill, job: JobRecord): Promise<RelatedDetails> {
   return {
     waitsFor: await waitsOf(mill, job),
     unreadSignals: await unreadSignalsOf(mill, job),

@@ -4,26 +4,26 @@ import { table } from './output.ts'
 import { ageText, countText } from './stats-text.ts'
 
 /** The steps of a workflow as text. `hasEnded`: the job has ended, so it waits for none of them. */
-export function stepTable(steps: readonly JobStep[], isOver: boolean): string {
+export function stepTable(steps: readonly JobStep[], hasEnded: boolean): string {
   return table(
     ['started', 'step', 'type', 'outcome', 'took', 'details'],
     steps.map((step) => [
       step.startedAt,
       step.name,
       step.type,
-      isOver && step.outcome === 'waiting' ? 'left open' : step.outcome,
+      hasEnded && step.outcome === 'waiting' ? 'left open' : step.outcome,
       tookText(step),
       detailsText(step),
     ]),
   )
 }
 
-const MOST_NAMED = 5
+const MAX_LISTED_STEPS = 5
 
 /** What a suspended job waits for, on one line. */
 export function openStepsText({ steps, open }: SuspendedReason): string {
   const named = steps
-    .slice(-MOST_NAMED)
+    .slice(-MAX_LISTED_STEPS)
     .map(({ type, name, signals = [name] }) => `${type} "${signals.join('" or "')}"`)
   return named.join(', ') + (open > named.length ? ` and ${open - named.length} more` : '')
 }
@@ -34,7 +34,7 @@ function tookText({ startedAt, finishedAt }: JobStep): string | null {
   return ms < 10_000 ? `${ms} ms` : ageText(ms)
 }
 
-const LONGEST = 120
+const MAX_DETAILS_LENGTH = 120
 
 function detailsText({
   outcome,
@@ -60,5 +60,5 @@ function detailsText({
   ]
   const text = parts.flat().join('; ')
   if (text === '') return null
-  return text.length > LONGEST ? `${text.slice(0, LONGEST)}…` : text
+  return text.length > MAX_DETAILS_LENGTH ? `${text.slice(0, MAX_DETAILS_LENGTH)}…` : text
 }

@@ -1,6 +1,6 @@
 import type { Finding } from '../finding.ts'
 import type { Facts } from './facts.ts'
-import { pausedForLong, waitingTooLong, withoutFreeSlot, withoutWorker } from './queue-rules.ts'
+import { pausedTooLong, waitingTooLong, withoutFreeSlot, withoutWorker } from './queue-rules.ts'
 import {
   failingRuns,
   haltedOutboxes,
@@ -21,7 +21,7 @@ export function attention(facts: Facts, targetOf: (queue: string) => number): re
     lateSchedules(facts),
     haltedOutboxes(facts),
     withoutFreeSlot(facts),
-    pausedForLong(facts),
+    pausedTooLong(facts),
     stoppedConsumers(facts),
     lostRuns(facts),
   ].flatMap((found) => found.toSorted(bySince))
@@ -29,8 +29,8 @@ export function attention(facts: Facts, targetOf: (queue: string) => number): re
 
 // Findings without a time come last, in the order of their rule.
 function bySince(one: Finding, other: Finding): number {
-  const [first, second] = [one, other].map(({ since }) => since?.getTime() ?? LAST)
-  return (first ?? LAST) - (second ?? LAST)
+  const [first, second] = [one, other].map(({ since }) => since?.getTime() ?? NO_TIME)
+  return (first ?? NO_TIME) - (second ?? NO_TIME)
 }
 
-const LAST = Number.MAX_SAFE_INTEGER
+const NO_TIME = Number.MAX_SAFE_INTEGER

@@ -10,7 +10,7 @@ export interface Claimers {
   /** Whether a live worker claims from this queue, whatever the kind. */
   servesQueue(queue: string): boolean
   /** Whether a live worker has a handler for this kind, whatever the queue. */
-  knowsKind(kind: string): boolean
+  handlesKind(kind: string): boolean
 }
 
 export interface Claims {
@@ -39,27 +39,28 @@ export function createClaimers(options: ClaimersOptions): Claimers {
   const known = workers.map((row) => readWorker(row, runningOf.get(row.worker) ?? []))
   // Programs that call `mill.claim` report nothing. They are detected by the jobs that they hold or
   // have just completed.
-  const others = running.filter(({ worker }) => !runningOf.has(worker))
+  const manualClaims = running.filter(({ worker }) => !runningOf.has(worker))
 
-  const living = known.filter(({ seenAt }) => seenAt > aliveAfter)
+  const liveWorkers = known.filter(({ seenAt }) => seenAt > aliveAfter)
 
   return {
-    alive: living.length,
-    servesQueue: (queue) => living.some((worker) => worker.serves(queue)),
-    knowsKind: (kind) => living.some((worker) => worker.handles(kind)),
+    alive: liveWorkers.length,
+    servesQueue: (queue) => liveWorkers.some((worker) => worker.serves(queue)),
+    handlesKind: (kind) => liveWorkers.some((worker) => worker.handles(kind)),
     of(queue, kind) {
-      const able = known.filter((worker) => worker.serves(queue) && worker.handles(kind))
-      const alive = able.filter(({ seenAt }) => seenAt > aliveAfter)
-      const isSuch = (each: { readonly queue: string; readonly kind: string }): boolean =>
+      const matching = known.filter((worker) => worker.serves(queue) && worker.handles(kind))
+      const alive = matching.filter(({ seenAt }) => seenAt > aliveAfter)
+      const isMatch = (each: { readonly queue: string; readonly kind: string }): boolean =>
         each.queue === queue && each.kind === kind
-      const isManual = others.some(isSuch) || (alive.length === 0 && completed.some(isSuch))
-      const room = alive.map((worker) => worker.roomFor(queue, kind))
+      const isManual = manualClaims.some(isMatch) || (alive.length === 0 && completed.some(isMatch))
+      const capacities = alive.map((worker) => worker.capacityFor(queue, kind))
       return {
         workers: alive.length + (isManual ? 1 : 0),
         // It is not known how many jobs such a program takes, so its capacity counts as unlimited.
-        slots: !isManual ? sum(room.map(({ slots }) => slots)) : Number.POSITIVE_INFINITY,
-        busy: sum(room.map(({ busy }) => busy)),
-        lastSeenAt: able.length === 0 ? null : Math.max(...able.map(({ seenAt }) => seenAt)),
+        slots: !isManual ? sum(capacities.map(({ slots }) => slots)) : Number.POSITIVE_INFINITY,
+        busy: sum(capacities.map(({ busy }) => busy)),
+        lastSeenAt:
+          matching.length === 0 ? null : Math.max(...matching.map(({ seenAt }) => seenAt)),
       }
     },
   }
@@ -69,17 +70,17 @@ interface KnownWorker {
   readonly seenAt: number
   serves(queue: string): boolean
   handles(kind: string): boolean
-  roomFor(queue: string, kind: string): Room
+  capacityFor(queue: string, kind: string): Capacity
 }
 
-interface Room {
+interface Capacity {
   readonly slots: number
   readonly busy: number
 }
 
 function readWorker(row: WorkerRow, running: readonly RunningRow[]): KnownWorker {
-  const queues = limitsIn(row.queues)
-  const kinds = limitsIn(row.kinds)
+  const queues = parseLimits(row.queues)
+  const kinds = parseLimits(row.kinds)
   const served = servedQueues([...queues.keys()])
   const queueCaps = queueCapsOf(new Map([...queues].flatMap(([name, cap]) => limited(name, cap))))
   const jobs = (isCounted: (each: RunningRow) => boolean): number =>
@@ -89,24 +90,24 @@ function readWorker(row: WorkerRow, running: readonly RunningRow[]): KnownWorker
     serves: (queue) => served.has(queue),
     handles: (kind) => kinds.has(kind),
     // The tightest of the three limits.
-    roomFor(queue, kind) {
-      const rooms = [
+    capacityFor(queue, kind) {
+      const capacities = [
         { slots: row.concurrency, busy: jobs(() => true) },
         { slots: queueCaps.get(queue), busy: jobs((each) => each.queue === queue) },
         { slots: kinds.get(kind), busy: jobs((each) => each.kind === kind) },
       ].flatMap(({ slots, busy }) => (slots === undefined || slots === null ? [] : { slots, busy }))
-      return rooms.reduce((one, other) => (free(other) < free(one) ? other : one))
+      return capacities.reduce((one, other) => (free(other) < free(one) ? other : one))
     },
   }
 }
 
-const free = ({ slots, busy }: Room): number => slots - busy
+const free = ({ slots, busy }: Capacity): number => slots - busy
 
 const limited = (name: string, cap: number | null): readonly (readonly [string, number])[] =>
   cap === null ? [] : [[name, cap]]
 
 // Workers write these objects themselves: a number or null for each name.
-function limitsIn(text: string): ReadonlyMap<string, number | null> {
+function parseLimits(text: string): ReadonlyMap<string, number | null> {
   const limits: Readonly<Record<string, number | null>> = JSON.parse(text)
   return new Map(Object.entries(limits))
 }

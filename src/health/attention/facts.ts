@@ -20,7 +20,7 @@ import type {
 export interface Facts {
   readonly now: number
   /** The `millrace` command with these arguments, for this namespace. */
-  readonly command: (words: string) => string
+  readonly command: (args: string) => string
   readonly due: readonly DueRow[]
   /** When each paused queue was paused. */
   readonly pausedSince: ReadonlyMap<string, number>
@@ -36,19 +36,19 @@ export interface Facts {
 const MINUTE = 60_000
 
 /** How long a schedule may be late. */
-export const LATE_AFTER: number = 2 * MINUTE
+export const MAX_SCHEDULE_DELAY_MS: number = 2 * MINUTE
 /** Lost runs are counted within this window. */
-export const LOST_WITHIN: number = 10 * MINUTE
+export const LOST_RUNS_WINDOW_MS: number = 10 * MINUTE
 /** How many unread events a consumer may have while no process runs it. */
-export const LARGEST_LAG = 10_000
+export const MAX_CONSUMER_LAG = 10_000
 
-const RUNS_WITHIN = 60 * MINUTE
-const MOST_WORKERS = 1_000
+const RECENT_RUNS_WINDOW_MS = 60 * MINUTE
+const MAX_WORKERS = 1_000
 // Shared by all queues.
-const MOST_DUE = 50_000
-const MOST_NAMED = 100
-const MOST_HALTED = 1_000
-const MOST_ENTRIES = 5_000
+const MAX_DUE_JOBS = 50_000
+const MAX_FINDINGS_PER_RULE = 100
+const MAX_HALTED_KEYS = 1_000
+const MAX_LOST_RUN_ROWS = 5_000
 
 /** Every statement here is bounded, so it is safe to run with millions of jobs. */
 export async function readFacts(
@@ -59,20 +59,23 @@ export async function readFacts(
   const ago = (ms: number): string => instantText(now - ms)
   const [due, completed, queues, workers, running, runs, late, halted, idle, [lost]] =
     await Promise.all([
-      runner.run(statements.dueJobs, { most: MOST_DUE }),
+      runner.run(statements.dueJobs, { most: MAX_DUE_JOBS }),
       runner.run(statements.completedKinds, { since: ago(MINUTE) }),
       runner.run(readQueues, {}),
-      runner.run(statements.reportedWorkers, { most: MOST_WORKERS }),
+      runner.run(statements.reportedWorkers, { most: MAX_WORKERS }),
       runner.run(statements.runningByWorker, {}),
-      runner.run(statements.recentRuns, { since: ago(RUNS_WITHIN) }),
-      runner.run(statements.lateSchedules, { before: ago(LATE_AFTER), most: MOST_NAMED }),
-      runner.run(haltedKeys, { outbox: null, most: MOST_HALTED }),
-      runner.run(statements.idleConsumers, { lag: LARGEST_LAG, most: MOST_NAMED }),
-      runner.run(statements.lostRuns, { since: ago(LOST_WITHIN), most: MOST_ENTRIES }),
+      runner.run(statements.recentRuns, { since: ago(RECENT_RUNS_WINDOW_MS) }),
+      runner.run(statements.lateSchedules, {
+        before: ago(MAX_SCHEDULE_DELAY_MS),
+        most: MAX_FINDINGS_PER_RULE,
+      }),
+      runner.run(haltedKeys, { outbox: null, most: MAX_HALTED_KEYS }),
+      runner.run(statements.idleConsumers, { lag: MAX_CONSUMER_LAG, most: MAX_FINDINGS_PER_RULE }),
+      runner.run(statements.lostRuns, { since: ago(LOST_RUNS_WINDOW_MS), most: MAX_LOST_RUN_ROWS }),
     ])
   return {
     now,
-    command: (words) => millraceCommand(namespace, words),
+    command: (args) => millraceCommand(namespace, args),
     due,
     pausedSince: new Map(
       queues.flatMap(({ queue, paused_at: since }) => (since === null ? [] : [[queue, since]])),

@@ -1,15 +1,15 @@
 import { formatNumber } from '../../core/numbers.ts'
 import { shellWord } from '../../core/text.ts'
 import { flag } from '../../database/migrate/migration-command.ts'
-import { ageText, counted, namesText } from '../figures.ts'
+import { formatAge, formatCount, formatNames } from '../figures.ts'
 import type { Finding } from '../finding.ts'
 import type { Claims } from './claimers.ts'
 import type { DueRow } from './facts-statements.ts'
 import type { Facts } from './facts.ts'
 
 const MINUTE = 60_000
-const FULL_AFTER = MINUTE
-const PAUSE_AFTER = 60 * MINUTE
+const FULL_WORKERS_THRESHOLD_MS = MINUTE
+const LONG_PAUSE_THRESHOLD_MS = 60 * MINUTE
 
 /** The due jobs of one kind in a queue that is not paused. */
 interface DueJobs {
@@ -21,16 +21,16 @@ export function withoutWorker(facts: Facts): readonly Finding[] {
   return byQueue(dueJobs(facts).filter(hasNoWorker)).map(([queue, due]) => {
     const since = oldestOf(due)
     const seen = due.flatMap(({ claims }) => claims.lastSeenAt ?? [])
-    const kinds = namesText(due.map(({ jobs }) => jobs.kind))
+    const kinds = formatNames(due.map(({ jobs }) => jobs.kind))
     const last =
       seen.length === 0
         ? 'none was seen within a day'
-        : `the last was seen ${ageText(facts.now - Math.max(...seen))} ago`
+        : `the last was seen ${formatAge(facts.now - Math.max(...seen))} ago`
     return {
       code: 'no-worker',
       level: 'error',
       subject: queue,
-      message: `${jobsText(due)} due, the oldest for ${ageText(facts.now - since)}. No live worker claims ${kinds} from this queue; ${last}.`,
+      message: `${jobsText(due)} due, the oldest for ${formatAge(facts.now - since)}. No live worker claims ${kinds} from this queue; ${last}.`,
       cure: `Start a worker that has a handler for ${kinds}: ${facts.command(`work <module> ${flag('--queue', queue)}`)}`,
       since: new Date(since),
     }
@@ -47,12 +47,12 @@ export function waitingTooLong(
   )
   return byQueue(late).map(([queue, due]) => {
     const since = oldestOf(due)
-    const target = ageText(targetOf(queue))
+    const target = formatAge(targetOf(queue))
     return {
       code: 'waits-too-long',
       level: 'error',
       subject: queue,
-      message: `${jobsText(due)} due, the oldest for ${ageText(facts.now - since)}. The target of this queue is ${target}.`,
+      message: `${jobsText(due)} due, the oldest for ${formatAge(facts.now - since)}. The target of this queue is ${target}.`,
       cure: `Start more workers, or raise their concurrency option. To list the waiting jobs: ${facts.command(`jobs list --state pending --oldest ${flag('--queue', queue)}`)}`,
       since: new Date(since),
     }
@@ -66,29 +66,30 @@ export function withoutFreeSlot(facts: Facts): readonly Finding[] {
       ({ claims, jobs }) =>
         claims.workers > 0 &&
         claims.busy >= claims.slots &&
-        facts.now - jobs.oldest_due_at > FULL_AFTER,
+        facts.now - jobs.oldest_due_at > FULL_WORKERS_THRESHOLD_MS,
     ),
   )
   if (first === undefined) return []
   const [queue, due] = first
   const since = oldestOf(due)
   const { slots, workers } = due[0]?.claims ?? { slots: 0, workers: 0 }
-  const more = others.length === 0 ? '' : ` So do jobs of ${counted(others.length, 'other queue')}.`
+  const more =
+    others.length === 0 ? '' : ` So do jobs of ${formatCount(others.length, 'other queue')}.`
   return [
     {
       code: 'workers-full',
       level: 'warning',
       subject: queue,
-      message: `all ${formatNumber(slots)} slots of its ${counted(workers, 'worker')} are busy, and a due job has waited for ${ageText(facts.now - since)}.${more}`,
+      message: `all ${formatNumber(slots)} slots of its ${formatCount(workers, 'worker')} are busy, and a due job has waited for ${formatAge(facts.now - since)}.${more}`,
       cure: `Start more workers, or raise the concurrency of these: ${facts.command('work <module> --concurrency <number>')}`,
       since: new Date(since),
     },
   ]
 }
 
-export function pausedForLong(facts: Facts): readonly Finding[] {
+export function pausedTooLong(facts: Facts): readonly Finding[] {
   return [...facts.pausedSince]
-    .filter(([, since]) => facts.now - since > PAUSE_AFTER)
+    .filter(([, since]) => facts.now - since > LONG_PAUSE_THRESHOLD_MS)
     .flatMap(([queue, since]) => {
       const due = facts.due.filter((jobs) => jobs.queue === queue)
       if (due.length === 0) return []
@@ -96,7 +97,7 @@ export function pausedForLong(facts: Facts): readonly Finding[] {
         code: 'pause-forgotten',
         level: 'warning',
         subject: queue,
-        message: `the queue has been paused for ${ageText(facts.now - since)}, and ${jobsText(due.map((jobs) => ({ jobs })))} due.`,
+        message: `the queue has been paused for ${formatAge(facts.now - since)}, and ${jobsText(due.map((jobs) => ({ jobs })))} due.`,
         cure: facts.command(`queues resume ${shellWord(queue)}`),
         since: new Date(since),
       } as const
@@ -135,5 +136,5 @@ function oldestOf(due: readonly DueJobs[]): number {
 function jobsText(due: readonly Pick<DueJobs, 'jobs'>[]): string {
   const number = due.reduce((total, { jobs }) => total + jobs.due, 0)
   if (due.some(({ jobs }) => jobs.has_more)) return `more than ${formatNumber(number - 1)} jobs are`
-  return `${counted(number, 'job')} ${number === 1 ? 'is' : 'are'}`
+  return `${formatCount(number, 'job')} ${number === 1 ? 'is' : 'are'}`
 }

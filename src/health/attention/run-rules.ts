@@ -2,11 +2,11 @@ import { failsOften } from '../../core/failure-rate.ts'
 import { formatNumber } from '../../core/numbers.ts'
 import { shellWord } from '../../core/text.ts'
 import { flag } from '../../database/migrate/migration-command.ts'
-import { ageText, counted } from '../figures.ts'
+import { formatAge, formatCount } from '../figures.ts'
 import type { Finding } from '../finding.ts'
 import type { Facts } from './facts.ts'
 
-const MOST_LOST = 5
+const MAX_TOLERATED_LOST_RUNS = 5
 
 /** Kinds with a high failure rate, the most failures first. */
 export function failingRuns({
@@ -20,7 +20,7 @@ export function failingRuns({
       code: 'runs-fail',
       level: 'error',
       subject: kind,
-      message: `${counted(failed, 'run')} failed in the last hour, ${Math.floor((failed / all) * 100)} % of all ${formatNumber(all)}.`,
+      message: `${formatCount(failed, 'run')} failed in the last hour, ${Math.floor((failed / all) * 100)} % of all ${formatNumber(all)}.`,
       cure: `To see the errors: ${command(`jobs list --state dead ${flag('--kind', kind)}`)}. Once the cause is fixed: ${command(`jobs retry --state dead ${flag('--kind', kind)}`)}`,
       since: null,
     }))
@@ -36,12 +36,12 @@ export function lateSchedules({
     const workers =
       claimers.alive === 0
         ? 'no worker is'
-        : `${counted(claimers.alive, 'worker')} ${claimers.alive === 1 ? 'is' : 'are'}`
+        : `${formatCount(claimers.alive, 'worker')} ${claimers.alive === 1 ? 'is' : 'are'}`
     return {
       code: 'schedule-late',
       level: 'error',
       subject: schedule,
-      message: `the schedule should have fired ${ageText(now - next)} ago, and ${workers} alive.`,
+      message: `the schedule should have fired ${formatAge(now - next)} ago, and ${workers} alive.`,
       cure: needsKind
         ? `Start a worker that has a handler for ${kind}; only such a worker can fire it: ${command('work <module>')}`
         : claimers.alive === 0
@@ -62,7 +62,7 @@ export function haltedOutboxes({ now, command, haltedKeys }: Facts): readonly Fi
       code: 'keys-halted',
       level: 'warning',
       subject: outbox,
-      message: `${counted(halted.length, 'key')} ${halted.length === 1 ? 'is' : 'are'} halted by a dead message, the first for ${ageText(now - since)}. ${counted(waiting, 'message')} ${waiting === 1 ? 'waits' : 'wait'} behind.`,
+      message: `${formatCount(halted.length, 'key')} ${halted.length === 1 ? 'is' : 'are'} halted by a dead message, the first for ${formatAge(now - since)}. ${formatCount(waiting, 'message')} ${waiting === 1 ? 'waits' : 'wait'} behind.`,
       cure: `To list them: ${command(`outboxes halted ${shellWord(outbox)}`)}. Send the dead message again: ${command('jobs retry <id>')}. Or continue without it: ${command(`outboxes skip ${shellWord(outbox)} <key>`)}`,
       since: new Date(since),
     }
@@ -74,7 +74,7 @@ export function stoppedConsumers({ now, command, idleConsumers }: Facts): readon
     code: 'consumer-stopped',
     level: 'warning',
     subject: stream,
-    message: `consumer ${consumer} has ${counted(lag, 'event')} to read${since === null ? '' : `, the first for ${ageText(now - since)}`}, and no process is running it.`,
+    message: `consumer ${consumer} has ${formatCount(lag, 'event')} to read${since === null ? '' : `, the first for ${formatAge(now - since)}`}, and no process is running it.`,
     cure: `Start the program that calls mill.subscribe or mill.consume with as: ${JSON.stringify(consumer)}. To see its offset: ${command(`streams offsets ${shellWord(stream)}`)}`,
     since: since === null ? null : new Date(since),
   }))
@@ -85,15 +85,15 @@ export function lostRuns({
   lostRuns: { lost, since, example, stalled },
 }: Facts): readonly Finding[] {
   // A blocked event loop repeats work each time, so one such run is enough.
-  if (lost <= MOST_LOST && stalled === null) return []
+  if (lost <= MAX_TOLERATED_LOST_RUNS && stalled === null) return []
   const text =
     stalled === null
       ? {
-          message: `${counted(lost, 'run')} lost their worker within 10 minutes: its process was killed, hung or lost its connection, and their leases expired.`,
+          message: `${formatCount(lost, 'run')} lost their worker within 10 minutes: its process was killed, hung or lost its connection, and their leases expired.`,
           cure: `Look for processes that ran out of memory, or were killed before their grace period was over. If job ${example ?? '<id>'} is dead, "jobs show" names its worker. Otherwise this does: ${command(`jobs journal ${example ?? '<id>'}`)}`,
         }
       : {
-          message: `the lease of ${counted(lost, 'run')} expired within 10 minutes. A worker reports that its event loop was blocked, or its process suspended.`,
+          message: `the lease of ${formatCount(lost, 'run')} expired within 10 minutes. A worker reports that its event loop was blocked, or its process suspended.`,
           cure: `Move CPU-heavy work to a worker thread, or raise the lease. To see for how long, and what was running: ${command(`jobs journal ${stalled}`)}`,
         }
   return [

@@ -4,14 +4,14 @@ import type { Finding } from '../finding.ts'
 import type { ServerRow } from './server-statements.ts'
 
 /** What one check has found. */
-export interface Outcome {
+export interface CheckResult {
   readonly findings?: readonly Finding[]
   readonly passed?: readonly string[]
   readonly skipped?: readonly string[]
 }
 
 /** What the checks work with. */
-export interface Patient {
+export interface CheckContext {
   readonly executor: Executor
   /** A dedicated connection, with short timeouts. */
   readonly session: Session

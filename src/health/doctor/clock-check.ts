@@ -1,13 +1,16 @@
 import { millraceCommand } from '../../database/migrate/migration-command.ts'
-import { ageText } from '../figures.ts'
+import { formatAge } from '../figures.ts'
 import type { Finding } from '../finding.ts'
-import type { Outcome, Patient } from './check.ts'
+import type { CheckResult, CheckContext } from './check.ts'
 import { writtenTimes } from './table-statements.ts'
 
 /** How far the clock of this machine is from the server's. `machineNow` reads the former. */
-export function checkOffset({ executor, limits }: Patient, machineNow: () => number): Outcome {
+export function checkClockOffset(
+  { executor, limits }: CheckContext,
+  machineNow: () => number,
+): CheckResult {
   const offset = machineNow() - executor.clock.now()
-  const size = ageText(Math.abs(offset))
+  const size = formatAge(Math.abs(offset))
   if (Math.abs(offset) < limits.clockMs) {
     return { passed: [`the clocks of this machine and of the server differ by ${size}`] }
   }
@@ -26,7 +29,11 @@ export function checkOffset({ executor, limits }: Patient, machineNow: () => num
 }
 
 /** Times ahead of the server's own show that its clock was set back. */
-export async function checkJumps({ runner, limits, executor }: Patient): Promise<Outcome> {
+export async function checkClockJumps({
+  runner,
+  limits,
+  executor,
+}: CheckContext): Promise<CheckResult> {
   const [row] = await runner.run(writtenTimes, {})
   const ahead = (row?.written_at ?? 0) - (row?.server_at ?? 0)
   if (ahead < limits.clockMs) return { passed: ["the server's clock was not set back"] }
@@ -34,7 +41,7 @@ export async function checkJumps({ runner, limits, executor }: Patient): Promise
     code: 'clock-jumped',
     level: 'error',
     subject: null,
-    message: `the tables have times that are ${ageText(ahead)} ahead of the server's clock: it was set back, or was wrong before. What was written with these times waits until then.`,
+    message: `the tables have times that are ${formatAge(ahead)} ahead of the server's clock: it was set back, or was wrong before. What was written with these times waits until then.`,
     cure: `Correct the server's clock: timedatectl set-ntp true. Once it is correct, make the waiting jobs due: ${millraceCommand(executor.namespace, 'jobs reschedule --state pending --kind <kind> --delay 0s')}`,
     since: null,
   }

@@ -3,18 +3,22 @@ import { formatNumber } from '../../core/numbers.ts'
 import { quoted } from '../../database/namespace.ts'
 import { ALIVE_FOR } from '../../jobs/stats/stats.ts'
 import { workerConnections } from '../../worker/maintenance/heartbeat-statements.ts'
-import { counted } from '../figures.ts'
+import { formatCount } from '../figures.ts'
 import type { Finding } from '../finding.ts'
-import type { Outcome, Patient } from './check.ts'
+import type { CheckResult, CheckContext } from './check.ts'
 import { connectionCounts } from './server-statements.ts'
 
 // As in docs/reference/support.md.
-const PER_WORKER = 8
-const ONE_WORKER = { workers: 1, needed: PER_WORKER, with_transactions: PER_WORKER }
-const USED_UP = 0.9
+const CONNECTIONS_PER_WORKER = 8
+const ONE_WORKER = {
+  workers: 1,
+  needed: CONNECTIONS_PER_WORKER,
+  with_transactions: CONNECTIONS_PER_WORKER,
+}
+const MAX_USED_SHARE = 0.9
 
 interface Limit {
-  readonly of: string
+  readonly subject: string
   readonly limit: number
   readonly used: number
   readonly cure: (needed: number) => string
@@ -22,36 +26,39 @@ interface Limit {
 
 /** Whether the server, the role and the database allow as many connections as the workers open. */
 export async function checkConnections(
-  patient: Patient,
+  context: CheckContext,
   areTablesReadable: boolean,
-): Promise<Outcome> {
-  const { role, database } = patient.server
-  const [row] = await patient.runner.run(connectionCounts, {})
+): Promise<CheckResult> {
+  const { role, database } = context.server
+  const [row] = await context.runner.run(connectionCounts, {})
   if (row === undefined) return {}
   const limits: readonly Limit[] = [
     {
-      of: 'the server',
+      subject: 'the server',
       limit: row.server_limit,
       used: row.server_used,
       cure: (needed) =>
         `alter system set max_connections = ${needed}, then restart the server. Or find idle connections: select application_name, count(*) from pg_stat_activity group by 1 order by 2 desc`,
     },
     {
-      of: `role ${role}`,
+      subject: `role ${role}`,
       limit: row.role_limit,
       used: row.role_used,
       cure: (needed) => `alter role ${quoted(role)} connection limit ${needed}`,
     },
     {
-      of: `database ${database}`,
+      subject: `database ${database}`,
       limit: row.database_limit,
       used: row.database_used,
       cure: (needed) => `alter database ${quoted(database)} connection limit ${needed}`,
     },
   ]
-  const aliveAfter = instantText(patient.executor.clock.now() - ALIVE_FOR)
+  const aliveAfter = instantText(context.executor.clock.now() - ALIVE_FOR)
   const [live] = areTablesReadable
-    ? await patient.runner.run(workerConnections, { alive_after: aliveAfter, usual: PER_WORKER })
+    ? await context.runner.run(workerConnections, {
+        alive_after: aliveAfter,
+        usual: CONNECTIONS_PER_WORKER,
+      })
     : []
   const {
     workers,
@@ -59,20 +66,20 @@ export async function checkConnections(
     with_transactions: max,
   } = live === undefined || live.workers === 0 ? ONE_WORKER : live
   const more = max > needed ? `, and ${formatNumber(max)} with run.transaction in every slot` : ''
-  const findings = limits.flatMap(({ of, limit, used, cure }): readonly Finding[] => {
-    if (limit < 0 || (limit >= needed && used < limit * USED_UP)) return []
+  const findings = limits.flatMap(({ subject, limit, used, cure }): readonly Finding[] => {
+    if (limit < 0 || (limit >= needed && used < limit * MAX_USED_SHARE)) return []
     return [
       {
         code: 'few-connections',
         level: 'warning',
-        subject: of,
-        message: `${formatNumber(used)} of ${counted(limit, 'connection')} are in use. ${counted(workers, 'worker')} may open ${formatNumber(needed)}${more}; if there are fewer, Millrace shares them, and jobs wait for each other. open({ connections }) sets a limit for each client.`,
+        subject,
+        message: `${formatNumber(used)} of ${formatCount(limit, 'connection')} are in use. ${formatCount(workers, 'worker')} may open ${formatNumber(needed)}${more}; if there are fewer, Millrace shares them, and jobs wait for each other. open({ connections }) sets a limit for each client.`,
         cure: cure(roundUp(Math.max(limit, used) + needed)),
         since: null,
       },
     ]
   })
-  const text = `${formatNumber(row.server_used)} of ${counted(row.server_limit, 'connection')} are in use, ${formatNumber(row.own)} by Millrace; ${counted(workers, 'worker')} may open ${formatNumber(needed)}${more}`
+  const text = `${formatNumber(row.server_used)} of ${formatCount(row.server_limit, 'connection')} are in use, ${formatNumber(row.own)} by Millrace; ${formatCount(workers, 'worker')} may open ${formatNumber(needed)}${more}`
   return { findings, passed: findings.length === 0 ? [text] : [] }
 }
 

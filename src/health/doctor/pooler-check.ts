@@ -4,9 +4,9 @@ import type { Query, Queryable, Session, TransactionSession } from '../../databa
 import { quoted } from '../../database/namespace.ts'
 import { DatabaseError } from '../../errors.ts'
 import type { Finding } from '../finding.ts'
-import type { Outcome, Patient } from './check.ts'
+import type { CheckResult, CheckContext } from './check.ts'
 
-const ARRIVES_WITHIN = 3_000
+const NOTIFICATION_TIMEOUT_MS = 3_000
 
 /**
  * Whether notifications arrive, and whether the connection leads to the server itself. Behind a pooler in
@@ -14,21 +14,21 @@ const ARRIVES_WITHIN = 3_000
  * when a second session is in a transaction and so occupies the one that the first session had.
  */
 export async function checkPooler(
-  patient: Patient,
-): Promise<Outcome & { readonly isEmbedded?: boolean }> {
-  const { executor, session } = patient
+  context: CheckContext,
+): Promise<CheckResult & { readonly isEmbedded?: boolean }> {
+  const { executor, session } = context
   const { engine } = executor
   if (engine.isSingleConnection)
     return { isEmbedded: true, passed: ['the database is embedded: no network, no pooler'] }
-  const options = { purpose: 'doctor', timeoutMs: TIMEOUT, prepare: true }
+  const options = { purpose: 'doctor', timeoutMs: STATEMENT_TIMEOUT_MS, prepare: true }
   await using first = await engine.connect(options)
-  const before = await lookAt(first)
+  const before = await readBackend(first)
   // Prepared here, and then tried on a different server connection.
   await first.query(PREPARED)
   const { after, keepsStatements } = await session.transaction(async (transaction) => {
-    await transaction.query(LOOK)
-    const seen = { after: await lookAt(first), keepsStatements: await isPrepared(first) }
-    if (!seen.keepsStatements) await forgetStatement(transaction)
+    await transaction.query(READ_BACKEND)
+    const seen = { after: await readBackend(first), keepsStatements: await isPrepared(first) }
+    if (!seen.keepsStatements) await deallocateStatement(transaction)
     return seen
   })
   const keepsSettings = before.seqscan === 'off' && after.seqscan === 'off'
@@ -38,7 +38,7 @@ export async function checkPooler(
       ? 'the connection keeps its settings and prepared statements'
       : 'a pooler in session mode drops the settings of connections, so Millrace sets them in each transaction',
   ]
-  if (await doesNotify(patient)) return { passed: [...passed, 'notifications arrive'] }
+  if (await doNotificationsArrive(context)) return { passed: [...passed, 'notifications arrive'] }
   return {
     passed,
     findings: [
@@ -46,7 +46,7 @@ export async function checkPooler(
         code: 'no-notifications',
         level: 'warning',
         subject: null,
-        message: `a notification that one connection sent did not reach another one within ${ARRIVES_WITHIN / 1_000} s. Workers poll, so a job starts up to a second late, and mill.listen fails.`,
+        message: `a notification that one connection sent did not reach another one within ${NOTIFICATION_TIMEOUT_MS / 1_000} s. Workers poll, so a job starts up to a second late, and mill.listen fails.`,
         cure: "Connect workers directly to the server. Or accept it: open(url, { wake: 'poll' })",
         since: null,
       },
@@ -54,9 +54,9 @@ export async function checkPooler(
   }
 }
 
-const TIMEOUT = 5_000
+const STATEMENT_TIMEOUT_MS = 5_000
 
-const LOOK: Query = {
+const READ_BACKEND: Query = {
   name: 'look_at_connection',
   text: `select pg_catalog.pg_backend_pid() as pid, pg_catalog.current_setting('enable_seqscan') as seqscan`,
   values: [],
@@ -65,13 +65,13 @@ const LOOK: Query = {
 
 const PREPARED: Query = { name: 'doctor', text: 'select 1 as one', values: [] }
 
-interface Look {
+interface Backend {
   readonly pid: number
   readonly seqscan: string
 }
 
-async function lookAt(queryable: Queryable): Promise<Look> {
-  const [row] = await queryable.query(LOOK)
+async function readBackend(queryable: Queryable): Promise<Backend> {
+  const [row] = await queryable.query(READ_BACKEND)
   return { pid: Number(row?.['pid']), seqscan: String(row?.['seqscan']) }
 }
 
@@ -87,12 +87,12 @@ async function isPrepared(session: Session): Promise<boolean> {
 }
 
 // The pooler will give this server connection to other clients.
-async function forgetStatement(transaction: TransactionSession): Promise<void> {
-  const rows = await transaction.query(LEFT_BEHIND)
+async function deallocateStatement(transaction: TransactionSession): Promise<void> {
+  const rows = await transaction.query(LEFTOVER_STATEMENTS)
   for (const row of rows) await transaction.execute(`deallocate ${quoted(String(row['name']))}`)
 }
 
-const LEFT_BEHIND: Query = {
+const LEFTOVER_STATEMENTS: Query = {
   name: 'left_behind',
   text: `select s.name from pg_catalog.pg_prepared_statements s where s.name like 'doctor%'`,
   values: [],
@@ -117,14 +117,14 @@ function poolerFinding(keepsSettings: boolean, keepsStatements: boolean): Findin
 }
 
 /** Uses a unique channel, so that no other process is woken. */
-async function doesNotify({ executor, session }: Patient): Promise<boolean> {
+async function doNotificationsArrive({ executor, session }: CheckContext): Promise<boolean> {
   const channel = `millrace_doctor_${Math.floor(chance() * 1e9)}`
   const arrived = new AbortController()
   const handlers = { onNotification: () => arrived.abort(), onLost: () => undefined }
   try {
     await using _listening = await executor.engine.listen(channel, handlers)
     await session.query({ ...NOTIFY, values: [channel] })
-    await wait(executor.clock, ARRIVES_WITHIN, arrived.signal)
+    await wait(executor.clock, NOTIFICATION_TIMEOUT_MS, arrived.signal)
   } catch (error) {
     if (!(error instanceof DatabaseError) || session.isLost) throw error
   }

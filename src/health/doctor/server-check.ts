@@ -1,24 +1,24 @@
 import { formatNumber } from '../../core/numbers.ts'
 import type { Query } from '../../database/database.ts'
 import { quoted } from '../../database/namespace.ts'
-import { ageText } from '../figures.ts'
+import { formatAge } from '../figures.ts'
 import type { Finding } from '../finding.ts'
-import type { Outcome, Patient } from './check.ts'
+import type { CheckResult, CheckContext } from './check.ts'
 
 // The versions that docs/reference/support.md lists.
-const OLDEST = 150_000
-const NEWEST = 18
+const MIN_VERSION_NUMBER = 150_000
+const MAX_MAJOR_VERSION = 18
 
 /** `number` is the setting `server_version_num`. */
 export function versionFindings(version: string, number: number): readonly Finding[] {
-  const isOld = number < OLDEST
-  if (!isOld && Math.floor(number / 10_000) <= NEWEST) return []
+  const isOld = number < MIN_VERSION_NUMBER
+  if (!isOld && Math.floor(number / 10_000) <= MAX_MAJOR_VERSION) return []
   return [
     {
       code: 'server-version',
       level: isOld ? 'error' : 'warning',
       subject: null,
-      message: `Millrace is tested with PostgreSQL 15 to ${NEWEST}, and this server is ${version}.`,
+      message: `Millrace is tested with PostgreSQL 15 to ${MAX_MAJOR_VERSION}, and this server is ${version}.`,
       cure: isOld
         ? 'Move the database to a newer server, with pg_upgrade or with pg_dump and pg_restore'
         : 'Install a newer release of Millrace, if there is one',
@@ -28,7 +28,7 @@ export function versionFindings(version: string, number: number): readonly Findi
 }
 
 /** The version, and the settings that decide whether work is lost or slow. */
-export function checkServer({ server, executor }: Patient): Outcome {
+export function checkServer({ server, executor }: CheckContext): CheckResult {
   const findings = [...versionFindings(server.version, server.version_number)]
   if (server.is_standby || server.is_read_only) {
     findings.push({
@@ -46,11 +46,11 @@ export function checkServer({ server, executor }: Patient): Outcome {
   }
   // An embedded database always runs without fsync.
   const isEmbedded = executor.engine.isSingleConnection
-  const losing = [
+  const unsafeSettings = [
     ...(server.fsync === 'off' && !isEmbedded ? ['fsync'] : []),
     ...(server.synchronous_commit === 'off' ? ['synchronous_commit'] : []),
   ]
-  for (const setting of losing) {
+  for (const setting of unsafeSettings) {
     findings.push({
       code: 'not-durable',
       level: 'warning',
@@ -73,7 +73,7 @@ export function checkServer({ server, executor }: Patient): Outcome {
       ...(findings.some(({ code }) => code === 'server-version')
         ? []
         : [`PostgreSQL ${server.version}`]),
-      ...(losing.length === 0 && !isEmbedded
+      ...(unsafeSettings.length === 0 && !isEmbedded
         ? ['commits are on disk before they are confirmed']
         : []),
       `performance settings: max_wal_size ${server.max_wal_size}, shared_buffers ${server.shared_buffers}${pages}`,
@@ -88,8 +88,8 @@ const CHECKPOINTS = {
 }
 
 /** An early checkpoint was forced by the size of the WAL. After each, writes take longer. */
-export async function checkCheckpoints(patient: Patient): Promise<Outcome> {
-  const { session, server, limits } = patient
+export async function checkCheckpoints(context: CheckContext): Promise<CheckResult> {
+  const { session, server, limits } = context
   const text = server.version_number >= 170_000 ? CHECKPOINTS.new : CHECKPOINTS.old
   const query: Query = { name: 'checkpoints', text, values: [], isUnprepared: true }
   const [row] = await session.query(query)
@@ -112,7 +112,7 @@ export async function checkCheckpoints(patient: Patient): Promise<Outcome> {
 }
 
 /** The notification queue fills while a session listens and stays in a transaction. */
-export function checkNotificationQueue({ server, limits }: Patient): Outcome {
+export function checkNotificationQueue({ server, limits }: CheckContext): CheckResult {
   const share = Math.round(server.notifications * 100)
   if (server.notifications < limits.notifications) {
     return { passed: [`the notification queue is ${share} % full`] }
@@ -136,5 +136,5 @@ export function sinceAge(now: number, age: number | null): Pick<Finding, 'since'
 }
 
 export function forText(age: number | null): string {
-  return age === null ? '' : ` for ${ageText(age)}`
+  return age === null ? '' : ` for ${formatAge(age)}`
 }

@@ -1,14 +1,14 @@
 import { formatNumber } from '../../core/numbers.ts'
 import { quoted } from '../../database/namespace.ts'
 import type { Finding } from '../finding.ts'
-import type { Outcome, Patient } from './check.ts'
+import type { CheckResult, CheckContext } from './check.ts'
 import { forText, sinceAge } from './server-check.ts'
 import { idleSlots, oldSnapshots } from './server-statements.ts'
 import type { SnapshotRow } from './server-statements.ts'
 
 /** Who keeps the server from removing dead rows: sessions, replication slots, prepared transactions. */
-export async function checkSnapshots(patient: Patient): Promise<Outcome> {
-  const { runner, server, limits, executor } = patient
+export async function checkSnapshots(context: CheckContext): Promise<CheckResult> {
+  const { runner, server, limits, executor } = context
   const now = executor.clock.now()
   const rows = await runner.run(oldSnapshots, {})
   const old = rows.filter(
@@ -31,7 +31,7 @@ export async function checkSnapshots(patient: Patient): Promise<Outcome> {
       return {
         code: 'old-snapshot',
         level: 'warning',
-        subject: `${WORDS[what]} ${name}`,
+        subject: `${HOLDER_LABELS[what]} ${name}`,
         message: `${holderText(row)} holds a snapshot${forText(row.age)}. ${formatNumber(row.transactions)} transactions have started since, and the server cannot remove the rows that they deleted.`,
         cure: CURES[what](name),
         ...sinceAge(now, row.age),
@@ -40,15 +40,19 @@ export async function checkSnapshots(patient: Patient): Promise<Outcome> {
   }
 }
 
-const WORDS = { session: 'session', slot: 'replication slot', prepared: 'prepared transaction' }
+const HOLDER_LABELS = {
+  session: 'session',
+  slot: 'replication slot',
+  prepared: 'prepared transaction',
+}
 
-const quotedText = (text: string): string => `'${text.replaceAll("'", "''")}'`
+const sqlLiteral = (text: string): string => `'${text.replaceAll("'", "''")}'`
 
 const CURES: Readonly<Record<SnapshotRow['what'], (name: string) => string>> = {
   session: (name) => `select pg_terminate_backend(${name})`,
   slot: (name) =>
-    `If its standby is permanently gone: select pg_drop_replication_slot(${quotedText(name)})`,
-  prepared: (name) => `If its coordinator has forgotten it: rollback prepared ${quotedText(name)}`,
+    `If its standby is permanently gone: select pg_drop_replication_slot(${sqlLiteral(name)})`,
+  prepared: (name) => `If its coordinator has forgotten it: rollback prepared ${sqlLiteral(name)}`,
 }
 
 function holderText({ what, application, role, state }: SnapshotRow): string {
@@ -58,7 +62,7 @@ function holderText({ what, application, role, state }: SnapshotRow): string {
 }
 
 /** Slots that are not in use retain WAL until the disk is full. */
-export async function checkSlots({ runner, server, limits }: Patient): Promise<Outcome> {
+export async function checkSlots({ runner, server, limits }: CheckContext): Promise<CheckResult> {
   if (server.is_standby) return {}
   const slots = (await runner.run(idleSlots, {})).filter(({ kept }) => kept >= limits.slotBytes)
   return {

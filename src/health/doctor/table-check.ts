@@ -1,19 +1,19 @@
 import { flag, migrationCommand } from '../../database/migrate/migration-command.ts'
 import { ENVIRONMENTS, expectedCatalogue, HISTORY } from '../../database/verify/catalogue.ts'
 import { inspectDatabase } from '../../database/verify/check.ts'
-import { namesText } from '../figures.ts'
+import { formatNames } from '../figures.ts'
 import type { Finding, FindingCode } from '../finding.ts'
-import type { Outcome, Patient } from './check.ts'
+import type { CheckResult, CheckContext } from './check.ts'
 import { missingRights } from './table-statements.ts'
 
-export interface TablesOutcome extends Outcome {
+export interface TablesResult extends CheckResult {
   /** Whether the tables can be read as this release expects. */
   readonly areReadable: boolean
 }
 
 /** Whether the tables exist, are at the right version and unchanged, and the role may use them. */
-export async function checkTables(patient: Patient): Promise<TablesOutcome> {
-  const { session, executor, server } = patient
+export async function checkTables(context: CheckContext): Promise<TablesResult> {
+  const { session, executor, server } = context
   const { namespace } = executor
   const {
     problems,
@@ -37,13 +37,13 @@ export async function checkTables(patient: Patient): Promise<TablesOutcome> {
     .filter(({ what, name }) => what === 'table' && name !== HISTORY && name !== ENVIRONMENTS)
     .map(({ name }) => prefix + name)
   const tables = JSON.stringify([...new Set(written)])
-  const closed = await patient.runner.run(missingRights, { schema, tables })
-  if (closed.length > 0) {
+  const unwritable = await context.runner.run(missingRights, { schema, tables })
+  if (unwritable.length > 0) {
     findings.push({
       code: 'rights-missing',
       level: 'error',
       subject: server.role,
-      message: `the role may not write ${namesText(closed.map(({ name }) => name))}.`,
+      message: `the role may not write ${formatNames(unwritable.map(({ name }) => name))}.`,
       cure: `As the owner of the tables, run: ${migrationCommand(namespace, `grants ${flag('--role', server.role)}`)}`,
       since: null,
     })
@@ -53,7 +53,7 @@ export async function checkTables(patient: Patient): Promise<TablesOutcome> {
     areReadable: true,
     passed: [
       'the tables are at the version of this release, and nothing was changed manually',
-      ...(closed.length === 0 ? [`role ${server.role} has the privileges that it needs`] : []),
+      ...(unwritable.length === 0 ? [`role ${server.role} has the privileges that it needs`] : []),
       ...(areSequencesChecked && problems.length === 0 ? ['no sequence is behind its table'] : []),
     ],
     skipped: areSequencesChecked

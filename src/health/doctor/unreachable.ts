@@ -13,12 +13,12 @@ export function unreachable(error: DatabaseError): Finding {
     cure:
       tls?.fix ??
       CURES.find(([state]) => error.sqlstate?.startsWith(state) === true)?.[1] ??
-      NO_ANSWER,
+      NO_RESPONSE,
     since: null,
   }
 }
 
-const NO_ANSWER =
+const NO_RESPONSE =
   'Check that the server is running, that host and port are correct, and that no firewall blocks this machine: pg_isready --host <host> --port <port>'
 
 const CURES: readonly (readonly [sqlstate: string, cure: string])[] = [

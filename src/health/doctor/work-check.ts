@@ -1,30 +1,34 @@
 import { instantText } from '../../core/time/instant-text.ts'
 import { formatNumber } from '../../core/numbers.ts'
 import { flag, millraceCommand } from '../../database/migrate/migration-command.ts'
-import { ageText, counted } from '../figures.ts'
+import { formatAge, formatCount } from '../figures.ts'
 import type { Finding } from '../finding.ts'
 import type { Facts } from '../attention/facts.ts'
 import { laterJobs } from '../attention/facts-statements.ts'
 import type { LaterRow } from '../attention/facts-statements.ts'
-import type { Outcome, Patient } from './check.ts'
+import type { CheckResult, CheckContext } from './check.ts'
 import { deadRows, expiredLeases } from './table-statements.ts'
 import { releasedMigrations } from '../../database/migration-files.ts'
 import { ALIVE_FOR } from '../../jobs/stats/stats.ts'
 import { olderWorkers } from '../../worker/maintenance/heartbeat-statements.ts'
 
-const MOST_LEASES = 10_000
+const MAX_COUNTED_LEASES = 10_000
 
 /** Any worker takes over jobs whose lease has expired, so old ones show that none does. */
-export async function checkLeases({ runner, executor, limits }: Patient): Promise<Outcome> {
+export async function checkLeases({
+  runner,
+  executor,
+  limits,
+}: CheckContext): Promise<CheckResult> {
   const now = executor.clock.now()
   const before = instantText(now - limits.leaseMs)
-  const [row] = await runner.run(expiredLeases, { before, most: MOST_LEASES })
+  const [row] = await runner.run(expiredLeases, { before, most: MAX_COUNTED_LEASES })
   if (row === undefined || row.since === null) return { passed: ['no lease has expired'] }
   const finding: Finding = {
     code: 'expired-leases',
     level: 'error',
     subject: null,
-    message: `${counted(row.leases, 'job')} lost the worker, the first ${ageText(now - row.since)} ago, and no other worker has taken over.`,
+    message: `${formatCount(row.leases, 'job')} lost the worker, the first ${formatAge(now - row.since)} ago, and no other worker has taken over.`,
     cure: `Start a worker for any kind: ${millraceCommand(executor.namespace, 'work <module>')}`,
     since: new Date(row.since),
   }
@@ -32,7 +36,7 @@ export async function checkLeases({ runner, executor, limits }: Patient): Promis
 }
 
 /** Workers of an older release run alongside this one, but ignore options that they do not know. */
-export async function checkReleases({ runner, executor }: Patient): Promise<Outcome> {
+export async function checkReleases({ runner, executor }: CheckContext): Promise<CheckResult> {
   const rows = await runner.run(olderWorkers, {
     alive_after: instantText(executor.clock.now() - ALIVE_FOR),
     schema_version: (await releasedMigrations()).length,
@@ -43,7 +47,7 @@ export async function checkReleases({ runner, executor }: Patient): Promise<Outc
     code: 'older-workers',
     level: 'warning',
     subject: null,
-    message: `an older release of Millrace runs in ${counted(rows.length, 'live worker')}: ${names.join(', ')}${rows.length > MAX_NAMES ? ', …' : ''}. It ignores newer options such as retry.crashes.`,
+    message: `an older release of Millrace runs in ${formatCount(rows.length, 'live worker')}: ${names.join(', ')}${rows.length > MAX_NAMES ? ', …' : ''}. It ignores newer options such as retry.crashes.`,
     cure: `Finish the deploy before you use those options. To list all workers: ${millraceCommand(executor.namespace, 'workers')}`,
     since: null,
   }
@@ -53,14 +57,17 @@ export async function checkReleases({ runner, executor }: Patient): Promise<Outc
 const MAX_NAMES = 5
 
 // For each queue and priority.
-const MOST_LATER = 100
+const MAX_FUTURE_JOBS = 100
 
 /** Queues and kinds of jobs that are due later, which no worker would claim then. */
-export async function checkFuture({ runner }: Patient, facts: Facts): Promise<Outcome> {
+export async function checkFutureJobs(
+  { runner }: CheckContext,
+  facts: Facts,
+): Promise<CheckResult> {
   const { now, claimers, command } = facts
-  const later = await runner.run(laterJobs, { most: MOST_LATER })
+  const later = await runner.run(laterJobs, { most: MAX_FUTURE_JOBS })
   const nextOf = (jobs: readonly LaterRow[]): string =>
-    ageText(Math.min(...jobs.map((each) => each.next_due_at)) - now)
+    formatAge(Math.min(...jobs.map((each) => each.next_due_at)) - now)
   const unserved = Array.from(new Set(later.map(({ queue }) => queue)))
     .filter((queue) => !claimers.servesQueue(queue))
     .map((queue): Finding => {
@@ -75,7 +82,7 @@ export async function checkFuture({ runner }: Patient, facts: Facts): Promise<Ou
       }
     })
   const unknown = Array.from(new Set(later.map(({ kind }) => kind)))
-    .filter((kind) => !claimers.knowsKind(kind))
+    .filter((kind) => !claimers.handlesKind(kind))
     .map((kind): Finding => {
       const next = nextOf(later.filter((each) => each.kind === kind))
       return {
@@ -106,7 +113,7 @@ export async function checkDeadRows({
   server,
   limits,
   executor,
-}: Patient): Promise<Outcome> {
+}: CheckContext): Promise<CheckResult> {
   const { schema, prefix } = executor.namespace
   const tables = JSON.stringify(BUSY_TABLES.map((name) => prefix + name))
   const rows = await runner.run(deadRows, { schema, tables })
@@ -132,11 +139,11 @@ export async function checkDeadRows({
           cure: `alter table ${name} reset (autovacuum_enabled)`,
           since: null,
         }))
-  const full = rows.filter(({ dead, live }) => dead >= limits.deadRows && dead > live)
+  const bloated = rows.filter(({ dead, live }) => dead >= limits.deadRows && dead > live)
   return {
     findings: [
       ...off,
-      ...full.map(({ name, dead, live }): Finding => ({
+      ...bloated.map(({ name, dead, live }): Finding => ({
         code: 'dead-rows',
         level: 'warning',
         subject: name,
@@ -145,6 +152,6 @@ export async function checkDeadRows({
         since: null,
       })),
     ],
-    passed: off.length + full.length === 0 ? ['autovacuum keeps up with the busy tables'] : [],
+    passed: off.length + bloated.length === 0 ? ['autovacuum keeps up with the busy tables'] : [],
   }
 }

@@ -21,7 +21,7 @@ interface JobOptions {
 type Removal = boolean | number | null | { readonly age?: number; readonly count?: number }
 
 export function jobOf(row: JobRow, queue: QueueRow | undefined): OldJob {
-  const given: JobOptions = JSON.parse(row.opts)
+  const jobOptions: JobOptions = JSON.parse(row.opts)
   return {
     from: row.queue,
     jobName: row.name,
@@ -31,13 +31,13 @@ export function jobOf(row: JobRow, queue: QueueRow | undefined): OldJob {
     createdAt: row.added_at,
     dueAt: row.state === 'delayed' ? (row.process_at ?? 0) : 0,
     priority: row.priority,
-    dedupKey: row.dedup_id ?? (given.jobId && !row.is_scheduled ? row.id : undefined),
-    options: optionsOf({ ...given, attempts: row.max_attempts }, row.attempts_made),
+    dedupKey: row.dedup_id ?? (jobOptions.jobId && !row.is_scheduled ? row.id : undefined),
+    options: optionsOf({ ...jobOptions, attempts: row.max_attempts }, row.attempts_made),
     obstacle: obstacleOf(row),
     features: featuresOf(queue),
     notes: [
       row.attempts_made > 0 && 'has failed, and keeps the attempts that it had left',
-      ...notesOf(given),
+      ...notesOf(jobOptions),
     ],
   }
 }
@@ -47,7 +47,7 @@ export function scheduleOf(
   queue: QueueRow | undefined,
   defaultZone: string | undefined,
 ): Omit<OldSchedule, 'remove'> {
-  const given: JobOptions = JSON.parse(row.opts)
+  const jobOptions: JobOptions = JSON.parse(row.opts)
   const { pattern: cron, every } = row
   const zone = row.tz ?? defaultZone
   return {
@@ -58,15 +58,15 @@ export function scheduleOf(
     timing: cron === null ? { every: every ?? 0 } : { cron, timezone: zone ?? 'UTC' },
     catchUp: 'last',
     resumes: { at: row.next_run },
-    priority: given.priority ?? 0,
+    priority: jobOptions.priority ?? 0,
     dedupKey: undefined,
-    options: optionsOf(given, 0),
+    options: optionsOf(jobOptions, 0),
     obstacle: schedulerObstacle(row, zone),
     features: {
       ...featuresOf(queue),
       ends: row.has_end && 'has a limit or an endDate, and would never end in Millrace',
     },
-    notes: notesOf(given),
+    notes: notesOf(jobOptions),
   }
 }
 
@@ -93,14 +93,14 @@ function featuresOf(queue: QueueRow | undefined): OldWork['features'] {
   }
 }
 
-function optionsOf(given: JobOptions, failed: number): StampedOptions {
+function optionsOf(jobOptions: JobOptions, failed: number): StampedOptions {
   return {
     retry: {
-      ...remainingRetry({ runs: given.attempts ?? 1, failed, curve: curveOf(given) }),
+      ...remainingRetry({ runs: jobOptions.attempts ?? 1, failed, curve: curveOf(jobOptions) }),
       // By default BullMQ restarts a stalled job once, without using an attempt.
       crashes: 2,
     },
-    keep: { completed: keepOf(given.removeOnComplete), dead: keepOf(given.removeOnFail) },
+    keep: { completed: keepOf(jobOptions.removeOnComplete), dead: keepOf(jobOptions.removeOnFail) },
   }
 }
 
@@ -123,11 +123,11 @@ function countOf(removal: Removal | undefined): number | undefined {
   return typeof removal === 'number' ? removal : undefined
 }
 
-function notesOf(given: JobOptions): OldWork['notes'] {
-  const counts = [given.removeOnComplete, given.removeOnFail].map(countOf)
+function notesOf(jobOptions: JobOptions): OldWork['notes'] {
+  const counts = [jobOptions.removeOnComplete, jobOptions.removeOnFail].map(countOf)
   return [
-    curveOf(given) === undefined && 'its custom backoff becomes that of the kind',
-    given.lifo === true && 'lifo is left out',
+    curveOf(jobOptions) === undefined && 'its custom backoff becomes that of the kind',
+    jobOptions.lifo === true && 'lifo is left out',
     counts.some((count = 0) => count > 0) && 'records are kept by age, not by count',
   ]
 }

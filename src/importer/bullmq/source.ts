@@ -1,4 +1,4 @@
-import { missingTables, tableNames } from '../old-tables.ts'
+import { missingTablesError, tableNames } from '../old-tables.ts'
 import type { OldTables } from '../old-tables.ts'
 import type { Source, SourceOptions } from '../source.ts'
 import { jobOf, scheduleOf } from './mapping.ts'
@@ -11,7 +11,11 @@ export async function openBullmq(
   const needed = ['job', 'scheduler', 'meta', 'dedup']
   const names = await tableNames(first, needed)
   if (!needed.every((name) => names.has(name))) {
-    throw missingTables(first, 'BullMQ', ' For Redis, use the script in docs/guide/from-bullmq.md.')
+    throw missingTablesError(
+      first,
+      'BullMQ',
+      ' For Redis, use the script in docs/guide/from-bullmq.md.',
+    )
   }
   const queues = new Map((await first.query(queries.readQueues)).map((row) => [row.queue, row]))
 

@@ -20,34 +20,34 @@ export interface CronItem {
 /** Throws `InvalidOptionError`, which names the line. */
 export function parseCrontab(text: string): readonly CronItem[] {
   const items = new Map<string, CronItem>()
-  for (const [index, written] of text.split(/\r\n?|\n/).entries()) {
-    const line = written.trim()
+  for (const [index, rawLine] of text.split(/\r\n?|\n/).entries()) {
+    const line = rawLine.trim()
     if (line === '' || line.startsWith('#')) continue
-    const refuse = (why: string): never => {
+    const fail = (why: string): never => {
       throw new InvalidOptionError('--crontab', line, `line ${index + 1}: ${why}`)
     }
-    const item = itemOf(line, refuse)
-    if (items.has(item.id)) refuse(`an earlier line has the id "${item.id}". Add ?id=… to one.`)
+    const item = parseItem(line, fail)
+    if (items.has(item.id)) fail(`an earlier line has the id "${item.id}". Add ?id=… to one.`)
     items.set(item.id, item)
   }
   return [...items.values()]
 }
 
-type Refuse = (why: string) => never
+type Fail = (why: string) => never
 
 const LINE = /^((?:[\d*/,-]+\s+){5})([a-z_][\w:/-]*)(?:\s+\?(\S+))?(?:\s+(\{.*))?$/i
 
-function itemOf(line: string, refuse: Refuse): CronItem {
+function parseItem(line: string, fail: Fail): CronItem {
   const [, times = '', task = '', query = '', payload = '{}'] =
     LINE.exec(line) ??
-    refuse('write five fields of numbers and a task, like: 0 4 * * * report ?max=3 {of:"orders"}')
-  const options = optionsOf(query, refuse)
+    fail('write five fields of numbers and a task, like: 0 4 * * * report ?max=3 {of:"orders"}')
+  const options = parseOptions(query, fail)
   const periods = options.get('fill')?.match(/\d+\D/g) ?? []
   return {
     id: options.get('id') ?? task,
     task,
     cron: cronOf(times.trim().split(/\s+/)),
-    payload: payloadOf(payload, refuse),
+    payload: parsePayload(payload, fail),
     fillMs: periods.reduce((sum: number, period) => sum + duration(period), 0),
     maxAttempts: Number(options.get('max') ?? 25),
     priority: Number(options.get('priority') ?? 0),
@@ -66,24 +66,24 @@ const OPTIONS: ReadonlyMap<string, readonly [form: RegExp, example: string]> = n
   ['jobKeyMode', [/^(?:replace|preserve_run_at)$/, 'replace']],
 ])
 
-function optionsOf(query: string, refuse: Refuse): ReadonlyMap<string, string> {
+function parseOptions(query: string, fail: Fail): ReadonlyMap<string, string> {
   const options = new Map<string, string>()
   for (const [name, value] of new URLSearchParams(query)) {
-    const [form, example] =
+    const [pattern, example] =
       OPTIONS.get(name) ??
-      refuse(`there is no option "${name}". The options are: ${[...OPTIONS.keys()].join(', ')}.`)
-    if (!form.test(value)) refuse(`${name} cannot be "${value}". Write it like ${name}=${example}`)
-    if (options.has(name)) refuse(`${name} appears twice. Remove one.`)
+      fail(`there is no option "${name}". The options are: ${[...OPTIONS.keys()].join(', ')}.`)
+    if (!pattern.test(value)) fail(`${name} cannot be "${value}". Write it like ${name}=${example}`)
+    if (options.has(name)) fail(`${name} appears twice. Remove one.`)
     options.set(name, value)
   }
   return options
 }
 
-function payloadOf(text: string, refuse: Refuse): string {
+function parsePayload(text: string, fail: Fail): string {
   try {
     return JSON.stringify(JSON5.parse(text))
   } catch (error) {
-    return refuse(`the payload cannot be read (${String(error)}). Write it like {of:"orders"}`)
+    return fail(`the payload cannot be read (${String(error)}). Write it like {of:"orders"}`)
   }
 }
 
@@ -101,11 +101,11 @@ function cronOf([minute, hour, day = '', month, weekday = '']: readonly string[]
   ].join(' ')
 }
 
-function valuesOf(field: string, least: number, most: number): readonly number[] {
-  const all = Array.from({ length: most - least + 1 }, (_, index) => least + index)
+function valuesOf(field: string, min: number, max: number): readonly number[] {
+  const all = Array.from({ length: max - min + 1 }, (_, index) => min + index)
   return all.filter((value) =>
     field.split(',').some((part) => {
-      if (part.startsWith('*')) return (value - least) % Number(part.slice(2) || 1) === 0
+      if (part.startsWith('*')) return (value - min) % Number(part.slice(2) || 1) === 0
       const [from, to = from] = part.split('-')
       return value >= Number(from) && value <= Number(to)
     }),

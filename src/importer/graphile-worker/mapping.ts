@@ -20,7 +20,7 @@ export function jobOf(row: JobRow): OldJob {
     dueAt: row.run_at,
     priority: row.priority,
     dedupKey: row.key ?? undefined,
-    line: row.queue_name ?? undefined,
+    serialKey: row.queue_name ?? undefined,
     options: { retry: remainingRetry({ runs: row.max_attempts, failed: row.attempts, curve }) },
     obstacle: row.is_locked ? 'locked by an old worker' : undefined,
     features: {
@@ -59,7 +59,7 @@ export function scheduleOf(
   }
 }
 
-const MOST_CAUGHT_UP = 1_000
+const MAX_CATCH_UP = 1_000
 
 // Millrace catches up a number of times, not a period.
 function catchUpOf({ cron, fillMs }: CronItem, now: number): CatchUp {
@@ -70,7 +70,7 @@ function catchUpOf({ cron, fillMs }: CronItem, now: number): CatchUp {
     let all = 0
     for (
       let at: number | null = last;
-      at !== null && at > last - fillMs && all < MOST_CAUGHT_UP;
+      at !== null && at > last - fillMs && all < MAX_CATCH_UP;
       all += 1
     ) {
       at = boundaryUntil(timing, at - 1, now)

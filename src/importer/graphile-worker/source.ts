@@ -1,5 +1,5 @@
 import type { Clock } from '../../core/time/clock.ts'
-import { missingTables, tableNames } from '../old-tables.ts'
+import { missingTablesError, tableNames } from '../old-tables.ts'
 import type { OldTables } from '../old-tables.ts'
 import type { Source, SourceOptions } from '../source.ts'
 import type { CronItem } from './crontab.ts'
@@ -19,15 +19,15 @@ export async function openGraphileWorker(
   // Up to 0.15 the names of the tables have no prefix.
   const prefix = names.has('_private_jobs') ? '_private_' : ''
   if (!['jobs', 'tasks', 'known_crontabs'].every((name) => names.has(prefix + name))) {
-    throw missingTables(first, 'graphile-worker 0.15 or later')
+    throw missingTablesError(first, 'graphile-worker 0.15 or later')
   }
-  const on =
+  const queryOn =
     (tables: OldTables): OldTables['query'] =>
     (query, ...values) =>
       tables.query({ ...query, text: query.text.replaceAll('_private_', prefix) }, ...values)
-  const given = new Set(crontab.map(({ id }) => id))
-  const missing = (await on(first)(queries.readCronItems))
-    .filter(({ id, is_stopped }) => !is_stopped && !given.has(id))
+  const crontabIds = new Set(crontab.map(({ id }) => id))
+  const missing = (await queryOn(first)(queries.readCronItems))
+    .filter(({ id, is_stopped }) => !is_stopped && !crontabIds.has(id))
     .map(({ id }) => id)
 
   return {
@@ -37,18 +37,18 @@ export async function openGraphileWorker(
         : [
             `These cron items move only if a file passed with --crontab has them: ${missing.join(', ')}.`,
           ],
-    listJobs: (tables) => on(tables)(queries.listJobs, JSON.stringify(only)),
+    listJobs: (tables) => queryOn(tables)(queries.listJobs, JSON.stringify(only)),
     async lockJobs(tables, { queue, ids }) {
-      const query = on(tables)
-      const isLine = queue !== '' && !ignored.includes('order')
-      if (isLine && (await query(queries.lockQueue, queue)).length === 0) return []
+      const query = queryOn(tables)
+      const isSerial = queue !== '' && !ignored.includes('order')
+      if (isSerial && (await query(queries.lockQueue, queue)).length === 0) return []
       return query(queries.lockJobs, ids)
     },
-    readJobs: async (tables, { ids }) => (await on(tables)(queries.readJobs, ids)).map(jobOf),
-    removeJobs: (tables, { ids }) => on(tables)(queries.removeJobs, ids),
+    readJobs: async (tables, { ids }) => (await queryOn(tables)(queries.readJobs, ids)).map(jobOf),
+    removeJobs: (tables, { ids }) => queryOn(tables)(queries.removeJobs, ids),
     async readSchedules(tables, locks) {
       if (crontab.length === 0) return []
-      const query = on(tables)
+      const query = queryOn(tables)
       if (locks) await query(queries.lockCronItems)
       const known = new Map((await query(queries.readCronItems)).map((row) => [row.id, row]))
       return crontab

@@ -31,7 +31,7 @@ export function jobOf(job: JobColumns, context: JobContext): OldJob {
       job.singletonon !== undefined && queue === undefined
         ? undefined
         : dedupKeyOf(job.name, job, queue),
-    line: isSerial(job) ? job.singletonkey || job.name : undefined,
+    serialKey: isSerial(job) ? job.singletonkey || job.name : undefined,
     options: {
       // pg-boss counts a retry when it starts.
       ...optionsOf(job, job.retrycount + (hasRun ? 1 : 0)),
@@ -56,24 +56,27 @@ export function jobOf(job: JobColumns, context: JobContext): OldJob {
 }
 
 export function scheduleOf(
-  { name, key, kind, cron, timezone, options: given = {} }: ScheduleColumns,
+  { name, key, kind, cron, timezone, options = {} }: ScheduleColumns,
   queue: QueueColumns | undefined,
 ): Omit<OldSchedule, 'payload' | 'resumes' | 'remove'> {
-  const minutes = given.expireinminutes ?? times(given.expireinhours, 60)
+  const minutes = options.expireinminutes ?? multiply(options.expireinhours, 60)
   const settings: Settings = {
     // Release 9 has no queues, and does not retry by default.
     retrylimit: queue === undefined ? 0 : 2,
     ...queue,
-    ...given,
-    expireseconds: given.expireinseconds ?? times(minutes, 60) ?? queue?.expireseconds,
-    deletionseconds: given.deleteafterseconds ?? queue?.deletionseconds,
+    ...options,
+    expireseconds: options.expireinseconds ?? multiply(minutes, 60) ?? queue?.expireseconds,
+    deletionseconds: options.deleteafterseconds ?? queue?.deletionseconds,
   }
-  const retention = times(settings.retentionseconds ?? times(settings.retentionminutes, 60), 1_000)
+  const retention = multiply(
+    settings.retentionseconds ?? multiply(settings.retentionminutes, 60),
+    1_000,
+  )
   return {
     from: name,
     name: key ? `${name}/${key}` : name,
     timing: { cron, timezone: timezone ?? 'UTC' },
-    catchUp: given.missed === 'once' ? 'last' : 'skip',
+    catchUp: options.missed === 'once' ? 'last' : 'skip',
     priority: settings.priority ?? 0,
     dedupKey: dedupKeyOf(name, settings, queue),
     options: { ...optionsOf(settings, 0), expires: isShort(retention) ? retention : undefined },
@@ -82,10 +85,11 @@ export function scheduleOf(
       pause: queue?.pausedon !== undefined && PAUSED,
       order: isSerial(settings) && `policy ${settings.policy} runs its jobs one at a time`,
       limits:
-        (given.group !== undefined && GROUP) || (given.singletonseconds !== undefined && THROTTLE),
+        (options.group !== undefined && GROUP) ||
+        (options.singletonseconds !== undefined && THROTTLE),
     },
     notes: [
-      given.startafter !== undefined && 'startAfter is left out',
+      options.startafter !== undefined && 'startAfter is left out',
       settings.deadletter !== undefined && DEAD_LETTER,
     ],
   }
@@ -129,8 +133,8 @@ function dedupKeyOf(
 }
 
 // The user did not choose pg-boss's defaults for times, so the options of the kind apply instead.
-const DEFAULT_TIMEOUT = 900
-const DEFAULT_DELETION = 7 * 86_400
+const DEFAULT_TIMEOUT_SECONDS = 900
+const DEFAULT_DELETION_SECONDS = 7 * 86_400
 // The default is 14 days, of which one may have 23 hours.
 const SHORT_RETENTION_MS = (14 * 24 - 2) * 3_600_000
 
@@ -139,13 +143,13 @@ function isShort(retentionMs: number | undefined): boolean {
 }
 
 function optionsOf(settings: Settings, failed: number): StampedOptions {
-  const { retrylimit = 0, expireseconds, deletionseconds = DEFAULT_DELETION } = settings
+  const { retrylimit = 0, expireseconds, deletionseconds = DEFAULT_DELETION_SECONDS } = settings
   const completed = deletionseconds === 0 ? 'forever' : deletionseconds * 1_000
   return {
     retry: remainingRetry({ runs: retrylimit + 1, failed, curve: curveOf(settings) }),
-    timeout: expireseconds === DEFAULT_TIMEOUT ? undefined : times(expireseconds, 1_000),
-    lease: times(settings.heartbeatseconds, 1_000),
-    keep: deletionseconds === DEFAULT_DELETION ? undefined : { completed },
+    timeout: expireseconds === DEFAULT_TIMEOUT_SECONDS ? undefined : multiply(expireseconds, 1_000),
+    lease: multiply(settings.heartbeatseconds, 1_000),
+    keep: deletionseconds === DEFAULT_DELETION_SECONDS ? undefined : { completed },
   }
 }
 
@@ -153,10 +157,10 @@ function curveOf({ retrydelay = 0, retrybackoff, retrydelaymax }: Settings): Old
   if (retrybackoff !== true) return { base: retrydelay * 1_000, factor: 1, jitter: 0 }
   // pg-boss first waits between one delay and two, and doubles that 15 times at most.
   const base = 2_000 * Math.max(1, retrydelay)
-  return { base, factor: 2, jitter: 0.5, cap: times(retrydelaymax, 1_000) ?? base * 2 ** 15 }
+  return { base, factor: 2, jitter: 0.5, cap: multiply(retrydelaymax, 1_000) ?? base * 2 ** 15 }
 }
 
-function times(value: number | undefined, factor: number): number | undefined {
+function multiply(value: number | undefined, factor: number): number | undefined {
   return value === undefined ? undefined : value * factor
 }
 

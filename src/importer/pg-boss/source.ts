@@ -1,6 +1,6 @@
 import type { Clock } from '../../core/time/clock.ts'
 import { wait } from '../../core/async/wait.ts'
-import { missingTables, tableNames } from '../old-tables.ts'
+import { missingTablesError, tableNames } from '../old-tables.ts'
 import type { OldTables } from '../old-tables.ts'
 import type { Source, SourceOptions } from '../source.ts'
 import { columnsOf } from './columns.ts'
@@ -9,8 +9,8 @@ import { jobOf, scheduleOf } from './mapping.ts'
 import * as queries from './queries.ts'
 
 // The versions of the tables of pg-boss 9 and 12.40.
-const OLDEST = 20
-const NEWEST = 48
+const MIN_SCHEMA_VERSION = 20
+const MAX_SCHEMA_VERSION = 48
 
 export async function openPgBoss(
   first: OldTables,
@@ -21,8 +21,9 @@ export async function openPgBoss(
   const [row] = needed.every((name) => names.has(name))
     ? await first.query(queries.readVersion)
     : []
-  if (row === undefined || row.version < OLDEST) throw missingTables(first, 'pg-boss 9 or later')
-  const hasQueues = row.version > OLDEST
+  if (row === undefined || row.version < MIN_SCHEMA_VERSION)
+    throw missingTablesError(first, 'pg-boss 9 or later')
+  const hasQueues = row.version > MIN_SCHEMA_VERSION
   const queueRows = hasQueues ? await first.query(queries.readQueues) : []
   const queueList = queueRows.map(({ columns }) => columnsOf<QueueColumns>(columns))
   const queues = new Map(queueList.map((queue) => [queue.name, queue]))
@@ -31,8 +32,8 @@ export async function openPgBoss(
 
   return {
     warnings: [
-      row.version > NEWEST &&
-        `The tables have version ${row.version}. Options that came after version ${NEWEST} are left out.`,
+      row.version > MAX_SCHEMA_VERSION &&
+        `The tables have version ${row.version}. Options that came after version ${MAX_SCHEMA_VERSION} are left out.`,
       events.length > 0 && `Subscriptions do not move: ${events.join(', ')}. Use a stream.`,
     ].filter((each) => each !== false),
     listJobs: (tables) =>
@@ -82,10 +83,10 @@ function sharedKeys(jobs: readonly JobColumns[]): ReadonlySet<string> {
 
 // pg-boss reads its schedules without a lock and creates their jobs in a later statement. Nothing
 // shows that it is between the two, so a poll that has just started gets this long to finish.
-const LOOK_MS = 3_000
+const CRON_POLL_GRACE_MS = 3_000
 
 async function lockSchedules(tables: OldTables, clock: Clock): Promise<void> {
-  const [look] = await tables.query(queries.lockCron)
-  if (look?.is_recent === true) await wait(clock, LOOK_MS)
+  const [lastPoll] = await tables.query(queries.lockCron)
+  if (lastPoll?.is_recent === true) await wait(clock, CRON_POLL_GRACE_MS)
   await tables.query(queries.lockSchedules)
 }

@@ -1,8 +1,8 @@
 import { expect, test } from 'vitest'
-import { adviceOf, boundOf, ms } from '../../../src/cli/bench/bounds.ts'
-import type { Figures, Phase } from '../../../src/cli/bench/figures.ts'
+import { adviceOf, describeBottleneck, formatMs } from '../../../src/cli/bench/bounds.ts'
+import type { BenchResults, Phase } from '../../../src/cli/bench/figures.ts'
 
-const figures: Figures = {
+const results: BenchResults = {
   server: { version: '18.4', synchronousCommit: 'on' },
   roundTripMs: 0.1,
   commitMs: 0.7,
@@ -25,7 +25,7 @@ const drain: Phase = {
   nodeMs: 950,
 }
 
-test.each<readonly [what: string, phase: Phase, given: Partial<Figures>, bound: string]>([
+test.each<readonly [what: string, phase: Phase, overrides: Partial<BenchResults>, bound: string]>([
   ['a commit that takes most of the time', oneByOne, {}, 'the commit, 0.70 ms of 1.0 ms'],
   [
     'a round trip that takes most of the time',
@@ -41,11 +41,11 @@ test.each<readonly [what: string, phase: Phase, given: Partial<Figures>, bound: 
     {},
     'the server or the network; this process uses 40 % of a core',
   ],
-])('the bottleneck of a phase: %s', (_what, phase, given, bound) => {
-  expect(boundOf(phase, { ...figures, ...given })).toBe(bound)
+])('the bottleneck of a phase: %s', (_what, phase, overrides, bound) => {
+  expect(describeBottleneck(phase, { ...results, ...overrides })).toBe(bound)
 })
 
-test.each<readonly [what: string, given: Partial<Figures>, advice: RegExp]>([
+test.each<readonly [what: string, overrides: Partial<BenchResults>, advice: RegExp]>([
   ['a slow commit', { commitMs: 5 }, /^A commit takes 5\.0 ms, .* at most 200 jobs\/s/],
   ['a server far away', { roundTripMs: 2.5 }, /^Each statement waits 2\.5 ms/],
   [
@@ -74,13 +74,13 @@ test.each<readonly [what: string, given: Partial<Figures>, advice: RegExp]>([
     { server: { version: '18.4', synchronousCommit: 'off' } },
     /^synchronous_commit is off/,
   ],
-])('advice: %s', (_what, given, advice) => {
-  const lines = adviceOf({ ...figures, ...given })
+])('advice: %s', (_what, overrides, advice) => {
+  const lines = adviceOf({ ...results, ...overrides })
   expect(lines.some((line) => advice.test(line))).toBe(true)
 })
 
 test('without a clear bottleneck there is no advice', () => {
-  expect(adviceOf(figures)).toEqual([])
+  expect(adviceOf(results)).toEqual([])
 })
 
 test.each<readonly [number, string]>([
@@ -88,5 +88,5 @@ test.each<readonly [number, string]>([
   [5.26, '5.3 ms'],
   [123.4, '123 ms'],
 ])('%d milliseconds are printed as %s', (value, text) => {
-  expect(ms(value)).toBe(text)
+  expect(formatMs(value)).toBe(text)
 })

@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest'
-import { jobsPerSecond, sizesOf } from '../../../src/cli/bench/figures.ts'
+import { jobsPerSecond, phaseSizes } from '../../../src/cli/bench/figures.ts'
 import { percentile } from '../../../src/core/numbers.ts'
 
 const phase = { name: 'bulk', title: 'enqueue, in bulk', jobs: 500, nodeMs: 10 } as const
@@ -17,10 +17,10 @@ test('a percentile is one of the values, in whatever order they come', () => {
   expect(percentile([], 0.5)).toBe(0)
 })
 
-test.each<readonly [jobs: number, sizes: ReturnType<typeof sizesOf>]>([
+test.each<readonly [jobs: number, sizes: ReturnType<typeof phaseSizes>]>([
   [1, { oneByOne: 1, callers: 1, bulk: 1, latency: 1 }],
   [20_000, { oneByOne: 500, callers: 10_000, bulk: 20_000, latency: 100 }],
   [1_000_000, { oneByOne: 500, callers: 10_000, bulk: 1_000_000, latency: 100 }],
 ])('for %d jobs each phase gets its share', (jobs, sizes) => {
-  expect(sizesOf(jobs)).toEqual(sizes)
+  expect(phaseSizes(jobs)).toEqual(sizes)
 })

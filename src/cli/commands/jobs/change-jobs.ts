@@ -2,9 +2,9 @@ import type { Command } from 'commander'
 import { durationOption, instantOption, priorityOption } from '../../input/values.ts'
 import type { Changed, Ids, JobFilter, Mill, StepOptions, Reschedule } from '../../../index.ts'
 import { InvalidOptionError } from '../../../errors.ts'
-import { DONE, NO } from '../../exit-code.ts'
+import { EXIT_OK, EXIT_NEGATIVE } from '../../exit-code.ts'
 import type { ExitCode } from '../../exit-code.ts'
-import { addFilterOptions, filterOf } from '../../input/job-filter.ts'
+import { addFilterOptions, filterFromFlags } from '../../input/job-filter.ts'
 import type { FilterFlags } from '../../input/job-filter.ts'
 import type { Output } from '../../output/output.ts'
 import { runWithMill } from '../../run-command.ts'
@@ -30,56 +30,56 @@ export function addChangeOptions(command: Command): Command {
 
 export interface JobChange {
   /** The start of the output, before the numbers: `rescheduled`. */
-  readonly done: string
-  readonly apply: (mill: Mill, which: Ids | JobFilter, options: StepOptions) => Promise<Changed>
+  readonly label: string
+  readonly apply: (mill: Mill, selection: Ids | JobFilter, options: StepOptions) => Promise<Changed>
   /** Does a dry run and prints its details. False: the user declined. */
-  readonly confirm?: (mill: Mill, which: Ids | JobFilter, output: Output) => Promise<boolean>
+  readonly confirm?: (mill: Mill, selection: Ids | JobFilter, output: Output) => Promise<boolean>
 }
 
 /** Exits with 1 if ids were passed and no job was changed. */
 export function runChange(
   command: Command,
-  { ids, given }: { readonly ids: readonly string[]; readonly given: ChangeFlags },
+  { ids, flags }: { readonly ids: readonly string[]; readonly flags: ChangeFlags },
   change: JobChange,
 ): Promise<void> {
-  const which = chosenJobs(ids, given)
-  const isDry = given.dryRun === true
+  const selection = selectJobs(ids, flags)
+  const isDryRun = flags.dryRun === true
   return runWithMill(command, async (mill, { output }) => {
-    const { by, why } = given
-    const options = { by, why, dryRun: isDry, onProgress: progressOn(output) }
-    if ((await change.confirm?.(mill, which, output)) === false) return NO
-    const changed = await change.apply(mill, which, options)
-    printChanged(output, changed, isDry ? null : change.done)
-    return exitCodeFor(changed, { isDry, areNamed: ids.length > 0 })
+    const { by, why } = flags
+    const options = { by, why, dryRun: isDryRun, onProgress: createProgressReporter(output) }
+    if ((await change.confirm?.(mill, selection, output)) === false) return EXIT_NEGATIVE
+    const changed = await change.apply(mill, selection, options)
+    printChanged(output, changed, isDryRun ? null : change.label)
+    return exitCodeFor(changed, { isDryRun, hasIds: ids.length > 0 })
   })
 }
 
-/** Prints how many jobs matched and how many were changed. `done` is null for a dry run. */
-export function printChanged(output: Output, changed: Changed, done: string | null): void {
+/** Prints how many jobs matched and how many were changed. `label` is null for a dry run. */
+export function printChanged(output: Output, changed: Changed, label: string | null): void {
   const { matched, applied } = changed
   output.document(changed, () =>
-    done === null ? `${matched} matched, none changed` : `${done} ${applied} of ${matched}`,
+    label === null ? `${matched} matched, none changed` : `${label} ${applied} of ${matched}`,
   )
 }
 
 /** Prints the progress if the change takes several steps. */
-export function progressOn(output: Output): (done: number) => void {
+export function createProgressReporter(output: Output): (done: number) => void {
   let chunks = 0
   return (done) => {
     chunks += 1
-    if (chunks > 1) output.remark(`${done} so far`)
+    if (chunks > 1) output.info(`${done} so far`)
   }
 }
 
 function exitCodeFor(
   { matched, applied }: Changed,
-  { isDry, areNamed }: { readonly isDry: boolean; readonly areNamed: boolean },
+  { isDryRun, hasIds }: { readonly isDryRun: boolean; readonly hasIds: boolean },
 ): ExitCode {
-  return areNamed && (isDry ? matched : applied) === 0 ? NO : DONE
+  return hasIds && (isDryRun ? matched : applied) === 0 ? EXIT_NEGATIVE : EXIT_OK
 }
 
-function chosenJobs(ids: readonly string[], given: ChangeFlags): Ids | JobFilter {
-  const filter = filterOf(given)
+function selectJobs(ids: readonly string[], flags: ChangeFlags): Ids | JobFilter {
+  const filter = filterFromFlags(flags)
   const isFiltered = Object.keys(filter).length > 0
   if (ids.length > 0 && isFiltered) {
     throw new InvalidOptionError('ids', ids, 'pass either ids, or options like --kind, not both.')
@@ -98,14 +98,14 @@ export function addCancelCommand(group: Command): void {
   addChangeOptions(group.command('cancel'))
     .description('cancel pending jobs, and ask running ones to stop')
     .option('--force', 'end running jobs at once')
-    .action((ids: readonly string[], given: CancelFlags, command: Command) =>
+    .action((ids: readonly string[], flags: CancelFlags, command: Command) =>
       runChange(
         command,
-        { ids, given },
+        { ids, flags },
         {
-          done: 'cancelled, or asked to stop:',
-          apply: (mill, which, options) =>
-            mill.jobs.cancel(which, { ...options, force: given.force }),
+          label: 'cancelled, or asked to stop:',
+          apply: (mill, selection, options) =>
+            mill.jobs.cancel(selection, { ...options, force: flags.force }),
         },
       ),
     )
@@ -121,14 +121,14 @@ export function addRescheduleCommand(group: Command): void {
     .option('--at <time>', 'start at this time: 2030-01-31T12:00:00Z; a past time means now')
     .option('--delay <duration>', 'start after this time: 30s, 5m; 0s is now')
     .option('--priority <0-9>', '0 is first; or high, normal, low')
-    .action((ids: readonly string[], given: RescheduleFlags, command: Command) => {
-      const to = rescheduleOf(given)
+    .action((ids: readonly string[], flags: RescheduleFlags, command: Command) => {
+      const to = rescheduleOf(flags)
       return runChange(
         command,
-        { ids, given },
+        { ids, flags },
         {
-          done: 'rescheduled',
-          apply: (mill, which, options) => mill.jobs.reschedule(which, to, options),
+          label: 'rescheduled',
+          apply: (mill, selection, options) => mill.jobs.reschedule(selection, to, options),
         },
       )
     })

@@ -1,8 +1,8 @@
 import type { Command } from 'commander'
 import type { ExplainReport } from '../../../index.ts'
-import { DONE } from '../../exit-code.ts'
+import { EXIT_OK } from '../../exit-code.ts'
 import { printable } from '../../output/output.ts'
-import { runReading } from '../../run-command.ts'
+import { runReadOnly } from '../../run-command.ts'
 
 export function addExplainCommand(group: Command): void {
   group
@@ -10,10 +10,10 @@ export function addExplainCommand(group: Command): void {
     .description('explain why a job is not running; exits with 1 if there is no such job')
     .argument('<id>')
     .action((id: string, _options: object, command: Command) =>
-      runReading(command, async (mill, { output }) => {
+      runReadOnly(command, async (mill, { output }) => {
         const report = await mill.jobs.explain(id)
         output.document(report, () => printable(explainText(report)))
-        return DONE
+        return EXIT_OK
       }),
     )
 }

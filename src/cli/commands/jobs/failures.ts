@@ -6,12 +6,12 @@ import type {
   FailuresOptions,
   Mill,
 } from '../../../index.ts'
-import { DONE } from '../../exit-code.ts'
+import { EXIT_OK } from '../../exit-code.ts'
 import type { ExitCode } from '../../exit-code.ts'
-import { ERROR_HELP, errorOf } from '../../input/job-filter.ts'
+import { ERROR_HELP, parseErrorKey } from '../../input/job-filter.ts'
 import { table } from '../../output/output.ts'
 import type { Output } from '../../output/output.ts'
-import { runReading } from '../../run-command.ts'
+import { runReadOnly } from '../../run-command.ts'
 import { collectValues, countOption, durationOption } from '../../input/values.ts'
 
 export function addFailureCommands(group: Command): void {
@@ -20,9 +20,9 @@ export function addFailureCommands(group: Command): void {
     .description('group the failures of the last hour by kind and error')
     .option('--last <duration>', 'how far back to look', '1h')
     .option('-k, --kind <name>', 'only this kind')
-    .action((given: FailuresFlags, command: Command) => {
-      const options = { last: durationOption('--last', given.last), kind: given.kind }
-      return runReading(command, (mill, { output }) => failures(mill, output, options))
+    .action((flags: FailuresFlags, command: Command) => {
+      const options = { last: durationOption('--last', flags.last), kind: flags.kind }
+      return runReadOnly(command, (mill, { output }) => failures(mill, output, options))
     })
   group
     .command('dead')
@@ -33,14 +33,14 @@ export function addFailureCommands(group: Command): void {
     .option('-n, --limit <number>', 'the maximum number of jobs', '20')
     .option('--cursor <cursor>', 'continue from the cursor of the previous page')
     .option('--within <duration>', 'the time limit of the search: 10s')
-    .action((given: DeadFlags, command: Command) => {
-      const filter = { kind: given.kind, queue: given.queue, error: errorOf(given.error) }
+    .action((flags: DeadFlags, command: Command) => {
+      const filter = { kind: flags.kind, queue: flags.queue, error: parseErrorKey(flags.error) }
       const options = {
-        limit: countOption('--limit', given.limit, 1),
-        cursor: given.cursor,
-        within: given.within === undefined ? undefined : durationOption('--within', given.within),
+        limit: countOption('--limit', flags.limit, 1),
+        cursor: flags.cursor,
+        within: flags.within === undefined ? undefined : durationOption('--within', flags.within),
       }
-      return runReading(command, (mill, { output }) => dead(mill, output, { filter, options }))
+      return runReadOnly(command, (mill, { output }) => dead(mill, output, { filter, options }))
     })
 }
 
@@ -78,11 +78,11 @@ async function failures(mill: Mill, output: Output, options: FailuresOptions): P
         ),
   )
   if (!found.isComplete) {
-    output.remark(
+    output.info(
       `Only the newest failures were read. The counts are complete since ${found.until.toISOString()}.`,
     )
   }
-  return DONE
+  return EXIT_OK
 }
 
 async function dead(
@@ -93,8 +93,8 @@ async function dead(
   const { items, next } = await mill.jobs.dead(filter, options).page()
   if (output.isJson) for (const job of items) output.record(job)
   else output.text(items.length === 0 ? 'no dead jobs' : deadTable(items))
-  if (next !== null) output.remark(`more: --cursor ${next}`)
-  return DONE
+  if (next !== null) output.info(`more: --cursor ${next}`)
+  return EXIT_OK
 }
 
 function deadTable(jobs: readonly DeadSummary[]): string {

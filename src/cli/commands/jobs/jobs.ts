@@ -1,16 +1,16 @@
 import type { Command } from 'commander'
 import type { JobFilter, JobListOptions, JobSummary, JournalEntry, Mill } from '../../../index.ts'
-import { DONE } from '../../exit-code.ts'
+import { EXIT_OK } from '../../exit-code.ts'
 import type { ExitCode } from '../../exit-code.ts'
-import { addFilterOptions, filterOf } from '../../input/job-filter.ts'
+import { addFilterOptions, filterFromFlags } from '../../input/job-filter.ts'
 import type { FilterFlags } from '../../input/job-filter.ts'
-import { jobFacts, jobTable, journalTable } from '../../output/job-text.ts'
-import { noJob } from '../../output/no-job.ts'
+import { jobDetails, jobTable, journalTable } from '../../output/job-text.ts'
+import { printJobNotFound } from '../../output/no-job.ts'
 import type { Output } from '../../output/output.ts'
-import { runReading } from '../../run-command.ts'
-import { relatedFacts } from '../../output/related-facts.ts'
+import { runReadOnly } from '../../run-command.ts'
+import { readRelatedDetails } from '../../output/related-facts.ts'
 import { countOption, durationOption } from '../../input/values.ts'
-import { warnIfGiven } from '../../input/option-warnings.ts'
+import { warnIfIgnored } from '../../input/option-warnings.ts'
 import { addCancelCommand, addRescheduleCommand } from './change-jobs.ts'
 import { addCopyCommand } from './copy.ts'
 import { addExplainCommand } from './explain.ts'
@@ -34,21 +34,21 @@ export function addJobsCommands(program: Command): void {
       '--trust-ids',
       'filter by the timestamp in the ids, which is fast; misses jobs whose --id was generated at another time',
     )
-    .addHelpText('after', SEARCHES)
-    .action((given: ListFlags, command: Command) => {
-      const query = queryOf(given)
+    .addHelpText('after', SLOW_SEARCH_HELP)
+    .action((flags: ListFlags, command: Command) => {
+      const query = queryOf(flags)
       if (query.isAll) {
-        warnIfGiven(command, 'limit', 'with --all')
-        warnIfGiven(command, 'within', 'with --all')
+        warnIfIgnored(command, 'limit', 'with --all')
+        warnIfIgnored(command, 'within', 'with --all')
       }
-      return runReading(command, (mill, { output }) => list(mill, output, query))
+      return runReadOnly(command, (mill, { output }) => list(mill, output, query))
     })
   group
     .command('show')
     .description('show a job; exits with 1 if there is no such job')
     .argument('<id>')
     .action((id: string, _options: object, command: Command) =>
-      runReading(command, (mill, { output }) => show(mill, output, id)),
+      runReadOnly(command, (mill, { output }) => show(mill, output, id)),
     )
   group
     .command('journal')
@@ -57,7 +57,7 @@ export function addJobsCommands(program: Command): void {
     )
     .argument('<id>')
     .action((id: string, _options: object, command: Command) =>
-      runReading(command, (mill, { output }) => journal(mill, output, id)),
+      runReadOnly(command, (mill, { output }) => journal(mill, output, id)),
     )
   addStepsCommand(group)
   addFailureCommands(group)
@@ -70,7 +70,7 @@ export function addJobsCommands(program: Command): void {
   addSignalCommand(group)
 }
 
-const SEARCHES = `
+const SLOW_SEARCH_HELP = `
 With millions of completed jobs some lists are slow: those by --dedup-key, --text or --finished-after, and those
 of a rare kind or queue. To make them fast, add --created-after with --trust-ids, or leave out completed jobs:
 --state dead --state cancelled. Or use --within 10s: it ends the search, and prints where to continue.`
@@ -85,7 +85,7 @@ interface ListFlags extends FilterFlags {
   readonly trustIds?: boolean
 }
 
-const ROWS_A_TABLE = 500
+const ROWS_PER_TABLE = 500
 
 interface Query {
   readonly filter: JobFilter
@@ -95,12 +95,12 @@ interface Query {
 }
 
 // Checked before the database is opened, so that a bad value is reported first.
-function queryOf(given: ListFlags): Query {
+function queryOf(flags: ListFlags): Query {
   return {
-    filter: filterOf(given),
-    options: listOptionsOf(given),
-    isAll: given.all === true,
-    hasBodies: given.bodies,
+    filter: filterFromFlags(flags),
+    options: listOptionsOf(flags),
+    isAll: flags.all === true,
+    hasBodies: flags.bodies,
   }
 }
 
@@ -116,17 +116,17 @@ async function list(
       : mill.jobs.list(filter, { ...options, bodies: false })
   if (isAll) {
     await printAll(listing, output)
-    return DONE
+    return EXIT_OK
   }
   const { items, next } = await listing.page()
   printJobs(items, output, next === null ? 'no jobs' : 'no jobs so far')
-  if (next === null) return DONE
-  if (items.length < (options.limit ?? 0)) output.remark(OUT_OF_TIME)
-  output.remark(`more: --cursor ${next}`)
-  return DONE
+  if (next === null) return EXIT_OK
+  if (items.length < (options.limit ?? 0)) output.info(SEARCH_TIMED_OUT)
+  output.info(`more: --cursor ${next}`)
+  return EXIT_OK
 }
 
-const OUT_OF_TIME =
+const SEARCH_TIMED_OUT =
   'The search reached its time limit (--within). Continue from the cursor, or make it faster with --created-after and --trust-ids.'
 
 async function printAll(jobs: AsyncIterable<JobSummary>, output: Output): Promise<void> {
@@ -134,16 +134,16 @@ async function printAll(jobs: AsyncIterable<JobSummary>, output: Output): Promis
   for await (const job of jobs) {
     if (output.isJson) output.record(job)
     else rows.push(job)
-    if (rows.length < ROWS_A_TABLE) continue
+    if (rows.length < ROWS_PER_TABLE) continue
     printJobs(rows, output)
     rows = []
   }
   if (rows.length > 0) printJobs(rows, output)
 }
 
-function printJobs(jobs: readonly JobSummary[], output: Output, none = 'no jobs'): void {
+function printJobs(jobs: readonly JobSummary[], output: Output, emptyText = 'no jobs'): void {
   if (output.isJson) for (const job of jobs) output.record(job)
-  else output.text(jobs.length === 0 ? none : jobTable(jobs))
+  else output.text(jobs.length === 0 ? emptyText : jobTable(jobs))
 }
 
 function listOptionsOf({
@@ -165,14 +165,14 @@ function listOptionsOf({
 
 async function show(mill: Mill, output: Output, id: string): Promise<ExitCode> {
   const job = await mill.jobs.get(id)
-  if (job === null) return noJob(output, id)
-  const related = output.isJson ? {} : await relatedFacts(mill, job)
-  output.document(job, () => jobFacts(job, related))
-  return DONE
+  if (job === null) return printJobNotFound(output, id)
+  const related = output.isJson ? {} : await readRelatedDetails(mill, job)
+  output.document(job, () => jobDetails(job, related))
+  return EXIT_OK
 }
 
 async function journal(mill: Mill, output: Output, id: string): Promise<ExitCode> {
-  if ((await mill.jobs.get(id)) === null) return noJob(output, id)
+  if ((await mill.jobs.get(id)) === null) return printJobNotFound(output, id)
   const entries: JournalEntry[] = []
   for await (const entry of mill.jobs.journal(id, { order: 'oldest' })) {
     if (output.isJson) output.record(entry)
@@ -180,5 +180,5 @@ async function journal(mill: Mill, output: Output, id: string): Promise<ExitCode
   }
   if (!output.isJson)
     output.text(entries.length === 0 ? 'no journal entries yet' : journalTable(entries))
-  return DONE
+  return EXIT_OK
 }

@@ -23,8 +23,8 @@ export function addRetryCommand(group: Command): void {
     .option('--discard-signals', 'delete the signals that repeated waits had read')
     .option('--force', 'also retry workflows whose whenDead or whenCancelled job has run')
     .option('--yes', 'with --from or --force: do not ask for confirmation')
-    .action((ids: readonly string[], given: RetryJobsFlags, command: Command) =>
-      runChange(command, { ids, given }, retryAfterPreview(given)),
+    .action((ids: readonly string[], flags: RetryJobsFlags, command: Command) =>
+      runChange(command, { ids, flags }, retryAfterPreview(flags)),
     )
 }
 
@@ -36,13 +36,13 @@ function retryAfterPreview({
   dryRun,
 }: RetryJobsFlags): JobChange {
   return {
-    done: 'enqueued again:',
+    label: 'enqueued again:',
     apply: (mill, which, options) =>
       mill.jobs.retry(which, { ...options, from, force, discardSignals }),
     async confirm(mill, which, output) {
       const preview = await mill.jobs.retry(which, { from, force, dryRun: true })
-      for (const line of linesOf(preview)) output.remark(line)
-      if (force === true && from === undefined) output.remark(FORCE_ALONE)
+      for (const line of previewLines(preview)) output.info(line)
+      if (force === true && from === undefined) output.info(FORCE_WITHOUT_FROM)
       const isRisky =
         (from !== undefined || force === true) && preview.matched > (preview.skipped ?? 0)
       return !isRisky || yes === true || dryRun === true || promptUser(output.isJson, from)
@@ -50,7 +50,7 @@ function retryAfterPreview({
   }
 }
 
-const FORCE_ALONE =
+const FORCE_WITHOUT_FROM =
   'Completed steps do not run again, even if a hook has undone them: a refunded order would be shipped. Repeat them with --from <step>.'
 
 const BLOCKED: Readonly<Record<BlockedJob['reason'], string>> = {
@@ -63,7 +63,7 @@ const BLOCKED: Readonly<Record<BlockedJob['reason'], string>> = {
 
 const MAX_IDS = 5
 
-function linesOf({
+function previewLines({
   matched,
   repeated,
   afterFailure,

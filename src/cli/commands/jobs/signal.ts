@@ -1,10 +1,10 @@
 import type { Command } from 'commander'
 import { defineJob, typed } from '../../../index.ts'
 import type { JobRecord, Mill } from '../../../index.ts'
-import { DONE, NO } from '../../exit-code.ts'
+import { EXIT_OK, EXIT_NEGATIVE } from '../../exit-code.ts'
 import type { ExitCode } from '../../exit-code.ts'
-import { inputOf } from '../../input/json-input.ts'
-import { noJob } from '../../output/no-job.ts'
+import { readJsonArgument } from '../../input/json-input.ts'
+import { printJobNotFound } from '../../output/no-job.ts'
 import { printable } from '../../output/output.ts'
 import type { Output } from '../../output/output.ts'
 import { runWithMill } from '../../run-command.ts'
@@ -18,7 +18,7 @@ export function addSignalCommand(group: Command): void {
     .argument('[json]', 'its data; - reads it from standard input')
     .option('--signal-id <text>', 'an idempotency key: the job stores only one signal with this id')
     .action(async (...[id, name, json, { signalId }, command]: Arguments) => {
-      const data = (await inputOf(json)) ?? undefined
+      const data = (await readJsonArgument(json)) ?? undefined
       await runWithMill(command, (mill, { output }) =>
         send(mill, output, { id, name, data, signalId }),
       )
@@ -46,7 +46,7 @@ async function send(
   { id, name, data, signalId }: Signal,
 ): Promise<ExitCode> {
   const job = await mill.jobs.get(id)
-  if (job === null) return noJob(output, id)
+  if (job === null) return printJobNotFound(output, id)
   const [declared = ''] = name.split(':')
   const kind = defineJob(job.kind, { signals: { [declared]: typed<unknown>() } })
   const warning = output.isJson ? null : await warningOf(mill, job, name)
@@ -57,11 +57,11 @@ async function send(
       : `stored: job ${id} has ended, and gets the signal if it is retried`
   output.document(sent, () => (sent.applied === 0 ? notSent : 'sent'))
   if (warning !== null && (sent.applied > 0 || sent.stored !== undefined))
-    output.remark(printable(warning))
-  return sent.applied === 0 ? NO : DONE
+    output.info(printable(warning))
+  return sent.applied === 0 ? EXIT_NEGATIVE : EXIT_OK
 }
 
-const MOST_NAMED = 5
+const MAX_LISTED_SIGNALS = 5
 
 /** The command does not know the signals of the kind, so only the log can show a misspelled name. */
 async function warningOf(
@@ -83,6 +83,7 @@ async function warningOf(
   }
   if (hasEnded)
     return `The wait for "${name}" has ended, so the job ignores this signal until it restarts.`
-  const others = open.length === 0 ? '' : ` It waits for ${open.slice(0, MOST_NAMED).join(', ')}.`
+  const others =
+    open.length === 0 ? '' : ` It waits for ${open.slice(0, MAX_LISTED_SIGNALS).join(', ')}.`
   return `The job is not waiting for "${name}"; the signal is kept until it does.${others}`
 }

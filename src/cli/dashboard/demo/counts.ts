@@ -1,10 +1,10 @@
 import type { PastRun } from './past-runs.ts'
-import type { Work } from './work.ts'
+import type { Workload } from './work.ts'
 
 const MINUTE = 60_000
 
 // The buckets of the table `rollups`, in milliseconds.
-const LONGEST = [
+const BUCKET_BOUNDS_MS = [
   5, 10, 25, 50, 100, 250, 500, 1_000, 2_500, 5_000, 10_000, 30_000, 60_000, 300_000, 900_000,
   3_600_000,
 ]
@@ -22,8 +22,8 @@ interface Sums {
 
 /** Counts the generated runs by minute, as clients count real ones. */
 export interface Counts {
-  addJob(work: Work, createdAt: number): void
-  addRun(work: Work, run: PastRun): void
+  addJob(workload: Workload, createdAt: number): void
+  addRun(workload: Workload, run: PastRun): void
   /** None of them is later than `now`. */
   rows(now: number): readonly Readonly<Record<string, unknown>>[]
 }
@@ -31,7 +31,7 @@ export interface Counts {
 export function createCounts(): Counts {
   const all = new Map<string, Sums>()
 
-  function sumsOf({ queue, kind }: Work, at: number): Sums {
+  function sumsOf({ queue, kind }: Workload, at: number): Sums {
     const key = JSON.stringify([Math.floor(at / MINUTE) * MINUTE, queue, kind.name])
     const known = all.get(key)
     if (known !== undefined) return known
@@ -42,11 +42,11 @@ export function createCounts(): Counts {
   }
 
   return {
-    addJob(work, createdAt) {
-      sumsOf(work, createdAt).enqueued += 1
+    addJob(workload, createdAt) {
+      sumsOf(workload, createdAt).enqueued += 1
     },
-    addRun(work, { error, retryAt, dueAt, startedAt, endedAt }) {
-      const sums = sumsOf(work, endedAt)
+    addRun(workload, { error, retryAt, dueAt, startedAt, endedAt }) {
+      const sums = sumsOf(workload, endedAt)
       sums[error === null ? 'completed' : 'failed'] += 1
       if (error !== null && retryAt === null) sums.dead += 1
       sums.run_ms += Math.round(endedAt - startedAt)
@@ -63,10 +63,10 @@ export function createCounts(): Counts {
   }
 }
 
-const zeros = (): number[] => Array.from({ length: LONGEST.length + 1 }, () => 0)
+const zeros = (): number[] => Array.from({ length: BUCKET_BOUNDS_MS.length + 1 }, () => 0)
 
 function addTo(histogram: number[], milliseconds: number): void {
-  const found = LONGEST.findIndex((longest) => milliseconds <= longest)
-  const bucket = found === -1 ? LONGEST.length : found
+  const found = BUCKET_BOUNDS_MS.findIndex((bound) => milliseconds <= bound)
+  const bucket = found === -1 ? BUCKET_BOUNDS_MS.length : found
   histogram[bucket] = (histogram[bucket] ?? 0) + 1
 }

@@ -1,7 +1,7 @@
 import { setTimeout as pause } from 'node:timers/promises'
 import { defineHandlers, defineJob, typed } from '../../../index.ts'
 import type { Handlers, Mill, Run } from '../../../index.ts'
-import type { Dice } from './dice.ts'
+import type { Random } from './dice.ts'
 
 const queue = 'orders'
 const input = typed<{ order: number; items: readonly string[] }>()
@@ -12,9 +12,9 @@ const INVOICE = defineJob('create-invoice', { queue, input })
 const PICK = defineJob('pick-item', { queue, input: typed<string>() })
 
 /** The workflow of the shop. An order waits for the signal `packed`, which the visitor can send. */
-export function fulfilmentHandlers(dice: Dice): Handlers<string> {
+export function fulfilmentHandlers(random: Random): Handlers<string> {
   const slowly = <T>({ signal }: Run, value: T): Promise<T> =>
-    pause(dice.whole(80, 500), value, { signal })
+    pause(random.integer(80, 500), value, { signal })
   return defineHandlers()
     .handle(FULFIL, async (order, run) => {
       await run.step('reserve the stock', () => slowly(run, { warehouse: 'north' }))

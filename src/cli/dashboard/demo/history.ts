@@ -1,10 +1,10 @@
 import { ulid } from 'ulid'
 import { createCounts } from './counts.ts'
-import type { Dice } from './dice.ts'
-import { inventRuns, MOST_FAILURES } from './past-runs.ts'
+import type { Random } from './dice.ts'
+import { generateRuns, MAX_FAILURES } from './past-runs.ts'
 import type { PastRun } from './past-runs.ts'
-import { WORK } from './work.ts'
-import type { Work } from './work.ts'
+import { WORKLOADS } from './work.ts'
+import type { Workload } from './work.ts'
 
 /** Rows for the tables of Millrace: the jobs that ended within the last hour. */
 export interface History {
@@ -19,25 +19,25 @@ type Row = Readonly<Record<string, unknown>>
 const MINUTE = 60_000
 
 /** Generates the jobs of the hour before `now`. Jobs that would not have ended by now are left out. */
-export function inventHistory(now: number, dice: Dice): History {
+export function generateHistory(now: number, random: Random): History {
   const jobs: Row[] = []
   const finished: Row[] = []
   const journal: Row[] = []
   const counts = createCounts()
-  for (const { work, createdAt } of arrivals(now, dice)) {
-    const runs = inventRuns(work, { createdAt, now, dice })
+  for (const { workload, createdAt } of arrivals(now, random)) {
+    const runs = generateRuns(workload, { createdAt, now, random })
     const last = runs.at(-1)
     if (last === undefined || last.endedAt > now || last.retryAt !== null) continue
-    const id = ulid(createdAt, dice.next)
-    const { queue, kind, input } = work
+    const id = ulid(createdAt, random.next)
+    const { queue, kind, input } = workload
     const job = { kind: kind.name, queue }
-    counts.addJob(work, createdAt)
+    counts.addJob(workload, createdAt)
     for (const run of runs) {
-      counts.addRun(work, run)
+      counts.addRun(workload, run)
       if (run.retryAt !== null) journal.push(retriedRow(id, run))
     }
-    const options = { failures: MOST_FAILURES }
-    jobs.push({ id, ...job, payload: input(dice), created_at: text(createdAt), options })
+    const options = { failures: MAX_FAILURES }
+    jobs.push({ id, ...job, payload: input(random), created_at: isoText(createdAt), options })
     finished.push({ job_id: id, ...job, ...endRow(last) })
   }
   journal.sort((a, b) => String(a['at']).localeCompare(String(b['at'])))
@@ -45,15 +45,15 @@ export function inventHistory(now: number, dice: Dice): History {
 }
 
 interface Arrival {
-  readonly work: Work
+  readonly workload: Workload
   readonly createdAt: number
 }
 
-function arrivals(now: number, dice: Dice): readonly Arrival[] {
-  const all = WORK.flatMap((work) =>
-    Array.from({ length: work.perMinute * 60 }, () => ({
-      work,
-      createdAt: Math.floor(now - dice.next() * 60 * MINUTE),
+function arrivals(now: number, random: Random): readonly Arrival[] {
+  const all = WORKLOADS.flatMap((workload) =>
+    Array.from({ length: workload.perMinute * 60 }, () => ({
+      workload,
+      createdAt: Math.floor(now - random.next() * 60 * MINUTE),
     })),
   )
   return all.toSorted((a, b) => a.createdAt - b.createdAt)
@@ -62,9 +62,9 @@ function arrivals(now: number, dice: Dice): readonly Arrival[] {
 function retriedRow(id: string, { number, worker, retryAt, error, ...run }: PastRun): Row {
   return {
     job_id: id,
-    at: text(run.endedAt),
-    started_at: text(run.startedAt),
-    due_at: retryAt === null ? null : text(retryAt),
+    at: isoText(run.endedAt),
+    started_at: isoText(run.startedAt),
+    due_at: retryAt === null ? null : isoText(retryAt),
     run: number,
     failures: number,
     outcome: 'retried',
@@ -76,9 +76,9 @@ function retriedRow(id: string, { number, worker, retryAt, error, ...run }: Past
 function endRow({ number, worker, startedAt, endedAt, error }: PastRun): Row {
   return {
     state: error === null ? 'completed' : 'dead',
-    finished_at: text(endedAt),
-    started_at: text(startedAt),
-    prune_at: text(endedAt + 7 * 86_400_000),
+    finished_at: isoText(endedAt),
+    started_at: isoText(startedAt),
+    prune_at: isoText(endedAt + 7 * 86_400_000),
     run: number,
     failures: error === null ? number - 1 : number,
     reason: error === null ? null : 'failed',
@@ -94,4 +94,4 @@ function errorRow(error: Error | null): Row | null {
   return { name, message, code: null, stack, truncated: false }
 }
 
-const text = (at: number): string => new Date(at).toISOString()
+const isoText = (at: number): string => new Date(at).toISOString()

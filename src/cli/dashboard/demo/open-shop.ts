@@ -5,8 +5,8 @@ import { PGlite } from '@electric-sql/pglite'
 import { encodeTime } from 'ulid'
 import { migrations, open } from '../../../index.ts'
 import type { Mill } from '../../../index.ts'
-import { createDice } from './dice.ts'
-import { inventHistory } from './history.ts'
+import { createRandom } from './dice.ts'
+import { generateHistory } from './history.ts'
 import { startShop } from './start-shop.ts'
 import { storeHistory } from './store-history.ts'
 
@@ -24,17 +24,17 @@ export async function openShop(): Promise<Shop> {
   try {
     await createTables(directory)
     const database = new PGlite(directory)
-    const dice = createDice(7)
-    await storeHistory(database, inventHistory(await databaseTime(database), dice))
+    const random = createRandom(7)
+    await storeHistory(database, generateHistory(await databaseTime(database), random))
     // Failures are part of the demo: they appear in the dashboard, not in the terminal.
     const mill = await open(database, { logger: false, documents: 'text' })
-    const work = await startShop(mill, dice)
+    const simulation = await startShop(mill, random)
     const since = (await databaseTime(database)) - REPORTS_WAIT_MS
     await database.query(BACKDATE_REPORTS, [new Date(since), encodeTime(since)])
     return {
       mill,
       async [Symbol.asyncDispose]() {
-        await work[Symbol.asyncDispose]()
+        await simulation[Symbol.asyncDispose]()
         await mill.close()
         await database.close()
         await removeDirectory()

@@ -1,10 +1,10 @@
 import { setTimeout as pause } from 'node:timers/promises'
 import { defineOutbox, defineStream, GiveUp, typed } from '../../../index.ts'
 import type { Mill, OutboxDefinition, Run, StreamDefinition, Worker } from '../../../index.ts'
-import type { Dice } from './dice.ts'
+import type { Random } from './dice.ts'
 import { fulfilmentHandlers, placeOrders } from './fulfilment.ts'
-import { EXPIRE_CART, faultOf, REPORT, runTime, WORK } from './work.ts'
-import type { Work } from './work.ts'
+import { EXPIRE_CART, simulateError, REPORT, runTime, WORKLOADS } from './work.ts'
+import type { Workload } from './work.ts'
 
 type Shipped = { readonly order: number; readonly status: string }
 
@@ -22,16 +22,16 @@ const ORDERS: StreamDefinition<{ name: 'orders'; input: Shipped; data: Shipped }
 )
 
 /** Starts what the shop does: workers, customers, workflows, schedules, a stream, an outbox and locks. */
-export async function startShop(mill: Mill, dice: Dice): Promise<AsyncDisposable> {
+export async function startShop(mill: Mill, random: Random): Promise<AsyncDisposable> {
   const stop = new AbortController()
-  const workers = [workerOf(mill, dice), workerOf(mill, dice)]
+  const workers = [createWorker(mill, random), createWorker(mill, random)]
   workers[0]?.deliver(WEBHOOKS, ({ order }) => {
     if (order % 1_000 === 0) throw new GiveUp('the receiver responded with 410: gone')
   })
   for (const worker of workers) await worker.start()
-  await prepare(mill, dice)
+  await prepare(mill, random)
   await placeOrders(mill)
-  const running = [customers(mill, dice, stop.signal), projection(mill, stop.signal)]
+  const running = [simulateCustomers(mill, random, stop.signal), runProjection(mill, stop.signal)]
   const lock = await mill.tryLock('nightly-export', { ttl: '10m' })
   return {
     async [Symbol.asyncDispose]() {
@@ -43,27 +43,27 @@ export async function startShop(mill: Mill, dice: Dice): Promise<AsyncDisposable
   }
 }
 
-function workerOf(mill: Mill, dice: Dice): Worker {
+function createWorker(mill: Mill, random: Random): Worker {
   const worker = mill.worker({ concurrency: 8 })
-  for (const work of WORK) {
-    worker.handle(work.kind, (_input, run) => simulate(work, dice, run))
+  for (const workload of WORKLOADS) {
+    worker.handle(workload.kind, (_input, run) => simulate(workload, random, run))
   }
-  worker.use(fulfilmentHandlers(dice))
+  worker.use(fulfilmentHandlers(random))
   return worker
 }
 
-async function simulate(work: Work, dice: Dice, { signal }: Run): Promise<void> {
-  await pause(runTime(work, dice), undefined, { signal })
-  const fault = faultOf(work, 0, dice)
-  if (fault !== undefined) throw fault
+async function simulate(workload: Workload, random: Random, { signal }: Run): Promise<void> {
+  await pause(runTime(workload, random), undefined, { signal })
+  const error = simulateError(workload, 0, random)
+  if (error !== undefined) throw error
 }
 
 /** Creates the initial state: delayed jobs, jobs without a worker, a halted key, a paused queue. */
-async function prepare(mill: Mill, dice: Dice): Promise<void> {
+async function prepare(mill: Mill, random: Random): Promise<void> {
   await Promise.all(
-    WORK.slice(0, 5).flatMap(({ kind, input }) =>
+    WORKLOADS.slice(0, 5).flatMap(({ kind, input }) =>
       Array.from({ length: 12 }, () =>
-        mill.enqueue(kind, input(dice), { delay: `${dice.whole(5, 300)}m` }),
+        mill.enqueue(kind, input(random), { delay: `${random.integer(5, 300)}m` }),
       ),
     ),
   )
@@ -85,13 +85,16 @@ async function prepare(mill: Mill, dice: Dice): Promise<void> {
 }
 
 /** Orders arrive, and each one leads to jobs, a message and an event. */
-async function customers(mill: Mill, dice: Dice, signal: AbortSignal): Promise<void> {
+async function simulateCustomers(mill: Mill, random: Random, signal: AbortSignal): Promise<void> {
   while (!signal.aborted) {
-    for (const { kind, perMinute, input } of WORK) {
-      if (dice.next() < perMinute / 60) await mill.enqueue(kind, input(dice))
+    for (const { kind, perMinute, input } of WORKLOADS) {
+      if (random.next() < perMinute / 60) await mill.enqueue(kind, input(random))
     }
-    if (dice.next() < 0.3) {
-      const change = { order: dice.whole(42_001, 42_999), status: dice.pick(['paid', 'shipped']) }
+    if (random.next() < 0.3) {
+      const change = {
+        order: random.integer(42_001, 42_999),
+        status: random.pick(['paid', 'shipped']),
+      }
       await mill.send(WEBHOOKS, change)
       await mill.publish(ORDERS, change)
     }
@@ -99,7 +102,7 @@ async function customers(mill: Mill, dice: Dice, signal: AbortSignal): Promise<v
   }
 }
 
-async function projection(mill: Mill, signal: AbortSignal): Promise<void> {
+async function runProjection(mill: Mill, signal: AbortSignal): Promise<void> {
   for await (const _event of mill.subscribe(ORDERS, { as: 'search', signal })) {
     await pause(50, undefined, { signal }).catch(() => undefined)
   }

@@ -1,14 +1,14 @@
 import { defineJob, typed } from '../../../index.ts'
 import type { JobKind, KindTypes } from '../../../index.ts'
-import type { Dice } from './dice.ts'
+import type { Random } from './dice.ts'
 
 type Input = Readonly<Record<string, string | number | readonly string[]>>
 type ShopKind = JobKind<KindTypes & { input: Input; parsed: Input }>
 
 /** An error that runs of a kind throw occasionally. */
-export interface Fault {
+export interface SimulatedError {
   readonly name: string
-  readonly message: (dice: Dice) => string
+  readonly message: (random: Random) => string
   /** The share of all runs that fail with it. */
   readonly share: number
   /** Minutes before the start of the demo between which most runs failed with it. */
@@ -16,47 +16,47 @@ export interface Fault {
 }
 
 /** A kind of job of the shop, and how it behaves. */
-export interface Work {
+export interface Workload {
   readonly kind: ShopKind
   readonly queue: string
   readonly perMinute: number
   /** The median duration of a run. */
   readonly medianMs: number
-  readonly faults: readonly Fault[]
-  readonly input: (dice: Dice) => Input
+  readonly errors: readonly SimulatedError[]
+  readonly input: (random: Random) => Input
 }
 
-const ONE_TRY_IN_A_MINUTE = { type: 'exponential', base: '20s', cap: '4m' } as const
+const BACKOFF = { type: 'exponential', base: '20s', cap: '4m' } as const
 
-function work(
+function defineWorkload(
   name: string,
   queue: string,
-  rest: Omit<Work, 'kind' | 'queue'> & { readonly failures?: number },
-): Work {
+  rest: Omit<Workload, 'kind' | 'queue'> & { readonly failures?: number },
+): Workload {
   const { failures = 6, ...behaviour } = rest
   const input = typed<Input>()
-  const retry = { failures, backoff: ONE_TRY_IN_A_MINUTE }
+  const retry = { failures, backoff: BACKOFF }
   return { kind: defineJob(name, { input, queue, retry }), queue, ...behaviour }
 }
 
-const order = (dice: Dice): number => dice.whole(40_000, 49_999)
-const person = (dice: Dice): string =>
-  `${dice.pick(['ada', 'grace', 'linus', 'margaret', 'edsger', 'barbara'])}@example.org`
+const order = (random: Random): number => random.integer(40_000, 49_999)
+const person = (random: Random): string =>
+  `${random.pick(['ada', 'grace', 'linus', 'margaret', 'edsger', 'barbara'])}@example.org`
 
-const CARTS = work('expire-cart', 'default', {
+const CARTS = defineWorkload('expire-cart', 'default', {
   perMinute: 5,
   medianMs: 12,
-  faults: [],
-  input: (dice) => ({ cart: dice.whole(1, 99_999) }),
+  errors: [],
+  input: (random) => ({ cart: random.integer(1, 99_999) }),
 })
 
 /** The regular jobs of the shop. */
-export const WORK: readonly Work[] = [
-  work('charge-card', 'billing', {
+export const WORKLOADS: readonly Workload[] = [
+  defineWorkload('charge-card', 'billing', {
     perMinute: 14,
     medianMs: 420,
     failures: 4,
-    faults: [
+    errors: [
       {
         name: 'PaymentError',
         message: () => 'rate limit exceeded',
@@ -65,48 +65,51 @@ export const WORK: readonly Work[] = [
       },
       { name: 'PaymentError', message: () => 'card declined', share: 0.01 },
     ],
-    input: (dice) => ({
-      order: order(dice),
-      cents: dice.whole(500, 48_000),
+    input: (random) => ({
+      order: order(random),
+      cents: random.integer(500, 48_000),
       cardToken: 'tok_9f2c',
     }),
   }),
-  work('send-receipt', 'mail', {
+  defineWorkload('send-receipt', 'mail', {
     perMinute: 14,
     medianMs: 190,
-    faults: [{ name: 'Error', message: () => '421 try again later', share: 0.02 }],
-    input: (dice) => ({ order: order(dice), to: person(dice) }),
+    errors: [{ name: 'Error', message: () => '421 try again later', share: 0.02 }],
+    input: (random) => ({ order: order(random), to: person(random) }),
   }),
-  work('resize-image', 'media', {
+  defineWorkload('resize-image', 'media', {
     perMinute: 9,
     medianMs: 1_600,
-    faults: [
+    errors: [
       {
         name: 'Error',
         message: () => 'Input buffer contains unsupported image format',
         share: 0.02,
       },
     ],
-    input: (dice) => ({ product: dice.whole(1, 900), sizes: ['320', '640', '1280'] }),
+    input: (random) => ({ product: random.integer(1, 900), sizes: ['320', '640', '1280'] }),
   }),
-  work('sync-crm', 'partners', {
+  defineWorkload('sync-crm', 'partners', {
     perMinute: 6,
     medianMs: 310,
-    faults: [
+    errors: [
       {
         name: 'FetchError',
-        message: (dice) =>
-          `request to https://crm.example/api/contacts/${dice.whole(80_000, 89_999)} failed with status 503`,
+        message: (random) =>
+          `request to https://crm.example/api/contacts/${random.integer(80_000, 89_999)} failed with status 503`,
         share: 0.12,
       },
     ],
-    input: (dice) => ({ contact: dice.whole(80_000, 89_999), plan: dice.pick(['team', 'solo']) }),
+    input: (random) => ({
+      contact: random.integer(80_000, 89_999),
+      plan: random.pick(['team', 'solo']),
+    }),
   }),
-  work('index-order', 'default', {
+  defineWorkload('index-order', 'default', {
     perMinute: 14,
     medianMs: 22,
-    faults: [{ name: 'DatabaseError', message: () => 'deadlock detected', share: 0.004 }],
-    input: (dice) => ({ order: order(dice) }),
+    errors: [{ name: 'DatabaseError', message: () => 'deadlock detected', share: 0.004 }],
+    input: (random) => ({ order: order(random) }),
   }),
   CARTS,
 ]
@@ -121,19 +124,23 @@ export const REPORT: ShopKind = defineJob('build-report', {
 export const EXPIRE_CART: ShopKind = CARTS.kind
 
 /** How long a run takes: most are near the median, a few take much longer. */
-export function runTime({ medianMs }: Work, dice: Dice): number {
-  return medianMs * Math.exp((dice.next() + dice.next() + dice.next() - 1.5) * 1.4)
+export function runTime({ medianMs }: Workload, random: Random): number {
+  return medianMs * Math.exp((random.next() + random.next() + random.next() - 1.5) * 1.4)
 }
 
 const OUTAGE_SHARE = 0.85
 
 /** The error of a run, or undefined if it succeeds. `minutesAgo` is 0 for a live run. */
-export function faultOf({ faults }: Work, minutesAgo: number, dice: Dice): Error | undefined {
-  for (const { name, message, share, outage } of faults) {
+export function simulateError(
+  { errors }: Workload,
+  minutesAgo: number,
+  random: Random,
+): Error | undefined {
+  for (const { name, message, share, outage } of errors) {
     const [from, until] = outage ?? [0, 0]
-    const isOut = minutesAgo < from && minutesAgo >= until
-    if (dice.next() < (isOut ? OUTAGE_SHARE : share)) {
-      return Object.assign(new Error(message(dice)), { name })
+    const isOutage = minutesAgo < from && minutesAgo >= until
+    if (random.next() < (isOutage ? OUTAGE_SHARE : share)) {
+      return Object.assign(new Error(message(random)), { name })
     }
   }
   return undefined
