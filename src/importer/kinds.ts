@@ -16,7 +16,7 @@ export interface NewKind {
 
 export type Kinds = ReadonlyMap<string, NewKind>
 
-/** The kinds and outboxes that a module exports, also in an object or a list, as CommonJS does. */
+/** The kinds and outboxes that a module exports, also in an object or an array, as CommonJS does. */
 export function exportedKinds(path: string, exported: object): Kinds {
   const kinds = new Map<string, NewKind>()
   const values: readonly unknown[] = Object.values(exported)
@@ -47,13 +47,13 @@ export interface Naming {
 /** Returns the kind of a job or a schedule, or why there is none. Throws `InvalidNameError`. */
 export function findKind({ from, jobName }: OldWork, { kinds, renamed }: Naming): NewKind | string {
   const ofJob = jobName === undefined ? undefined : renamed.get(`${from}/${jobName}`)
-  const given = ofJob ?? renamed.get(from)
-  const name = given ?? jobName ?? from
+  const mapped = ofJob ?? renamed.get(from)
+  const name = mapped ?? jobName ?? from
   if (kinds === undefined) return { kind: defineJob(name, { input: typed<unknown>() }) }
   return (
     kinds.get(name) ??
-    kinds.get(given ?? from) ??
-    `the module exports no kind "${name}". Export it, or name another with --kind`
+    kinds.get(mapped ?? from) ??
+    `the module exports no kind "${name}". Export it, or choose another with --kind`
   )
 }
 

@@ -4,22 +4,23 @@ import { prepareSchedule } from '../schedules/register.ts'
 import type { Registration } from '../schedules/register.ts'
 import { listSchedules, registerSchedule } from '../schedules/statements.ts'
 import { boundaryAfter, boundaryUntil } from '../schedules/time/timing.ts'
-import type { Moving } from './move-jobs.ts'
-import { isSelected, planWork, refused, stay } from './plan.ts'
+import type { ImportContext } from './move-jobs.ts'
+import { isSelected, planWork, stayOnError, stay } from './plan.ts'
 import type { Move, Rules, Stay } from './plan.ts'
 import type { ScheduleReport } from './report.ts'
 import type { OldSchedule } from './source.ts'
 import { writeJobs } from './write-jobs.ts'
 
 /**
- * Registers the schedules here and stops them there, in one transaction. Each goes on at the first
- * time that the old queue has not served, so that no time gets two jobs or none.
+ * Registers the schedules in Millrace and stops them in the old queue, in one transaction. Each
+ * continues at the first fire time that the old queue has not served, so that no time gets two jobs or
+ * none.
  */
 export function moveSchedules({
   source,
   target,
   rules,
-}: Moving): Promise<readonly ScheduleReport[]> {
+}: ImportContext): Promise<readonly ScheduleReport[]> {
   const { isDryRun, clock } = target
   return target.transaction(async ({ tables, runner }) => {
     const schedules = await source.readSchedules(tables, !isDryRun)
@@ -35,19 +36,33 @@ export function moveSchedules({
       if (plan.type === 'stay') return { name, from, outcome: 'stays', notes: [plan.why] }
       const { kind, queue } = plan.registration
       if (movedNames.has(name) || (kindOf.get(name) ?? kind) !== kind) {
-        return { name, from, outcome: 'stays', notes: ['another schedule here has its name'] }
+        return {
+          name,
+          from,
+          outcome: 'stays',
+          notes: ['another schedule in Millrace has the same name'],
+        }
       }
       movedNames.add(name)
       if (!isDryRun) await old.remove()
       const moved = { name, from, outcome: 'moves', kind, queue } as const
       if (kindOf.has(name))
-        return { ...moved, notes: ['registered here already, so only stopped there'] }
+        return {
+          ...moved,
+          notes: ['already registered in Millrace, so only stopped in the old queue'],
+        }
       if (!isDryRun) await writeSchedule(runner, plan, now)
-      const twin = nameOf.has(kind) ? [`the schedule "${nameOf.get(kind)}" has this kind too`] : []
+      const sameKindNotes = nameOf.has(kind)
+        ? [`the schedule "${nameOf.get(kind)}" has this kind too`]
+        : []
       const owed = plan.owesJob
         ? ['gets a job now, for a time that has just passed without one']
         : []
-      return { ...moved, nextFireAt: new Date(plan.next), notes: [...plan.notes, ...owed, ...twin] }
+      return {
+        ...moved,
+        nextFireAt: new Date(plan.next),
+        notes: [...plan.notes, ...owed, ...sameKindNotes],
+      }
     }
 
     const reports: ScheduleReport[] = []
@@ -77,15 +92,16 @@ export async function planSchedule(old: OldSchedule, rules: Rules): Promise<Sche
     const skips = first !== null && first <= now && old.catchUp === 'skip'
     const next = skips ? boundaryAfter(timing, now, first) : first
     if (next === null) return stay('it never fires again')
-    const owesJob = skips && now - (boundaryUntil(timing, now, first) ?? first) < STILL_SERVED
+    const owesJob =
+      skips && now - (boundaryUntil(timing, now, first) ?? first) < LATE_FIRE_WINDOW_MS
     return { ...plan, registration, next, owesJob }
   } catch (error) {
-    return refused(error)
+    return stayOnError(error)
   }
 }
 
 // The old queues serve a time up to a minute late. With `catchUp: 'skip'` our workers would skip it.
-const STILL_SERVED = 60_000
+const LATE_FIRE_WINDOW_MS = 60_000
 
 async function writeSchedule(runner: Runner, plan: ScheduleMove, now: number): Promise<void> {
   const { settings: _settings, ...columns } = plan.registration

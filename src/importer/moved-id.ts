@@ -4,8 +4,8 @@ import { idTime } from '../core/id.ts'
 import type { OldJob } from './source.ts'
 
 /**
- * The id of a moved job: a ULID of the time at which the old job was created, and a hash of what
- * names it. So a job that comes back with a restored backup is not enqueued again.
+ * The id of a moved job: a ULID of the time at which the old job was created, and a hash of its
+ * identity. So a job that comes back with a restored backup is not enqueued again.
  *
  * Jobs that are due at the same time start in the order of their ids. If the old queue numbers its
  * jobs, that number therefore takes the first 30 bits of the hash.
@@ -13,6 +13,7 @@ import type { OldJob } from './source.ts'
 export function movedId(schema: string, { from, id, createdAt, sequence }: OldJob): string {
   const hash = createHash('sha256').update(JSON.stringify([schema, from, id]))
   const digits = Array.from(hash.digest().subarray(0, 16), (byte) => DIGITS[byte % 32]).join('')
-  const place = sequence === undefined ? '' : idTime(Number(BigInt(sequence) % 2n ** 30n)).slice(-6)
-  return idTime(createdAt) + place + digits.slice(place.length)
+  const position =
+    sequence === undefined ? '' : idTime(Number(BigInt(sequence) % 2n ** 30n)).slice(-6)
+  return idTime(createdAt) + position + digits.slice(position.length)
 }

@@ -11,7 +11,7 @@ import type { Move } from './plan.ts'
 import { BATCH_SIZE } from './source.ts'
 
 /**
- * Writes each job as one of its own, and returns the ids of those that were not there yet. No job
+ * Inserts each job as an independent job, and returns the ids of those that did not exist yet. No job
  * is merged, throttled or debounced: the old queue has accepted it, and its older input must not
  * replace a newer one.
  */
@@ -22,13 +22,13 @@ export async function writeJobs(
 ): Promise<ReadonlySet<string>> {
   const written = new Set<string>()
   for (let start = 0; start < moves.length; start += BATCH_SIZE) {
-    const rows = await writeSome(runner, moves.slice(start, start + BATCH_SIZE), now)
+    const rows = await writeBatch(runner, moves.slice(start, start + BATCH_SIZE), now)
     for (const { id } of rows) written.add(id)
   }
   return written
 }
 
-async function writeSome(
+async function writeBatch(
   runner: Runner,
   moves: readonly Move[],
   now: number,
@@ -42,13 +42,13 @@ async function writeSome(
   )
   const rows: { readonly id: string }[] = []
   if (plain.length > 0) {
-    rows.push(...(await runner.run(enqueueMissingJobs, { ...times, asks: asksOf(plain) })))
+    rows.push(...(await runner.run(enqueueMissingJobs, { ...times, asks: serializeJobs(plain) })))
   }
   if (keyed.length > 0) {
-    const placed = await runner.run(placeKeyed, { ...times, asks: asksOf(keyed) })
-    const ids = new Set(placed.map(({ id }) => id))
-    const asks = asksOf(keyed.filter(({ job }) => !ids.has(job.id)))
-    rows.push(...placed, ...(await runner.run(placeIndependent, { ...times, asks })))
+    const inserted = await runner.run(placeKeyed, { ...times, asks: serializeJobs(keyed) })
+    const ids = new Set(inserted.map(({ id }) => id))
+    const asks = serializeJobs(keyed.filter(({ job }) => !ids.has(job.id)))
+    rows.push(...inserted, ...(await runner.run(placeIndependent, { ...times, asks })))
   }
   if (messages.length > 0) {
     rows.push(...(await runner.run(sendMessages, { ...times, messages: messageRows(messages) })))
@@ -56,11 +56,11 @@ async function writeSome(
   return rows
 }
 
-function asksOf(moves: readonly Move[]): string {
+function serializeJobs(moves: readonly Move[]): string {
   return JSON.stringify(moves.map(({ job }) => ({ ...newJobRow(job), dedup_key: job.keyed?.key })))
 }
 
-/** The ids of the jobs whose key another job has, which waits or runs here. */
+/** The ids of the jobs whose key is taken by a job that is pending or running in Millrace. */
 export async function findTakenKeys(
   runner: Runner,
   moves: readonly Move[],
@@ -72,7 +72,8 @@ export async function findTakenKeys(
   return new Set(rows.map(({ id }) => id))
 }
 
-// Not made by `statement()`, so that the list of `millrace verify` is the same with and without the importer.
+// Not created with `statement()`, so that the list of `millrace verify` is the same with and without
+// the importer.
 const takenKeys: Statement<{ keys: string }, { id: string }> = {
   name: 'taken_keys',
   parameters: ['keys'],

@@ -5,7 +5,7 @@ import { freshDatabase } from '../support/database.ts'
 
 const nowhere = ['--database', 'postgres://nobody@localhost:1/none']
 
-test.each<readonly [what: string, words: readonly string[], code: number, text: RegExp]>([
+test.each<readonly [what: string, args: readonly string[], code: number, text: RegExp]>([
   ['--help', ['--help'], 0, /Usage: millrace/],
   ['--version', ['--version'], 0, /^\d+\.\d+\.\d+/],
   ['a command is missing', [], 2, /Usage: millrace/],
@@ -14,28 +14,38 @@ test.each<readonly [what: string, words: readonly string[], code: number, text: 
   ['a command is mistyped', ['migrat'], 2, /Did you mean migrate\?/],
   ['an option is unknown', ['migrate', 'up', '--frob'], 2, /unknown option '--frob'/],
   ['an argument is missing', ['jobs', 'show'], 2, /missing required argument 'id'/],
-  ['no database is named', ['jobs', 'list'], 2, /set DATABASE_URL/],
-  ['a database is none', ['jobs', 'list', '-d', 'frob'], 2, /did you mean ".\/frob"/],
-  ['a schema is none', ['migrate', 'status', '-s', 'pg_x', ...nowhere], 2, /INVALID_NAME: "pg_x"/],
-  ['a state is none', ['jobs', 'list', '--state', 'done', ...nowhere], 2, /pending, running/],
-  ['nothing answers', ['migrate', 'status', ...nowhere], 3, /^DATABASE: connecting .*ECONNREFUSED/],
-])('exit code: %s', async (_what, words, code, text) => {
-  const result = await millrace(words)
+  ['no database is specified', ['jobs', 'list'], 2, /set DATABASE_URL/],
+  ['the database is invalid', ['jobs', 'list', '-d', 'frob'], 2, /did you mean ".\/frob"/],
+  [
+    'the schema is invalid',
+    ['migrate', 'status', '-s', 'pg_x', ...nowhere],
+    2,
+    /INVALID_NAME: "pg_x"/,
+  ],
+  ['the state is invalid', ['jobs', 'list', '--state', 'done', ...nowhere], 2, /pending, running/],
+  [
+    'the server does not respond',
+    ['migrate', 'status', ...nowhere],
+    3,
+    /^DATABASE: connecting .*ECONNREFUSED/,
+  ],
+])('exit code: %s', async (_what, args, code, text) => {
+  const result = await millrace(args)
 
   expect(result.code).toBe(code)
   expect(code === 0 ? result.out : result.err).toMatch(text)
   expect(code === 0 ? result.err : result.out).toBe('')
 })
 
-test.each<readonly [what: string, words: readonly string[], code: number, error: string]>([
+test.each<readonly [what: string, args: readonly string[], code: number, error: string]>([
   ['a usage error', ['migrate', 'up', '--frob'], 2, 'USAGE'],
   ['a missing command', ['migrate'], 2, 'USAGE'],
   ['a bad option', ['jobs', 'list'], 2, 'INVALID_OPTION'],
   ['an unreachable database', ['migrate', 'up', ...nowhere], 3, 'DATABASE'],
 ])(
   'with --json %s is printed as one document on standard error',
-  async (_what, words, code, error) => {
-    const result = await millrace([...words, '--json'])
+  async (_what, args, code, error) => {
+    const result = await millrace([...args, '--json'])
 
     expect(result.code).toBe(code)
     expect(result.out).toBe('')
@@ -69,14 +79,14 @@ test('--version prints the version of package.json', async () => {
   expect((await millrace(['--version'])).out).toBe(`${manifest.version}\n`)
 })
 
-test('output is coloured only if the environment asks for it', async () => {
+test('output is coloured only if the environment enables it', async () => {
   const escape = '\u001b['
-  const words = ['migrate', 'status', ...nowhere]
+  const args = ['migrate', 'status', ...nowhere]
 
-  expect((await millraceProcess(words, { env: { FORCE_COLOR: '1' } })).err).toContain(escape)
-  expect((await millraceProcess(words, { env: { CI: '1' } })).err).not.toContain(escape)
+  expect((await millraceProcess(args, { env: { FORCE_COLOR: '1' } })).err).toContain(escape)
+  expect((await millraceProcess(args, { env: { CI: '1' } })).err).not.toContain(escape)
   const env = { FORCE_COLOR: '1', NO_COLOR: '1' }
-  expect((await millraceProcess(words, { env })).err).not.toContain(escape)
+  expect((await millraceProcess(args, { env })).err).not.toContain(escape)
 })
 
 test('a closed output pipe is not an error', async () => {

@@ -2,14 +2,14 @@ import { migrations } from 'millrace'
 import { databaseOfFile, takeSchema } from '../support/file-database.ts'
 
 /** A schema with tables for commands, which no other test of the file uses. */
-export interface Place {
+export interface TestNamespace {
   readonly url: string
   readonly schema: string
-  /** The options that name it on the command line. */
-  readonly words: readonly string[]
+  /** The options that select it on the command line. */
+  readonly args: readonly string[]
 }
 
-export async function freshPlace(): Promise<Place> {
+export async function freshNamespace(): Promise<TestNamespace> {
   const url = await databaseOfFile()
   const { name: schema, isMigrated, release } = await takeSchema()
   release()
@@ -17,5 +17,5 @@ export async function freshPlace(): Promise<Place> {
     await using tables = migrations(url, { schema })
     await tables.up()
   }
-  return { url, schema, words: ['-d', url, '-s', schema] }
+  return { url, schema, args: ['-d', url, '-s', schema] }
 }

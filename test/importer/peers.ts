@@ -11,18 +11,18 @@ export interface Peers extends AsyncDisposable {
 
 /**
  * Installs the other queues by the lock file of the bench, into a folder of this test file's own.
- * To try other releases, install them in a folder and name it in MILLRACE_TEST_PEERS.
+ * To try other releases, install them in a folder and set MILLRACE_TEST_PEERS to it.
  */
 export async function installPeers(): Promise<Peers> {
   const own = await moduleFolder({
     'package.json': await benchFile('package.json'),
     'package-lock.json': await benchFile('package-lock.json'),
   })
-  const given = process.env['MILLRACE_TEST_PEERS']
-  const folder = given ?? own.path('.')
-  if (given === undefined) {
-    const words = ['ci', '--ignore-scripts', '--no-audit', '--no-fund', '--prefer-offline']
-    await promisify(execFile)('npm', words, { cwd: folder })
+  const override = process.env['MILLRACE_TEST_PEERS']
+  const folder = override ?? own.path('.')
+  if (override === undefined) {
+    const args = ['ci', '--ignore-scripts', '--no-audit', '--no-fund', '--prefer-offline']
+    await promisify(execFile)('npm', args, { cwd: folder })
   }
   return { ...own, folder, load: createRequire(`${folder}/`) }
 }

@@ -2,32 +2,32 @@ import type { Command } from 'commander'
 import { verify } from '../../index.ts'
 import type { Disagreement, Verification } from '../../index.ts'
 import { requireExistingDatabase } from '../input/config.ts'
-import { DONE, NO } from '../exit-code.ts'
+import { EXIT_OK, EXIT_NEGATIVE } from '../exit-code.ts'
 import { runCommand } from '../run-command.ts'
 
 export function addVerifyCommand(program: Command): void {
   program
     .command('verify')
     .description(
-      'have the server check every SQL statement against the tables; exits with 1 if one does not fit',
+      'check every SQL statement against the tables on the server; exits with 1 if one does not match',
     )
     .action((_options: object, command: Command) =>
       runCommand(command, async ({ config, output }) => {
         const { schema, prefix } = config
         const found = await verify(requireExistingDatabase(config), { schema, prefix })
         output.document(found, () => verificationText(found))
-        return found.disagreements.length === 0 ? DONE : NO
+        return found.disagreements.length === 0 ? EXIT_OK : EXIT_NEGATIVE
       }),
     )
 }
 
 function verificationText({ described, disagreements }: Verification): string {
-  if (disagreements.length === 0) return `all ${described} statements fit the database`
+  if (disagreements.length === 0) return `all ${described} statements match the database`
   return [...disagreements.map(line), `problems: ${disagreements.length}`].join('\n')
 }
 
 function line({ statement, line: number, column, what, command }: Disagreement): string {
-  const place = number === null ? '' : `:${number}:${column}`
+  const position = number === null ? '' : `:${number}:${column}`
   const cure = command === null ? '' : `\n  ${command}`
-  return `${statement === null ? '' : `${statement}${place}: `}${what}${cure}`
+  return `${statement === null ? '' : `${statement}${position}: `}${what}${cure}`
 }

@@ -3,7 +3,7 @@ import type { Delivery } from './payloads.ts'
 import { recount } from './recount.ts'
 import { RULES } from './rules.ts'
 
-/** A rule, and the faults that break it. */
+/** A rule, and its violations. `faults` is a field of the `--json` output. */
 export interface Finding {
   readonly rule: string
   readonly faults: readonly string[]
@@ -14,10 +14,10 @@ export interface Finding {
  * for each rule.
  */
 export function check(evidence: Evidence, deliveries: readonly Delivery[]): readonly Finding[] {
-  const facts = { evidence, deliveries, expected: recount(deliveries) }
-  return RULES.map(({ rule, faults }) => ({ rule, faults: faults(facts) }))
+  const input = { evidence, deliveries, expected: recount(deliveries) }
+  return RULES.map(({ rule, findViolations }) => ({ rule, faults: findViolations(input) }))
 }
 
-export function addsUp(findings: readonly Finding[]): boolean {
+export function isCorrect(findings: readonly Finding[]): boolean {
   return findings.every(({ faults }) => faults.length === 0)
 }

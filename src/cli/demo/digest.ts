@@ -6,7 +6,7 @@ import { withNames } from './schemas.ts'
 import type { DemoSchemas } from './schemas.ts'
 
 /** How many repositories the digest has. */
-export const BUSIEST = 3
+export const DIGEST_SIZE = 3
 
 const DIGEST = defineJob('digest', { signals: { processed: typed<undefined>() } })
 const SUMMARY = defineJob('summarise-repository', {
@@ -44,7 +44,7 @@ export async function startDigest(mill: Mill): Promise<string> {
   return (await mill.enqueue(DIGEST)).id
 }
 
-/** Tells the workflow that all webhooks are processed, and waits for its end. */
+/** Signals the workflow that all webhooks are processed, and waits for it to end. */
 export async function finishDigest(mill: Mill, id: string, signal: AbortSignal): Promise<void> {
   await mill.signal(DIGEST, id, 'processed')
   try {
@@ -70,7 +70,7 @@ const FIND_BUSIEST = `
 select name
 from {{repositories}}
 order by deliveries desc, name collate "C"
-limit ${BUSIEST}`
+limit ${DIGEST_SIZE}`
 
 const SUMMARISE = `
 select repository as name, count(*)::integer as deliveries, sum(commits)::integer as commits, sum(comments)::integer as comments

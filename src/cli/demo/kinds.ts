@@ -15,8 +15,8 @@ export type WebhookKind = JobKind<{
 
 export const QUEUE = 'github'
 
-/** Makes a kind for each type of event. */
-export function kindsOf(events: Iterable<string>): ReadonlyMap<string, WebhookKind> {
+/** Defines a kind for each type of event. */
+export function defineKinds(events: Iterable<string>): ReadonlyMap<string, WebhookKind> {
   return new Map([...new Set(events)].map((event) => [event, kindOf(event)]))
 }
 

@@ -3,32 +3,32 @@ import type { Delivery } from './payloads.ts'
 
 /**
  * Computes the sums again, only from the bodies of the webhooks. It uses no table, no job and no code
- * of the handlers, so a mistake in these shows as a difference.
+ * of the handlers, so a bug in these shows as a difference.
  */
 export interface Recount {
   readonly repositories: ReadonlyMap<string, RepositoryRow>
   readonly senders: ReadonlyMap<string, SenderRow>
   readonly events: ReadonlyMap<string, TotalsRow>
   /** The webhooks that cannot be processed, however often they are retried. */
-  readonly hopeless: ReadonlySet<string>
+  readonly unprocessable: ReadonlySet<string>
 }
 
 export function recount(deliveries: readonly Delivery[]): Recount {
   const repositories = new Map<string, RepositoryRow>()
   const senders = new Map<string, SenderRow>()
   const events = new Map<string, TotalsRow>()
-  const hopeless = new Set<string>()
+  const unprocessable = new Set<string>()
   for (const { id, event, body } of deliveries) {
     const webhook = parse(body)
     if (event === 'ping' && webhook.hook?.type === 'Organization') {
-      hopeless.add(id)
+      unprocessable.add(id)
       continue
     }
     countRepository(repositories, event, webhook)
     countSender(senders, webhook)
     countEvent(events, event, webhook)
   }
-  return { repositories, senders, events, hopeless }
+  return { repositories, senders, events, unprocessable }
 }
 
 interface Webhook {

@@ -21,24 +21,24 @@ const KIND: JobKind<{
 export interface TotalsContext {
   readonly application: Application
   readonly schemas: DemoSchemas
-  readonly say: (line: string) => void
+  readonly log: (line: string) => void
 }
 
-export function totalsHandlers({ application, schemas, say }: TotalsContext): Handlers<string> {
+export function totalsHandlers({ application, schemas, log }: TotalsContext): Handlers<string> {
   const text = withNames(READ_TOTALS, schemas)
   return defineHandlers().handle(KIND, async (_input, run) => {
     const [totals] = await application.query<Totals>(text)
     if (totals === undefined) return
     const line = totalsText(totals)
     run.note(line)
-    say(line)
+    log(line)
   })
 }
 
 export async function startTotals(mill: Mill): Promise<AsyncDisposable> {
   await mill.schedule(SCHEDULE, { every: '1s', kind: KIND, overlap: 'skip', catchUp: 'skip' })
   return {
-    // It is paused and not removed, so that the user can look at it. A later worker on this database
+    // It is paused and not removed, so that the user can inspect it. A later worker on this database
     // has no handler for its jobs.
     [Symbol.asyncDispose]: () => mill.schedules.pause(SCHEDULE),
   }

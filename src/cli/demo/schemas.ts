@@ -8,15 +8,15 @@ export interface DemoSchemas {
   readonly tables: string
 }
 
-/** PostgreSQL shortens longer names, and then the demo would not find its schema again. */
-const LONGEST_NAME = 63
+/** PostgreSQL truncates longer names, and then the demo would not find its schema again. */
+const MAX_NAME_BYTES = 63
 const SUFFIX = '_app'
 
 export function schemasOf(schema: string, prefix: string): DemoSchemas {
   const tables = `${schema}${SUFFIX}`
-  if (Buffer.byteLength(tables) <= LONGEST_NAME) return { schema, prefix, tables }
-  const most = LONGEST_NAME - SUFFIX.length
-  throw new InvalidOptionError('--schema', schema, `give a name of at most ${most} bytes.`)
+  if (Buffer.byteLength(tables) <= MAX_NAME_BYTES) return { schema, prefix, tables }
+  const maxBytes = MAX_NAME_BYTES - SUFFIX.length
+  throw new InvalidOptionError('--schema', schema, `expected a name of at most ${maxBytes} bytes.`)
 }
 
 /**
@@ -32,15 +32,15 @@ export function withNames(text: string, { schema, prefix, tables }: DemoSchemas)
 }
 
 /**
- * Creates both schemas, with a comment that says who made them. Replaces those of an earlier demo. If
- * another program created a schema of that name, it throws an error and changes nothing.
+ * Creates both schemas, with a comment that marks them as the demo's. Replaces those of an earlier
+ * demo. If another program created a schema of that name, it throws an error and changes nothing.
  */
 export async function claimSchemas(application: Application, schemas: DemoSchemas): Promise<void> {
   await removeSchemas(application, schemas)
   await application.transaction(async (transaction) => {
     for (const name of [schemas.schema, schemas.tables]) {
       await transaction.query(`create schema ${quoted(name)}`)
-      await transaction.query(`comment on schema ${quoted(name)} is '${MARK}'`)
+      await transaction.query(`comment on schema ${quoted(name)} is '${SCHEMA_COMMENT}'`)
     }
   })
 }
@@ -53,8 +53,8 @@ export async function removeSchemas(
   const found = await application.query<FoundSchema>(FIND_SCHEMAS, [
     [schemas.schema, schemas.tables],
   ])
-  const foreign = found.find(({ comment }) => comment !== MARK)
-  if (foreign !== undefined) throw new InvalidOptionError('--schema', foreign.name, NOT_OURS)
+  const foreign = found.find(({ comment }) => comment !== SCHEMA_COMMENT)
+  if (foreign !== undefined) throw new InvalidOptionError('--schema', foreign.name, FOREIGN_SCHEMA)
   await application.transaction(async (transaction) => {
     for (const { name } of found) await transaction.query(`drop schema ${quoted(name)} cascade`)
   })
@@ -62,8 +62,8 @@ export async function removeSchemas(
 }
 
 const VIEWS: ReadonlySet<string> = new Set(['all_jobs', 'timeline', 'errors'])
-const MARK = 'Made by millrace demo, which replaces it.'
-const NOT_OURS =
+const SCHEMA_COMMENT = 'Made by millrace demo, which replaces it.'
+const FOREIGN_SCHEMA =
   'this schema exists, and no demo created it, so it is not replaced. Choose another name: --schema millrace_demo.'
 
 interface FoundSchema {
