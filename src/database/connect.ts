@@ -60,18 +60,18 @@ export type Database = string | { readonly env: string } | PgPool | PostgresJs |
  * Rejects with InvalidOptionError if the argument is not a `Database`.
  */
 export async function createEngine(
-  ...given: readonly [] | readonly [database: Database]
+  ...args: readonly [] | readonly [database: Database]
 ): Promise<Engine> {
-  if (given.length === 0) return createPgliteEngine({ memory: true })
-  const [database] = given
-  if (typeof database === 'string') return engineForText('database', database)
+  if (args.length === 0) return createPgliteEngine({ memory: true })
+  const [database] = args
+  if (typeof database === 'string') return engineForString('database', database)
   if (isVariable(database)) return engineForVariable(database.env)
   return engineForObject(database)
 }
 
 function engineForVariable(name: string): Engine {
   const text = process.env[name]?.trim() ?? ''
-  if (text !== '') return engineForText(name, text)
+  if (text !== '') return engineForString(name, text)
   const what = process.env[name] === undefined ? 'is not set' : 'is empty'
   throw new InvalidOptionError(
     'env',
@@ -83,7 +83,7 @@ function engineForVariable(name: string): Engine {
 
 // Only text that looks like a path is taken for one. Otherwise a mistyped URL would create a
 // directory.
-function engineForText(option: string, text: string): Engine {
+function engineForString(option: string, text: string): Engine {
   if (/^postgres(?:ql)?:\/\//i.test(text)) return createNodePostgresEngine({ url: text })
   if (text === 'memory:') return createPgliteEngine({ memory: true })
   if (text.startsWith('file:')) return createPgliteEngine({ directory: directoryOf(option, text) })
@@ -91,11 +91,11 @@ function engineForText(option: string, text: string): Engine {
   // On every system, because teams share scripts and .env files.
   if (/^\.{1,2}\\/.test(text)) return createPgliteEngine({ directory: text.replaceAll('\\', '/') })
   if (win32.isAbsolute(text)) return createPgliteEngine({ directory: windowsPath(option, text) })
-  const meant = /^[\w.-]+$/.test(text) ? `did you mean "./${text}"? ` : ''
+  const suggestion = /^[\w.-]+$/.test(text) ? `did you mean "./${text}"? ` : ''
   throw new InvalidOptionError(
     option,
     withoutPassword(text),
-    `${meant}Give a URL (postgres://…), "memory:", or a directory that begins with ./ ../ / or file:`,
+    `${suggestion}Give a URL (postgres://…), "memory:", or a directory that begins with ./ ../ / or file:`,
   )
 }
 

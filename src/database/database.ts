@@ -43,7 +43,7 @@ export interface Queryable {
    * Only on the caller's own transaction: a new call begins, and the transaction may have ended
    * since the last one.
    */
-  callBegins?(): void
+  onCallStart?(): void
 }
 
 /**
@@ -172,4 +172,4 @@ export const RESTORE_PLANS: string = `concat(${Object.keys(PLAN_SETTINGS)
   .join(', ')})`
 
 /** PostgreSQL's own limit for `statement_timeout`, in milliseconds. */
-export const LONGEST_STATEMENT: number = 2 ** 31 - 1
+export const MAX_STATEMENT_TIMEOUT_MS: number = 2 ** 31 - 1

@@ -25,7 +25,7 @@ export interface Namespace {
  */
 export function createNamespace(schema = 'millrace', prefix = ''): Namespace {
   check('schema', schema, 63)
-  if (prefix !== '') check('prefix', prefix, 63 - LONGEST_OBJECT)
+  if (prefix !== '') check('prefix', prefix, 63 - MAX_OBJECT_NAME_LENGTH)
   const channel = channelOf(schema, prefix)
   return {
     schema,
@@ -65,7 +65,7 @@ const ALL_UNSAFE = /[$'"\\*/\p{Cc}]/gu
 // may itself look like a placeholder.
 const PLACEHOLDER = /\bmillrace\.([a-z_]+)|\{\{([a-z_]+)\}\}/g
 // The length of the longest object name in the migrations. A test checks it.
-export const LONGEST_OBJECT = 28
+export const MAX_OBJECT_NAME_LENGTH = 28
 
 function check(what: 'schema' | 'prefix', name: string, limit: number): void {
   if (name.trim() === '')

@@ -39,11 +39,11 @@ export async function startCheck(
   if (migrate === 'auto' && isDefault && (await engine.beginWithTables?.()) === true)
     await withSession(engine, STATEMENT_TIMEOUT, (session) => dateHistory(session, namespace))
   let { problems, warning } = await inspectDatabase(queryable, namespace)
-  const isThere = problems.every(({ code }) => code !== 'missing')
+  const hasTables = problems.every(({ code }) => code !== 'missing')
   // This comes before the migrations, which must not change the data of another environment.
   const isLabelled =
     environment !== undefined &&
-    isThere &&
+    hasTables &&
     (await requireEnvironment(queryable, namespace, environment))
   if (problems.length > 0 && migrate === 'auto') {
     await withSession(engine, MIGRATION_TIMEOUT, (session) => migrateUp(session, namespace))

@@ -32,9 +32,9 @@ export function statement<Params extends Parameters, Result>(
   name: string,
   text: string,
 ): Statement<Params, Result> {
-  const made = unlistedStatement<Params, Result>(name, text)
-  defined.set(name, made)
-  return made
+  const created = unlistedStatement<Params, Result>(name, text)
+  defined.set(name, created)
+  return created
 }
 
 /** The same for `millrace/testing`, whose statements `verify` and `millrace statements` leave out. */

@@ -13,8 +13,8 @@ afterEach(() => {
 })
 
 /** What a caller without types may pass. */
-async function refusal(...given: readonly unknown[]): Promise<InvalidOptionError> {
-  const error: unknown = await Reflect.apply(createEngine, undefined, given).then(
+async function rejectionOf(...input: readonly unknown[]): Promise<InvalidOptionError> {
+  const error: unknown = await Reflect.apply(createEngine, undefined, input).then(
     () => new Error('it was accepted'),
     (reason: unknown) => reason,
   )
@@ -51,12 +51,12 @@ test.each([
 
 test('open() alone is embedded, open(undefined) is an error', async () => {
   expect(await createEngine()).toMatchObject({ driver: 'pglite' })
-  const error = await refusal(undefined)
+  const error = await rejectionOf(undefined)
   expect(error.message).toContain('open(undefined) is a mistake')
 })
 
 test('text that is neither a URL nor a path is an error, and never creates a directory', async () => {
-  expect((await refusal('mydb')).message).toContain('did you mean "./mydb"?')
+  expect((await rejectionOf('mydb')).message).toContain('did you mean "./mydb"?')
   for (const text of [
     'mydb',
     '',
@@ -69,7 +69,7 @@ test('text that is neither a URL nor a path is an error, and never creates a dir
     'memory',
     'file:',
   ]) {
-    await refusal(text)
+    await rejectionOf(text)
   }
 })
 
@@ -79,7 +79,7 @@ test('an error never contains the password', async () => {
     'postgre://app:ge@heim@h/db',
     'pg://h/db?password=geheim',
   ]) {
-    const error = await refusal(url)
+    const error = await rejectionOf(url)
     expect(error.message).not.toContain('heim')
     expect(JSON.stringify(error.value)).not.toContain('heim')
   }
@@ -93,11 +93,11 @@ test('{ env } reads the variable when open() is called, and trims it', async () 
 })
 
 test('{ env } names the variable in the error if it is unset, empty or invalid', async () => {
-  expect((await refusal({ env: VARIABLE })).message).toContain(`${VARIABLE} is not set`)
+  expect((await rejectionOf({ env: VARIABLE })).message).toContain(`${VARIABLE} is not set`)
   process.env[VARIABLE] = ' \t'
-  expect((await refusal({ env: VARIABLE })).message).toContain(`${VARIABLE} is empty`)
+  expect((await rejectionOf({ env: VARIABLE })).message).toContain(`${VARIABLE} is empty`)
   process.env[VARIABLE] = 'mydb'
-  expect((await refusal({ env: VARIABLE })).option).toBe(VARIABLE)
+  expect((await rejectionOf({ env: VARIABLE })).option).toBe(VARIABLE)
 })
 
 test('a pool, a postgres.js sql and a PGlite are recognized; of the first two only the configuration is used', async () => {
@@ -114,11 +114,11 @@ test('a pool, a postgres.js sql and a PGlite are recognized; of the first two on
   const taken = await pool.connect()
   const sql = postgres({ ...login, max: 1 })
   const options = { purpose: 'test', timeoutMs: 5_000 }
-  for (const [given, driver] of [
+  for (const [input, driver] of [
     [pool, 'node-postgres'],
     [sql, 'postgres.js'],
   ] as const) {
-    await using engine = await createEngine(given)
+    await using engine = await createEngine(input)
     expect(engine.driver).toBe(driver)
     const session = await engine.connect(options)
     const text = 'select current_database()::text as name, pg_sleep(0.01)::text as slept'
@@ -164,10 +164,10 @@ test("the caller's own PGlite is used directly", { timeout: 120_000 }, async () 
 })
 
 test('any other value is an error that lists what is allowed', async () => {
-  for (const given of [null, 1, true, {}, [], { env: 1 }, () => {}]) {
-    expect((await refusal(given)).message).toContain("{ env: 'DATABASE_URL' }")
+  for (const input of [null, 1, true, {}, [], { env: 1 }, () => {}]) {
+    expect((await rejectionOf(input)).message).toContain("{ env: 'DATABASE_URL' }")
   }
-  expect((await refusal({ query() {} })).message).toContain('use mill.in(tx)')
+  expect((await rejectionOf({ query() {} })).message).toContain('use mill.in(tx)')
 })
 
 test.each(['C:\\data', 'c:/data', '\\\\server\\share\\data'])(
@@ -178,7 +178,7 @@ test.each(['C:\\data', 'c:/data', '\\\\server\\share\\data'])(
       Object.defineProperty(process, 'platform', { value: 'win32' })
       expect(await createEngine(text)).toMatchObject({ driver: 'pglite' })
       Object.defineProperty(process, 'platform', { value: 'linux' })
-      expect((await refusal(text)).message).toContain('absolute Windows path')
+      expect((await rejectionOf(text)).message).toContain('absolute Windows path')
     } finally {
       Object.defineProperty(process, 'platform', { value: platform })
     }

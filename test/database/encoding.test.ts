@@ -8,8 +8,8 @@ import { runSql } from '../support/sql.ts'
 async function databaseIn(encoding: string) {
   const server = await postgresUrl()
   const name = `test_${randomUUID().replaceAll('-', '')}`
-  const made = `create database ${name} encoding '${encoding}' locale 'C' template template0`
-  await runSql(server, made)
+  const statement = `create database ${name} encoding '${encoding}' locale 'C' template template0`
+  await runSql(server, statement)
   return {
     url: databaseUrl(server, name),
     name,
@@ -25,7 +25,7 @@ test.each(['LATIN1', 'EUC_JP'])(
   'a database with encoding %s is refused, with the command that creates one in UTF-8',
   async (encoding) => {
     await using database = await databaseIn(encoding)
-    const refusal = {
+    const expectedError = {
       code: 'NOT_MIGRATED',
       problems: [
         {
@@ -37,11 +37,13 @@ test.each(['LATIN1', 'EUC_JP'])(
     }
 
     await using tables = migrations(database.url)
-    await expect(tables.up()).rejects.toMatchObject(refusal)
+    await expect(tables.up()).rejects.toMatchObject(expectedError)
     for (const migrate of ['check', 'auto'] as const)
-      await expect(open(database.url, { migrate, logger: false })).rejects.toMatchObject(refusal)
-    const made = "select from pg_namespace where nspname = 'millrace'"
-    expect(await runSql(database.url, made)).toEqual([])
+      await expect(open(database.url, { migrate, logger: false })).rejects.toMatchObject(
+        expectedError,
+      )
+    const statement = "select from pg_namespace where nspname = 'millrace'"
+    expect(await runSql(database.url, statement)).toEqual([])
   },
 )
 

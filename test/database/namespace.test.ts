@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest'
-import { LONGEST_OBJECT, createNamespace, quoted } from '../../src/database/namespace.ts'
+import { MAX_OBJECT_NAME_LENGTH, createNamespace, quoted } from '../../src/database/namespace.ts'
 import { migrateUp } from '../../src/database/migrate/migrate.ts'
 import { freshDatabase } from '../support/database.ts'
 import { sessionOn } from '../support/migrated.ts'
@@ -46,7 +46,11 @@ test.each([
   ['schema', ['pg_mine', ''], 'pg_'],
   ['schema', ['x'.repeat(64), ''], '64 bytes'],
   ['schema', ['é'.repeat(32), ''], '64 bytes'],
-  ['prefix', ['app', 'x'.repeat(64 - LONGEST_OBJECT)], `at most ${63 - LONGEST_OBJECT}`],
+  [
+    'prefix',
+    ['app', 'x'.repeat(64 - MAX_OBJECT_NAME_LENGTH)],
+    `at most ${63 - MAX_OBJECT_NAME_LENGTH}`,
+  ],
   ['prefix', ['app', 'é'.repeat(18)], '36 bytes'],
   ['prefix', ['app', '\u0000'], 'U+0000'],
 ] as const)('an invalid %s is refused before any statement runs: %j', (what, names, why) => {
@@ -60,20 +64,22 @@ test.each([
 })
 
 test('the longest schema and prefix fit', () => {
-  expect(() => createNamespace('x'.repeat(63), 'y'.repeat(63 - LONGEST_OBJECT))).not.toThrow()
+  expect(() =>
+    createNamespace('x'.repeat(63), 'y'.repeat(63 - MAX_OBJECT_NAME_LENGTH)),
+  ).not.toThrow()
 })
 
 test('each namespace has a channel of its own that fits 63 bytes', () => {
-  const places = [
+  const namespaces = [
     createNamespace(),
     createNamespace('app'),
     createNamespace('app', 'work_'),
     createNamespace('appwork_'),
     createNamespace('x'.repeat(63), 'y'.repeat(35)),
   ]
-  const channels = new Set(places.map(({ channel }) => channel))
+  const channels = new Set(namespaces.map(({ channel }) => channel))
 
-  expect(channels.size).toBe(places.length)
+  expect(channels.size).toBe(namespaces.length)
   expect([...channels].every((channel) => Buffer.byteLength(channel) <= 63)).toBe(true)
 })
 
@@ -93,5 +99,5 @@ test('the names of all objects leave enough room for the longest prefix', async 
      where name not like '%\\_not\\_null' order by 2 desc limit 1`,
   )
 
-  expect(Number(longest?.['bytes'])).toBeLessThanOrEqual(LONGEST_OBJECT)
+  expect(Number(longest?.['bytes'])).toBeLessThanOrEqual(MAX_OBJECT_NAME_LENGTH)
 })

@@ -43,7 +43,7 @@ export function createBatcher<Item, Result>(
   let running: Promise<void> | undefined
   let added = 0
   let written = 0
-  let idlers: (() => void)[] = []
+  let idleWaiters: (() => void)[] = []
 
   async function run(): Promise<void> {
     // Waits for one turn of the event loop, so that calls made in the same turn, and in callbacks
@@ -63,14 +63,14 @@ export function createBatcher<Item, Result>(
   }
 
   async function writeNext(): Promise<void> {
-    const count = fitting(waiting.map((each) => options.bytes(each.item)))
+    const count = countFitting(waiting.map((each) => options.bytes(each.item)))
     const batch = waiting.slice(0, count)
     waiting = waiting.slice(count)
     inFlight = batch.length
     await settle(batch)
     written += batch.length
-    const waitingForIdle = idlers
-    idlers = []
+    const waitingForIdle = idleWaiters
+    idleWaiters = []
     for (const resolve of waitingForIdle) resolve()
   }
 
@@ -79,23 +79,23 @@ export function createBatcher<Item, Result>(
    * result. If something else fails afterwards, its error goes to the remaining items only.
    */
   async function settle(batch: readonly Waiting<Item, Result>[]): Promise<void> {
-    let answered = 0
+    let settledCount = 0
     // The counts change before the result is delivered, so that the receiver reads a correct
     // `size`.
     function next(): Waiting<Item, Result> | undefined {
       inFlight -= 1
-      answered += 1
-      return batch[answered - 1]
+      settledCount += 1
+      return batch[settledCount - 1]
     }
-    async function flush(some: readonly Waiting<Item, Result>[]): Promise<void> {
-      for (const result of await options.flush(some.map((each) => each.item))) {
+    async function flush(entries: readonly Waiting<Item, Result>[]): Promise<void> {
+      for (const result of await options.flush(entries.map((each) => each.item))) {
         next()?.resolve(result)
       }
     }
     try {
       await bisectBatch(batch, flush, (_, error) => next()?.reject(error))
     } catch (error) {
-      while (answered < batch.length) next()?.reject(error)
+      while (settledCount < batch.length) next()?.reject(error)
     }
   }
 
@@ -119,13 +119,13 @@ export function createBatcher<Item, Result>(
       // Items that are added later are not waited for. Otherwise a loop that keeps adding would
       // keep a client from closing.
       const target = added
-      while (written < target) await new Promise<void>((resolve) => void idlers.push(resolve))
+      while (written < target) await new Promise<void>((resolve) => void idleWaiters.push(resolve))
     },
   }
 }
 
 /** How many items from the front fit one statement; always at least one. */
-export function fitting(sizes: readonly number[]): number {
+export function countFitting(sizes: readonly number[]): number {
   let bytes = 0
   let count = 0
   for (const size of sizes) {

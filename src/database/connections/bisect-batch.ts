@@ -8,7 +8,7 @@ import { DatabaseError } from '../../errors.ts'
 export async function bisectBatch<Item>(
   items: readonly Item[],
   work: (items: readonly Item[]) => Promise<void>,
-  refused: (item: Item, error: unknown) => void,
+  onRejected: (item: Item, error: unknown) => void,
 ): Promise<void> {
   try {
     await work(items)
@@ -16,12 +16,12 @@ export async function bisectBatch<Item>(
     const [item] = items
     if (!isCausedByOneRow(error) || item === undefined) throw error
     if (items.length === 1) {
-      refused(item, error)
+      onRejected(item, error)
       return
     }
     const half = items.length >> 1
-    await bisectBatch(items.slice(0, half), work, refused)
-    await bisectBatch(items.slice(half), work, refused)
+    await bisectBatch(items.slice(0, half), work, onRejected)
+    await bisectBatch(items.slice(half), work, onRejected)
   }
 }
 

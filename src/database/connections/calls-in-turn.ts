@@ -1,7 +1,7 @@
 import { AsyncLocalStorage } from 'node:async_hooks'
 import { shareWithAllCopies } from '../../core/copies.ts'
 import { createTurns } from '../drivers/turns.ts'
-import type { TakeTurn } from '../drivers/turns.ts'
+import type { RunExclusive } from '../drivers/turns.ts'
 
 /**
  * Runs calls inside the same transaction of the caller one after another. Each call sets a
@@ -11,13 +11,13 @@ import type { TakeTurn } from '../drivers/turns.ts'
  */
 export function inTurn<T>(transaction: object, work: () => Promise<T>): Promise<T> {
   if (current.getStore() === transaction) return work()
-  let takeTurn = known.get(transaction)
-  if (takeTurn === undefined) known.set(transaction, (takeTurn = createTurns()))
-  return takeTurn(() => current.run(transaction, work))
+  let runExclusive = known.get(transaction)
+  if (runExclusive === undefined) known.set(transaction, (runExclusive = createTurns()))
+  return runExclusive(() => current.run(transaction, work))
 }
 
 // Two copies of this package may write in the same transaction.
 const { known, current } = shareWithAllCopies('turns-inside', () => ({
-  known: new WeakMap<object, TakeTurn>(),
+  known: new WeakMap<object, RunExclusive>(),
   current: new AsyncLocalStorage<object>(),
 }))

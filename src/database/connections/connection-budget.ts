@@ -25,10 +25,10 @@ export interface Permit {
   keep(): void
 }
 
-const RESERVED = 3
+const RESERVED_CONNECTIONS = 3
 
 export function createConnectionBudget(max: number | null): ConnectionBudget {
-  let free = max === null ? Number.POSITIVE_INFINITY : max - RESERVED
+  let free = max === null ? Number.POSITIVE_INFINITY : max - RESERVED_CONNECTIONS
   const waiters = new Set<(permit: Permit) => void>()
   const offered = new Map<Permit, () => void>()
   const evicted = new Set<Permit>()

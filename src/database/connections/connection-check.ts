@@ -33,9 +33,9 @@ export interface ConnectionCheckOptions {
 }
 
 // In milliseconds: shorter than networks keep idle connections, longer than busy lanes pause.
-const IDLE_AFTER = 8_000
-const CHECK_TIMEOUT = 2_500
-const MOST_SAMPLES = 3
+const IDLE_THRESHOLD_MS = 8_000
+const CHECK_TIMEOUT_MS = 2_500
+const MAX_CLOCK_SAMPLES = 3
 
 export function createConnectionCheck({
   clock,
@@ -50,7 +50,7 @@ export function createConnectionCheck({
   }
 
   function isIdle({ health, lastResponseAt }: Connection): boolean {
-    return !isEmbedded && health.running === 0 && now() - lastResponseAt > IDLE_AFTER
+    return !isEmbedded && health.running === 0 && now() - lastResponseAt > IDLE_THRESHOLD_MS
   }
 
   async function track<T>(connection: Connection, send: () => Promise<T>): Promise<T> {
@@ -62,19 +62,21 @@ export function createConnectionCheck({
   async function check(connection: Connection, purpose: string): Promise<boolean> {
     const { session } = connection
     const wasSuspended = clock !== null && clock.clockJumps !== connection.clockJumps
-    const isOld = isIdle(connection) || (wasSuspended && !isEmbedded)
+    const isStale = isIdle(connection) || (wasSuspended && !isEmbedded)
     try {
       // If the process was suspended during the query, its round trip says nothing about the clock.
       // Then the query is repeated.
-      for (let tries = 0; tries < MOST_SAMPLES; tries += 1) {
-        await track(connection, () => sample(session, purpose, isOld ? CHECK_TIMEOUT : undefined))
+      for (let tries = 0; tries < MAX_CLOCK_SAMPLES; tries += 1) {
+        await track(connection, () =>
+          sample(session, purpose, isStale ? CHECK_TIMEOUT_MS : undefined),
+        )
         if (clock?.needsSample() !== true) break
       }
       connection.clockJumps = clock?.clockJumps ?? 0
       return true
     } catch (error) {
-      if (isOld && session.isLost) return false
-      throw unsent(error)
+      if (isStale && session.isLost) return false
+      throw asUnsent(error)
     }
   }
 
@@ -103,7 +105,7 @@ export function createConnectionCheck({
 }
 
 /** Marks an error as raised before anything of the caller's was sent. */
-function unsent(error: unknown): unknown {
+function asUnsent(error: unknown): unknown {
   if (!(error instanceof DatabaseError)) return error
   const { message, sqlstate, statement, retryable } = error
   const facts = { sqlstate, statement, retryable, outcomeUnknown: false, unsent: true }

@@ -40,21 +40,21 @@ interface OpenLane {
 
 // Lanes for large records. One record may take longer than a short lease has left, so they do not
 // use the connection that renews leases, if there is another.
-const LARGE = / large$/
+const LARGE_LANE = / large$/
 
 // Lists and statistics may take seconds. They share the connection of other reads, if there is one, so that no job waits
 // for them.
-const LONG_READS = 'look'
+const LONG_READS_LANE = 'look'
 
 // The shortage is over when no lane has borrowed a connection for this long, in milliseconds.
-const SHORTAGE_ENDS_AFTER = 600_000
+const SHORTAGE_RESET_MS = 600_000
 
 export function createConnectionShortage({
   origin,
   clock,
   lanes,
 }: ConnectionShortageOptions): ConnectionShortage {
-  let giveUpSpare: (() => boolean) | undefined
+  let releaseSpare: (() => boolean) | undefined
   let sharedAt = Number.NEGATIVE_INFINITY
 
   function lenders(): readonly OpenLane[] {
@@ -62,9 +62,9 @@ export function createConnectionShortage({
   }
 
   function lendersFor(purpose: string): readonly OpenLane[] {
-    const reading = purpose === LONG_READS ? lanesWhere((each) => each === 'read') : []
+    const reading = purpose === LONG_READS_LANE ? lanesWhere((each) => each === 'read') : []
     if (reading.length > 0) return reading
-    const others = LARGE.test(purpose)
+    const others = LARGE_LANE.test(purpose)
       ? lanesWhere((each) => traitsOf(each).isLender && each !== 'renew')
       : []
     return others.length > 0 ? others : lenders()
@@ -81,12 +81,12 @@ export function createConnectionShortage({
   return {
     borrowFor(purpose) {
       if (traitsOf(purpose).runsCallerCode) return undefined
-      let freest: Connection | undefined
+      let leastBusy: Connection | undefined
       for (const { connection } of lendersFor(purpose)) {
-        const least = freest?.health.running ?? Number.POSITIVE_INFINITY
-        if (connection.health.running < least) freest = connection
+        const minRunning = leastBusy?.health.running ?? Number.POSITIVE_INFINITY
+        if (connection.health.running < minRunning) leastBusy = connection
       }
-      return freest
+      return leastBusy
     },
     makeRoom(purpose) {
       const kept = lenders()[0]?.connection
@@ -94,20 +94,25 @@ export function createConnectionShortage({
         ({ connection }) => connection !== kept && connection.health.running === 0,
       )
       idle?.giveUp()
-      return idle !== undefined || giveUpSpare?.() === true
+      return idle !== undefined || releaseSpare?.() === true
     },
     onStarved(giveUp) {
-      giveUpSpare = giveUp
+      releaseSpare = giveUp
     },
     warn(purpose, error) {
-      const isNew = clock.elapsed() - sharedAt > SHORTAGE_ENDS_AFTER
+      const isNew = clock.elapsed() - sharedAt > SHORTAGE_RESET_MS
       sharedAt = clock.elapsed()
       if (!isNew) return
-      notice({ origin, level: 'warn', message: TOO_FEW, facts: { purpose, error: error.message } })
+      notice({
+        origin,
+        level: 'warn',
+        message: SHORTAGE_WARNING,
+        facts: { purpose, error: error.message },
+      })
     },
   }
 }
 
-const TOO_FEW =
+const SHORTAGE_WARNING =
   'the server gives this client fewer connections than it needs, so that different kinds of work share one and wait for each other. ' +
   'Raise the connection limit of the role, max_connections, or the size of the pool; a worker takes about ten.'

@@ -14,7 +14,7 @@ import { createConnectionBudget } from './connection-budget.ts'
 import type { ConnectionBudget } from './connection-budget.ts'
 import { createConnectionShortage } from './connection-shortage.ts'
 import { createDeadConnections } from './dead-connections.ts'
-import { createIdleLaneSweep, SWEEP_EVERY } from './idle-lanes.ts'
+import { createIdleLaneSweep, SWEEP_INTERVAL_MS } from './idle-lanes.ts'
 import { openLane } from './lane.ts'
 import type { Lane, LaneOptions, OpenLane } from './lane.ts'
 import { runnerOn } from './runner.ts'
@@ -90,7 +90,7 @@ export function createExecutor(options: ExecutorOptions): Executor {
   // On the machine's timers, like all timeouts of connections.
   const sweeper = options.engine.isSingleConnection
     ? undefined
-    : setInterval(sweep, SWEEP_EVERY).unref()
+    : setInterval(sweep, SWEEP_INTERVAL_MS).unref()
   let isClosed = false
 
   function sweep(): void {
@@ -101,11 +101,11 @@ export function createExecutor(options: ExecutorOptions): Executor {
   function lane(purpose: string): OpenLane {
     const existing = lanes.get(purpose)
     if (existing !== undefined) return existing
-    const made = openLane(purpose, { options, deadConnections, shortage, budget, laneOf: lane })
+    const created = openLane(purpose, { options, deadConnections, shortage, budget, laneOf: lane })
     // A lane that is requested after `close` is closed too, so its statements reject.
-    if (isClosed) void made.close()
-    else lanes.set(purpose, made)
-    return made
+    if (isClosed) void created.close()
+    else lanes.set(purpose, created)
+    return created
   }
 
   // The clock is synchronized over a connection of the client, since the caller's transaction may
@@ -113,7 +113,7 @@ export function createExecutor(options: ExecutorOptions): Executor {
   // query runs inside his transaction, or both would wait for each other.
   async function synchronizeClock(transaction: Queryable): Promise<void> {
     const { engine, databaseClock, namespace } = options
-    if (!engine.isSingleConnection) await lane('enqueue').run(NOTHING, {})
+    if (!engine.isSingleConnection) await lane('enqueue').run(SELECT_ONE, {})
     else if (databaseClock !== null) await takeSample(transaction, databaseClock, namespace)
   }
 
@@ -135,7 +135,7 @@ export function createExecutor(options: ExecutorOptions): Executor {
     sweep,
     unprepared: { query: async (query) => lane('enqueue').query({ ...query, isUnprepared: true }) },
     async borrow(transaction) {
-      transaction.callBegins?.()
+      transaction.onCallStart?.()
       if (options.databaseClock?.needsSample() === true) await synchronizeClock(transaction)
       return runnerOn(transaction, 'borrowed', options)
     },
@@ -149,7 +149,7 @@ export function createExecutor(options: ExecutorOptions): Executor {
   }
 }
 
-const NOTHING: Statement<Record<string, never>, { one: number }> = {
+const SELECT_ONE: Statement<Record<string, never>, { one: number }> = {
   name: 'nothing',
   text: 'select 1 as one',
   parameters: [],

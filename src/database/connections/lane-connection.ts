@@ -3,7 +3,7 @@ import type { Clock } from '../../core/time/clock.ts'
 import { wait } from '../../core/async/wait.ts'
 import { DatabaseError } from '../../errors.ts'
 import type { Session } from '../database.ts'
-import { within } from '../drivers/deadline.ts'
+import { withTimeout } from '../drivers/deadline.ts'
 import type { Permit } from './connection-budget.ts'
 import type { ConnectionHealth } from './dead-connections.ts'
 
@@ -49,7 +49,7 @@ export interface LaneConnectionOptions {
   readonly now: () => number
   readonly connect: () => Promise<Session>
   /** Called with each new session. `isAgain`: an earlier connection was lost. */
-  readonly connected: (session: Session, isAgain: boolean) => Connection
+  readonly connected: (session: Session, isReconnect: boolean) => Connection
   /** Returns the connection of another lane, if one can be shared. */
   readonly borrow: () => Connection | undefined
   /** Closes a connection that this client can do without. False: there is none. */
@@ -65,19 +65,19 @@ export interface LaneConnectionOptions {
 
 // A full pooler lets new connections wait. After this many milliseconds the lane uses another
 // lane's connection.
-const WAIT_FOR_OWN = 3_000
-const FIRST_PAUSE = 1_000
-const LONGEST_PAUSE = 30_000
+const OWN_CONNECTION_TIMEOUT_MS = 3_000
+const INITIAL_BACKOFF_MS = 1_000
+const MAX_BACKOFF_MS = 30_000
 // When a client closes, its work is done by then. What is still running may be on a dead
 // connection.
-const CLOSE_WITHIN = 5_000
+const CLOSE_TIMEOUT_MS = 5_000
 // The server still counts a closed connection for a moment, so several tries may be needed.
-const ROOM_TRIES = 5
-const ROOM_PAUSE = 100
+const MAX_CONNECT_RETRIES = 5
+const CONNECT_RETRY_DELAY_MS = 100
 // After so many uses of another idle connection the lane is busy again, and opens its own.
 const MAX_BORROWS = 20
-const DRAIN_CHECKS = 200
-const DRAIN_PAUSE = 5
+const MAX_DRAIN_CHECKS = 200
+const DRAIN_INTERVAL_MS = 5
 
 export function createLaneConnection(options: LaneConnectionOptions): LaneConnection {
   const { clock, now, borrow } = options
@@ -88,8 +88,8 @@ export function createLaneConnection(options: LaneConnectionOptions): LaneConnec
   let isClosed = false
   // When the current attempt to connect began.
   let connectingSince = 0
-  let pauseMs = FIRST_PAUSE
-  let pausedUntil = Number.NEGATIVE_INFINITY
+  let backoffMs = INITIAL_BACKOFF_MS
+  let backoffUntil = Number.NEGATIVE_INFINITY
   let refusal: DatabaseError | undefined
   let permit: Permit | undefined
   let borrowsLeft = 0
@@ -112,7 +112,7 @@ export function createLaneConnection(options: LaneConnectionOptions): LaneConnec
       const connection = options.connected(session, wasLost)
       current = connection
       wasLost = false
-      pauseMs = FIRST_PAUSE
+      backoffMs = INITIAL_BACKOFF_MS
       refusal = undefined
       borrowsLeft = 0
       // This retires the connection at once if a transaction waits. Those who wait for it still use it.
@@ -120,8 +120,8 @@ export function createLaneConnection(options: LaneConnectionOptions): LaneConnec
       if (isClosed) await session.close()
       return connection
     } catch (error) {
-      pausedUntil = now() + pauseMs
-      pauseMs = Math.min(LONGEST_PAUSE, pauseMs * 2)
+      backoffUntil = now() + backoffMs
+      backoffMs = Math.min(MAX_BACKOFF_MS, backoffMs * 2)
       releasePermit()
       refusal = error instanceof DatabaseError ? error : undefined
       throw error
@@ -135,13 +135,16 @@ export function createLaneConnection(options: LaneConnectionOptions): LaneConnec
    * next attempt runs in the background.
    */
   async function ownConnectionSoon(): Promise<Connection | undefined> {
-    if (opening === undefined && now() < pausedUntil) {
+    if (opening === undefined && now() < backoffUntil) {
       releasePermit()
       return undefined
     }
     const own = ownConnection()
-    const left = refusal === undefined ? connectingSince + WAIT_FOR_OWN - now() : 0
-    return within(Math.max(0, left), own, () => new Error('not yet')).catch(() => undefined)
+    const remainingMs =
+      refusal === undefined ? connectingSince + OWN_CONNECTION_TIMEOUT_MS - now() : 0
+    return withTimeout(Math.max(0, remainingMs), own, () => new Error('not yet')).catch(
+      () => undefined,
+    )
   }
 
   /**
@@ -155,9 +158,9 @@ export function createLaneConnection(options: LaneConnectionOptions): LaneConnec
       } catch (error) {
         const shared = borrow()
         if (shared !== undefined) return shared
-        if (!isRefused(error) || tries > ROOM_TRIES) throw error
+        if (!isRefused(error) || tries > MAX_CONNECT_RETRIES) throw error
         if (tries === 1 && !options.makeRoom()) throw error
-        await wait(clock, ROOM_PAUSE)
+        await wait(clock, CONNECT_RETRY_DELAY_MS)
       }
     }
   }
@@ -216,11 +219,11 @@ export function createLaneConnection(options: LaneConnectionOptions): LaneConnec
       return current?.session.isLost === false ? current : undefined
     },
     giveUp() {
-      pausedUntil = now() + LONGEST_PAUSE
+      backoffUntil = now() + MAX_BACKOFF_MS
       // The client closed this connection itself, so the next one is no reason to check the clock.
-      const given = current
+      const released = current
       current = undefined
-      given?.session.destroy()
+      released?.session.destroy()
       releasePermit()
     },
     closeIdle() {
@@ -230,7 +233,7 @@ export function createLaneConnection(options: LaneConnectionOptions): LaneConnec
     },
     async close() {
       isClosed = true
-      await within(CLOSE_WITHIN, end(), () => new Error('not yet')).catch(() => {
+      await withTimeout(CLOSE_TIMEOUT_MS, end(), () => new Error('not yet')).catch(() => {
         current?.session.destroy()
       })
     },
@@ -242,10 +245,10 @@ async function closeDrained(connection: Connection | undefined): Promise<void> {
   // `close` waits for the statements that were sent. A statement that waits for a lock is sent repeatedly.
   for (
     let checks = 0;
-    checks === 0 || (checks < DRAIN_CHECKS && connection.health.running > 0);
+    checks === 0 || (checks < MAX_DRAIN_CHECKS && connection.health.running > 0);
     checks += 1
   ) {
-    await pause(DRAIN_PAUSE)
+    await pause(DRAIN_INTERVAL_MS)
   }
   await connection.session.close().catch(() => undefined)
 }

@@ -11,26 +11,26 @@ export interface LanePool {
   run<T>(work: (lane: Lane) => Promise<T>): Promise<T>
 }
 
-interface Waiting {
+interface Waiter {
   readonly resolve: (name: string) => void
   readonly reject: (error: unknown) => void
 }
 
-const MOST_LANES = 4
+const MAX_LANES = 4
 
 export function createLanePool(executor: Executor, purpose: string): LanePool {
   // The embedded database has one connection, and its driver limits how long statements wait for
   // it.
   if (executor.engine.isSingleConnection) return { run: (work) => work(executor.lane(purpose)) }
-  const free = Array.from({ length: MOST_LANES }, (_, index) =>
+  const free = Array.from({ length: MAX_LANES }, (_, index) =>
     index === 0 ? purpose : `${purpose} ${index + 1}`,
   )
-  const waiting: Waiting[] = []
+  const waiting: Waiter[] = []
 
   // How many times in a row no connection could be opened.
   let refusals = 0
 
-  function giveBack(name: string, isWorking: boolean): void {
+  function release(name: string, isWorking: boolean): void {
     const next = waiting.shift()
     if (next !== undefined) next.resolve(name)
     else if (isWorking) free.unshift(name)
@@ -40,7 +40,7 @@ export function createLanePool(executor: Executor, purpose: string): LanePool {
   /**
    * If no connection can be opened, all waiting work is rejected at once and not one after another.
    */
-  function refuseAll(error: DatabaseError): void {
+  function rejectAll(error: DatabaseError): void {
     const facts = { sqlstate: null, statement: null, retryable: true, outcomeUnknown: false }
     const all = waiting.splice(0)
     for (const each of all) each.reject(new DatabaseError(error.message, facts, { cause: error }))
@@ -59,10 +59,10 @@ export function createLanePool(executor: Executor, purpose: string): LanePool {
       } catch (error) {
         isWorking = !hadNoConnection(error)
         refusals = isWorking ? 0 : refusals + 1
-        if (hadNoConnection(error) && refusals >= MOST_LANES) refuseAll(error)
+        if (hadNoConnection(error) && refusals >= MAX_LANES) rejectAll(error)
         throw error
       } finally {
-        giveBack(name, isWorking)
+        release(name, isWorking)
       }
     },
   }

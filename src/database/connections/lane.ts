@@ -37,7 +37,7 @@ export interface OpenLane extends Lane, Queryable {
   readonly connection: LaneConnection
 }
 
-interface LaneParts {
+interface LaneDependencies {
   readonly options: LaneOptions
   readonly deadConnections: DeadConnections
   readonly shortage: ConnectionShortage
@@ -45,8 +45,8 @@ interface LaneParts {
   readonly laneOf: (purpose: string) => OpenLane
 }
 
-export function openLane(purpose: string, parts: LaneParts): OpenLane {
-  const { options, deadConnections, shortage, budget } = parts
+export function openLane(purpose: string, dependencies: LaneDependencies): OpenLane {
+  const { options, deadConnections, shortage, budget } = dependencies
   const traits = traitsOf(purpose)
   const { host, isPrepared } = traits
   const { engine, prepare, databaseClock, clock, origin } = options
@@ -55,11 +55,11 @@ export function openLane(purpose: string, parts: LaneParts): OpenLane {
     clock: databaseClock,
     deadConnections,
     isEmbedded: engine.isSingleConnection,
-    async sample(session, lane, limitMs) {
+    async sample(session, lane, sampleTimeoutMs) {
       if (databaseClock === null) return
       const sender = withTracing(session, lane, origin)
       const limited: Queryable = {
-        query: (query) => sender.query({ ...query, timeoutMs: limitMs }),
+        query: (query) => sender.query({ ...query, timeoutMs: sampleTimeoutMs }),
       }
       await takeSample(limited, databaseClock, options.namespace)
     },
@@ -80,10 +80,10 @@ export function openLane(purpose: string, parts: LaneParts): OpenLane {
             prepare && (purpose === 'claim' || (purpose === 'renew' && budget.max !== null)),
         }),
       ),
-    connected(session, isAgain) {
+    connected(session, isReconnect) {
       // The new connection may lead to another server, after a failover, so the clock is
       // synchronized again.
-      if (isAgain) databaseClock?.distrust()
+      if (isReconnect) databaseClock?.distrust()
       return check.connected(session)
     },
     borrow: () => shortage.borrowFor(purpose),
@@ -94,7 +94,7 @@ export function openLane(purpose: string, parts: LaneParts): OpenLane {
     budget:
       budget.max === null || host === null
         ? undefined
-        : { tryAcquire: budget.tryAcquire, host: () => parts.laneOf(host).connection.get() },
+        : { tryAcquire: budget.tryAcquire, host: () => dependencies.laneOf(host).connection.get() },
   })
   let isClosed = false
 

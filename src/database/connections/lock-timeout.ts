@@ -30,7 +30,7 @@ export function withBriefLocks(
 ): Sender {
   function transaction<T>(work: (transaction: Queryable) => Promise<T>): Promise<T> {
     return session.transaction(async (own) => {
-      await own.execute(`set local lock_timeout = '${LOCK_TIMEOUT}ms'`)
+      await own.execute(`set local lock_timeout = '${LOCK_TIMEOUT_MS}ms'`)
       // The transaction would set a longer limit itself.
       return work({
         query: async (query) => (query.name === limitLockWait.name ? [] : own.query(query)),
@@ -41,15 +41,15 @@ export function withBriefLocks(
     transaction,
     query(query) {
       const end = clock.now() + timeoutMs
-      return withRetries({ clock, until: () => end, isTransient: isLocked }, () =>
+      return withRetries({ clock, until: () => end, isTransient: isLockTimeout }, () =>
         transaction((own) => own.query(query)),
       )
     },
   }
 }
 
-const LOCK_TIMEOUT = 100
+const LOCK_TIMEOUT_MS = 100
 
-function isLocked({ sqlstate }: DatabaseError): boolean {
+function isLockTimeout({ sqlstate }: DatabaseError): boolean {
   return sqlstate === '55P03'
 }

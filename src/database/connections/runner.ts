@@ -30,8 +30,8 @@ export function runnerOn(queryable: Queryable, lane: string, options: RunnerOpti
       params: Params,
     ): Promise<readonly Result[]> {
       // Retried statements pass their own `now`. Then the text of the current time is not needed.
-      const isOfNow = params['now'] === undefined
-      const values = isOfNow ? { now: instantText(clock.now()), ...params } : params
+      const needsNow = params['now'] === undefined
+      const values = needsNow ? { now: instantText(clock.now()), ...params } : params
       const query = bind(statement, values, namespace)
       return rowsOf<Result>(await sender.query(query))
     },

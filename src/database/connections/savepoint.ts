@@ -2,17 +2,17 @@ import type { Runner } from './executor.ts'
 import { statement } from '../statement.ts'
 import type { Statement } from '../statement.ts'
 
-type Nothing = Record<string, never>
+type NoParams = Record<string, never>
 
-export const setSavepoint: Statement<Nothing, never> = statement(
+export const setSavepoint: Statement<NoParams, never> = statement(
   'set_savepoint',
   'savepoint millrace',
 )
-export const rollBackToSavepoint: Statement<Nothing, never> = statement(
+export const rollBackToSavepoint: Statement<NoParams, never> = statement(
   'roll_back_to_savepoint',
   'rollback to savepoint millrace',
 )
-export const releaseSavepoint: Statement<Nothing, never> = statement(
+export const releaseSavepoint: Statement<NoParams, never> = statement(
   'release_savepoint',
   'release savepoint millrace',
 )

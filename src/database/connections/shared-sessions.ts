@@ -20,11 +20,11 @@ export interface SharedSessions {
 }
 
 // In milliseconds. Statements of the application may take long.
-const STATEMENT_TIMEOUT = 600_000
-const WARN_AFTER = 1_000
-const WARN_EVERY = 600_000
+const STATEMENT_TIMEOUT_MS = 600_000
+const WARN_DELAY_MS = 1_000
+const WARN_INTERVAL_MS = 600_000
 
-const WAITS =
+const WAIT_WARNING =
   'a transaction has waited a second for a connection, which counts towards the timeout of its job. ' +
   'Up to `connections` − 3 transactions are open at once: raise `connections`, or lower `concurrency`.'
 
@@ -54,15 +54,15 @@ export function createSharedSessions(
     }
     const permit = budget.tryAcquire()
     if (permit !== undefined) return connect(permit)
-    const cancelWarning = clock.after(WARN_AFTER, warn)
+    const cancelWarning = clock.after(WARN_DELAY_MS, warn)
     return wait(signal).finally(cancelWarning)
   }
 
   function warn(): void {
-    if (clock.elapsed() - warnedAt < WARN_EVERY) return
+    if (clock.elapsed() - warnedAt < WARN_INTERVAL_MS) return
     warnedAt = clock.elapsed()
     const facts = { connections: budget.max, waiting: waiters.size }
-    notice({ origin, level: 'warn', message: WAITS, facts })
+    notice({ origin, level: 'warn', message: WAIT_WARNING, facts })
   }
 
   /** Until a permit is free or a transaction hands its session over, which saves a new connection. */
@@ -95,7 +95,7 @@ export function createSharedSessions(
     try {
       const session = await engine.connect({
         purpose: 'transaction',
-        timeoutMs: STATEMENT_TIMEOUT,
+        timeoutMs: STATEMENT_TIMEOUT_MS,
         prepare,
         isShared: true,
         isPipelined: true,

@@ -39,8 +39,8 @@ export function isOutage(error: unknown): boolean {
   return error.unsent || error.outcomeUnknown
 }
 
-const FIRST_PAUSE = 50
-const LONGEST_PAUSE = 1_000
+const INITIAL_BACKOFF_MS = 50
+const MAX_BACKOFF_MS = 1_000
 
 export async function withRetries<T>(
   options: RetryOptions,
@@ -49,16 +49,16 @@ export async function withRetries<T>(
   const { clock, until, isTransient = isRetryable, signal } = options
   let isUncertain = false
   let isLast = false
-  for (let pause = FIRST_PAUSE; ; pause = Math.min(LONGEST_PAUSE, pause * 2)) {
+  for (let backoffMs = INITIAL_BACKOFF_MS; ; backoffMs = Math.min(MAX_BACKOFF_MS, backoffMs * 2)) {
     try {
       return await work(isUncertain)
     } catch (error) {
       if (!(error instanceof DatabaseError) || !isTransient(error)) throw error
       isUncertain ||= error.outcomeUnknown
-      if (isLast || clock.now() + pause > until(error)) throw asUncertain(error, isUncertain)
+      if (isLast || clock.now() + backoffMs > until(error)) throw asUncertain(error, isUncertain)
       options.onFailure?.(error)
     }
-    await wait(clock, pause, signal)
+    await wait(clock, backoffMs, signal)
     isLast = signal?.aborted === true
   }
 }

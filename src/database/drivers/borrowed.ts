@@ -33,11 +33,11 @@ import { isWholeDatabase } from './whole-database.ts'
  * ```
  */
 export function createBorrowedTransaction(tx: unknown, namespace: Namespace): Queryable {
-  if (isWholeDatabase(tx)) throw new InvalidOptionError('tx', nameOf(tx), WHOLE)
+  if (isWholeDatabase(tx)) throw new InvalidOptionError('tx', nameOf(tx), NOT_A_TRANSACTION)
   const sender = senderOf(tx)
-  if (sender === undefined) throw new InvalidOptionError('tx', nameOf(tx), unknownShape(tx))
+  if (sender === undefined) throw new InvalidOptionError('tx', nameOf(tx), unknownShapeMessage(tx))
   if (callMethod(tx, 'getTransactionStatus') === 'I') {
-    throw new InvalidOptionError('tx', nameOf(tx), NOT_BEGUN)
+    throw new InvalidOptionError('tx', nameOf(tx), NO_OPEN_TRANSACTION)
   }
   const { send, state } = sender
   let isChecked = false
@@ -47,14 +47,14 @@ export function createBorrowedTransaction(tx: unknown, namespace: Namespace): Qu
     !isChecked && state() === undefined && !text.startsWith('savepoint')
 
   return {
-    callBegins() {
+    onCallStart() {
       isChecked = false
     },
     async query(query) {
       try {
         if (state() === false) throw endedError(query.name)
-        if (needsCheck(query)) await send(bind(demandTransaction, {}, namespace))
-        const rows = named(rowsOf(await send(query)))
+        if (needsCheck(query)) await send(bind(requireTransaction, {}, namespace))
+        const rows = restoreColumnNames(rowsOf(await send(query)))
         isChecked = true
         return rows
       } catch (error) {
@@ -72,17 +72,17 @@ export function createBorrowedTransaction(tx: unknown, namespace: Namespace): Qu
  * the lock that an enqueue takes anyway, so it needs no further privileges and waits for nothing
  * else.
  */
-export const demandTransaction: Statement<Record<string, never>, never> = statement(
+export const requireTransaction: Statement<Record<string, never>, never> = statement(
   'demand_transaction',
   'lock table millrace.jobs in row exclusive mode',
 )
 
-const WHOLE =
+const NOT_A_TRANSACTION =
   'mill.in() wants a transaction; this is a pool or a whole database. Use mill.enqueue(), or open a transaction and pass that.'
-const NOT_BEGUN =
+const NO_OPEN_TRANSACTION =
   'mill.in() wants a transaction; none is open on this client. Await client.query("begin") first, or use mill.enqueue().'
 
-function unknownShape(tx: unknown): string {
+function unknownShapeMessage(tx: unknown): string {
   const library = libraryOf(tx)
   return library === undefined
     ? 'mill.in() does not know this transaction: pass one of pg, postgres.js, PGlite, Drizzle, Knex, Kysely, MikroORM, Prisma, Sequelize, Slonik, TypeORM, or { query(text, values) }.'
@@ -96,10 +96,10 @@ function senderOf(tx: unknown): Sender | undefined {
   return direct ?? library?.senderOf(tx)
 }
 
-function rowsOf(answer: unknown): readonly Row[] {
-  const given = Array.isArray(answer) ? answer : property(answer, 'rows')
+function rowsOf(result: unknown): readonly Row[] {
+  const raw = Array.isArray(result) ? result : property(result, 'rows')
   // For an update or a delete TypeORM returns the rows and their number.
-  const rows = isRows(given) && Array.isArray(given[0]) ? given[0] : given
+  const rows = isRows(raw) && Array.isArray(raw[0]) ? raw[0] : raw
   if (isRows(rows)) return rows
   throw new Error('query(text, values) answered neither { rows } nor an array of rows')
 }
@@ -110,7 +110,7 @@ function isRows(value: unknown): value is readonly Row[] {
 
 // The caller's library may rename columns (`transform: postgres.camel`). Our columns are in
 // snake_case, with no digit after an underscore, so the original names can be restored.
-function named(rows: readonly Row[]): readonly Row[] {
+function restoreColumnNames(rows: readonly Row[]): readonly Row[] {
   const isRenamed = Object.keys(rows[0] ?? {}).some((column) => /[A-Z-]/.test(column))
   if (!isRenamed) return rows
   return rows.map((row) =>
@@ -119,8 +119,8 @@ function named(rows: readonly Row[]): readonly Row[] {
 }
 
 function snakeCase(column: string): string {
-  const parted = column.replaceAll(/[A-Z]/g, (letter) => `_${letter.toLowerCase()}`)
-  return parted.replaceAll('-', '_').replace(/^_/, '')
+  const separated = column.replaceAll(/[A-Z]/g, (letter) => `_${letter.toLowerCase()}`)
+  return separated.replaceAll('-', '_').replace(/^_/, '')
 }
 
 // Without a transaction the statement would be committed at once.

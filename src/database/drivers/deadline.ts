@@ -8,28 +8,32 @@ import { clearImmediate, clearTimeout, setImmediate, setTimeout } from 'node:tim
  * by an hour must not close them. Responses that arrived while the process was busy or suspended
  * are read first, so they are not late.
  */
-export async function within<T>(ms: number, work: Promise<T>, late: () => Error): Promise<T> {
+export async function withTimeout<T>(
+  ms: number,
+  work: Promise<T>,
+  createError: () => Error,
+): Promise<T> {
   let timer: NodeJS.Timeout | undefined
-  let last: NodeJS.Immediate | undefined
+  let immediate: NodeJS.Immediate | undefined
   const deadline = new Promise<never>((_resolve, reject) => {
-    if (ms > LONGEST_TIMER) return
+    if (ms > MAX_TIMER_DELAY_MS) return
     timer = setTimeout(() => {
-      last = setImmediate(() => reject(late()))
+      immediate = setImmediate(() => reject(createError()))
     }, ms)
   })
   try {
     return await Promise.race([work, deadline])
   } finally {
     clearTimeout(timer)
-    clearImmediate(last)
+    clearImmediate(immediate)
   }
 }
 
 // setTimeout fires at once if the time is longer than this. Here such a time means no limit.
-const LONGEST_TIMER = 2 ** 31 - 1
+const MAX_TIMER_DELAY_MS = 2 ** 31 - 1
 
 /** How long closing a connection may take, in milliseconds. */
-const END_WITHIN = 2_000
+const CLOSE_TIMEOUT_MS = 2_000
 
 /**
  * Closes a connection with the library's method. If the server does not respond in time, which may
@@ -37,8 +41,8 @@ const END_WITHIN = 2_000
  */
 export async function closeOrDestroy(end: Promise<unknown>, destroy: () => void): Promise<void> {
   try {
-    await within(
-      END_WITHIN,
+    await withTimeout(
+      CLOSE_TIMEOUT_MS,
       end,
       () => new Error('the server did not close the connection in time'),
     )

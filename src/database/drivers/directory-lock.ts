@@ -17,7 +17,7 @@ export function lockDirectory(directory: string): () => void {
   mkdirSync(resolve(directory), { recursive: true })
   if (!createLockFile(path)) {
     takeOver(path, directory)
-    if (!createLockFile(path)) throw inUse(directory, ownerOf(path))
+    if (!createLockFile(path)) throw inUseError(directory, ownerOf(path))
   }
   held.add(path)
   return () => {
@@ -30,7 +30,7 @@ export function lockDirectory(directory: string): () => void {
 const held = shareWithAllCopies('held-directories', () => new Set<string>())
 
 // In milliseconds.
-const WRITE_PAUSE = 100
+const WRITE_WAIT_MS = 100
 
 // `wx` creates the file or fails, so only one process succeeds.
 function createLockFile(path: string): boolean {
@@ -47,15 +47,15 @@ function createLockFile(path: string): boolean {
 // and then the file is its new lock and must be put back.
 function takeOver(path: string, directory: string): void {
   const owner = writtenOwnerOf(path)
-  if (isLive(path, owner)) throw inUse(directory, owner)
-  const aside = `${path}.${process.pid}`
+  if (isLive(path, owner)) throw inUseError(directory, owner)
+  const renamed = `${path}.${process.pid}`
   try {
-    renameSync(path, aside)
+    renameSync(path, renamed)
   } catch {
     return
   }
-  if (readText(aside) === owner) rmSync(aside, { force: true })
-  else renameSync(aside, path)
+  if (readText(renamed) === owner) rmSync(renamed, { force: true })
+  else renameSync(renamed, path)
 }
 
 function isLive(path: string, owner: string): boolean {
@@ -76,7 +76,7 @@ function isLive(path: string, owner: string): boolean {
  */
 function writtenOwnerOf(path: string): string {
   if (readText(path) === '')
-    Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, WRITE_PAUSE)
+    Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, WRITE_WAIT_MS)
   return ownerOf(path)
 }
 
@@ -92,7 +92,7 @@ function readText(path: string): string | undefined {
   }
 }
 
-function inUse(directory: string, owner: string): InvalidOptionError {
+function inUseError(directory: string, owner: string): InvalidOptionError {
   const [pid = 'unknown'] = owner.trim().split(' ', 1)
   return new InvalidOptionError(
     'database',

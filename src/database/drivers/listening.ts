@@ -1,11 +1,11 @@
 import type { ListenHandlers, Listening, Row } from '../database.ts'
 import { quoted } from '../namespace.ts'
-import { notifyQueueIn, QUEUE_COLUMNS } from '../notifier/notification-queue.ts'
-import { within } from './deadline.ts'
-import { UNTIMED } from './session-settings.ts'
-import { disconnected, translateError } from './translate-error.ts'
+import { parseNotifyQueue, QUEUE_COLUMNS } from '../notifier/notification-queue.ts'
+import { withTimeout } from './deadline.ts'
+import { NO_STATEMENT_TIMEOUT } from './session-settings.ts'
+import { disconnectedError, translateError } from './translate-error.ts'
 import { createTurns } from './turns.ts'
-import { CONNECT_WITHIN, type OpenWire, type Wire } from './wire.ts'
+import { CONNECT_TIMEOUT_MS, type OpenWire, type Wire } from './wire.ts'
 
 /** Opens a connection that only listens, with any of the database libraries. */
 export async function listenOn(
@@ -21,20 +21,20 @@ export async function listenOn(
   }
 
   const others = new Map<string, (payload: string) => void>()
-  const takeTurn = createTurns()
+  const runExclusive = createTurns()
   const wire = await open({
     applicationName: 'millrace listen',
-    settings: UNTIMED,
+    settings: NO_STATEMENT_TIMEOUT,
     prepare: false,
     onNotification: (from, payload) => {
       if (!isLive) return
       if (from === channel) handlers.onNotification(payload)
       else others.get(from)?.(payload)
     },
-    onGone: lose,
+    onClose: lose,
   })
   const listen = { statement: 'listen', text: `listen ${quoted(channel)}` }
-  await run(wire, listen, CONNECT_WITHIN)
+  await run(wire, listen, CONNECT_TIMEOUT_MS)
   isLive = true
 
   async function close(): Promise<void> {
@@ -42,21 +42,21 @@ export async function listenOn(
     await wire.end()
   }
   const send = async (command: Command, timeoutMs: number): Promise<void> => {
-    await takeTurn(() => run(wire, command, timeoutMs))
+    await runExclusive(() => run(wire, command, timeoutMs))
   }
   return {
     ping: (timeoutMs) =>
-      takeTurn(async () => {
+      runExclusive(async () => {
         const [row] = await run(wire, PING, timeoutMs)
-        return notifyQueueIn(row)
+        return parseNotifyQueue(row)
       }),
     async add(other, onNotification) {
       others.set(other, onNotification)
-      await send({ statement: 'listen', text: `listen ${quoted(other)}` }, CONNECT_WITHIN)
+      await send({ statement: 'listen', text: `listen ${quoted(other)}` }, CONNECT_TIMEOUT_MS)
     },
     async remove(other) {
       others.delete(other)
-      await send({ statement: 'unlisten', text: `unlisten ${quoted(other)}` }, CONNECT_WITHIN)
+      await send({ statement: 'unlisten', text: `unlisten ${quoted(other)}` }, CONNECT_TIMEOUT_MS)
     },
     close,
     [Symbol.asyncDispose]: close,
@@ -76,12 +76,17 @@ async function run(
   { statement, text }: Command,
   timeoutMs: number,
 ): Promise<readonly Row[]> {
-  const circumstances = { statement, mayHaveApplied: false }
-  const late = () => disconnected(new Error(`no answer after ${timeoutMs} ms`), circumstances)
+  const context = { statement, mayHaveApplied: false }
+  const timeoutError = () =>
+    disconnectedError(new Error(`no answer after ${timeoutMs} ms`), context)
   try {
-    return await within(timeoutMs, wire.query({ name: statement, text, values: [] }), late)
+    return await withTimeout(
+      timeoutMs,
+      wire.query({ name: statement, text, values: [] }),
+      timeoutError,
+    )
   } catch (error) {
     wire.destroy()
-    throw translateError(error, circumstances)
+    throw translateError(error, context)
   }
 }

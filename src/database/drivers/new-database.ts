@@ -2,7 +2,7 @@ import { readFile } from 'node:fs/promises'
 import { promisify } from 'node:util'
 import { brotliDecompress } from 'node:zlib'
 import { releasedMigrations } from '../migration-files.ts'
-import { unbundled } from './unbundled.ts'
+import { importUnbundled } from './unbundled.ts'
 
 /**
  * The files of a new embedded database. `initdb` and the migrations take the embedded PostgreSQL
@@ -60,22 +60,24 @@ const MODULE = '#new-database'
 
 // 13 MB are unpacked. With the default size they come in hundreds of pieces, which takes several
 // times as long.
-const CHUNK = 1_024 ** 2
+const CHUNK_BYTES = 1_024 ** 2
 
 /** Undefined if there are no packed files for this release. */
 export async function readNewDatabase(hasTables: boolean): Promise<NewDatabase | undefined> {
   try {
-    const { migrations, path } = await unbundled<PackedDatabase>(MODULE)
+    const { migrations, path } = await importUnbundled<PackedDatabase>(MODULE)
     const released = await releasedMigrations()
     if (migrations.join() !== released.map(({ checksum }) => checksum).join()) return undefined
-    const bytes = await promisify(brotliDecompress)(await readFile(path), { chunkSize: CHUNK })
-    return unpacked(bytes, hasTables)
+    const bytes = await promisify(brotliDecompress)(await readFile(path), {
+      chunkSize: CHUNK_BYTES,
+    })
+    return unpack(bytes, hasTables)
   } catch {
     return undefined
   }
 }
 
-function unpacked(bytes: Buffer, hasTables: boolean): NewDatabase {
+function unpack(bytes: Buffer, hasTables: boolean): NewDatabase {
   const end = bytes.indexOf('\n')
   const index: PackedIndex = JSON.parse(bytes.toString('utf8', 0, end))
   const contents = bytes.subarray(end + 1)

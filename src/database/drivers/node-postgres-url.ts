@@ -8,15 +8,15 @@ type ClientClass = new (config: object) => object
  * settings. A client that never connects does the parsing. Importing `pg-connection-string` could
  * give another version than the one `pg` uses, and versions differ in how they verify certificates.
  */
-export function expandUrl(Client: ClientClass, given: object, url: string): object {
+export function expandUrl(Client: ClientClass, config: object, url: string): object {
   // A `stream` function is called by the constructor, and may open a socket.
-  const client = new Client({ ...given, stream: undefined, ssl: NOT_IN_URL })
+  const client = new Client({ ...config, stream: undefined, ssl: NOT_IN_URL })
   const parameters = property(client, 'connectionParameters')
   const parts = Object.entries(parameters ?? {}).filter(
     ([, value]) => value !== undefined && value !== NOT_IN_URL,
   )
   return {
-    ...given,
+    ...config,
     ...Object.fromEntries(parts),
     // node-postgres would discard a configured password even if the URL has none.
     ...(hasPassword(url) ? { password: property(parameters, 'password') } : {}),

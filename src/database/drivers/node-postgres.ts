@@ -7,7 +7,7 @@ import { callMethod, hasMethod, property, textProperty } from './property.ts'
 import { createServerEngine } from './server-engine.ts'
 import type { TlsContext } from './tls-advice.ts'
 import { connectionError } from './tls-error.ts'
-import { CONNECT_WITHIN, type OpenWire, type Wire, type WireOptions } from './wire.ts'
+import { CONNECT_TIMEOUT_MS, type OpenWire, type Wire, type WireOptions } from './wire.ts'
 
 /**
  * The part of a `pg.Pool` that Millrace uses: its configuration and its Client class, never a
@@ -42,7 +42,7 @@ type PgClientClass = new (config: object) => PgClient
 function urlHosts(url: string): readonly OpenWire[] {
   return urlsByHost(url).map(
     (connectionString) => async (options) =>
-      openClient(await packagedClient(), { connectionString }, options),
+      openClient(await importClientClass(), { connectionString }, options),
   )
 }
 
@@ -57,11 +57,11 @@ function poolHosts(pool: PgPool): readonly OpenWire[] {
       : urlsByHost(url).map((each) => ({ ...config, connectionString: each }))
   return hosts.map(
     (host) => async (options) =>
-      openClient(isClientClass(Client) ? Client : await packagedClient(), host, options),
+      openClient(isClientClass(Client) ? Client : await importClientClass(), host, options),
   )
 }
 
-async function packagedClient(): Promise<PgClientClass> {
+async function importClientClass(): Promise<PgClientClass> {
   // The default export, because releases before 8.15 export no names to ES modules.
   const { default: library } = await import('pg')
   return library.Client
@@ -69,16 +69,18 @@ async function packagedClient(): Promise<PgClientClass> {
 
 async function openClient(
   Client: PgClientClass,
-  given: object,
+  baseConfig: object,
   options: WireOptions,
 ): Promise<Wire> {
-  const url = textProperty(given, 'connectionString')
+  const url = textProperty(baseConfig, 'connectionString')
   const Base = baseClientOf(Client)
   let ssl: unknown
   try {
     // Parsed for each connection, so that renewed certificate files are read.
     const config =
-      url === undefined ? given : expandUrl(Base ?? (await packagedClient()), given, url)
+      url === undefined
+        ? baseConfig
+        : expandUrl(Base ?? (await importClientClass()), baseConfig, url)
     const client = new Client(clientConfig(config, options))
     ssl = property(client, 'ssl') ?? false
     checkSslValue(ssl)
@@ -86,13 +88,13 @@ async function openClient(
     await wire.connect()
     return wire
   } catch (error) {
-    throw connectionError(error, tlsContext(given, ssl))
+    throw connectionError(error, tlsContext(baseConfig, ssl))
   }
 }
 
-function tlsContext(given: object, ssl: unknown): TlsContext {
-  const url = textProperty(given, 'connectionString')
-  const option = property(given, 'ssl')
+function tlsContext(baseConfig: object, ssl: unknown): TlsContext {
+  const url = textProperty(baseConfig, 'connectionString')
+  const option = property(baseConfig, 'ssl')
   const hasOption = Boolean(option)
   if (url === undefined || (hasOption && option === ssl)) return { source: 'option', ssl }
   const isLibpqCompatible = parameterOf(url, 'uselibpqcompat') === 'true'
@@ -102,16 +104,16 @@ function tlsContext(given: object, ssl: unknown): TlsContext {
 class ClientWire implements Wire {
   readonly #client: PgClient
   #nameOf: ((query: Query) => string) | undefined
-  #isGone = false
-  #goneBy: unknown
+  #isClosed = false
+  #closeReason: unknown
 
   constructor(client: PgClient, options: WireOptions) {
     this.#client = client
     this.#nameOf = options.prepare ? preparedNames() : undefined
     const lose = (error?: unknown) => {
-      this.#isGone = true
-      this.#goneBy ??= error
-      options.onGone?.(error ?? new Error('Connection terminated'))
+      this.#isClosed = true
+      this.#closeReason ??= error
+      options.onClose?.(error ?? new Error('Connection terminated'))
     }
     // Without a listener an error on an idle connection would end the process.
     client.on('error', lose)
@@ -132,18 +134,18 @@ class ClientWire implements Wire {
 
   async query(query: Query): Promise<readonly Row[]> {
     const name = query.isUnprepared === true ? undefined : this.#nameOf?.(query)
-    this.#gather()
+    this.#coalesceWrites()
     const { rows } = await this.#client.query({ name, text: query.text, values: [...query.values] })
     return rows
   }
 
   async execute(text: string): Promise<void> {
-    this.#gather()
+    this.#coalesceWrites()
     await this.#client.query({ text })
   }
 
   // Statements of the same tick leave in one packet.
-  #gather(): void {
+  #coalesceWrites(): void {
     if (!this.isPipelined) return
     const stream = streamOf(this.#client)
     callMethod(stream, 'cork')
@@ -151,8 +153,8 @@ class ClientWire implements Wire {
     void Promise.resolve().then(() => callMethod(stream, 'uncork'))
   }
 
-  get isGone(): boolean {
-    return this.#isGone
+  get isClosed(): boolean {
+    return this.#isClosed
   }
 
   // Older releases ignore the option.
@@ -160,8 +162,8 @@ class ClientWire implements Wire {
     return property(this.#client, 'pipeline') === true && streamOf(this.#client) !== undefined
   }
 
-  get goneBy(): unknown {
-    return this.#goneBy
+  get closeReason(): unknown {
+    return this.#closeReason
   }
 
   get pid(): number {
@@ -172,17 +174,17 @@ class ClientWire implements Wire {
     return Number(property(streamOf(this.#client), 'bytesRead'))
   }
 
-  prepareNoMore(): void {
+  disablePrepare(): void {
     this.#nameOf = undefined
   }
 
   destroy(): void {
-    this.#isGone = true
+    this.#isClosed = true
     destroySocket(this.#client)
   }
 
   async end(): Promise<void> {
-    if (!this.#isGone) await closeOrDestroy(this.#client.end(), () => this.destroy())
+    if (!this.#isClosed) await closeOrDestroy(this.#client.end(), () => this.destroy())
   }
 }
 
@@ -204,7 +206,8 @@ function clientConfig(config: object, options: WireOptions): object {
     ...('lock_timeout' in options.settings ? { lock_timeout: undefined } : {}),
     // The library's own timeout would leave the query running on the connection.
     query_timeout: undefined,
-    connectionTimeoutMillis: Number(property(config, 'connectionTimeoutMillis')) || CONNECT_WITHIN,
+    connectionTimeoutMillis:
+      Number(property(config, 'connectionTimeoutMillis')) || CONNECT_TIMEOUT_MS,
     types: { getTypeParser },
     binary: false,
     pipeline: options.isPipelined === true,

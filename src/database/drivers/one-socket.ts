@@ -1,6 +1,6 @@
 import { connect, type Socket } from 'node:net'
 import { callMethod, hasMethod, property, textProperty } from './property.ts'
-import { CONNECT_WITHIN } from './wire.ts'
+import { CONNECT_TIMEOUT_MS } from './wire.ts'
 
 export interface Host {
   readonly name: string
@@ -11,28 +11,28 @@ export interface Host {
  * The socket of a postgres.js instance. Millrace opens it, so that it can also destroy it. It opens
  * only once: a second request means that the instance wants to reconnect, and that is refused.
  */
-export class OneSocket {
-  readonly #given: object
+export class SingleUseSocket {
+  readonly #callerOptions: object
   readonly #host: Host
   #socket: unknown
-  #isAsked = false
+  #isRequested = false
   #isDropped = false
 
   /**
    * `given` are the caller's options. If they have a way to connect (`socket`, `path`), that is
    * used.
    */
-  constructor(given: object, host: Host) {
-    this.#given = given
+  constructor(callerOptions: object, host: Host) {
+    this.#callerOptions = callerOptions
     this.#host = host
   }
 
   async open(options: object): Promise<unknown> {
-    if (this.#isAsked) throw new Error('Connection terminated')
-    this.#isAsked = true
-    this.#socket = hasMethod(this.#given, 'socket')
-      ? await callMethod(this.#given, 'socket', options)
-      : await connectedSocket(this.#host, textProperty(this.#given, 'path'))
+    if (this.#isRequested) throw new Error('Connection terminated')
+    this.#isRequested = true
+    this.#socket = hasMethod(this.#callerOptions, 'socket')
+      ? await callMethod(this.#callerOptions, 'socket', options)
+      : await connectedSocket(this.#host, textProperty(this.#callerOptions, 'path'))
     if (this.#isDropped) this.drop()
     return this.#socket
   }
@@ -45,7 +45,7 @@ export class OneSocket {
     this.#isDropped = true
     const socket = this.#socket
     if (property(socket, 'destroyed') === true) return
-    if (!property(this.#given, 'ssl')) {
+    if (!property(this.#callerOptions, 'ssl')) {
       callMethod(socket, 'destroy')
       return
     }
@@ -63,7 +63,7 @@ function connectedSocket(host: Host, path: string | undefined): Promise<Socket> 
     const socket = path === undefined ? connect(host.port, host.name) : connect(path)
     // The library verifies the certificate against this name.
     Object.assign(socket, { host: host.name, port: host.port })
-    socket.setTimeout(CONNECT_WITHIN, () => socket.destroy(new Error('timeout expired')))
+    socket.setTimeout(CONNECT_TIMEOUT_MS, () => socket.destroy(new Error('timeout expired')))
     socket.once('error', reject)
     socket.once('connect', () => {
       socket.setTimeout(0)

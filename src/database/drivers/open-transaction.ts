@@ -1,6 +1,6 @@
 import { DatabaseError } from '../../errors.ts'
 import type { Query, Row, TransactionSession } from '../database.ts'
-import { type TakeTurn, createTurns } from './turns.ts'
+import { type RunExclusive, createTurns } from './turns.ts'
 import type { Wire } from './wire.ts'
 
 /**
@@ -21,20 +21,20 @@ type Send = <T>(statement: SentStatement, send: (wire: Wire) => Promise<T>) => P
  */
 export class OpenTransaction implements TransactionSession {
   readonly #send: Send
-  readonly #takeTurn: TakeTurn = createTurns()
+  readonly #runExclusive: RunExclusive = createTurns()
   #failure: DatabaseError | undefined
-  #isOver = false
+  #isEnded = false
 
   constructor(send: Send) {
     this.#send = send
   }
 
   query(query: Query): Promise<readonly Row[]> {
-    return this.#takeTurn(() => this.#track(query, (wire) => wire.query(query)))
+    return this.#runExclusive(() => this.#track(query, (wire) => wire.query(query)))
   }
 
   execute(text: string): Promise<void> {
-    return this.#takeTurn(() =>
+    return this.#runExclusive(() =>
       this.#track({ name: 'execute', values: [text] }, (wire) => wire.execute(text)),
     )
   }
@@ -44,7 +44,7 @@ export class OpenTransaction implements TransactionSession {
    * committed.
    */
   async finish(): Promise<void> {
-    await this.refuseMore()
+    await this.rejectFurtherStatements()
     if (this.#failure === undefined) return
     try {
       await this.#send({ name: 'check' }, (wire) => wire.execute('select 1'))
@@ -54,19 +54,19 @@ export class OpenTransaction implements TransactionSession {
   }
 
   /** Refuses further statements. */
-  async refuseMore(): Promise<void> {
-    await this.#takeTurn(async () => {
-      this.#isOver = true
+  async rejectFurtherStatements(): Promise<void> {
+    await this.#runExclusive(async () => {
+      this.#isEnded = true
     })
   }
 
   async #track<T>(statement: SentStatement, send: (wire: Wire) => Promise<T>): Promise<T> {
-    if (this.#isOver) throw tooLateError(statement.name)
-    this.#isOver = statement.isLast === true
+    if (this.#isEnded) throw tooLateError(statement.name)
+    this.#isEnded = statement.isLast === true
     try {
       const result = await this.#send(statement, send)
       // Only a valid transaction runs a statement.
-      if (this.#isOver) this.#failure = undefined
+      if (this.#isEnded) this.#failure = undefined
       return result
     } catch (error) {
       if (error instanceof DatabaseError) this.#failure ??= error

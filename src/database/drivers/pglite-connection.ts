@@ -1,11 +1,11 @@
 import { DatabaseError } from '../../errors.ts'
 import { PLAN_SETTINGS, type Row, type Value } from '../database.ts'
 import { lockDirectory } from './directory-lock.ts'
-import { NEVER_TOO_IDLE, settingsText, UNLIMITED } from './session-settings.ts'
+import { NO_IDLE_TIMEOUT, settingsSql, NO_TRANSACTION_TIMEOUT } from './session-settings.ts'
 import { startPglite } from './start-pglite.ts'
 import type { StartOptions } from './start-pglite.ts'
 import { translateError } from './translate-error.ts'
-import { createYieldingTurns, createTurnsWithin, type TakeTurn, createTurns } from './turns.ts'
+import { withYielding, withWaitTimeout, type RunExclusive, createTurns } from './turns.ts'
 import type { Wire } from './wire.ts'
 
 /** The part of a PGlite, or of a PGliteWorker, that Millrace uses. */
@@ -40,20 +40,20 @@ export type PgliteTarget =
 /**
  * How long a statement waits, in milliseconds, while another transaction holds the only connection.
  */
-export const WAIT_LIMIT = 5_000
+export const WAIT_TIMEOUT_MS = 5_000
 
 /** The only connection of an embedded database, and how to take turns on it. */
 export interface PgliteConnection {
   readonly database: Pglite
   readonly wire: Wire
-  readonly takeTurn: TakeTurn
+  readonly runExclusive: RunExclusive
   /**
    * The transaction of the current turn, which PGlite's own methods need. Undefined if the instance
    * belongs to Millrace.
    */
   readonly transaction: () => PgliteQueryable | undefined
   /** The database is new, and was created with the tables of the default namespace. */
-  readonly beganWithTables: boolean
+  readonly startedWithTables: boolean
   close(): Promise<void>
 }
 
@@ -61,23 +61,23 @@ export interface PgliteConnection {
  * `wantsTables`: if the database is new, create it with the tables of the default namespace, if
  * possible.
  */
-export function connectionTo(
+export function openPgliteConnection(
   target: PgliteTarget,
-  wantsTables: boolean,
+  withTables: boolean,
 ): Promise<PgliteConnection> {
   if ('instance' in target) return sharedConnection(target.instance)
   return 'directory' in target
-    ? directoryConnection(target.directory, wantsTables)
-    : ownConnection({ wantsTables })
+    ? directoryConnection(target.directory, withTables)
+    : ownConnection({ wantsTables: withTables })
 }
 
 async function directoryConnection(
   directory: string,
-  wantsTables: boolean,
+  withTables: boolean,
 ): Promise<PgliteConnection> {
   const unlock = lockDirectory(directory)
   try {
-    const connection = await ownConnection({ directory, wantsTables })
+    const connection = await ownConnection({ directory, wantsTables: withTables })
     return { ...connection, close: () => connection.close().finally(unlock) }
   } catch (error) {
     unlock()
@@ -88,17 +88,17 @@ async function directoryConnection(
 async function ownConnection(options: StartOptions): Promise<PgliteConnection> {
   const started = await startPglite(options)
   const database: Pglite = started.database
-  await database.exec(settingsText({ ...PLAN_SETTINGS, ...NO_TIMEOUTS }))
-  const takeTurn = createYieldingTurns(createTurnsWithin(createTurns(), WAIT_LIMIT, waitError))
+  await database.exec(settingsSql({ ...PLAN_SETTINGS, ...NO_TIMEOUTS }))
+  const runExclusive = withYielding(withWaitTimeout(createTurns(), WAIT_TIMEOUT_MS, waitError))
   return {
     database,
-    takeTurn,
+    runExclusive,
     transaction: () => undefined,
-    beganWithTables: started.beganWithTables,
+    startedWithTables: started.startedWithTables,
     wire: wireOn(database, () => database, false),
     // Waits for running work, but not forever for a transaction that does not end.
     close: () =>
-      takeTurn(async () => {})
+      runExclusive(async () => {})
         .catch(() => {})
         .then(() => database.close()),
   }
@@ -108,12 +108,12 @@ async function sharedConnection(database: Pglite): Promise<PgliteConnection> {
   await database.waitReady
   // An object and not a variable: webpack's minimizer removes a variable that only an inner
   // function sets.
-  const turnOf: { transaction?: PgliteQueryable } = {}
-  const enter: TakeTurn = async (turn) => {
+  const currentTurn: { transaction?: PgliteQueryable } = {}
+  const enter: RunExclusive = async (turn) => {
     let failure: { readonly error: unknown } | undefined
     const work = async (transaction: PgliteQueryable) => {
-      turnOf.transaction = transaction
-      await transaction.exec(settingsText(PLAN_SETTINGS, 'set local'))
+      currentTurn.transaction = transaction
+      await transaction.exec(settingsSql(PLAN_SETTINGS, 'set local'))
       return turn().catch((error: unknown) => {
         failure = { error }
         throw error
@@ -128,10 +128,10 @@ async function sharedConnection(database: Pglite): Promise<PgliteConnection> {
   }
   return {
     database,
-    takeTurn: createYieldingTurns(createTurnsWithin(enter, WAIT_LIMIT, waitError)),
-    transaction: () => turnOf.transaction,
-    beganWithTables: false,
-    wire: wireOn(database, () => turnOf.transaction ?? database, true),
+    runExclusive: withYielding(withWaitTimeout(enter, WAIT_TIMEOUT_MS, waitError)),
+    transaction: () => currentTurn.transaction,
+    startedWithTables: false,
+    wire: wireOn(database, () => currentTurn.transaction ?? database, true),
     close: () => Promise.resolve(),
   }
 }
@@ -146,7 +146,7 @@ function wireOn(database: Pglite, current: () => PgliteQueryable, isTransactiona
     async execute(text) {
       await current().exec(text)
     },
-    get isGone() {
+    get isClosed() {
       return database.closed
     },
     // All sessions share the connection, so a session that ends leaves it open.
@@ -163,13 +163,13 @@ const NO_TIMEOUTS: Readonly<Record<string, string>> = {
   statement_timeout: '0',
   lock_timeout: '0',
   idle_in_transaction_session_timeout: '0',
-  ...NEVER_TOO_IDLE,
-  ...UNLIMITED,
+  ...NO_IDLE_TIMEOUT,
+  ...NO_TRANSACTION_TIMEOUT,
 }
 
 function waitError(): DatabaseError {
   return new DatabaseError(
-    `the embedded database has one connection, and a transaction has held it for ${WAIT_LIMIT} ms. ` +
+    `the embedded database has one connection, and a transaction has held it for ${WAIT_TIMEOUT_MS} ms. ` +
       'In a transaction of your own use mill.in(tx), which runs inside it.',
     { sqlstate: null, statement: null, retryable: false, outcomeUnknown: false },
   )

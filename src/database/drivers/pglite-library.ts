@@ -1,6 +1,6 @@
 import type * as pglite from '@electric-sql/pglite'
 import { DatabaseError } from '../../errors.ts'
-import { unbundled } from './unbundled.ts'
+import { importUnbundled } from './unbundled.ts'
 
 export type PgliteLibrary = typeof pglite
 
@@ -8,18 +8,18 @@ export type PgliteLibrary = typeof pglite
  * Imports PGlite without bundling it, because it reads WebAssembly and data from files beside its
  * code.
  */
-export async function pgliteLibrary(): Promise<PgliteLibrary> {
+export async function importPglite(): Promise<PgliteLibrary> {
   const name = NAME.join('/')
   try {
-    return await unbundled<PgliteLibrary>(name)
+    return await importUnbundled<PgliteLibrary>(name)
   } catch (cause) {
-    throw missing(name, cause)
+    throw notInstalledError(name, cause)
   }
 }
 
 const NAME = ['@electric-sql', 'pglite']
 
-function missing(name: string, cause: unknown): DatabaseError {
+function notInstalledError(name: string, cause: unknown): DatabaseError {
   return new DatabaseError(
     `the embedded database could not be loaded: ${name} is not installed where the program runs. ` +
       'A bundle does not hold it: install it beside, give open() a PGlite of yours, or the URL of a server.',

@@ -8,7 +8,7 @@ import type { PgliteConnection } from './pglite-connection.ts'
  * not report this, so `ping` checks it.
  */
 export async function listenOnPglite(
-  { database, takeTurn, transaction }: PgliteConnection,
+  { database, runExclusive, transaction }: PgliteConnection,
   channel: string,
   handlers: ListenHandlers,
 ): Promise<Listening> {
@@ -20,14 +20,14 @@ export async function listenOnPglite(
 
   async function listen(name: string, callback: (payload: string) => void): Promise<void> {
     callbacks.set(name, callback)
-    await takeTurn(() => database.listen(quoted(name), callback, transaction()))
+    await runExclusive(() => database.listen(quoted(name), callback, transaction()))
   }
 
   async function unlisten(name: string): Promise<void> {
     const callback = callbacks.get(name)
     callbacks.delete(name)
     if (callback === undefined || database.closed) return
-    await takeTurn(() => database.unlisten(quoted(name), callback, transaction()))
+    await runExclusive(() => database.unlisten(quoted(name), callback, transaction()))
   }
 
   await listen(channel, deliver)

@@ -1,6 +1,10 @@
 import { DatabaseError } from '../../errors.ts'
 import type { Engine, ListenHandlers, Listening, Session, SessionOptions } from '../database.ts'
-import { connectionTo, type PgliteConnection, type PgliteTarget } from './pglite-connection.ts'
+import {
+  openPgliteConnection,
+  type PgliteConnection,
+  type PgliteTarget,
+} from './pglite-connection.ts'
 import { listenOnPglite } from './pglite-listening.ts'
 import { createSession } from './session.ts'
 
@@ -32,13 +36,13 @@ class PgliteEngine implements Engine {
 
   async beginWithTables(): Promise<boolean> {
     if (this.#connection !== undefined) return false
-    const { beganWithTables } = await this.#connected(true)
-    return beganWithTables
+    const { startedWithTables } = await this.#connected(true)
+    return startedWithTables
   }
 
   async connect(_options: SessionOptions): Promise<Session> {
-    const { wire, takeTurn } = await this.#connected()
-    return createSession(wire, { takeTurn, timeoutMs: Number.POSITIVE_INFINITY })
+    const { wire, runExclusive } = await this.#connected()
+    return createSession(wire, { runExclusive, timeoutMs: Number.POSITIVE_INFINITY })
   }
 
   async listen(channel: string, handlers: ListenHandlers): Promise<Listening> {
@@ -56,9 +60,9 @@ class PgliteEngine implements Engine {
   }
 
   // The instance starts with the first session. After a failure the next session tries again.
-  #connected(wantsTables = false): Promise<PgliteConnection> {
+  #connected(withTables = false): Promise<PgliteConnection> {
     if (this.#closing !== undefined) return Promise.reject(closedError())
-    this.#connection ??= connectionTo(this.#target, wantsTables).catch((error: unknown) => {
+    this.#connection ??= openPgliteConnection(this.#target, withTables).catch((error: unknown) => {
       this.#connection = undefined
       throw error
     })

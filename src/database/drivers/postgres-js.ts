@@ -1,11 +1,11 @@
 import type { Engine, Query, Row, Value } from '../database.ts'
 import { requireWritable } from './connection-url.ts'
-import { closeOrDestroy, within } from './deadline.ts'
-import { type Host, OneSocket } from './one-socket.ts'
+import { closeOrDestroy, withTimeout } from './deadline.ts'
+import { type Host, SingleUseSocket } from './one-socket.ts'
 import { property, textProperty } from './property.ts'
 import { createServerEngine } from './server-engine.ts'
 import { connectionError } from './tls-error.ts'
-import { CONNECT_WITHIN, type OpenWire, type Wire, type WireOptions } from './wire.ts'
+import { CONNECT_TIMEOUT_MS, type OpenWire, type Wire, type WireOptions } from './wire.ts'
 
 /** The part of a postgres.js `sql` that Millrace uses: its configuration, never its connections. */
 export interface PostgresJs {
@@ -37,19 +37,21 @@ export async function queryPostgresJs(
   query: Query,
   prepare: boolean,
 ): Promise<readonly Row[]> {
-  const values = query.values.map((value) => (value === null ? null : sql.typed(value, UNKNOWN)))
+  const values = query.values.map((value) =>
+    value === null ? null : sql.typed(value, UNKNOWN_OID),
+  )
   return [...(await sql.unsafe(query.text, values, { prepare, simple: false }))]
 }
 
-const UNKNOWN = 705
+const UNKNOWN_OID = 705
 
 interface Instance extends PostgresJsQueryable {
   end(options: { timeout: number | null }): Promise<void>
 }
 
 function hostsOf(options: object): readonly OpenWire[] {
-  const names = listOf(property(options, 'host'))
-  const ports = listOf(property(options, 'port'))
+  const names = toArray(property(options, 'host'))
+  const ports = toArray(property(options, 'port'))
   if (names.length > 1) requireWritable(textProperty(options, 'target_session_attrs'))
   return names.map((name, index): OpenWire => {
     const host = { name: String(name), port: Number(ports[index] ?? ports[0]) }
@@ -57,39 +59,45 @@ function hostsOf(options: object): readonly OpenWire[] {
   })
 }
 
-async function openInstance(given: object, host: Host, options: WireOptions): Promise<Wire> {
-  const postgres = await library()
-  const socket = new OneSocket(given, host)
+async function openInstance(
+  callerOptions: object,
+  host: Host,
+  options: WireOptions,
+): Promise<Wire> {
+  const postgres = await loadLibrary()
+  const socket = new SingleUseSocket(callerOptions, host)
   const wire = new InstanceWire(socket, options)
   try {
-    await wire.connect((own) => postgres({ ...instanceOptions(given, host, options), ...own }))
+    await wire.connect((own) =>
+      postgres({ ...instanceOptions(callerOptions, host, options), ...own }),
+    )
   } catch (error) {
-    throw connectionError(error, { source: 'option', ssl: property(given, 'ssl') })
+    throw connectionError(error, { source: 'option', ssl: property(callerOptions, 'ssl') })
   }
   return wire
 }
 
 class InstanceWire implements Wire {
-  readonly #socket: OneSocket
+  readonly #socket: SingleUseSocket
   readonly #options: WireOptions
   #sql: Instance | undefined
-  #isGone = false
+  #isClosed = false
   #isPreparing: boolean
   #pid: number | undefined
 
-  constructor(socket: OneSocket, options: WireOptions) {
+  constructor(socket: SingleUseSocket, options: WireOptions) {
     this.#socket = socket
     this.#options = options
     this.#isPreparing = options.prepare
   }
 
-  async connect(make: (own: object) => Instance): Promise<void> {
-    this.#sql = make({
+  async connect(create: (own: object) => Instance): Promise<void> {
+    this.#sql = create({
       socket: (options: object) => this.#socket.open(options),
       onclose: () => this.#lose(),
     })
     try {
-      await within(CONNECT_WITHIN, this.#begin(), () => new Error('timeout expired'))
+      await withTimeout(CONNECT_TIMEOUT_MS, this.#readPid(), () => new Error('timeout expired'))
     } catch (error) {
       this.destroy()
       throw error
@@ -105,8 +113,8 @@ class InstanceWire implements Wire {
     await this.#instance().unsafe(text, [], { simple: true })
   }
 
-  get isGone(): boolean {
-    return this.#isGone
+  get isClosed(): boolean {
+    return this.#isClosed
   }
 
   get pid(): number | undefined {
@@ -117,23 +125,23 @@ class InstanceWire implements Wire {
     return this.#socket.received
   }
 
-  prepareNoMore(): void {
+  disablePrepare(): void {
     this.#isPreparing = false
   }
 
   destroy(): void {
-    this.#isGone = true
+    this.#isClosed = true
     this.#socket.drop()
     this.#sql?.end({ timeout: 0 }).catch(() => {})
   }
 
   async end(): Promise<void> {
-    if (this.#isGone) return
+    if (this.#isClosed) return
     await closeOrDestroy(this.#instance().end({ timeout: null }), () => this.destroy())
   }
 
   // A postgres.js statement knows the server process that it was sent to.
-  async #begin(): Promise<void> {
+  async #readPid(): Promise<void> {
     const statement = this.#instance().unsafe('select 1', [], { simple: true })
     await statement
     this.#pid = Number(property(property(statement, 'state'), 'pid'))
@@ -145,16 +153,16 @@ class InstanceWire implements Wire {
   }
 
   #lose(): void {
-    this.#isGone = true
-    this.#options.onGone?.(new Error('the connection was closed'))
+    this.#isClosed = true
+    this.#options.onClose?.(new Error('the connection was closed'))
   }
 }
 
 // Keeps only the options that are needed to connect. The caller's types, transforms and hooks are
 // for his own statements.
-function instanceOptions(given: object, host: Host, options: WireOptions): object {
-  const kept = KEPT.map((name) => [name, property(given, name)] as const)
-  const connection = property(given, 'connection')
+function instanceOptions(callerOptions: object, host: Host, options: WireOptions): object {
+  const kept = CONNECTION_OPTIONS.map((name) => [name, property(callerOptions, name)] as const)
+  const connection = property(callerOptions, 'connection')
   return {
     ...Object.fromEntries(kept.filter(([, value]) => value !== undefined)),
     host: host.name,
@@ -173,7 +181,7 @@ function instanceOptions(given: object, host: Host, options: WireOptions): objec
   }
 }
 
-const KEPT = [
+const CONNECTION_OPTIONS = [
   'database',
   'user',
   'pass',
@@ -185,15 +193,15 @@ const KEPT = [
   'keep_alive',
 ] as const
 
-async function library(): Promise<(options: object) => Instance> {
-  const postgres = await installed()
+async function loadLibrary(): Promise<(options: object) => Instance> {
+  const postgres = await importPostgres()
   if (!isLibrary(postgres)) throw new Error('the package "postgres" is not postgres.js')
   return postgres
 }
 
 // Most applications do not use this package. Bundlers accept that it is missing if its import is
 // inside a `try`.
-async function installed(): Promise<unknown> {
+async function importPostgres(): Promise<unknown> {
   try {
     const { default: postgres }: { default: unknown } = await import('postgres')
     return postgres
@@ -206,6 +214,6 @@ function isLibrary(value: unknown): value is (options: object) => Instance {
   return typeof value === 'function'
 }
 
-function listOf(value: unknown): readonly unknown[] {
+function toArray(value: unknown): readonly unknown[] {
   return Array.isArray(value) ? value : [value]
 }

@@ -27,8 +27,8 @@ export function callMethod(holder: unknown, name: string, ...values: readonly un
 }
 
 /** Describes a value in an error: by the name of its class, without its content. */
-export function nameOf(given: unknown): unknown {
-  return property(property(given, 'constructor'), 'name') ?? given
+export function nameOf(value: unknown): unknown {
+  return property(property(value, 'constructor'), 'name') ?? value
 }
 
 function isHolder(value: unknown): value is object {

@@ -1,24 +1,24 @@
 import { DatabaseError } from '../../errors.ts'
 import type { Engine, ListenHandlers, Listening, Session, SessionOptions } from '../database.ts'
-import { within } from './deadline.ts'
+import { withTimeout } from './deadline.ts'
 import { listenOn } from './listening.ts'
 import {
   KEEP_MEMORY,
-  LOOK,
-  connectionFacts,
+  CONNECTION_INFO,
+  parseConnectionInfo,
   pinnedBegin,
   sessionSettings,
-  settingsText,
-  UNLIMITED,
-  UNTIMED,
+  settingsSql,
+  NO_TRANSACTION_TIMEOUT,
+  NO_STATEMENT_TIMEOUT,
 } from './session-settings.ts'
-import type { ConnectionFacts } from './session-settings.ts'
+import type { ConnectionInfo } from './session-settings.ts'
 import { createSession } from './session.ts'
 import { lastHostError } from './tls-error.ts'
 import { createTurns } from './turns.ts'
-import { endIdleProcesses, createUnansweredWatch } from './unanswered.ts'
-import type { UnansweredWatch } from './unanswered.ts'
-import { CONNECT_WITHIN } from './wire.ts'
+import { endIdleProcesses, createResponseWatchdog } from './unanswered.ts'
+import type { ResponseWatchdog } from './unanswered.ts'
+import { CONNECT_TIMEOUT_MS } from './wire.ts'
 import type { OpenWire, Wire, WireOptions } from './wire.ts'
 
 /**
@@ -36,7 +36,7 @@ class ServerEngine implements Engine {
   readonly #hosts: readonly OpenWire[]
   /** The open connections, with the index of their host. */
   readonly #wires = new Map<Wire, number>()
-  readonly #unanswered: UnansweredWatch
+  readonly #watchdog: ResponseWatchdog
   #maxConnections = Number.POSITIVE_INFINITY
   #connecting = 0
   #preferred = 0
@@ -46,36 +46,36 @@ class ServerEngine implements Engine {
   constructor(driver: Engine['driver'], hosts: readonly OpenWire[]) {
     this.driver = driver
     this.#hosts = hosts
-    this.#unanswered = createUnansweredWatch((silent) => this.#endIdle(silent))
+    this.#watchdog = createResponseWatchdog((silent) => this.#endIdle(silent))
   }
 
   async connect(options: SessionOptions): Promise<Session> {
     const startup = sessionSettings(options)
-    const { wire, look } = await this.#open({
+    const { wire, look: info } = await this.#open({
       applicationName: `millrace ${options.purpose}`,
       settings: startup,
       prepare: options.prepare ?? true,
       isPipelined: options.isPipelined,
     })
-    const settings = look.limitsTransactions ? { ...startup, ...UNLIMITED } : startup
+    const settings = info.limitsTransactions ? { ...startup, ...NO_TRANSACTION_TIMEOUT } : startup
     // A plan is kept only if it was made with our settings. Behind a pooler a missing prepared statement would
     // fail the whole transaction.
-    const canPin = wire.isPipelined === true && wire.pid === look.pid
-    if (options.isPipelined === true && !canPin) wire.prepareNoMore?.()
+    const canPin = wire.isPipelined === true && wire.pid === info.pid
+    if (options.isPipelined === true && !canPin) wire.disablePrepare?.()
     const session = createSession(wire, {
       canPin,
-      takeTurn: createTurns(),
+      runExclusive: createTurns(),
       timeoutMs: options.timeoutMs,
-      ...(look.isPinned
+      ...(info.hasSettings
         ? {}
         : {
             begin: pinnedBegin(settings),
-            alwaysInTransaction: !look.isSound || options.lockTimeoutMs !== undefined,
+            alwaysInTransaction: !info.hasSafeDefaults || options.lockTimeoutMs !== undefined,
           }),
     })
     // With a pooler each statement may reach another server process, so this check is impossible.
-    if (wire.pid === look.pid) this.#unanswered.add(session, look.serverProcess)
-    if (look.isPinned && look.limitsTransactions) await removeTransactionLimit(session)
+    if (wire.pid === info.pid) this.#watchdog.add(session, info.serverProcess)
+    if (info.hasSettings && info.limitsTransactions) await removeTransactionLimit(session)
     // This only saves time, so a failure does not matter.
     if (options.keepsMemory === true) await session.query(KEEP_MEMORY).catch(() => {})
     return session
@@ -91,7 +91,7 @@ class ServerEngine implements Engine {
 
   async close(): Promise<void> {
     this.#isClosed = true
-    this.#unanswered.close()
+    this.#watchdog.close()
     await Promise.all([...this.#wires.keys()].map((wire) => wire.end()))
   }
 
@@ -102,14 +102,14 @@ class ServerEngine implements Engine {
   async #endIdle(silent: () => readonly string[]): Promise<ReadonlySet<string>> {
     const { wire } = await this.#open({
       applicationName: 'millrace look',
-      settings: UNTIMED,
+      settings: NO_STATEMENT_TIMEOUT,
       prepare: false,
     })
     try {
       const processes = silent()
       if (processes.length === 0) return new Set()
       const end = wire.query(endIdleProcesses(processes))
-      const rows = await within(CONNECT_WITHIN, end, noResponseError)
+      const rows = await withTimeout(CONNECT_TIMEOUT_MS, end, noResponseError)
       return new Set(rows.map(({ process }) => String(process)))
     } finally {
       await wire.end()
@@ -125,7 +125,7 @@ class ServerEngine implements Engine {
     try {
       return await this.#openAny(options)
     } catch (error) {
-      if (!(error instanceof DatabaseError) || !mayBeForSettings(error)) throw error
+      if (!(error instanceof DatabaseError) || !mayBeCausedBySettings(error)) throw error
       const opened = await this.#openAny({ ...options, settings: {} })
       this.#sendsSettings = !MENTIONS_SETTINGS.test(error.message)
       return opened
@@ -154,17 +154,17 @@ class ServerEngine implements Engine {
     const open = this.#hosts[index]
     if (open === undefined || this.#isClosed) throw closedError()
     let wire: Wire | undefined
-    const onGone = (error: unknown) => {
+    const onClose = (error: unknown) => {
       if (wire !== undefined) this.#wires.delete(wire)
-      options.onGone?.(error)
+      options.onClose?.(error)
     }
     // A destroyed connection reports its end a moment later.
-    for (const each of this.#wires.keys()) if (each.isGone) this.#wires.delete(each)
+    for (const each of this.#wires.keys()) if (each.isClosed) this.#wires.delete(each)
     if (this.#wires.size + this.#connecting >= this.#maxConnections)
       throw budgetError(this.#maxConnections)
     this.#connecting += 1
     try {
-      wire = await open({ ...options, onGone })
+      wire = await open({ ...options, onClose })
     } finally {
       this.#connecting -= 1
     }
@@ -173,13 +173,13 @@ class ServerEngine implements Engine {
       await wire.end()
       throw closedError()
     }
-    const look = await readFacts(wire, options)
-    if (!look.takesWrites && this.#hosts.length > 1) {
+    const info = await readConnectionInfo(wire, options)
+    if (!info.isWritable && this.#hosts.length > 1) {
       wire.destroy()
       throw readOnlyError()
     }
     this.#closeOtherHosts(index)
-    return { wire, look }
+    return { wire, look: info }
   }
 
   // Closes connections to other hosts. Only one host accepts writes at a time, so the others may be
@@ -191,26 +191,33 @@ class ServerEngine implements Engine {
 
 const MENTIONS_SETTINGS = /parameter|option/i
 
-function mayBeForSettings({ sqlstate, message }: DatabaseError): boolean {
+function mayBeCausedBySettings({ sqlstate, message }: DatabaseError): boolean {
   if (sqlstate === null) return false
-  return FOR_SETTINGS.has(sqlstate) || (NAMING.test(sqlstate) && MENTIONS_SETTINGS.test(message))
+  return (
+    SETTINGS_SQLSTATES.has(sqlstate) ||
+    (AMBIGUOUS_SQLSTATE.test(sqlstate) && MENTIONS_SETTINGS.test(message))
+  )
 }
 
-const FOR_SETTINGS: ReadonlySet<string> = new Set(['08P01', '0A000'])
+const SETTINGS_SQLSTATES: ReadonlySet<string> = new Set(['08P01', '0A000'])
 
 // Codes for a setting that is unknown, forbidden or has a wrong value, and codes that poolers use
 // for errors of their own.
-const NAMING = /^(?:22023|42501|42704|58|XX)/
+const AMBIGUOUS_SQLSTATE = /^(?:22023|42501|42704|58|XX)/
 
 interface Opened {
   readonly wire: Wire
-  readonly look: ConnectionFacts
+  readonly look: ConnectionInfo
 }
 
-async function readFacts(wire: Wire, { settings }: WireOptions): Promise<ConnectionFacts> {
+async function readConnectionInfo(wire: Wire, { settings }: WireOptions): Promise<ConnectionInfo> {
   try {
-    const [row] = await within(CONNECT_WITHIN, wire.query(LOOK), noResponseError)
-    return connectionFacts(row, settings)
+    const [row] = await withTimeout(
+      CONNECT_TIMEOUT_MS,
+      wire.query(CONNECTION_INFO),
+      noResponseError,
+    )
+    return parseConnectionInfo(row, settings)
   } catch (error) {
     wire.destroy()
     throw error
@@ -219,7 +226,7 @@ async function readFacts(wire: Wire, { settings }: WireOptions): Promise<Connect
 
 async function removeTransactionLimit(session: Session): Promise<void> {
   try {
-    await session.execute(settingsText(UNLIMITED))
+    await session.execute(settingsSql(NO_TRANSACTION_TIMEOUT))
   } catch (error) {
     // The caller does not get the session, so it must be closed here.
     session.destroy()
@@ -229,7 +236,7 @@ async function removeTransactionLimit(session: Session): Promise<void> {
 
 function noResponseError(): DatabaseError {
   return new DatabaseError(
-    `the server took the connection, and its first statement had no answer after ${CONNECT_WITHIN} ms. ` +
+    `the server took the connection, and its first statement had no answer after ${CONNECT_TIMEOUT_MS} ms. ` +
       'A pooler without a free connection keeps its clients waiting so: raise its default_pool_size.',
     { sqlstate: null, statement: null, retryable: true, outcomeUnknown: false },
   )

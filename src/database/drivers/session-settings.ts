@@ -1,4 +1,4 @@
-import { LONGEST_STATEMENT, PLAN_SETTINGS } from '../database.ts'
+import { MAX_STATEMENT_TIMEOUT_MS, PLAN_SETTINGS } from '../database.ts'
 import type { Query, Row, SessionOptions } from '../database.ts'
 
 /**
@@ -43,23 +43,23 @@ export function sessionSettings({
     DateStyle: 'ISO, MDY',
     extra_float_digits: '1',
     quote_all_identifiers: 'off',
-    statement_timeout: String(Math.min(timeoutMs + 1_000, LONGEST_STATEMENT)),
+    statement_timeout: String(Math.min(timeoutMs + 1_000, MAX_STATEMENT_TIMEOUT_MS)),
     idle_in_transaction_session_timeout: '30s',
-    ...NEVER_TOO_IDLE,
+    ...NO_IDLE_TIMEOUT,
     ...(isShared === true ? {} : { search_path: 'pg_catalog,pg_temp', lock_timeout: '0' }),
     ...(lockTimeoutMs === undefined ? {} : { lock_timeout: String(lockTimeoutMs) }),
   }
 }
 
 /** For all sessions. */
-export const NEVER_TOO_IDLE: Readonly<Record<string, string>> = { idle_session_timeout: '0' }
+export const NO_IDLE_TIMEOUT: Readonly<Record<string, string>> = { idle_session_timeout: '0' }
 
 /**
  * For sessions that listen or send a single query. The client limits how long their statements
  * take.
  */
-export const UNTIMED: Readonly<Record<string, string>> = {
-  ...NEVER_TOO_IDLE,
+export const NO_STATEMENT_TIMEOUT: Readonly<Record<string, string>> = {
+  ...NO_IDLE_TIMEOUT,
   statement_timeout: '0',
 }
 
@@ -68,15 +68,15 @@ export const UNTIMED: Readonly<Record<string, string>> = {
  * refuse a connection that sends this setting, so it is made only after the server has shown that
  * it knows it.
  */
-export const UNLIMITED: Readonly<Record<string, string>> = { transaction_timeout: '0' }
+export const NO_TRANSACTION_TIMEOUT: Readonly<Record<string, string>> = { transaction_timeout: '0' }
 
 /** What the check of a new connection found. */
-export interface ConnectionFacts {
-  readonly takesWrites: boolean
+export interface ConnectionInfo {
+  readonly isWritable: boolean
   /** Our settings arrived. */
-  readonly isPinned: boolean
+  readonly hasSettings: boolean
   /** Statements mean the same without our settings. */
-  readonly isSound: boolean
+  readonly hasSafeDefaults: boolean
   /** The role or the database limits how long a transaction may take. */
   readonly limitsTransactions: boolean
   /** The number of the server process. */
@@ -91,7 +91,7 @@ export interface ConnectionFacts {
 /**
  * Not prepared: behind a pooler the prepared statement would stay on a connection that others use.
  */
-export const LOOK: Query = {
+export const CONNECTION_INFO: Query = {
   name: 'look',
   text: `select
   pg_catalog.pg_backend_pid() as pid,
@@ -111,24 +111,24 @@ export const LOOK: Query = {
   isUnprepared: true,
 }
 
-export function connectionFacts(
+export function parseConnectionInfo(
   row: Row | undefined,
   sent: Readonly<Record<string, string>>,
-): ConnectionFacts {
+): ConnectionInfo {
   const limits = [Number(row?.['seconds']), Number(row?.['lifetime'])]
   return {
-    takesWrites: row?.['read_only'] === 'off',
+    isWritable: row?.['read_only'] === 'off',
     // A pooler passes all of them or none.
-    isPinned:
+    hasSettings:
       'enable_seqscan' in sent
         ? row?.['seqscan'] === 'off'
         : limits[0] === Number(sent['statement_timeout']) / 1_000,
-    isSound:
+    hasSafeDefaults:
       row?.['isolation'] === 'read committed' &&
       String(row['spelling']).startsWith('ISO') &&
       Number(row['digits']) >= 1 &&
       row['quotes'] === 'off' &&
-      limits.every((seconds) => seconds === 0 || seconds >= SHORTEST_TIMEOUT),
+      limits.every((seconds) => seconds === 0 || seconds >= MIN_ROLE_TIMEOUT_SECONDS),
     limitsTransactions: limits[1] !== 0,
     pid: Number(row?.['pid']),
     serverProcess: `${String(row?.['pid'])} ${String(row?.['began'])}`,
@@ -137,27 +137,27 @@ export function connectionFacts(
 
 // In seconds. A shorter timeout of the role would end our statements again and again while they
 // wait for each other.
-const SHORTEST_TIMEOUT = 5
+const MIN_ROLE_TIMEOUT_SECONDS = 5
 
 /** The beginning of a transaction if a pooler has dropped our settings. */
 export function pinnedBegin(settings: Readonly<Record<string, string>>): string {
   // `begin` already sets the isolation level.
   const { default_transaction_isolation: _isolation, ...local } = settings
-  return `begin isolation level read committed; ${settingsText(local, 'set local')}`
+  return `begin isolation level read committed; ${settingsSql(local, 'set local')}`
 }
 
 /** The settings as SQL statements. */
-export function settingsText(
+export function settingsSql(
   settings: Readonly<Record<string, string>>,
   set: 'set' | 'set local' = 'set',
 ): string {
   return Object.entries(settings)
-    .map(([name, value]) => `${set} ${name} = ${LISTS.has(name) ? value : `'${value}'`}`)
+    .map(([name, value]) => `${set} ${name} = ${LIST_SETTINGS.has(name) ? value : `'${value}'`}`)
     .join('; ')
 }
 
 // Lists. In quotes they would be a single element.
-const LISTS: ReadonlySet<string> = new Set(['DateStyle', 'search_path'])
+const LIST_SETTINGS: ReadonlySet<string> = new Set(['DateStyle', 'search_path'])
 
 /**
  * Lets a server process keep the memory that its statements free. A claim of 1 000 jobs takes 700

@@ -1,13 +1,13 @@
 import { DatabaseError } from '../../errors.ts'
 import type { Query, Row, Session, TransactionSession } from '../database.ts'
-import { within } from './deadline.ts'
+import { withTimeout } from './deadline.ts'
 import { OpenTransaction } from './open-transaction.ts'
 import type { SentStatement } from './open-transaction.ts'
 import { endsSession, isUnprepared } from './sqlstates.ts'
 import { isFullQueue } from '../notifier/notification-queue.ts'
-import { disconnected, translateError } from './translate-error.ts'
-import type { Circumstances } from './translate-error.ts'
-import type { TakeTurn } from './turns.ts'
+import { disconnectedError, translateError } from './translate-error.ts'
+import type { ErrorContext } from './translate-error.ts'
+import type { RunExclusive } from './turns.ts'
 import type { WatchedSession } from './unanswered.ts'
 import type { Wire } from './wire.ts'
 
@@ -22,7 +22,7 @@ export function createSession(wire: Wire, options: WireSessionOptions): Session 
 }
 
 export interface WireSessionOptions {
-  readonly takeTurn: TakeTurn
+  readonly runExclusive: RunExclusive
   readonly timeoutMs: number
   /** The statement that begins a transaction. Default: READ COMMITTED. */
   readonly begin?: string | undefined
@@ -41,46 +41,48 @@ const PIN = 'set local enable_seqscan = off'
 
 class WireSession implements Session, WatchedSession {
   readonly #wire: Wire
-  readonly #takeTurn: TakeTurn
+  readonly #runExclusive: RunExclusive
   readonly #timeoutMs: number
   readonly #begin: string
-  readonly #isBracketed: boolean
+  readonly #alwaysInTransaction: boolean
   readonly #canPin: boolean
   #last: Promise<unknown> = Promise.resolve()
   #closing: Promise<void> | undefined
-  #wentSilent = false
+  #hasTimedOut = false
   #sent = 0
   #current: SentStatement | undefined
 
   constructor(wire: Wire, options: WireSessionOptions) {
     this.#wire = wire
-    this.#takeTurn = options.takeTurn
+    this.#runExclusive = options.runExclusive
     this.#timeoutMs = options.timeoutMs
     this.#begin = options.begin ?? BEGIN
-    this.#isBracketed = options.alwaysInTransaction ?? false
+    this.#alwaysInTransaction = options.alwaysInTransaction ?? false
     this.#canPin = options.canPin ?? false
   }
 
   query(query: Query): Promise<readonly Row[]> {
-    return this.#turn(() => this.#once(query).catch((error) => this.#again(error, query)))
+    return this.#enqueue(() =>
+      this.#runQuery(query).catch((error) => this.#retryQuery(error, query)),
+    )
   }
 
   execute(text: string): Promise<void> {
-    return this.#turn(() =>
+    return this.#enqueue(() =>
       this.#send({ name: 'execute', values: [text] }, true, (wire) => wire.execute(text)),
     )
   }
 
   transaction<T>(work: (transaction: TransactionSession) => Promise<T>): Promise<T> {
-    return this.#turn(() => this.#transact(work))
+    return this.#enqueue(() => this.#transact(work))
   }
 
   get isLost(): boolean {
-    return this.#wire.isGone
+    return this.#wire.isClosed
   }
 
   get hasTimedOut(): boolean {
-    return this.#wentSilent
+    return this.#hasTimedOut
   }
 
   get activity(): number | null {
@@ -89,7 +91,7 @@ class WireSession implements Session, WatchedSession {
   }
 
   markDead(): void {
-    this.#wentSilent = true
+    this.#hasTimedOut = true
     this.#wire.destroy()
   }
 
@@ -106,15 +108,15 @@ class WireSession implements Session, WatchedSession {
     return this.close()
   }
 
-  async #turn<T>(work: () => Promise<T>): Promise<T> {
+  async #enqueue<T>(work: () => Promise<T>): Promise<T> {
     if (this.#closing !== undefined) throw closedError()
-    const turn = this.#takeTurn(work)
+    const turn = this.#runExclusive(work)
     this.#last = turn.catch(() => {})
     return turn
   }
 
-  #once(query: Query): Promise<readonly Row[]> {
-    if (this.#isBracketed) return this.#transact((transaction) => transaction.query(query))
+  #runQuery(query: Query): Promise<readonly Row[]> {
+    if (this.#alwaysInTransaction) return this.#transact((transaction) => transaction.query(query))
     return this.#send(query, true, (wire) => wire.query(query))
   }
 
@@ -122,43 +124,43 @@ class WireSession implements Session, WatchedSession {
   // connection, or by another client; then this and all later statements are sent unprepared. Or
   // its commit found the server's queue of notifications full; the second try then sends no hint.
   // In both cases it had no effect.
-  #again(error: unknown, query: Query): Promise<readonly Row[]> {
+  #retryQuery(error: unknown, query: Query): Promise<readonly Row[]> {
     if (!(error instanceof DatabaseError)) throw error
     if (!isUnprepared(error.sqlstate) && !isFullQueue(error)) throw error
-    return this.#once(query)
+    return this.#runQuery(query)
   }
 
   async #transact<T>(work: (transaction: TransactionSession) => Promise<T>): Promise<T> {
     const isPipelined = this.#wire.isPipelined === true
-    let begun: Promise<void> | undefined
+    let started: Promise<void> | undefined
     let committed: Promise<void> | undefined
     const transaction = new OpenTransaction(async (statement, send) => {
       if (!isPipelined) return this.#send(statement, false, send)
       const pin = statement.isPinned === true && this.#canPin ? PIN : undefined
-      if (begun === undefined)
-        begun = this.#bracket(pin === undefined ? this.#begin : `${this.#begin}; ${pin}`)
+      if (started === undefined)
+        started = this.#sendControl(pin === undefined ? this.#begin : `${this.#begin}; ${pin}`)
       // If this fails, so does the statement.
-      else if (pin !== undefined) this.#bracket(pin).catch(() => undefined)
+      else if (pin !== undefined) this.#sendControl(pin).catch(() => undefined)
       const isLast = statement.isLast === true
       const sent = this.#send(statement, isLast, send)
       // If the statement fails, the server turns this commit into a rollback.
-      if (isLast) committed = this.#bracket('commit')
-      return (await Promise.all([begun, sent, committed]))[1]
+      if (isLast) committed = this.#sendControl('commit')
+      return (await Promise.all([started, sent, committed]))[1]
     })
     try {
-      if (!isPipelined) await this.#bracket(this.#begin)
+      if (!isPipelined) await this.#sendControl(this.#begin)
       const result = await work(transaction)
       await transaction.finish()
-      await (committed ?? this.#bracket('commit'))
+      await (committed ?? this.#sendControl('commit'))
       return result
     } catch (error) {
-      await transaction.refuseMore()
+      await transaction.rejectFurtherStatements()
       await this.#rollback()
       throw error
     }
   }
 
-  async #bracket(text: string): Promise<void> {
+  async #sendControl(text: string): Promise<void> {
     if (this.#wire.isTransactional === true) return
     const name = text.split(' ', 1)[0] ?? text
     await this.#send({ name }, name === 'commit', (wire) => wire.execute(text))
@@ -166,9 +168,9 @@ class WireSession implements Session, WatchedSession {
 
   // If the rollback fails, the state of the connection is unknown.
   async #rollback(): Promise<void> {
-    if (this.#wire.isGone) return
+    if (this.#wire.isClosed) return
     try {
-      await this.#bracket('rollback')
+      await this.#sendControl('rollback')
     } catch {
       this.#wire.destroy()
     }
@@ -176,10 +178,10 @@ class WireSession implements Session, WatchedSession {
 
   // A library may report a broken socket with an unknown message, for example from TLS. A closed
   // connection then shows the cause.
-  #failure(error: unknown, circumstances: Circumstances): DatabaseError {
-    const failure = translateError(error, circumstances)
+  #failure(error: unknown, context: ErrorContext): DatabaseError {
+    const failure = translateError(error, context)
     const isUnknown = failure.sqlstate === null && !failure.retryable
-    return isUnknown && this.#wire.isGone ? disconnected(error, circumstances) : failure
+    return isUnknown && this.#wire.isClosed ? disconnectedError(error, context) : failure
   }
 
   async #send<T>(
@@ -188,19 +190,19 @@ class WireSession implements Session, WatchedSession {
     send: (wire: Wire) => Promise<T>,
   ): Promise<T> {
     const { name: statement, timeoutMs = this.#timeoutMs } = sentStatement
-    if (this.#wire.isGone) throw lostError(statement, this.#wire.goneBy)
+    if (this.#wire.isClosed) throw lostError(statement, this.#wire.closeReason)
     this.#sent += 1
     this.#current = sentStatement
     try {
-      const late = () => {
-        this.#wentSilent = true
+      const onTimeout = () => {
+        this.#hasTimedOut = true
         return timeoutError(statement, timeoutMs, mayHaveApplied)
       }
-      return await within(timeoutMs, send(this.#wire), late)
+      return await withTimeout(timeoutMs, send(this.#wire), onTimeout)
     } catch (error) {
       const failure = this.#failure(error, { statement, mayHaveApplied })
       if (endsConnection(failure)) this.#wire.destroy()
-      if (isUnprepared(failure.sqlstate)) this.#wire.prepareNoMore?.()
+      if (isUnprepared(failure.sqlstate)) this.#wire.disablePrepare?.()
       throw failure
     } finally {
       if (this.#current === sentStatement) this.#current = undefined
@@ -210,10 +212,10 @@ class WireSession implements Session, WatchedSession {
 
 // In characters. Over a slow network a longer text takes so long to arrive that a missing response
 // means nothing.
-const LONG = 50_000
+const LONG_VALUE_LENGTH = 50_000
 
 function isLong({ values = [] }: SentStatement): boolean {
-  return values.some((value) => typeof value === 'string' && value.length > LONG)
+  return values.some((value) => typeof value === 'string' && value.length > LONG_VALUE_LENGTH)
 }
 
 function endsConnection({ sqlstate, retryable, outcomeUnknown }: DatabaseError): boolean {
@@ -233,12 +235,14 @@ function timeoutError(
 }
 
 // The server may have said why it ended the session while it was idle.
-function lostError(statement: string, goneBy: unknown): DatabaseError {
-  const circumstances: Circumstances = { statement, mayHaveApplied: false, isUnsent: true }
-  const lost = disconnected(new Error('the connection was lost before it was sent'), circumstances)
-  if (goneBy === undefined) return lost
-  const last = translateError(goneBy, circumstances)
-  return last.sqlstate === null ? lost : new DatabaseError(last.message, lost, { cause: goneBy })
+function lostError(statement: string, closeReason: unknown): DatabaseError {
+  const context: ErrorContext = { statement, mayHaveApplied: false, isUnsent: true }
+  const lost = disconnectedError(new Error('the connection was lost before it was sent'), context)
+  if (closeReason === undefined) return lost
+  const last = translateError(closeReason, context)
+  return last.sqlstate === null
+    ? lost
+    : new DatabaseError(last.message, lost, { cause: closeReason })
 }
 
 function closedError(): DatabaseError {

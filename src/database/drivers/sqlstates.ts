@@ -16,7 +16,7 @@ export function isRetryable(sqlstate: string): boolean {
  * not known to be permanent. Poolers use the same codes for an unknown database, which only the
  * message shows.
  */
-export function isPassingRefusal(sqlstate: string, message: string): boolean {
+export function isTransientRefusal(sqlstate: string, message: string): boolean {
   if (MENTIONS_PERMANENT.test(message)) return false
   return isRetryable(sqlstate) || !PERMANENT.some((prefix) => sqlstate.startsWith(prefix))
 }

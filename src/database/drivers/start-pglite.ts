@@ -4,7 +4,7 @@ import { clearInterval, setInterval } from 'node:timers'
 import type { PGlite, PGliteOptions } from '@electric-sql/pglite'
 import { readNewDatabase } from './new-database.ts'
 import type { NewDatabase, NewFile } from './new-database.ts'
-import { pgliteLibrary } from './pglite-library.ts'
+import { importPglite } from './pglite-library.ts'
 import type { PgliteLibrary } from './pglite-library.ts'
 
 type MemoryFS = InstanceType<PgliteLibrary['MemoryFS']>
@@ -22,7 +22,7 @@ export interface StartOptions {
 export interface StartedPglite {
   readonly database: PGlite
   /** The database is new, and was created with the tables. */
-  readonly beganWithTables: boolean
+  readonly startedWithTables: boolean
 }
 
 /**
@@ -31,38 +31,38 @@ export interface StartedPglite {
  * there are no such files, PGlite creates the database itself, which takes seconds.
  */
 export async function startPglite(options: StartOptions = {}): Promise<StartedPglite> {
-  const { directory, wantsTables = false } = options
+  const { directory, wantsTables: withTables = false } = options
   const [library, packed] = await Promise.all([
-    pgliteLibrary(),
-    isNew(directory) ? readNewDatabase(wantsTables) : undefined,
+    importPglite(),
+    isNew(directory) ? readNewDatabase(withTables) : undefined,
   ])
   if (packed === undefined)
-    return { database: await started(library, directory), beganWithTables: false }
+    return { database: await createInstance(library, directory), startedWithTables: false }
   try {
     if (directory !== undefined) writeFiles(directory, packed)
-    const database = await started(library, directory, packed)
-    return { database, beganWithTables: packed.hasTables }
+    const database = await createInstance(library, directory, packed)
+    return { database, startedWithTables: packed.hasTables }
   } catch {
     if (directory !== undefined) removeFiles(directory, packed)
-    return { database: await started(library, directory), beganWithTables: false }
+    return { database: await createInstance(library, directory), startedWithTables: false }
   }
 }
 
-async function started(
+async function createInstance(
   library: PgliteLibrary,
   directory: string | undefined,
   packed?: NewDatabase,
 ): Promise<PGlite> {
   const options: PGliteOptions = { startParams: startParameters(library, directory) }
   if (directory !== undefined) options.dataDir = directory
-  else if (packed !== undefined) options.fs = memoryWith(library, packed)
+  else if (packed !== undefined) options.fs = createMemoryFs(library, packed)
   // A timer keeps the event loop alive while V8 compiles the WebAssembly. Without it Node waits for
   // all background work of V8, half a second more, before the start continues.
-  const kept = setInterval(() => {}, 1_000)
+  const keepAlive = setInterval(() => {}, 1_000)
   try {
     return await library.PGlite.create(options)
   } finally {
-    clearInterval(kept)
+    clearInterval(keepAlive)
   }
 }
 
@@ -72,24 +72,27 @@ function isNew(directory: string | undefined): boolean {
 
 // PostgreSQL prepares its buffers when it starts. With the 128 MB that initdb writes into the
 // settings, that takes as long as all the rest.
-const BUFFERS = '16MB'
-const BUFFERS_OF_INITDB = '128MB'
+const SHARED_BUFFERS = '16MB'
+const INITDB_SHARED_BUFFERS = '128MB'
 
 function startParameters({ PGlite }: PgliteLibrary, directory: string | undefined): string[] {
-  const own = directory === undefined ? [] : ownBuffers(directory)
-  const isChosen = own.some((value) => value !== BUFFERS_OF_INITDB)
-  return [...PGlite.defaultStartParams, ...(isChosen ? [] : ['-c', `shared_buffers=${BUFFERS}`])]
+  const own = directory === undefined ? [] : configuredBuffers(directory)
+  const isCustomized = own.some((value) => value !== INITDB_SHARED_BUFFERS)
+  return [
+    ...PGlite.defaultStartParams,
+    ...(isCustomized ? [] : ['-c', `shared_buffers=${SHARED_BUFFERS}`]),
+  ]
 }
 
 /**
  * The values in the directory's own settings. An option on the command line would override them.
  */
-function ownBuffers(directory: string): readonly string[] {
-  const texts = ['postgresql.conf', 'postgresql.auto.conf'].map((name) => {
+function configuredBuffers(directory: string): readonly string[] {
+  const contents = ['postgresql.conf', 'postgresql.auto.conf'].map((name) => {
     const path = join(directory, name)
     return existsSync(path) ? readFileSync(path, 'utf8') : ''
   })
-  const lines = texts.join('\n').matchAll(/^\s*shared_buffers\s*=?\s*'?([^'#\s]+)/gim)
+  const lines = contents.join('\n').matchAll(/^\s*shared_buffers\s*=?\s*'?([^'#\s]+)/gim)
   return [...lines].map(([, value = '']) => value)
 }
 
@@ -101,7 +104,7 @@ const TEMPLATES = /^base\/[14](?:\/|$)/
  * PGlite calls `initialSyncFs` before it checks whether there is a database, so the files are
  * written there.
  */
-function memoryWith({ MemoryFS }: PgliteLibrary, { folders, files }: NewDatabase): MemoryFS {
+function createMemoryFs({ MemoryFS }: PgliteLibrary, { folders, files }: NewDatabase): MemoryFS {
   return new (class extends MemoryFS {
     override async initialSyncFs(): Promise<void> {
       const module = this.pg?.Module

@@ -1,9 +1,9 @@
 import { DatabaseError } from '../../errors.ts'
 import { fullQueueError } from '../notifier/notification-queue.ts'
-import { conditionOf, cureOf, endsSession, isPassingRefusal, isRetryable } from './sqlstates.ts'
+import { conditionOf, cureOf, endsSession, isTransientRefusal, isRetryable } from './sqlstates.ts'
 
 /** What the library's error does not say about a failure. */
-export interface Circumstances {
+export interface ErrorContext {
   /** The statement's name, never its text or its values; null while connecting. */
   readonly statement: string | null
   /**
@@ -21,15 +21,15 @@ export interface Circumstances {
  * replaced by the name of the condition. The library's own error is the `cause`. Its properties
  * that may contain values can still be read, but are not listed when it is logged.
  */
-export function translateError(error: unknown, circumstances: Circumstances): DatabaseError {
+export function translateError(error: unknown, context: ErrorContext): DatabaseError {
   if (error instanceof DatabaseError) return error
   const origin = originOf(error)
   const sqlstate = sqlstateOf(origin)
-  if (sqlstate !== null) return serverError(origin, sqlstate, circumstances)
-  if (isDisconnect(origin)) return disconnected(origin, circumstances)
+  if (sqlstate !== null) return serverError(origin, sqlstate, context)
+  if (isDisconnect(origin)) return disconnectedError(origin, context)
   return new DatabaseError(
-    `${subject(circumstances)} failed: ${messageOf(origin)}. See the cause.`,
-    { sqlstate: null, statement: circumstances.statement, retryable: false, outcomeUnknown: false },
+    `${subject(context)} failed: ${messageOf(origin)}. See the cause.`,
+    { sqlstate: null, statement: context.statement, retryable: false, outcomeUnknown: false },
     { cause: error },
   )
 }
@@ -38,16 +38,16 @@ export function translateError(error: unknown, circumstances: Circumstances): Da
  * The error for a connection that was lost, or could not be opened, without an error code of
  * PostgreSQL.
  */
-export function disconnected(error: unknown, circumstances: Circumstances): DatabaseError {
-  const unknown = circumstances.mayHaveApplied ? ' Whether it took effect is unknown.' : ''
+export function disconnectedError(error: unknown, context: ErrorContext): DatabaseError {
+  const unknown = context.mayHaveApplied ? ' Whether it took effect is unknown.' : ''
   return new DatabaseError(
-    `${subject(circumstances)} failed: ${messageOf(error)}.${unknown} ${cureOf('08')}`,
+    `${subject(context)} failed: ${messageOf(error)}.${unknown} ${cureOf('08')}`,
     {
       sqlstate: null,
-      statement: circumstances.statement,
+      statement: context.statement,
       retryable: true,
-      outcomeUnknown: circumstances.mayHaveApplied,
-      unsent: circumstances.isUnsent,
+      outcomeUnknown: context.mayHaveApplied,
+      unsent: context.isUnsent,
     },
     { cause: error },
   )
@@ -56,7 +56,7 @@ export function disconnected(error: unknown, circumstances: Circumstances): Data
 function serverError(
   error: object,
   sqlstate: string,
-  { statement, mayHaveApplied }: Circumstances,
+  { statement, mayHaveApplied }: ErrorContext,
 ): DatabaseError {
   // Other errors with the same SQLSTATE are permanent, and the message may be in any language. Only
   // the routine shows the full queue.
@@ -67,7 +67,9 @@ function serverError(
   // The server or a pooler refused or ended the session, so the statement is not the cause.
   const isRefusal = statement === null || Reflect.get(error, 'severity') === 'FATAL'
   const isEnd = isRefusal || endsSession(sqlstate)
-  const retryable = isRefusal ? isPassingRefusal(sqlstate, messageOf(error)) : isRetryable(sqlstate)
+  const retryable = isRefusal
+    ? isTransientRefusal(sqlstate, messageOf(error))
+    : isRetryable(sqlstate)
   const cure = retryable && !isRetryable(sqlstate) ? NO_CONNECTION : cureOf(sqlstate, statement)
   return new DatabaseError(
     `${subject({ statement })} failed: ${what} (SQLSTATE ${sqlstate}). ${cure}`,
@@ -92,17 +94,17 @@ const NO_CONNECTION =
  * row with its payload.
  */
 function withHiddenValues(error: object): object {
-  for (const member of REVEALING) {
-    const found = Object.getOwnPropertyDescriptor(error, member)
+  for (const key of SENSITIVE_PROPERTIES) {
+    const found = Object.getOwnPropertyDescriptor(error, key)
     if (found?.enumerable === true && found.configurable === true) {
-      Object.defineProperty(error, member, { ...found, enumerable: false })
+      Object.defineProperty(error, key, { ...found, enumerable: false })
     }
   }
   return error
 }
 
 // TypeORM copies the driver's error into its own, and keeps it in `driverError` as well.
-const REVEALING = [
+const SENSITIVE_PROPERTIES = [
   'detail',
   'where',
   'internalQuery',

@@ -2,10 +2,10 @@ import { clearTimeout, setTimeout } from 'node:timers'
 import { setImmediate } from 'node:timers/promises'
 
 /** Runs `work` when nothing else holds the connection, in the order of the calls. */
-export type TakeTurn = <T>(work: () => Promise<T>) => Promise<T>
+export type RunExclusive = <T>(work: () => Promise<T>) => Promise<T>
 
 /** Turns on a connection that only Millrace uses. */
-export function createTurns(): TakeTurn {
+export function createTurns(): RunExclusive {
   let last: Promise<unknown> = Promise.resolve()
   return (work) => {
     const turn = last.then(work)
@@ -19,18 +19,18 @@ export function createTurns(): TakeTurn {
  * block timers and sockets, and leases would end without renewal. So the event loop gets a turn
  * after every few statements.
  */
-export function createYieldingTurns(enter: TakeTurn): TakeTurn {
+export function withYielding(enter: RunExclusive): RunExclusive {
   let taken = 0
   return async (work) => {
     const result = await enter(work)
     taken += 1
-    if (taken % YIELD_EVERY === 0) await setImmediate()
+    if (taken % TURNS_PER_YIELD === 0) await setImmediate()
     return result
   }
 }
 
 // A statement takes about a millisecond.
-const YIELD_EVERY = 8
+const TURNS_PER_YIELD = 8
 
 /**
  * Turns on a connection that the application may hold forever. An application that calls Millrace
@@ -41,27 +41,31 @@ const YIELD_EVERY = 8
  * A long queue alone rejects nothing: every turn that ends shows that the connection makes
  * progress.
  */
-export function createTurnsWithin(enter: TakeTurn, limitMs: number, late: () => Error): TakeTurn {
-  let moves = 0
+export function withWaitTimeout(
+  enter: RunExclusive,
+  timeoutMs: number,
+  createError: () => Error,
+): RunExclusive {
+  let progress = 0
 
   async function perform<T>(waiter: Waiter, work: () => Promise<T>): Promise<T> {
     clearTimeout(waiter.timer)
-    if (waiter.isRejected) throw late()
-    moves += 1
+    if (waiter.isRejected) throw createError()
+    progress += 1
     try {
       return await work()
     } finally {
-      moves += 1
+      progress += 1
     }
   }
 
   function watch(waiter: Waiter, rejectWith: (error: Error) => void): void {
-    const seen = moves
+    const seen = progress
     waiter.timer = setTimeout(() => {
-      if (moves !== seen) return watch(waiter, rejectWith)
+      if (progress !== seen) return watch(waiter, rejectWith)
       waiter.isRejected = true
-      rejectWith(late())
-    }, limitMs)
+      rejectWith(createError())
+    }, timeoutMs)
   }
 
   return (work) =>

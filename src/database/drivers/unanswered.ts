@@ -9,7 +9,7 @@ import type { Query } from '../database.ts'
  * its way cannot take effect later, and the connection is closed. A process that is working or
  * waits for a lock is left alone.
  */
-export interface UnansweredWatch {
+export interface ResponseWatchdog {
   /** `process` is the server process of the session: its number and start time. */
   add(session: WatchedSession, process: string): void
   close(): void
@@ -41,18 +41,18 @@ interface Watched {
 }
 
 // In milliseconds, on the machine's timers, like all timeouts of connections.
-const CHECK_EVERY = 1_500
-const FIRST_CHECK = 2
+const CHECK_INTERVAL_MS = 1_500
+const MIN_SILENT_CHECKS = 2
 
-export function createUnansweredWatch(endIdle: EndIdle): UnansweredWatch {
+export function createResponseWatchdog(endIdle: EndIdle): ResponseWatchdog {
   const all = new Set<Watched>()
   let timer: NodeJS.Timeout | undefined
 
-  function look(): void {
+  function scan(): void {
     for (const each of all) if (each.session.isLost) all.delete(each)
     const suspects = [...all].filter(isSuspect)
     // If the server cannot be asked, the statement waits for its timeout.
-    if (suspects.length > 0) ask(suspects).catch(() => undefined)
+    if (suspects.length > 0) checkOnServer(suspects).catch(() => undefined)
   }
 
   /**
@@ -63,20 +63,20 @@ export function createUnansweredWatch(endIdle: EndIdle): UnansweredWatch {
     const { activity } = each.session
     each.silentChecks = activity !== null && activity === each.activity ? each.silentChecks + 1 : 0
     each.activity = activity
-    return each.silentChecks >= FIRST_CHECK && Number.isInteger(Math.log2(each.silentChecks))
+    return each.silentChecks >= MIN_SILENT_CHECKS && Number.isInteger(Math.log2(each.silentChecks))
   }
 
-  async function ask(suspects: readonly Watched[]): Promise<void> {
-    const then = suspects.map((each) => ({ ...each }))
+  async function checkOnServer(suspects: readonly Watched[]): Promise<void> {
+    const snapshot = suspects.map((each) => ({ ...each }))
     const silent = (): readonly Watched[] =>
-      then.filter(({ session, activity }) => !session.isLost && session.activity === activity)
+      snapshot.filter(({ session, activity }) => !session.isLost && session.activity === activity)
     const ended = await endIdle(() => silent().map(({ process }) => process))
     for (const { session, process } of silent()) if (ended.has(process)) session.markDead()
   }
 
   return {
     add(session, process) {
-      timer ??= setInterval(look, CHECK_EVERY).unref()
+      timer ??= setInterval(scan, CHECK_INTERVAL_MS).unref()
       all.add({ session, process, activity: null, silentChecks: 0 })
     },
     close: () => clearInterval(timer),

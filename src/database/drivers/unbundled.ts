@@ -7,11 +7,11 @@ import { argv, cwd, getBuiltinModule } from 'node:process'
  * `import` silences their warnings. The module must be installed where the program runs. Rejects
  * with the error of the import.
  */
-export async function unbundled<Module>(name: string): Promise<Module> {
+export async function importUnbundled<Module>(name: string): Promise<Module> {
   try {
     return await import(/* @vite-ignore */ name)
   } catch (cause) {
-    const found = asPackageSees<Module>(name)
+    const found = requireFromPackage<Module>(name)
     if (found === undefined) throw cause
     return found
   }
@@ -20,14 +20,14 @@ export async function unbundled<Module>(name: string): Promise<Module> {
 // With pnpm and Yarn a package can import only its own dependencies. A bundle belongs to the
 // application, which depends on this package, and this package depends on PGlite. So the module is
 // looked up from here.
-function asPackageSees<Module>(name: string): Module | undefined {
+function requireFromPackage<Module>(name: string): Module | undefined {
   // Not imported, because many bundles begin with an import of the same name, which the bundler
   // does not notice.
   const { createRequire } = getBuiltinModule('node:module')
-  for (const place of [argv[1], join(cwd(), 'package.json')]) {
-    if (place === undefined) continue
+  for (const base of [argv[1], join(cwd(), 'package.json')]) {
+    if (base === undefined) continue
     try {
-      const found: Module = createRequire(createRequire(place).resolve('millrace'))(name)
+      const found: Module = createRequire(createRequire(base).resolve('millrace'))(name)
       return found
     } catch {
       // Try the next place. If there is none, the first error is thrown.

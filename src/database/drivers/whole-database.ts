@@ -8,20 +8,20 @@ import { has, hasMethod } from './property.ts'
  * Objects are recognised by their shape, as in pg 8.13 and 8.23, postgres.js 3.4 and 4.3, PGlite
  * 0.5, TypeORM 0.3 and 1.1, and those in `libraries`.
  */
-export function isWholeDatabase(given: unknown): boolean {
-  const isPool = has(given, 'totalCount')
-  const isPglite = has(given, 'waitReady')
+export function isWholeDatabase(value: unknown): boolean {
+  const isPool = has(value, 'totalCount')
+  const isPglite = has(value, 'waitReady')
   // Only a transaction has `savepoint`. Other objects are the whole `sql`, or a reserved
   // connection, which may be outside of any transaction.
-  const isPostgresJs = hasMethod(given, 'unsafe') && !hasMethod(given, 'savepoint')
+  const isPostgresJs = hasMethod(value, 'unsafe') && !hasMethod(value, 'savepoint')
   // A DataSource, or its manager or repository. Inside a transaction these have a query runner.
-  const isTypeOrm = hasMethod(given, 'createQueryBuilder') && hasMethod(given, 'query')
-  const other = libraryOf(given)
+  const isTypeOrm = hasMethod(value, 'createQueryBuilder') && hasMethod(value, 'query')
+  const other = libraryOf(value)
   return (
     isPool ||
     isPglite ||
     isPostgresJs ||
-    (isTypeOrm && !has(given, 'queryRunner')) ||
-    (other !== undefined && !other.isInside(given))
+    (isTypeOrm && !has(value, 'queryRunner')) ||
+    (other !== undefined && !other.isInside(value))
   )
 }

@@ -10,12 +10,12 @@ export interface Wire {
   query(query: Query): Promise<readonly Row[]>
   execute(text: string): Promise<void>
   /** True after the connection was lost, and at once after `destroy`. It never reconnects. */
-  readonly isGone: boolean
+  readonly isClosed: boolean
   /**
    * The library's error, if the connection was lost: the server's last message, or an error of the
    * socket.
    */
-  readonly goneBy?: unknown
+  readonly closeReason?: unknown
   /**
    * The number of the server process, as the server told the library. A pooler gives a number of
    * its own.
@@ -30,7 +30,7 @@ export interface Wire {
   /** Statements are sent at once, also while earlier ones have no response. */
   readonly isPipelined?: boolean | undefined
   /** From now on statements are sent unprepared. */
-  prepareNoMore?(): void
+  disablePrepare?(): void
   /** Closes the connection at once. Running statements reject. */
   destroy(): void
   /** Closes the connection properly, and destroys it if that takes too long. */
@@ -50,11 +50,11 @@ export interface WireOptions {
    * Called when the connection is closed or lost, also after `end` and `destroy`, and perhaps
    * several times.
    */
-  readonly onGone?: ((error: unknown) => void) | undefined
+  readonly onClose?: ((error: unknown) => void) | undefined
 }
 
 /** Opens a connection to one server. Rejects with a DatabaseError or the library's error. */
 export type OpenWire = (options: WireOptions) => Promise<Wire>
 
 /** How long opening a connection may take, in milliseconds. */
-export const CONNECT_WITHIN = 10_000
+export const CONNECT_TIMEOUT_MS = 10_000

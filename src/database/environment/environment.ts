@@ -29,7 +29,7 @@ export async function readEnvironments(
     const rows = await queryable.query(bind(environments, {}, namespace))
     return rows.map(({ name }) => String(name))
   } catch (error) {
-    if (error instanceof DatabaseError && NOT_THERE.has(error.sqlstate)) return []
+    if (error instanceof DatabaseError && UNDEFINED_OBJECT.has(error.sqlstate)) return []
     throw await withGrantCommand(error, queryable, namespace)
   }
 }
@@ -52,7 +52,7 @@ async function withGrantCommand(
   return new NotMigratedError(namespace.schema, [{ what, command }])
 }
 
-const NOT_THERE: ReadonlySet<string | null> = new Set(['42P01', '3F000'])
+const UNDEFINED_OBJECT: ReadonlySet<string | null> = new Set(['42P01', '3F000'])
 
 /**
  * Returns whether there is a label. Throws `WrongEnvironmentError` if it names another environment.

@@ -25,22 +25,22 @@ const DROPPED_LATER: ReadonlyMap<string, number> = new Map([['finished_dead', 7]
 export function inferHistory(live: LiveCatalogue, namespace: Namespace): LostHistory {
   const objects = live.objects.filter(isOutsideHistory)
   const expected = expectedCatalogue().filter(isOutsideHistory)
-  const there = new Set(objects.map(textOf))
+  const existing = new Set(objects.map(textOf))
   const newest = Math.max(...expected.map(({ since }) => since))
   const versions = Array.from({ length: newest + 1 }, (_each, version) => {
-    const faults = findDrift(
+    const problems = findDrift(
       expected.filter(({ since }) => since <= version),
       objects,
       namespace,
     )
-    const later = expected.filter((each) => each.since > version && there.has(textOf(each)))
-    return { version, faults, distance: faults.length + later.length }
+    const later = expected.filter((each) => each.since > version && existing.has(textOf(each)))
+    return { version, faults: problems, distance: problems.length + later.length }
   })
   // If several versions look the same, the first one counts. The later migrations then run once
   // more, and must be written so that this does no harm.
-  const least = Math.max(0, ...objects.map(({ name }) => DROPPED_LATER.get(name) ?? 0))
+  const minVersion = Math.max(0, ...objects.map(({ name }) => DROPPED_LATER.get(name) ?? 0))
   const nearest = versions
-    .slice(least)
+    .slice(minVersion)
     .reduce((best, each) => (each.distance < best.distance ? each : best))
   if (nearest.distance > 0) return { version: undefined, problems: nearest.faults }
   const { version } = nearest
@@ -56,6 +56,6 @@ function lostHistoryProblem(version: number, namespace: Namespace): DatabaseProb
 }
 
 function isOutsideHistory({ name, definition }: CatalogueObject): boolean {
-  const isOfIt = name === HISTORY || name.startsWith(`${HISTORY}.`)
-  return !isOfIt && !definition.includes(` on ${HISTORY} using `)
+  const isHistoryObject = name === HISTORY || name.startsWith(`${HISTORY}.`)
+  return !isHistoryObject && !definition.includes(` on ${HISTORY} using `)
 }

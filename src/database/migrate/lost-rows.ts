@@ -21,13 +21,13 @@ export function findLostRows(
   const expected = expectedCatalogue()
   const existing = new Set(live.objects.map(textOf))
   const exists = (object: ExpectedObject): boolean => existing.has(textOf(object))
-  const isGone = (index: string): boolean => live.objects.every(({ name }) => name !== index)
+  const isDropped = (index: string): boolean => live.objects.every(({ name }) => name !== index)
 
   function wasApplied(migration: Migration, version: number): boolean {
     const objects = expected.filter(({ since }) => since === migration.id)
     if (!objects.every(exists)) return false
     if (objects.some(({ what }) => what !== 'index' && what !== 'function')) return true
-    if (namesIn(migration, DROPPED).some(isGone)) return true
+    if (namesIn(migration, DROPPED).some(isDropped)) return true
     const defined = new Set(namesIn(migration, DEFINED))
     return released
       .filter(({ id }) => id > migration.id && id <= version)

@@ -87,14 +87,14 @@ export async function migrateUp(
   const applied: string[] = []
   const granted = new Set<string>()
   for (;;) {
-    const taken = await locked(step)
-    if ('build' in taken) {
-      await prepareIndexes(session, context, taken)
+    const result = await locked(step)
+    if ('build' in result) {
+      await prepareIndexes(session, context, result)
       continue
     }
-    for (const role of taken.granted) granted.add(role)
-    if (taken.name === undefined) break
-    applied.push(taken.name)
+    for (const role of result.granted) granted.add(role)
+    if (result.name === undefined) break
+    applied.push(result.name)
   }
   const advanced = await advanceSequences(session, namespace)
   return {
@@ -151,35 +151,35 @@ async function step(
   context: Context,
 ): Promise<AppliedStep | IndexStep> {
   const { namespace } = context
-  const found = await readState(transaction, namespace)
-  refuseProblems(context, found)
-  const next = nextMigration(context, found.applied)
+  const state = await readState(transaction, namespace)
+  throwOnProblems(context, state)
+  const next = nextMigration(context, state.applied)
   if (next !== undefined && !context.prepared.has(next.name)) {
     const build = await indexesToBuild(transaction, namespace, next)
     if (build === null || build.length > 0) return { name: next.name, build }
   }
-  const before = versionOf(found.applied)
+  const before = versionOf(state.applied)
   const grantees = await findGrantees(transaction, namespace, before)
   const grant = (version: number): Promise<readonly string[]> =>
     extendGrants(transaction, namespace, { grantees, version })
   // Another tool or an older release may have applied migrations without their grants.
   if (next === undefined) return { name: undefined, granted: await grant(before) }
   try {
-    if (!found.hasHistory) await createHistory(transaction, namespace, found.hasSchema)
+    if (!state.hasHistory) await createHistory(transaction, namespace, state.hasSchema)
     await apply(transaction, context, next)
     return { name: next.name, granted: await grant(Math.max(before, next.id)) }
   } catch (error) {
-    throw new MigrationError(next.name, reason(error, namespace), { cause: error })
+    throw new MigrationError(next.name, failureMessage(error, namespace), { cause: error })
   }
 }
 
 /** Writes the rows that the history has lost. Returns their number. */
 async function restoreHistory(transaction: TransactionSession, context: Context): Promise<number> {
   const { namespace, now } = context
-  const found = await readState(transaction, namespace)
-  refuseProblems({ ...context, late: true }, found)
-  const lost = await findUnrecorded(transaction, context, found)
-  if (lost.length > 0 && !found.hasHistory) await createHistory(transaction, namespace, true)
+  const state = await readState(transaction, namespace)
+  throwOnProblems({ ...context, late: true }, state)
+  const lost = await findUnrecorded(transaction, context, state)
+  if (lost.length > 0 && !state.hasHistory) await createHistory(transaction, namespace, true)
   for (const each of lost) await record(transaction, namespace, { ...each, now, release: null })
   return lost.length
 }
@@ -187,7 +187,7 @@ async function restoreHistory(transaction: TransactionSession, context: Context)
 async function findUnrecorded(
   transaction: TransactionSession,
   { namespace, released }: Context,
-  { applied, hasHistory }: Found,
+  { applied, hasHistory }: SchemaState,
 ): Promise<readonly Migration[]> {
   const live = await readCatalogue(transaction, namespace, lookupNames(expectedCatalogue()))
   if (applied.length > 0) return findLostRows(live, released, applied)
@@ -196,21 +196,24 @@ async function findUnrecorded(
   return released.filter(({ id }) => id <= (version ?? 0))
 }
 
-interface Found {
+interface SchemaState {
   readonly encoding: DatabaseProblem | undefined
   readonly hasSchema: boolean
   readonly hasHistory: boolean
   readonly applied: readonly AppliedMigration[]
 }
 
-async function readState(transaction: TransactionSession, namespace: Namespace): Promise<Found> {
+async function readState(
+  transaction: TransactionSession,
+  namespace: Namespace,
+): Promise<SchemaState> {
   const live = await readCatalogue(transaction, namespace, [HISTORY])
   const { hasSchema, hasHistory } = live
   const applied = hasHistory ? await readHistory(transaction, namespace) : []
   return { hasSchema, hasHistory, applied, encoding: encodingProblem(live) }
 }
 
-function refuseProblems(context: Context, { applied, hasHistory, encoding }: Found): void {
+function throwOnProblems(context: Context, { applied, hasHistory, encoding }: SchemaState): void {
   if (!hasHistory && encoding !== undefined)
     throw new NotMigratedError(context.namespace.schema, [encoding])
   const problems = historyProblems(context.released, applied, context.namespace).filter(
@@ -223,8 +226,8 @@ function nextMigration(
   { released, late }: Context,
   applied: readonly AppliedMigration[],
 ): Migration | undefined {
-  const passedOver = late ? lateMigrations(released, applied) : []
-  return [...passedOver, ...pendingMigrations(released, applied)][0]
+  const skipped = late ? lateMigrations(released, applied) : []
+  return [...skipped, ...pendingMigrations(released, applied)][0]
 }
 
 // Creates the schema only if it is missing. `create schema if not exists` needs the right to create
@@ -258,7 +261,7 @@ async function record(
   await transaction.query(bind(recordMigration, values, namespace))
 }
 
-function reason(error: unknown, namespace: Namespace): string {
+function failureMessage(error: unknown, namespace: Namespace): string {
   const message = error instanceof Error ? error.message : String(error)
   const sqlstate = error instanceof DatabaseError ? error.sqlstate : null
   if (sqlstate !== '42501') return `${message} The database is as it was before it.`

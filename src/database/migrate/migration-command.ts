@@ -6,19 +6,19 @@ import type { Namespace } from '../namespace.ts'
  * app`. With `--no-install`, because otherwise npx would fetch any package of that name from a
  * registry if ours is not installed.
  */
-export function migrationCommand(namespace: Namespace, words: string): string {
-  return millraceCommand(namespace, `migrate ${words}`)
+export function migrationCommand(namespace: Namespace, args: string): string {
+  return millraceCommand(namespace, `migrate ${args}`)
 }
 
 export function millraceCommand(
   namespace: Pick<Namespace, 'schema' | 'prefix'>,
-  words: string,
+  args: string,
 ): string {
   const flags = [
     namespace.schema === 'millrace' ? '' : ` ${flag('--schema', namespace.schema)}`,
     namespace.prefix === '' ? '' : ` ${flag('--prefix', namespace.prefix)}`,
   ]
-  return `npx --no-install millrace ${words}${flags.join('')}`
+  return `npx --no-install millrace ${args}${flags.join('')}`
 }
 
 /**

@@ -26,7 +26,7 @@ export async function exportMigrations(
     const sql = [...parts, namespace.apply(migration.sql), recordSql(migration, namespace)]
     return {
       path: join(directory, migration.name),
-      text: fileText([HEADER, CITUS_OFF, ...sql, CITUS_AS_BEFORE]),
+      text: fileText([HEADER, CITUS_OFF, ...sql, CITUS_RESET]),
       // The text as release 0.1.0 wrote it. A tool that has run it may keep its checksum.
       earlier: fileText([HEADER, ...sql]),
     }
@@ -48,7 +48,7 @@ const HEADER =
 // As in migrateUp. Reset at the end, because the tool may continue in the same transaction.
 const CITUS_OFF = `-- Of a node of Citus these tables are its own; elsewhere this setting means nothing.
 set local citus.enable_ddl_propagation to off;`
-const CITUS_AS_BEFORE = 'set local citus.enable_ddl_propagation to default;'
+const CITUS_RESET = 'set local citus.enable_ddl_propagation to default;'
 
 // As in migrateUp, this needs the right to create a schema only if the schema is missing. The
 // block's body is written as a literal, because a name may contain any dollar quote.
@@ -88,12 +88,12 @@ async function isMissing(
   path: string,
   { text, earlier }: { readonly text: string; readonly earlier: string },
 ): Promise<boolean> {
-  const there = await readFile(path, 'utf8').catch((error: unknown) => {
+  const existing = await readFile(path, 'utf8').catch((error: unknown) => {
     if (error instanceof Error && 'code' in error && error.code === 'ENOENT') return undefined
     throw error
   })
-  if (there === undefined) return true
-  if ([text, earlier].map(normalized).includes(normalized(there))) return false
+  if (existing === undefined) return true
+  if ([text, earlier].map(normalized).includes(normalized(existing))) return false
   throw new MigrationError(
     path,
     'another file of that name is there: it was edited, is not UTF-8, or is for another schema or prefix. Restore it, or export to an empty directory.',

@@ -135,8 +135,8 @@ function unknownProblem(
 
 function aheadProblem({ released, applied, namespace }: Comparison): readonly DatabaseProblem[] {
   const known = versionOf(released)
-  const refusing = applied.filter((row) => row.id > known && row.compatibleFrom > known)
-  const newest = refusing.at(-1)
+  const incompatible = applied.filter((row) => row.id > known && row.compatibleFrom > known)
+  const newest = incompatible.at(-1)
   if (newest === undefined) return []
   return [
     {

@@ -11,8 +11,8 @@ import { limitMigration, lockMigrations } from './migration-statements.ts'
 // So it gives up after a second, lets others work for a second, and tries again, for two minutes in
 // all.
 const LOCK_TIMEOUT = '1s'
-const PAUSE = 1_000
-const ATTEMPTS = 60
+const RETRY_DELAY_MS = 1_000
+const MAX_ATTEMPTS = 60
 const BLOCKED = new Set(['55P03', '40P01'])
 
 /**
@@ -41,7 +41,7 @@ export async function withMigrationLock<T>(
     try {
       return await session.transaction(lockAndWork)
     } catch (error) {
-      if (attempt === ATTEMPTS || !isBlocked(error)) throw error
+      if (attempt === MAX_ATTEMPTS || !isBlocked(error)) throw error
     }
   }
 }
@@ -55,7 +55,7 @@ async function releaseLocksAndPause(transaction: TransactionSession): Promise<vo
 
 export async function pause(): Promise<void> {
   const clock = createDatabaseClock()
-  await wait(clock, PAUSE)
+  await wait(clock, RETRY_DELAY_MS)
   clock.close()
 }
 

@@ -78,10 +78,10 @@ function migrationStates(
     const state = released.some((file) => file.id === id) ? 'applied' : 'unknown'
     return { id, name, state, appliedAt: new Date(appliedAt), release }
   })
-  const open = released
+  const pending = released
     .filter(({ id }) => !applied.some((row) => row.id === id))
     .map(({ id, name }): MigrationState => {
       return { id, name, state: 'pending', appliedAt: null, release: null }
     })
-  return [...done, ...open].toSorted((one, other) => one.id - other.id)
+  return [...done, ...pending].toSorted((one, other) => one.id - other.id)
 }

@@ -26,11 +26,11 @@ export async function indexesToBuild(
   migration: Migration,
 ): Promise<readonly NewIndex[] | null> {
   const states = await statesOf(transaction, namespace, migration)
-  const lacking = states.filter((state) => state.is_large && !state.is_valid)
-  if (lacking.length === 0) return []
+  const missing = states.filter((state) => state.is_large && !state.is_valid)
+  if (missing.length === 0) return []
   const key = buildingKey(namespace)
   const [row] = await transaction.query(bind(lockIndexes, { key }, namespace))
-  return row?.['is_locked'] === true ? lacking : null
+  return row?.['is_locked'] === true ? missing : null
 }
 
 /**
@@ -67,12 +67,12 @@ export async function dropInvalid(
   namespace: Namespace,
   migration: Migration,
 ): Promise<void> {
-  for (const { name, is_there: isThere, is_valid: isValid } of await statesOf(
+  for (const { name, is_there: exists, is_valid: isValid } of await statesOf(
     transaction,
     namespace,
     migration,
   )) {
-    if (isThere && !isValid)
+    if (exists && !isValid)
       await transaction.execute(namespace.apply(`drop index millrace.${name}`))
   }
 }

@@ -21,7 +21,7 @@ interface LaggingSequence {
 }
 
 const INSUFFICIENT_PRIVILEGE = '42501'
-const LOCK_TIMEOUT = '55P03'
+const LOCK_NOT_AVAILABLE = '55P03'
 
 /** Null: the sequences cannot be read, so they were not checked. */
 export async function sequenceProblems(
@@ -34,7 +34,7 @@ export async function sequenceProblems(
     const lagging = await findLagging(queryable, namespace, { is_exact: false })
     return lagging.length === 0 ? [] : [problemOf(lagging, namespace)]
   } catch (error) {
-    if (error instanceof DatabaseError && error.sqlstate === LOCK_TIMEOUT) return null
+    if (error instanceof DatabaseError && error.sqlstate === LOCK_NOT_AVAILABLE) return null
     throw error
   }
 }

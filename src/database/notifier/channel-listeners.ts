@@ -67,8 +67,8 @@ export function createChannelListeners(): ChannelListeners {
       if (current !== undefined && others === undefined) attach(channel, current)
       else if (current?.confirmed.has(channel) === true) listener.onBegin()
       return () => {
-        const left = channels.get(channel)
-        if (left?.delete(listener) === true && left.size === 0) detach(channel)
+        const remaining = channels.get(channel)
+        if (remaining?.delete(listener) === true && remaining.size === 0) detach(channel)
       }
     },
     begin(listening, onFailure) {

@@ -124,23 +124,23 @@ export function parseHint(payload: string): SentHint | undefined {
   if (head !== undefined && stream !== undefined) {
     return { type: 'sequenced', stream, head: Number(head) }
   }
-  const [, word, rest = ''] = NAMED.exec(payload) ?? []
-  switch (word) {
+  const [, type, rest = ''] = NAMED.exec(payload) ?? []
+  switch (type) {
     case 'cancel':
     case 'busy':
     case 'stopping':
-      return { type: word, worker: rest }
+      return { type, worker: rest }
     case 'wait':
     case 'ended':
-      return { type: word, id: rest }
+      return { type, id: rest }
     case 'events':
-      return { type: word, text: rest }
+      return { type, text: rest }
     case 'lock':
     case 'unlock':
-      return { type: word, name: rest }
+      return { type, name: rest }
     case 'stream':
     case 'consumer':
-      return { type: word, stream: rest }
+      return { type, stream: rest }
     default:
       return undefined
   }
@@ -168,11 +168,11 @@ export function dueHint(queue: string, dueAt: number): string {
 
 /** Jobs due until this time are announced. `-infinity` if notifications are switched off. */
 export function hintUntil(wake: 'listen' | 'poll', now: number): string {
-  return wake === 'poll' ? '-infinity' : instantText(now + HINT_WITHIN)
+  return wake === 'poll' ? '-infinity' : instantText(now + HINT_HORIZON_MS)
 }
 
 // In milliseconds. Jobs that are due later are found by polling in time.
-const HINT_WITHIN = 30_000
+const HINT_HORIZON_MS = 30_000
 
 // SQL may send fractions of a millisecond.
 const DUE = /^due (-?\d{1,15}(?:\.\d+)?) (.+)$/s

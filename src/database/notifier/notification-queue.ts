@@ -20,7 +20,7 @@ export const HINTS_FIT = '(select pg_notification_queue_usage() < 0.5)'
 export const MESSAGE_FITS = '(select pg_notification_queue_usage() < 0.9999)'
 
 /** From this share on workers poll, because hints may soon be left out. */
-const POLLED_FROM = 0.25
+const POLLING_THRESHOLD = 0.25
 
 /** The state of the queue. Each ping of the listening connection reads it. */
 export interface NotifyQueue {
@@ -37,24 +37,24 @@ export const QUEUE_COLUMNS: string = `
   pg_notification_queue_usage() as usage,
   coalesce(current_setting('max_notify_queue_pages', true)::int4, ${EMPTY_QUEUE.pages}) as pages`
 
-export function notifyQueueIn(row: Readonly<Record<string, unknown>> | undefined): NotifyQueue {
+export function parseNotifyQueue(row: Readonly<Record<string, unknown>> | undefined): NotifyQueue {
   if (row === undefined) return EMPTY_QUEUE
   return { usage: Number(row['usage']), pages: Number(row['pages']) }
 }
 
 export function isFilling({ usage }: NotifyQueue): boolean {
-  return usage >= POLLED_FROM
+  return usage >= POLLING_THRESHOLD
 }
 
 /**
  * How long to wait before the next ping. The usual queue of 8 GB takes longer than 30 seconds to
  * fill by a quarter; a smaller one is checked more often.
  */
-export function pingAfter({ pages }: NotifyQueue, longest: number): number {
-  return Math.min(longest, Math.max(SHORTEST_PAUSE, (longest * pages) / EMPTY_QUEUE.pages))
+export function pingInterval({ pages }: NotifyQueue, maxMs: number): number {
+  return Math.min(maxMs, Math.max(MIN_PING_INTERVAL_MS, (maxMs * pages) / EMPTY_QUEUE.pages))
 }
 
-const SHORTEST_PAUSE = 2_000
+const MIN_PING_INTERVAL_MS = 2_000
 
 /**
  * True if a commit failed because the queue was full. It has certainly not taken effect, so it can
@@ -77,7 +77,7 @@ const QUEUE_CURE =
   'A session that listens has been in a transaction for long: end that transaction (the oldest xact_start in pg_stat_activity), ' +
   'then run: select pg_notification_queue_usage()'
 
-export function fillingText({ usage }: Pick<NotifyQueue, 'usage'>): string {
-  const share = Math.round(usage * 100)
-  return `the server's queue of notifications is ${share} % full; jobs are found by polling until it is emptied. ${QUEUE_CURE}`
+export function fillingWarning({ usage }: Pick<NotifyQueue, 'usage'>): string {
+  const percent = Math.round(usage * 100)
+  return `the server's queue of notifications is ${percent} % full; jobs are found by polling until it is emptied. ${QUEUE_CURE}`
 }

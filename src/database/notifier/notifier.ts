@@ -9,11 +9,11 @@ import type { Executor } from '../connections/executor.ts'
 import { parseHint, type WakeHint } from './hint.ts'
 import {
   EMPTY_QUEUE,
-  fillingText,
+  fillingWarning,
   isFilling,
   isFullQueue,
-  pingAfter,
-  notifyQueueIn,
+  pingInterval,
+  parseNotifyQueue,
   QUEUE_COLUMNS,
 } from './notification-queue.ts'
 import type { NotifyQueue } from './notification-queue.ts'
@@ -62,13 +62,13 @@ export interface NotifierOptions {
 }
 
 /** Milliseconds between two pings of a listening connection. */
-export const PING_EVERY = 30_000
-const PING_WITHIN = 10_000
-const PROOF_WITHIN = 5_000
-const FIRST_BACKOFF = 500
-const LONGEST_BACKOFF = 60_000
+export const PING_INTERVAL_MS = 30_000
+const PING_TIMEOUT_MS = 10_000
+const PROBE_TIMEOUT_MS = 5_000
+const INITIAL_BACKOFF_MS = 500
+const MAX_BACKOFF_MS = 60_000
 // Behind a pooler each try leaves a LISTEN on a connection that others use next, so tries are rare.
-const LONGEST_NOT_LISTENING = 600_000
+const MAX_NOT_LISTENING_BACKOFF_MS = 600_000
 
 /** Starts listening on `channel`, in the background. */
 export function createNotifier(
@@ -91,7 +91,7 @@ class ListeningNotifier implements Notifier {
   #isListening = false
   #queue = EMPTY_QUEUE
   #isWarned = false
-  #isHolding = false
+  #hasConnection = false
   #problem: unknown
 
   constructor(engine: Engine, channel: string, options: NotifierOptions) {
@@ -135,8 +135,8 @@ class ListeningNotifier implements Notifier {
 
   /** Closes the connection so that another lane gets one. False: there is none. */
   #giveUp(): boolean {
-    if (this.#isHolding) this.#stage.abort(new Error('its connection was given up for others'))
-    return this.#isHolding
+    if (this.#hasConnection) this.#stage.abort(new Error('its connection was given up for others'))
+    return this.#hasConnection
   }
 
   async #run(): Promise<void> {
@@ -148,7 +148,7 @@ class ListeningNotifier implements Notifier {
       failures = wasStable ? 1 : failures + 1
       if (this.#isClosed) return
       this.#stage = new AbortController()
-      await wait(clock, backoff(failures, this.#longestBackoff()) * random(), this.#stage.signal)
+      await wait(clock, backoff(failures, this.#maxBackoffMs()) * random(), this.#stage.signal)
     }
   }
 
@@ -160,7 +160,7 @@ class ListeningNotifier implements Notifier {
     let pings = 0
     try {
       const firstNotification = new AbortController()
-      await this.#options.others?.unprepared.query(NOTHING)
+      await this.#options.others?.unprepared.query(SELECT_ONE)
       const listening = await this.#engine.listen(this.#channel, {
         onNotification: (payload) => {
           firstNotification.abort()
@@ -168,14 +168,14 @@ class ListeningNotifier implements Notifier {
         },
         onLost: (error) => stage.abort(error),
       })
-      this.#isHolding = true
+      this.#hasConnection = true
       try {
         const queue = await this.#testListening(firstNotification.signal, stage.signal)
         this.#begin(listening, stage)
         this.#updateQueue(queue)
         while (await this.#isAlive(listening, stage.signal)) pings += 1
       } finally {
-        this.#isHolding = false
+        this.#hasConnection = false
         this.#end()
         await listening.close()
       }
@@ -183,7 +183,7 @@ class ListeningNotifier implements Notifier {
     } catch (error) {
       this.#problem = error
       if (error instanceof NotListeningError) this.#warn(error.message)
-      if (isFullQueue(error)) this.#warn(fillingText({ usage: 1 }))
+      if (isFullQueue(error)) this.#warn(fillingWarning({ usage: 1 }))
       // Lanes can share a connection, but LISTEN needs its own.
       if (isRefused(error)) this.#options.others?.makeRoom('listen')
     }
@@ -196,15 +196,15 @@ class ListeningNotifier implements Notifier {
   async #testListening(first: AbortSignal, stage: AbortSignal): Promise<NotifyQueue> {
     if (this.#engine.isSingleConnection) return EMPTY_QUEUE
     const [row] = await this.#notify({ ...NOTIFY, values: [this.#channel, 'proof'] })
-    await wait(this.#options.clock, PROOF_WITHIN, AbortSignal.any([first, stage]))
-    if (first.aborted) return notifyQueueIn(row)
+    await wait(this.#options.clock, PROBE_TIMEOUT_MS, AbortSignal.any([first, stage]))
+    if (first.aborted) return parseNotifyQueue(row)
     throw stage.aborted ? stage.reason : new NotListeningError()
   }
 
   async #notify(query: Query): Promise<readonly Row[]> {
     const { others } = this.#options
     if (others !== undefined && others.budget.max !== null) return others.unprepared.query(query)
-    const options = { purpose: 'wake-up proof', timeoutMs: PROOF_WITHIN, prepare: false }
+    const options = { purpose: 'wake-up proof', timeoutMs: PROBE_TIMEOUT_MS, prepare: false }
     const session = await this.#engine.connect(options).catch((error: unknown) => {
       if (others === undefined) throw error
     })
@@ -222,8 +222,10 @@ class ListeningNotifier implements Notifier {
     notice({ origin: this.#options.origin, level: 'warn', message, facts: {} })
   }
 
-  #longestBackoff(): number {
-    return this.#problem instanceof NotListeningError ? LONGEST_NOT_LISTENING : LONGEST_BACKOFF
+  #maxBackoffMs(): number {
+    return this.#problem instanceof NotListeningError
+      ? MAX_NOT_LISTENING_BACKOFF_MS
+      : MAX_BACKOFF_MS
   }
 
   #begin(listening: Listening, stage: AbortController): void {
@@ -243,9 +245,9 @@ class ListeningNotifier implements Notifier {
   }
 
   async #isAlive(listening: Listening, stage: AbortSignal): Promise<boolean> {
-    await wait(this.#options.clock, pingAfter(this.#queue, PING_EVERY), stage)
+    await wait(this.#options.clock, pingInterval(this.#queue, PING_INTERVAL_MS), stage)
     if (stage.aborted) return false
-    this.#updateQueue(await listening.ping(PING_WITHIN))
+    this.#updateQueue(await listening.ping(PING_TIMEOUT_MS))
     return !stage.aborted
   }
 
@@ -255,7 +257,7 @@ class ListeningNotifier implements Notifier {
     this.#queue = queue
     if (isFilling(queue) === wasFilling || this.#isClosed) return
     if (wasFilling) this.#isWarned = false
-    else this.#warn(fillingText(queue))
+    else this.#warn(fillingWarning(queue))
     this.#deliver({ type: 'resync' })
   }
 
@@ -269,7 +271,7 @@ class ListeningNotifier implements Notifier {
   }
 }
 
-const NOTHING: Query = { name: 'nothing', text: 'select 1 as one', values: [] }
+const SELECT_ONE: Query = { name: 'nothing', text: 'select 1 as one', values: [] }
 
 const NOTIFY = {
   name: 'prove_listening',
@@ -290,6 +292,6 @@ const NOT_LISTENING =
   "LISTEN succeeds here but nothing arrives, as behind a pooler in transaction mode. Jobs are found by polling; for wake-ups connect to the server itself, or say wake: 'poll' to do without."
 
 /** In milliseconds, doubled after each failure. The caller applies full jitter. */
-function backoff(failures: number, longest: number): number {
-  return Math.min(longest, FIRST_BACKOFF * 2 ** (failures - 1))
+function backoff(failures: number, maxMs: number): number {
+  return Math.min(maxMs, INITIAL_BACKOFF_MS * 2 ** (failures - 1))
 }

@@ -19,24 +19,24 @@ export function createSharedNotifier(executor: Executor, wake: 'listen' | 'poll'
   const { engine, clock, namespace, origin } = executor
   const options = { clock, random: chance, origin, others: executor }
   let isClosed = false
-  let made: Notifier | undefined
+  let notifier: Notifier | undefined
   return {
     get() {
       // After `close` nothing may be started that would never be stopped. The late caller soon
       // finds out that the client is closed.
-      if (isClosed && made === undefined) return createDisabledNotifier()
-      made ??=
+      if (isClosed && notifier === undefined) return createDisabledNotifier()
+      notifier ??=
         wake === 'listen'
           ? runDetached(createNotifier, engine, namespace.channel, options)
           : createDisabledNotifier()
-      return made
+      return notifier
     },
     get isMade() {
-      return made !== undefined
+      return notifier !== undefined
     },
     async close() {
       isClosed = true
-      await made?.close()
+      await notifier?.close()
     },
   }
 }

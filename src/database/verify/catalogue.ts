@@ -63,16 +63,16 @@ export async function readCatalogue(
   const params = { schema, prefix, names: JSON.stringify(names) }
   const all = await queryable.query(bind(liveCatalogue, params, namespace))
   const rows = all.filter(({ what }) => what !== 'sequence').map(liveRow)
-  const place = rows.find(({ what }) => what === 'schema')
+  const schemaRow = rows.find(({ what }) => what === 'schema')
   const history = rows.find(({ what, name }) => what === 'table' && name === HISTORY)
   const encoding = rows.find(({ what }) => what === 'encoding')
   return {
     encoding: encoding?.name ?? '',
     database: encoding?.definition ?? '',
-    role: place?.name ?? '',
-    hasSchema: place !== undefined,
+    role: schemaRow?.name ?? '',
+    hasSchema: schemaRow !== undefined,
     hasHistory: history !== undefined,
-    canReadHistory: place?.readable === true && history?.readable === true,
+    canReadHistory: schemaRow?.readable === true && history?.readable === true,
     unreadable: rows
       // Only clients that name their environment need this table.
       .filter(({ readable, name }) => !readable && name !== ENVIRONMENTS)
@@ -108,8 +108,8 @@ export function textOf({ what, name, definition }: CatalogueObject): string {
 
 // `'table jobs': 'id text not null; kind text not null'` is a table and the columns that came with it.
 function parseExpected(since: number, key: string, text: string): readonly ExpectedObject[] {
-  const [word = '', name = ''] = key.split(' ')
-  const what = catalogueKind(word)
+  const [kind = '', name = ''] = key.split(' ')
+  const what = catalogueKind(kind)
   if (what !== 'table' && what !== 'view') return [{ what, name, definition: text, since }]
   const columns = text === '' ? [] : text.split('; ')
   return [
@@ -145,15 +145,15 @@ function liveRow(row: Row): LiveRow {
   }
 }
 
-function catalogueKind(word: string): CatalogueKind {
-  switch (word) {
+function catalogueKind(kind: string): CatalogueKind {
+  switch (kind) {
     case 'table':
     case 'view':
     case 'column':
     case 'index':
     case 'function':
-      return word
+      return kind
     default:
-      throw new TypeError(`the catalogue knows no "${word}"`)
+      throw new TypeError(`the catalogue knows no "${kind}"`)
   }
 }

@@ -57,11 +57,11 @@ export async function inspectDatabase(
   for (let checks = 1; ; checks += 1) {
     const found = await inspectOnce(queryable, namespace, migrations)
     const hasDrift = found.problems.some(({ code }) => code === 'drifted')
-    if (!hasDrift || checks === MOST_CHECKS) return found
+    if (!hasDrift || checks === MAX_CHECKS) return found
   }
 }
 
-const MOST_CHECKS = 3
+const MAX_CHECKS = 3
 
 async function inspectOnce(
   queryable: Queryable,
@@ -74,15 +74,16 @@ async function inspectOnce(
   const warning = encodingProblem(live)
   if (!live.hasHistory) {
     const { version = 0, problems } = inferHistory(live, namespace)
-    const missing = warning ?? noHistory(live, namespace, versionOf(released))
+    const missing = warning ?? noHistoryProblem(live, namespace, versionOf(released))
     return { released, applied: [], problems: version > 0 ? problems : [missing] }
   }
-  const closed = live.unreadable.length === 0 ? [] : [unreadable(live, namespace)]
-  if (!live.canReadHistory) return { released, applied: [], problems: closed }
+  const accessProblems = live.unreadable.length === 0 ? [] : [unreadableProblem(live, namespace)]
+  if (!live.canReadHistory) return { released, applied: [], problems: accessProblems }
   const applied = await readHistory(queryable, namespace)
   if (applied.length === 0) {
     const { problems } = inferHistory(live, namespace)
-    if (problems.length > 0) return { released, applied, problems: [...closed, ...problems] }
+    if (problems.length > 0)
+      return { released, applied, problems: [...accessProblems, ...problems] }
   }
   const lost = findLostRows(live, released, applied)
   const history = [...applied, ...lost.map((each) => ({ ...each, appliedAt: 0, release: null }))]
@@ -97,7 +98,7 @@ async function inspectOnce(
       )
     : []
   const problems = [
-    ...closed,
+    ...accessProblems,
     ...historyProblems(released, history, namespace),
     ...lost.map((each) => lostRowProblem(each, namespace)),
     ...drifted,
@@ -113,7 +114,11 @@ async function inspectOnce(
   }
 }
 
-function noHistory(live: LiveCatalogue, namespace: Namespace, needed: number): DatabaseProblem {
+function noHistoryProblem(
+  live: LiveCatalogue,
+  namespace: Namespace,
+  needed: number,
+): DatabaseProblem {
   const state = live.hasSchema
     ? `${namespaceText(namespace)} holds no tables of Millrace`
     : `the database has no schema "${namespace.schema}"`
@@ -124,7 +129,7 @@ function noHistory(live: LiveCatalogue, namespace: Namespace, needed: number): D
   }
 }
 
-function unreadable(live: LiveCatalogue, namespace: Namespace): DatabaseProblem {
+function unreadableProblem(live: LiveCatalogue, namespace: Namespace): DatabaseProblem {
   return {
     code: 'unreadable',
     what: `role "${live.role}" may not use ${live.unreadable.join(', ')}. Let the owner grant it`,

@@ -10,7 +10,7 @@ import type { Statement } from '../statement.ts'
  * a name, the types are read from `pg_prepared_statements`, and it is deallocated. All of this is
  * plain SQL, so it works with every database library.
  */
-export type Description = DescribedTypes | RefusedStatement
+export type Description = DescribedTypes | RejectedStatement
 
 export interface DescribedTypes {
   readonly parameters: readonly string[]
@@ -18,7 +18,7 @@ export interface DescribedTypes {
   readonly columns: readonly string[] | null
 }
 
-export interface RefusedStatement {
+export interface RejectedStatement {
   readonly error: DatabaseError
   /** The position in the rendered text, from 1. Null if the server gives none. */
   readonly line: number | null
@@ -34,7 +34,9 @@ export async function describeStatement(
   const text = render(each, namespace)
   try {
     // In one transaction, because behind a pooler the next query may reach another session.
-    return await session.transaction((transaction) => prepared(transaction, text, namespace))
+    return await session.transaction((transaction) =>
+      prepareAndDescribe(transaction, text, namespace),
+    )
   } catch (error) {
     if (!(error instanceof DatabaseError) || error.sqlstate === null || session.isLost) throw error
     return { error, ...positionIn(text, error) }
@@ -57,7 +59,7 @@ from pg_catalog.pg_prepared_statements p
 where p.name = 'millrace_described'`,
 )
 
-async function prepared(
+async function prepareAndDescribe(
   transaction: TransactionSession,
   text: string,
   namespace: Namespace,

@@ -16,17 +16,17 @@ export function findDrift(
   live: readonly CatalogueObject[],
   namespace: Namespace,
 ): readonly DatabaseProblem[] {
-  const there = new Map(live.map((object) => [keyOf(object), object]))
+  const existing = new Map(live.map((object) => [keyOf(object), object]))
   const known = new Set(expected.map(keyOf))
-  const refused = new Set(expected.map(uniqueColumnsOf).filter((rows) => rows !== ''))
+  const uniqueKeys = new Set(expected.map(uniqueColumnsOf).filter((rows) => rows !== ''))
   const isMissing = (table: string): boolean =>
-    !there.has(`table ${table}`) && !there.has(`view ${table}`)
+    !existing.has(`table ${table}`) && !existing.has(`view ${table}`)
   return [
     ...expected
       .filter((object) => !belongsToMissing(object, isMissing))
-      .flatMap((object) => changed(object, there.get(keyOf(object)), namespace)),
+      .flatMap((object) => changed(object, existing.get(keyOf(object)), namespace)),
     ...live
-      .filter((object) => !known.has(keyOf(object)) && !refused.has(uniqueColumnsOf(object)))
+      .filter((object) => !known.has(keyOf(object)) && !uniqueKeys.has(uniqueColumnsOf(object)))
       .flatMap((object) => blockingAddition(object, namespace)),
   ]
 }
@@ -116,14 +116,14 @@ function columnCure(
   const table = `alter table ${objectName(namespace, tableOf(expected))}`
   const column = quoted(columnOf(expected))
   if (live === undefined) return `${table} add column ${column} ${expected.definition}`
-  const is = columnParts(live.definition)
-  const was = columnParts(expected.definition)
+  const actual = columnParts(live.definition)
+  const original = columnParts(expected.definition)
   const steps = [
-    is.type === was.type ? '' : `alter column ${column} type ${was.type}`,
-    is.fill === was.fill ? '' : `alter column ${column} ${fillCure(was.fill)}`,
-    is.isNotNull === was.isNotNull
+    actual.type === original.type ? '' : `alter column ${column} type ${original.type}`,
+    actual.fill === original.fill ? '' : `alter column ${column} ${fillCure(original.fill)}`,
+    actual.isNotNull === original.isNotNull
       ? ''
-      : `alter column ${column} ${was.isNotNull ? 'set' : 'drop'} not null`,
+      : `alter column ${column} ${original.isNotNull ? 'set' : 'drop'} not null`,
   ]
   return `${table} ${steps.filter((step) => step !== '').join(', ')}`
 }

@@ -5,7 +5,7 @@ import { createEngine } from '../connect.ts'
 import type { Database } from '../connect.ts'
 import type { Session } from '../database.ts'
 import { describeStatement, isDescribable } from './describe.ts'
-import type { Description, RefusedStatement } from './describe.ts'
+import type { Description, RejectedStatement } from './describe.ts'
 import { textProperty } from '../drivers/property.ts'
 import { createNamespace } from '../namespace.ts'
 import type { Namespace } from '../namespace.ts'
@@ -88,12 +88,12 @@ export async function verify(
 ): Promise<Verification> {
   const namespace = namespaceOf('verify()', options)
   await using engine = await createEngine(database)
-  const sessionOptions = { purpose: 'verify', timeoutMs: TIMEOUT, prepare: false }
+  const sessionOptions = { purpose: 'verify', timeoutMs: STATEMENT_TIMEOUT_MS, prepare: false }
   await using session = await engine.connect(sessionOptions)
   return await verifyOn(session, namespace)
 }
 
-const TIMEOUT = 30_000
+const STATEMENT_TIMEOUT_MS = 30_000
 
 async function verifyOn(session: Session, namespace: Namespace): Promise<Verification> {
   const { problems } = await inspectDatabase(session, namespace)
@@ -109,35 +109,44 @@ async function verifyOn(session: Session, namespace: Namespace): Promise<Verific
   for (const each of describable) {
     const described = await describeStatement(session, each, namespace)
     const expected = EXPECTED_STATEMENTS[each.name] ?? ''
-    disagreements.push(...compared(each.name, described, expected))
+    disagreements.push(...compareTypes(each.name, described, expected))
   }
   return { described: describable.length, disagreements }
 }
 
-function compared(name: string, described: Description, expected: string): readonly Disagreement[] {
-  if ('error' in described) return [refused(name, described)]
+function compareTypes(
+  name: string,
+  described: Description,
+  expected: string,
+): readonly Disagreement[] {
+  if ('error' in described) return [toDisagreement(name, described)]
   const [parameters = '', columns = ''] = expected.split('→').map((part) => part.trim())
   const { columns: found } = described
   return [
-    ...typeFaults('parameter', described.parameters, parameters),
-    ...(found === null ? [] : typeFaults('column', found, columns)),
+    ...typeMismatches('parameter', described.parameters, parameters),
+    ...(found === null ? [] : typeMismatches('column', found, columns)),
   ].map((what) => ({ ...NO_POSITION, statement: name, what }))
 }
 
-function typeFaults(what: string, found: readonly string[], text: string): readonly string[] {
+function typeMismatches(what: string, found: readonly string[], text: string): readonly string[] {
   const expected = text === '' ? [] : text.split(', ')
-  const places = found.length > expected.length ? found : expected
-  return [...places.keys()].flatMap((index) => {
-    const is = found[index] ?? 'not there'
-    const was = expected[index] ?? 'none'
-    return is === was ? [] : [`${what} ${index + 1} is ${is}, the code expects ${was}`]
+  const longer = found.length > expected.length ? found : expected
+  return [...longer.keys()].flatMap((index) => {
+    const actualType = found[index] ?? 'not there'
+    const expectedType = expected[index] ?? 'none'
+    return actualType === expectedType
+      ? []
+      : [`${what} ${index + 1} is ${actualType}, the code expects ${expectedType}`]
   })
 }
 
 /** Uses the server's message, because it names the missing column. */
-function refused(statement: string, { error, line, column }: RefusedStatement): Disagreement {
-  const words = textProperty(error.cause, 'message') ?? error.message
-  const what = `${words} (SQLSTATE ${error.sqlstate})`
+function toDisagreement(
+  statement: string,
+  { error, line, column }: RejectedStatement,
+): Disagreement {
+  const message = textProperty(error.cause, 'message') ?? error.message
+  const what = `${message} (SQLSTATE ${error.sqlstate})`
   return { statement, line, column, what, command: null }
 }
 

@@ -12,7 +12,7 @@ function failed(sqlstate: string | null): DatabaseError {
 }
 
 test('each item gets one result, even if a batch fails after some of its halves were written', async () => {
-  const answers: string[] = []
+  const outcomes: string[] = []
   const { put, idle } = createBatcher<string, null>({
     // One member is refused, and then the database is away.
     flush: async (items) => {
@@ -25,15 +25,15 @@ test('each item gets one result, even if a batch fails after some of its halves 
   for (const item of ['good', 'bad', 'late', 'last']) {
     put({
       item,
-      resolve: () => answers.push(`${item} written`),
+      resolve: () => outcomes.push(`${item} written`),
       reject: (error) => {
         const state = error instanceof DatabaseError ? error.sqlstate : 'another'
-        answers.push(`${item} ${state ?? 'away'}`)
+        outcomes.push(`${item} ${state ?? 'away'}`)
       },
     })
   }
   await idle()
-  expect(answers).toEqual(['good written', 'bad 22000', 'late away', 'last away'])
+  expect(outcomes).toEqual(['good written', 'bad 22000', 'late away', 'last away'])
 })
 
 test('when an item gets its result, the size counts only the items that still wait', async () => {

@@ -2,7 +2,7 @@ import * as fc from 'fast-check'
 import { describe, expect, test } from 'vitest'
 import {
   createBatcher,
-  fitting,
+  countFitting,
   MOST_BYTES,
   MOST_ROWS,
 } from '../../../src/database/connections/batcher.ts'
@@ -115,7 +115,7 @@ describe('group commit', () => {
   })
 
   test('idle resolves when everything added before has a result, even a failure', async () => {
-    const answered: string[] = []
+    const outcomes: string[] = []
     const { add, idle } = createBatcher<number, number>({
       flush: async () => {
         await turn()
@@ -124,10 +124,10 @@ describe('group commit', () => {
       bytes: one,
     })
     await idle()
-    const results = [add(1), add(2)].map((each) => each.catch(() => answered.push('failed')))
+    const results = [add(1), add(2)].map((each) => each.catch(() => outcomes.push('failed')))
     await idle()
     await Promise.all(results)
-    expect(answered).toEqual(['failed', 'failed'])
+    expect(outcomes).toEqual(['failed', 'failed'])
   })
 })
 
@@ -226,26 +226,26 @@ describe('a batch that fails', () => {
 
 describe('the size of a batch', () => {
   test('is limited in rows and bytes, but a batch has at least one item', () => {
-    expect(fitting(Array.from({ length: 12_000 }, one))).toBe(MOST_ROWS)
-    expect(fitting(Array.from({ length: MOST_ROWS }, one))).toBe(MOST_ROWS)
-    expect(fitting([MOST_BYTES, 1])).toBe(1)
-    expect(fitting([MOST_BYTES - 1, 1, 1])).toBe(2)
-    expect(fitting([2 * MOST_BYTES, 1])).toBe(1)
-    expect(fitting([])).toBe(0)
+    expect(countFitting(Array.from({ length: 12_000 }, one))).toBe(MOST_ROWS)
+    expect(countFitting(Array.from({ length: MOST_ROWS }, one))).toBe(MOST_ROWS)
+    expect(countFitting([MOST_BYTES, 1])).toBe(1)
+    expect(countFitting([MOST_BYTES - 1, 1, 1])).toBe(2)
+    expect(countFitting([2 * MOST_BYTES, 1])).toBe(1)
+    expect(countFitting([])).toBe(0)
   })
 
   test('never loses an item: all batches together have every item', () => {
     const sizes = fc.array(fc.integer({ min: 0, max: MOST_BYTES + 10 }), { maxLength: 40 })
     fc.assert(
-      fc.property(sizes, (given) => {
-        let left = given
+      fc.property(sizes, (input) => {
+        let left = input
         const pieces: (readonly number[])[] = []
         while (left.length > 0) {
-          const count = fitting(left)
+          const count = countFitting(left)
           pieces.push(left.slice(0, count))
           left = left.slice(count)
         }
-        expect(pieces.flat()).toEqual(given)
+        expect(pieces.flat()).toEqual(input)
         for (const piece of pieces) {
           const bytes = piece.reduce((sum, each) => sum + each, 0)
           expect(piece.length === 1 || bytes <= MOST_BYTES).toBe(true)

@@ -6,21 +6,21 @@ import { createNamespace } from '../../../src/database/namespace.ts'
 
 test("if the caller's transaction holds the only connection, the clock is read on it", async () => {
   await using t = setup({ isSingleConnection: true })
-  await t.statements.borrow(t.transaction)
+  await t.executor.borrow(t.transaction)
   expect(t.sent).toEqual(['transaction: sample_clock'])
   expect(t.clock.needsSample()).toBe(false)
 })
 
 test("otherwise the clock is read on the client's own connection, since the caller's transaction may have failed", async () => {
   await using t = setup({ isSingleConnection: false })
-  await t.statements.borrow(t.transaction)
+  await t.executor.borrow(t.transaction)
   expect(t.sent).toEqual(['enqueue: sample_clock', 'enqueue: nothing'])
 })
 
 /** An engine that only answers the time, with a clock that has no sample yet. */
 function setup({ isSingleConnection }: { readonly isSingleConnection: boolean }) {
   const sent: string[] = []
-  const answer =
+  const respondAs =
     (who: string) =>
     async ({ name }: Query): Promise<readonly Row[]> => {
       sent.push(`${who}: ${name}`)
@@ -30,21 +30,21 @@ function setup({ isSingleConnection }: { readonly isSingleConnection: boolean })
     driver: 'pglite',
     isSingleConnection,
     connect: async ({ purpose }) => ({
-      query: answer(purpose),
-      execute: refuse,
-      transaction: refuse,
+      query: respondAs(purpose),
+      execute: notImplemented,
+      transaction: notImplemented,
       isLost: false,
       hasTimedOut: false,
       destroy: () => undefined,
       close,
       [Symbol.asyncDispose]: close,
     }),
-    listen: refuse,
+    listen: notImplemented,
     close,
     [Symbol.asyncDispose]: close,
   }
   const clock = createDatabaseClock()
-  const statements = createExecutor({
+  const executor = createExecutor({
     engine,
     namespace: createNamespace(),
     origin: { schema: 'millrace', prefix: '' },
@@ -56,16 +56,16 @@ function setup({ isSingleConnection }: { readonly isSingleConnection: boolean })
   return {
     sent,
     clock,
-    statements,
-    transaction: { query: answer('transaction') },
+    executor,
+    transaction: { query: respondAs('transaction') },
     async [Symbol.asyncDispose]() {
       clock.close()
-      await statements.close()
+      await executor.close()
     },
   }
 }
 
-async function refuse(): Promise<never> {
+async function notImplemented(): Promise<never> {
   throw new Error('not part of this test')
 }
 

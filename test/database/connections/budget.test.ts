@@ -28,10 +28,10 @@ test.each([3, 0, 4.5, Infinity])(
 test.each([4, 7])(
   'with a budget of %d the server never refuses a connection, and calls from inside transactions get through',
   async (connections) => {
-    await using bench = await setup()
-    await using role = await smallRole(bench, connections)
-    using log = notices(bench.schema)
-    await using mill = await open(role.url, { schema: bench.schema, connections, logger: false })
+    await using fixture = await setup()
+    await using role = await smallRole(fixture, connections)
+    using log = notices(fixture.schema)
+    await using mill = await open(role.url, { schema: fixture.schema, connections, logger: false })
     let [inside, maxInside, consumed] = [0, 0, 0]
     const worker = mill.worker({ concurrency: 20 }).handle(pay, async (n, run) => {
       await run.step('first', () => n)
@@ -63,17 +63,17 @@ test.each([4, 7])(
     await consuming
     expect(maxInside).toBeLessThanOrEqual(connections - 3)
     expect(log.messages.filter((message) => !message.includes(WAITED))).toEqual([])
-    expect(JSON.stringify(await diagnose(bench.url, { schema: bench.schema }))).toContain(
+    expect(JSON.stringify(await diagnose(fixture.url, { schema: fixture.schema }))).toContain(
       `1 worker may open ${connections}`,
     )
   },
 )
 
 test('leases are renewed while their runs wait for the only transaction connection', async () => {
-  await using bench = await manualSetup({ connections: 4 })
-  const { mill, clock, sql } = bench
+  await using fixture = await manualSetup({ connections: 4 })
+  const { mill, clock, sql } = fixture
   using runs = gate()
-  using log = notices(bench.schema)
+  using log = notices(fixture.schema)
   const jobs = await mill.enqueueMany(pay, range(3))
   const worker = mill.worker().handle(pay, (n, run) => run.transaction(() => runs.enter(String(n))))
   await worker.start()
@@ -119,10 +119,10 @@ test('a waiter evicts one holder, gets its permit in turn, and can give up', asy
   expect(budget.tryAcquire()).toBeUndefined()
 
   const first = new AbortController()
-  const given = budget.acquire(first.signal)
+  const acquiring = budget.acquire(first.signal)
   expect(evicted).toEqual([0])
   first.abort(new Error('gave up'))
-  await expect(given).rejects.toThrow('gave up')
+  await expect(acquiring).rejects.toThrow('gave up')
   const second = budget.acquire(new AbortController().signal)
   permits[0]?.release()
   permits[0]?.release()
@@ -136,8 +136,8 @@ test.each([
 ])(
   '%s closes its idle connections, and the next enqueue needs no new one',
   async (_who, purposes, kept) => {
-    await using bench = await setup()
-    await using executor = await executorOn(bench)
+    await using fixture = await setup()
+    await using executor = await executorOn(fixture)
     const pidOf = async (purpose: string) =>
       (await executor.lane(purpose).run(boundTransaction, { idle_ms: '0' }))[0]?.pid
     const pids: unknown[] = []
@@ -146,7 +146,7 @@ test.each([
     executor.sharedSessions.release(session, true)
     const alive = async () =>
       (
-        await bench.sql.query('select pid from pg_stat_activity where pid = any ($1)', [pids])
+        await fixture.sql.query('select pid from pg_stat_activity where pid = any ($1)', [pids])
       ).rows.map(({ pid }) => pid)
 
     for (let sweep = 0; sweep < IDLE_SWEEPS; sweep += 1) executor.sweep()

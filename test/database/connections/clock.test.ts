@@ -19,7 +19,7 @@ import { until } from '../../support/until.ts'
 const plain = defineJob('plain', { input: typed<{ n: number }>() })
 const MINUTE = 60_000
 // Far more than a round trip takes on a slow machine, far less than the hosts below are off.
-const CLOSE = 60_000
+const TOLERANCE_MS = 60_000
 
 afterEach(() => vi.restoreAllMocks())
 
@@ -47,7 +47,7 @@ describe.each([5 * MINUTE, -5 * MINUTE])('on a host whose clock is %d ms off', (
     await t.sql.query('commit')
     const found = await distances(t.sql)
     expect(found).toHaveLength(3)
-    expect(found.filter((each) => Math.abs(each) > CLOSE)).toEqual([])
+    expect(found.filter((each) => Math.abs(each) > TOLERANCE_MS)).toEqual([])
   })
 
   test('a worker starts jobs neither early nor late, and its leases end at the right time', async () => {
@@ -102,7 +102,7 @@ test('a job enqueued after the machine slept has the time after the sleep', asyn
   await using t = await setup()
   const engine = await createEngine(t.url)
   const clock = asleep()
-  const statements = createExecutor({
+  const executor = createExecutor({
     engine,
     namespace: createNamespace(t.schema),
     origin: { schema: t.schema, prefix: '' },
@@ -112,17 +112,17 @@ test('a job enqueued after the machine slept has the time after the sleep', asyn
     prepare: true,
   })
   const { enqueue } = createEnqueuer({
-    executor: statements,
+    executor,
     maxPayload: 1_000,
     hintUntil: () => 'infinity',
   })
   expect(clock.now()).toBe(NOON)
   const job = await prepareJob(plain, { n: 1 }, { options: {}, now: NOON, maxPayload: 1_000 })
   await enqueue(job)
-  await statements.close()
+  await executor.close()
   await engine.close()
   const [distance] = await distances(t.sql)
-  expect(Math.abs(distance ?? Number.POSITIVE_INFINITY)).toBeLessThan(CLOSE)
+  expect(Math.abs(distance ?? Number.POSITIVE_INFINITY)).toBeLessThan(TOLERANCE_MS)
 })
 
 /** A clock that stood still since noon long ago, until it is measured. */

@@ -39,8 +39,8 @@ const CALLS: readonly (readonly [string, Read])[] = [
 test.each(CALLS)(
   'a client that closes while %s reads from a stalled source rolls back and closes',
   async (_name, read) => {
-    await using bench = await manualSetup()
-    const { mill, clock, sql } = bench
+    await using fixture = await manualSetup()
+    const { mill, clock, sql } = fixture
     let isStalled = false
     const reading = read(mill, () => {
       isStalled = true
@@ -58,8 +58,8 @@ test.each(CALLS)(
 )
 
 test('an enqueue whose source closes the client is rejected', async () => {
-  await using bench = await manualSetup()
-  const { mill, clock } = bench
+  await using fixture = await manualSetup()
+  const { mill, clock } = fixture
   let isClosing = false
   const reading = mill.enqueueMany(
     visit,

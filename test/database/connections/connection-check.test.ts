@@ -17,14 +17,14 @@ const selectOne: Statement<Record<string, never>, { one: number }> = {
   parameters: [],
 }
 
-interface Bench extends AsyncDisposable {
+interface Fixture extends AsyncDisposable {
   readonly proxy: Proxy
   readonly lane: (purpose: string) => Lane
   /** Monotonic time goes on by this much at once. */
-  letPass(ms: number): void
+  advance(ms: number): void
 }
 
-async function bench(): Promise<Bench> {
+async function setup(): Promise<Fixture> {
   const proxy = await proxyTo(await databaseOfFile())
   const engine = await createEngine(proxy.url)
   const clock = createDatabaseClock()
@@ -32,7 +32,7 @@ async function bench(): Promise<Bench> {
   const skipping: DatabaseClock = Object.create(clock, {
     monotonic: { value: () => clock.monotonic() + skipped },
   })
-  const statements = createExecutor({
+  const executor = createExecutor({
     engine,
     namespace: createNamespace('proof'),
     origin: { schema: 'proof', prefix: '' },
@@ -43,13 +43,13 @@ async function bench(): Promise<Bench> {
   })
   return {
     proxy,
-    lane: statements.lane,
-    letPass: (ms) => {
+    lane: executor.lane,
+    advance: (ms) => {
       skipped += ms
     },
     async [Symbol.asyncDispose]() {
       proxy.reset()
-      await statements.close()
+      await executor.close()
       await engine.close()
       clock.close()
       await proxy.close()
@@ -58,24 +58,24 @@ async function bench(): Promise<Bench> {
 }
 
 test('an idle connection that the network dropped is noticed within seconds, and the statement uses a new one', async () => {
-  await using t = await bench()
+  await using t = await setup()
   const lane = t.lane('enqueue')
   await lane.run(selectOne, {})
   t.proxy.bury()
-  t.letPass(60_000)
-  const began = performance.now()
-  const answers = await Promise.all([lane.run(selectOne, {}), lane.run(selectOne, {})])
-  expect(answers).toEqual([[{ one: 1 }], [{ one: 1 }]])
-  expect(performance.now() - began).toBeLessThan(10_000)
+  t.advance(60_000)
+  const startedAt = performance.now()
+  const results = await Promise.all([lane.run(selectOne, {}), lane.run(selectOne, {})])
+  expect(results).toEqual([[{ one: 1 }], [{ one: 1 }]])
+  expect(performance.now() - startedAt).toBeLessThan(10_000)
   expect(t.proxy.connections).toBe(2)
 })
 
 test('only a connection that was idle for long is checked before use', async () => {
-  await using t = await bench()
+  await using t = await setup()
   using statements = watchStatements('proof')
   const lane = t.lane('enqueue')
   for (const idleMs of [0, 1_000, 5_000, 10_000]) {
-    t.letPass(idleMs)
+    t.advance(idleMs)
     await lane.run(selectOne, {})
   }
   expect(statements.names).toEqual([

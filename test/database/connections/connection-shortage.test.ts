@@ -15,9 +15,9 @@ async function sessionOf(lane: Lane): Promise<number | undefined> {
 }
 
 test('large records delay renewals only if the server gives no other connection', async () => {
-  await using bench = await setup()
-  await using role = await smallRole(bench, 2)
-  await using executor = await executorOn({ url: role.url, schema: bench.schema })
+  await using fixture = await setup()
+  await using role = await smallRole(fixture, 2)
+  await using executor = await executorOn({ url: role.url, schema: fixture.schema })
   const renewals = await sessionOf(executor.lane('renew'))
   const claims = await sessionOf(executor.lane('claim'))
   expect(await sessionOf(executor.lane('settle large'))).toBe(claims)
@@ -26,9 +26,9 @@ test('large records delay renewals only if the server gives no other connection'
 })
 
 test('lists delay other reads, and no enqueue, if the server gives no other connection', async () => {
-  await using bench = await setup()
-  await using role = await smallRole(bench, 2)
-  await using executor = await executorOn({ url: role.url, schema: bench.schema })
+  await using fixture = await setup()
+  await using role = await smallRole(fixture, 2)
+  await using executor = await executorOn({ url: role.url, schema: fixture.schema })
   const enqueues = await sessionOf(executor.lane('enqueue'))
   const reads = await sessionOf(executor.lane('read'))
   expect(reads).not.toBe(enqueues)

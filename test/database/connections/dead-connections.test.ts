@@ -42,44 +42,44 @@ async function silentLanes(timeoutMs: number): Promise<SilentLanes> {
 }
 
 test('if several connections died together, the client waits for one timeout and replaces the others', async () => {
-  await using bench = await silentLanes(3_000)
-  const first = bench.lane('claim')
-  const others = ['settle', 'maintenance'].map(bench.lane)
+  await using fixture = await silentLanes(3_000)
+  const first = fixture.lane('claim')
+  const others = ['settle', 'maintenance'].map(fixture.lane)
   for (const lane of [first, ...others]) await lane.run(selectOne, {})
-  bench.proxy.bury()
+  fixture.proxy.bury()
   await expect(first.run(selectOne, {})).rejects.toMatchObject({ statement: 'selectOne' })
   for (const lane of others) expect(await lane.run(selectOne, {})).toEqual([{ one: 1 }])
 })
 
 test('lanes close within seconds, even with a statement in flight on a dead connection', async () => {
-  await using bench = await silentLanes(60_000)
-  const lane = bench.lane('read')
+  await using fixture = await silentLanes(60_000)
+  const lane = fixture.lane('read')
   await lane.run(selectOne, {})
-  bench.proxy.freeze()
+  fixture.proxy.freeze()
   const running = lane.run(selectOne, {}).catch((error: unknown) => error)
-  await until(() => bench.proxy.deadConnections > 0)
-  const began = performance.now()
-  await bench.close()
-  expect(performance.now() - began).toBeLessThan(15_000)
+  await until(() => fixture.proxy.deadConnections > 0)
+  const startedAt = performance.now()
+  await fixture.close()
+  expect(performance.now() - startedAt).toBeLessThan(15_000)
   expect(await running).toMatchObject({ statement: 'selectOne', outcomeUnknown: true })
 })
 
 test('a statement in flight on another connection may wait for a lock, and is not ended', async () => {
-  await using bench = await silentLanes(8_000)
-  const renewals = bench.lane('renew')
+  await using fixture = await silentLanes(8_000)
+  const renewals = fixture.lane('renew')
   await renewals.run(selectOne, {})
-  bench.proxy.bury()
-  const slept = bench.lane('claim').run(sleep, {})
+  fixture.proxy.bury()
+  const slept = fixture.lane('claim').run(sleep, {})
   await expect(renewals.run(selectOne, {})).rejects.toMatchObject({ statement: 'selectOne' })
   expect(await slept).toHaveLength(1)
 })
 
 test('a connection whose last response is older than the failed statement is dropped, a newer one is kept', async () => {
   const { connected, track } = createDeadConnections()
-  const given: string[] = []
+  const destroyed: string[] = []
   function lane(name: string): ConnectionHealth {
     const health: ConnectionHealth = { session: null, running: 0, lastResponse: 0 }
-    const session = { hasTimedOut: name === 'silent', destroy: () => void given.push(name) }
+    const session = { hasTimedOut: name === 'silent', destroy: () => void destroyed.push(name) }
     connected(health, session)
     return health
   }
@@ -90,5 +90,5 @@ test('a connection whose last response is older than the failed statement is dro
     throw new Error('no answer')
   })
   await expect(failing).rejects.toThrow('no answer')
-  expect(given).toEqual(['before'])
+  expect(destroyed).toEqual(['before'])
 })

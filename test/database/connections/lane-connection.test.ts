@@ -7,33 +7,33 @@ import { createConnectionBudget } from '../../../src/database/connections/connec
 import { createLaneConnection } from '../../../src/database/connections/lane-connection.ts'
 
 function session(): Session {
-  let isGone = false
+  let isClosed = false
   const end = (): void => {
-    isGone = true
+    isClosed = true
   }
   const wire = {
     query: async () => [],
     execute: async () => undefined,
-    get isGone() {
-      return isGone
+    get isClosed() {
+      return isClosed
     },
     destroy: end,
     end: async () => end(),
   }
-  return createSession(wire, { takeTurn: createTurns(), timeoutMs: 1_000 })
+  return createSession(wire, { runExclusive: createTurns(), timeoutMs: 1_000 })
 }
 
 test('only a lost connection makes the clock uncertain, not one that was given to another lane', async () => {
   const clock = createManualClock(0)
-  const again: boolean[] = []
+  const reconnects: boolean[] = []
   const connection = createLaneConnection({
     clock,
     now: clock.now,
     connect: async () => session(),
-    connected(made, isAgain) {
-      again.push(isAgain)
-      const hearing = { session: made, running: 0, lastResponse: 0 }
-      return { session: made, health: hearing, lastResponseAt: 0, clockJumps: 0, check: undefined }
+    connected(opened, isReconnect) {
+      reconnects.push(isReconnect)
+      const health = { session: opened, running: 0, lastResponse: 0 }
+      return { session: opened, health, lastResponseAt: 0, clockJumps: 0, check: undefined }
     },
     borrow: () => undefined,
     makeRoom: () => false,
@@ -44,20 +44,20 @@ test('only a lost connection makes the clock uncertain, not one that was given t
   const second = await connection.get()
   second.session.destroy()
   await connection.get()
-  expect(again).toEqual([false, false, true])
+  expect(reconnects).toEqual([false, false, true])
 })
 
 test('a connection that is evicted as soon as it opens still serves those who waited for it', async () => {
   const clock = createManualClock(0)
   const budget = createConnectionBudget(4)
-  const made = session()
+  const mockSession = session()
   const connection = createLaneConnection({
     clock,
     now: clock.now,
-    connect: async () => made,
+    connect: async () => mockSession,
     connected() {
-      const health = { session: made, running: 0, lastResponse: 0 }
-      return { session: made, health, lastResponseAt: 0, clockJumps: 0, check: undefined }
+      const health = { session: mockSession, running: 0, lastResponse: 0 }
+      return { session: mockSession, health, lastResponseAt: 0, clockJumps: 0, check: undefined }
     },
     borrow: () => undefined,
     makeRoom: () => false,
@@ -66,7 +66,7 @@ test('a connection that is evicted as soon as it opens still serves those who wa
   })
   const opened = connection.get()
   const permit = budget.acquire(new AbortController().signal)
-  expect((await opened).session).toBe(made)
+  expect((await opened).session).toBe(mockSession)
   await permit
-  expect(made.isLost).toBe(true)
+  expect(mockSession.isLost).toBe(true)
 })

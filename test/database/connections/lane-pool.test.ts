@@ -18,8 +18,8 @@ test('if no connection can be made all waiting statements fail together, and lat
       throw new DatabaseError('no connection', REFUSED)
     }),
   )
-  const ends = await Promise.allSettled(calls)
-  expect(ends.every(({ status }) => status === 'rejected')).toBe(true)
+  const results = await Promise.allSettled(calls)
+  expect(results.every(({ status }) => status === 'rejected')).toBe(true)
   expect(tries).toBeLessThan(10)
   const served = Array.from({ length: 20 }, (_, n) => pool.run(() => Promise.resolve(n)))
   expect(await Promise.all(served)).toHaveLength(20)

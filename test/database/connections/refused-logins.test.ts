@@ -156,8 +156,8 @@ test('the wait for a job continues after refused logins', async () => {
 test('streams follow continues after a refused login', async () => {
   await using t = await refusingSetup()
   await t.direct.streams.offset(orders, await t.direct.publish(orders, { n: 1 }))
-  const words = ['streams', 'follow', 'orders', '--after', '0', '--limit', '2']
-  const child = startMillrace([...words, '-d', t.url, '-s', t.schema])
+  const args = ['streams', 'follow', 'orders', '--after', '0', '--limit', '2']
+  const child = startMillrace([...args, '-d', t.url, '-s', t.schema])
   const exited = once(child, 'exit')
   await once(child.stdout, 'data')
   await t.refuse('millrace read', 1)

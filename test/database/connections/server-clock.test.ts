@@ -19,9 +19,9 @@ const long = defineJob('long', { lease: '30s' })
 
 /** The server's clock is off by this. Everything else is real. */
 interface Server {
-  off: number
+  offsetMs: number
   /** How long its response about the clock takes. */
-  answersIn?: number
+  responseDelayMs?: number
   /** Called once, before the next job is written. */
   beforeEnqueue?: (() => Promise<void>) | undefined
 }
@@ -44,8 +44,10 @@ function engineOf(engine: Engine, server: Server): Engine {
         }
         const rows = await query(statement)
         if (statement.name !== 'sample_clock') return rows
-        await pause(server.answersIn ?? 0)
-        return rows.map((row) => ({ database_time: Number(row['database_time']) + server.off }))
+        await pause(server.responseDelayMs ?? 0)
+        return rows.map((row) => ({
+          database_time: Number(row['database_time']) + server.offsetMs,
+        }))
       }
       return session
     },
@@ -58,8 +60,8 @@ async function openOn(t: Setup, server: Server): Promise<Mill> {
 }
 
 /** Changes what the server says of its clock, and cuts all connections, so that each client samples it again. */
-async function sayOtherwise(t: Setup, server: Server, off: number): Promise<void> {
-  server.off = off
+async function setServerOffset(t: Setup, server: Server, offsetMs: number): Promise<void> {
+  server.offsetMs = offsetMs
   await t.sql.query(
     `select pg_terminate_backend(pid) from pg_stat_activity
      where datname = current_database() and pid <> pg_backend_pid() and application_name like 'millrace%'`,
@@ -68,15 +70,15 @@ async function sayOtherwise(t: Setup, server: Server, off: number): Promise<void
 
 test('after the server clock was two hours ahead for a while no job, lease or lock is stuck', async () => {
   await using t = await setup()
-  const server = { off: 0 }
+  const server = { offsetMs: 0 }
   await using mill = await openOn(t, server)
   const worker = mill.worker().handle(plain, () => undefined)
   await worker.start()
-  for (const off of [HOURS, 0]) {
-    await sayOtherwise(t, server, off)
+  for (const offsetMs of [HOURS, 0]) {
+    await setServerOffset(t, server, offsetMs)
     const { id } = await mill.enqueue(plain)
     await until(async () => (await mill.jobs.get(id))?.state === 'completed')
-    const lock = await mill.lock(`at ${off}`, { ttl: '30s' })
+    const lock = await mill.lock(`at ${offsetMs}`, { ttl: '30s' })
     await lock.release()
   }
   const { rows } = await t.sql.query(
@@ -92,34 +94,34 @@ test('a client opened while the server clock is ahead starts no job early, takes
   using held = gate()
   const holder = t.mill.worker().handle(long, () => held.enter('holder'))
   await holder.start()
-  const living = await t.mill.enqueue(long)
-  await until(async () => (await t.mill.jobs.get(living.id))?.state === 'running')
-  const server = { off: HOURS }
+  const running = await t.mill.enqueue(long)
+  await until(async () => (await t.mill.jobs.get(running.id))?.state === 'running')
+  const server = { offsetMs: HOURS }
   await using mill = await openOn(t, server)
-  const begun: string[] = []
+  const started: string[] = []
   await mill
     .worker()
-    .handle(plain, (_input, run) => void begun.push(run.id))
-    .handle(long, (_input, run) => void begun.push(run.id))
+    .handle(plain, (_input, run) => void started.push(run.id))
+    .handle(long, (_input, run) => void started.push(run.id))
     .start()
   const now = await t.mill.enqueue(plain)
-  await until(() => begun.includes(now.id))
-  await sayOtherwise(t, server, 0)
+  await until(() => started.includes(now.id))
+  await setServerOffset(t, server, 0)
   const after = await mill.enqueue(plain)
-  await until(() => begun.includes(after.id))
+  await until(() => started.includes(after.id))
   const job = await mill.jobs.get(after.id)
   expect(Math.abs((job?.createdAt.getTime() ?? 0) - Date.now())).toBeLessThan(MINUTE)
-  expect(begun).not.toContain(later.id)
-  expect(begun).not.toContain(living.id)
-  expect(await t.mill.jobs.get(living.id)).toMatchObject({ state: 'running', run: 1 })
+  expect(started).not.toContain(later.id)
+  expect(started).not.toContain(running.id)
+  expect(await t.mill.jobs.get(running.id)).toMatchObject({ state: 'running', run: 1 })
 })
 
 test('a job is due at once if its connection is lost just when a clock that was hours ahead is corrected', async () => {
   await using t = await setup()
-  const server: Server = { off: HOURS }
+  const server: Server = { offsetMs: HOURS }
   await using mill = await openOn(t, server)
   await mill.queues.list()
-  server.beforeEnqueue = () => sayOtherwise(t, server, 0)
+  server.beforeEnqueue = () => setServerOffset(t, server, 0)
   const { id, outcome } = await mill.enqueue(plain)
   expect(outcome).toBe('inserted')
   const job = await mill.jobs.get(id)
@@ -130,7 +132,7 @@ test('a job is due at once if its connection is lost just when a clock that was 
 
 test('a claim finds the job that its client has just enqueued, even if clock samples take 300 ms', async () => {
   await using t = await setup()
-  await using mill = await openOn(t, { off: 0, answersIn: 300 })
+  await using mill = await openOn(t, { offsetMs: 0, responseDelayMs: 300 })
   for (let count = 0; count < 3; count += 1) {
     const { id } = await mill.enqueue(plain)
     const [handle] = await mill.claim({ kinds: [plain] })

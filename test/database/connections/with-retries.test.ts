@@ -13,11 +13,11 @@ function failed(facts: { retryable: boolean; outcomeUnknown?: boolean }): Databa
   })
 }
 
-const passing = failed({ retryable: true })
+const transient = failed({ retryable: true })
 const turn = () => new Promise((resolve) => setImmediate(resolve))
 
 /** Moves the clock whenever something waits on it, until `done`. */
-async function letItPass(clock: ManualClock, done: Promise<unknown>): Promise<void> {
+async function advanceUntilSettled(clock: ManualClock, done: Promise<unknown>): Promise<void> {
   let isDone = false
   const finish = () => {
     isDone = true
@@ -46,10 +46,10 @@ test('after a transient failure the work is retried, with pauses that double up 
   const done = withRetries({ clock, until: () => 60_000 }, async () => {
     at.push(clock.now())
     await turn()
-    if (at.length < 9) throw passing
+    if (at.length < 9) throw transient
     return 'done'
   })
-  await letItPass(clock, done)
+  await advanceUntilSettled(clock, done)
   expect(await done).toBe('done')
   const pauses = at.slice(1).map((each, index) => each - (at[index] ?? 0))
   expect(pauses).toEqual([50, 100, 200, 400, 800, 1_000, 1_000, 1_000])
@@ -62,11 +62,11 @@ test('once a try may have taken effect, all later tries are told so', async () =
   const done = withRetries({ clock, until: () => 60_000 }, async (isUncertain) => {
     uncertain.push(isUncertain)
     await turn()
-    if (uncertain.length === 1) throw passing
+    if (uncertain.length === 1) throw transient
     if (uncertain.length === 2) throw failed({ retryable: true, outcomeUnknown: true })
-    if (uncertain.length === 3) throw passing
+    if (uncertain.length === 3) throw transient
   })
-  await letItPass(clock, done)
+  await advanceUntilSettled(clock, done)
   await done
   expect(uncertain).toEqual([false, false, true, true])
 })
@@ -91,9 +91,9 @@ test('when time is up the last error is thrown, and no pause ends later than tha
   const done = withRetries({ clock, until: () => 400 }, async () => {
     calls += 1
     await turn()
-    throw calls === 4 ? failed({ retryable: true, outcomeUnknown: true }) : passing
+    throw calls === 4 ? failed({ retryable: true, outcomeUnknown: true }) : transient
   })
-  await letItPass(clock, done)
+  await advanceUntilSettled(clock, done)
   await expect(done).rejects.toMatchObject({ outcomeUnknown: true })
   expect([calls, clock.now()]).toEqual([4, 350])
 })
@@ -104,10 +104,10 @@ test('when time is up after a try that may have taken effect, the error says so,
   const done = withRetries({ clock, until: () => 400 }, async () => {
     calls += 1
     await turn()
-    throw calls === 1 ? failed({ retryable: true, outcomeUnknown: true }) : passing
+    throw calls === 1 ? failed({ retryable: true, outcomeUnknown: true }) : transient
   })
-  await letItPass(clock, done)
-  await expect(done).rejects.toMatchObject({ outcomeUnknown: true, cause: passing })
+  await advanceUntilSettled(clock, done)
+  await expect(done).rejects.toMatchObject({ outcomeUnknown: true, cause: transient })
 })
 
 test('if time is up from the start there is one try', async () => {
@@ -115,9 +115,9 @@ test('if time is up from the start there is one try', async () => {
   const done = withRetries({ clock: createManualClock(0), until: () => -5 }, async () => {
     calls += 1
     await turn()
-    throw passing
+    throw transient
   })
-  await expect(done).rejects.toBe(passing)
+  await expect(done).rejects.toBe(transient)
   expect(calls).toBe(1)
 })
 
@@ -128,7 +128,7 @@ test('an aborted signal ends the pause: there is one last try, whose outcome cou
   const done = withRetries({ clock, until: () => 60_000, signal: controller.signal }, async () => {
     calls += 1
     await turn()
-    if (calls < 2) throw passing
+    if (calls < 2) throw transient
     return calls
   })
   await turn()
@@ -161,9 +161,9 @@ test('the caller decides what is transient and until when to retry, and is notif
   }
   const error = failed({ retryable: false })
   const done = withRetries(options, () => Promise.reject(error))
-  await letItPass(clock, done)
+  await advanceUntilSettled(clock, done)
   await expect(done).rejects.toBe(error)
   // Tries at 0, 50, 150 and 350 ms. The next one would be at 750 ms.
   expect([failures.length, clock.now()]).toEqual([3, 350])
-  await expect(withRetries(options, () => Promise.reject(passing))).rejects.toBe(passing)
+  await expect(withRetries(options, () => Promise.reject(transient))).rejects.toBe(transient)
 })

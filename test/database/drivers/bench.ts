@@ -9,7 +9,7 @@ import type {
 import { DatabaseError } from '../../../src/errors.ts'
 
 /** The engine under test, and a session on it in a database where table `taken` is. */
-export interface Bench {
+export interface Fixture {
   readonly engine: Engine
   readonly session: Session
 }

@@ -1,13 +1,13 @@
 import { describe, expect, test } from 'vitest'
-import { type Bench, failure, query } from './bench.ts'
+import { type Fixture, failure, query } from './bench.ts'
 
 /** Errors of the server are reported in the same way. */
-export function errorConformance(bench: () => Bench): void {
+export function errorConformance(fixture: () => Fixture): void {
   describe('errors', () => {
     test('a violated constraint is 23505, not retryable, and names the statement', async () => {
       const insert = 'insert into public.taken (id) values (1001)'
-      await bench().session.query(query(insert))
-      expect(await failure(bench().session.query(query(insert, [], 'take')))).toMatchObject({
+      await fixture().session.query(query(insert))
+      expect(await failure(fixture().session.query(query(insert, [], 'take')))).toMatchObject({
         sqlstate: '23505',
         statement: 'take',
         retryable: false,
@@ -30,15 +30,15 @@ export function errorConformance(bench: () => Bench): void {
       ]
       const errors = await Promise.all(
         casts.map((cast) =>
-          failure(bench().session.query(query(`select $1::text::${cast}`, [secret]))),
+          failure(fixture().session.query(query(`select $1::text::${cast}`, [secret]))),
         ),
       )
-      await bench().session.query(
+      await fixture().session.query(
         query('insert into public.taken (id, note) values (1, $1::text)', [secret]),
       )
-      await bench().session.execute('create unique index on public.taken (note)')
+      await fixture().session.execute('create unique index on public.taken (note)')
       const double = query('insert into public.taken (id, note) values (2, $1::text)', [secret])
-      errors.push(await failure(bench().session.query(double)))
+      errors.push(await failure(fixture().session.query(double)))
       for (const error of errors) expect(error.message).not.toContain('4711')
       expect(errors[0]?.message).toBe(
         'statement conformance failed: invalid text representation (SQLSTATE 22P02). Check the values that were passed.',
@@ -46,12 +46,12 @@ export function errorConformance(bench: () => Bench): void {
     })
 
     test('a session still works after an error', async () => {
-      await failure(bench().session.query(query('select nonsense')))
-      expect(await bench().session.query(query('select 1 as one'))).toEqual([{ one: 1 }])
+      await failure(fixture().session.query(query('select nonsense')))
+      expect(await fixture().session.query(query('select 1 as one'))).toEqual([{ one: 1 }])
     })
 
     test('a missing table says to migrate', async () => {
-      const error = await failure(bench().session.query(query('select * from millrace_nowhere')))
+      const error = await failure(fixture().session.query(query('select * from millrace_nowhere')))
       expect(error).toMatchObject({ sqlstate: '42P01' })
       expect(error.message).toMatch(/npx --no-install millrace migrate up$/)
     })

@@ -1,6 +1,6 @@
 import { describe, expect, test } from 'vitest'
 import { until } from '../../support/until.ts'
-import { type Bench, query } from './bench.ts'
+import { type Fixture, query } from './bench.ts'
 
 const CHANNEL = 'millrace_0123456789abcdef'
 
@@ -8,10 +8,10 @@ const notify = (channel: string, payload: string) =>
   query('select count(pg_notify($1::text, $2::text))::int4 as n', [channel, payload])
 
 /** Notifications arrive, on their channel, and once they are committed. */
-export function listeningConformance(bench: () => Bench): void {
+export function listeningConformance(fixture: () => Fixture): void {
   describe('listening', () => {
     test('notifications of other sessions arrive, of this channel only', async () => {
-      const { engine, session } = bench()
+      const { engine, session } = fixture()
       const received: string[] = []
       const listening = await engine.listen(CHANNEL, {
         onNotification: (payload) => received.push(payload),
@@ -28,7 +28,7 @@ export function listeningConformance(bench: () => Bench): void {
     })
 
     test('further channels use the same connection, until they are removed', async () => {
-      const { engine, session } = bench()
+      const { engine, session } = fixture()
       const received: string[] = []
       const listening = await engine.listen(CHANNEL, {
         onNotification: (payload) => received.push(`first ${payload}`),
@@ -52,7 +52,7 @@ export function listeningConformance(bench: () => Bench): void {
     })
 
     test('a notification that was rolled back never arrives', async () => {
-      const { engine, session } = bench()
+      const { engine, session } = fixture()
       const received: string[] = []
       const listening = await engine.listen(CHANNEL, {
         onNotification: (payload) => received.push(payload),

@@ -1,17 +1,17 @@
 import { describe, expect, test } from 'vitest'
 import type { Value } from '../../../src/database/database.ts'
-import { type Bench, failure, query } from './bench.ts'
+import { type Fixture, failure, query } from './bench.ts'
 
 /** Every library writes and reads values in the same way. */
-export function valueConformance(bench: () => Bench): void {
+export function valueConformance(fixture: () => Fixture): void {
   async function echo(cast: string, value: Value): Promise<unknown> {
     const text = `select $1::${cast} as value`
-    const [row] = await bench().session.query(query(text, [value], `echo ${cast}`))
+    const [row] = await fixture().session.query(query(text, [value], `echo ${cast}`))
     return row?.['value']
   }
 
   describe('values', () => {
-    const texts = [
+    const strings = [
       '',
       'O\'Reilly "quoted" \\ back',
       'Grüße, 世界 👋',
@@ -20,7 +20,7 @@ export function valueConformance(bench: () => Bench): void {
       '\t\n',
       "';--",
     ]
-    test.each(texts)('text %j is returned unchanged', async (text) => {
+    test.each(strings)('text %j is returned unchanged', async (text) => {
       expect(await echo('text', text)).toBe(text)
     })
 
@@ -61,7 +61,7 @@ export function valueConformance(bench: () => Bench): void {
     )
 
     test('an array literal is sent as text and keeps quotes, commas and NULL', async () => {
-      const rows = await bench().session.query(
+      const rows = await fixture().session.query(
         query('select e from unnest($1::text[]) with ordinality u(e, n) order by n', [
           '{a,"b c","d\\"e","f,g",NULL,""}',
         ]),
@@ -70,7 +70,7 @@ export function valueConformance(bench: () => Bench): void {
     })
 
     test('arrays of numbers and timestamps are sent as literals, and unnest reads several side by side', async () => {
-      const [row] = await bench().session.query(
+      const [row] = await fixture().session.query(
         query(
           `select sum(i)::int4 as sum, max(extract(epoch from t))::float8 as latest
            from unnest($1::int4[], $2::timestamptz[]) u(i, t)`,
@@ -82,14 +82,14 @@ export function valueConformance(bench: () => Bench): void {
 
     test('json text is returned exactly: key order, duplicate keys, spelling of numbers', async () => {
       const document = '{"b":1.0,  "a":1e2,"b":"\\u0000","s":"\\ud800"}'
-      const [row] = await bench().session.query(
+      const [row] = await fixture().session.query(
         query('select ($1::text::json)::text as d', [document]),
       )
       expect(row?.['d']).toBe(document)
     })
 
     test('a json string is not encoded twice', async () => {
-      const [row] = await bench().session.query(
+      const [row] = await fixture().session.query(
         query("select json_typeof($1::text::json) as type, $1::text::json #>> '{}' as text", [
           '"x"',
         ]),
@@ -99,10 +99,10 @@ export function valueConformance(bench: () => Bench): void {
 
     test('timestamps are sent as ISO text, infinity too', async () => {
       const text = 'select extract(epoch from $1::timestamptz)::float8 as at'
-      expect(await bench().session.query(query(text, ['2024-01-02T03:04:05.678Z']))).toEqual([
+      expect(await fixture().session.query(query(text, ['2024-01-02T03:04:05.678Z']))).toEqual([
         { at: 1_704_164_645.678 },
       ])
-      expect(await bench().session.query(query(text, ['infinity']))).toEqual([{ at: Infinity }])
+      expect(await fixture().session.query(query(text, ['infinity']))).toEqual([{ at: Infinity }])
     })
 
     test('text and numbers are cast if the statement says so', async () => {
@@ -115,7 +115,7 @@ export function valueConformance(bench: () => Bench): void {
     test('8 MB of text can be sent and read', async () => {
       const text = 'ü'.repeat(4 * 1024 * 1024)
       expect(
-        await bench().session.query(query('select octet_length($1::text) as n', [text])),
+        await fixture().session.query(query('select octet_length($1::text) as n', [text])),
       ).toEqual([{ n: 8 * 1024 * 1024 }])
     })
   })

@@ -1,6 +1,6 @@
 import { afterAll, beforeAll } from 'vitest'
 import type { Engine } from '../../../src/database/database.ts'
-import { type Bench, OPTIONS } from './bench.ts'
+import { type Fixture, OPTIONS } from './bench.ts'
 import { errorConformance } from './conformance-errors.ts'
 import { listeningConformance } from './conformance-listening.ts'
 import { queryConformance } from './conformance-queries.ts'
@@ -16,21 +16,21 @@ export interface Subject {
 /** What every database library has to do for Millrace. */
 export function conformance(setup: () => Promise<Subject>): void {
   let subject: Subject
-  let bench: Bench
+  let fixture: Fixture
 
   // A first PGlite is seconds of work for the processor, and a busy machine has many.
   beforeAll(async () => {
     subject = await setup()
     const session = await subject.engine.connect(OPTIONS)
     await session.execute('create table public.taken (id int4 primary key, note text)')
-    bench = { engine: subject.engine, session }
+    fixture = { engine: subject.engine, session }
   }, 120_000)
   afterAll(async () => {
-    await bench.session.close()
+    await fixture.session.close()
     await subject.close()
   })
 
-  const current = () => bench
+  const current = () => fixture
   valueConformance(current)
   queryConformance(current)
   errorConformance(current)

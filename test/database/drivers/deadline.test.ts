@@ -1,5 +1,5 @@
 import { afterEach, expect, test, vi } from 'vitest'
-import { within } from '../../../src/database/drivers/deadline.ts'
+import { withTimeout } from '../../../src/database/drivers/deadline.ts'
 
 afterEach(() => {
   vi.useRealTimers()
@@ -8,10 +8,10 @@ afterEach(() => {
 test('a response at the last moment is not late, and no error follows', async () => {
   const late = vi.fn<() => Error>(() => new Error('late'))
   let respond: ((text: string) => void) | undefined
-  const answer = new Promise<string>((resolve) => {
+  const pending = new Promise<string>((resolve) => {
     respond = resolve
   })
-  const response = within(5, answer, late)
+  const response = withTimeout(5, pending, late)
   setTimeout(() => respond?.('there'), 5)
   // The process is busy until both timers are over, so they fire in the same turn, the deadline first.
   const busyUntil = performance.now() + 20
@@ -24,5 +24,5 @@ test('a response at the last moment is not late, and no error follows', async ()
 test('a deadline still passes if a test replaces the timers of the process', async () => {
   vi.useFakeTimers()
   const never = new Promise<never>(() => undefined)
-  await expect(within(5, never, () => new Error('late'))).rejects.toThrow('late')
+  await expect(withTimeout(5, never, () => new Error('late'))).rejects.toThrow('late')
 })

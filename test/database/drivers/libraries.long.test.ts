@@ -17,12 +17,12 @@ const node24 = join(folder, 'node_modules', 'node-24', 'bin', 'node')
 /** Resolves with the output, or rejects with it. */
 function run(
   command: string,
-  words: readonly string[],
+  args: readonly string[],
   env: NodeJS.ProcessEnv = {},
 ): Promise<string> {
   const options = { cwd: folder, env: { ...process.env, ...env }, timeout: 280_000 }
   return new Promise((resolve, reject) => {
-    execFile(command, words, options, (error, output) => {
+    execFile(command, args, options, (error, output) => {
       if (error === null) resolve(output)
       else reject(new Error(`${error.message}\n${output}`))
     })
@@ -55,8 +55,8 @@ test.for(readdirSync(join(source, 'cases')))(
       url,
       `alter database ${name} set default_transaction_isolation = 'repeatable read'`,
     )
-    const words = ['--liftoff-only', '--test-reporter=spec', join('cases', file)]
-    const output = await run(hasNode24 ? node24 : process.execPath, words, { DATABASE_URL: url })
+    const args = ['--liftoff-only', '--test-reporter=spec', join('cases', file)]
+    const output = await run(hasNode24 ? node24 : process.execPath, args, { DATABASE_URL: url })
     expect(output).toContain('✔ a commit writes the job with the data')
   },
 )

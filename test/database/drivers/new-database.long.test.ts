@@ -25,8 +25,8 @@ afterEach(() => {
   rmSync(join(directory, '..'), { recursive: true })
 })
 
-async function rowsIn(place: string, text: string): Promise<Rows> {
-  const { database } = await startPglite({ directory: place })
+async function rowsIn(location: string, text: string): Promise<Rows> {
+  const { database } = await startPglite({ directory: location })
   try {
     return (await database.query<Readonly<Record<string, unknown>>>(text)).rows
   } finally {
@@ -62,7 +62,7 @@ describe('a new embedded database', () => {
     'select id, name, checksum, compatible_from, release from millrace.migrations order by id'
 
   test('has the same tables and history as after running the migrations', async () => {
-    const began = Date.now()
+    const startedAt = Date.now()
     await (await open(directory, { logger: false })).close()
     const migrated = join(directory, '..', 'migrated')
     await using tables = migrations(migrated)
@@ -77,7 +77,7 @@ describe('a new embedded database', () => {
     const ages =
       'select distinct extract(epoch from applied_at)::float8 * 1000 as at from millrace.migrations'
     const [row, ...others] = await rowsIn(directory, ages)
-    expect(Number(row?.['at'])).toBeGreaterThan(began - 1_000)
+    expect(Number(row?.['at'])).toBeGreaterThan(startedAt - 1_000)
     expect(others).toEqual([])
   })
 
@@ -121,8 +121,8 @@ describe('a new embedded database', () => {
     const packed = await readNewDatabase(true)
     if (packed === undefined) throw new Error('nothing was packed')
     vi.mocked(readNewDatabase).mockResolvedValue(ofAnotherVersion(packed))
-    for (const place of [directory, 'memory:']) {
-      await using mill = await open(place, { logger: false })
+    for (const location of [directory, 'memory:']) {
+      await using mill = await open(location, { logger: false })
       expect((await mill.jobs.stats()).queues).toEqual([])
     }
   })

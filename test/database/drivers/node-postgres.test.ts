@@ -42,10 +42,10 @@ describe('node-postgres', () => {
     })
     await failure(engine.connect(OPTIONS))
 
-    const meant = ['user', 'password', 'host', 'port', 'database'] as const
+    const fields = ['user', 'password', 'host', 'port', 'database'] as const
     const ours = new Client(seen[0])
     const theirs = new Client({ connectionString })
-    expect(meant.map((name) => ours[name])).toEqual(meant.map((name) => theirs[name]))
+    expect(fields.map((name) => ours[name])).toEqual(fields.map((name) => theirs[name]))
     expect(seen[0]?.options).toContain('-c enable_seqscan=off')
   })
 

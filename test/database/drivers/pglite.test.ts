@@ -35,14 +35,14 @@ describe("on the caller's instance", () => {
   const ids = async () => (await instance.query('select id from taken order by id')).rows
 
   test("a statement outside of the caller's open transaction fails within 5 s, names mill.in(tx), and never runs later", async () => {
-    const began = performance.now()
+    const startedAt = performance.now()
     await instance.transaction(async (tx) => {
       await tx.query('insert into taken (id) values (1)')
       const error = await failure(session.query(insert(2)))
       expect(error.message).toContain('mill.in(tx)')
       expect(error).toMatchObject({ retryable: false, outcomeUnknown: false })
     })
-    const took = performance.now() - began
+    const took = performance.now() - startedAt
     expect(took).toBeGreaterThan(4_900)
     expect(took).toBeLessThan(8_000)
     await session.query(query('select 1'))
@@ -60,8 +60,8 @@ describe("on the caller's instance", () => {
   })
 
   test('a statement waits for a short transaction of the caller', async () => {
-    const his = instance.transaction(() => pause(50))
-    await Promise.all([his, session.query(insert(4))])
+    const callers = instance.transaction(() => pause(50))
+    await Promise.all([callers, session.query(insert(4))])
     expect(await ids()).toEqual([{ id: 4 }])
   })
 
@@ -82,15 +82,15 @@ describe("on the caller's instance", () => {
   })
 
   test('if the caller closes the instance the session is lost, and a ping notices it on the listening connection', async () => {
-    const his = await startPglite()
-    const other = createPgliteEngine({ instance: his })
+    const callers = await startPglite()
+    const other = createPgliteEngine({ instance: callers })
     const lost = await other.connect(OPTIONS)
     const losses: unknown[] = []
     const listening = await other.listen('millrace_closed', {
       onNotification: () => {},
       onLost: (error) => losses.push(error),
     })
-    await his.close()
+    await callers.close()
     expect(lost.isLost).toBe(true)
     await failure(lost.query(query('select 1')))
     await expect(listening.ping(1_000)).rejects.toThrow('closed')
@@ -138,9 +138,9 @@ describe('in a directory', () => {
     await session.query(insert(1))
 
     await using second = createPgliteEngine({ directory })
-    const refused = second.connect(OPTIONS)
-    await expect(refused).rejects.toThrow(InvalidOptionError)
-    await expect(refused).rejects.toThrow(`process ${process.pid} has this embedded database open`)
+    const rejected = second.connect(OPTIONS)
+    await expect(rejected).rejects.toThrow(InvalidOptionError)
+    await expect(rejected).rejects.toThrow(`process ${process.pid} has this embedded database open`)
 
     await first.close()
     const next = await second.connect(OPTIONS)
@@ -150,8 +150,8 @@ describe('in a directory', () => {
   test('no timeout of the role ends its only session', async () => {
     const first = createPgliteEngine({ directory })
     const names = ['transaction_timeout', 'idle_session_timeout', 'statement_timeout']
-    const hasty = names.map((name) => `alter role postgres set ${name} = '1min'`)
-    await (await first.connect(OPTIONS)).execute(hasty.join('; '))
+    const shortTimeouts = names.map((name) => `alter role postgres set ${name} = '1min'`)
+    await (await first.connect(OPTIONS)).execute(shortTimeouts.join('; '))
     await first.close()
 
     await using second = createPgliteEngine({ directory })

@@ -16,20 +16,20 @@ const LIMITED = {
 }
 
 test('a connection that fails before its session is returned does not stay open', async () => {
-  let isGone = false
+  let isClosed = false
   const end = (): void => {
-    isGone = true
+    isClosed = true
   }
   const wire: Wire = {
     query: async () => [LIMITED],
     execute: () => Promise.reject(Object.assign(new Error('cancelled'), { code: '57014' })),
-    get isGone() {
-      return isGone
+    get isClosed() {
+      return isClosed
     },
     destroy: end,
     end: async () => end(),
   }
   const engine = createServerEngine('node-postgres', [async () => wire])
   await expect(engine.connect(OPTIONS)).rejects.toMatchObject({ sqlstate: '57014' })
-  expect(isGone).toBe(true)
+  expect(isClosed).toBe(true)
 })

@@ -116,9 +116,9 @@ test.each([
     await assertAdviceWorks(own, url, message)
 
     for (const create of WITH_OPTION) {
-      const refusal = await connect(create(own.url('', 'postgres'), { ca: CA.cert }))
-      expect(refusal).toContain(cause)
-      for (const ssl of advisedOptions(refusal)) {
+      const failure = await connect(create(own.url('', 'postgres'), { ca: CA.cert }))
+      expect(failure).toContain(cause)
+      for (const ssl of advisedOptions(failure)) {
         expect(await connect(create(own.url('', 'postgres'), ssl))).toBe(
           ssl === false ? 'unencrypted' : 'encrypted',
         )

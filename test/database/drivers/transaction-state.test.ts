@@ -47,7 +47,7 @@ interface Querying {
 }
 
 /** An object of the caller's own, which records the texts that it runs. */
-function around(inner: Querying): Querying & { readonly texts: string[] } {
+function createRecordingClient(inner: Querying): Querying & { readonly texts: string[] } {
   const texts: string[] = []
   return {
     texts,
@@ -67,19 +67,21 @@ describe.each([
   ],
 ])(
   "for the caller's own object the server knows the transaction state, on %s",
-  (_place, inner, ids) => {
+  (_target, inner, ids) => {
     test('outside of a transaction a write is refused', async () => {
-      expect((await failure(borrow(around(inner())).query(insert(1)))).message).toMatch(ended)
+      expect(
+        (await failure(borrow(createRecordingClient(inner())).query(insert(1)))).message,
+      ).toMatch(ended)
       expect(await ids()).toEqual([])
     })
 
     test('a transaction may begin after the object was passed, and another one after its end', async () => {
-      const own = around(inner())
+      const own = createRecordingClient(inner())
       const borrowed = borrow(own)
       await own.query('begin')
       await borrowed.query(insert(1))
       await own.query('commit')
-      borrowed.callBegins?.()
+      borrowed.onCallStart?.()
       expect((await failure(borrowed.query(insert(2)))).message).toMatch(ended)
       await own.query('begin')
       await borrowed.query(insert(3))
@@ -88,12 +90,12 @@ describe.each([
     })
 
     test('the state is queried once per call, and not if the call begins with a savepoint', async () => {
-      const own = around(inner())
+      const own = createRecordingClient(inner())
       await own.query('begin')
       const borrowed = borrow(own)
       await borrowed.query(insert(1))
       await borrowed.query(insert(2))
-      borrowed.callBegins?.()
+      borrowed.onCallStart?.()
       await borrowed.query(query('savepoint ours'))
       await borrowed.query(insert(3))
       await own.query('rollback')
@@ -117,7 +119,7 @@ test('a client of pg 8.23 knows its state, so no query is needed', async ({ skip
 
 test('the connection of an older pg client knows its state after the first statement', async () => {
   // The shape of pg 8.13.
-  const older = Object.assign(around(client), { connection: client.connection })
+  const older = Object.assign(createRecordingClient(client), { connection: client.connection })
   const borrowed = borrow(older)
   for (const id of [1, 2]) {
     await client.query('begin')
@@ -135,8 +137,8 @@ describe.each([
   let sql: Sql
 
   beforeAll(async () => {
-    const make: (url: string, options: object) => Sql = await library()
-    sql = make(database.url, { max: 1 })
+    const create: (url: string, options: object) => Sql = await library()
+    sql = create(database.url, { max: 1 })
   })
   afterAll(() => sql.end())
 
@@ -172,7 +174,11 @@ describe.each([
 })
 
 const runner = (state: object): Querying =>
-  Object.assign(around(client), { startTransaction() {}, isReleased: false, ...state })
+  Object.assign(createRecordingClient(client), {
+    startTransaction() {},
+    isReleased: false,
+    ...state,
+  })
 
 describe('a runner of TypeORM 1.1', () => {
   test('reports that its transaction is open, or that it was released', async () => {

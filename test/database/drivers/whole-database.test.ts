@@ -7,9 +7,9 @@ import { openOn } from '../../../src/worker/transaction/transaction-source.ts'
 const method = (): undefined => undefined
 
 /** An object with these methods, and with these members. */
-function shape(methods: string, members: object = {}): object {
-  const made = Object.fromEntries(methods.split(' ').map((name) => [name, method]))
-  return { ...made, ...members }
+function shape(methods: string, properties: object = {}): object {
+  const stubs = Object.fromEntries(methods.split(' ').map((name) => [name, method]))
+  return { ...stubs, ...properties }
 }
 
 // A DataSource, its manager and its repositories; inside a transaction they have its runner.
@@ -50,9 +50,9 @@ const libraries: readonly [name: string, whole: object, inside: object][] = [
   ['Prisma', shape('$queryRawUnsafe $connect $transaction'), shape('$queryRawUnsafe')],
 ]
 
-const refusal = (given: unknown): unknown => {
+const errorOf = (value: unknown): unknown => {
   try {
-    createBorrowedTransaction(given, createNamespace())
+    createBorrowedTransaction(value, createNamespace())
   } catch (error) {
     expect(error).toBeInstanceOf(InvalidOptionError)
     return error
@@ -65,7 +65,7 @@ const whole =
 
 describe.each(libraries)('%s', (_name, database, inside) => {
   test('a database object in place of a transaction is refused', () => {
-    expect(refusal(database)).toMatchObject({ message: expect.stringMatching(whole) })
+    expect(errorOf(database)).toMatchObject({ message: expect.stringMatching(whole) })
   })
 
   test('its transaction is refused where a database must open one', async () => {
@@ -74,7 +74,7 @@ describe.each(libraries)('%s', (_name, database, inside) => {
 })
 
 test('a transaction of a library on an unknown driver is refused, with what to pass instead', () => {
-  expect(refusal(shape('execute rollback', drizzle))).toMatchObject({
+  expect(errorOf(shape('execute rollback', drizzle))).toMatchObject({
     message: expect.stringContaining('transaction of Drizzle: pass { query(text, values) }'),
   })
 })
@@ -86,13 +86,13 @@ test("the caller's own query() is used even if the object looks like that of a l
 })
 
 test('a DataSource of TypeORM is refused, its transactions are accepted', () => {
-  expect(refusal(typeOrm)).toMatchObject({ message: expect.stringMatching(whole) })
-  expect(refusal({ ...typeOrm, queryRunner: { isTransactionActive: true } })).toBeUndefined()
+  expect(errorOf(typeOrm)).toMatchObject({ message: expect.stringMatching(whole) })
+  expect(errorOf({ ...typeOrm, queryRunner: { isTransactionActive: true } })).toBeUndefined()
 })
 
 test('the MikroORM object itself is refused, too', () => {
   const [, manager] = libraries.find(([name]) => name === 'MikroORM') ?? []
-  expect(refusal({ em: manager })).toMatchObject({ message: expect.stringMatching(whole) })
+  expect(errorOf({ em: manager })).toMatchObject({ message: expect.stringMatching(whole) })
 })
 
 test("an object of the caller's own is accepted, whatever other members it has", () => {
@@ -101,5 +101,5 @@ test("an object of the caller's own is accepted, whatever other members it has",
     isTransaction: false,
     connection: {},
   })
-  expect(refusal(own)).toBeUndefined()
+  expect(errorOf(own)).toBeUndefined()
 })

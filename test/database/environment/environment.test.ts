@@ -8,7 +8,7 @@ import { runSql } from '../../support/sql.ts'
 const schema = schemaOf(1)
 
 /** Opens a client and closes it. @returns the error if it was refused. */
-async function refusalOf(url: string, options: OpenOptions): Promise<unknown> {
+async function openError(url: string, options: OpenOptions): Promise<unknown> {
   try {
     await (await open(url, { schema, logger: false, ...options })).close()
     return null
@@ -21,13 +21,13 @@ test('the first client that names its environment labels the data, and a client 
   await using database = await freshDatabase(TEMPLATE)
   const { url } = database
 
-  expect(await refusalOf(url, {})).toBeNull()
-  expect(await refusalOf(url, { environment: 'production' })).toBeNull()
-  expect(await refusalOf(url, { environment: 'production' })).toBeNull()
+  expect(await openError(url, {})).toBeNull()
+  expect(await openError(url, { environment: 'production' })).toBeNull()
+  expect(await openError(url, { environment: 'production' })).toBeNull()
 
-  const refusal = await refusalOf(url, { environment: 'staging' })
-  expect(refusal).toBeInstanceOf(WrongEnvironmentError)
-  expect(refusal).toMatchObject({
+  const error = await openError(url, { environment: 'staging' })
+  expect(error).toBeInstanceOf(WrongEnvironmentError)
+  expect(error).toMatchObject({
     environment: 'staging',
     labels: ['production'],
     message: expect.stringMatching(
@@ -35,18 +35,18 @@ test('the first client that names its environment labels the data, and a client 
     ),
   })
   // Not even the migrations run.
-  expect(await refusalOf(url, { environment: 'staging', migrate: 'auto' })).toEqual(refusal)
+  expect(await openError(url, { environment: 'staging', migrate: 'auto' })).toEqual(error)
   // A program that names no environment still works.
-  expect(await refusalOf(url, {})).toBeNull()
+  expect(await openError(url, {})).toBeNull()
 })
 
 test('a copy of production is refused until it is relabelled; a restored backup is not', async () => {
   await using production = await freshDatabase(TEMPLATE)
-  expect(await refusalOf(production.url, { environment: 'production' })).toBeNull()
+  expect(await openError(production.url, { environment: 'production' })).toBeNull()
   await using copy = await freshDatabase(production.name)
 
-  expect(await refusalOf(copy.url, { environment: 'production' })).toBeNull()
-  expect(await refusalOf(copy.url, { environment: 'staging' })).toMatchObject({
+  expect(await openError(copy.url, { environment: 'production' })).toBeNull()
+  expect(await openError(copy.url, { environment: 'staging' })).toMatchObject({
     code: 'WRONG_ENVIRONMENT',
   })
   await using tables = migrations(copy.url, { schema })
@@ -56,18 +56,18 @@ test('a copy of production is refused until it is relabelled; a restored backup 
   expect(await tables.label('staging')).toEqual({ environment: 'staging', former: [] })
   expect(await tables.status()).toMatchObject({ environments: ['staging'], problems: [] })
 
-  expect(await refusalOf(copy.url, { environment: 'staging' })).toBeNull()
-  expect(await refusalOf(copy.url, { environment: 'production' })).toMatchObject({
+  expect(await openError(copy.url, { environment: 'staging' })).toBeNull()
+  expect(await openError(copy.url, { environment: 'production' })).toMatchObject({
     labels: ['staging'],
   })
 })
 
 test('production data that was copied into the staging database is refused there', async () => {
   await using staging = await freshDatabase(TEMPLATE)
-  expect(await refusalOf(staging.url, { environment: 'staging' })).toBeNull()
+  expect(await openError(staging.url, { environment: 'staging' })).toBeNull()
   await runSql(staging.url, `insert into ${schema}.environments values ('production', now())`)
 
-  expect(await refusalOf(staging.url, { environment: 'staging' })).toMatchObject({
+  expect(await openError(staging.url, { environment: 'staging' })).toMatchObject({
     message: expect.stringContaining('belongs to environment "production" and "staging"'),
   })
 })
@@ -76,12 +76,12 @@ test('if clients of two environments open first at the same time, only those of 
   await using database = await freshDatabase(TEMPLATE)
   const names = ['blue', 'green', 'blue', 'green']
 
-  const refusals = await Promise.all(
-    names.map((environment) => refusalOf(database.url, { environment })),
+  const errors = await Promise.all(
+    names.map((environment) => openError(database.url, { environment })),
   )
 
   const [label] = await runSql(database.url, `select name from ${schema}.environments`)
-  expect(refusals.map((refusal) => refusal === null)).toEqual(
+  expect(errors.map((error) => error === null)).toEqual(
     names.map((name) => name === label?.['name']),
   )
 })
@@ -96,8 +96,8 @@ test('a role with the grants of an earlier release works, and a warning says whi
   const url = new URL(database.url)
   url.username = role
 
-  expect(await refusalOf(url.href, {})).toBeNull()
-  expect(await refusalOf(url.href, { environment: 'production' })).toMatchObject({
+  expect(await openError(url.href, {})).toBeNull()
+  expect(await openError(url.href, { environment: 'production' })).toMatchObject({
     problems: [
       { command: `npx --no-install millrace migrate grants --role ${role} --schema ${schema}` },
     ],
@@ -105,7 +105,7 @@ test('a role with the grants of an earlier release works, and a warning says whi
   await using seen = migrations(url.href, { schema })
   expect(await seen.status()).toMatchObject({ environments: [], problems: [] })
   await tables.grants(role)
-  expect(await refusalOf(url.href, { environment: 'production' })).toBeNull()
+  expect(await openError(url.href, { environment: 'production' })).toBeNull()
   expect(await seen.status()).toMatchObject({ environments: ['production'] })
   await seen.close()
 
@@ -119,6 +119,6 @@ test('a read-only client opens data without a label, and does not label it', asy
     `alter database ${database.name} set default_transaction_read_only = on`,
   )
 
-  expect(await refusalOf(database.url, { environment: 'production' })).toBeNull()
+  expect(await openError(database.url, { environment: 'production' })).toBeNull()
   expect(await runSql(database.url, `select name from ${schema}.environments`)).toEqual([])
 })

@@ -10,7 +10,7 @@ test('every table, view, function, column and index has a comment that says what
   await using session = await sessionOn(database.url)
   await migrateUp(session, createNamespace())
 
-  const silent = await runSql(
+  const uncommented = await runSql(
     database.url,
     `
     select c.relname as name from pg_class c
@@ -27,5 +27,5 @@ test('every table, view, function, column and index has a comment that says what
     `,
   )
 
-  expect(silent).toEqual([])
+  expect(uncommented).toEqual([])
 })

@@ -3,7 +3,7 @@ import { checkDatabase } from '../../../src/database/verify/check.ts'
 import { grantRole, grantStatements } from '../../../src/database/migrate/grants.ts'
 import { migrateUp } from '../../../src/database/migrate/migrate.ts'
 import { createNamespace } from '../../../src/database/namespace.ts'
-import { demandTransaction } from '../../../src/database/drivers/borrowed.ts'
+import { requireTransaction } from '../../../src/database/drivers/borrowed.ts'
 import { freshDatabase } from '../../support/database.ts'
 import { sessionOn } from '../../support/migrated.ts'
 import { runSql } from '../../support/sql.ts'
@@ -34,7 +34,7 @@ test('a role that owns nothing can work after its grants, and cannot alter a tab
     await run(`insert into millrace.journal (job_id, at, run, failures, outcome)
       values ('a', now(), 1, 0, 'completed')`)
     await run('delete from millrace.ready; update millrace.jobs set priority = 1')
-    await run(`begin; ${demandTransaction.text}; commit`)
+    await run(`begin; ${requireTransaction.text}; commit`)
     await expect(run('create table millrace.mine (id int)')).rejects.toThrow('permission denied')
     await expect(run('drop table millrace.jobs')).rejects.toThrow('must be owner')
     await expect(run('delete from millrace.migrations')).rejects.toThrow('permission denied')

@@ -59,9 +59,9 @@ const ROWS: Readonly<Record<string, () => Columns>> = {
 async function insert(table: string, changes: Columns = {}): Promise<void> {
   const row = { ...ROWS[table]?.(), ...changes }
   const names = Object.keys(row)
-  const places = names.map((_name, index) => `$${index + 1}`)
+  const placeholders = names.map((_name, index) => `$${index + 1}`)
   await t.sql.query(
-    `insert into ${table} (${names.join(', ')}) values (${places.join(', ')})`,
+    `insert into ${table} (${names.join(', ')}) values (${placeholders.join(', ')})`,
     Object.values(row),
   )
 }

@@ -78,7 +78,7 @@ test('a client that waits for a killed migration continues by itself', async () 
 
 test('a step may take longer than the statement timeout of the clients that migrate when they open, and they wait for each other', async () => {
   await using database = await freshDatabase()
-  await using engine = impatient(await createEngine(database.url))
+  await using engine = withShortTimeouts(await createEngine(database.url))
   // The first step takes three times as long as the statement timeout of these clients.
   await runSql(
     database.url,
@@ -132,12 +132,12 @@ test('while steps of several clients retry their locks, other sessions can work 
   await using second = await sessionOn(database.url)
   await using third = await sessionOn(database.url)
   await using holder = await sessionOn(database.url)
-  await using looker = await sessionOn(database.url)
+  await using observer = await sessionOn(database.url)
   await migrateUp(session, namespace)
   const id = (await newestReleased()) + 1
   const step = laterMigration(id, 'alter table millrace.ready add column x int')
   const migrations = await withLater(step)
-  const looks = { waiting: 0, free: 0, tries: 0 }
+  const polls = { waiting: 0, free: 0, tries: 0 }
 
   const running = await holder.transaction(async (transaction) => {
     await transaction.execute('lock table millrace.ready in row exclusive mode')
@@ -147,18 +147,18 @@ test('while steps of several clients retry their locks, other sessions can work 
     let wasWaiting = false
     // From the first try to the beginning of the third: two tries, and the time after each.
     await until(async () => {
-      const [row] = await looker.query(WAITING)
+      const [row] = await observer.query(WAITING)
       const isWaiting = row?.['waiting'] === 1
-      if (isWaiting && !wasWaiting) looks.tries += 1
+      if (isWaiting && !wasWaiting) polls.tries += 1
       wasWaiting = isWaiting
-      if (looks.tries === 0) return false
-      looks[isWaiting ? 'waiting' : 'free'] += 1
-      return looks.tries === 3
+      if (polls.tries === 0) return false
+      polls[isWaiting ? 'waiting' : 'free'] += 1
+      return polls.tries === 3
     })
     return { started }
   })
 
-  expect(looks.free).toBeGreaterThan(looks.waiting / 2)
+  expect(polls.free).toBeGreaterThan(polls.waiting / 2)
   const applied = [{ applied: [] }, { applied: [] }, { applied: [step.name] }]
   expect(await Promise.all(running.started)).toEqual(expect.arrayContaining(applied))
 })
@@ -172,7 +172,7 @@ const WAITING = {
 }
 
 /** An engine whose statements time out after half a second instead of half a minute. */
-function impatient(engine: Engine): Engine {
+function withShortTimeouts(engine: Engine): Engine {
   return {
     driver: engine.driver,
     isSingleConnection: engine.isSingleConnection,

@@ -95,10 +95,10 @@ test('a migration that was skipped is refused, and is applied with `late`', asyn
   await using database = await freshDatabase()
   await using session = await sessionOn(database.url)
   const newest = await newestReleased()
-  const passedOver = laterMigration(newest + 1, 'create table millrace.late (id int)')
+  const skipped = laterMigration(newest + 1, 'create table millrace.late (id int)')
   const last = laterMigration(newest + 2, 'create table millrace.last (id int)')
   await migrateUp(session, namespace, { migrations: await withLater(last) })
-  const migrations = await withLater(passedOver, last)
+  const migrations = await withLater(skipped, last)
 
   await expect(migrateUp(session, namespace, { migrations })).rejects.toMatchObject({
     problems: [
@@ -110,15 +110,15 @@ test('a migration that was skipped is refused, and is applied with `late`', asyn
   })
   const { applied } = await migrateUp(session, namespace, { migrations, late: true })
 
-  expect(applied).toEqual([passedOver.name])
+  expect(applied).toEqual([skipped.name])
 })
 
 test('an older release has nothing to do after a newer, compatible one has migrated', async () => {
   await using database = await freshDatabase()
   await using session = await sessionOn(database.url)
   const newest = await newestReleased()
-  const kind = laterMigration(newest + 1, 'create table millrace.newer (id int)', newest)
-  await migrateUp(session, namespace, { migrations: await withLater(kind) })
+  const compatible = laterMigration(newest + 1, 'create table millrace.newer (id int)', newest)
+  await migrateUp(session, namespace, { migrations: await withLater(compatible) })
 
   expect(await migrateUp(session, namespace)).toEqual({ applied: [] })
 })
@@ -161,12 +161,12 @@ test('the history has the time of each step, by the given clock or else by the d
   await migrateUp(session, namespace, { clock: createManualClock(at) })
   await migrateUp(session, createNamespace('other'))
 
-  const [given] = await runSql(database.url, 'select applied_at from millrace.migrations')
+  const [manual] = await runSql(database.url, 'select applied_at from millrace.migrations')
   const [sampled] = await runSql(
     database.url,
     `select abs(extract(epoch from clock_timestamp() - applied_at)) < 30 as is_now from other.migrations`,
   )
-  expect(given?.['applied_at']).toEqual(new Date(at))
+  expect(manual?.['applied_at']).toEqual(new Date(at))
   expect(sampled?.['is_now']).toBe(true)
 })
 

@@ -98,10 +98,10 @@ test('without hints a worker in another process finds jobs within seconds, and w
   await mill.enqueue(order, 100)
   await until(() => ran.includes(100))
   await fill()
-  const began = performance.now()
+  const startedAt = performance.now()
   const { id } = await mill.enqueue(order, 101)
   expect(await mill.jobs.wait(order, id, { timeout: '20s' })).toMatchObject({ result: 101 })
-  expect(performance.now() - began).toBeLessThan(10_000)
+  expect(performance.now() - startedAt).toBeLessThan(10_000)
   await until(() => warnings.length > 0)
   expect(warnings).toEqual([
     expect.stringMatching(/notifications is \d+ % full.*select pg_notification_queue_usage\(\)/),
@@ -127,13 +127,13 @@ test('a client that opens while the notification queue fills warns, too', async 
 
 test('notify() is refused before the commit with the remedy, and works once there is room', async () => {
   await fill()
-  const refused = {
+  const expectedError = {
     sqlstate: '54000',
     message: expect.stringMatching(/queue .* is full.*end that/),
   }
-  await expect(mill.notify('news', 'one')).rejects.toMatchObject(refused)
+  await expect(mill.notify('news', 'one')).rejects.toMatchObject(expectedError)
   await other.query('begin')
-  await expect(mill.in(other).notify('news', 'two')).rejects.toMatchObject(refused)
+  await expect(mill.in(other).notify('news', 'two')).rejects.toMatchObject(expectedError)
   await other.query('commit')
   await idle.query('rollback')
   await mill.notify('news', 'three')

@@ -94,7 +94,7 @@ export const HIDDEN = {
   job_id: 'text',
   worked: 'float8',
 } as const
-export const KEY_LOOK = {
+export const KEY_LOOKUP = {
   asked: 'text',
   repeated: 'text',
   repeated_at: 'float8',
@@ -178,7 +178,7 @@ export const SCHEDULE = {
   last_job_id: 'text',
   paused_at: 'float8',
 } as const
-export const BEGUN = {
+export const STARTED_FIRE = {
   schedule: 'text',
   kind: 'text',
   queue: 'text',
@@ -222,7 +222,7 @@ export const LISTED_CONSUMER = {
   holder: 'text',
 } as const
 
-export const CLAIM_ANSWER = {
+export const CLAIM_RESULT = {
   ids: 'text',
   due: 'text',
   unusual: 'text',
@@ -247,7 +247,7 @@ export const CLAIMED = {
   lease_ends_at: 'float8',
 } as const
 
-export const SOUGHT = {
+export const SEEK_RESULT = {
   beginning: 'text',
   queue: 'text',
   level: 'int4',

@@ -25,7 +25,7 @@ const keys = JSON.stringify(
 )
 const SAMPLES: readonly Sample[] = [
   {
-    query: (at) => bind(takeTurns, { keys, most: 200, hint_until: now, now }, at),
+    query: (namespace) => bind(takeTurns, { keys, most: 200, hint_until: now, now }, namespace),
     reads: [
       'outbox_inbox_pkey',
       'outbox_heads_pkey',
@@ -36,19 +36,20 @@ const SAMPLES: readonly Sample[] = [
     ],
   },
   {
-    query: (at) => bind(endedHeads, { after_kind: 'mails', after_key: '', most: 5_000 }, at),
+    query: (namespace) =>
+      bind(endedHeads, { after_kind: 'mails', after_key: '', most: 5_000 }, namespace),
     reads: ['outbox_heads_pkey', 'ready_pkey', 'leases_pkey', 'finished_pkey', 'outbox_line_pkey'],
   },
   {
-    query: (at) => bind(forgetMessages, { after: '0', most: 5_000 }, at),
+    query: (namespace) => bind(forgetMessages, { after: '0', most: 5_000 }, namespace),
     reads: ['outbox_line_over', 'jobs_pkey'],
   },
   {
-    query: (at) =>
+    query: (namespace) =>
       bind(
         skipHalted,
         { outbox: 'mails', key: 'key 1', by: null, why: null, hint_until: now, now },
-        at,
+        namespace,
       ),
     reads: ['outbox_heads_pkey', 'outbox_line_pkey', 'finished_pkey'],
   },
@@ -63,25 +64,28 @@ describe.each([1, 1_000, 50_000])(
       for (const [setting, value] of Object.entries(PLAN_SETTINGS)) {
         await sql.query(`set ${setting} = ${value}`)
       }
-      const faults: string[] = []
+      const problems: string[] = []
       for (const state of ['none', 'stale', 'fresh']) {
         if (state === 'stale') await sql.query(`truncate ${TABLES}`)
         if (state !== 'none') await sql.query(`analyze ${TABLES}`)
         if (state !== 'fresh') await fill(sql, messages)
-        faults.push(...(await faultsIn(sql, { schema, state, isTiny: messages === 1 })))
+        problems.push(...(await findPlanProblems(sql, { schema, state, isTiny: messages === 1 })))
       }
-      expect(faults).toEqual([])
+      expect(problems).toEqual([])
     }, 60_000)
   },
 )
 
-interface At {
+interface PlanContext {
   readonly schema: string
   readonly state: string
   readonly isTiny: boolean
 }
 
-async function faultsIn(sql: Client, { schema, state, isTiny }: At): Promise<readonly string[]> {
+async function findPlanProblems(
+  sql: Client,
+  { schema, state, isTiny }: PlanContext,
+): Promise<readonly string[]> {
   const found: string[] = []
   for (const mode of MODES) {
     for (const { query, reads } of SAMPLES) {
@@ -90,8 +94,8 @@ async function faultsIn(sql: Client, { schema, state, isTiny }: At): Promise<rea
       const read = indexesOf(plan)
       // In a table of one page a look-up by id costs the same with every index.
       const missing = isTiny ? [] : reads.filter((index) => !read.has(index))
-      const words = [...faultsOf(plan), ...missing.map((index) => `does not read ${index}`)]
-      found.push(...words.map((word) => `${statement.name}, ${mode}, ${state}: ${word}`))
+      const messages = [...faultsOf(plan), ...missing.map((index) => `does not read ${index}`)]
+      found.push(...messages.map((message) => `${statement.name}, ${mode}, ${state}: ${message}`))
     }
   }
   return found

@@ -106,7 +106,7 @@ const fates = JSON.stringify(
     outcome: 'completed',
   })),
 )
-const asks = JSON.stringify(
+const requests = JSON.stringify(
   numbers.map((each) => ({
     id: `02${String(each).padStart(24, '0')}`,
     kind: 'greet',
@@ -129,8 +129,8 @@ const alike = {
   hint: null,
   now,
 }
-const ids = (place: 'R' | 'H' | 'F'): string =>
-  `{${numbers.map((each) => seededId(place, each)).join(',')}}`
+const ids = (group: 'R' | 'H' | 'F'): string =>
+  `{${numbers.map((each) => seededId(group, each)).join(',')}}`
 const expired = JSON.stringify(numbers.map((each) => ({ id: seededId('R', each), keep_ms: 1_000 })))
 
 const worker = 'worker 1'
@@ -165,9 +165,9 @@ const keyed = (count: number): string =>
       lease_ms: 60_000,
     })),
   )
-const keyedAsks = keyed(200)
+const keyedRequests = keyed(200)
 const key = { kind: 'greet', dedup_key: 'key 1' }
-const asked = { asked_at: now, hint_until: now, now }
+const requestTimes = { asked_at: now, hint_until: now, now }
 const merges = JSON.stringify(
   numbers.slice(0, 100).map((each) => ({
     queue: 'default',
@@ -181,17 +181,17 @@ const merges = JSON.stringify(
     carry: '{}',
   })),
 )
-const LOOK = ['jobs_pkey', 'journal_asked', 'leases_key', 'ready_key', 'carries_pkey']
+const KEY_LOOKUP = ['jobs_pkey', 'journal_asked', 'leases_key', 'ready_key', 'carries_pkey']
 const CLAIM = ['ready_claim', 'leases_pkey', 'jobs_pkey', 'carries_pkey']
-const PLACES = ['ready_pkey', 'leases_pkey', 'finished_pkey']
-const RECORD = [...PLACES, 'jobs_pkey', 'carries_pkey']
+const STATE_TABLES = ['ready_pkey', 'leases_pkey', 'finished_pkey']
+const RECORD = [...STATE_TABLES, 'jobs_pkey', 'carries_pkey']
 const CANCEL = ['ready_pkey', 'leases_pkey', 'jobs_pkey']
 const JOURNAL = ['journal_job', 'finished_pkey']
 const entries = { job_id: seededId('F', 1), after: '-1', before: null, most: 101 }
 const mayRead = ['journal_pkey']
 const cancelled = { states: '{pending,running}', by: null, why: null, now }
-const said = { by: null, why: null, hint_until: now, now }
-const moved = { due_at: now, delay_ms: null, priority: 1, ...said }
+const decision = { by: null, why: null, hint_until: now, now }
+const moved = { due_at: now, delay_ms: null, priority: 1, ...decision }
 const cleanup = {
   states: '{completed}',
   before: now,
@@ -220,30 +220,30 @@ export const SAMPLES: readonly PlanSample[] = [
   hot(renewLeases, { runs, worker, now }, ['leases_pkey']),
   hot(heldLeases, { runs, worker }, ['leases_pkey']),
   hot(lapsedLeases, { mark: '-infinity', until: now, most: 500 }, ['leases_end', 'jobs_pkey']),
-  hot(enqueueJobs, { asks, hint_until: now, now }, []),
+  hot(enqueueJobs, { asks: requests, hint_until: now, now }, []),
   hot(enqueueAlikeJobs, { ids: newIds, payloads, ...alike }, []),
   hot(enqueueJob, { id: seededId('R', 1), payload: '{}', ...alike }, []),
-  hot(enqueueStartingJobs, { asks, hint_until: now, now }, []),
+  hot(enqueueStartingJobs, { asks: requests, hint_until: now, now }, []),
   hot(enqueueStartingJob, { id: seededId('R', 1), payload: '{}', worker, ...alike }, []),
-  hot(enqueueMissingJobs, { asks, hint_until: now, now }, []),
-  hot(placeKeyed, { asks: keyedAsks, ...asked }, [
+  hot(enqueueMissingJobs, { asks: requests, hint_until: now, now }, []),
+  hot(placeKeyed, { asks: keyedRequests, ...requestTimes }, [
     'ready_key',
     'leases_key',
     'jobs_pkey',
     'journal_asked',
   ]),
-  hot(placeIndependent, { asks: keyedAsks, ...asked }, []),
-  hot(lookAtKeys, { asks: keyed(100), now }, LOOK),
+  hot(placeIndependent, { asks: keyedRequests, ...requestTimes }, []),
+  hot(lookAtKeys, { asks: keyed(100), now }, KEY_LOOKUP),
   {
     // The row itself is found by its place.
-    ...hot(mergeIntoKeys, { merges, ...asked }, ['jobs_pkey', 'journal_asked']),
+    ...hot(mergeIntoKeys, { merges, ...requestTimes }, ['jobs_pkey', 'journal_asked']),
     mayRead: ['ready_pkey', 'carries_pkey'],
   },
   {
-    ...hot(throttleAsk, { asks: keyedAsks, ...asked }, ['jobs_pkey', 'throttles_pkey']),
+    ...hot(throttleAsk, { asks: keyedRequests, ...requestTimes }, ['jobs_pkey', 'throttles_pkey']),
     mayRead: ['finished_pkey', 'leases_pkey', 'ready_key'],
   },
-  hot(placeUnlessRecorded, { asks: keyedAsks, ...asked }, ['jobs_pkey', 'jobs_key']),
+  hot(placeUnlessRecorded, { asks: keyedRequests, ...requestTimes }, ['jobs_pkey', 'jobs_key']),
   rare(pruneThrottles, { most: 1_000, now }, ['throttles_until']),
   rare(releaseReruns, { hint_until: now, now }, ['ready_rerun', 'leases_key']),
   rare(releaseRerunsOf, { keys: JSON.stringify([key]), hint_until: now, now }, [
@@ -270,12 +270,12 @@ export const SAMPLES: readonly PlanSample[] = [
       plans: '[]',
       is_forced: false,
       discards_signals: false,
-      ...said,
+      ...decision,
     },
     ['finished_pkey', 'jobs_pkey', 'outbox_line_pkey'],
   ),
   hot(cancelledRuns, { worker }, ['leases_cancel']),
-  rare(matchingJobs, { ...list, asks_body: true }, [...PLACES, 'finished_rare', 'jobs_pkey']),
+  rare(matchingJobs, { ...list, asks_body: true }, [...STATE_TABLES, 'finished_rare', 'jobs_pkey']),
   rare(cancelJobs, { ...cancelled, ids: ids('R') }, CANCEL),
   rare(forceCancelJobs, { ...cancelled, ids: ids('H') }, CANCEL),
   rare(rescheduleJobs, { ...moved, ids: ids('R'), states: '{pending}' }, [

@@ -20,16 +20,16 @@ describe.each(SIZES)('hot statements use the expected index, with %d rows', (row
   test('without statistics', async () => {
     await using t = await pinnedSetup()
     await fill(t, rows)
-    expect(await faultsIn(t, rows)).toEqual([])
+    expect(await findPlanProblems(t, rows)).toEqual([])
   }, 120_000)
 
   test('with statistics of empty tables, and with fresh ones', async () => {
     await using t = await pinnedSetup()
     await analyze(t)
     await fill(t, rows)
-    expect(await faultsIn(t, rows)).toEqual([])
+    expect(await findPlanProblems(t, rows)).toEqual([])
     await analyze(t)
-    expect(await faultsIn(t, rows)).toEqual([])
+    expect(await findPlanProblems(t, rows)).toEqual([])
   }, 120_000)
 })
 
@@ -87,13 +87,13 @@ async function analyze({ sql }: Setup): Promise<void> {
   )
 }
 
-async function faultsIn(t: Setup, rows: number): Promise<readonly string[]> {
+async function findPlanProblems(t: Setup, rows: number): Promise<readonly string[]> {
   const found: string[] = []
   for (const mode of MODES) {
     for (const sample of [...SAMPLES, ...WORKFLOW_SAMPLES]) {
       const plan = await planOf(t.sql, mode, sample.query(createNamespace(t.schema)))
-      const words = [...faultsOf(plan), ...wrongIndexes(plan, sample, rows)]
-      found.push(...words.map((word) => `${sample.name}, ${mode}: ${word}`))
+      const messages = [...faultsOf(plan), ...wrongIndexes(plan, sample, rows)]
+      found.push(...messages.map((message) => `${sample.name}, ${mode}: ${message}`))
     }
   }
   return found

@@ -23,52 +23,60 @@ interface Sample {
 }
 
 const stream = 'orders'
-const place = { stream, consumer: 'billing' }
-const holder = { ...place, token: 1, lease_ms: 1_000, now }
+const consumerKey = { stream, consumer: 'billing' }
+const holder = { ...consumerKey, token: 1, lease_ms: 1_000, now }
 const SAMPLES: readonly Sample[] = [
   {
-    query: (at) => bind(readEvents, { stream, after: 500, most: 100 }, at),
+    query: (namespace) => bind(readEvents, { stream, after: 500, most: 100 }, namespace),
     reads: ['events_pkey'],
   },
   {
-    query: (at) => bind(readEventsOfKey, { stream, after: 5, most: 100, key: 'key 3' }, at),
+    query: (namespace) =>
+      bind(readEventsOfKey, { stream, after: 5, most: 100, key: 'key 3' }, namespace),
     reads: ['events_key'],
   },
-  { query: (at) => bind(lookBeforeMark, { stream, mark: 5 }, at), reads: ['event_inbox_pkey'] },
-  { query: (at) => bind(waitingStreams, {}, at), reads: ['event_inbox_pkey'] },
-  { query: (at) => bind(positions.streamEnds, { stream }, at), reads: ['events_pkey'] },
   {
-    query: (at) => bind(positions.eventOffsetOf, { stream, id: 'id 1' }, at),
+    query: (namespace) => bind(lookBeforeMark, { stream, mark: 5 }, namespace),
+    reads: ['event_inbox_pkey'],
+  },
+  { query: (namespace) => bind(waitingStreams, {}, namespace), reads: ['event_inbox_pkey'] },
+  {
+    query: (namespace) => bind(positions.streamEnds, { stream }, namespace),
+    reads: ['events_pkey'],
+  },
+  {
+    query: (namespace) => bind(positions.eventOffsetOf, { stream, id: 'id 1' }, namespace),
     reads: ['events_id'],
   },
   {
-    query: (at) =>
-      bind(positions.firstEventSince, { stream, after: 0, most: 1_000, since: now }, at),
+    query: (namespace) =>
+      bind(positions.firstEventSince, { stream, after: 0, most: 1_000, since: now }, namespace),
     reads: ['events_pkey'],
   },
   {
-    query: (at) => bind(consumers.takeConsumer, { ...holder, holder: 'me' }, at),
+    query: (namespace) => bind(consumers.takeConsumer, { ...holder, holder: 'me' }, namespace),
     reads: ['consumers_pkey'],
   },
   {
-    query: (at) => bind(consumers.keepConsumer, { ...holder, offset: 5 }, at),
+    query: (namespace) => bind(consumers.keepConsumer, { ...holder, offset: 5 }, namespace),
     reads: ['consumers_pkey'],
   },
   {
-    query: (at) => bind(consumers.moveConsumer, { ...holder, offset: 5, began_at: 1 }, at),
+    query: (namespace) =>
+      bind(consumers.moveConsumer, { ...holder, offset: 5, began_at: 1 }, namespace),
     reads: ['consumers_pkey'],
   },
   {
-    query: (at) => bind(consumers.saveOffset, { ...place, offset: 5 }, at),
+    query: (namespace) => bind(consumers.saveOffset, { ...consumerKey, offset: 5 }, namespace),
     reads: ['events_pkey'],
   },
   {
-    query: (at) =>
-      bind(trimEvents, { stream, after: 0, before: 500, since: null, most: 1_000 }, at),
+    query: (namespace) =>
+      bind(trimEvents, { stream, after: 0, before: 500, since: null, most: 1_000 }, namespace),
     reads: ['events_pkey'],
   },
   {
-    query: (at) => bind(listConsumers, { stream, now }, at),
+    query: (namespace) => bind(listConsumers, { stream, now }, namespace),
     reads: ['consumers_pkey', 'events_pkey'],
   },
 ]
@@ -82,25 +90,28 @@ describe.each([1, 1_000, 50_000])(
       for (const [setting, value] of Object.entries(PLAN_SETTINGS)) {
         await sql.query(`set ${setting} = ${value}`)
       }
-      const faults: string[] = []
+      const problems: string[] = []
       for (const state of ['none', 'stale', 'fresh']) {
         if (state === 'stale') await sql.query('truncate events, event_inbox, consumers, streams')
         if (state !== 'none') await sql.query('analyze events, event_inbox, consumers, streams')
         if (state !== 'fresh') await fill(sql, events)
-        faults.push(...(await faultsIn(sql, { schema, state, isTiny: events === 1 })))
+        problems.push(...(await findPlanProblems(sql, { schema, state, isTiny: events === 1 })))
       }
-      expect(faults).toEqual([])
+      expect(problems).toEqual([])
     }, 60_000)
   },
 )
 
-interface At {
+interface PlanContext {
   readonly schema: string
   readonly state: string
   readonly isTiny: boolean
 }
 
-async function faultsIn(sql: Client, { schema, state, isTiny }: At): Promise<readonly string[]> {
+async function findPlanProblems(
+  sql: Client,
+  { schema, state, isTiny }: PlanContext,
+): Promise<readonly string[]> {
   const found: string[] = []
   for (const mode of MODES) {
     for (const { query, reads } of SAMPLES) {
@@ -109,8 +120,8 @@ async function faultsIn(sql: Client, { schema, state, isTiny }: At): Promise<rea
       const read = indexesOf(plan)
       // In a table of one page a look-up by id costs the same with every index.
       const missing = isTiny ? [] : reads.filter((index) => !read.has(index))
-      const words = [...faultsOf(plan), ...missing.map((index) => `does not read ${index}`)]
-      found.push(...words.map((word) => `${statement.name}, ${mode}, ${state}: ${word}`))
+      const messages = [...faultsOf(plan), ...missing.map((index) => `does not read ${index}`)]
+      found.push(...messages.map((message) => `${statement.name}, ${mode}, ${state}: ${message}`))
     }
   }
   return found

@@ -86,13 +86,13 @@ test('"behind" names the current and the required version', async () => {
 test('a newer database is refused only if a migration says that this release cannot work with it', async () => {
   await using database = await setup()
   const newest = await newestReleased()
-  const bearable = laterMigration(newest + 1, 'drop index millrace.ready_expiry', newest)
-  await migrateUp(database.session, namespace, { migrations: await withLater(bearable) })
+  const compatible = laterMigration(newest + 1, 'drop index millrace.ready_expiry', newest)
+  await migrateUp(database.session, namespace, { migrations: await withLater(compatible) })
   expect(await database.problems()).toEqual([])
 
-  const unbearable = laterMigration(newest + 2, 'drop view millrace.errors')
+  const incompatible = laterMigration(newest + 2, 'drop view millrace.errors')
   await migrateUp(database.session, namespace, {
-    migrations: await withLater(bearable, unbearable),
+    migrations: await withLater(compatible, incompatible),
   })
   await database.sql(`update millrace.migrations set release = '9.0.0' where id = ${newest + 2}`)
 

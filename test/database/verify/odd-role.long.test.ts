@@ -57,7 +57,7 @@ afterAll(() =>
   runSql(url.replace(role, 'postgres'), `drop owned by ${role} cascade; drop role ${role}`),
 )
 
-const moody = defineJob('moody', {
+const flaky = defineJob('moody', {
   input: z.object({ text: z.string(), fails: z.number() }),
   result: z.object({ text: z.string() }),
   retry: { failures: 3, backoff: { type: 'fixed', base: 1, jitter: 0 } },
@@ -66,14 +66,14 @@ const moody = defineJob('moody', {
 const TEXT = 'Grüße, 世界 👋 \\ \' " \u0000'
 
 /** Enqueue one and many, run, retry, return results, read, retry again. */
-async function live(options: SetupOptions): Promise<Readonly<Record<string, unknown>>> {
+async function runLifecycle(options: SetupOptions): Promise<Readonly<Record<string, unknown>>> {
   await using t = await setup(options)
-  const one = await t.mill.enqueue(moody, { text: TEXT, fails: 1 })
+  const one = await t.mill.enqueue(flaky, { text: TEXT, fails: 1 })
   const many = await t.mill.enqueueMany(
-    moody,
+    flaky,
     [0, 9].map((fails) => ({ text: TEXT, fails })),
   )
-  const worker = t.mill.worker().handle(moody, ({ text, fails }, run) => {
+  const worker = t.mill.worker().handle(flaky, ({ text, fails }, run) => {
     if (run.number <= fails) throw new Error(`no ${TEXT}`)
     return { text }
   })
@@ -87,14 +87,14 @@ async function live(options: SetupOptions): Promise<Readonly<Record<string, unkn
   await assertRunsRecordedOnce(t.sql, t.schema)
   const ids = [one.id, ...many.map(({ id }) => id)]
   return {
-    jobs: await Promise.all(ids.map((id) => t.mill.jobs.get(moody, id))),
+    jobs: await Promise.all(ids.map((id) => t.mill.jobs.get(flaky, id))),
     journal: await collect(t.mill.jobs.journal(one.id)),
     retried: await t.mill.jobs.retry(ids),
   }
 }
 
 const input = (fails: number) => ({ text: TEXT, fails })
-const LIVED = {
+const EXPECTED = {
   jobs: [
     { state: 'completed', run: 2, failures: 1, input: input(1), result: { text: TEXT } },
     { state: 'completed', run: 1, failures: 0, input: input(0), result: { text: TEXT } },
@@ -113,7 +113,7 @@ describe('enqueue, run and retry work for a role with', () => {
       url.replace(role, 'postgres'),
       `alter role ${role} reset all; alter role ${role} set ${setting}`,
     )
-    expect(await live({ database: url })).toMatchObject(LIVED)
+    expect(await runLifecycle({ database: url })).toMatchObject(EXPECTED)
   })
 })
 
@@ -124,7 +124,7 @@ describe('enqueue, run and retry work with all these settings at once, over', ()
   })
 
   test('a URL', async () => {
-    expect(await live({ database: url })).toMatchObject(LIVED)
+    expect(await runLifecycle({ database: url })).toMatchObject(EXPECTED)
   })
 
   test('a pg.Pool with equally unusual settings of its own', async () => {
@@ -133,7 +133,7 @@ describe('enqueue, run and retry work with all these settings at once, over', ()
       options: '-c search_path=decoy -c timezone=Asia/Tokyo',
     })
     try {
-      expect(await live({ database: pool })).toMatchObject(LIVED)
+      expect(await runLifecycle({ database: pool })).toMatchObject(EXPECTED)
     } finally {
       await pool.end()
     }
@@ -148,7 +148,7 @@ describe('enqueue, run and retry work with all these settings at once, over', ()
       },
     })
     try {
-      expect(await live({ database: sql })).toMatchObject(LIVED)
+      expect(await runLifecycle({ database: sql })).toMatchObject(EXPECTED)
     } finally {
       await sql.end()
     }

@@ -1,6 +1,6 @@
 import { sampleClock } from '../../../src/database/connections/clock-sample.ts'
 import { describedStatement } from '../../../src/database/verify/describe.ts'
-import { demandTransaction } from '../../../src/database/drivers/borrowed.ts'
+import { requireTransaction } from '../../../src/database/drivers/borrowed.ts'
 import { cancelJobs, forceCancelJobs } from '../../../src/jobs/change/cancel-statements.ts'
 import { cleanUpFinished, countFinished } from '../../../src/jobs/change/cleanup-statements.ts'
 import { placeUnlessRecorded } from '../../../src/jobs/dedup/record-statements.ts'
@@ -38,11 +38,11 @@ import { sendMessages } from '../../../src/outbox/send-statements.ts'
 import { notifyEvents } from '../../../src/jobs/events/event-sender.ts'
 import { completeAlikeRuns, completeRuns } from '../../../src/worker/settle/complete-statements.ts'
 import {
-  BEGUN,
+  STARTED_FIRE,
   CANCELLED,
   CATALOGUE,
   CLAIMED,
-  CLAIM_ANSWER,
+  CLAIM_RESULT,
   CLEANED,
   CONSUMER,
   ENDED_HEADS,
@@ -54,14 +54,14 @@ import {
   HISTORY,
   INDEX_STATE,
   JOB,
-  KEY_LOOK,
+  KEY_LOOKUP,
   LISTED_CONSUMER,
   LOST,
   MOVED,
   SCHEDULE,
   SEQUENCED,
   SETTLED,
-  SOUGHT,
+  SEEK_RESULT,
   STREAM,
   TURNS,
 } from '../plans/column-shapes.ts'
@@ -146,7 +146,7 @@ export const COLUMNS: Readonly<Record<string, Readonly<Record<string, string>>>>
     columnsOf(savepoints.setSavepoint, {}),
     columnsOf(savepoints.rollBackToSavepoint, {}),
     columnsOf(savepoints.releaseSavepoint, {}),
-    columnsOf(demandTransaction, {}),
+    columnsOf(requireTransaction, {}),
     columnsOf(enqueueJobs, { hinted: 'int4' }),
     columnsOf(enqueueAlikeJobs, { hinted: 'int4' }),
     columnsOf(enqueueJob, {}),
@@ -156,8 +156,8 @@ export const COLUMNS: Readonly<Record<string, Readonly<Record<string, string>>>>
     columnsOf(enqueuedJobs, { id: 'text' }),
     columnsOf(places.placeKeyed, { id: 'text' }),
     columnsOf(places.placeIndependent, { id: 'text' }),
-    columnsOf(dedup.lookAtKeys, KEY_LOOK),
-    columnsOf(dedup.lookBesideWorkflows, KEY_LOOK),
+    columnsOf(dedup.lookAtKeys, KEY_LOOKUP),
+    columnsOf(dedup.lookBesideWorkflows, KEY_LOOKUP),
     columnsOf(places.placeBesideWorkflows, { id: 'text' }),
     columnsOf(dedup.mergeIntoKeys, { job_id: 'text' }),
     columnsOf(newestJournals, ENTRY),
@@ -216,8 +216,8 @@ export const COLUMNS: Readonly<Record<string, Readonly<Record<string, string>>>>
     columnsOf(expireJobs, { job_id: 'text', kind: 'text', queue: 'text', run: 'int4' }),
     columnsOf(jobJournalOldest, ENTRY),
     columnsOf(jobJournalNewest, ENTRY),
-    columnsOf(claiming.claimJobs, CLAIM_ANSWER),
-    columnsOf(claiming.claimJobsWithinCaps, CLAIM_ANSWER),
+    columnsOf(claiming.claimJobs, CLAIM_RESULT),
+    columnsOf(claiming.claimJobsWithinCaps, CLAIM_RESULT),
     columnsOf(claiming.claimHandles, CLAIMED),
     columnsOf(claiming.claimedTexts, { payload: 'text', carry: 'text' }),
     columnsOf(looking.waitingLevels, { queue: 'text', level: 'int4', lane: 'int4' }),
@@ -237,7 +237,7 @@ export const COLUMNS: Readonly<Record<string, Readonly<Record<string, string>>>>
     columnsOf(scheduling.undeclaredSchedules, { schedule: 'text' }),
     columnsOf(scheduling.pruneSchedules, { schedule: 'text' }),
     columnsOf(firing.fireSchedules, { schedule: 'text', id: 'text', kind: 'text', queue: 'text' }),
-    columnsOf(firing.beginFire, BEGUN),
+    columnsOf(firing.beginFire, STARTED_FIRE),
     columnsOf(firing.awaitSchedule, { schedule: 'text' }),
     columnsOf(firing.markFires, { schedule: 'text' }),
     columnsOf(publishEvents, { published: 'int4' }),
@@ -261,7 +261,7 @@ export const COLUMNS: Readonly<Record<string, Readonly<Record<string, string>>>>
     columnsOf(streamAdmin.trimEvents, { removed: 'int4', looked_until: 'float8' }),
     columnsOf(looking.nextDue, { due_at: 'float8' }),
     columnsOf(looking.pollAll, { due_at: 'float8', queues: 'text', fire_at: 'float8' }),
-    columnsOf(seeking.seekQueues, SOUGHT),
+    columnsOf(seeking.seekQueues, SEEK_RESULT),
     columnsOf(seeking.nextDueByQueue, { queue: 'text', due_at: 'float8' }),
     columnsOf(looking.lookBeforeMarks, HIDDEN),
     columnsOf(leases.renewLeases, HELD),

@@ -106,17 +106,17 @@ describe('names', () => {
   test('are the names of the prepared statements', async () => {
     await using engine = createNodePostgresEngine({ url: await databaseOfFile() })
     await using session = await engine.connect({ purpose: 'test', timeoutMs: 10_000 })
-    const given = statements.filter(
+    const parameterless = statements.filter(
       (each) => each.parameters.length === 0 && /^\s*select/.test(each.text),
     )
-    expect(given.map(({ name }) => name)).toContain('sample_clock')
-    for (const each of given) await session.query(bind(each, {}, namespace))
+    expect(parameterless.map(({ name }) => name)).toContain('sample_clock')
+    for (const each of parameterless) await session.query(bind(each, {}, namespace))
     const rows = await session.query({
       name: 'look',
       text: `select split_part(name, '~', 1) as name from pg_prepared_statements where name not like 'look~%' order by 1`,
       values: [],
     })
-    expect(rows.map((row) => row['name'])).toEqual(given.map(({ name }) => name).toSorted())
+    expect(rows.map((row) => row['name'])).toEqual(parameterless.map(({ name }) => name).toSorted())
   })
 })
 

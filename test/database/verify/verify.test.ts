@@ -18,9 +18,9 @@ import { statementsSource } from '../../support/statements-source.ts'
 
 // Before version 16 the server reports the parameters of a prepared statement, but not its result columns.
 const [server] = await runSql(await postgresUrl(), 'show server_version_num')
-const tellsColumns = Number(server?.['server_version_num']) >= 160_000
+const reportsColumns = Number(server?.['server_version_num']) >= 160_000
 
-test.runIf(tellsColumns)(
+test.runIf(reportsColumns)(
   'the expected types are those that the server reports (update them with -u)',
   async () => {
     await using t = await setup()
@@ -80,7 +80,7 @@ describe('verify', () => {
     )
   })
 
-  test.runIf(tellsColumns)('finds a result column whose type was changed', async () => {
+  test.runIf(reportsColumns)('finds a result column whose type was changed', async () => {
     await using t = await setup()
     await t.sql.query('drop view errors, all_jobs, timeline')
     await t.sql.query('alter table leases alter column run type bigint')
@@ -112,10 +112,10 @@ describe('verify', () => {
 
   test('accepts every statement with a prefix, too', async () => {
     await using database = await freshDatabase()
-    const place = { schema: 'Ugly "s"', prefix: "it's " }
-    await using tables = migrations(database.url, place)
+    const names = { schema: 'Ugly "s"', prefix: "it's " }
+    await using tables = migrations(database.url, names)
     await tables.up()
-    const { described, disagreements } = await verify(database.url, place)
+    const { described, disagreements } = await verify(database.url, names)
     expect(disagreements).toEqual([])
     expect(described).toBeGreaterThan(100)
   })

@@ -16,7 +16,7 @@ export const ship = defineJob('ship', {
 })
 export const news = defineStream('news', { data: typed<string>() })
 
-export interface Bench {
+export interface Fixture {
   readonly mill: Mill
   /** Runs outside of the library's transaction. */
   sql(text: string): Promise<unknown[]>
@@ -26,7 +26,7 @@ export interface Bench {
   close(): Promise<void>
 }
 
-export async function createBench(embedded: PGlite | undefined): Promise<Bench> {
+export async function createFixture(embedded: PGlite | undefined): Promise<Fixture> {
   const mill = await open(embedded ?? url, { schema: SCHEMA, migrate: 'auto', logger: false })
   const pool = new Pool({ connectionString: url })
   const sql = async (text: string): Promise<unknown[]> =>

@@ -1,6 +1,6 @@
 import { test } from 'node:test'
 import type { TransactionOf, TransactionSource } from 'millrace'
-import { createBench } from './bench.ts'
+import { createFixture } from './bench.ts'
 import { enqueueChecks } from './enqueue-checks.ts'
 import { runChecks } from './run-checks.ts'
 import type { Subject } from './subject.ts'
@@ -15,13 +15,13 @@ export function checkLibrary<Db extends TransactionSource>(
   subject: NoInfer<TypedSubject<TransactionOf<Db>>>,
 ): Promise<void> {
   return test(name, async (context) => {
-    const bench = await createBench(subject.embedded)
-    const checks = { ...enqueueChecks(bench, subject), ...runChecks(bench, db, subject) }
+    const fixture = await createFixture(subject.embedded)
+    const checks = { ...enqueueChecks(fixture, subject), ...runChecks(fixture, db, subject) }
     for (const [title, check] of Object.entries(checks)) {
       await context.test(title, { timeout: 120_000 }, check)
-      await bench.reset()
+      await fixture.reset()
     }
-    await bench.close()
+    await fixture.close()
     await subject.close()
   })
 }

@@ -3,11 +3,11 @@ import { inspect } from 'node:util'
 import { DatabaseError, defineJob, defineOutbox, typed } from 'millrace'
 import type { Producer } from 'millrace'
 import { news, ship } from './bench.ts'
-import type { Bench } from './bench.ts'
+import type { Fixture } from './bench.ts'
 import type { Subject } from './subject.ts'
 
 // Texts that a library might parse, convert or take for placeholders.
-const TEXTS = ['2030-01-01T00:00:00.000Z', '{"snake_case":1}', `$1 ? :a \\ ' " 👋`, '007']
+const STRINGS = ['2030-01-01T00:00:00.000Z', '{"snake_case":1}', `$1 ? :a \\ ' " 👋`, '007']
 const input = typed<string>()
 const key = (text: string): string => text
 const KEYED = [
@@ -24,7 +24,7 @@ const hooks = defineOutbox('hooks', { message: input })
 const undo = new Error('the card was refused')
 
 export function enqueueChecks<Tx>(
-  { mill, counts }: Bench,
+  { mill, counts }: Fixture,
   subject: Subject<Tx>,
 ): Record<string, () => Promise<void>> {
   const { transact, nest } = subject
@@ -69,7 +69,7 @@ export function enqueueChecks<Tx>(
       await transact(async (tx) => void kept.push([tx, subject.inside(mill, tx)]))
       const [[tx, producer]] = kept
       await assert.rejects(producer.enqueue(ship, 'late'), /its transaction has ended/)
-      await assert.rejects(producer.enqueueMany(ship, TEXTS), /its transaction has ended/)
+      await assert.rejects(producer.enqueueMany(ship, STRINGS), /its transaction has ended/)
       await assert.rejects(
         async () => subject.inside(mill, tx).enqueue(ship, 'late'),
         /transaction/,
@@ -90,10 +90,10 @@ export function enqueueChecks<Tx>(
     async 'a refused enqueueMany is undone as a whole'() {
       const ended = transact(async (tx) => {
         const many = Array.from({ length: 3_000 }, (_, index) => String(index))
-        const refused = subject
+        const rejected = subject
           .inside(mill, tx)
           .enqueueMany(ship, many, (text) => ({ queue: text === '2999' ? 'refused' : 'default' }))
-        await assert.rejects(refused, { sqlstate: '23514' })
+        await assert.rejects(rejected, { sqlstate: '23514' })
         await order(tx)
       })
       await (subject.remembersErrors ? assert.rejects(ended, { code: '23514' }) : ended)
@@ -104,23 +104,23 @@ export function enqueueChecks<Tx>(
       const at = new Date('2100-01-01T00:00:00.123Z')
       const ids: string[] = []
       await produce(async (producer) => {
-        const single = TEXTS.map((text) => producer.enqueue(ship, text, { at, dedup: text }))
-        const all = await Promise.all([...single, producer.enqueueMany(ship, TEXTS, { at })])
+        const single = STRINGS.map((text) => producer.enqueue(ship, text, { at, dedup: text }))
+        const all = await Promise.all([...single, producer.enqueueMany(ship, STRINGS, { at })])
         ids.push(...all.flat().map(({ id }) => id))
       })
       const jobs = await Promise.all(ids.map((id) => mill.jobs.get(id)))
       assert.deepEqual(
         jobs.map((job) => job?.state === 'pending' && [job.input, job.dueAt]),
-        [...TEXTS, ...TEXTS].map((text) => [text, at]),
+        [...STRINGS, ...STRINGS].map((text) => [text, at]),
       )
     },
 
     async 'every form of dedup key finds the job that waits'() {
       for (const [kind, expected] of KEYED) {
         await produce(async (producer) => {
-          const first = await producer.enqueueMany(kind, TEXTS)
-          const single = await Promise.all(TEXTS.map((text) => producer.enqueue(kind, text)))
-          const again = [...single, ...(await producer.enqueueMany(kind, TEXTS))]
+          const first = await producer.enqueueMany(kind, STRINGS)
+          const single = await Promise.all(STRINGS.map((text) => producer.enqueue(kind, text)))
+          const again = [...single, ...(await producer.enqueueMany(kind, STRINGS))]
           assert.deepEqual(
             again.map(({ id }) => id),
             [...first, ...first].map(({ id }) => id),
@@ -135,21 +135,21 @@ export function enqueueChecks<Tx>(
       await listener.ready()
       await produce(async (producer) => {
         await producer.send(hooks, 'plain')
-        await producer.send(hooks, 'in order', { key: TEXTS[0] })
-        await producer.publish(news, 'first', { key: TEXTS[0] })
+        await producer.send(hooks, 'in order', { key: STRINGS[0] })
+        await producer.publish(news, 'first', { key: STRINGS[0] })
         await producer.publishMany(
           news,
-          TEXTS.map((data) => ({ data })),
+          STRINGS.map((data) => ({ data })),
         )
-        await producer.notify('bell', TEXTS[0])
+        await producer.notify('bell', STRINGS[0])
       })
       assert.equal((await counts()).jobs, 2)
-      const { value: heard } = await listener[Symbol.asyncIterator]().next()
-      assert.equal(heard.payload, TEXTS[0])
+      const { value: received } = await listener[Symbol.asyncIterator]().next()
+      assert.equal(received.payload, STRINGS[0])
       const events = await mill.streams.read(news)
       assert.deepEqual(
         events.map(({ data }) => data),
-        ['first', ...TEXTS],
+        ['first', ...STRINGS],
       )
       await produce((producer) => producer.saveOffset(news, 'reader', 2))
       for await (const { offset } of mill.subscribe(news, { as: 'reader' }))

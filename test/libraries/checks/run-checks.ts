@@ -2,13 +2,13 @@ import assert from 'node:assert/strict'
 import { defineJob } from 'millrace'
 import type { Run, TransactionOf, TransactionSource } from 'millrace'
 import { news, SCHEMA, ship } from './bench.ts'
-import type { Bench } from './bench.ts'
+import type { Fixture } from './bench.ts'
 import type { Subject } from './subject.ts'
 
 const invoice = defineJob('invoice')
 
 export function runChecks<Db extends TransactionSource>(
-  { mill, sql, counts }: Bench,
+  { mill, sql, counts }: Fixture,
   db: Db,
   subject: Subject<TransactionOf<Db>>,
 ): Record<string, () => Promise<void>> {

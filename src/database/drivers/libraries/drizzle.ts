@@ -4,7 +4,7 @@ import type { Library } from './library.ts'
 
 export const drizzle: Library = {
   name: 'Drizzle',
-  knows: (db) => hasMethod(db, 'execute') && has(db, 'session') && has(db, 'dialect'),
+  matches: (db) => hasMethod(db, 'execute') && has(db, 'session') && has(db, 'dialect'),
   isInside: (db) => hasMethod(db, 'rollback'),
   // Drizzle sends statements after the end of a transaction too. Only its driver knows of the end.
   senderOf(tx) {

@@ -3,11 +3,11 @@ import type { Library } from './library.ts'
 
 export const knex: Library = {
   name: 'Knex',
-  knows: (db) =>
+  matches: (db) =>
     typeof db === 'function' &&
     hasMethod(db, 'raw') &&
     hasMethod(db, 'transaction') &&
-    !objection.knows(db),
+    !objection.matches(db),
   isInside: (db) => property(db, 'isTransaction') === true,
   senderOf: (trx) => ({
     // Knex would take each `?` for a placeholder, also in the name of a schema. It passes `options`
@@ -22,7 +22,7 @@ export const knex: Library = {
 export const objection: Library = {
   name: 'Objection',
   hasOtherQuery: true,
-  knows: (model) => hasMethod(model, 'bindKnex'),
+  matches: (model) => hasMethod(model, 'bindKnex'),
   isInside: (model) => knex.isInside(callMethod(model, 'knex')),
   senderOf: (model) => knex.senderOf(callMethod(model, 'knex')),
 }

@@ -3,7 +3,7 @@ import type { Library } from './library.ts'
 
 export const kysely: Library = {
   name: 'Kysely',
-  knows: (db) => hasMethod(db, 'executeQuery') && hasMethod(db, 'withoutPlugins'),
+  matches: (db) => hasMethod(db, 'executeQuery') && hasMethod(db, 'withoutPlugins'),
   isInside: (db) => property(db, 'isTransaction') === true,
   senderOf(trx) {
     // Plugins would rename columns and parse texts that look like JSON.

@@ -19,6 +19,6 @@ const LIBRARIES: readonly Library[] = [
 ]
 
 /** Undefined for drivers, TypeORM and the application's own objects, which need no translation. */
-export function libraryOf(given: unknown): Library | undefined {
-  return LIBRARIES.find((library) => library.knows(given))
+export function libraryOf(value: unknown): Library | undefined {
+  return LIBRARIES.find((library) => library.matches(value))
 }

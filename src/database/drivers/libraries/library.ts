@@ -9,9 +9,9 @@ export interface Library {
   /** It has a method `query`, which does not take text. */
   readonly hasOtherQuery?: true
   /** True for its databases and its transactions. */
-  knows(given: unknown): boolean
+  matches(value: unknown): boolean
   /** False for a whole database. */
-  isInside(given: unknown): boolean
+  isInside(value: unknown): boolean
   /** Undefined if the transaction is on a driver that Millrace does not know. */
   senderOf(tx: unknown): Sender | undefined
   /** Calls `work` once, in a new transaction. Default: `db.transaction(work)`. */

@@ -6,11 +6,11 @@ import type { Library } from './library.ts'
 /** Entity managers. Their transactions are those of Knex in version 6, and of Kysely in 7. */
 export const mikroOrm: Library = {
   name: 'MikroORM',
-  knows: (db) => hasMethod(managerOf(db), 'getTransactionContext'),
+  matches: (db) => hasMethod(managerOf(db), 'getTransactionContext'),
   isInside: (db) => contextOf(db) !== undefined,
   senderOf(em) {
     const context = contextOf(em)
-    return [kysely, knex].find((library) => library.knows(context))?.senderOf(context)
+    return [kysely, knex].find((library) => library.matches(context))?.senderOf(context)
   },
   open: (db, work) => callMethod(managerOf(db), 'transactional', work),
 }

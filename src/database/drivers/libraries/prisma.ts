@@ -3,7 +3,7 @@ import type { Library } from './library.ts'
 
 export const prisma: Library = {
   name: 'Prisma',
-  knows: (db) => hasMethod(db, '$queryRawUnsafe'),
+  matches: (db) => hasMethod(db, '$queryRawUnsafe'),
   isInside: (db) => !hasMethod(db, '$connect'),
   senderOf: (tx) => ({
     async send({ text, values }) {
@@ -21,12 +21,12 @@ export const prisma: Library = {
 
 /** Prisma drops the driver's error, and keeps the SQLSTATE and the message in its own. */
 function asDriverError(error: unknown): unknown {
-  const facts = property(property(property(error, 'meta'), 'driverAdapterError'), 'cause')
-  const code = textProperty(facts, 'originalCode')
+  const details = property(property(property(error, 'meta'), 'driverAdapterError'), 'cause')
+  const code = textProperty(details, 'originalCode')
   if (code === undefined) return error
   // It may hold a whole row with its payload, which must stay out of logs.
   Reflect.defineProperty(Object(error), 'meta', { enumerable: false })
-  return Object.assign(new Error(textProperty(facts, 'originalMessage'), { cause: error }), {
+  return Object.assign(new Error(textProperty(details, 'originalMessage'), { cause: error }), {
     code,
   })
 }

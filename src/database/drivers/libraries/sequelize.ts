@@ -4,7 +4,7 @@ import type { Library } from './library.ts'
 
 export const sequelize: Library = {
   name: 'Sequelize',
-  knows: (db) => hasMethod(db, 'getQueryInterface') || hasMethod(db, 'afterCommit'),
+  matches: (db) => hasMethod(db, 'getQueryInterface') || hasMethod(db, 'afterCommit'),
   isInside: (db) => hasMethod(db, 'afterCommit'),
   // `sequelize.query` would take each `$` for a parameter, also in the name of a schema.
   senderOf(tx) {

@@ -4,7 +4,7 @@ import type { Library } from './library.ts'
 export const slonik: Library = {
   name: 'Slonik',
   hasOtherQuery: true,
-  knows: (db) => hasMethod(db, 'maybeOneFirst'),
+  matches: (db) => hasMethod(db, 'maybeOneFirst'),
   isInside: (db) => !hasMethod(db, 'end'),
   senderOf: (tx) => ({
     send: ({ text, values }) =>

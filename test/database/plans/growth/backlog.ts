@@ -36,7 +36,7 @@ const AT = `timestamptz ${escapeLiteral(new Date(NOON).toISOString())}`
 const SPREAD = `(i * 7919 % 10007) * interval '1 second'`
 const FUTURE = `${AT} + interval '30 days' + ${SPREAD}`
 const PAST = `${AT} - interval '100 days'`
-const OVER = `${PAST} - ${SPREAD}`
+const OVERDUE = `${PAST} - ${SPREAD}`
 const KEY = `'other key ' || i`
 
 // One workflow has all the children, so the planner expects many for each parent.
@@ -46,8 +46,8 @@ function id(group: string): string {
   return `'01${group}' || lpad(i::text, 23, '0')`
 }
 
-function oneOf(...texts: readonly string[]): string {
-  return `(array['${texts.join("', '")}'])[1 + i % ${texts.length}]`
+function oneOf(...values: readonly string[]): string {
+  return `(array['${values.join("', '")}'])[1 + i % ${values.length}]`
 }
 
 /** Pending jobs. All members but `group` are SQL. */
@@ -70,8 +70,8 @@ const PENDING: readonly Pending[] = [
   { group: 'A', kind: oneOf('plain', 'other'), queue: SERVED, due: FUTURE },
   { group: 'B', kind: `'keyed'`, queue: `'default'`, due: FUTURE, key: KEY },
   // Due, in a queue that only one scenario serves.
-  { group: 'C', kind: `'bulk'`, queue: `'bulk'`, due: OVER },
-  { group: 'D', kind: `'other'`, queue: `'other'`, due: OVER, expires: OVER },
+  { group: 'C', kind: `'bulk'`, queue: `'bulk'`, due: OVERDUE },
+  { group: 'D', kind: `'other'`, queue: `'other'`, due: OVERDUE, expires: OVERDUE },
   { group: 'E', kind: `'message'`, queue: `'other'`, due: NEVER, reason: `'line'` },
   { group: 'F', kind: `'flow'`, queue: `'other'`, due: NEVER, key: KEY, reason: `'suspend'` },
   // These wait for the leases of group H.
@@ -91,7 +91,7 @@ const OTHERS: readonly string[] = [
   // Running on other workers. Group J has lapsed.
   ...[
     ['H', FUTURE, KEY],
-    ['J', OVER, null],
+    ['J', OVERDUE, null],
   ].map(
     ([group, end, key]) => `
     insert into leases (job_id, worker, queue, kind, started_at, lease_ends_at, due_at, lease_ms, run, failures, priority, dedup_key)
@@ -100,19 +100,19 @@ const OTHERS: readonly string[] = [
   // Finished. Group M is due for deletion.
   ...[
     ['K', FUTURE],
-    ['M', OVER],
+    ['M', OVERDUE],
   ].map(
     ([group, pruneAt]) => `
     insert into finished (job_id, state, reason, kind, queue, finished_at, prune_at, run, failures, worker)
     select ${id(String(group))}, case when i % 10 = 0 then 'dead' else 'completed' end, case when i % 10 = 0 then 'failed' end,
-      'plain', 'default', ${OVER}, ${pruneAt}, 2, 1, 'worker 1'`,
+      'plain', 'default', ${OVERDUE}, ${pruneAt}, 2, 1, 'worker 1'`,
   ),
   `insert into journal (job_id, at, run, failures, outcome, worker)
-   select ${id('M')}, ${OVER}, 1, 1, 'retried', 'worker 1'`,
+   select ${id('M')}, ${OVERDUE}, 1, 1, 'retried', 'worker 1'`,
   `insert into journal (job_id, at, run, failures, outcome, asked_id)
-   select ${id('B')}, ${OVER}, 0, 0, 'merged', ${id('N')}`,
+   select ${id('B')}, ${OVERDUE}, 0, 0, 'merged', ${id('N')}`,
   `insert into carries (job_id, carry) select ${id('M')}, '1'`,
-  `insert into throttles (kind, dedup_key, until, job_id) select 'throttled', ${KEY}, ${OVER}, ${id('K')}`,
+  `insert into throttles (kind, dedup_key, until, job_id) select 'throttled', ${KEY}, ${OVERDUE}, ${id('K')}`,
   `insert into steps (job_id, name, type, outcome, started_at, start_order, run, is_starting)
    select ${id('F')}, 'call', 'call', 'waiting', ${PAST}, 1, 1, false`,
   `insert into signals (job_id, name, sent_at, is_of_child, is_new) select ${id('K')}, 'approved', ${PAST}, false, false`,
@@ -124,12 +124,12 @@ const OTHERS: readonly string[] = [
   `insert into outbox_heads (kind, key, job_id) select 'message', ${KEY}, ${id('H')}`,
   `insert into schedules (schedule, kind, queue, payload, every_ms, next_fire_at, lease_ms, catch_up, priority, skips_overlap)
    select 'other ' || i, 'plain', 'default', '1', 60000, ${FUTURE}, 60000, 0, 5, false`,
-  `insert into locks (name, owner, token, acquired_at, expires_at, ttl_ms) select ${KEY}, 'host', 1, ${PAST}, ${OVER}, 1000`,
-  `insert into lock_waiters (name, holder, seen_at) select ${KEY}, 'holder', ${OVER}`,
-  `insert into decisions (at, what, name) select ${OVER}, 'resume-queue', 'other'`,
+  `insert into locks (name, owner, token, acquired_at, expires_at, ttl_ms) select ${KEY}, 'host', 1, ${PAST}, ${OVERDUE}, 1000`,
+  `insert into lock_waiters (name, holder, seen_at) select ${KEY}, 'holder', ${OVERDUE}`,
+  `insert into decisions (at, what, name) select ${OVERDUE}, 'resume-queue', 'other'`,
   `insert into rollups (at, queue, kind, ${COUNTED}) select ${PAST} + i % 7 * interval '1 second', 'other', 'other', ${COUNTS}`,
   ...['rollup_minutes', 'rollup_hours'].map(
     (table) =>
-      `insert into ${table} (at, queue, kind, ${COUNTED}) select ${OVER}, 'other', ${KEY}, ${COUNTS}`,
+      `insert into ${table} (at, queue, kind, ${COUNTED}) select ${OVERDUE}, 'other', ${KEY}, ${COUNTS}`,
   ),
 ]

@@ -20,7 +20,7 @@ const recorded = defineJob('recorded', { input, dedup: { key, scope: 'record' } 
 const debounced = defineJob('debounced', { input, dedup: { key, debounce: '1s' } })
 const message = defineOutbox('message', { message: input, key })
 
-const GIVEN_ID = '01JXSNQ2G0ABCDEFGHJKMNPQRS'
+const CUSTOM_ID = '01JXSNQ2G0ABCDEFGHJKMNPQRS'
 const BATCH = Array.from({ length: 20 }, (_each, index) => index)
 const BLOCKED =
   'select from pg_locks where not granted and pg_backend_pid() = any (pg_blocking_pids(pid))'
@@ -28,14 +28,14 @@ const BLOCKED =
 export const ENQUEUE_SCENARIOS: Scenarios = {
   async 'plain enqueues'({ mill }) {
     await mill.enqueue(plain, 1)
-    await mill.enqueue(plain, 1, { id: GIVEN_ID })
+    await mill.enqueue(plain, 1, { id: CUSTOM_ID })
     await mill.enqueueMany(plain, BATCH)
     await mill.enqueueMany(plain, BATCH, (number) => ({ delay: `${number}s` }))
   },
 
-  async 'single keyed enqueues'({ mill, pass }) {
+  async 'single keyed enqueues'({ mill, advance }) {
     await mill.enqueue(keyed, 1, { expires: '1s' })
-    await pass(2_000)
+    await advance(2_000)
     for (const kind of [keyed, merged, independent, throttled, recorded, debounced]) {
       await mill.enqueue(kind, 1)
       await mill.enqueue(kind, 1)
@@ -66,7 +66,7 @@ export const ENQUEUE_SCENARIOS: Scenarios = {
     await settled(mill.enqueueMany(keyed, BATCH))
   },
 
-  async reruns({ mill, until, pass, drained }) {
+  async reruns({ mill, until, advance, drained }) {
     using running = gate()
     await mill.enqueue(rerun, 1)
     await mill
@@ -75,22 +75,22 @@ export const ENQUEUE_SCENARIOS: Scenarios = {
       .start()
     await until(() => running.now === 1)
     await mill.enqueue(rerun, 1)
-    await pass(1_000)
+    await advance(1_000)
     running.open()
     await drained()
   },
 
-  async outboxes({ mill, drained, pass }) {
+  async outboxes({ mill, drained, advance }) {
     for (const number of [1, 1, 2]) await mill.send(message, number)
     await mill
       .worker()
       .deliver(message, () => {})
       .start()
     await drained()
-    await pass(60_000)
+    await advance(60_000)
   },
 
-  async schedules({ mill, pass, application }) {
+  async schedules({ mill, advance, application }) {
     await mill.schedule('plain', { kind: plain, input: 1, every: '10s', overlap: 'skip' })
     await mill.schedule('keyed', { kind: keyed, input: 1, every: '10s' })
     await mill.schedule('merged', { kind: merged, input: 1, every: '10s' })
@@ -98,8 +98,8 @@ export const ENQUEUE_SCENARIOS: Scenarios = {
       .worker({ queues: ['mail'] })
       .handle(merged, () => {})
       .start()
-    await pass(10_000)
-    await pass(10_000)
+    await advance(10_000)
+    await advance(10_000)
 
     // A call by hand waits for a schedule that another session has locked.
     await application.query('begin; select from millrace.schedules for update')

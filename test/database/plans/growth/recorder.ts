@@ -55,13 +55,13 @@ export async function createRecorder(sql: Client): Promise<Recorder> {
   // The snapshot is read on the same session, so it has what an open transaction has written.
   async function record(on: Queryable, query: Query, isPrepared: boolean): Promise<readonly Row[]> {
     const { scenario } = recorder
-    const isWanted = (): boolean =>
+    const needsSample = (): boolean =>
       samples.filter((each) => each.scenario === scenario && each.query.name === query.name)
         .length < MAX_SAMPLES
-    if (scenario === null || !usesTables(query.text) || !isWanted()) return on.query(query)
+    if (scenario === null || !usesTables(query.text) || !needsSample()) return on.query(query)
     const [[tables = {}], rows] = await Promise.all([on.query(snapshot), on.query(query)])
     const shape = shapeOf(query, rows, isPrepared)
-    if (!shapes.has(shape) && isWanted()) {
+    if (!shapes.has(shape) && needsSample()) {
       shapes.add(shape)
       samples.push({ scenario, query, isPrepared, tables })
     }
@@ -162,11 +162,11 @@ function lostResponse(statement: string): DatabaseError {
 }
 
 // Engines and sessions have private fields, so their other methods must be called on the original.
-function overriding<Base extends object, T extends Base>(target: T, members: Partial<Base>): T {
+function overriding<Base extends object, T extends Base>(target: T, overrides: Partial<Base>): T {
   return new Proxy(target, {
     get(_target, key) {
-      const member: unknown = Reflect.get(Object.hasOwn(members, key) ? members : target, key)
-      return typeof member === 'function' ? member.bind(target) : member
+      const value: unknown = Reflect.get(Object.hasOwn(overrides, key) ? overrides : target, key)
+      return typeof value === 'function' ? value.bind(target) : value
     },
   })
 }

@@ -1,6 +1,6 @@
 import { Client, escapeLiteral } from 'pg'
 import { PLAN_SETTINGS } from '../../../../src/database/database.ts'
-import { settingsText } from '../../../../src/database/drivers/session-settings.ts'
+import { settingsSql } from '../../../../src/database/drivers/session-settings.ts'
 import { freshDatabase } from '../../../support/database.ts'
 import { DEFAULT_TEMPLATE } from '../../../support/migrated-template.ts'
 import { buffersOf, nodesOf } from '../../../support/plan.ts'
@@ -28,7 +28,7 @@ export interface Reads {
   readonly scans: readonly string[]
 }
 
-const PINNED = settingsText(PLAN_SETTINGS, 'set local')
+const PINNED = settingsSql(PLAN_SETTINGS, 'set local')
 
 const PLANS = [
   { name: 'plan settings', settings: PINNED, isGeneric: false },

@@ -17,10 +17,10 @@ const LONG_TEXT = 'x'.repeat(250_000)
 const NEW_LEASES = /insert into millrace\.leases/
 const ENDED_LEASES = /delete from millrace\.leases/
 
-function nothing(): void {}
+function noop(): void {}
 
 export const WORKER_SCENARIOS: Scenarios = {
-  async 'a worker with a capped kind and several queues'({ mill, drained, pass }) {
+  async 'a worker with a capped kind and several queues'({ mill, drained, advance }) {
     const queues = ['default', 'mail']
     for (const queue of queues) {
       await mill.enqueueMany(plain, [1, 2, 3], (number) => ({
@@ -32,15 +32,15 @@ export const WORKER_SCENARIOS: Scenarios = {
     await mill.enqueue(keyed, 1, { delay: '2s' })
     await mill
       .worker({ queues, concurrency: 4 })
-      .handle(plain, nothing)
-      .handle(keyed, nothing)
+      .handle(plain, noop)
+      .handle(keyed, noop)
       .handle(capped, (number) => number, { concurrency: 2 })
       .start()
     await drained()
-    await pass(30_000)
+    await advance(30_000)
   },
 
-  async 'a worker behind a backlog'({ mill, until, pass, drained }) {
+  async 'a worker behind a backlog'({ mill, until, advance, drained }) {
     using running = gate()
     await mill.enqueueMany(bulk, BATCH)
     await mill
@@ -48,25 +48,25 @@ export const WORKER_SCENARIOS: Scenarios = {
       .handle(bulk, () => running.enter('bulk'))
       .start()
     await until(() => running.now === 5)
-    await pass(5_000)
+    await advance(5_000)
     running.open()
     await drained()
   },
 
-  async 'a worker on a pattern of queues'({ mill, drained, pass }) {
+  async 'a worker on a pattern of queues'({ mill, drained, advance }) {
     await mill.enqueue(plain, 1, { queue: 'tenant-1' })
     await mill.enqueue(capped, 1, { queue: 'tenant-1', delay: '2s' })
     await mill
       .worker({ queues: ['tenant-*'] })
-      .handle(plain, nothing)
+      .handle(plain, noop)
       .handle(capped, (number) => number, { concurrency: 1 })
       .start()
     await drained()
-    await pass(30_000)
+    await advance(30_000)
   },
 
   async 'jobs that start as they are enqueued'({ mill, recorder, drained }) {
-    await mill.worker({ concurrency: 10 }).handle(plain, nothing).start()
+    await mill.worker({ concurrency: 10 }).handle(plain, noop).start()
     await recorder.idle()
     await mill.enqueue(plain, 1)
     await drained()
@@ -93,7 +93,7 @@ export const WORKER_SCENARIOS: Scenarios = {
     await drained()
   },
 
-  async 'long runs and cancels'({ mill, until, pass, drained }) {
+  async 'long runs and cancels'({ mill, until, advance, drained }) {
     using running = gate()
     const jobs = await mill.enqueueMany(plain, [1, 2, 3], { lease: '3s' })
     await mill
@@ -104,13 +104,13 @@ export const WORKER_SCENARIOS: Scenarios = {
       })
       .start()
     await until(() => running.now === 3)
-    await pass(1_000)
+    await advance(1_000)
     await mill.jobs.cancel(jobs.slice(0, 1).map(({ id }) => id))
     await mill.jobs.cancel(
       jobs.slice(1, 2).map(({ id }) => id),
       { force: true },
     )
-    for (let second = 0; second < 3; second += 1) await pass(1_000)
+    for (let second = 0; second < 3; second += 1) await advance(1_000)
     running.open()
     await drained()
   },
@@ -144,34 +144,34 @@ export const WORKER_SCENARIOS: Scenarios = {
     await drained()
   },
 
-  async 'manual claims, recovery, expiry and retention'({ mill, pass, drained }) {
+  async 'manual claims, recovery, expiry and retention'({ mill, advance, drained }) {
     await mill.enqueueMany(plain, [1, 2], { keep: { completed: '1m' } })
     await mill.enqueue(keyed, 1, { expires: '1s' })
     const [handle] = await mill.claim({ kinds: [plain], limit: 2, lease: '2s', strict: true })
     await handle?.heartbeat('2s')
     await handle?.complete()
-    await pass(120_000)
-    await mill.worker().handle(plain, nothing).start()
+    await advance(120_000)
+    await mill.worker().handle(plain, noop).start()
     await drained()
   },
 
-  async 'jobs that a release cannot read'({ mill, until, pass, drained }) {
-    const refusing = defineJob('plain', { input: z.string() })
+  async 'jobs that a release cannot read'({ mill, until, advance, drained }) {
+    const incompatible = defineJob('plain', { input: z.string() })
     const { id } = await mill.enqueue(plain, 1)
-    const old = mill.worker().handle(refusing, nothing)
+    const old = mill.worker().handle(incompatible, noop)
     await old.start()
     await until(async () => (await mill.jobs.get(id))?.run === 2)
     await old.stop()
-    await mill.worker().handle(plain, nothing).start()
-    await pass(1_000)
+    await mill.worker().handle(plain, noop).start()
+    await advance(1_000)
     await drained()
   },
 }
 
 /** Their clients get no notifications. */
 export const POLLING_SCENARIOS: Scenarios = {
-  async 'an idle worker that polls'({ mill, pass }) {
-    await mill.worker().handle(plain, nothing).start()
-    await pass(1_000)
+  async 'an idle worker that polls'({ mill, advance }) {
+    await mill.worker().handle(plain, noop).start()
+    await advance(1_000)
   },
 }

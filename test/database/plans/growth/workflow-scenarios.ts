@@ -22,7 +22,7 @@ const loop = defineJob('loop', {
 })
 
 export const WORKFLOW_SCENARIOS: Scenarios = {
-  async 'received signals, restarts and a hook'({ mill, pass, drained }) {
+  async 'received signals, restarts and a hook'({ mill, advance, drained }) {
     const { id } = await mill.enqueue(loop, 1)
     const worker = mill
       .worker()
@@ -33,17 +33,17 @@ export const WORKFLOW_SCENARIOS: Scenarios = {
         return run.restart(event?.data ?? 0)
       })
     await worker.start()
-    await pass(1_000)
+    await advance(1_000)
     await mill.signal(loop, { dedupKey: 'loop' }, 'next', 2, { id: 'a' })
-    await pass(5_000)
+    await advance(5_000)
     await mill.jobs.cancel(id)
     await drained()
     await mill.jobs.retry(id, { force: true })
-    await pass(1_000)
+    await advance(1_000)
     await worker.stop()
   },
 
-  async 'steps, signals and children'({ mill, pass, drained }) {
+  async 'steps, signals and children'({ mill, advance, drained }) {
     const { id } = await mill.enqueue(flow, 1)
     await mill
       .worker({ concurrency: 5 })
@@ -55,7 +55,7 @@ export const WORKFLOW_SCENARIOS: Scenarios = {
         await run.callMany(plain, [1, 2, 3])
       })
       .start()
-    await pass(1_000)
+    await advance(1_000)
     // The key of a workflow that has begun is looked up by other statements.
     await mill.enqueue(flow, 1)
     await mill.signal(flow, id, 'approved', 'yes')
@@ -64,7 +64,7 @@ export const WORKFLOW_SCENARIOS: Scenarios = {
     await mill.jobs.waitForStep(id, 'missing', { renamedFrom: 'gone' }).catch(() => null)
   },
 
-  async 'a cancelled and retried parent'({ mill, pass, drained }) {
+  async 'a cancelled and retried parent'({ mill, advance, drained }) {
     const { id } = await mill.enqueue(flow, 1)
     await mill
       .worker()
@@ -72,17 +72,17 @@ export const WORKFLOW_SCENARIOS: Scenarios = {
         await run.callMany(plain, [1, 2, 3])
       })
       .start()
-    await pass(1_000)
-    await pass(5_000)
+    await advance(1_000)
+    await advance(5_000)
     await mill.jobs.cancel(id)
     await drained()
     await mill.jobs.retry(id)
-    await pass(1_000)
+    await advance(1_000)
     await mill.jobs.cancel(id)
     await drained()
   },
 
-  async 'a handler that goes on late, and an invalid signal'({ mill, pass, drained }) {
+  async 'a handler that goes on late, and an invalid signal'({ mill, advance, drained }) {
     using slow = gate()
     const lenient = defineJob('flow', { signals: { approved: typed<number>() } })
     const { id } = await mill.enqueue(flow, 1)
@@ -93,9 +93,9 @@ export const WORKFLOW_SCENARIOS: Scenarios = {
         await Promise.all([run.waitFor('approved'), late])
       })
       .start()
-    await pass(1_000)
+    await advance(1_000)
     slow.open()
-    await pass(1_000)
+    await advance(1_000)
     await mill.signal(lenient, id, 'approved', 1)
     await drained()
   },

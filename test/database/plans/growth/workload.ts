@@ -9,7 +9,7 @@ import { NOON } from '../../../support/mill.ts'
 import { ENQUEUE_SCENARIOS } from './enqueue-scenarios.ts'
 import { createRecorder } from './recorder.ts'
 import type { Sample } from './recorder.ts'
-import type { Stage } from './scenario.ts'
+import type { ScenarioContext } from './scenario.ts'
 import { POLLING_SCENARIOS, WORKER_SCENARIOS } from './worker-scenarios.ts'
 import { WORKFLOW_SCENARIOS } from './workflow-scenarios.ts'
 
@@ -40,19 +40,19 @@ export async function recordWorkload(): Promise<readonly Sample[]> {
     const mill = await connect(engine, openSettings({ logger: false, wake }, false), clock)
     recorder.scenario = name
 
-    const pass: Stage['pass'] = async (ms) => {
+    const advance: ScenarioContext['advance'] = async (ms) => {
       await recorder.idle()
       clock.advance(ms)
       await recorder.idle()
     }
-    const until: Stage['until'] = async (isDone) => {
+    const until: ScenarioContext['until'] = async (isDone) => {
       await recorder.idle()
       for (let ticks = 0; !(await isDone()); ticks += 1) {
         if (ticks === MAX_TICKS) throw new Error(`${name}: never true: ${String(isDone)}`)
-        await pass(TICK_MS)
+        await advance(TICK_MS)
       }
     }
-    const settled: Stage['settled'] = async (call) => {
+    const settled: ScenarioContext['settled'] = async (call) => {
       let isSettled = false
       void call.catch(() => {}).then(() => (isSettled = true))
       await until(() => isSettled)
@@ -64,7 +64,7 @@ export async function recordWorkload(): Promise<readonly Sample[]> {
         return (await sql.query(live)).rowCount === 0
       })
 
-    await scenario({ mill, clock, recorder, application, pass, until, settled, drained })
+    await scenario({ mill, clock, recorder, application, advance, until, settled, drained })
     await settled(mill.close())
     const used = Object.keys(recorder.samples[0]?.tables ?? {})
     await sql.query(used.map((table) => `delete from millrace.${table}`).join('; '))
