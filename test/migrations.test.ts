@@ -6,7 +6,7 @@ import { migrations, open } from 'millrace'
 import { freshDatabase } from './support/database.ts'
 import { runSql } from './support/sql.ts'
 
-test('open refuses an empty database and names the command, and works after up', async () => {
+test('open rejects an empty database and names the command, and works after up', async () => {
   await using database = await freshDatabase()
   await expect(open(database.url, { schema: 'app' })).rejects.toMatchObject({
     code: 'NOT_MIGRATED',
@@ -21,7 +21,7 @@ test('open refuses an empty database and names the command, and works after up',
   expect(await mill.jobs.list().page()).toMatchObject({ items: [] })
 })
 
-test('open refuses an edited migration by its name', async () => {
+test('open rejects an edited migration by its name', async () => {
   await using database = await freshDatabase()
   await using tables = migrations(database.url)
   await tables.up()
@@ -66,7 +66,7 @@ test('export and a dry run of grants need no database', async () => {
   )
 })
 
-test('a lost connection is made again', async () => {
+test('a lost connection is reopened', async () => {
   await using database = await freshDatabase()
   await using tables = migrations(database.url)
   await tables.status()

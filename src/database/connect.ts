@@ -81,7 +81,7 @@ function engineForVariable(name: string): Engine {
   )
 }
 
-// Only text that looks like a path is taken for one. Otherwise a mistyped URL would create a
+// Only a string that looks like a path is treated as one. Otherwise a mistyped URL would create a
 // directory.
 function engineForString(option: string, text: string): Engine {
   if (/^postgres(?:ql)?:\/\//i.test(text)) return createNodePostgresEngine({ url: text })
@@ -95,7 +95,7 @@ function engineForString(option: string, text: string): Engine {
   throw new InvalidOptionError(
     option,
     withoutPassword(text),
-    `${suggestion}Give a URL (postgres://…), "memory:", or a directory that begins with ./ ../ / or file:`,
+    `${suggestion}Expected a URL (postgres://…), "memory:", or a directory that starts with ./ ../ / or file:`,
   )
 }
 
@@ -108,7 +108,8 @@ function windowsPath(option: string, text: string): string {
 
 function directoryOf(option: string, text: string): string {
   const path = text.startsWith('file://') ? urlPath(option, text) : text.slice('file:'.length)
-  if (path === '') throw new InvalidOptionError(option, text, 'it names no directory: file:./data')
+  if (path === '')
+    throw new InvalidOptionError(option, text, 'the directory is missing. Write file:./data')
   return path
 }
 
@@ -116,8 +117,8 @@ function urlPath(option: string, text: string): string {
   try {
     return fileURLToPath(text)
   } catch {
-    // No `cause`: it would contain the whole text, and with it a password.
-    const rule = 'it is no file URL of this machine. Write file:./data or file:///var/lib/app'
+    // No `cause`: it would contain the whole URL, including a password.
+    const rule = 'it is not a valid local file URL. Write file:./data or file:///var/lib/app'
     throw new InvalidOptionError(option, withoutPassword(text), rule)
   }
 }
@@ -129,7 +130,7 @@ function engineForObject(database: unknown): Engine {
   throw new InvalidOptionError(
     'database',
     nameOf(database),
-    `${hint(database)}Give a URL, "memory:", a directory, { env: 'DATABASE_URL' }, a pg.Pool, a postgres.js sql or a PGlite.`,
+    `${hint(database)}Expected a URL, "memory:", a directory, { env: 'DATABASE_URL' }, a pg.Pool, a postgres.js sql or a PGlite.`,
   )
 }
 
@@ -158,12 +159,12 @@ function hasOptions(database: unknown): boolean {
 
 function hint(database: unknown): string {
   if (database === undefined)
-    return 'open() alone is the embedded database, open(undefined) is a mistake. '
+    return 'open() without arguments uses the embedded database, but open(undefined) is an error. '
   if (!hasMethod(database, 'unsafe') && isWholeDatabase(database)) {
-    return 'the configuration of this library is not read, and connections are our own. '
+    return 'Millrace opens its own connections, and cannot read the configuration of this library. '
   }
   if (hasMethod(database, 'query') || hasMethod(database, 'unsafe')) {
-    return 'this is one connection or a transaction: give what opens them, or use mill.in(tx). '
+    return 'this is a single connection or a transaction: pass its pool, or use mill.in(tx). '
   }
   return ''
 }

@@ -6,8 +6,8 @@ import type { NotifyQueue } from './notifier/notification-queue.ts'
  * and PGlite. `test/database/drivers/conformance.ts` tests all three against these interfaces.
  *
  * Libraries disagree about how they encode anything richer than text, numbers, booleans and null
- * (postgres.js encodes json strings twice). So times are sent as ISO text, lists and documents as
- * JSON text or array literals, and SQL casts them. Columns come back as text, `int4`, `float8` or
+ * (postgres.js encodes json strings twice). So times are sent as ISO strings, arrays and objects as
+ * JSON or array literals, and SQL casts them. Columns come back as text, `int4`, `float8` or
  * `boolean`: on these four types all libraries agree without settings.
  */
 export type Value = string | number | boolean | null
@@ -40,7 +40,7 @@ export interface Queryable {
   /** Rejects with `DatabaseError` and nothing else. */
   query(query: Query): Promise<readonly Row[]>
   /**
-   * Only on the caller's own transaction: a new call begins, and the transaction may have ended
+   * Only on the caller's own transaction: a new call starts, and the transaction may have ended
    * since the last one.
    */
   onCallStart?(): void
@@ -52,7 +52,7 @@ export interface Queryable {
  * unknown.
  */
 export interface Session extends Queryable, AsyncDisposable {
-  /** Runs several statements in one text, without values. Migrations need it. */
+  /** Runs several statements in one string, without values. Migrations need it. */
   execute(text: string): Promise<void>
   /** `begin isolation level read committed` … `commit`, or `rollback` when `work` throws. Other queries of the session wait. */
   transaction<T>(work: (transaction: TransactionSession) => Promise<T>): Promise<T>
@@ -135,7 +135,7 @@ export interface Engine extends AsyncDisposable {
   readonly isSingleConnection: boolean
   /**
    * Embedded databases only: starts a new database that already has the tables of the default
-   * namespace. False: the database is not new, or the tables must be made by migrations.
+   * namespace. False: the database is not new, or the tables must be created by migrations.
    */
   beginWithTables?(): Promise<boolean>
   /**

@@ -44,7 +44,7 @@ export function parseMigration(name: string, text: string): Migration {
   if (compatibleFrom < 1 || compatibleFrom > Number(id)) {
     throw new MigrationError(
       name,
-      `it does not begin with "-- compatible-from: N", N from 1 to ${Number(id)}. Say the newest migration that a release must know to work with the database afterwards.`,
+      `it does not begin with "-- compatible-from: N", N from 1 to ${Number(id)}. N is the newest migration that a release must know to work with the database afterwards.`,
     )
   }
   const checksum = createHash('sha256').update(sql).digest('hex')

@@ -42,7 +42,7 @@ export function createNamespace(schema = 'millrace', prefix = ''): Namespace {
   }
 }
 
-/** `name` as an identifier, whatever it holds. */
+/** `name` as an identifier, whatever it contains. */
 export function quoted(name: string): string {
   return `"${name.replaceAll('"', '""')}"`
 }
@@ -69,16 +69,20 @@ export const MAX_OBJECT_NAME_LENGTH = 28
 
 function check(what: 'schema' | 'prefix', name: string, limit: number): void {
   if (name.trim() === '')
-    throw new InvalidNameError(what, name, 'it is empty. Leave it out for the default.')
+    throw new InvalidNameError(what, name, 'it is empty. Omit it to use the default.')
   if (name.includes('\u0000'))
-    throw new InvalidNameError(what, name, 'it holds U+0000. Take another name.')
+    throw new InvalidNameError(what, name, 'it contains U+0000. Choose another name.')
   if (!name.isWellFormed())
-    throw new InvalidNameError(what, name, 'it holds half of a surrogate pair. Take another name.')
+    throw new InvalidNameError(
+      what,
+      name,
+      'it contains half of a surrogate pair. Choose another name.',
+    )
   if (what === 'schema' && name.startsWith('pg_')) {
     throw new InvalidNameError(
       what,
       name,
-      'PostgreSQL keeps names that begin with pg_ for itself. Take another name.',
+      'PostgreSQL reserves names that start with pg_. Choose another name.',
     )
   }
   const bytes = Buffer.byteLength(name)
@@ -86,7 +90,7 @@ function check(what: 'schema' | 'prefix', name: string, limit: number): void {
     throw new InvalidNameError(
       what,
       name,
-      `it is ${bytes} bytes in UTF-8, at most ${limit} fit. Take a shorter name.`,
+      `it is ${bytes} bytes in UTF-8, at most ${limit} fit. Choose a shorter name.`,
     )
   }
 }

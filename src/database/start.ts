@@ -11,11 +11,11 @@ import type { Namespace } from './namespace.ts'
 
 export interface Timing {
   readonly clock: Clock
-  /** The same clock, or null if a test moves it by hand. */
+  /** The same clock, or null if a test moves it manually. */
   readonly databaseClock: DatabaseClock | null
 }
 
-/** If a statement takes longer, in milliseconds, the connection counts as dead. */
+/** If a statement takes longer, the connection counts as dead. */
 export const STATEMENT_TIMEOUT = 30_000
 
 /** The clock follows the database's time, unless a test passes a manual clock. */
@@ -26,7 +26,7 @@ export function createTiming(manual: Clock | undefined): Timing {
 }
 
 /**
- * The start check: `open()` refuses a database whose tables are not those that this release needs.
+ * The start check: `open()` rejects a database whose tables are not those that this release needs.
  * With `migrate: 'auto'` it first runs the migrations. They get a session of their own with a long
  * timeout, because building an index, or waiting for another client that migrates, may take long.
  */

@@ -19,7 +19,7 @@ export interface Statement<Params extends Parameters = Parameters, Result = unkn
 
 export type Parameters = Readonly<Record<string, Value>>
 
-// `verify` checks all statements. A list kept by hand would miss new ones.
+// `verify` checks all statements. A manually maintained list would miss new ones.
 const defined = new Map<string, Statement<never>>()
 
 /** All statements of the loaded modules, sorted by name. */
@@ -51,7 +51,7 @@ export function unlistedStatement<Params extends Parameters, Result>(
 
 /**
  * The client's time, for values that are written into rows. As a subquery it is parsed once a
- * statement and not once a row. Do not use it in conditions that an index should answer.
+ * statement and not once a row. Do not use it in conditions that an index should serve.
  */
 export const NOW = '(select $now::text::timestamptz)'
 
@@ -105,7 +105,7 @@ export function bind<Params extends Parameters>(
     const value = params[name]
     if (value === undefined) {
       throw new DatabaseError(
-        `statement ${statement.name} lacks its parameter $${name}. This is a fault in Millrace: report it.`,
+        `statement ${statement.name} is missing the parameter $${name}. This is a bug in Millrace: please report it.`,
         { sqlstate: null, statement: statement.name, retryable: false, outcomeUnknown: false },
       )
     }

@@ -63,8 +63,8 @@ export interface OwnTransaction {
 }
 
 /**
- * `T` if it can be a transaction. Otherwise a sentence that says why not, so that the mistake shows
- * as a compile error. Two mistakes do not show in the type and are refused at run time: a connection
+ * `T` if it can be a transaction. Otherwise a sentence that says why not, so that the misuse shows
+ * as a compile error. Two cases do not show in the type and are rejected at run time: a connection
  * of pg or Slonik, or an entity manager of TypeORM or MikroORM, outside of a transaction.
  *
  * @example

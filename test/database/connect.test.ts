@@ -52,10 +52,10 @@ test.each([
 test('open() alone is embedded, open(undefined) is an error', async () => {
   expect(await createEngine()).toMatchObject({ driver: 'pglite' })
   const error = await rejectionOf(undefined)
-  expect(error.message).toContain('open(undefined) is a mistake')
+  expect(error.message).toContain('open(undefined) is an error')
 })
 
-test('text that is neither a URL nor a path is an error, and never creates a directory', async () => {
+test('a string that is neither a URL nor a path is an error, and never creates a directory', async () => {
   expect((await rejectionOf('mydb')).message).toContain('did you mean "./mydb"?')
   for (const text of [
     'mydb',
@@ -109,7 +109,7 @@ test('a pool, a postgres.js sql and a PGlite are recognized; of the first two on
     user: 'postgres',
     database: database.name,
   }
-  // Neither can give a connection: the only one of the first is taken, the second is never used.
+  // Neither can provide a connection: the only one of the first is taken, the second is never used.
   const pool = new Pool({ ...login, max: 1, statement_timeout: 1 })
   const taken = await pool.connect()
   const sql = postgres({ ...login, max: 1 })

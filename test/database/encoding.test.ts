@@ -22,7 +22,7 @@ async function databaseIn(encoding: string) {
 const greet = defineJob('grüße 👋', { input: typed<string>(), result: typed<string>() })
 
 test.each(['LATIN1', 'EUC_JP'])(
-  'a database with encoding %s is refused, with the command that creates one in UTF-8',
+  'a database with encoding %s is rejected, with the command that creates one in UTF-8',
   async (encoding) => {
     await using database = await databaseIn(encoding)
     const expectedError = {
@@ -47,11 +47,11 @@ test.each(['LATIN1', 'EUC_JP'])(
   },
 )
 
-test('tables that an earlier release made in such a database still work, with a warning', async () => {
+test('tables that an earlier release created in such a database still work, with a warning', async () => {
   await using database = await databaseIn('UTF8')
   await using tables = migrations(database.url)
   await tables.up()
-  // The tables that an earlier release would have made there. All their text fits LATIN1.
+  // The tables that an earlier release would have created there. All their text fits LATIN1.
   await runSql(
     await postgresUrl(),
     `update pg_database set encoding = pg_char_to_encoding('LATIN1') where datname = '${database.name}'`,
@@ -74,7 +74,7 @@ test('tables that an earlier release made in such a database still work, with a 
   expect((await tables.up()).applied).toEqual([])
 })
 
-test('a database with encoding SQL_ASCII keeps every text unchanged', async () => {
+test('a database with encoding SQL_ASCII keeps every string unchanged', async () => {
   await using database = await databaseIn('SQL_ASCII')
   await using mill = await open(database.url, { migrate: 'auto', logger: false })
   const worker = mill.worker().handle(greet, (input, run) => {

@@ -53,7 +53,7 @@ test.each([
   ],
   ['prefix', ['app', 'é'.repeat(18)], '36 bytes'],
   ['prefix', ['app', '\u0000'], 'U+0000'],
-] as const)('an invalid %s is refused before any statement runs: %j', (what, names, why) => {
+] as const)('an invalid %s is rejected before any statement runs: %j', (what, names, why) => {
   expect(() => createNamespace(...names)).toThrow(
     expect.objectContaining({
       code: 'INVALID_NAME',

@@ -4,7 +4,7 @@ import { setup } from '../support/mill.ts'
 
 const charge = defineJob('charge', { input: typed<unknown>() })
 
-test('a payload with U+0000 does not break queries that read its members with readable()', async () => {
+test('a payload with U+0000 does not break queries that read its fields with readable()', async () => {
   await using t = await setup()
   await t.mill.enqueueMany(charge, [{ invoice: 'A-1' }, { invoice: 'A-2\u0000', note: '\uD800' }])
 

@@ -30,17 +30,17 @@ test('a missing parameter is an error that names it', () => {
   const params: { from: number; until: number | null } = { from: 3 }
 
   expect(() => bind(between, params, createNamespace())).toThrow(
-    /between lacks its parameter \$until/,
+    /between is missing the parameter \$until/,
   )
 })
 
-test('casts, dollar quotes and numbers are not taken for parameters', () => {
+test('casts, dollar quotes and numbers are not mistaken for parameters', () => {
   const plain = statement('plain', 'select $1, a::text, $$body$$, x$y')
 
   expect(plain.parameters).toEqual([])
 })
 
-test('a text is rendered once for each namespace', () => {
+test('a statement is rendered once for each namespace', () => {
   const [one, other] = [createNamespace('one'), createNamespace('other')]
 
   expect(render(between, one)).toContain('"one"."jobs"')

@@ -28,7 +28,7 @@ export interface BatcherOptions<Item, Result> {
 export const MOST_ROWS = 5_000
 export const MOST_BYTES = 8_000_000
 
-/** An item, and the functions that take its result. */
+/** An item, and the callbacks that receive its result. */
 export interface Waiting<Item, Result> {
   readonly item: Item
   resolve(result: Result): void
@@ -50,7 +50,7 @@ export function createBatcher<Item, Result>(
     // of the same turn, go into one batch.
     await nextTurn()
     await writeNext()
-    // Further batches may follow without end. They must not run in the async context of the call
+    // Further batches may follow indefinitely. They must not run in the async context of the call
     // that started the first one.
     if (waiting.length > 0) await runDetached(writeAll)
     else running = undefined

@@ -1,9 +1,9 @@
 import { DatabaseError } from '../../errors.ts'
 
 /**
- * Runs `work` for all items. If it fails because of one of them, such as a text that cannot be
- * stored, the batch is halved until that item is alone. `refused` gets that item; the others
- * succeed.
+ * Runs `work` for all items. If it fails because of one of them, such as a string that cannot be
+ * stored, the batch is halved until that item is alone. `onRejected` is called with that item; the
+ * others succeed.
  */
 export async function bisectBatch<Item>(
   items: readonly Item[],

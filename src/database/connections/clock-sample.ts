@@ -25,7 +25,7 @@ export async function takeSample(
   clock.observe({ sentAt, receivedAt, databaseTime: Number(row?.['database_time']) })
 }
 
-/** The current time as text, by the database's clock unless one is given. */
+/** The current time as an ISO string, by the database's clock unless `clock` is passed. */
 export async function timeOf(
   session: Session,
   namespace: Namespace,

@@ -19,7 +19,10 @@ export interface ConnectionBudget {
 export interface Permit {
   /** To be called once the connection is closed. Idempotent. */
   release(): void
-  /** The holder can do without it. If another needs it, `evict` is called: it closes the connection, then releases. */
+  /**
+   * Marks the permit as evictable. If someone else needs it, `evict` is called: it closes the
+   * connection, then releases.
+   */
   offer(evict: () => void): void
   /** Withdraws the offer. */
   keep(): void

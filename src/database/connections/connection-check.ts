@@ -5,7 +5,7 @@ import type { Connection } from './lane-connection.ts'
 import type { ConnectionHealth, DeadConnections } from './dead-connections.ts'
 
 /**
- * Checks connections that were idle. A network may drop an idle connection without telling either
+ * Checks connections that were idle. A network may drop an idle connection without notifying either
  * side, also while the process is suspended. The next statement would then wait for its whole
  * timeout, and its outcome would be unknown. So after some seconds of idling the client first sends
  * a query with a short timeout. If there is no response it connects again, and nothing of the
@@ -23,7 +23,7 @@ export interface ConnectionCheck {
 }
 
 export interface ConnectionCheckOptions {
-  /** Null if a test moves the clock by hand. Then connections are not checked. */
+  /** Null if a test moves the clock manually. Then connections are not checked. */
   readonly clock: DatabaseClock | null
   readonly deadConnections: DeadConnections
   /** An embedded database has no network that could drop the connection. */
@@ -32,7 +32,7 @@ export interface ConnectionCheckOptions {
   readonly sample: (session: Session, purpose: string, timeoutMs?: number) => Promise<void>
 }
 
-// In milliseconds: shorter than networks keep idle connections, longer than busy lanes pause.
+// Shorter than networks keep idle connections, longer than busy lanes pause.
 const IDLE_THRESHOLD_MS = 8_000
 const CHECK_TIMEOUT_MS = 2_500
 const MAX_CLOCK_SAMPLES = 3

@@ -6,17 +6,15 @@ import type { Connection, LaneConnection } from './lane-connection.ts'
 import { traitsOf } from './lane-traits.ts'
 
 /**
- * What happens when the server gives a client fewer connections than it has lanes. A lane without a
- * connection borrows one from another lane. Only lanes lend whose statements never wait for a
- * transaction of the application, so a worker that can claim jobs can also settle them.
+ * What happens when the server allows a client fewer connections than it has lanes. A lane without
+ * a connection borrows one from another lane. A lane lends its connection only if its statements
+ * never wait for an application's transaction, so a worker that can claim jobs can also settle
+ * them.
  */
 export interface ConnectionShortage {
   /** Returns the least busy connection that the lane may use. */
   borrowFor(purpose: string): Connection | undefined
-  /**
-   * Closes a connection that the client can do without, so that this lane gets one. False: there is
-   * none.
-   */
+  /** Closes a nonessential connection, so that this lane gets one. False: there is none. */
   makeRoom(purpose: string): boolean
   /**
    * Registers a connection that only saves time, such as the one that listens. `giveUp` returns
@@ -46,7 +44,7 @@ const LARGE_LANE = / large$/
 // for them.
 const LONG_READS_LANE = 'look'
 
-// The shortage is over when no lane has borrowed a connection for this long, in milliseconds.
+// The shortage is over when no lane has borrowed a connection for this long.
 const SHORTAGE_RESET_MS = 600_000
 
 export function createConnectionShortage({
@@ -114,5 +112,5 @@ export function createConnectionShortage({
 }
 
 const SHORTAGE_WARNING =
-  'the server gives this client fewer connections than it needs, so that different kinds of work share one and wait for each other. ' +
-  'Raise the connection limit of the role, max_connections, or the size of the pool; a worker takes about ten.'
+  'the server allows this client fewer connections than it needs, so different kinds of work share one and wait for each other. ' +
+  'Raise the connection limit of the role, max_connections, or the size of the pool; a worker uses about ten.'

@@ -1,10 +1,10 @@
 import type { Session } from '../database.ts'
 
 /**
- * Finds dead connections together. When a network drops silently, each connection is noticed only
- * after its own timeout; one after another that takes minutes. So when one times out, the client
- * also closes every idle connection that has had no response since. Busy ones are kept: they may be
- * waiting for a lock.
+ * Detects dead connections as a group. When a network drops silently, each connection is noticed
+ * only after its own timeout; one after another that takes minutes. So when one times out, the
+ * client also closes every idle connection that has had no response since. Busy ones are kept: they
+ * may be waiting for a lock.
  *
  * The order of events is kept by a counter, because a clock may be set in between.
  */

@@ -28,8 +28,8 @@ export type { Lane, Runner }
  * Runs named statements, each on the connection of its purpose: enqueue, claim, settle, renew,
  * maintenance and so on. Such a connection is called a lane. Purposes have connections of their own
  * so that a settlement never waits for a claim, and no purpose waits for a transaction of the
- * application. If the server gives too few connections, lanes share them
- * (`connection-shortage.ts`), and so they do under a budget (`connection-budget.ts`).
+ * application. If the server allows too few connections, lanes share them
+ * (`connection-shortage.ts`), as they do under a budget (`connection-budget.ts`).
  *
  * A lane connects when it is first used, and again after its connection was lost or idle. A failed
  * statement is not retried here; the caller decides that (`with-retries.ts`).
@@ -53,14 +53,14 @@ export interface Executor {
   disconnect(purpose: string): Promise<void>
   readonly budget: ConnectionBudget
   readonly sharedSessions: SharedSessions
-  /** Closes connections that have been idle for some calls. A timer calls it. */
+  /** Closes connections that have been idle for several sweeps. A timer calls it. */
   sweep(): void
   /**
-   * Registers a connection that the client can do without, such as the one that listens. `giveUp`
-   * is called when the server refuses another connection.
+   * Registers a nonessential connection, such as the one that listens. `giveUp` is called when the
+   * server refuses another connection.
    */
   readonly onStarved: (giveUp: () => boolean) => void
-  /** Closes a connection that the lanes can do without. False: there is none. */
+  /** Closes a nonessential connection. False: there is none. */
   readonly makeRoom: (purpose: string) => boolean
   /**
    * Runs queries that are sent only once, at the start. They use the enqueue lane and are not
@@ -110,7 +110,7 @@ export function createExecutor(options: ExecutorOptions): Executor {
 
   // The clock is synchronized over a connection of the client, since the caller's transaction may
   // have failed. The embedded database has only one connection, and the caller holds it. There the
-  // query runs inside his transaction, or both would wait for each other.
+  // query runs inside the caller's transaction, or both would wait for each other.
   async function synchronizeClock(transaction: Queryable): Promise<void> {
     const { engine, databaseClock, namespace } = options
     if (!engine.isSingleConnection) await lane('enqueue').run(SELECT_ONE, {})

@@ -1,7 +1,6 @@
 import type { LaneConnection } from './lane-connection.ts'
 import { traitsOf } from './lane-traits.ts'
 
-/** In milliseconds. */
 export const SWEEP_INTERVAL_MS = 5_000
 /** A connection is closed after this many sweeps without a statement, so after 15 to 20 seconds. */
 export const IDLE_SWEEPS = 4

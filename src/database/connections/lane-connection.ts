@@ -8,8 +8,8 @@ import type { Permit } from './connection-budget.ts'
 import type { ConnectionHealth } from './dead-connections.ts'
 
 /**
- * The connection of one lane. If the server, or a pooler in front of it, refuses to give one, the
- * lane uses the connection of another lane, and tries again now and then to get its own.
+ * The connection of one lane. If the server, or a pooler in front of it, refuses one, the lane uses
+ * the connection of another lane, and periodically tries again to get its own.
  */
 export interface LaneConnection {
   /** Rejects if the server refuses a connection and no other lane can lend one. */
@@ -17,8 +17,8 @@ export interface LaneConnection {
   /** The lane's own connection, while it is open. */
   readonly own: Connection | undefined
   /**
-   * Closes the lane's own connection so that another lane can open one, and does without it for a
-   * while.
+   * Closes the lane's own connection so that another lane can open one, and does not reconnect for
+   * a while.
    */
   giveUp(): void
   /** Closes the lane's own connection, which is idle. It is opened again when it is needed. Never rejects. */
@@ -48,13 +48,13 @@ export interface LaneConnectionOptions {
    */
   readonly now: () => number
   readonly connect: () => Promise<Session>
-  /** Called with each new session. `isAgain`: an earlier connection was lost. */
+  /** Called with each new session. `isReconnect`: an earlier connection was lost. */
   readonly connected: (session: Session, isReconnect: boolean) => Connection
   /** Returns the connection of another lane, if one can be shared. */
   readonly borrow: () => Connection | undefined
-  /** Closes a connection that this client can do without. False: there is none. */
+  /** Closes a nonessential connection of this client. False: there is none. */
   readonly makeRoom: () => boolean
-  /** Called when the lane uses another lane's connection, with the error that the server gave. */
+  /** Called when the lane uses another lane's connection, with the server's error. */
   readonly onShared: (error: DatabaseError) => void
   /** Only if the lane needs a permit to connect. Without one it uses the connection that `host` returns. */
   readonly budget?:
@@ -63,8 +63,7 @@ export interface LaneConnectionOptions {
   readonly borrowsWhenIdle?: boolean | undefined
 }
 
-// A full pooler lets new connections wait. After this many milliseconds the lane uses another
-// lane's connection.
+// A full pooler lets new connections wait. After this time the lane uses another lane's connection.
 const OWN_CONNECTION_TIMEOUT_MS = 3_000
 const INITIAL_BACKOFF_MS = 1_000
 const MAX_BACKOFF_MS = 30_000
@@ -74,7 +73,7 @@ const CLOSE_TIMEOUT_MS = 5_000
 // The server still counts a closed connection for a moment, so several tries may be needed.
 const MAX_CONNECT_RETRIES = 5
 const CONNECT_RETRY_DELAY_MS = 100
-// After so many uses of another idle connection the lane is busy again, and opens its own.
+// After this many uses of another idle connection the lane is busy again, and opens its own.
 const MAX_BORROWS = 20
 const MAX_DRAIN_CHECKS = 200
 const DRAIN_INTERVAL_MS = 5
@@ -86,7 +85,7 @@ export function createLaneConnection(options: LaneConnectionOptions): LaneConnec
   // After a lost connection the next one may lead to another server, and the clock must be checked.
   let wasLost = false
   let isClosed = false
-  // When the current attempt to connect began.
+  // When the current attempt to connect started.
   let connectingSince = 0
   let backoffMs = INITIAL_BACKOFF_MS
   let backoffUntil = Number.NEGATIVE_INFINITY
@@ -149,7 +148,7 @@ export function createLaneConnection(options: LaneConnectionOptions): LaneConnec
 
   /**
    * The lane's own connection, when no other can be shared. If the server refuses, the client
-   * closes one that it can do without and tries again.
+   * closes a nonessential one and tries again.
    */
   async function onlyOwnConnection(): Promise<Connection> {
     for (let tries = 1; ; tries += 1) {
@@ -170,7 +169,7 @@ export function createLaneConnection(options: LaneConnectionOptions): LaneConnec
     permit = undefined
   }
 
-  /** Closes the lane's own connection once those who got it have sent their statements. */
+  /** Closes the lane's own connection once its current users have sent their statements. */
   function retire(): void {
     const [connection, held] = [current, permit]
     current = undefined

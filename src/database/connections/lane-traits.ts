@@ -31,7 +31,7 @@ export function traitsOf(purpose: string): LaneTraits {
     isLender: ['enqueue', 'claim', 'settle', 'renew', 'maintenance'].includes(purpose),
     runsCallerCode,
     borrowsWhenIdle: ['enqueue', 'settle', 'turns'].includes(purpose),
-    // Who uses a lane that runs the caller's code holds a permit for it.
+    // The user of a lane that runs the caller's code already holds a permit for it.
     host: runsCallerCode ? null : hostOf(purpose),
   }
 }
@@ -45,7 +45,7 @@ function lockTimeoutOf(purpose: string): number | undefined {
     : undefined
 }
 
-// Only short statements go beside the renewals, so that a budget never costs a lease.
+// Only short statements share the connection of the renewals, so that a budget never costs a lease.
 function hostOf(purpose: string): string | null {
   if (purpose === 'renew' || purpose === 'enqueue') return null
   return purpose === 'claim' || purpose === 'consumers' ? 'renew' : 'enqueue'

@@ -27,7 +27,7 @@ export interface Lane extends Runner {
 
 export interface LaneOptions extends RunnerOptions {
   readonly engine: Engine
-  /** The same clock as `clock`, or null if a test moves it by hand. */
+  /** The same clock as `clock`, or null if a test moves it manually. */
   readonly databaseClock: DatabaseClock | null
   readonly timeoutMs: number
   readonly prepare: boolean
@@ -75,7 +75,7 @@ export function openLane(purpose: string, dependencies: LaneDependencies): OpenL
           prepare: prepare && isPrepared,
           lockTimeoutMs: traits.lockTimeoutMs,
           keepsMemory: purpose === 'claim',
-          // Under a budget claims may run beside the renewals.
+          // Under a budget claims may share the connection of the renewals.
           hasGenericPlans:
             prepare && (purpose === 'claim' || (purpose === 'renew' && budget.max !== null)),
         }),
@@ -89,7 +89,7 @@ export function openLane(purpose: string, dependencies: LaneDependencies): OpenL
     borrow: () => shortage.borrowFor(purpose),
     makeRoom: () => shortage.makeRoom(purpose),
     onShared: (error) => shortage.warn(purpose, error),
-    // Under a budget it runs long statements of other lanes too, which must not get beside the renewals.
+    // Under a budget it runs long statements of other lanes too, which must not delay the renewals.
     borrowsWhenIdle: traits.borrowsWhenIdle && budget.max === null,
     budget:
       budget.max === null || host === null

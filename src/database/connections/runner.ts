@@ -29,7 +29,7 @@ export function runnerOn(queryable: Queryable, lane: string, options: RunnerOpti
       statement: Statement<Params, Result>,
       params: Params,
     ): Promise<readonly Result[]> {
-      // Retried statements pass their own `now`. Then the text of the current time is not needed.
+      // Retried statements pass their own `now`. Then the current time need not be formatted.
       const needsNow = params['now'] === undefined
       const values = needsNow ? { now: instantText(clock.now()), ...params } : params
       const query = bind(statement, values, namespace)

@@ -19,7 +19,7 @@ export const releaseSavepoint: Statement<NoParams, never> = statement(
 
 /**
  * Runs several statements in the caller's transaction, all or nothing. If one fails, or `work`
- * throws, the others are undone, and the caller can continue with his transaction.
+ * throws, the others are undone, and the caller can continue with the transaction.
  */
 export async function withSavepoint<T>(runner: Runner, work: () => Promise<T>): Promise<T> {
   await runner.run(setSavepoint, {})

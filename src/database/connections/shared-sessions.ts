@@ -19,7 +19,7 @@ export interface SharedSessions {
   closeIdle(): Promise<void>
 }
 
-// In milliseconds. Statements of the application may take long.
+// Statements of the application may take long.
 const STATEMENT_TIMEOUT_MS = 600_000
 const WARN_DELAY_MS = 1_000
 const WARN_INTERVAL_MS = 600_000

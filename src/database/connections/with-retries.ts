@@ -4,21 +4,21 @@ import { DatabaseError } from '../../errors.ts'
 
 /**
  * Retries work after temporary failures: a lost connection, a restart, a deadlock. The work must be
- * safe to repeat. If an earlier try may have committed, `isUncertain` is true, and the work can
- * check that first. The final error also says whether any try may have taken effect.
+ * safe to repeat. If an earlier attempt may have committed, `isUncertain` is true, and the work can
+ * check that first. The final error also says whether any attempt may have taken effect.
  */
 export interface RetryOptions {
   readonly clock: Clock
   /**
-   * No new try begins after this time. Called after each failure, since a lease may have been
+   * No new attempt starts after this time. Called after each failure, since a lease may have been
    * renewed meanwhile.
    */
   readonly until: (error: DatabaseError) => number
   /** Whether an error is temporary. Default: `error.retryable`. */
   readonly isTransient?: ((error: DatabaseError) => boolean) | undefined
-  /** When aborted, the pause ends and one last try follows. */
+  /** When aborted, the backoff ends and one last attempt follows. */
   readonly signal?: AbortSignal | undefined
-  /** Called with each error that is followed by another try. */
+  /** Called with each error that is followed by another attempt. */
   readonly onFailure?: ((error: DatabaseError) => void) | undefined
 }
 
@@ -34,7 +34,8 @@ export function forever(): number {
 export function isOutage(error: unknown): boolean {
   if (!(error instanceof DatabaseError)) return false
   if (error.retryable) return true
-  // Without a cause the client itself refused: it is closed, or its only connection is in use.
+  // Without a cause the client itself rejected the call: it is closed, or its only connection is in
+  // use.
   if (error.sqlstate === null) return error.unsent && error.cause !== undefined
   return error.unsent || error.outcomeUnknown
 }
@@ -64,8 +65,8 @@ export async function withRetries<T>(
 }
 
 /**
- * The last try may have failed without effect. The caller still has to know if an earlier one may
- * have taken effect.
+ * The last attempt may have failed without effect. The caller still has to know if an earlier one
+ * may have taken effect.
  */
 function asUncertain(error: DatabaseError, isUncertain: boolean): DatabaseError {
   if (error.outcomeUnknown === isUncertain) return error

@@ -21,7 +21,7 @@ import { isWholeDatabase } from './whole-database.ts'
  *
  * Throws InvalidOptionError for a pool, a whole database, a pg client outside of a transaction, and
  * anything unknown. Statements reject after the transaction has ended. If the library does not show
- * whether it has, the server is asked before the first statement of each call.
+ * whether it has, the server is queried before the first statement of each call.
  *
  * @example
  * ```ts
@@ -41,7 +41,7 @@ export function createBorrowedTransaction(tx: unknown, namespace: Namespace): Qu
   }
   const { send, state } = sender
   let isChecked = false
-  // The server refuses a savepoint outside of a transaction, so no other check is needed before
+  // The server rejects a savepoint outside of a transaction, so no other check is needed before
   // one.
   const needsCheck = ({ text }: Query): boolean =>
     !isChecked && state() === undefined && !text.startsWith('savepoint')
@@ -86,7 +86,7 @@ function unknownShapeMessage(tx: unknown): string {
   const library = libraryOf(tx)
   return library === undefined
     ? 'mill.in() does not know this transaction: pass one of pg, postgres.js, PGlite, Drizzle, Knex, Kysely, MikroORM, Prisma, Sequelize, Slonik, TypeORM, or { query(text, values) }.'
-    : `mill.in() finds no PostgreSQL connection that it knows in this transaction of ${library.name}: pass { query(text, values) } that runs the text in it.`
+    : `mill.in() found no supported PostgreSQL connection in this transaction of ${library.name}: pass { query(text, values) } that runs the SQL in it.`
 }
 
 function senderOf(tx: unknown): Sender | undefined {
@@ -101,7 +101,7 @@ function rowsOf(result: unknown): readonly Row[] {
   // For an update or a delete TypeORM returns the rows and their number.
   const rows = isRows(raw) && Array.isArray(raw[0]) ? raw[0] : raw
   if (isRows(rows)) return rows
-  throw new Error('query(text, values) answered neither { rows } nor an array of rows')
+  throw new Error('query(text, values) returned neither { rows } nor an array of rows')
 }
 
 function isRows(value: unknown): value is readonly Row[] {
@@ -126,7 +126,7 @@ function snakeCase(column: string): string {
 // Without a transaction the statement would be committed at once.
 function endedError(statement: string, cause?: unknown): DatabaseError {
   return new DatabaseError(
-    `statement ${statement} was not sent: its transaction has ended, or none was begun. Enqueue inside of it, before the commit, or use mill.enqueue().`,
+    `statement ${statement} was not sent: its transaction has ended, or none was started. Enqueue inside it, before the commit, or use mill.enqueue().`,
     { sqlstate: null, statement, retryable: false, outcomeUnknown: false },
     cause === undefined ? undefined : { cause },
   )

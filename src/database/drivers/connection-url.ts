@@ -1,8 +1,8 @@
 import { InvalidOptionError } from '../../errors.ts'
 
 /**
- * Works on connection URLs as text. Libraries disagree about what a URL may contain, and the URL
- * class refuses several hosts (`postgres://a:5432,b:5432/app`), so the rest of the text stays as it
+ * Works on connection URLs as strings. Libraries disagree about what a URL may contain, and the URL
+ * class rejects several hosts (`postgres://a:5432,b:5432/app`), so the rest of the URL stays as it
  * is.
  */
 
@@ -17,13 +17,13 @@ export function urlsByHost(url: string): readonly string[] {
   return hosts.split(',').map((host) => before + host + after)
 }
 
-/** Refuses settings that would choose a read-only server. */
+/** Rejects settings that would choose a read-only server. */
 export function requireWritable(attributes: string | undefined): void {
   if (attributes === undefined || WRITABLE.has(attributes)) return
   throw new InvalidOptionError(
     'target_session_attrs',
     attributes,
-    'Millrace writes. Take read-write, primary or any, or leave it out.',
+    'Millrace writes. Use read-write, primary or any, or omit it.',
   )
 }
 
@@ -38,7 +38,8 @@ export function parameterOf(url: string, name: string): string | undefined {
 
 /**
  * Removes the password, for messages: from a URL, from `user:password@host`, from `host=…
- * password=…`. It rather removes too much. Text that gets here could not be parsed as a URL.
+ * password=…`. In doubt it removes too much, because a string that gets here could not be parsed as
+ * a URL.
  */
 export function withoutPassword(text: string): string {
   return text

@@ -1,7 +1,7 @@
 import { clearImmediate, clearTimeout, setImmediate, setTimeout } from 'node:timers'
 
 /**
- * Settles as `work` does. If that takes longer than `ms`, rejects with the error that `late`
+ * Settles as `work` does. If that takes longer than `ms`, rejects with the error that `createError`
  * returns.
  *
  * Uses the machine's timers and not `Clock`: this limits sockets, and a test that moves its clock
@@ -32,7 +32,7 @@ export async function withTimeout<T>(
 // setTimeout fires at once if the time is longer than this. Here such a time means no limit.
 const MAX_TIMER_DELAY_MS = 2 ** 31 - 1
 
-/** How long closing a connection may take, in milliseconds. */
+/** How long closing a connection may take. */
 const CLOSE_TIMEOUT_MS = 2_000
 
 /**

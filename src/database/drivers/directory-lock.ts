@@ -29,7 +29,6 @@ export function lockDirectory(directory: string): () => void {
 // not in this set was left by an earlier process with the same id.
 const held = shareWithAllCopies('held-directories', () => new Set<string>())
 
-// In milliseconds.
 const WRITE_WAIT_MS = 100
 
 // `wx` creates the file or fails, so only one process succeeds.

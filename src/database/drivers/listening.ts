@@ -78,7 +78,7 @@ async function run(
 ): Promise<readonly Row[]> {
   const context = { statement, mayHaveApplied: false }
   const timeoutError = () =>
-    disconnectedError(new Error(`no answer after ${timeoutMs} ms`), context)
+    disconnectedError(new Error(`no response after ${timeoutMs} ms`), context)
   try {
     return await withTimeout(
       timeoutMs,

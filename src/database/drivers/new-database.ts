@@ -17,8 +17,8 @@ export interface NewDatabase {
   readonly hasTables: boolean
   readonly folders: readonly string[]
   /**
-   * `PG_VERSION` comes last. A directory without it is no database, so an interrupted copy is not
-   * taken for one.
+   * `PG_VERSION` comes last. A directory without it is not a database, so an interrupted copy is
+   * not mistaken for one.
    */
   readonly files: readonly NewFile[]
 }

@@ -6,7 +6,7 @@ type ClientClass = new (config: object) => object
 /**
  * Replaces the URL in a configuration with its parts, because a URL would override Millrace's
  * settings. A client that never connects does the parsing. Importing `pg-connection-string` could
- * give another version than the one `pg` uses, and versions differ in how they verify certificates.
+ * load another version than the one `pg` uses, and versions differ in how they verify certificates.
  */
 export function expandUrl(Client: ClientClass, config: object, url: string): object {
   // A `stream` function is called by the constructor, and may open a socket.
@@ -24,7 +24,8 @@ export function expandUrl(Client: ClientClass, config: object, url: string): obj
   }
 }
 
-// Tells `sslmode=disable` from the default, which must not override the `ssl` of a subclass.
+// Distinguishes `sslmode=disable` from the default, which must not override the `ssl` of a
+// subclass.
 const NOT_IN_URL: object = {}
 
 /**

@@ -19,7 +19,7 @@ export interface PgPool {
 
 /**
  * The engine for node-postgres. It opens single clients. Connections of the application's pool may
- * all be busy, and have the settings that the application made.
+ * all be busy, and have the application's settings.
  */
 export function createNodePostgresEngine(
   config: { readonly url: string } | { readonly pool: PgPool },
@@ -214,7 +214,7 @@ function clientConfig(config: object, options: WireOptions): object {
   }
 }
 
-// The caller's own options come first. If a setting is given twice, the last one counts.
+// The caller's own options come first. If a setting occurs twice, the last one wins.
 function commandLine(
   config: object,
   settings: Readonly<Record<string, string>>,

@@ -18,10 +18,7 @@ export class SingleUseSocket {
   #isRequested = false
   #isDropped = false
 
-  /**
-   * `given` are the caller's options. If they have a way to connect (`socket`, `path`), that is
-   * used.
-   */
+  /** If the caller's options have a way to connect (`socket`, `path`), that is used. */
   constructor(callerOptions: object, host: Host) {
     this.#callerOptions = callerOptions
     this.#host = host

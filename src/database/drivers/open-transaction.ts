@@ -4,7 +4,7 @@ import { type RunExclusive, createTurns } from './turns.ts'
 import type { Wire } from './wire.ts'
 
 /**
- * What a session must know of a statement that it sends. For a text without a name, the text is the
+ * What a session must know of a statement that it sends. For unnamed SQL, the SQL string is the
  * only value.
  */
 export type SentStatement = Pick<Query, 'name' | 'timeoutMs' | 'isLast' | 'isPinned'> &
@@ -15,9 +15,9 @@ type Send = <T>(statement: SentStatement, send: (wire: Wire) => Promise<T>) => P
 
 /**
  * A transaction while its work is running. If a statement failed and the work swallowed the error,
- * PostgreSQL answers the commit with a rollback and reports no error. So after a failed statement
- * `finish` checks whether the transaction is still valid, which it is if the work went back to a
- * savepoint.
+ * PostgreSQL responds to the commit with a rollback and reports no error. So after a failed
+ * statement `finish` checks whether the transaction is still valid, which it is if the work went
+ * back to a savepoint.
  */
 export class OpenTransaction implements TransactionSession {
   readonly #send: Send
@@ -53,7 +53,7 @@ export class OpenTransaction implements TransactionSession {
     }
   }
 
-  /** Refuses further statements. */
+  /** Makes all later statements reject. */
   async rejectFurtherStatements(): Promise<void> {
     await this.#runExclusive(async () => {
       this.#isEnded = true
@@ -77,7 +77,7 @@ export class OpenTransaction implements TransactionSession {
 
 function tooLateError(statement: string): DatabaseError {
   return new DatabaseError(
-    `statement ${statement} came after the end of its transaction. Await every statement inside it.`,
+    `statement ${statement} was issued after the end of its transaction. Await every statement inside it.`,
     { sqlstate: null, statement, retryable: false, outcomeUnknown: false },
   )
 }

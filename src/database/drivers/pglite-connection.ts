@@ -37,12 +37,10 @@ export type PgliteTarget =
   | { readonly directory: string }
   | { readonly instance: Pglite }
 
-/**
- * How long a statement waits, in milliseconds, while another transaction holds the only connection.
- */
+/** How long a statement waits while another transaction holds the only connection. */
 export const WAIT_TIMEOUT_MS = 5_000
 
-/** The only connection of an embedded database, and how to take turns on it. */
+/** The only connection of an embedded database, and its mutex. */
 export interface PgliteConnection {
   readonly database: Pglite
   readonly wire: Wire
@@ -58,7 +56,7 @@ export interface PgliteConnection {
 }
 
 /**
- * `wantsTables`: if the database is new, create it with the tables of the default namespace, if
+ * `withTables`: if the database is new, create it with the tables of the default namespace, if
  * possible.
  */
 export function openPgliteConnection(

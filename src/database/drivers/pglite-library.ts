@@ -22,7 +22,7 @@ const NAME = ['@electric-sql', 'pglite']
 function notInstalledError(name: string, cause: unknown): DatabaseError {
   return new DatabaseError(
     `the embedded database could not be loaded: ${name} is not installed where the program runs. ` +
-      'A bundle does not hold it: install it beside, give open() a PGlite of yours, or the URL of a server.',
+      'It cannot be bundled: install it next to the bundle, or pass your own PGlite or the URL of a server to open().',
     { sqlstate: null, statement: null, retryable: false, outcomeUnknown: false },
     { cause },
   )

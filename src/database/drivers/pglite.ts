@@ -12,12 +12,12 @@ import { createSession } from './session.ts'
  * The engine for PGlite, PostgreSQL in this process. All sessions share one connection, with the
  * application too if it passed the instance. Statements take turns. Queries have no timeout, since
  * a running query blocks the process. Only waiting for another transaction can take long, and that
- * is limited to WAIT_LIMIT.
+ * is limited to WAIT_TIMEOUT_MS.
  *
  * On the caller's instance each turn is a transaction of PGlite, so it never runs inside the
- * caller's. Settings are made with `set local`, so they do not affect the caller's statements.
+ * caller's. Settings are applied with `set local`, so they do not affect the caller's statements.
  * Statements that cannot run in a transaction, such as `vacuum`, therefore work only on an instance
- * of Millrace.
+ * that Millrace owns.
  */
 export function createPgliteEngine(target: PgliteTarget): Engine {
   return new PgliteEngine(target)

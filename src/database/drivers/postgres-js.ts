@@ -13,9 +13,9 @@ export interface PostgresJs {
 }
 
 /**
- * The engine for postgres.js. Each connection is a postgres.js instance with one connection, made
- * from the caller's options. An instance would reconnect by itself and send the next statement on a
- * connection without our settings. `one-socket.ts` prevents that.
+ * The engine for postgres.js. Each connection is a postgres.js instance with one connection,
+ * created from the caller's options. An instance would reconnect by itself and send the next
+ * statement on a connection without our settings. `single-use-socket.ts` prevents that.
  */
 export function createPostgresJsEngine(sql: PostgresJs): Engine {
   return createServerEngine('postgres.js', hostsOf(sql.options))
@@ -29,7 +29,7 @@ export interface PostgresJsQueryable {
 
 /**
  * Runs a query on a postgres.js `sql` or transaction. Its serializers would encode text for json,
- * times and lists again (json twice, `infinity` not at all). A value of the type "unknown" is sent
+ * times and arrays again (json twice, `infinity` not at all). A value of the type "unknown" is sent
  * as it is, and the server takes the type from the cast in the statement.
  */
 export async function queryPostgresJs(
@@ -159,7 +159,7 @@ class InstanceWire implements Wire {
 }
 
 // Keeps only the options that are needed to connect. The caller's types, transforms and hooks are
-// for his own statements.
+// for the caller's own statements.
 function instanceOptions(callerOptions: object, host: Host, options: WireOptions): object {
   const kept = CONNECTION_OPTIONS.map((name) => [name, property(callerOptions, name)] as const)
   const connection = property(callerOptions, 'connection')

@@ -1,12 +1,12 @@
 /**
  * Reads a property of an object of unknown shape, such as the options of a pool or the client of a
- * library. Returns undefined if `holder` is no object.
+ * library. Returns undefined if `holder` is not an object.
  */
 export function property(holder: unknown, name: string): unknown {
   return isHolder(holder) ? Reflect.get(holder, name) : undefined
 }
 
-/** The property if it is a text that is not empty. */
+/** The property if it is a non-empty string. */
 export function textProperty(holder: unknown, name: string): string | undefined {
   const value = property(holder, name)
   return typeof value === 'string' && value !== '' ? value : undefined

@@ -22,9 +22,9 @@ import { CONNECT_TIMEOUT_MS } from './wire.ts'
 import type { OpenWire, Wire, WireOptions } from './wire.ts'
 
 /**
- * The engine for a PostgreSQL server, with any library that can open a connection. It makes the
- * settings that Millrace needs, looks for a host that accepts writes, and closes all connections
- * that it opened.
+ * The engine for a PostgreSQL server, with any library that can open a connection. It applies the
+ * settings that Millrace needs, finds a host that accepts writes, and closes all connections that
+ * it opened.
  */
 export function createServerEngine(driver: Engine['driver'], hosts: readonly OpenWire[]): Engine {
   return new ServerEngine(driver, hosts)
@@ -236,8 +236,8 @@ async function removeTransactionLimit(session: Session): Promise<void> {
 
 function noResponseError(): DatabaseError {
   return new DatabaseError(
-    `the server took the connection, and its first statement had no answer after ${CONNECT_TIMEOUT_MS} ms. ` +
-      'A pooler without a free connection keeps its clients waiting so: raise its default_pool_size.',
+    `the server accepted the connection, but its first statement got no response after ${CONNECT_TIMEOUT_MS} ms. ` +
+      'A pooler without a free connection causes this: raise its default_pool_size.',
     { sqlstate: null, statement: null, retryable: true, outcomeUnknown: false },
   )
 }
@@ -265,7 +265,7 @@ function closedError(): DatabaseError {
 }
 
 function readOnlyError(): DatabaseError {
-  return new DatabaseError('none of the hosts takes writes. Check which one is the primary.', {
+  return new DatabaseError('none of the hosts accepts writes. Check which one is the primary.', {
     sqlstate: '25006',
     statement: null,
     retryable: true,

@@ -3,11 +3,11 @@ import type { Query, Row, SessionOptions } from '../database.ts'
 
 /**
  * The settings that Millrace's statements need, whatever the role or the database has set. They are
- * sent when a connection starts. A pooler may refuse or drop them, and settings that are made later
- * would stay on a connection that other clients use next. So each new connection is checked once.
- * If the settings did not arrive, transactions set them for themselves. If also the defaults would
- * change the meaning of a statement, or the session needs short waits for locks, each statement
- * becomes a transaction. This costs two more round trips, and only there.
+ * sent when a connection starts. A pooler may refuse or drop them, and settings that are applied
+ * later would stay on a connection that other clients use next. So each new connection is checked
+ * once. If the settings did not arrive, transactions set them for themselves. If also the defaults
+ * would change the meaning of a statement, or the session needs short waits for locks, each
+ * statement becomes a transaction. This costs two more round trips, and only there.
  */
 
 /**
@@ -65,8 +65,8 @@ export const NO_STATEMENT_TIMEOUT: Readonly<Record<string, string>> = {
 
 /**
  * Removes a limit for whole transactions, which a role may have since PostgreSQL 17. Older servers
- * refuse a connection that sends this setting, so it is made only after the server has shown that
- * it knows it.
+ * refuse a connection that sends this setting, so it is applied only after the server has shown
+ * that it knows it.
  */
 export const NO_TRANSACTION_TIMEOUT: Readonly<Record<string, string>> = { transaction_timeout: '0' }
 
@@ -135,8 +135,8 @@ export function parseConnectionInfo(
   }
 }
 
-// In seconds. A shorter timeout of the role would end our statements again and again while they
-// wait for each other.
+// A shorter timeout of the role would repeatedly cancel our statements while they wait for each
+// other.
 const MIN_ROLE_TIMEOUT_SECONDS = 5
 
 /** The beginning of a transaction if a pooler has dropped our settings. */
@@ -156,7 +156,7 @@ export function settingsSql(
     .join('; ')
 }
 
-// Lists. In quotes they would be a single element.
+// In quotes, their values would be a single element.
 const LIST_SETTINGS: ReadonlySet<string> = new Set(['DateStyle', 'search_path'])
 
 /**

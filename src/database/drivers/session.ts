@@ -14,8 +14,8 @@ import type { Wire } from './wire.ts'
 /**
  * A session over a library's connection. It runs one thing at a time, a query or a whole
  * transaction, so responses cannot be mixed up, and a lost connection fails only one statement. The
- * session ends for good when the server says so, when the socket fails, or when a query times out.
- * Statements that were still waiting were never sent and may be retried.
+ * session ends permanently when the server says so, when the socket fails, or when a query times
+ * out. Statements that were still waiting were never sent and may be retried.
  */
 export function createSession(wire: Wire, options: WireSessionOptions): Session & WatchedSession {
   return new WireSession(wire, options)
@@ -122,8 +122,8 @@ class WireSession implements Session, WatchedSession {
 
   // Retries a statement once in two cases. Behind a pooler it may have been prepared on another
   // connection, or by another client; then this and all later statements are sent unprepared. Or
-  // its commit found the server's queue of notifications full; the second try then sends no hint.
-  // In both cases it had no effect.
+  // its commit found the server's queue of notifications full; the second attempt then sends no
+  // hint. In both cases it had no effect.
   #retryQuery(error: unknown, query: Query): Promise<readonly Row[]> {
     if (!(error instanceof DatabaseError)) throw error
     if (!isUnprepared(error.sqlstate) && !isFullQueue(error)) throw error
@@ -210,7 +210,7 @@ class WireSession implements Session, WatchedSession {
   }
 }
 
-// In characters. Over a slow network a longer text takes so long to arrive that a missing response
+// In characters. Over a slow network a longer value takes so long to arrive that a missing response
 // means nothing.
 const LONG_VALUE_LENGTH = 50_000
 
@@ -228,13 +228,13 @@ function timeoutError(
   mayHaveApplied: boolean,
 ): DatabaseError {
   return new DatabaseError(
-    `statement ${statement} had no answer after ${timeoutMs} ms, so its connection was given up. ` +
-      'Look for locks and load on the server (pg_stat_activity); the next call connects again.',
+    `statement ${statement} got no response after ${timeoutMs} ms, so its connection was closed. ` +
+      'Check for locks and load on the server (pg_stat_activity); the next call connects again.',
     { sqlstate: null, statement, retryable: true, outcomeUnknown: mayHaveApplied },
   )
 }
 
-// The server may have said why it ended the session while it was idle.
+// The server may have reported why it ended the session while it was idle.
 function lostError(statement: string, closeReason: unknown): DatabaseError {
   const context: ErrorContext = { statement, mayHaveApplied: false, isUnsent: true }
   const lost = disconnectedError(new Error('the connection was lost before it was sent'), context)

@@ -56,7 +56,7 @@ export function cureOf(sqlstate: string, statement: string | null = null): strin
     return 'Check the names in your statement, and the search_path of the role.'
   const known = CURES.find(([prefix]) => sqlstate.startsWith(prefix))
   if (known !== undefined) return known[1]
-  if (isRetryable(sqlstate)) return 'The same call may succeed when it is repeated.'
+  if (isRetryable(sqlstate)) return 'The same call may succeed if it is retried.'
   return `See SQLSTATE ${sqlstate} in appendix A of the PostgreSQL manual.`
 }
 
@@ -77,8 +77,8 @@ const RETRYABLE: readonly string[] = [
   '57P05', // idle session timeout
 ]
 
-// Errors that stay until a person solves them: not supported, a wrong value of a setting, user or
-// password, no such database, missing privileges, a dropped database.
+// Errors that persist until an operator fixes them: not supported, a wrong value of a setting, user
+// or password, no such database, missing privileges, a dropped database.
 const PERMANENT: readonly string[] = ['0A', '22', '28', '3D', '3F', '42', '57P04']
 
 const MENTIONS_PERMANENT = /not found|not exist|no such|wrong password|authentication failed/i
@@ -114,17 +114,17 @@ const DATA_EXCEPTIONS: Readonly<Record<string, string>> = {
 }
 
 const CURES: readonly (readonly [prefix: string, cure: string])[] = [
-  ['08P01', 'If a pooler stands in between, see its log: it refuses what it does not know.'],
+  ['08P01', 'If you connect through a pooler, see its log: it rejects what it does not support.'],
   ['08', 'Check that the server is reachable; the next call connects again.'],
   ['22', 'Check the values that were passed.'],
   [
     '25006',
-    'This server takes no writes: connect to the primary, or look for default_transaction_read_only.',
+    'This server is read-only: connect to the primary, or check default_transaction_read_only.',
   ],
   ['25P02', 'An earlier statement of this transaction failed: roll it back.'],
   [
     '25P03',
-    'A transaction did nothing for too long (idle_in_transaction_session_timeout; in a transaction of a run or a batch: the lease).',
+    'A transaction was idle for too long (idle_in_transaction_session_timeout; in a transaction of a run or a batch: the lease).',
   ],
   [
     '25P04',
@@ -134,12 +134,12 @@ const CURES: readonly (readonly [prefix: string, cure: string])[] = [
   ['28', 'Check user, password and pg_hba.conf.'],
   ['3D000', 'Create the database, or correct its name in the URL.'],
   ['3F000', 'Run: npx --no-install millrace migrate up'],
-  ['42501', 'Grant the role what it lacks, or connect as the owner.'],
+  ['42501', 'Grant the role the missing privileges, or connect as the owner.'],
   ['42P05', 'Behind a pooler that cannot keep prepared statements, open with prepare: false.'],
   ['42P01', 'Run: npx --no-install millrace migrate up'],
   ['42883', 'Run: npx --no-install millrace migrate up'],
   ['53300', 'Raise max_connections, or run fewer processes.'],
-  ['57P01', 'The server or a person ended the session; the next call connects again.'],
+  ['57P01', 'The server or an administrator ended the session; the next call connects again.'],
   [
     '57P05',
     'Raise idle_session_timeout, or set it to 0 for this role; the next call connects again.',

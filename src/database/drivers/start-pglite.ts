@@ -27,7 +27,7 @@ export interface StartedPglite {
 
 /**
  * Starts a PGlite that belongs to Millrace. A new database starts from files that come with this
- * package. PostgreSQL refuses them if the installed PGlite has another version of it. Then, and if
+ * package. PostgreSQL rejects them if the installed PGlite has another version of it. Then, and if
  * there are no such files, PGlite creates the database itself, which takes seconds.
  */
 export async function startPglite(options: StartOptions = {}): Promise<StartedPglite> {

@@ -32,7 +32,7 @@ export function connectionError(error: unknown, context: TlsContext): DatabaseEr
 }
 
 /**
- * The error when no host gave a connection. The last host decides whether to retry. It must not
+ * The error when no host accepted a connection. The last host decides whether to retry. It must not
  * hide a TLS failure of an earlier one, which may be the primary.
  */
 export function lastHostError(failures: readonly unknown[]): DatabaseError {

@@ -87,7 +87,7 @@ function serverError(
 }
 
 const NO_CONNECTION =
-  'The server, or a pooler in front of it, had no connection to give; the next call connects again.'
+  'The server, or a pooler in front of it, had no connection available; the next call connects again.'
 
 /**
  * Hides properties that may contain the caller's data. The `detail` of a failed CHECK is the whole

@@ -4,7 +4,7 @@ import { setImmediate } from 'node:timers/promises'
 /** Runs `work` when nothing else holds the connection, in the order of the calls. */
 export type RunExclusive = <T>(work: () => Promise<T>) => Promise<T>
 
-/** Turns on a connection that only Millrace uses. */
+/** A mutex for a connection that only Millrace uses. Each call of `work` is a turn. */
 export function createTurns(): RunExclusive {
   let last: Promise<unknown> = Promise.resolve()
   return (work) => {
@@ -15,9 +15,9 @@ export function createTurns(): RunExclusive {
 }
 
 /**
- * Turns on a database in this process. It responds in microtasks, so a loop of statements would
- * block timers and sockets, and leases would end without renewal. So the event loop gets a turn
- * after every few statements.
+ * Wraps the mutex of an in-process database. It responds in microtasks, so a loop of statements
+ * would block timers and sockets, and leases would end without renewal. So this yields to the event
+ * loop after every few statements.
  */
 export function withYielding(enter: RunExclusive): RunExclusive {
   let taken = 0
@@ -33,10 +33,11 @@ export function withYielding(enter: RunExclusive): RunExclusive {
 const TURNS_PER_YIELD = 8
 
 /**
- * Turns on a connection that the application may hold forever. An application that calls Millrace
- * inside its own transaction, without passing it, waits for a turn that comes only after that
- * transaction. So work that has waited `limitMs`, while no other turn began or ended, is rejected
- * with the error that `late` returns. It never runs, even if the connection becomes free later.
+ * Wraps the mutex of a connection that the application may hold forever. An application that calls
+ * Millrace inside its own transaction, without passing it, waits for a turn that comes only after
+ * that transaction. So work that has waited `timeoutMs`, while no other turn started or ended, is
+ * rejected with the error that `createError` returns. It never runs, even if the connection becomes
+ * free later.
  *
  * A long queue alone rejects nothing: every turn that ends shows that the connection makes
  * progress.

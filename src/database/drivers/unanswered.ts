@@ -4,9 +4,9 @@ import type { Query } from '../database.ts'
 /**
  * Finds connections that died while a statement was running. The statement or its response is lost,
  * and the client would wait for the whole timeout, half a minute. So when nothing has arrived for
- * some seconds, the engine asks the server, over a new connection, what the process is doing. If it
- * is idle no response will come. The process is then ended, so that a statement that is still on
- * its way cannot take effect later, and the connection is closed. A process that is working or
+ * some seconds, the engine checks, over a new connection, what the server process is doing. If it
+ * is idle no response will come. The process is then ended, so that a statement that is still in
+ * transit cannot take effect later, and the connection is closed. A process that is working or
  * waits for a lock is left alone.
  */
 export interface ResponseWatchdog {
@@ -19,7 +19,7 @@ export interface WatchedSession {
   readonly isLost: boolean
   /**
    * Grows with each statement and each received byte. Null while no response is expected, or while
-   * a long statement may still be on its way.
+   * a long statement may still be in transit.
    */
   readonly activity: number | null
   /** Closes the session: no response will come. */
@@ -40,7 +40,7 @@ interface Watched {
   silentChecks: number
 }
 
-// In milliseconds, on the machine's timers, like all timeouts of connections.
+// On the machine's timers, like all timeouts of connections.
 const CHECK_INTERVAL_MS = 1_500
 const MIN_SILENT_CHECKS = 2
 
@@ -51,7 +51,7 @@ export function createResponseWatchdog(endIdle: EndIdle): ResponseWatchdog {
   function scan(): void {
     for (const each of all) if (each.session.isLost) all.delete(each)
     const suspects = [...all].filter(isSuspect)
-    // If the server cannot be asked, the statement waits for its timeout.
+    // If the server cannot be reached, the statement waits for its timeout.
     if (suspects.length > 0) checkOnServer(suspects).catch(() => undefined)
   }
 
@@ -85,7 +85,7 @@ export function createResponseWatchdog(endIdle: EndIdle): ResponseWatchdog {
 
 /**
  * Ends idle processes, which a role may do with its own. A process that became idle within the last
- * second is left alone: its response may still be on the way.
+ * second is left alone: its response may still be in transit.
  */
 export function endIdleProcesses(processes: readonly string[]): Query {
   return {

@@ -30,7 +30,7 @@ function requireFromPackage<Module>(name: string): Module | undefined {
       const found: Module = createRequire(createRequire(base).resolve('millrace'))(name)
       return found
     } catch {
-      // Try the next place. If there is none, the first error is thrown.
+      // Try the next base path. If there is none, the first error is thrown.
     }
   }
   return undefined

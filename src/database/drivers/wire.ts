@@ -17,8 +17,8 @@ export interface Wire {
    */
   readonly closeReason?: unknown
   /**
-   * The number of the server process, as the server told the library. A pooler gives a number of
-   * its own.
+   * The number of the server process, as the server reported it to the library. A pooler reports a
+   * number of its own.
    */
   readonly pid?: number | undefined
   /** The number of received bytes. */
@@ -56,5 +56,5 @@ export interface WireOptions {
 /** Opens a connection to one server. Rejects with a DatabaseError or the library's error. */
 export type OpenWire = (options: WireOptions) => Promise<Wire>
 
-/** How long opening a connection may take, in milliseconds. */
+/** How long opening a connection may take. */
 export const CONNECT_TIMEOUT_MS = 10_000

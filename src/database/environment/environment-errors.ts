@@ -2,8 +2,8 @@ import { recogniseInAllCopies } from '../../core/copies.ts'
 import { MillraceError, shown } from '../../errors.ts'
 
 /**
- * The data belongs to another environment than the one given to `open()`. Usually the database is a
- * copy of production.
+ * The data belongs to another environment than the one passed to `open()`. Usually the database is
+ * a copy of production.
  */
 export class WrongEnvironmentError extends MillraceError {
   readonly code = 'WRONG_ENVIRONMENT'
@@ -19,7 +19,7 @@ export class WrongEnvironmentError extends MillraceError {
     command: string,
   ) {
     super(
-      `schema ${shown(schema)} belongs to environment ${labels.map(shown).join(' and ')}, this client is of ${shown(environment)}. ` +
+      `schema ${shown(schema)} belongs to environment ${labels.map(shown).join(' and ')}, but this client's environment is ${shown(environment)}. ` +
         `If it should not be connected to this database, correct its URL. If the database is a copy, run: ${command}`,
     )
     this.schema = schema

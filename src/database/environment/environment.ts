@@ -15,7 +15,7 @@ import { bind } from '../statement.ts'
 
 /**
  * The label that says which environment the data belongs to. The first client that names its
- * environment writes the label; clients of other environments are refused from then on. It is
+ * environment writes the label; clients of other environments are rejected from then on. It is
  * stored with the data, so a copy of production or a restored backup keeps it. Clients that name no
  * environment neither read nor write it.
  */
@@ -47,7 +47,7 @@ async function withGrantCommand(
   if (!(error instanceof DatabaseError) || error.sqlstate !== '42501') return error
   const [row] = await queryable.query(bind(currentRole, {}, namespace))
   const role = String(row?.['role'])
-  const what = `role "${role}" may not use table "${namespace.prefix}environments". Let the owner grant it`
+  const what = `role "${role}" may not use table "${namespace.prefix}environments". The owner must grant access`
   const command = migrationCommand(namespace, `grants ${flag('--role', role)}`)
   return new NotMigratedError(namespace.schema, [{ what, command }])
 }

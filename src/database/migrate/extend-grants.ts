@@ -8,9 +8,10 @@ import type { Grant } from './grants.ts'
 import { grantedPrivileges } from './repair-statements.ts'
 
 /**
- * A role that got `migrate grants`. No table records that, because the statements may be run by
- * hand. So the privileges decide: the role has all of them on the tables and views of one version,
- * and none on later ones. A read-only role, or one with a revoked privilege, does not match.
+ * A role that got `migrate grants`. No table records that, because the statements may be run
+ * manually. So the privileges decide: the role has all of them on the tables and views of one
+ * version, and none on later ones. A read-only role, or one with a revoked privilege, does not
+ * match.
  */
 export interface Grantee {
   readonly role: string

@@ -9,17 +9,17 @@ import type { Namespace } from '../namespace.ts'
 /**
  * Tables of Millrace without a history of migrations. This happens when the table was emptied, or
  * when the database was restored from `pg_dump --schema-only`. The tables themselves show which
- * version made them, and `migrate up` writes the history again. It does so only if all objects are
- * as that version made them and none of a later version exists.
+ * version created them, and `migrate up` writes the history again. It does so only if all objects
+ * are as that version created them and none of a later version exists.
  */
 export interface LostHistory {
-  /** The version that made the tables. 0: there are none. Undefined: they match no version. */
+  /** The version that created the tables. 0: there are none. Undefined: they match no version. */
   readonly version: number | undefined
   readonly problems: readonly DatabaseProblem[]
 }
 
-// Indexes that a later migration drops, with the migration that made them. The catalogue no longer has them, and they
-// may be the only sign that their migration has run.
+// Indexes that a later migration drops, with the migration that created them. The catalogue no
+// longer has them, and they may be the only sign that their migration has run.
 const DROPPED_LATER: ReadonlyMap<string, number> = new Map([['finished_dead', 7]])
 
 export function inferHistory(live: LiveCatalogue, namespace: Namespace): LostHistory {
@@ -34,7 +34,7 @@ export function inferHistory(live: LiveCatalogue, namespace: Namespace): LostHis
       namespace,
     )
     const later = expected.filter((each) => each.since > version && existing.has(textOf(each)))
-    return { version, faults: problems, distance: problems.length + later.length }
+    return { version, problems, distance: problems.length + later.length }
   })
   // If several versions look the same, the first one counts. The later migrations then run once
   // more, and must be written so that this does no harm.
@@ -42,7 +42,7 @@ export function inferHistory(live: LiveCatalogue, namespace: Namespace): LostHis
   const nearest = versions
     .slice(minVersion)
     .reduce((best, each) => (each.distance < best.distance ? each : best))
-  if (nearest.distance > 0) return { version: undefined, problems: nearest.faults }
+  if (nearest.distance > 0) return { version: undefined, problems: nearest.problems }
   const { version } = nearest
   return { version, problems: version === 0 ? [] : [lostHistoryProblem(version, namespace)] }
 }
@@ -50,7 +50,7 @@ export function inferHistory(live: LiveCatalogue, namespace: Namespace): LostHis
 function lostHistoryProblem(version: number, namespace: Namespace): DatabaseProblem {
   return {
     code: 'forgotten',
-    what: `${namespaceText(namespace)} has the tables of version ${version} and no history of them, as after pg_dump --schema-only. It can be written anew`,
+    what: `${namespaceText(namespace)} has the tables of version ${version} but no migration history, as after pg_dump --schema-only. The history can be restored`,
     command: migrationCommand(namespace, 'up'),
   }
 }

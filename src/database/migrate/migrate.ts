@@ -35,11 +35,11 @@ import { bind } from '../statement.ts'
  * applied completely or not at all, and the next process continues from there.
  */
 export interface MigrateOptions {
-  /** Gives the time for the history. Default: the database's clock. */
+  /** Provides the time for the history. Default: the database's clock. */
   readonly clock?: Clock | undefined
   /**
    * Also apply migrations that are older than the newest applied one and were never applied.
-   * Default: refuse.
+   * Default: throw.
    */
   readonly late?: boolean | undefined
   /** Default: the migrations of this release. */
@@ -61,13 +61,13 @@ export interface Migrated {
 }
 
 /**
- * The timeout for the session, in milliseconds. Building an index on a large table takes long, and
- * so does waiting for another process that builds one.
+ * The timeout for the session. Building an index on a large table takes long, and so does waiting
+ * for another process that builds one.
  */
 export const MIGRATION_TIMEOUT = 3_600_000
 
 /**
- * Throws `NotMigratedError` if the history has problems that a person must look at first, and
+ * Throws `NotMigratedError` if the history has problems that need manual attention first, and
  * `MigrationError` if a migration fails.
  */
 export async function migrateUp(
@@ -264,7 +264,7 @@ async function record(
 function failureMessage(error: unknown, namespace: Namespace): string {
   const message = error instanceof Error ? error.message : String(error)
   const sqlstate = error instanceof DatabaseError ? error.sqlstate : null
-  if (sqlstate !== '42501') return `${message} The database is as it was before it.`
+  if (sqlstate !== '42501') return `${message} The migration was rolled back.`
   const owner = `create schema ${quoted(namespace.schema)} authorization the_role`
-  return `${message} Or let a superuser run: ${owner}. The database is as it was before it.`
+  return `${message} Or have a superuser run: ${owner}. The migration was rolled back.`
 }

@@ -9,11 +9,11 @@ import type { Namespace } from '../namespace.ts'
 /**
  * Writes the migrations as plain SQL files for another migration tool. The first one also creates
  * the schema and the history table. Each one adds its own row to the history, so the start check
- * finds all of them applied. The same release and namespace always give the same text, because such
- * tools keep checksums. An existing file is left alone if it is the same, and refused if it
- * differs.
+ * finds all of them applied. The same release and namespace always produce the same text, because
+ * such tools keep checksums. An existing file is left alone if it is the same, and is an error if
+ * it differs.
  *
- * @returns the paths, in order; the directory is made where it is missing.
+ * @returns the paths, in order; the directory is created if it is missing.
  */
 export async function exportMigrations(
   directory: string,
@@ -63,7 +63,7 @@ function firstSql({ schema }: Namespace): string {
   return `do ${literal(body.join('\n'))};`
 }
 
-// The server gives the time, because the tool decides when the file runs. There is no release in
+// The server provides the time, because the tool decides when the file runs. There is no release in
 // the row: the text must be the same for every release that exports it.
 function recordSql(
   { id, name, checksum, compatibleFrom }: Migration,
@@ -76,7 +76,8 @@ function recordSql(
 }
 
 /**
- * Quotes any text as a literal that is right under both settings of `standard_conforming_strings`.
+ * Quotes any string as a literal that is right under both settings of
+ * `standard_conforming_strings`.
  */
 function literal(text: string): string {
   const doubled = text.replaceAll("'", "''")
@@ -96,7 +97,7 @@ async function isMissing(
   if ([text, earlier].map(normalized).includes(normalized(existing))) return false
   throw new MigrationError(
     path,
-    'another file of that name is there: it was edited, is not UTF-8, or is for another schema or prefix. Restore it, or export to an empty directory.',
+    'a different file with that name exists: it was edited, is not UTF-8, or is for another schema or prefix. Restore it, or export to an empty directory.',
   )
 }
 

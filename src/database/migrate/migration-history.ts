@@ -56,7 +56,7 @@ export function versionOf(migrations: readonly { readonly id: number }[]): numbe
 
 /**
  * Compares the history with the migrations of this release and lists the differences, worst first.
- * First come problems that a person must look at (edited, unknown, ahead), then those that `migrate
+ * First come problems that need manual attention (edited, unknown, ahead), then those that `migrate
  * up` solves. Newer migrations than this release knows are no problem as long as each says that
  * this release can work with it. So an old release keeps working while a new one is rolled out.
  */
@@ -154,7 +154,7 @@ function lateProblem(
 ): DatabaseProblem {
   return {
     code: 'late',
-    what: `migration ${file.name} was never applied, or its row was deleted: the history goes on to ${versionOf(applied)}`,
+    what: `migration ${file.name} was never applied, or its row was deleted: the history continues to ${versionOf(applied)}`,
     command: migrationCommand(namespace, 'up --late'),
   }
 }

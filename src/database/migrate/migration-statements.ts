@@ -203,7 +203,7 @@ values ($id::integer, $name::text, $checksum::text, $compatible_from::integer, $
 `,
 )
 
-// The tables of a new embedded database were made when this package was built.
+// The tables of a new embedded database were created when this package was built.
 export const dateMigrations: Statement<{ now: string; release: string }, never> = statement(
   'date_migrations',
   `

@@ -52,8 +52,9 @@ left join lateral (
 // Finds sequences whose next value is not above all values in use. Rows come from the statement's
 // snapshot and sequences are read after it was taken, so concurrent inserts cause no false alarm.
 //
-// Where no index gives the maximum, only the last 10 000 rows of the primary key are read, unless
-// is_exact is set. The newest event of a stream keeps its place, and sequencing continues from it.
+// Where no index provides the maximum, only the last 10 000 rows of the primary key are read,
+// unless is_exact is set. The newest event of a stream keeps its `place`, and sequencing continues
+// from it.
 export const laggingSequences: Statement<
   { is_exact: boolean },
   { name: string; max_used: string }

@@ -3,7 +3,7 @@ import type { Listening } from '../database.ts'
 /**
  * Further channels on the notifier's connection, for `mill.listen`. All listeners of a channel
  * share one LISTEN. Notifications that are sent while the connection is lost do not arrive, so each
- * listener is told when listening begins, also after a reconnect.
+ * listener is notified when listening starts, also after a reconnect.
  */
 export interface ChannelListeners {
   /** Adds a listener. Returns a function that removes it. */

@@ -2,7 +2,7 @@ import { instantText } from '../../core/time/instant-text.ts'
 
 /**
  * A notification on the channel of a namespace. Notifications may get lost, so they only say that
- * it is worth looking at the tables, and polling finds what was missed. `resync` is created by the
+ * it is worth checking the tables, and polling finds what was missed. `resync` is created by the
  * notifier and never sent: notifications may have been missed, so check everything.
  */
 export type WakeHint = SentHint | { readonly type: 'resync' }
@@ -36,7 +36,7 @@ export interface CancelHint {
   readonly worker: string
 }
 
-/** This worker cannot take the jobs that other workers leave to it: for now, or for good. */
+/** This worker cannot take the jobs that other workers leave to it: temporarily or permanently. */
 export interface WorkerHint {
   readonly type: 'busy' | 'stopping'
   readonly worker: string
@@ -111,8 +111,8 @@ export interface SequencedHint {
  * `stopping <worker>`, `wait <id>`,
  * `ended <id>`, `events <list>`, `lock <name>`, `unlock <name>`, `stream <name>`, `consumer
  * <stream>`, `sequenced <head> <stream>`, `queues`, `schedules`, `rerun`, `outbox`, `signals` or
- * `children`. The last part is the rest of the text, so it may contain spaces. Returns undefined for
- * anything else: newer releases may send more.
+ * `children`. The last part is the rest of the payload, so it may contain spaces. Returns undefined
+ * for anything else: newer releases may send more.
  */
 export function parseHint(payload: string): SentHint | undefined {
   if (isBare(payload)) return { type: payload }
@@ -171,7 +171,7 @@ export function hintUntil(wake: 'listen' | 'poll', now: number): string {
   return wake === 'poll' ? '-infinity' : instantText(now + HINT_HORIZON_MS)
 }
 
-// In milliseconds. Jobs that are due later are found by polling in time.
+// Jobs that are due later are found by polling in time.
 const HINT_HORIZON_MS = 30_000
 
 // SQL may send fractions of a millisecond.

@@ -19,7 +19,7 @@ export const HINTS_FIT = '(select pg_notification_queue_usage() < 0.5)'
  */
 export const MESSAGE_FITS = '(select pg_notification_queue_usage() < 0.9999)'
 
-/** From this share on workers poll, because hints may soon be left out. */
+/** From this usage on, workers poll, because hints may soon be left out. */
 const POLLING_THRESHOLD = 0.25
 
 /** The state of the queue. Each ping of the listening connection reads it. */
@@ -74,7 +74,7 @@ export function fullQueueError(statement: string, options?: ErrorOptions): Datab
 }
 
 const QUEUE_CURE =
-  'A session that listens has been in a transaction for long: end that transaction (the oldest xact_start in pg_stat_activity), ' +
+  'A listening session has been in a transaction for a long time: end that transaction (the oldest xact_start in pg_stat_activity), ' +
   'then run: select pg_notification_queue_usage()'
 
 export function fillingWarning({ usage }: Pick<NotifyQueue, 'usage'>): string {

@@ -22,8 +22,8 @@ import { isRefused } from '../connections/lane-connection.ts'
 /**
  * Receives notifications for a client, over one LISTEN connection. They are hints that a job may be
  * due, and may get lost. So every subscriber also polls: seldom while `isListening` is true, often
- * while it is false. A lost connection is no error here; the notifier reconnects, with growing
- * pauses, until it is closed.
+ * while it is false. A lost connection is not an error here; the notifier reconnects, with
+ * exponential backoff, until it is closed.
  *
  * A connection counts as listening when a notification from another connection has arrived. Behind
  * a pooler in transaction mode LISTEN succeeds and nothing ever arrives. From then on the
@@ -67,7 +67,8 @@ const PING_TIMEOUT_MS = 10_000
 const PROBE_TIMEOUT_MS = 5_000
 const INITIAL_BACKOFF_MS = 500
 const MAX_BACKOFF_MS = 60_000
-// Behind a pooler each try leaves a LISTEN on a connection that others use next, so tries are rare.
+// Behind a pooler each attempt leaves a LISTEN on a connection that others use next, so attempts
+// are rare.
 const MAX_NOT_LISTENING_BACKOFF_MS = 600_000
 
 /** Starts listening on `channel`, in the background. */
@@ -135,7 +136,8 @@ class ListeningNotifier implements Notifier {
 
   /** Closes the connection so that another lane gets one. False: there is none. */
   #giveUp(): boolean {
-    if (this.#hasConnection) this.#stage.abort(new Error('its connection was given up for others'))
+    if (this.#hasConnection)
+      this.#stage.abort(new Error('its connection was closed to make room for others'))
     return this.#hasConnection
   }
 
@@ -154,7 +156,7 @@ class ListeningNotifier implements Notifier {
 
   /**
    * Listens until the connection is lost. Returns whether it survived at least one ping; if not,
-   * the pauses between tries keep growing.
+   * the backoff keeps growing.
    */
   async #listenOnce(stage: AbortController): Promise<boolean> {
     let pings = 0
@@ -215,7 +217,7 @@ class ListeningNotifier implements Notifier {
     }
   }
 
-  // Once until listening succeeds. Further tries would only repeat the warning.
+  // Once until listening succeeds. Further attempts would only repeat the warning.
   #warn(message: string): void {
     if (this.#isWarned || this.#isClosed) return
     this.#isWarned = true
@@ -289,7 +291,7 @@ export class NotListeningError extends Error {
 }
 
 const NOT_LISTENING =
-  "LISTEN succeeds here but nothing arrives, as behind a pooler in transaction mode. Jobs are found by polling; for wake-ups connect to the server itself, or say wake: 'poll' to do without."
+  "LISTEN succeeds here but nothing arrives, as behind a pooler in transaction mode. Jobs are found by polling; for wake-ups connect to the server itself, or set wake: 'poll' to turn them off."
 
 /** In milliseconds, doubled after each failure. The caller applies full jitter. */
 function backoff(failures: number, maxMs: number): number {

@@ -6,7 +6,7 @@ import { bind } from '../statement.ts'
 
 /**
  * Describes tables, views, columns, indexes and functions as text that is the same on every server
- * version and in every namespace. `expected-catalogue.ts` has what the migrations make;
+ * version and in every namespace. `expected-catalogue.ts` has what the migrations create;
  * `test/database/verify/expected-catalogue.test.ts` writes that file by running them, and fails if
  * it is out of date. One query over the system catalogue reads what a database has.
  */
@@ -46,7 +46,7 @@ export const HISTORY = 'migrations'
 /** The table with the label of the environment. */
 export const ENVIRONMENTS = 'environments'
 
-/** The objects that the migrations of this release make. */
+/** The objects that the migrations of this release create. */
 export function expectedCatalogue(): readonly ExpectedObject[] {
   return Object.entries(EXPECTED_CATALOGUE).flatMap(([since, objects]) =>
     Object.entries(objects).flatMap(([key, text]) => parseExpected(Number(since), key, text)),
@@ -154,6 +154,6 @@ function catalogueKind(kind: string): CatalogueKind {
     case 'function':
       return kind
     default:
-      throw new TypeError(`the catalogue knows no "${kind}"`)
+      throw new TypeError(`unknown kind of catalogue object "${kind}"`)
   }
 }

@@ -120,7 +120,7 @@ function noHistoryProblem(
   needed: number,
 ): DatabaseProblem {
   const state = live.hasSchema
-    ? `${namespaceText(namespace)} holds no tables of Millrace`
+    ? `${namespaceText(namespace)} contains no Millrace tables`
     : `the database has no schema "${namespace.schema}"`
   return {
     code: 'missing',
@@ -132,7 +132,7 @@ function noHistoryProblem(
 function unreadableProblem(live: LiveCatalogue, namespace: Namespace): DatabaseProblem {
   return {
     code: 'unreadable',
-    what: `role "${live.role}" may not use ${live.unreadable.join(', ')}. Let the owner grant it`,
+    what: `role "${live.role}" may not use ${live.unreadable.join(', ')}. The owner must grant access`,
     command: migrationCommand(namespace, `grants ${flag('--role', live.role)}`),
   }
 }

@@ -6,9 +6,9 @@ import { bind, render, statement } from '../statement.ts'
 import type { Statement } from '../statement.ts'
 
 /**
- * Asks the server for the types of a statement without running it. The statement is prepared under
- * a name, the types are read from `pg_prepared_statements`, and it is deallocated. All of this is
- * plain SQL, so it works with every database library.
+ * Queries the server for the types of a statement without running it. The statement is prepared
+ * under a name, the types are read from `pg_prepared_statements`, and it is deallocated. All of
+ * this is plain SQL, so it works with every database library.
  */
 export type Description = DescribedTypes | RejectedStatement
 
@@ -20,7 +20,7 @@ export interface DescribedTypes {
 
 export interface RejectedStatement {
   readonly error: DatabaseError
-  /** The position in the rendered text, from 1. Null if the server gives none. */
+  /** The position in the rendered text, from 1. Null if the server reports none. */
   readonly line: number | null
   readonly column: number | null
 }
@@ -78,7 +78,7 @@ function namesIn(list: unknown): readonly string[] | null {
   return Array.isArray(list) ? list.map(String) : null
 }
 
-/** Reads the position that the server gave: in characters, from 1, of the text that was sent. */
+/** Reads the position that the server reported: in characters, from 1, of the text that was sent. */
 function positionIn(
   text: string,
   { cause }: DatabaseError,

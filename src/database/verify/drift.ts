@@ -6,10 +6,10 @@ import { quoted } from '../namespace.ts'
 import type { Namespace } from '../namespace.ts'
 
 /**
- * Finds objects that were changed by hand since the migrations ran. Every table, view, column,
- * index and function must be as the migrations made it. Additions are allowed, such as an index for
- * reports or a column with a default, unless they make writes of Millrace fail. Each problem has
- * the SQL that solves it.
+ * Finds objects that were changed manually since the migrations ran. Every table, view, column,
+ * index and function must be as the migrations created it. Additions are allowed, such as an index
+ * for reports or a column with a default, unless they make writes of Millrace fail. Each problem
+ * has the SQL that solves it.
  */
 export function findDrift(
   expected: readonly ExpectedObject[],
@@ -38,7 +38,7 @@ function keyOf({ what, name }: CatalogueObject): string {
 /**
  * The table and columns of a unique index, without its name and validity. REINDEX CONCURRENTLY
  * builds a copy beside each index (`jobs_pkey_ccnew`) and leaves it there when it is cancelled. A
- * copy refuses no rows that the first index allows.
+ * copy rejects no rows that the first index allows.
  */
 function uniqueColumnsOf({ what, definition }: CatalogueObject): string {
   const [, rows = ''] =
@@ -61,8 +61,8 @@ function changed(
   const name = fullName(expected, namespace)
   const what =
     live === undefined
-      ? `${name} is missing (the migrations made ${shown(expected)})`
-      : `${name} was changed: it is ${shown(live)}, the migrations made ${shown(expected)}`
+      ? `${name} is missing (the migrations created ${shown(expected)})`
+      : `${name} was changed: it is ${shown(live)}, the migrations created ${shown(expected)}`
   return [{ code: 'drifted', what, command: cure(expected, live, namespace) }]
 }
 
@@ -72,13 +72,13 @@ function blockingAddition(
 ): readonly DatabaseProblem[] {
   const name = fullName(object, namespace)
   if (object.what === 'column' && isRequired(object.definition)) {
-    const what = `${name} is not of the migrations and has no default, so that every insert fails`
+    const what = `${name} was not created by the migrations and has no default, so every insert fails`
     const table = objectName(namespace, tableOf(object))
     const command = `alter table ${table} alter column ${quoted(columnOf(object))} drop not null`
     return [{ code: 'drifted', what, command }]
   }
   if (object.what === 'index' && object.definition.startsWith('unique ')) {
-    const what = `${name} is not of the migrations and refuses rows that they allow`
+    const what = `${name} was not created by the migrations and rejects rows that they allow`
     return [{ code: 'drifted', what, command: `drop index ${objectName(namespace, object.name)}` }]
   }
   return []
@@ -101,7 +101,7 @@ function cure(
     case 'table':
     case 'view':
     case 'function':
-      // No single command restores these. The exported migrations show how they are made.
+      // No single command restores these. The exported migrations show how they are created.
       return migrationCommand(namespace, 'export --to millrace-sql')
     default:
       return expected.what satisfies never

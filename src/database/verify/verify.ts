@@ -39,7 +39,7 @@ export interface Disagreement {
   /** The statement that does not fit. Null if the start check found the difference. */
   readonly statement: string | null
   /**
-   * The position in the text that `statements()` returns, from 1. Null if the server gives none.
+   * The position in the text that `statements()` returns, from 1. Null if the server reports none.
    */
   readonly line: number | null
   readonly column: number | null
@@ -132,7 +132,7 @@ function typeMismatches(what: string, found: readonly string[], text: string): r
   const expected = text === '' ? [] : text.split(', ')
   const longer = found.length > expected.length ? found : expected
   return [...longer.keys()].flatMap((index) => {
-    const actualType = found[index] ?? 'not there'
+    const actualType = found[index] ?? 'missing'
     const expectedType = expected[index] ?? 'none'
     return actualType === expectedType
       ? []

@@ -14,7 +14,7 @@ function failed(sqlstate: string | null): DatabaseError {
 test('each item gets one result, even if a batch fails after some of its halves were written', async () => {
   const outcomes: string[] = []
   const { put, idle } = createBatcher<string, null>({
-    // One member is refused, and then the database is away.
+    // One item is rejected, and then the database is unreachable.
     flush: async (items) => {
       if (items.includes('bad')) throw failed('22000')
       if (items.includes('late')) throw failed(null)

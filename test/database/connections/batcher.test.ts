@@ -8,7 +8,7 @@ import {
 } from '../../../src/database/connections/batcher.ts'
 import { DatabaseError } from '../../../src/errors.ts'
 
-/** A flush that the test answers by hand. */
+/** A flush that the test resolves manually. */
 function gate() {
   const batches: (readonly number[])[] = []
   const waiting: (() => void)[] = []
@@ -19,7 +19,7 @@ function gate() {
       await new Promise<void>((resolve) => waiting.push(resolve))
       return items.map((item) => item * 10)
     },
-    /** Answers the batch in flight, and waits until the next one was sent. */
+    /** Resolves the batch in flight, and waits until the next one was sent. */
     async open(): Promise<void> {
       waiting.shift()?.()
       await turn()
@@ -158,7 +158,7 @@ describe('a batch that fails', () => {
           each.status === 'fulfilled' ? each.value : 'refused',
         )
         expect(outcomes).toEqual(items.map((item) => (bad.includes(item) ? 'refused' : item * 10)))
-        // Each bad member costs at most two statements for each halving.
+        // Each bad item costs at most two statements for each halving.
         expect(flushes).toBeLessThanOrEqual(1 + 2 * bad.length * Math.ceil(Math.log2(size) + 1))
       }),
     )

@@ -17,7 +17,7 @@ test("otherwise the clock is read on the client's own connection, since the call
   expect(t.sent).toEqual(['enqueue: sample_clock', 'enqueue: nothing'])
 })
 
-/** An engine that only answers the time, with a clock that has no sample yet. */
+/** An engine that only returns the time, with a clock that has no sample yet. */
 function setup({ isSingleConnection }: { readonly isSingleConnection: boolean }) {
   const sent: string[] = []
   const respondAs =

@@ -19,7 +19,7 @@ const WAITED = 'has waited a second for a connection'
 const range = (length: number): number[] => Array.from({ length }, (_, index) => index)
 
 test.each([3, 0, 4.5, Infinity])(
-  'a budget of %d is refused with the minimum',
+  'a budget of %d is rejected with the minimum',
   async (connections) => {
     await expect(open('postgres://127.0.0.1:1/none', { connections })).rejects.toThrow('from 4 to')
   },

@@ -23,7 +23,7 @@ const TOLERANCE_MS = 60_000
 
 afterEach(() => vi.restoreAllMocks())
 
-/** By how many milliseconds the jobs were made after the database's clock says it is now. */
+/** By how many milliseconds the creation time of each job is ahead of the database's clock. */
 async function distances(sql: Client): Promise<readonly number[]> {
   const { rows } = await sql.query<{ ahead: number }>(
     `select (extract(epoch from created_at - clock_timestamp()) * 1000)::float8 as ahead from jobs`,
@@ -80,7 +80,8 @@ test('the clock is sampled when a client opens, and not with every statement', a
   using statements = watchStatements(schema)
   await using t = await setup({ schema })
   for (let n = 0; n < 30; n += 1) await t.mill.enqueue(plain, { n })
-  // A machine that stalls for a second is taken for one that slept: it may be measured again.
+  // A machine that stalls for a second is mistaken for one that slept, so the clock may be sampled
+  // again.
   expect(statements.count('sample_clock')).toBeLessThan(10)
 })
 
@@ -125,7 +126,7 @@ test('a job enqueued after the machine slept has the time after the sleep', asyn
   expect(Math.abs(distance ?? Number.POSITIVE_INFINITY)).toBeLessThan(TOLERANCE_MS)
 })
 
-/** A clock that stood still since noon long ago, until it is measured. */
+/** A clock that stood still since noon long ago, until it is sampled. */
 function asleep(): DatabaseClock {
   const inner = createDatabaseClock()
   let isAwake = false

@@ -20,7 +20,7 @@ const selectOne: Statement<Record<string, never>, { one: number }> = {
 interface Fixture extends AsyncDisposable {
   readonly proxy: Proxy
   readonly lane: (purpose: string) => Lane
-  /** Monotonic time goes on by this much at once. */
+  /** Advances monotonic time by this much at once. */
   advance(ms: number): void
 }
 

@@ -14,7 +14,7 @@ async function sessionOf(lane: Lane): Promise<number | undefined> {
   return row?.pid
 }
 
-test('large records delay renewals only if the server gives no other connection', async () => {
+test('large records delay renewals only if the server allows no other connection', async () => {
   await using fixture = await setup()
   await using role = await smallRole(fixture, 2)
   await using executor = await executorOn({ url: role.url, schema: fixture.schema })
@@ -25,7 +25,7 @@ test('large records delay renewals only if the server gives no other connection'
   expect(await sessionOf(executor.lane('settle large'))).toBe(renewals)
 })
 
-test('lists delay other reads, and no enqueue, if the server gives no other connection', async () => {
+test('lists delay other reads, and no enqueue, if the server allows no other connection', async () => {
   await using fixture = await setup()
   await using role = await smallRole(fixture, 2)
   await using executor = await executorOn({ url: role.url, schema: fixture.schema })

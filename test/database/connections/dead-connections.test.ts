@@ -87,8 +87,8 @@ test('a connection whose last response is older than the failed statement is dro
   await track(before, () => Promise.resolve())
   const failing = track(silent, async () => {
     await track(since, () => Promise.resolve())
-    throw new Error('no answer')
+    throw new Error('no response')
   })
-  await expect(failing).rejects.toThrow('no answer')
+  await expect(failing).rejects.toThrow('no response')
   expect(destroyed).toEqual(['before'])
 })

@@ -6,7 +6,7 @@ import { manualSetup } from '../../support/mill.ts'
 
 const REFUSED = { sqlstate: null, statement: null, retryable: true, outcomeUnknown: false }
 
-test('if no connection can be made all waiting statements fail together, and later ones are served', async () => {
+test('if no connection can be opened, all waiting statements fail together, and later ones are served', async () => {
   await using t = await manualSetup()
   await using executor = await executorOn(t, t.clock)
   const pool = createLanePool(executor, 'tried')

@@ -29,7 +29,7 @@ async function refusingSetup(code = '28000') {
     ...behind,
     direct: direct.mill,
     url: proxy.url,
-    /** Resets all connections. Resolves when so many logins with this application name were refused. */
+    /** Resets all connections. Resolves when this many logins with this application name were refused. */
     async refuse(name: string, count = 2): Promise<void> {
       outage = { name, left: count }
       proxy.reset()

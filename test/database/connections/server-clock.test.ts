@@ -59,7 +59,7 @@ async function openOn(t: Setup, server: Server): Promise<Mill> {
   return connect(engineOf(await createEngine(t.url), server), settings)
 }
 
-/** Changes what the server says of its clock, and cuts all connections, so that each client samples it again. */
+/** Changes the time that the server reports, and cuts all connections, so that each client samples it again. */
 async function setServerOffset(t: Setup, server: Server, offsetMs: number): Promise<void> {
   server.offsetMs = offsetMs
   await t.sql.query(

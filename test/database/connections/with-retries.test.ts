@@ -40,7 +40,7 @@ test('work that succeeds is done once, without a pause', async () => {
   expect([result, calls, clock.now()]).toEqual([false, 1, 0])
 })
 
-test('after a transient failure the work is retried, with pauses that double up to a second', async () => {
+test('after a transient failure the work is retried, with delays that double up to a second', async () => {
   const clock = createManualClock(0)
   const at: number[] = []
   const done = withRetries({ clock, until: () => 60_000 }, async () => {
@@ -56,7 +56,7 @@ test('after a transient failure the work is retried, with pauses that double up 
   expect(clock.timers).toBe(0)
 })
 
-test('once a try may have taken effect, all later tries are told so', async () => {
+test('once an attempt may have taken effect, all later attempts get isUncertain', async () => {
   const clock = createManualClock(0)
   const uncertain: boolean[] = []
   const done = withRetries({ clock, until: () => 60_000 }, async (isUncertain) => {
@@ -73,7 +73,7 @@ test('once a try may have taken effect, all later tries are told so', async () =
 
 test('a permanent failure is thrown at once', async () => {
   const clock = createManualClock(0)
-  for (const error of [failed({ retryable: false }), new Error('a fault')]) {
+  for (const error of [failed({ retryable: false }), new Error('a bug')]) {
     let calls = 0
     const done = withRetries({ clock, until: () => 60_000 }, async () => {
       calls += 1
@@ -98,7 +98,7 @@ test('when time is up the last error is thrown, and no pause ends later than tha
   expect([calls, clock.now()]).toEqual([4, 350])
 })
 
-test('when time is up after a try that may have taken effect, the error says so, however the last try failed', async () => {
+test('when time is up after an attempt that may have taken effect, the error says so, however the last attempt failed', async () => {
   const clock = createManualClock(0)
   let calls = 0
   const done = withRetries({ clock, until: () => 400 }, async () => {
@@ -110,7 +110,7 @@ test('when time is up after a try that may have taken effect, the error says so,
   await expect(done).rejects.toMatchObject({ outcomeUnknown: true, cause: transient })
 })
 
-test('if time is up from the start there is one try', async () => {
+test('if time is up from the start there is one attempt', async () => {
   let calls = 0
   const done = withRetries({ clock: createManualClock(0), until: () => -5 }, async () => {
     calls += 1
@@ -121,7 +121,7 @@ test('if time is up from the start there is one try', async () => {
   expect(calls).toBe(1)
 })
 
-test('an aborted signal ends the pause: there is one last try, whose outcome counts', async () => {
+test('an aborted signal ends the pause: there is one last attempt, whose outcome counts', async () => {
   const clock = createManualClock(0)
   const controller = new AbortController()
   let calls = 0
@@ -163,7 +163,7 @@ test('the caller decides what is transient and until when to retry, and is notif
   const done = withRetries(options, () => Promise.reject(error))
   await advanceUntilSettled(clock, done)
   await expect(done).rejects.toBe(error)
-  // Tries at 0, 50, 150 and 350 ms. The next one would be at 750 ms.
+  // Attempts at 0, 50, 150 and 350 ms. The next one would be at 750 ms.
   expect([failures.length, clock.now()]).toEqual([3, 350])
   await expect(withRetries(options, () => Promise.reject(transient))).rejects.toBe(transient)
 })

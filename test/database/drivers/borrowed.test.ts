@@ -82,7 +82,7 @@ const libraries: readonly Library[] = [
     ids: async () => (await pglite.query('select id from taken order by id')).rows,
   },
   {
-    name: 'anything with query that answers an array',
+    name: 'anything with query that returns an array',
     transaction: (work) =>
       pglite.transaction((tx) =>
         work({
@@ -179,7 +179,7 @@ describe.each(libraries)('$name', ({ transaction, ids, remembersErrors }) => {
   })
 })
 
-describe('anything but a transaction is refused', () => {
+describe('anything but a transaction is rejected', () => {
   const whole = /wants a transaction; this is a pool or a whole database/
   const unknown = /does not know this transaction: pass one of pg, postgres\.js, PGlite/
 
@@ -203,7 +203,10 @@ describe('anything but a transaction is refused', () => {
   test('a pg client on which no transaction is open', async ({ skip }) => {
     const client = await pool.connect()
     try {
-      skip(!('getTransactionStatus' in client), 'pg before 8.23 tells after a statement')
+      skip(
+        !('getTransactionStatus' in client),
+        'pg before 8.23 reports the state only after a statement',
+      )
       expect(() => borrow(client)).toThrow(/none is open on this client/)
     } finally {
       client.release()
@@ -261,7 +264,7 @@ describe('the end of the transaction is noticed', () => {
     ])
   })
 
-  test('a result of unknown form is refused', async () => {
+  test('a result of unknown shape is rejected', async () => {
     const borrowed = borrow({ query: async () => ({ recordset: [] }) })
     const error = await failure(borrowed.query(insert(8)))
     expect(error.message).toContain('neither { rows } nor an array')

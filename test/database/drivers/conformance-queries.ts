@@ -19,7 +19,7 @@ export function queryConformance(fixture: () => Fixture): void {
       expect(rows.map((row) => row['n'])).toEqual(Array.from({ length: 50 }, (_, n) => n))
     })
 
-    test('a statement without rows returns an empty list', async () => {
+    test('a statement without rows returns an empty array', async () => {
       expect(
         await fixture().session.query(query('delete from public.taken where id = $1::int4', [-1])),
       ).toEqual([])
@@ -63,7 +63,7 @@ export function queryConformance(fixture: () => Fixture): void {
       await plain.close()
     })
 
-    test('several statements in one text are all run', async () => {
+    test('several statements in one string are all run', async () => {
       await fixture().session.execute(
         "create table public.a (x int4); insert into public.a values (1), (2); select 'done';",
       )
@@ -97,7 +97,7 @@ export function queryConformance(fixture: () => Fixture): void {
   })
 
   describe('closing', () => {
-    test('a session may be closed twice, finishes earlier queries and refuses later ones', async () => {
+    test('a session may be closed twice, finishes earlier queries and rejects later ones', async () => {
       const other = await fixture().engine.connect(OPTIONS)
       const last = other.query(query('select 1 as one'))
       await Promise.all([other.close(), other.close()])

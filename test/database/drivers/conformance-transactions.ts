@@ -73,7 +73,7 @@ export function transactionConformance(fixture: () => Fixture): void {
       expect(await takenIds(fixture().session)).toContain(14)
     })
 
-    test('a statement after the end of the transaction is refused', async () => {
+    test('a statement after the end of the transaction is rejected', async () => {
       const leaked = await fixture().session.transaction(async (transaction) => transaction)
       const error = await failure(
         leaked.query(query('insert into public.taken (id) values (15)', [], 'late')),

@@ -28,7 +28,7 @@ export function valueConformance(fixture: () => Fixture): void {
       expect(await echo('text', 'a\ud800b')).toBe('a\ufffdb')
     })
 
-    test('U+0000 is refused with 22021, and the session still works', async () => {
+    test('U+0000 is rejected with 22021, and the session still works', async () => {
       expect(await failure(echo('text', 'a\u0000b'))).toMatchObject({ sqlstate: '22021' })
       expect(await echo('int4', 1)).toBe(1)
     })

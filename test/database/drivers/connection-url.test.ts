@@ -17,7 +17,7 @@ test.each([
 })
 
 test.each(['read-only', 'standby', 'prefer-standby'])(
-  'target_session_attrs=%s is refused',
+  'target_session_attrs=%s is rejected',
   (attributes) => {
     const url = `postgres://a,b/db?target_session_attrs=${attributes}`
     expect(() => urlsByHost(url)).toThrow(InvalidOptionError)

@@ -33,7 +33,7 @@ beforeAll(async () => {
   cpSync(source, folder, { recursive: true, filter: (path) => basename(path) !== 'node_modules' })
   await run('npm', ['ci', '--ignore-scripts', '--prefer-offline', '--no-audit', '--no-fund'])
   await run(process.execPath, ['node_modules/prisma/build/index.js', 'generate'], {
-    // Prisma would look for updates, and download an engine that `generate` does not use.
+    // Prisma would check for updates, and download an engine that `generate` does not use.
     CHECKPOINT_DISABLE: '1',
     PRISMA_SCHEMA_ENGINE_BINARY: process.execPath,
   })

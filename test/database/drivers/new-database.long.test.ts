@@ -81,7 +81,7 @@ describe('a new embedded database', () => {
     expect(others).toEqual([])
   })
 
-  test('has the encoding, collation and settings of a database made by PGlite', async () => {
+  test('has the encoding, collation and settings of a database created by PGlite', async () => {
     const settings = `
       select name, setting from pg_settings
       union all
@@ -117,7 +117,7 @@ describe('a new embedded database', () => {
     expect(existsSync(join(directory, 'notes.txt'))).toBe(true)
   })
 
-  test('is made by PGlite if the packed one is for another version of PostgreSQL', async () => {
+  test('is created by PGlite if the packed one is for another version of PostgreSQL', async () => {
     const packed = await readNewDatabase(true)
     if (packed === undefined) throw new Error('nothing was packed')
     vi.mocked(readNewDatabase).mockResolvedValue(ofAnotherVersion(packed))

@@ -55,7 +55,7 @@ test('parsing runs no constructor of a subclass and opens no second stream', asy
   expect(stream).toHaveBeenCalledOnce()
 })
 
-test('a server without TLS is never used unencrypted if the URL asks for TLS', async () => {
+test('a server without TLS is never used unencrypted if the URL requires TLS', async () => {
   await using database = await freshDatabase()
   await using engine = await createEngine(`${database.url}?sslmode=verify-full`)
   await expect(engine.connect(SESSION)).rejects.toThrow(/TLS is off.*sslmode=disable/)

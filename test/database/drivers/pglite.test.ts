@@ -107,7 +107,7 @@ describe('in memory', () => {
   })
   afterAll(() => engine.close())
 
-  test('sessions share one database, and a statement that waits too long for an open transaction is refused', async () => {
+  test('sessions share one database, and a statement that waits too long for an open transaction is rejected', async () => {
     const [one, two] = await Promise.all([engine.connect(OPTIONS), engine.connect(OPTIONS)])
     await one.execute('create table taken (id int4 primary key)')
     await one.transaction(async (transaction) => {
@@ -181,7 +181,7 @@ describe('in a directory', () => {
     }
   })
 
-  test('the lock of a living process is respected', () => {
+  test('the lock of a running process is respected', () => {
     writeFileSync(lock(), `${process.ppid} ${hostname()}\n`)
     expect(() => lockDirectory(directory)).toThrow(`process ${process.ppid} has`)
   })

@@ -32,7 +32,7 @@ export function serverConformance(engineOn: (url: string) => Engine): void {
 
     // Depends on /proc and on how glibc returns memory, so it runs on Linux only.
     test.runIf(process.platform === 'linux')(
-      'keeps the memory that a large statement freed, if told to',
+      'keeps the memory that a large statement freed, with keepsMemory',
       async () => {
         await using engine = engineOn(database.url)
         const faults = async (keepsMemory: boolean): Promise<number> => {
@@ -207,7 +207,7 @@ export function serverConformance(engineOn: (url: string) => Engine): void {
       expect(await next.query(query('select 1 as one'))).toEqual([{ one: 1 }])
     })
 
-    test('a URL that asks for a standby is refused', () => {
+    test('a URL that requests a standby is rejected', () => {
       const url = 'postgres://a:1,b:2/db?target_session_attrs=standby'
       expect(() => engineOn(url)).toThrow(/target_session_attrs.*Millrace writes/)
     })
@@ -279,7 +279,7 @@ b as materialized (select x from a where x <> ''),
 c as materialized (select x from b where x <> '')
 select length(string_agg(x, ','))::int4 as length from c`
 
-/** Pages that the process had to fetch, without a look at the disk. */
+/** Pages that the process had to fetch, without reading from disk. */
 function pageFaults(pid: number): number {
   const stat = readFileSync(`/proc/${pid}/stat`, 'utf8')
   return Number(stat.slice(stat.lastIndexOf(')') + 2).split(' ')[7])

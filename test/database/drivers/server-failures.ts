@@ -130,7 +130,7 @@ export function serverFailures(engineOn: (url: string) => Engine): void {
         outcomeUnknown: true,
         statement: 'slow',
       })
-      expect(error.message).toContain('no answer after 200 ms')
+      expect(error.message).toContain('no response after 200 ms')
       expect(session.isLost).toBe(true)
       const alive = () => runSql(database.url, 'select from pg_stat_activity where pid = $1', [pid])
       await expect.poll(alive, { timeout: 5_000 }).toEqual([])

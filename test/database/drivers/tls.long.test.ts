@@ -174,7 +174,7 @@ test('the error says if the URL overrides the ssl option of a pool', async () =>
   expect(await connect(pool)).toContain("The pool's ssl option has no effect")
 })
 
-test('doctor gives the parameters, also if a later host fails for another reason', async () => {
+test('doctor reports the parameters, also if a later host fails for another reason', async () => {
   const stopped = await startTlsServer()
   await stopped[Symbol.asyncDispose]()
   const url = server.url('sslmode=require')

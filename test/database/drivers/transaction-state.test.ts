@@ -40,13 +40,13 @@ afterAll(async () => {
 const borrow = (tx: unknown): Queryable => createBorrowedTransaction(tx, createNamespace())
 const insert = (id: number) => query('insert into taken (id) values ($1::int4)', [id], 'take')
 const ended =
-  /statement take was not sent: its transaction has ended, or none was begun\..*or use mill\.enqueue/
+  /statement take was not sent: its transaction has ended, or none was started\..*or use mill\.enqueue/
 
 interface Querying {
   query(text: string, values?: unknown[]): Promise<{ rows: unknown[] }>
 }
 
-/** An object of the caller's own, which records the texts that it runs. */
+/** An object of the caller's own, which records the SQL that it runs. */
 function createRecordingClient(inner: Querying): Querying & { readonly texts: string[] } {
   const texts: string[] = []
   return {
@@ -68,7 +68,7 @@ describe.each([
 ])(
   "for the caller's own object the server knows the transaction state, on %s",
   (_target, inner, ids) => {
-    test('outside of a transaction a write is refused', async () => {
+    test('outside of a transaction a write is rejected', async () => {
       expect(
         (await failure(borrow(createRecordingClient(inner())).query(insert(1)))).message,
       ).toMatch(ended)
@@ -142,7 +142,7 @@ describe.each([
   })
   afterAll(() => sql.end())
 
-  test('a transaction that has ended is refused, whether it was used before or not', async () => {
+  test('a transaction that has ended is rejected, whether it was used before or not', async () => {
     let kept: unknown
     const borrowed = await sql.begin(async (tx) => {
       kept = tx
@@ -153,7 +153,7 @@ describe.each([
     expect((await failure(borrowed.inside.query(insert(2)))).message).toMatch(ended)
     expect((await failure(borrow(kept).query(insert(3)))).message).toMatch(ended)
     await sql.begin(async (tx) => void (kept = tx))
-    // A call looks at its input first, and comes later than `mill.in()`.
+    // A call validates its input first, and comes later than `mill.in()`.
     const late = borrow(kept)
     await nextTurn()
     expect((await failure(late.query(insert(4)))).message).toMatch(ended)

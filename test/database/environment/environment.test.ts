@@ -7,7 +7,7 @@ import { runSql } from '../../support/sql.ts'
 
 const schema = schemaOf(1)
 
-/** Opens a client and closes it. @returns the error if it was refused. */
+/** Opens a client and closes it. @returns the error if it was rejected. */
 async function openError(url: string, options: OpenOptions): Promise<unknown> {
   try {
     await (await open(url, { schema, logger: false, ...options })).close()
@@ -17,7 +17,7 @@ async function openError(url: string, options: OpenOptions): Promise<unknown> {
   }
 }
 
-test('the first client that names its environment labels the data, and a client of another environment is refused', async () => {
+test('the first client that names its environment labels the data, and a client of another environment is rejected', async () => {
   await using database = await freshDatabase(TEMPLATE)
   const { url } = database
 
@@ -31,7 +31,7 @@ test('the first client that names its environment labels the data, and a client 
     environment: 'staging',
     labels: ['production'],
     message: expect.stringMatching(
-      /"production", this client is of "staging".* npx --no-install millrace migrate label staging --schema t_1$/,
+      /"production", but this client's environment is "staging".* npx --no-install millrace migrate label staging --schema t_1$/,
     ),
   })
   // Not even the migrations run.
@@ -40,7 +40,7 @@ test('the first client that names its environment labels the data, and a client 
   expect(await openError(url, {})).toBeNull()
 })
 
-test('a copy of production is refused until it is relabelled; a restored backup is not', async () => {
+test('a copy of production is rejected until it is relabelled; a restored backup is not', async () => {
   await using production = await freshDatabase(TEMPLATE)
   expect(await openError(production.url, { environment: 'production' })).toBeNull()
   await using copy = await freshDatabase(production.name)
@@ -62,7 +62,7 @@ test('a copy of production is refused until it is relabelled; a restored backup 
   })
 })
 
-test('production data that was copied into the staging database is refused there', async () => {
+test('production data that was copied into the staging database is rejected there', async () => {
   await using staging = await freshDatabase(TEMPLATE)
   expect(await openError(staging.url, { environment: 'staging' })).toBeNull()
   await runSql(staging.url, `insert into ${schema}.environments values ('production', now())`)

@@ -73,7 +73,7 @@ test.each(Object.keys(ROWS))('a valid row of %s is accepted', async (table) => {
 })
 
 // Except for the journal these constraints exist only in tests: test/support/row-rules.ts.
-describe('the constraints of the tables refuse', () => {
+describe('the constraints of the tables reject', () => {
   test.each([
     ['jobs', { priority: -1 }, 'jobs_priority'],
     ['jobs', { priority: 10 }, 'jobs_priority'],

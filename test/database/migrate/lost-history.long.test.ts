@@ -29,7 +29,7 @@ test.each(released.map(({ id }) => [id]))(
       expect(await checkDatabase(session, namespace)).toEqual([
         {
           code: 'forgotten',
-          what: expect.stringMatching(/has the tables of version \d+ and no history of them/),
+          what: expect.stringMatching(/has the tables of version \d+ but no migration history/),
           command: 'npx --no-install millrace migrate up --schema work --prefix a_',
         },
       ])

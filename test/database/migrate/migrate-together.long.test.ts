@@ -145,7 +145,7 @@ test('while steps of several clients retry their locks, other sessions can work 
       outcome(migrateUp(each, namespace, { migrations })),
     )
     let wasWaiting = false
-    // From the first try to the beginning of the third: two tries, and the time after each.
+    // From the first attempt to the start of the third: two attempts, and the time after each.
     await until(async () => {
       const [row] = await observer.query(WAITING)
       const isWaiting = row?.['waiting'] === 1
@@ -201,7 +201,7 @@ function sleeperOf(url: string): Promise<unknown> {
   })
 }
 
-/** Resolves once so many sessions of this database wait for a lock of this kind. */
+/** Resolves once this many sessions of this database wait for a lock of this kind. */
 async function waitersOf(url: string, what: string, count: number): Promise<void> {
   await until(async () => {
     const [row] = await runSql(

@@ -72,7 +72,7 @@ test('if the first step fails not even the schema is left', async () => {
   ).toEqual([])
 })
 
-test('up refuses an edited migration by its name and changes nothing', async () => {
+test('up rejects an edited migration by its name and changes nothing', async () => {
   await using database = await freshDatabase()
   await using session = await sessionOn(database.url)
   await migrateUp(session, namespace)
@@ -91,7 +91,7 @@ test('up refuses an edited migration by its name and changes nothing', async () 
   ])
 })
 
-test('a migration that was skipped is refused, and is applied with `late`', async () => {
+test('a migration that was skipped is rejected, and is applied with `late`', async () => {
   await using database = await freshDatabase()
   await using session = await sessionOn(database.url)
   const newest = await newestReleased()

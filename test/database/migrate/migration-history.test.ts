@@ -29,7 +29,11 @@ test.each<readonly [what: string, applied: readonly AppliedMigration[], codes: r
   ['another name', [...all.slice(0, 2), row(file(3), { name: '0003-x.sql' })], ['edited']],
   ['one more that all releases can work with', [...all, row(file(4, 3))], []],
   ['one more that older releases cannot work with', [...all, row(file(4, 4))], ['ahead']],
-  ['two more, the first of which refuses', [...all, row(file(4, 4)), row(file(5, 1))], ['ahead']],
+  [
+    'two more, the first of which is incompatible',
+    [...all, row(file(4, 4)), row(file(5, 1))],
+    ['ahead'],
+  ],
   ['an unknown number below the newest', [row(file(1), { id: 0 }), ...all], ['unknown']],
 ])('a history with %s', (_what, applied, codes) => {
   const problems = historyProblems(files, applied, createNamespace())
@@ -79,7 +83,7 @@ test.each([
   ['0001-a.sql', 'select 1', 'does not begin with "-- compatible-from: N"'],
   ['0002-a.sql', '-- compatible-from: 3\n', 'N from 1 to 2'],
   ['0002-a.sql', '-- compatible-from: 0\n', 'N from 1 to 2'],
-])('an invalid migration file is refused: %s %j', (name, text, why) => {
+])('an invalid migration file is rejected: %s %j', (name, text, why) => {
   expect(() => parseMigration(name, text)).toThrow(why)
 })
 

@@ -62,7 +62,7 @@ test('events that have left the inbox count for its sequence', async () => {
   ])
 })
 
-test("open() refuses, doctor reports, and only the owner's migrate: 'auto' repairs", async () => {
+test("open() rejects, doctor reports, and only the owner's migrate: 'auto' repairs", async () => {
   await using t = await setup()
   await using app = await createRole(t.database, 'app')
   await grantRole(t.session, namespace, app.name)

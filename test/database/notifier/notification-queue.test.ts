@@ -125,7 +125,7 @@ test('a client that opens while the notification queue fills warns, too', async 
   expect(warnings).toEqual([expect.stringMatching(/notifications is \d+ % full/)])
 })
 
-test('notify() is refused before the commit with the remedy, and works once there is room', async () => {
+test('notify() is rejected before the commit with the remedy, and works once there is room', async () => {
   await fill()
   const expectedError = {
     sqlstate: '54000',

@@ -60,7 +60,7 @@ test('hints reach every subscriber until it unsubscribes', async () => {
   expect(fixture.hints).toEqual([RESYNC, { type: 'due', dueAt: 5, queue: 'mail' }, later])
 })
 
-test('a lost connection is reported at once and made again after the backoff, with a resync each time', async () => {
+test('a lost connection is reported at once and reopened after the backoff, with a resync each time', async () => {
   const { clock, library, notifier, hints } = setup()
   await until(() => notifier.isListening)
   library.lose()
@@ -118,7 +118,7 @@ test('a connection that delivers no notifications never counts as listening, and
   expect(fixture.notifier.problem).toBeInstanceOf(NotListeningError)
   expect(fixture.hints).toEqual([])
   expect(warnings).toEqual([expect.stringContaining('found by polling')])
-  // Each try leaves a LISTEN on a connection that others use, so tries become rare.
+  // Each attempt leaves a LISTEN on a connection that others use, so attempts become rare.
   expect(waits.at(0)).toBeLessThan(1_000)
   expect(waits.at(-1)).toBeGreaterThanOrEqual(600_000)
 })

@@ -3,7 +3,7 @@ import type { Namespace } from '../../../src/database/namespace.ts'
 import { bind } from '../../../src/database/statement.ts'
 import type { Parameters, Statement } from '../../../src/database/statement.ts'
 
-/** A statement with parameters as a client would give them. */
+/** A statement with parameters as a client would pass them. */
 export interface PlanSample {
   readonly name: string
   readonly query: (namespace: Namespace) => Query

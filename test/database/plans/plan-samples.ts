@@ -235,7 +235,7 @@ export const SAMPLES: readonly PlanSample[] = [
   hot(placeIndependent, { asks: keyedRequests, ...requestTimes }, []),
   hot(lookAtKeys, { asks: keyed(100), now }, KEY_LOOKUP),
   {
-    // The row itself is found by its place.
+    // The row itself is found by its physical location.
     ...hot(mergeIntoKeys, { merges, ...requestTimes }, ['jobs_pkey', 'journal_asked']),
     mayRead: ['ready_pkey', 'carries_pkey'],
   },

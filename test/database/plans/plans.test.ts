@@ -99,8 +99,8 @@ async function findPlanProblems(t: Setup, rows: number): Promise<readonly string
   return found
 }
 
-// In a table of one page a look-up by id costs the same with every index, so a plan that is made anew
-// each time may use any of them.
+// In a table of one page a look-up by id costs the same with every index, so a statement that is
+// planned again each time may use any of them.
 function wrongIndexes(plan: PlanNode, sample: PlanSample, rows: number): readonly string[] {
   if (!sample.isPrepared && rows === 1) return []
   const read = indexesOf(plan)

@@ -25,7 +25,7 @@ test('REINDEX CONCURRENTLY is not reported as drift, neither while it runs nor a
   await using reader = await connected(database.url)
   await using operator = await connected(database.url)
   await reader.query('begin isolation level repeatable read; select count(*) from millrace.jobs')
-  // It waits for the reader before it puts the new indexes into the place of the old ones.
+  // It waits for the reader before it swaps the new indexes for the old ones.
   const reindexed = operator.query('reindex table concurrently millrace.jobs').catch(String)
   const copies = () =>
     runSql(

@@ -60,7 +60,7 @@ test("in a schema without Millrace's tables they are missing, and the command na
   expect(await checkDatabase(session, createNamespace('my app', "it's_"))).toEqual([
     expect.objectContaining({
       what: expect.stringContaining(
-        'schema "my app" with prefix "it\'s_" holds no tables of Millrace',
+        'schema "my app" with prefix "it\'s_" contains no Millrace tables',
       ),
       command: `npx --no-install millrace migrate up --schema 'my app' --prefix 'it'\\''s_'`,
     }),
@@ -83,7 +83,7 @@ test('"behind" names the current and the required version', async () => {
   ])
 })
 
-test('a newer database is refused only if a migration says that this release cannot work with it', async () => {
+test('a newer database is rejected only if a migration says that this release cannot work with it', async () => {
   await using database = await setup()
   const newest = await newestReleased()
   const compatible = laterMigration(newest + 1, 'drop index millrace.ready_expiry', newest)
@@ -240,7 +240,7 @@ test('missing rights to read are a problem in the list, not an exception', async
     expect(await checkDatabase(session, namespace)).toEqual([
       {
         code: 'unreadable',
-        what: `role "${role}" may not use table "ready". Let the owner grant it`,
+        what: `role "${role}" may not use table "ready". The owner must grant access`,
         command: grants,
       },
     ])

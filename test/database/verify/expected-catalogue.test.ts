@@ -8,7 +8,7 @@ import { catalogueSource, objectsSince } from '../../support/catalogue-source.ts
 import { freshDatabase } from '../../support/database.ts'
 import { sessionOn } from '../../support/migrated.ts'
 
-test('the expected catalogue is what the migrations make (update it with -u)', async () => {
+test('the expected catalogue is what the migrations create (update it with -u)', async () => {
   await using database = await freshDatabase()
   await using session = await sessionOn(database.url)
   const namespace = createNamespace()

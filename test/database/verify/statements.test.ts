@@ -89,7 +89,7 @@ describe.each(statements.map((each) => [each.name, each] as const))('%s', (name,
       const others = statement.parameters.filter((parameter) => parameter !== missing)
       const params: Parameters = Object.fromEntries(others.map((parameter) => [parameter, '']))
       expect(() => bind(statement, params, namespace)).toThrow(
-        `${name} lacks its parameter $${missing}`,
+        `${name} is missing the parameter $${missing}`,
       )
     },
   )

@@ -120,7 +120,7 @@ describe('verify', () => {
     expect(described).toBeGreaterThan(100)
   })
 
-  test('refuses a database without tables, and unknown options', async () => {
+  test('rejects a database without tables, and unknown options', async () => {
     await using empty = await freshDatabase()
     await expect(verify(empty.url)).rejects.toThrow(NotMigratedError)
     const wrong: object = { shema: 'work' }

@@ -6,7 +6,7 @@ import { Pool } from 'pg'
 export const url: string = process.env.DATABASE_URL ?? ''
 if (url === '') throw new Error('set DATABASE_URL to an empty database')
 
-/** It has what libraries take for placeholders. */
+/** Contains characters that libraries treat as placeholders. */
 export const SCHEMA = 'mill? $1 $x :y'
 
 export const ship = defineJob('ship', {

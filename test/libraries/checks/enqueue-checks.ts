@@ -6,7 +6,7 @@ import { news, ship } from './bench.ts'
 import type { Fixture } from './bench.ts'
 import type { Subject } from './subject.ts'
 
-// Texts that a library might parse, convert or take for placeholders.
+// Strings that a library might parse, convert or mistake for placeholders.
 const STRINGS = ['2030-01-01T00:00:00.000Z', '{"snake_case":1}', `$1 ? :a \\ ' " 👋`, '007']
 const input = typed<string>()
 const key = (text: string): string => text
@@ -60,7 +60,7 @@ export function enqueueChecks<Tx>(
       },
     }),
 
-    async 'the whole database is refused'() {
+    async 'the whole database is rejected'() {
       assert.throws(() => subject.whole(mill), /this is a pool or a whole database/)
     },
 
@@ -87,7 +87,7 @@ export function enqueueChecks<Tx>(
       assert.doesNotMatch(inspect(error, { depth: 10 }), /top secret/)
     },
 
-    async 'a refused enqueueMany is undone as a whole'() {
+    async 'a rejected enqueueMany is undone as a whole'() {
       const ended = transact(async (tx) => {
         const many = Array.from({ length: 3_000 }, (_, index) => String(index))
         const rejected = subject

@@ -47,13 +47,13 @@ export function runChecks<Db extends TransactionSource>(
       assert.deepEqual(await counts(), { orders: 0, jobs: 1 })
     },
 
-    async 'a run fails if the server refuses its commit'() {
+    async 'a run fails if the server rejects its commit'() {
       await sql('insert into orders values (1)')
       assert.equal(typeof (await orderThen(async () => undefined)), 'string')
       assert.deepEqual(await counts(), { orders: 1, jobs: 1 })
     },
 
-    async 'run.transaction refuses a transaction in place of the database'() {
+    async 'run.transaction rejects a transaction in place of the database'() {
       const outcome = await runOnce(async (run) => {
         await subject.transact((tx) => run.transaction(Object(tx), async () => undefined))
         return 0

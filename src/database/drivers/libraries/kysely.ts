@@ -6,7 +6,7 @@ export const kysely: Library = {
   matches: (db) => hasMethod(db, 'executeQuery') && hasMethod(db, 'withoutPlugins'),
   isInside: (db) => property(db, 'isTransaction') === true,
   senderOf(trx) {
-    // Plugins would rename columns and parse texts that look like JSON.
+    // Plugins would rename columns and parse strings that look like JSON.
     const plain = callMethod(trx, 'withoutPlugins')
     return {
       send: ({ name, text, values }) =>
@@ -16,7 +16,8 @@ export const kysely: Library = {
           query: { kind: 'RawNode', sqlFragments: [text], parameters: [] },
           queryId: { queryId: name },
         }),
-      // Only a transaction of `startTransaction()` shows its state. For others the server is asked.
+      // Only a transaction of `startTransaction()` shows its state. For others the server is
+      // queried.
       state() {
         const isCommitted = property(trx, 'isCommitted')
         if (typeof isCommitted !== 'boolean') return undefined

@@ -6,7 +6,7 @@ import type { Sender } from '../sender.ts'
  */
 export interface Library {
   readonly name: string
-  /** It has a method `query`, which does not take text. */
+  /** It has a method `query`, which does not accept an SQL string. */
   readonly hasOtherQuery?: true
   /** True for its databases and its transactions. */
   matches(value: unknown): boolean

@@ -13,7 +13,7 @@ export const prisma: Library = {
         throw asDriverError(error)
       }
     },
-    // Prisma itself refuses statements after the end.
+    // Prisma itself rejects statements after the end.
     state: () => true,
   }),
   open: (db, work) => callMethod(db, '$transaction', work),

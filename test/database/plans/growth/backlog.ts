@@ -50,7 +50,7 @@ function oneOf(...values: readonly string[]): string {
   return `(array['${values.join("', '")}'])[1 + i % ${values.length}]`
 }
 
-/** Pending jobs. All members but `group` are SQL. */
+/** Pending jobs. All fields but `group` are SQL. */
 interface Pending {
   /** A letter of their ids. */
   readonly group: string

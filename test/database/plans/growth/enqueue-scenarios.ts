@@ -101,7 +101,7 @@ export const ENQUEUE_SCENARIOS: Scenarios = {
     await advance(10_000)
     await advance(10_000)
 
-    // A call by hand waits for a schedule that another session has locked.
+    // A manual call waits for a schedule that another session has locked.
     await application.query('begin; select from millrace.schedules for update')
     const fired = mill.schedules.runNow('plain')
     await poll(async () => (await application.query(BLOCKED)).rowCount)

@@ -136,7 +136,7 @@ async function snapshotQuery(sql: Client): Promise<Query> {
 // Ids of jobs, names of workers, times and durations.
 const INCIDENTAL = /[0-9A-Z]{26}|[\w.-]+:\d+:\w+|\d{4}-\d\d-\d\dT[\d:.]+Z|\d{13,}|\d+\.\d+/g
 
-/** The same for two calls that ask and find the same. Only the first of them is kept, to save time. */
+/** The same for two calls with the same values and results. Only the first of them is kept, to save time. */
 function shapeOf({ name, values }: Query, rows: readonly Row[], isPrepared: boolean): string {
   return JSON.stringify([name, isPrepared, values, rows])
     .slice(0, 20_000)

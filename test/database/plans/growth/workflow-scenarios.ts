@@ -56,7 +56,7 @@ export const WORKFLOW_SCENARIOS: Scenarios = {
       })
       .start()
     await advance(1_000)
-    // The key of a workflow that has begun is looked up by other statements.
+    // The key of a workflow that has started is looked up by other statements.
     await mill.enqueue(flow, 1)
     await mill.signal(flow, id, 'approved', 'yes')
     await drained()
@@ -82,7 +82,7 @@ export const WORKFLOW_SCENARIOS: Scenarios = {
     await drained()
   },
 
-  async 'a handler that goes on late, and an invalid signal'({ mill, advance, drained }) {
+  async 'a handler that continues late, and an invalid signal'({ mill, advance, drained }) {
     using slow = gate()
     const lenient = defineJob('flow', { signals: { approved: typed<number>() } })
     const { id } = await mill.enqueue(flow, 1)
