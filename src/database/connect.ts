@@ -60,18 +60,18 @@ export type Database = string | { readonly env: string } | PgPool | PostgresJs |
  * Rejects with InvalidOptionError if the argument is not a `Database`.
  */
 export async function createEngine(
-  ...given: readonly [] | readonly [database: Database]
+  ...args: readonly [] | readonly [database: Database]
 ): Promise<Engine> {
-  if (given.length === 0) return createPgliteEngine({ memory: true })
-  const [database] = given
-  if (typeof database === 'string') return engineForText('database', database)
+  if (args.length === 0) return createPgliteEngine({ memory: true })
+  const [database] = args
+  if (typeof database === 'string') return engineForString('database', database)
   if (isVariable(database)) return engineForVariable(database.env)
   return engineForObject(database)
 }
 
 function engineForVariable(name: string): Engine {
   const text = process.env[name]?.trim() ?? ''
-  if (text !== '') return engineForText(name, text)
+  if (text !== '') return engineForString(name, text)
   const what = process.env[name] === undefined ? 'is not set' : 'is empty'
   throw new InvalidOptionError(
     'env',
@@ -81,9 +81,9 @@ function engineForVariable(name: string): Engine {
   )
 }
 
-// Only text that looks like a path is taken for one. Otherwise a mistyped URL would create a
+// Only a string that looks like a path is treated as one. Otherwise a mistyped URL would create a
 // directory.
-function engineForText(option: string, text: string): Engine {
+function engineForString(option: string, text: string): Engine {
   if (/^postgres(?:ql)?:\/\//i.test(text)) return createNodePostgresEngine({ url: text })
   if (text === 'memory:') return createPgliteEngine({ memory: true })
   if (text.startsWith('file:')) return createPgliteEngine({ directory: directoryOf(option, text) })
@@ -91,11 +91,11 @@ function engineForText(option: string, text: string): Engine {
   // On every system, because teams share scripts and .env files.
   if (/^\.{1,2}\\/.test(text)) return createPgliteEngine({ directory: text.replaceAll('\\', '/') })
   if (win32.isAbsolute(text)) return createPgliteEngine({ directory: windowsPath(option, text) })
-  const meant = /^[\w.-]+$/.test(text) ? `did you mean "./${text}"? ` : ''
+  const suggestion = /^[\w.-]+$/.test(text) ? `did you mean "./${text}"? ` : ''
   throw new InvalidOptionError(
     option,
     withoutPassword(text),
-    `${meant}Give a URL (postgres://…), "memory:", or a directory that begins with ./ ../ / or file:`,
+    `${suggestion}Expected a URL (postgres://…), "memory:", or a directory that starts with ./ ../ / or file:`,
   )
 }
 
@@ -108,7 +108,8 @@ function windowsPath(option: string, text: string): string {
 
 function directoryOf(option: string, text: string): string {
   const path = text.startsWith('file://') ? urlPath(option, text) : text.slice('file:'.length)
-  if (path === '') throw new InvalidOptionError(option, text, 'it names no directory: file:./data')
+  if (path === '')
+    throw new InvalidOptionError(option, text, 'the directory is missing. Write file:./data')
   return path
 }
 
@@ -116,8 +117,8 @@ function urlPath(option: string, text: string): string {
   try {
     return fileURLToPath(text)
   } catch {
-    // No `cause`: it would contain the whole text, and with it a password.
-    const rule = 'it is no file URL of this machine. Write file:./data or file:///var/lib/app'
+    // No `cause`: it would contain the whole URL, including a password.
+    const rule = 'it is not a valid local file URL. Write file:./data or file:///var/lib/app'
     throw new InvalidOptionError(option, withoutPassword(text), rule)
   }
 }
@@ -129,7 +130,7 @@ function engineForObject(database: unknown): Engine {
   throw new InvalidOptionError(
     'database',
     nameOf(database),
-    `${hint(database)}Give a URL, "memory:", a directory, { env: 'DATABASE_URL' }, a pg.Pool, a postgres.js sql or a PGlite.`,
+    `${hint(database)}Expected a URL, "memory:", a directory, { env: 'DATABASE_URL' }, a pg.Pool, a postgres.js sql or a PGlite.`,
   )
 }
 
@@ -158,12 +159,12 @@ function hasOptions(database: unknown): boolean {
 
 function hint(database: unknown): string {
   if (database === undefined)
-    return 'open() alone is the embedded database, open(undefined) is a mistake. '
+    return 'open() without arguments uses the embedded database, but open(undefined) is an error. '
   if (!hasMethod(database, 'unsafe') && isWholeDatabase(database)) {
-    return 'the configuration of this library is not read, and connections are our own. '
+    return 'Millrace opens its own connections, and cannot read the configuration of this library. '
   }
   if (hasMethod(database, 'query') || hasMethod(database, 'unsafe')) {
-    return 'this is one connection or a transaction: give what opens them, or use mill.in(tx). '
+    return 'this is a single connection or a transaction: pass its pool, or use mill.in(tx). '
   }
   return ''
 }

@@ -11,11 +11,11 @@ import type { Namespace } from './namespace.ts'
 
 export interface Timing {
   readonly clock: Clock
-  /** The same clock, or null if a test moves it by hand. */
+  /** The same clock, or null if a test moves it manually. */
   readonly databaseClock: DatabaseClock | null
 }
 
-/** If a statement takes longer, in milliseconds, the connection counts as dead. */
+/** If a statement takes longer, the connection counts as dead. */
 export const STATEMENT_TIMEOUT = 30_000
 
 /** The clock follows the database's time, unless a test passes a manual clock. */
@@ -26,7 +26,7 @@ export function createTiming(manual: Clock | undefined): Timing {
 }
 
 /**
- * The start check: `open()` refuses a database whose tables are not those that this release needs.
+ * The start check: `open()` rejects a database whose tables are not those that this release needs.
  * With `migrate: 'auto'` it first runs the migrations. They get a session of their own with a long
  * timeout, because building an index, or waiting for another client that migrates, may take long.
  */
@@ -39,11 +39,11 @@ export async function startCheck(
   if (migrate === 'auto' && isDefault && (await engine.beginWithTables?.()) === true)
     await withSession(engine, STATEMENT_TIMEOUT, (session) => dateHistory(session, namespace))
   let { problems, warning } = await inspectDatabase(queryable, namespace)
-  const isThere = problems.every(({ code }) => code !== 'missing')
+  const hasTables = problems.every(({ code }) => code !== 'missing')
   // This comes before the migrations, which must not change the data of another environment.
   const isLabelled =
     environment !== undefined &&
-    isThere &&
+    hasTables &&
     (await requireEnvironment(queryable, namespace, environment))
   if (problems.length > 0 && migrate === 'auto') {
     await withSession(engine, MIGRATION_TIMEOUT, (session) => migrateUp(session, namespace))

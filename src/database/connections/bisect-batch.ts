@@ -1,14 +1,14 @@
 import { DatabaseError } from '../../errors.ts'
 
 /**
- * Runs `work` for all items. If it fails because of one of them, such as a text that cannot be
- * stored, the batch is halved until that item is alone. `refused` gets that item; the others
- * succeed.
+ * Runs `work` for all items. If it fails because of one of them, such as a string that cannot be
+ * stored, the batch is halved until that item is alone. `onRejected` is called with that item; the
+ * others succeed.
  */
 export async function bisectBatch<Item>(
   items: readonly Item[],
   work: (items: readonly Item[]) => Promise<void>,
-  refused: (item: Item, error: unknown) => void,
+  onRejected: (item: Item, error: unknown) => void,
 ): Promise<void> {
   try {
     await work(items)
@@ -16,12 +16,12 @@ export async function bisectBatch<Item>(
     const [item] = items
     if (!isCausedByOneRow(error) || item === undefined) throw error
     if (items.length === 1) {
-      refused(item, error)
+      onRejected(item, error)
       return
     }
     const half = items.length >> 1
-    await bisectBatch(items.slice(0, half), work, refused)
-    await bisectBatch(items.slice(half), work, refused)
+    await bisectBatch(items.slice(0, half), work, onRejected)
+    await bisectBatch(items.slice(half), work, onRejected)
   }
 }
 

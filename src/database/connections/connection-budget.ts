@@ -19,16 +19,19 @@ export interface ConnectionBudget {
 export interface Permit {
   /** To be called once the connection is closed. Idempotent. */
   release(): void
-  /** The holder can do without it. If another needs it, `evict` is called: it closes the connection, then releases. */
+  /**
+   * Marks the permit as evictable. If someone else needs it, `evict` is called: it closes the
+   * connection, then releases.
+   */
   offer(evict: () => void): void
   /** Withdraws the offer. */
   keep(): void
 }
 
-const RESERVED = 3
+const RESERVED_CONNECTIONS = 3
 
 export function createConnectionBudget(max: number | null): ConnectionBudget {
-  let free = max === null ? Number.POSITIVE_INFINITY : max - RESERVED
+  let free = max === null ? Number.POSITIVE_INFINITY : max - RESERVED_CONNECTIONS
   const waiters = new Set<(permit: Permit) => void>()
   const offered = new Map<Permit, () => void>()
   const evicted = new Set<Permit>()

@@ -2,24 +2,24 @@ import type { Runner } from './executor.ts'
 import { statement } from '../statement.ts'
 import type { Statement } from '../statement.ts'
 
-type Nothing = Record<string, never>
+type NoParams = Record<string, never>
 
-export const setSavepoint: Statement<Nothing, never> = statement(
+export const setSavepoint: Statement<NoParams, never> = statement(
   'set_savepoint',
   'savepoint millrace',
 )
-export const rollBackToSavepoint: Statement<Nothing, never> = statement(
+export const rollBackToSavepoint: Statement<NoParams, never> = statement(
   'roll_back_to_savepoint',
   'rollback to savepoint millrace',
 )
-export const releaseSavepoint: Statement<Nothing, never> = statement(
+export const releaseSavepoint: Statement<NoParams, never> = statement(
   'release_savepoint',
   'release savepoint millrace',
 )
 
 /**
  * Runs several statements in the caller's transaction, all or nothing. If one fails, or `work`
- * throws, the others are undone, and the caller can continue with his transaction.
+ * throws, the others are undone, and the caller can continue with the transaction.
  */
 export async function withSavepoint<T>(runner: Runner, work: () => Promise<T>): Promise<T> {
   await runner.run(setSavepoint, {})

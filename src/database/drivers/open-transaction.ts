@@ -1,10 +1,10 @@
 import { DatabaseError } from '../../errors.ts'
 import type { Query, Row, TransactionSession } from '../database.ts'
-import { type TakeTurn, createTurns } from './turns.ts'
+import { type RunExclusive, createTurns } from './turns.ts'
 import type { Wire } from './wire.ts'
 
 /**
- * What a session must know of a statement that it sends. For a text without a name, the text is the
+ * What a session must know of a statement that it sends. For unnamed SQL, the SQL string is the
  * only value.
  */
 export type SentStatement = Pick<Query, 'name' | 'timeoutMs' | 'isLast' | 'isPinned'> &
@@ -15,26 +15,26 @@ type Send = <T>(statement: SentStatement, send: (wire: Wire) => Promise<T>) => P
 
 /**
  * A transaction while its work is running. If a statement failed and the work swallowed the error,
- * PostgreSQL answers the commit with a rollback and reports no error. So after a failed statement
- * `finish` checks whether the transaction is still valid, which it is if the work went back to a
- * savepoint.
+ * PostgreSQL responds to the commit with a rollback and reports no error. So after a failed
+ * statement `finish` checks whether the transaction is still valid, which it is if the work went
+ * back to a savepoint.
  */
 export class OpenTransaction implements TransactionSession {
   readonly #send: Send
-  readonly #takeTurn: TakeTurn = createTurns()
+  readonly #runExclusive: RunExclusive = createTurns()
   #failure: DatabaseError | undefined
-  #isOver = false
+  #isEnded = false
 
   constructor(send: Send) {
     this.#send = send
   }
 
   query(query: Query): Promise<readonly Row[]> {
-    return this.#takeTurn(() => this.#track(query, (wire) => wire.query(query)))
+    return this.#runExclusive(() => this.#track(query, (wire) => wire.query(query)))
   }
 
   execute(text: string): Promise<void> {
-    return this.#takeTurn(() =>
+    return this.#runExclusive(() =>
       this.#track({ name: 'execute', values: [text] }, (wire) => wire.execute(text)),
     )
   }
@@ -44,7 +44,7 @@ export class OpenTransaction implements TransactionSession {
    * committed.
    */
   async finish(): Promise<void> {
-    await this.refuseMore()
+    await this.rejectFurtherStatements()
     if (this.#failure === undefined) return
     try {
       await this.#send({ name: 'check' }, (wire) => wire.execute('select 1'))
@@ -53,20 +53,20 @@ export class OpenTransaction implements TransactionSession {
     }
   }
 
-  /** Refuses further statements. */
-  async refuseMore(): Promise<void> {
-    await this.#takeTurn(async () => {
-      this.#isOver = true
+  /** Makes all later statements reject. */
+  async rejectFurtherStatements(): Promise<void> {
+    await this.#runExclusive(async () => {
+      this.#isEnded = true
     })
   }
 
   async #track<T>(statement: SentStatement, send: (wire: Wire) => Promise<T>): Promise<T> {
-    if (this.#isOver) throw tooLateError(statement.name)
-    this.#isOver = statement.isLast === true
+    if (this.#isEnded) throw tooLateError(statement.name)
+    this.#isEnded = statement.isLast === true
     try {
       const result = await this.#send(statement, send)
       // Only a valid transaction runs a statement.
-      if (this.#isOver) this.#failure = undefined
+      if (this.#isEnded) this.#failure = undefined
       return result
     } catch (error) {
       if (error instanceof DatabaseError) this.#failure ??= error
@@ -77,7 +77,7 @@ export class OpenTransaction implements TransactionSession {
 
 function tooLateError(statement: string): DatabaseError {
   return new DatabaseError(
-    `statement ${statement} came after the end of its transaction. Await every statement inside it.`,
+    `statement ${statement} was issued after the end of its transaction. Await every statement inside it.`,
     { sqlstate: null, statement, retryable: false, outcomeUnknown: false },
   )
 }

@@ -1,6 +1,10 @@
 import { DatabaseError } from '../../errors.ts'
 import type { Engine, ListenHandlers, Listening, Session, SessionOptions } from '../database.ts'
-import { connectionTo, type PgliteConnection, type PgliteTarget } from './pglite-connection.ts'
+import {
+  openPgliteConnection,
+  type PgliteConnection,
+  type PgliteTarget,
+} from './pglite-connection.ts'
 import { listenOnPglite } from './pglite-listening.ts'
 import { createSession } from './session.ts'
 
@@ -8,12 +12,12 @@ import { createSession } from './session.ts'
  * The engine for PGlite, PostgreSQL in this process. All sessions share one connection, with the
  * application too if it passed the instance. Statements take turns. Queries have no timeout, since
  * a running query blocks the process. Only waiting for another transaction can take long, and that
- * is limited to WAIT_LIMIT.
+ * is limited to WAIT_TIMEOUT_MS.
  *
  * On the caller's instance each turn is a transaction of PGlite, so it never runs inside the
- * caller's. Settings are made with `set local`, so they do not affect the caller's statements.
+ * caller's. Settings are applied with `set local`, so they do not affect the caller's statements.
  * Statements that cannot run in a transaction, such as `vacuum`, therefore work only on an instance
- * of Millrace.
+ * that Millrace owns.
  */
 export function createPgliteEngine(target: PgliteTarget): Engine {
   return new PgliteEngine(target)
@@ -32,13 +36,13 @@ class PgliteEngine implements Engine {
 
   async beginWithTables(): Promise<boolean> {
     if (this.#connection !== undefined) return false
-    const { beganWithTables } = await this.#connected(true)
-    return beganWithTables
+    const { startedWithTables } = await this.#connected(true)
+    return startedWithTables
   }
 
   async connect(_options: SessionOptions): Promise<Session> {
-    const { wire, takeTurn } = await this.#connected()
-    return createSession(wire, { takeTurn, timeoutMs: Number.POSITIVE_INFINITY })
+    const { wire, runExclusive } = await this.#connected()
+    return createSession(wire, { runExclusive, timeoutMs: Number.POSITIVE_INFINITY })
   }
 
   async listen(channel: string, handlers: ListenHandlers): Promise<Listening> {
@@ -56,9 +60,9 @@ class PgliteEngine implements Engine {
   }
 
   // The instance starts with the first session. After a failure the next session tries again.
-  #connected(wantsTables = false): Promise<PgliteConnection> {
+  #connected(withTables = false): Promise<PgliteConnection> {
     if (this.#closing !== undefined) return Promise.reject(closedError())
-    this.#connection ??= connectionTo(this.#target, wantsTables).catch((error: unknown) => {
+    this.#connection ??= openPgliteConnection(this.#target, withTables).catch((error: unknown) => {
       this.#connection = undefined
       throw error
     })

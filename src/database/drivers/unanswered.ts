@@ -4,12 +4,12 @@ import type { Query } from '../database.ts'
 /**
  * Finds connections that died while a statement was running. The statement or its response is lost,
  * and the client would wait for the whole timeout, half a minute. So when nothing has arrived for
- * some seconds, the engine asks the server, over a new connection, what the process is doing. If it
- * is idle no response will come. The process is then ended, so that a statement that is still on
- * its way cannot take effect later, and the connection is closed. A process that is working or
+ * some seconds, the engine checks, over a new connection, what the server process is doing. If it
+ * is idle no response will come. The process is then ended, so that a statement that is still in
+ * transit cannot take effect later, and the connection is closed. A process that is working or
  * waits for a lock is left alone.
  */
-export interface UnansweredWatch {
+export interface ResponseWatchdog {
   /** `process` is the server process of the session: its number and start time. */
   add(session: WatchedSession, process: string): void
   close(): void
@@ -19,7 +19,7 @@ export interface WatchedSession {
   readonly isLost: boolean
   /**
    * Grows with each statement and each received byte. Null while no response is expected, or while
-   * a long statement may still be on its way.
+   * a long statement may still be in transit.
    */
   readonly activity: number | null
   /** Closes the session: no response will come. */
@@ -40,19 +40,19 @@ interface Watched {
   silentChecks: number
 }
 
-// In milliseconds, on the machine's timers, like all timeouts of connections.
-const CHECK_EVERY = 1_500
-const FIRST_CHECK = 2
+// On the machine's timers, like all timeouts of connections.
+const CHECK_INTERVAL_MS = 1_500
+const MIN_SILENT_CHECKS = 2
 
-export function createUnansweredWatch(endIdle: EndIdle): UnansweredWatch {
+export function createResponseWatchdog(endIdle: EndIdle): ResponseWatchdog {
   const all = new Set<Watched>()
   let timer: NodeJS.Timeout | undefined
 
-  function look(): void {
+  function scan(): void {
     for (const each of all) if (each.session.isLost) all.delete(each)
     const suspects = [...all].filter(isSuspect)
-    // If the server cannot be asked, the statement waits for its timeout.
-    if (suspects.length > 0) ask(suspects).catch(() => undefined)
+    // If the server cannot be reached, the statement waits for its timeout.
+    if (suspects.length > 0) checkOnServer(suspects).catch(() => undefined)
   }
 
   /**
@@ -63,20 +63,20 @@ export function createUnansweredWatch(endIdle: EndIdle): UnansweredWatch {
     const { activity } = each.session
     each.silentChecks = activity !== null && activity === each.activity ? each.silentChecks + 1 : 0
     each.activity = activity
-    return each.silentChecks >= FIRST_CHECK && Number.isInteger(Math.log2(each.silentChecks))
+    return each.silentChecks >= MIN_SILENT_CHECKS && Number.isInteger(Math.log2(each.silentChecks))
   }
 
-  async function ask(suspects: readonly Watched[]): Promise<void> {
-    const then = suspects.map((each) => ({ ...each }))
+  async function checkOnServer(suspects: readonly Watched[]): Promise<void> {
+    const snapshot = suspects.map((each) => ({ ...each }))
     const silent = (): readonly Watched[] =>
-      then.filter(({ session, activity }) => !session.isLost && session.activity === activity)
+      snapshot.filter(({ session, activity }) => !session.isLost && session.activity === activity)
     const ended = await endIdle(() => silent().map(({ process }) => process))
     for (const { session, process } of silent()) if (ended.has(process)) session.markDead()
   }
 
   return {
     add(session, process) {
-      timer ??= setInterval(look, CHECK_EVERY).unref()
+      timer ??= setInterval(scan, CHECK_INTERVAL_MS).unref()
       all.add({ session, process, activity: null, silentChecks: 0 })
     },
     close: () => clearInterval(timer),
@@ -85,7 +85,7 @@ export function createUnansweredWatch(endIdle: EndIdle): UnansweredWatch {
 
 /**
  * Ends idle processes, which a role may do with its own. A process that became idle within the last
- * second is left alone: its response may still be on the way.
+ * second is left alone: its response may still be in transit.
  */
 export function endIdleProcesses(processes: readonly string[]): Query {
   return {

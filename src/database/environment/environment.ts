@@ -15,7 +15,7 @@ import { bind } from '../statement.ts'
 
 /**
  * The label that says which environment the data belongs to. The first client that names its
- * environment writes the label; clients of other environments are refused from then on. It is
+ * environment writes the label; clients of other environments are rejected from then on. It is
  * stored with the data, so a copy of production or a restored backup keeps it. Clients that name no
  * environment neither read nor write it.
  */
@@ -29,7 +29,7 @@ export async function readEnvironments(
     const rows = await queryable.query(bind(environments, {}, namespace))
     return rows.map(({ name }) => String(name))
   } catch (error) {
-    if (error instanceof DatabaseError && NOT_THERE.has(error.sqlstate)) return []
+    if (error instanceof DatabaseError && UNDEFINED_OBJECT.has(error.sqlstate)) return []
     throw await withGrantCommand(error, queryable, namespace)
   }
 }
@@ -47,12 +47,12 @@ async function withGrantCommand(
   if (!(error instanceof DatabaseError) || error.sqlstate !== '42501') return error
   const [row] = await queryable.query(bind(currentRole, {}, namespace))
   const role = String(row?.['role'])
-  const what = `role "${role}" may not use table "${namespace.prefix}environments". Let the owner grant it`
+  const what = `role "${role}" may not use table "${namespace.prefix}environments". The owner must grant access`
   const command = migrationCommand(namespace, `grants ${flag('--role', role)}`)
   return new NotMigratedError(namespace.schema, [{ what, command }])
 }
 
-const NOT_THERE: ReadonlySet<string | null> = new Set(['42P01', '3F000'])
+const UNDEFINED_OBJECT: ReadonlySet<string | null> = new Set(['42P01', '3F000'])
 
 /**
  * Returns whether there is a label. Throws `WrongEnvironmentError` if it names another environment.

@@ -3,7 +3,7 @@ import type { Listening } from '../database.ts'
 /**
  * Further channels on the notifier's connection, for `mill.listen`. All listeners of a channel
  * share one LISTEN. Notifications that are sent while the connection is lost do not arrive, so each
- * listener is told when listening begins, also after a reconnect.
+ * listener is notified when listening starts, also after a reconnect.
  */
 export interface ChannelListeners {
   /** Adds a listener. Returns a function that removes it. */
@@ -67,8 +67,8 @@ export function createChannelListeners(): ChannelListeners {
       if (current !== undefined && others === undefined) attach(channel, current)
       else if (current?.confirmed.has(channel) === true) listener.onBegin()
       return () => {
-        const left = channels.get(channel)
-        if (left?.delete(listener) === true && left.size === 0) detach(channel)
+        const remaining = channels.get(channel)
+        if (remaining?.delete(listener) === true && remaining.size === 0) detach(channel)
       }
     },
     begin(listening, onFailure) {

@@ -2,7 +2,7 @@ import { instantText } from '../../core/time/instant-text.ts'
 
 /**
  * A notification on the channel of a namespace. Notifications may get lost, so they only say that
- * it is worth looking at the tables, and polling finds what was missed. `resync` is created by the
+ * it is worth checking the tables, and polling finds what was missed. `resync` is created by the
  * notifier and never sent: notifications may have been missed, so check everything.
  */
 export type WakeHint = SentHint | { readonly type: 'resync' }
@@ -36,7 +36,7 @@ export interface CancelHint {
   readonly worker: string
 }
 
-/** This worker cannot take the jobs that other workers leave to it: for now, or for good. */
+/** This worker cannot take the jobs that other workers leave to it: temporarily or permanently. */
 export interface WorkerHint {
   readonly type: 'busy' | 'stopping'
   readonly worker: string
@@ -111,8 +111,8 @@ export interface SequencedHint {
  * `stopping <worker>`, `wait <id>`,
  * `ended <id>`, `events <list>`, `lock <name>`, `unlock <name>`, `stream <name>`, `consumer
  * <stream>`, `sequenced <head> <stream>`, `queues`, `schedules`, `rerun`, `outbox`, `signals` or
- * `children`. The last part is the rest of the text, so it may contain spaces. Returns undefined for
- * anything else: newer releases may send more.
+ * `children`. The last part is the rest of the payload, so it may contain spaces. Returns undefined
+ * for anything else: newer releases may send more.
  */
 export function parseHint(payload: string): SentHint | undefined {
   if (isBare(payload)) return { type: payload }
@@ -124,23 +124,23 @@ export function parseHint(payload: string): SentHint | undefined {
   if (head !== undefined && stream !== undefined) {
     return { type: 'sequenced', stream, head: Number(head) }
   }
-  const [, word, rest = ''] = NAMED.exec(payload) ?? []
-  switch (word) {
+  const [, type, rest = ''] = NAMED.exec(payload) ?? []
+  switch (type) {
     case 'cancel':
     case 'busy':
     case 'stopping':
-      return { type: word, worker: rest }
+      return { type, worker: rest }
     case 'wait':
     case 'ended':
-      return { type: word, id: rest }
+      return { type, id: rest }
     case 'events':
-      return { type: word, text: rest }
+      return { type, text: rest }
     case 'lock':
     case 'unlock':
-      return { type: word, name: rest }
+      return { type, name: rest }
     case 'stream':
     case 'consumer':
-      return { type: word, stream: rest }
+      return { type, stream: rest }
     default:
       return undefined
   }
@@ -168,11 +168,11 @@ export function dueHint(queue: string, dueAt: number): string {
 
 /** Jobs due until this time are announced. `-infinity` if notifications are switched off. */
 export function hintUntil(wake: 'listen' | 'poll', now: number): string {
-  return wake === 'poll' ? '-infinity' : instantText(now + HINT_WITHIN)
+  return wake === 'poll' ? '-infinity' : instantText(now + HINT_HORIZON_MS)
 }
 
-// In milliseconds. Jobs that are due later are found by polling in time.
-const HINT_WITHIN = 30_000
+// Jobs that are due later are found by polling in time.
+const HINT_HORIZON_MS = 30_000
 
 // SQL may send fractions of a millisecond.
 const DUE = /^due (-?\d{1,15}(?:\.\d+)?) (.+)$/s

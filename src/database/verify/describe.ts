@@ -6,11 +6,11 @@ import { bind, render, statement } from '../statement.ts'
 import type { Statement } from '../statement.ts'
 
 /**
- * Asks the server for the types of a statement without running it. The statement is prepared under
- * a name, the types are read from `pg_prepared_statements`, and it is deallocated. All of this is
- * plain SQL, so it works with every database library.
+ * Queries the server for the types of a statement without running it. The statement is prepared
+ * under a name, the types are read from `pg_prepared_statements`, and it is deallocated. All of
+ * this is plain SQL, so it works with every database library.
  */
-export type Description = DescribedTypes | RefusedStatement
+export type Description = DescribedTypes | RejectedStatement
 
 export interface DescribedTypes {
   readonly parameters: readonly string[]
@@ -18,9 +18,9 @@ export interface DescribedTypes {
   readonly columns: readonly string[] | null
 }
 
-export interface RefusedStatement {
+export interface RejectedStatement {
   readonly error: DatabaseError
-  /** The position in the rendered text, from 1. Null if the server gives none. */
+  /** The position in the rendered text, from 1. Null if the server reports none. */
   readonly line: number | null
   readonly column: number | null
 }
@@ -34,7 +34,9 @@ export async function describeStatement(
   const text = render(each, namespace)
   try {
     // In one transaction, because behind a pooler the next query may reach another session.
-    return await session.transaction((transaction) => prepared(transaction, text, namespace))
+    return await session.transaction((transaction) =>
+      prepareAndDescribe(transaction, text, namespace),
+    )
   } catch (error) {
     if (!(error instanceof DatabaseError) || error.sqlstate === null || session.isLost) throw error
     return { error, ...positionIn(text, error) }
@@ -57,7 +59,7 @@ from pg_catalog.pg_prepared_statements p
 where p.name = 'millrace_described'`,
 )
 
-async function prepared(
+async function prepareAndDescribe(
   transaction: TransactionSession,
   text: string,
   namespace: Namespace,
@@ -76,7 +78,7 @@ function namesIn(list: unknown): readonly string[] | null {
   return Array.isArray(list) ? list.map(String) : null
 }
 
-/** Reads the position that the server gave: in characters, from 1, of the text that was sent. */
+/** Reads the position that the server reported: in characters, from 1, of the text that was sent. */
 function positionIn(
   text: string,
   { cause }: DatabaseError,

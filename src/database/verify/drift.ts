@@ -6,27 +6,27 @@ import { quoted } from '../namespace.ts'
 import type { Namespace } from '../namespace.ts'
 
 /**
- * Finds objects that were changed by hand since the migrations ran. Every table, view, column,
- * index and function must be as the migrations made it. Additions are allowed, such as an index for
- * reports or a column with a default, unless they make writes of Millrace fail. Each problem has
- * the SQL that solves it.
+ * Finds objects that were changed manually since the migrations ran. Every table, view, column,
+ * index and function must be as the migrations created it. Additions are allowed, such as an index
+ * for reports or a column with a default, unless they make writes of Millrace fail. Each problem
+ * has the SQL that solves it.
  */
 export function findDrift(
   expected: readonly ExpectedObject[],
   live: readonly CatalogueObject[],
   namespace: Namespace,
 ): readonly DatabaseProblem[] {
-  const there = new Map(live.map((object) => [keyOf(object), object]))
+  const existing = new Map(live.map((object) => [keyOf(object), object]))
   const known = new Set(expected.map(keyOf))
-  const refused = new Set(expected.map(uniqueColumnsOf).filter((rows) => rows !== ''))
+  const uniqueKeys = new Set(expected.map(uniqueColumnsOf).filter((rows) => rows !== ''))
   const isMissing = (table: string): boolean =>
-    !there.has(`table ${table}`) && !there.has(`view ${table}`)
+    !existing.has(`table ${table}`) && !existing.has(`view ${table}`)
   return [
     ...expected
       .filter((object) => !belongsToMissing(object, isMissing))
-      .flatMap((object) => changed(object, there.get(keyOf(object)), namespace)),
+      .flatMap((object) => changed(object, existing.get(keyOf(object)), namespace)),
     ...live
-      .filter((object) => !known.has(keyOf(object)) && !refused.has(uniqueColumnsOf(object)))
+      .filter((object) => !known.has(keyOf(object)) && !uniqueKeys.has(uniqueColumnsOf(object)))
       .flatMap((object) => blockingAddition(object, namespace)),
   ]
 }
@@ -38,7 +38,7 @@ function keyOf({ what, name }: CatalogueObject): string {
 /**
  * The table and columns of a unique index, without its name and validity. REINDEX CONCURRENTLY
  * builds a copy beside each index (`jobs_pkey_ccnew`) and leaves it there when it is cancelled. A
- * copy refuses no rows that the first index allows.
+ * copy rejects no rows that the first index allows.
  */
 function uniqueColumnsOf({ what, definition }: CatalogueObject): string {
   const [, rows = ''] =
@@ -61,8 +61,8 @@ function changed(
   const name = fullName(expected, namespace)
   const what =
     live === undefined
-      ? `${name} is missing (the migrations made ${shown(expected)})`
-      : `${name} was changed: it is ${shown(live)}, the migrations made ${shown(expected)}`
+      ? `${name} is missing (the migrations created ${shown(expected)})`
+      : `${name} was changed: it is ${shown(live)}, the migrations created ${shown(expected)}`
   return [{ code: 'drifted', what, command: cure(expected, live, namespace) }]
 }
 
@@ -72,13 +72,13 @@ function blockingAddition(
 ): readonly DatabaseProblem[] {
   const name = fullName(object, namespace)
   if (object.what === 'column' && isRequired(object.definition)) {
-    const what = `${name} is not of the migrations and has no default, so that every insert fails`
+    const what = `${name} was not created by the migrations and has no default, so every insert fails`
     const table = objectName(namespace, tableOf(object))
     const command = `alter table ${table} alter column ${quoted(columnOf(object))} drop not null`
     return [{ code: 'drifted', what, command }]
   }
   if (object.what === 'index' && object.definition.startsWith('unique ')) {
-    const what = `${name} is not of the migrations and refuses rows that they allow`
+    const what = `${name} was not created by the migrations and rejects rows that they allow`
     return [{ code: 'drifted', what, command: `drop index ${objectName(namespace, object.name)}` }]
   }
   return []
@@ -101,7 +101,7 @@ function cure(
     case 'table':
     case 'view':
     case 'function':
-      // No single command restores these. The exported migrations show how they are made.
+      // No single command restores these. The exported migrations show how they are created.
       return migrationCommand(namespace, 'export --to millrace-sql')
     default:
       return expected.what satisfies never
@@ -116,14 +116,14 @@ function columnCure(
   const table = `alter table ${objectName(namespace, tableOf(expected))}`
   const column = quoted(columnOf(expected))
   if (live === undefined) return `${table} add column ${column} ${expected.definition}`
-  const is = columnParts(live.definition)
-  const was = columnParts(expected.definition)
+  const actual = columnParts(live.definition)
+  const original = columnParts(expected.definition)
   const steps = [
-    is.type === was.type ? '' : `alter column ${column} type ${was.type}`,
-    is.fill === was.fill ? '' : `alter column ${column} ${fillCure(was.fill)}`,
-    is.isNotNull === was.isNotNull
+    actual.type === original.type ? '' : `alter column ${column} type ${original.type}`,
+    actual.fill === original.fill ? '' : `alter column ${column} ${fillCure(original.fill)}`,
+    actual.isNotNull === original.isNotNull
       ? ''
-      : `alter column ${column} ${was.isNotNull ? 'set' : 'drop'} not null`,
+      : `alter column ${column} ${original.isNotNull ? 'set' : 'drop'} not null`,
   ]
   return `${table} ${steps.filter((step) => step !== '').join(', ')}`
 }

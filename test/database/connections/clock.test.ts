@@ -19,11 +19,11 @@ import { until } from '../../support/until.ts'
 const plain = defineJob('plain', { input: typed<{ n: number }>() })
 const MINUTE = 60_000
 // Far more than a round trip takes on a slow machine, far less than the hosts below are off.
-const CLOSE = 60_000
+const TOLERANCE_MS = 60_000
 
 afterEach(() => vi.restoreAllMocks())
 
-/** By how many milliseconds the jobs were made after the database's clock says it is now. */
+/** By how many milliseconds the creation time of each job is ahead of the database's clock. */
 async function distances(sql: Client): Promise<readonly number[]> {
   const { rows } = await sql.query<{ ahead: number }>(
     `select (extract(epoch from created_at - clock_timestamp()) * 1000)::float8 as ahead from jobs`,
@@ -47,7 +47,7 @@ describe.each([5 * MINUTE, -5 * MINUTE])('on a host whose clock is %d ms off', (
     await t.sql.query('commit')
     const found = await distances(t.sql)
     expect(found).toHaveLength(3)
-    expect(found.filter((each) => Math.abs(each) > CLOSE)).toEqual([])
+    expect(found.filter((each) => Math.abs(each) > TOLERANCE_MS)).toEqual([])
   })
 
   test('a worker starts jobs neither early nor late, and its leases end at the right time', async () => {
@@ -80,7 +80,8 @@ test('the clock is sampled when a client opens, and not with every statement', a
   using statements = watchStatements(schema)
   await using t = await setup({ schema })
   for (let n = 0; n < 30; n += 1) await t.mill.enqueue(plain, { n })
-  // A machine that stalls for a second is taken for one that slept: it may be measured again.
+  // A machine that stalls for a second is mistaken for one that slept, so the clock may be sampled
+  // again.
   expect(statements.count('sample_clock')).toBeLessThan(10)
 })
 
@@ -102,7 +103,7 @@ test('a job enqueued after the machine slept has the time after the sleep', asyn
   await using t = await setup()
   const engine = await createEngine(t.url)
   const clock = asleep()
-  const statements = createExecutor({
+  const executor = createExecutor({
     engine,
     namespace: createNamespace(t.schema),
     origin: { schema: t.schema, prefix: '' },
@@ -112,20 +113,20 @@ test('a job enqueued after the machine slept has the time after the sleep', asyn
     prepare: true,
   })
   const { enqueue } = createEnqueuer({
-    executor: statements,
+    executor,
     maxPayload: 1_000,
     hintUntil: () => 'infinity',
   })
   expect(clock.now()).toBe(NOON)
   const job = await prepareJob(plain, { n: 1 }, { options: {}, now: NOON, maxPayload: 1_000 })
   await enqueue(job)
-  await statements.close()
+  await executor.close()
   await engine.close()
   const [distance] = await distances(t.sql)
-  expect(Math.abs(distance ?? Number.POSITIVE_INFINITY)).toBeLessThan(CLOSE)
+  expect(Math.abs(distance ?? Number.POSITIVE_INFINITY)).toBeLessThan(TOLERANCE_MS)
 })
 
-/** A clock that stood still since noon long ago, until it is measured. */
+/** A clock that stood still since noon long ago, until it is sampled. */
 function asleep(): DatabaseClock {
   const inner = createDatabaseClock()
   let isAwake = false

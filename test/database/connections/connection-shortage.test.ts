@@ -14,10 +14,10 @@ async function sessionOf(lane: Lane): Promise<number | undefined> {
   return row?.pid
 }
 
-test('large records delay renewals only if the server gives no other connection', async () => {
-  await using bench = await setup()
-  await using role = await smallRole(bench, 2)
-  await using executor = await executorOn({ url: role.url, schema: bench.schema })
+test('large records delay renewals only if the server allows no other connection', async () => {
+  await using fixture = await setup()
+  await using role = await smallRole(fixture, 2)
+  await using executor = await executorOn({ url: role.url, schema: fixture.schema })
   const renewals = await sessionOf(executor.lane('renew'))
   const claims = await sessionOf(executor.lane('claim'))
   expect(await sessionOf(executor.lane('settle large'))).toBe(claims)
@@ -25,10 +25,10 @@ test('large records delay renewals only if the server gives no other connection'
   expect(await sessionOf(executor.lane('settle large'))).toBe(renewals)
 })
 
-test('lists delay other reads, and no enqueue, if the server gives no other connection', async () => {
-  await using bench = await setup()
-  await using role = await smallRole(bench, 2)
-  await using executor = await executorOn({ url: role.url, schema: bench.schema })
+test('lists delay other reads, and no enqueue, if the server allows no other connection', async () => {
+  await using fixture = await setup()
+  await using role = await smallRole(fixture, 2)
+  await using executor = await executorOn({ url: role.url, schema: fixture.schema })
   const enqueues = await sessionOf(executor.lane('enqueue'))
   const reads = await sessionOf(executor.lane('read'))
   expect(reads).not.toBe(enqueues)

@@ -6,7 +6,7 @@ import { manualSetup } from '../../support/mill.ts'
 
 const REFUSED = { sqlstate: null, statement: null, retryable: true, outcomeUnknown: false }
 
-test('if no connection can be made all waiting statements fail together, and later ones are served', async () => {
+test('if no connection can be opened, all waiting statements fail together, and later ones are served', async () => {
   await using t = await manualSetup()
   await using executor = await executorOn(t, t.clock)
   const pool = createLanePool(executor, 'tried')
@@ -18,8 +18,8 @@ test('if no connection can be made all waiting statements fail together, and lat
       throw new DatabaseError('no connection', REFUSED)
     }),
   )
-  const ends = await Promise.allSettled(calls)
-  expect(ends.every(({ status }) => status === 'rejected')).toBe(true)
+  const results = await Promise.allSettled(calls)
+  expect(results.every(({ status }) => status === 'rejected')).toBe(true)
   expect(tries).toBeLessThan(10)
   const served = Array.from({ length: 20 }, (_, n) => pool.run(() => Promise.resolve(n)))
   expect(await Promise.all(served)).toHaveLength(20)

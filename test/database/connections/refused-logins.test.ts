@@ -29,7 +29,7 @@ async function refusingSetup(code = '28000') {
     ...behind,
     direct: direct.mill,
     url: proxy.url,
-    /** Resets all connections. Resolves when so many logins with this application name were refused. */
+    /** Resets all connections. Resolves when this many logins with this application name were refused. */
     async refuse(name: string, count = 2): Promise<void> {
       outage = { name, left: count }
       proxy.reset()
@@ -156,8 +156,8 @@ test('the wait for a job continues after refused logins', async () => {
 test('streams follow continues after a refused login', async () => {
   await using t = await refusingSetup()
   await t.direct.streams.offset(orders, await t.direct.publish(orders, { n: 1 }))
-  const words = ['streams', 'follow', 'orders', '--after', '0', '--limit', '2']
-  const child = startMillrace([...words, '-d', t.url, '-s', t.schema])
+  const args = ['streams', 'follow', 'orders', '--after', '0', '--limit', '2']
+  const child = startMillrace([...args, '-d', t.url, '-s', t.schema])
   const exited = once(child, 'exit')
   await once(child.stdout, 'data')
   await t.refuse('millrace read', 1)

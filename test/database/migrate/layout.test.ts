@@ -59,9 +59,9 @@ const ROWS: Readonly<Record<string, () => Columns>> = {
 async function insert(table: string, changes: Columns = {}): Promise<void> {
   const row = { ...ROWS[table]?.(), ...changes }
   const names = Object.keys(row)
-  const places = names.map((_name, index) => `$${index + 1}`)
+  const placeholders = names.map((_name, index) => `$${index + 1}`)
   await t.sql.query(
-    `insert into ${table} (${names.join(', ')}) values (${places.join(', ')})`,
+    `insert into ${table} (${names.join(', ')}) values (${placeholders.join(', ')})`,
     Object.values(row),
   )
 }
@@ -73,7 +73,7 @@ test.each(Object.keys(ROWS))('a valid row of %s is accepted', async (table) => {
 })
 
 // Except for the journal these constraints exist only in tests: test/support/row-rules.ts.
-describe('the constraints of the tables refuse', () => {
+describe('the constraints of the tables reject', () => {
   test.each([
     ['jobs', { priority: -1 }, 'jobs_priority'],
     ['jobs', { priority: 10 }, 'jobs_priority'],

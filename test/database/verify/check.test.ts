@@ -60,7 +60,7 @@ test("in a schema without Millrace's tables they are missing, and the command na
   expect(await checkDatabase(session, createNamespace('my app', "it's_"))).toEqual([
     expect.objectContaining({
       what: expect.stringContaining(
-        'schema "my app" with prefix "it\'s_" holds no tables of Millrace',
+        'schema "my app" with prefix "it\'s_" contains no Millrace tables',
       ),
       command: `npx --no-install millrace migrate up --schema 'my app' --prefix 'it'\\''s_'`,
     }),
@@ -83,16 +83,16 @@ test('"behind" names the current and the required version', async () => {
   ])
 })
 
-test('a newer database is refused only if a migration says that this release cannot work with it', async () => {
+test('a newer database is rejected only if a migration says that this release cannot work with it', async () => {
   await using database = await setup()
   const newest = await newestReleased()
-  const bearable = laterMigration(newest + 1, 'drop index millrace.ready_expiry', newest)
-  await migrateUp(database.session, namespace, { migrations: await withLater(bearable) })
+  const compatible = laterMigration(newest + 1, 'drop index millrace.ready_expiry', newest)
+  await migrateUp(database.session, namespace, { migrations: await withLater(compatible) })
   expect(await database.problems()).toEqual([])
 
-  const unbearable = laterMigration(newest + 2, 'drop view millrace.errors')
+  const incompatible = laterMigration(newest + 2, 'drop view millrace.errors')
   await migrateUp(database.session, namespace, {
-    migrations: await withLater(bearable, unbearable),
+    migrations: await withLater(compatible, incompatible),
   })
   await database.sql(`update millrace.migrations set release = '9.0.0' where id = ${newest + 2}`)
 
@@ -240,7 +240,7 @@ test('missing rights to read are a problem in the list, not an exception', async
     expect(await checkDatabase(session, namespace)).toEqual([
       {
         code: 'unreadable',
-        what: `role "${role}" may not use table "ready". Let the owner grant it`,
+        what: `role "${role}" may not use table "ready". The owner must grant access`,
         command: grants,
       },
     ])

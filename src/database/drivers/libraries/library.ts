@@ -6,12 +6,12 @@ import type { Sender } from '../sender.ts'
  */
 export interface Library {
   readonly name: string
-  /** It has a method `query`, which does not take text. */
+  /** It has a method `query`, which does not accept an SQL string. */
   readonly hasOtherQuery?: true
   /** True for its databases and its transactions. */
-  knows(given: unknown): boolean
+  matches(value: unknown): boolean
   /** False for a whole database. */
-  isInside(given: unknown): boolean
+  isInside(value: unknown): boolean
   /** Undefined if the transaction is on a driver that Millrace does not know. */
   senderOf(tx: unknown): Sender | undefined
   /** Calls `work` once, in a new transaction. Default: `db.transaction(work)`. */
