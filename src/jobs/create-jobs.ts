@@ -165,7 +165,7 @@ function isTextAsked(settings: unknown): boolean {
   if (typeof settings !== 'object') return false
   const { text = false } = checkOptions('get()', settings, ['text'])
   if (typeof text === 'boolean') return text
-  throw new InvalidOptionError('text', text, 'give true or false')
+  throw new InvalidOptionError('text', text, 'pass true or false')
 }
 
 const NO_EVENTS = "events are notifications. Open the client with wake: 'listen' to get them"

@@ -15,8 +15,8 @@ export interface EnqueueResult {
   readonly id: string
   readonly outcome: EnqueueOutcome
   /**
-   * The id of this call: the one you passed, or a new one. It equals `id` if the job is new. Another
-   * call with the same id changes nothing, also after a merge.
+   * The id that this call requested: the one you passed, or a new one. It equals `id` if the job is new. Another
+   * call with the same id changes nothing, even after a merge.
    */
   readonly asked: string
 }
@@ -34,7 +34,7 @@ export interface Progress {
  */
 export type DeadReason = 'failed' | 'gave-up' | 'expired' | 'undecodable'
 
-/** What every entry of the journal has. */
+/** The fields of every journal entry. */
 export interface Entry {
   readonly jobId: string
   readonly at: Date
@@ -42,7 +42,7 @@ export interface Entry {
   readonly attachment: unknown
 }
 
-/** What the journal has about each run. */
+/** The fields of a journal entry for a run. */
 export interface RunEntry extends Entry {
   readonly run: number
   readonly worker: string

@@ -32,13 +32,12 @@ import type { JobSignal } from './inspect/signals.ts'
 import type { SignalSender } from './workflow/signal-sender.ts'
 
 /**
- * Reads jobs, and changes them by hand: `mill.jobs`. `which` is an id, a list of ids or a filter.
+ * Reads jobs, and changes them manually: `mill.jobs`. `which` is an id, an array of ids or a filter.
  */
 export interface Jobs extends SignalSender<Ids | Omit<JobFilter, 'kind'>> {
   /**
-   * Returns a job, or null if there is no record of it. With a kind, its input and result have
-   * their types; a job of another kind is null. With `{ text: true }` its documents are the exact
-   * texts that are stored.
+   * Returns a job, or null if there is no record of it. With a kind, its input and result are typed, and a job of
+   * another kind returns null. With `{ text: true }` its documents are returned as the exact JSON text that is stored.
    *
    * @example
    * const job = await mill.jobs.get(charge, id)
@@ -64,7 +63,7 @@ export interface Jobs extends SignalSender<Ids | Omit<JobFilter, 'kind'>> {
     options?: JobListOptions,
   ): SearchListing<JobRecord<K>>
   /**
-   * Lists dead jobs by the time of their death, newest first, without inputs and other documents.
+   * Lists dead jobs by the time they died, newest first, without inputs and other documents.
    *
    * @example
    * const { items, next } = await mill.jobs.dead({ kind: 'charge' }, { limit: 50 }).page()
@@ -74,7 +73,7 @@ export interface Jobs extends SignalSender<Ids | Omit<JobFilter, 'kind'>> {
     options?: DeadListOptions,
   ): SearchListing<DeadSummary<K>>
   /**
-   * Groups the failures of the last hour by kind and error: failed runs, also of jobs that are
+   * Groups the failures of the last hour by kind and error: failed runs, including those of jobs that are
    * retried, and lost workers. Errors are the same if their names and the first lines of their
    * messages are; numbers in them do not matter. The newest 5 000 dead jobs and 5 000 journal entries
    * are read.
@@ -88,8 +87,8 @@ export interface Jobs extends SignalSender<Ids | Omit<JobFilter, 'kind'>> {
   /** The history of a job: each run, and each change from outside. Oldest first. */
   journal(id: string, options?: ListOptions): Listing<JournalEntry>
   /**
-   * The steps of a workflow, in the order in which it began them. A wait is listed from its start, a
-   * `run.step` once an attempt has ended, or its last one has begun. The list is empty for any other job.
+   * The steps of a workflow, in the order in which it started them. A wait is listed from its start, a
+   * `run.step` once an attempt has ended, or its last one has started. The list is empty for any other job.
    *
    * @example
    * for await (const { name, outcome } of mill.jobs.steps(id)) console.log(name, outcome)
@@ -111,10 +110,10 @@ export interface Jobs extends SignalSender<Ids | Omit<JobFilter, 'kind'>> {
   wait(id: string, options?: WaitOptions): Promise<FinishedJob>
   wait<K extends JobKind>(kind: K, id: string, options?: WaitOptions): Promise<FinishedJob<K>>
   /**
-   * Waits until a step of a workflow has completed, and returns its recorded result. The job goes on. The name
+   * Waits until a step of a workflow has completed, and returns its recorded result. The job continues. The name
    * may also be that of a call, a signal or a sleep. The client polls, every 20 ms at first and at least every 250 ms.
    *
-   * Throws `StepFailedError` or `CallFailedError` if the step has failed for good; `StepNotReachedError` if the
+   * Throws `StepFailedError` or `CallFailedError` if the step has failed permanently; `StepNotReachedError` if the
    * job has ended without it; `UnknownJobError`; `WaitTimeoutError` after `timeout` (default: none); or the
    * reason of `signal`.
    *
@@ -125,12 +124,12 @@ export interface Jobs extends SignalSender<Ids | Omit<JobFilter, 'kind'>> {
   /**
    * Cancels jobs. A pending job ends at once. A running job must stop itself: its `run.signal`
    * aborts with `CancelledError` within a second, in whatever process it runs. If its handler
-   * returns all the same, the job is completed; otherwise it is cancelled. With `force` a running
-   * job ends at once, and what its handler returns is ignored. `applied` counts the jobs that have
-   * ended or were asked to.
+   * returns anyway, the job is completed; otherwise it is cancelled. With `force` a running
+   * job ends at once, and what its handler returns is ignored. `applied` counts the jobs that have ended or got a
+   * cancel request.
    *
    * Jobs are changed 500 at a time. With `within` the call ends after that time, and `next` is the
-   * `cursor` to go on from. An empty filter or a blank `text` is an error. Throws `DatabaseError` if
+   * `cursor` to resume from. An empty filter or a blank `text` is an error. Throws `DatabaseError` if
    * another transaction has held one of the jobs for five seconds.
    *
    * @example
@@ -143,10 +142,10 @@ export interface Jobs extends SignalSender<Ids | Omit<JobFilter, 'kind'>> {
    * their id, and the journal keeps how they had ended. Jobs in other states do not change.
    *
    * A workflow repeats the failure that ended it. It keeps completed steps, and failures that its handler
-   * caught and went on from. With `from` it also repeats that step and all later ones.
+   * caught and recovered from. With `from` it also repeats that step and all later ones.
    *
    * @example
-   * await mill.jobs.retry({ kind: 'charge', state: 'dead', finishedAfter: outageBegan })
+   * await mill.jobs.retry({ kind: 'charge', state: 'dead', finishedAfter: outageStart })
    */
   retry(which: Ids | JobFilter, options?: RetryOptions): Promise<RetryResult>
   /**
@@ -162,10 +161,9 @@ export interface Jobs extends SignalSender<Ids | Omit<JobFilter, 'kind'>> {
     options?: RescheduleOptions,
   ): Promise<ChangedStep>
   /**
-   * Enqueues a job like another one, whatever its state: the same kind, input, queue, priority and
-   * options, due now. It has no dedup key, no expiry and no schedule, and begins without a carry.
-   * The journal of the new job says where it comes from. Throws `UnknownJobError`,
-   * `InvalidInputError` or `PayloadTooLargeError`.
+   * Enqueues a copy of a job, whatever its state: the same kind, input, queue, priority and
+   * options, due now. It has no dedup key, no expiry and no schedule, and starts without a carry. The journal of the
+   * new job names the original. Throws `UnknownJobError`, `InvalidInputError` or `PayloadTooLargeError`.
    *
    * The copy of a message from an outbox is delivered at once, outside of the order of its key.
    *
@@ -175,15 +173,15 @@ export interface Jobs extends SignalSender<Ids | Omit<JobFilter, 'kind'>> {
   copy(id: string, options?: CopyOptions): Promise<{ readonly id: string }>
   /**
    * Deletes the records of jobs that ended before a time, or longer ago than a duration, with their
-   * journals. It does not matter what their `keep` says. Jobs that have not ended stay. The server
-   * reads all jobs that have ended, also in a dry run.
+   * journals. Their `keep` option is ignored. Jobs that have not ended stay. The server
+   * reads all jobs that have ended, even in a dry run.
    *
    * @example
    * await mill.jobs.cleanup({ finishedBefore: '30d', state: 'completed' })
    */
   cleanup(filter: CleanupFilter, options?: Bulk): Promise<Changed>
   /**
-   * Says why a pending job is not running: it is not due or suspended, its queue is paused, there is
+   * Explains why a pending job is not running: it is not due or suspended, its queue is paused, there is
    * no worker for it, a limit is reached, or other jobs come first. Throws `UnknownJobError`.
    *
    * @example
@@ -193,9 +191,9 @@ export interface Jobs extends SignalSender<Ids | Omit<JobFilter, 'kind'>> {
   /**
    * Events of jobs as they happen: created, started, completed … They come from all processes that
    * opened their client with `events: true`. The first one is `{ event: 'resync' }`, when the
-   * client has begun to listen. Events can get lost, so use them to show what is going on, not to
-   * decide what to do. The iteration ends with `signal`, or when the client closes. Throws
-   * `InvalidOptionError` if the client was opened with `wake: 'poll'`.
+   * client has started to listen. Events can get lost, so use them for display, not for application logic. The
+   * iteration ends with `signal`, or when the client closes. Throws `InvalidOptionError` if the client was opened with
+   * `wake: 'poll'`.
    *
    * @example
    * for await (const news of mill.jobs.events({ signal })) {
@@ -205,8 +203,8 @@ export interface Jobs extends SignalSender<Ids | Omit<JobFilter, 'kind'>> {
   events(options?: EventsOptions): AsyncIterable<JobNews>
   /**
    * Counts jobs by queue and kind, in one snapshot: waiting and why, running, dead, and done in the
-   * last minute. Counts are exact up to 100 000 in a queue. It takes a few milliseconds, but some
-   * 300 ms for each queue in which 100 000 jobs wait. So do not call it in each request.
+   * last minute. Counts are exact up to 100 000 in a queue. It takes a few milliseconds, but about 300 ms for each
+   * queue in which 100 000 jobs wait. So do not call it in each request.
    *
    * @example
    * const { total, workers } = await mill.jobs.stats()
@@ -214,8 +212,9 @@ export interface Jobs extends SignalSender<Ids | Omit<JobFilter, 'kind'>> {
    */
   stats(): Promise<Stats>
   /**
-   * How many jobs were enqueued, completed and failed, in steps of time, and how long they waited and ran,
-   * by queue and kind. The numbers are up to ten seconds old. Jobs that the SQL function `enqueue` made are not counted.
+   * How many jobs were enqueued, completed and failed, per time step, and how long they waited and ran,
+   * by queue and kind. The numbers are up to ten seconds old. Jobs that the SQL function `enqueue` created are not
+   * counted.
    *
    * @example
    * const { total, kinds } = await mill.jobs.rates({ last: '1h', every: '1m' })

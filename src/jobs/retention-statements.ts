@@ -4,9 +4,9 @@ import { DEFAULT_POLICY } from './define/policy.ts'
 import { ANY_OPEN_CHILD, hasOpenChild } from './workflow/open-children.ts'
 
 /**
- * When to delete the record of a job that ends now in this state: after the time that the job was given, else the default;
+ * When to delete the record of a job that ends now in this state: after the job's own `keep`, else the default;
  * never within a minute, so that a repeated enqueue still finds it. For statements that end jobs without a worker
- * that knows the job's options. Anything but a number was written by hand and counts as the default, since it must
+ * that knows the job's options. Anything but a number was written manually and counts as the default, since it must
  * not make the statement fail for other jobs.
  */
 export const pruneAt = (id: string, state: 'cancelled' | 'dead'): string => `
@@ -35,7 +35,7 @@ const KEPT_MS = {
 
 /**
  * Deletes the steps, signals and links to children of the jobs in `ids.a`. The range excludes no row. It makes the planner
- * expect few children, also if one workflow has nearly all of them.
+ * expect few children, even if one workflow has nearly all of them.
  */
 export const WORKFLOW_ROWS = `
 stepped as (
@@ -55,7 +55,7 @@ called as (
 /**
  * Whether no other job needs this row of `finished`: its end is reported to its parent, it has no open children, and its
  * hook has completed or is deleted. A dead hook may be retried, and then reads the steps. The first subquery runs once,
- * and spares the next two where there are no workflows.
+ * and skips the next two if there are no workflows.
  */
 export const isUnneeded = (row: string): string => `(
       not ${ANY_OPEN_CHILD}
@@ -123,7 +123,7 @@ select cardinality(a)::int4 as pruned
 from ids`,
 )
 
-// Pending jobs that have expired. They are read first, since how long to keep the record is among their options, and
+// Pending jobs that have expired. They are read first, since the retention of the record is among their options, and
 // then moved by id. The move checks again that they have expired.
 export const expiredJobs: Statement<
   { most: number; now: string },

@@ -3,15 +3,15 @@ import { saidText } from '../core/said-text.ts'
 import { OPAQUE_LIMIT, statement } from '../database/statement.ts'
 import type { Statement } from '../database/statement.ts'
 
-/** For the record of a change by hand: see `mill.decisions`. */
+/** Recorded with a manual change: see `mill.decisions`. */
 export interface DecisionOptions {
-  /** Who does it: at most 1 000 bytes. */
+  /** Who makes the change: at most 1 000 bytes. */
   by?: string | undefined
   /** Why: at most 1 000 bytes. */
   why?: string | undefined
 }
 
-/** What people do by hand to queues, schedules, locks and outboxes. */
+/** The types of manual changes to queues, schedules, locks and outboxes. */
 export type DecisionWhat =
   | 'pause-queue'
   | 'resume-queue'
@@ -30,7 +30,7 @@ export type DecisionParams = { readonly by: string | null; readonly why: string 
  * is for its message.
  *
  * The methods also serve as callbacks, as in `names.map(mill.queues.pause)`. Then they get an index, or
- * a key and its collection, in place of options. For that, each has an overload without options.
+ * a key and its collection, instead of options. For that, each has an overload without options.
  */
 export function decisionParams(call: string, rest: readonly unknown[]): DecisionParams {
   const [options = {}, collection] = rest

@@ -24,13 +24,13 @@ export interface JournalRow {
 
 export type JournalParams = {
   readonly job_id: string
-  /** Entries after `after` and before `before`, without these two. Null: up to the end of the job. */
+  /** Entries after `after` and before `before`, both exclusive. Null: up to the end of the job. */
   readonly after: string
   readonly before: string | null
   readonly most: number
 }
 
-// The view `timeline` gives the end of a job the largest number there is.
+// The view `timeline` gives the end of a job the largest bigint.
 const END = '9223372036854775807'
 
 const SELECT_ENTRIES = `
@@ -44,7 +44,7 @@ select
   attachment::text as attachment, error::text as error`
 
 // Reads the journal of a job in either direction by the index on (job_id, id), and the end of the job
-// in a part of its own. Apart, so that the scan stops at the limit: the planner then drops the half
+// in a separate branch, so that the scan stops at the limit: the planner then drops the half
 // of the view that cannot match.
 const jobJournal = (name: string, order: 'asc' | 'desc'): Statement<JournalParams, JournalRow> =>
   statement(

@@ -110,7 +110,7 @@ test.each<[string, string, (mill: Mill, start: () => Promise<unknown>) => Promis
   expect(await hooksOf(at.mill)).toHaveLength(1)
 })
 
-test('the hook is written in the commit that ends the job, and options written by hand do not fail that', async () => {
+test('the hook is written in the commit that ends the job, and manually written options do not make it fail', async () => {
   await using at = await setup()
   const { id } = await at.mill.enqueue(order, 'x')
   const broken = await at.mill.enqueue(order, 'y')
@@ -247,7 +247,7 @@ test.each<[unknown, RegExp]>([
   [parent, /typed<HookInput>/],
   [defineJob('a', { input: typed<HookInput>(), queue: ({ kind }) => kind }), /option queue/],
   [defineJob('b', { input: typed<HookInput>(), expires: '1h' }), /cannot expire/],
-])('defineJob refuses a hook that cannot work: %#', (whenDead, message) => {
+])('defineJob rejects a hook that cannot work: %#', (whenDead, message) => {
   expect(() => Reflect.apply(defineJob, null, ['job', { whenDead }])).toThrow(message)
 })
 

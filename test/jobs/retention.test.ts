@@ -33,7 +33,7 @@ async function redrive(runner: Runner, id: string): Promise<number> {
   return rows.length
 }
 
-test('a record past its retention goes with its body and its journal, but not at the exact time', async () => {
+test('a record past its retention is deleted with its body and its journal, but not at the exact time', async () => {
   await using t = await manualSetup()
   await using statements = await executorOn(t)
   const gone = await insertFinished(t.sql, { pruneAt: NOON - 1 })
@@ -47,7 +47,7 @@ test('a record past its retention goes with its body and its journal, but not at
   expect(rowCount).toBe(3)
 })
 
-test('records are pruned in bounded batches, the oldest first, and never those of living jobs', async () => {
+test('records are pruned in bounded batches, the oldest first, and never those of live jobs', async () => {
   await using t = await manualSetup()
   await using statements = await executorOn(t)
   await t.mill.enqueue(plain, { n: 1 }, { expires: new Date(NOON - 1) })

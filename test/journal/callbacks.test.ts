@@ -29,7 +29,7 @@ test('methods that record a decision work as callbacks of map', async () => {
   await set('a', { priority: 1 }, 0)
 })
 
-test('they work as callbacks of a Set and a Map, and still refuse a string as options', async () => {
+test('they work as callbacks of a Set and a Map, and still reject a string as options', async () => {
   await using t = await manualSetup()
   const { queues } = t.mill
   const pause: (queue: string) => unknown = queues.pause

@@ -17,7 +17,7 @@ import { until } from '../support/until.ts'
 const visit = defineJob('visit', { input: typed<string>() })
 const said = { by: 'ada', why: 'a test' }
 
-test('changes by hand are recorded with who made them and why', async () => {
+test('manual changes are recorded with who made them and why', async () => {
   await using t = await setup()
   const { mill } = t
   await mill.queues.pause('mail', said)
@@ -85,7 +85,7 @@ test('a skipped message is recorded', async () => {
   ])
 })
 
-test('a change without an effect is no decision', async () => {
+test('a change without an effect is not recorded', async () => {
   await using t = await setup()
   const { mill } = t
   await mill.queues.resume('mail', said)
@@ -154,7 +154,7 @@ test('decisions are deleted after 90 days, but not that of a queue that is still
   expect(await mill.queues.list()).toMatchObject([{ pausedBy: 'ada' }, {}, { pausedBy: 'ada' }])
 })
 
-test('refuses options that do not exist', async () => {
+test('rejects options that do not exist', async () => {
   await using t = await setup()
   // @ts-expect-error -- JavaScript callers may pass any value
   await expect(t.mill.queues.pause('mail', { By: 'ada' })).rejects.toThrow(InvalidOptionError)

@@ -166,7 +166,7 @@ test.each([
   '',
   Buffer.from('-1').toString('base64url'),
   Buffer.from('9'.repeat(30)).toString('base64url'),
-])('the cursor %j is refused', async (cursor) => {
+])('the cursor %j is rejected', async (cursor) => {
   await using t = await manualSetup()
   expect(() => t.mill.jobs.journal(makeId(NOON), { cursor })).toThrow(
     expect.objectContaining({ code: 'INVALID_OPTION', option: 'cursor' }),

@@ -8,7 +8,7 @@ import type { JobFilter } from '../inspect/list-options.ts'
 import { keyOf } from '../inspect/listing.ts'
 import type { JobState } from '../job.ts'
 
-/** As many jobs as one statement changes or counts. */
+/** The jobs that one statement changes or counts. */
 export interface Chunk {
   readonly ids: readonly string[]
   /** The states in which jobs of this chunk may be changed. */
@@ -22,9 +22,9 @@ export interface Chunk {
 /** How many jobs one statement changes. */
 export const CHUNK = 500
 
-/** Where a change begins or goes on. */
+/** Where a change starts or resumes. */
 export interface Start {
-  /** The last id of the step before. */
+  /** The last id of the previous step. */
   readonly after: string
   /** When the first step began. Null: this is the first step. */
   readonly begunAt: number | null
@@ -48,7 +48,7 @@ function isStart(key: string): boolean {
   return /^\S{26} \d{1,15}$/.test(key) && isId(key.slice(0, 26))
 }
 
-/** The ids, each once and sorted, so that two sessions lock them in the same order. Throws `InvalidOptionError`. */
+/** The ids, deduplicated and sorted, so that two sessions lock them in the same order. Throws `InvalidOptionError`. */
 export function* idChunks(
   which: string | readonly string[],
   states: readonly JobState[],
@@ -56,7 +56,7 @@ export function* idChunks(
 ): Generator<Chunk, void> {
   const given = [...new Set(typeof which === 'string' ? [which] : which)].toSorted()
   for (const id of given) {
-    if (!isId(id)) throw new InvalidOptionError('id', id, 'pass the id that enqueue() answered')
+    if (!isId(id)) throw new InvalidOptionError('id', id, 'pass the id that enqueue() returned')
   }
   const ids = given.filter((id) => id > after)
   for (let start = 0; start < ids.length; start += CHUNK) {
@@ -76,8 +76,8 @@ interface Search {
 }
 
 /**
- * The jobs that match a filter, in the order of ids, so that a job that moves meanwhile comes once at most.
- * A chunk may have no ids: then the search has come as far as `last`.
+ * The jobs that match a filter, in the order of ids, so that a job that moves meanwhile is returned at most once.
+ * A chunk may have no ids: then the search has only advanced to `last`.
  */
 export async function* matchingChunks(
   filter: JobFilter,
@@ -125,7 +125,7 @@ export function idsText(ids: Iterable<string>): string {
   return `{${[...ids].join(',')}}`
 }
 
-/** Refuses a filter that matches more than the caller meant, as when it comes from variables that are not set. */
+/** Rejects a filter that matches more than the caller meant, as when it comes from variables that are not set. */
 export function restricted(filter: JobFilter): JobFilter {
   // Checks the caller's own values, before defaults replace a null.
   const { text } = filterParams(filter)

@@ -10,8 +10,8 @@ export interface PlaceRow {
   readonly state: JobState
 }
 
-// The states of these jobs, in one snapshot; jobs without a record are left out. It is a statement after the change, to
-// tell jobs that were moving from jobs whose state does not allow the change.
+// The states of these jobs, in one snapshot; jobs without a record are left out. It runs after the change, to
+// distinguish jobs that were moving from jobs whose state does not allow the change.
 export const placesOfJobs: Statement<{ ids: string }, PlaceRow> = statement(
   'places_of_jobs',
   `
@@ -25,7 +25,7 @@ where r.here or l.here or f.state is not null`,
 
 export interface MatchRow {
   readonly id: string | null
-  /** All matches up to this id are in the answer; null at the end. */
+  /** All matches up to this id are in the result; null at the end. */
   readonly looked_until: string | null
 }
 

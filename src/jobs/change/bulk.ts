@@ -35,13 +35,13 @@ export interface Changed {
   readonly applied: number
 }
 
-/** Options for changes to many jobs. They are made in chunks of 500, each in a transaction of its own. */
+/** Options for changes to many jobs. They are applied in chunks of 500, each in its own transaction. */
 export interface Bulk {
   /** Counts the jobs that match and changes nothing. Default false. */
   dryRun?: boolean | undefined
   /** Called after each chunk with the number of jobs so far. */
   onProgress?: ((done: number) => void) | undefined
-  /** Ends the call between two chunks and rejects with its reason. Jobs changed until then stay changed. */
+  /** Aborts the call between two chunks and rejects with its reason. Jobs changed so far stay changed. */
   signal?: AbortSignal | undefined
 }
 
@@ -54,7 +54,7 @@ export interface StepOptions extends Bulk {
   /** Why, for the journal: at most 1 000 bytes. */
   why?: string | undefined
   /**
-   * Ends the call after this time, when the current chunk is done. `next` says where to go on.
+   * Ends the call after this time, when the current chunk is done. `next` is the cursor to resume from.
    * Default: when all jobs are done.
    *
    * @example
@@ -66,7 +66,7 @@ export interface StepOptions extends Bulk {
    */
   within?: Duration | undefined
   /**
-   * Where to go on: `next` of the step before, with the same ids or filter. Null begins. With a
+   * Where to resume: `next` of the previous step, with the same ids or filter. Null for the first step. With a
    * filter, later steps leave out jobs that were enqueued after the first one began, and `retry` also
    * those that ended after it. So a job that is retried and fails again is not retried by a later
    * step, or by a step that is repeated.
@@ -78,7 +78,7 @@ export const STEP_OPTIONS: readonly string[] = [...BULK_OPTIONS, 'by', 'why', 'w
 
 /** The result of `cancel`, `retry` and `reschedule`. */
 export interface ChangedStep extends Changed {
-  /** Where the next step begins. Null: all jobs are done. */
+  /** The cursor of the next step. Null: all jobs are done. */
   readonly next: Cursor | null
 }
 
@@ -97,7 +97,7 @@ export interface Change {
   readonly states: readonly JobState[]
   /**
    * Changes the jobs with these ids in these states (both as array literals). Returns the ids of those changed, and
-   * calls `skip` for those that it refuses.
+   * calls `skip` for those that it rejects.
    */
   readonly apply: (
     ids: string,
@@ -109,7 +109,7 @@ export interface Change {
 }
 
 /**
- * Changes made by hand to one job or many: cancel, retry, reschedule. The caller names them by id or by a filter.
+ * Manual changes to one job or many: cancel, retry, reschedule. The caller selects them by id or by a filter.
  *
  * A job may be moving between two tables when the statement looks for it, or be locked by another session.
  * Then the statement is sent again, ten times in about five seconds. It never waits for a lock, so that a change
@@ -177,7 +177,7 @@ async function counted(
 // Nothing is locked while jobs are only counted.
 const COUNTED = 5_000
 
-// Together a little over five seconds.
+// The delays add up to a little over five seconds.
 const REPEATS = 10
 const FIRST_PAUSE = 5
 
@@ -213,12 +213,12 @@ async function changed(
 function heldError(ids: ReadonlySet<string>): DatabaseError {
   const [first = ''] = ids
   return new DatabaseError(
-    `${ids.size === 1 ? `job ${first} is` : `${ids.size} jobs, ${first} the first, are`} locked by an open transaction. End that transaction (pg_stat_activity lists it) and call again. Jobs changed until now stay changed.`,
+    `${ids.size === 1 ? `job ${first} is` : `${ids.size} jobs, starting with ${first}, are`} locked by an open transaction. End that transaction (pg_stat_activity lists it) and call again. Jobs changed so far stay changed.`,
     { sqlstate: '55P03', statement: placesOfJobs.name, retryable: true, outcomeUnknown: false },
   )
 }
 
-/** Who makes a change, and why. Null if the caller did not say. Throws `InvalidOptionError`. */
+/** Who makes a change, and why. Null if the caller did not specify it. Throws `InvalidOptionError`. */
 export function saidBy({ by, why }: StepOptions): {
   readonly by: string | null
   readonly why: string | null

@@ -11,7 +11,7 @@ export type CancelParams = {
   readonly why: string | null
 }
 
-/** A cancelled job. For a running one that was only told to end all but the id is null. */
+/** A cancelled job. For a running one that only got a cancel request, all fields but the id are null. */
 export interface CancelledRow {
   readonly job_id: string
   readonly kind: string | null
@@ -79,7 +79,7 @@ asked as (
 ),
 ${toldWorkers('asked')}`
 
-/** The answer of a statement with `cancelling`. */
+/** The result of a statement with `cancelling`. */
 export const CANCELLED = `select done.job_id, done.kind, done.queue, done.run, null::text as dedup_key
 from (
   select job_id, kind, queue, run from gone

@@ -9,12 +9,12 @@ import { releaseRerunsOf } from '../dedup/rerun-statements.ts'
 import { createRelatives, emitCancelled } from '../workflow/relatives.ts'
 
 export interface CancelOptions extends StepOptions {
-  /** Ends running jobs at once, without waiting for their handlers. What these return is not recorded. Default false. */
+  /** Ends running jobs at once, without waiting for their handlers. Their results are not recorded. Default false. */
   force?: boolean | undefined
 }
 
 /**
- * Pending jobs end at once. For running jobs the worker is told, by a notification or within a second by polling,
+ * Pending jobs end at once. For running jobs the worker is informed, by a notification or within a second by polling,
  * and aborts the signal of the handler. With `force` the lease is deleted, so that the run can write nothing more.
  */
 export function cancel(
@@ -71,10 +71,10 @@ export function cancel(
 // children, which must not be cancelled through their parents first.
 const BY_LABEL = 'millrace migrate label'
 
-// In milliseconds. The caller does not wait until a million children are cancelled.
+// The caller does not wait until a million children are cancelled.
 const FOR_CHILDREN = 1_000
 
-/** Workers scan for what is left, so a failure here is none of the cancel. */
+/** Workers scan for what is left, so a failure here does not fail the cancel. */
 function tellRelatives(ids: readonly string[], context: BulkContext): Promise<void> {
   const end = context.clock.elapsed() + FOR_CHILDREN
   const isStopped = (): boolean => context.clock.elapsed() > end

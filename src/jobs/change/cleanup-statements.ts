@@ -8,7 +8,7 @@ export type CleanupParams = {
   readonly before: string
   /** Null: every kind. */
   readonly kind: string | null
-  /** Read on after this id. */
+  /** Continue after this id. */
   readonly after: string
   /** How many records the statement reads, matching or not. */
   readonly bound: number
@@ -20,7 +20,7 @@ export interface CleanupRow {
   readonly looked_until: string | null
 }
 
-// In the order of ids, so that no record is read twice. An index by the time of the end would be the largest of all
+// In the order of ids, so that no record is read twice. An index on the finish time would be the largest of all
 // indexes, and be written for every job that ends.
 const SEEN = `
 seen as materialized (

@@ -30,8 +30,8 @@ const BATCH = 1_000
 const COUNTED = 20_000
 
 /**
- * Deletes the records of ended jobs by hand, whatever their `keep` says, with payload, carry and journal. A statement
- * deletes 1 000 at most, the oldest jobs first. Jobs that have not ended are never deleted.
+ * Manually deletes the records of ended jobs, regardless of their `keep`, with payload, carry and journal. A statement
+ * deletes at most 1 000, the oldest jobs first. Jobs that have not ended are never deleted.
  */
 export async function cleanUp(
   filter: CleanupFilter,

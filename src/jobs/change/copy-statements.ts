@@ -6,7 +6,7 @@ import { RECORD_PLACES } from '../inspect/inspect-statements.ts'
 export type CopyParams = {
   readonly id: string
   readonly copy: string
-  /** Null: that of the job. */
+  /** Null: the payload of the original. */
   readonly payload: string | null
   readonly by: string | null
   readonly why: string | null

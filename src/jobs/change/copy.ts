@@ -10,26 +10,26 @@ import type { BulkContext } from './bulk.ts'
 import { copyJob } from './copy-statements.ts'
 
 export interface CopyOptions {
-  /** Another input. No schema checks it until a worker runs the job. Default: that of the job. */
+  /** A different input. It is not validated until a worker runs the job. Default: the input of the original. */
   input?: unknown
   /** Who copies, for the journal of the new job: at most 1 000 bytes. */
   by?: string | undefined
   /** Why, for the same journal: at most 1 000 bytes. */
   why?: string | undefined
   /**
-   * The id of the new job, a ULID. Use it if you may have to repeat the call: the same id again
-   * changes nothing. Default: a new id.
+   * The id of the new job, a ULID. Use it if you may have to repeat the call: a second call with the same id changes
+   * nothing. Default: a new id.
    */
   id?: string | undefined
 }
 
 export interface CopyContext extends BulkContext {
-  /** The most bytes of an input. */
+  /** The maximum size of an input, in bytes. */
   readonly maxPayload: number
 }
 
 /**
- * Enqueues a job like another one. The server copies what is stored, so this client need not know the kind or be able to
+ * Enqueues a copy of a job. The server copies what is stored, so this client need not know the kind or be able to
  * read the input.
  */
 export async function copy(

@@ -29,7 +29,7 @@ export function isRetriable({ plan, blockedBy }: PlannedJob): boolean {
   return plan !== null && blockedBy === null
 }
 
-/** Reads those of the jobs that are dead or cancelled, and decides what a retry does to each. */
+/** Reads the dead and cancelled jobs among the ids, and decides what a retry does to each. */
 export async function planJobs(
   runner: Runner,
   which: { readonly ids: string; readonly states: string },

@@ -36,7 +36,7 @@ const hookState = (row: string): string => `case
       ) then 'hook-has-run'
     end`
 
-// Those of the jobs that a retry can change, with what it needs to know of workflows. Of two hook states `max` is the
+// The jobs that a retry can change, with what it needs to know about workflows. Of two hook states `max` is the
 // stricter one. A call that an earlier retry has forgotten comes last, as it will when it begins again.
 export const retriableJobs: Statement<{ ids: string; states: string }, EndedRow> = statement(
   'retriable_jobs',
@@ -157,11 +157,11 @@ export type RedriveParams = {
   readonly hint_until: string
 }
 
-// Makes dead and cancelled jobs pending. The journal gets two entries a job: how it ended, and the retry. `= any` on the
-// primary key locks the rows in the order of ids, to avoid deadlocks. A job that retention deleted first is left out. A
-// message of an outbox returns to its place among those of its key, and take_turns will check the key. A workflow
-// that has run again since its plan was made is left out too, and so is a job whose hook has. The record of the hook is
-// locked and marked, so that a job and its hook are never both retried.
+// Makes dead and cancelled jobs pending. The journal gets two entries per job: how it ended, and the retry. `= any` on
+// the primary key locks the rows in the order of ids, to avoid deadlocks. A job that retention deleted first is left
+// out. A message of an outbox returns to its position among those of its key, and take_turns will check the key. A
+// workflow that has run again since its plan was made is left out too, and so is a job whose hook has. The record of
+// the hook is locked and marked, so that a job and its hook are never both retried.
 export const redriveJobs: Statement<RedriveParams, { job_id: string }> = statement(
   'redrive_jobs',
   `

@@ -32,11 +32,11 @@ export interface RetryResult extends ChangedStep {
   /** With `from`: the steps whose work is done again. */
   readonly repeated?: readonly KindStep[]
   /**
-   * Steps that completed after a failure which the handler threw again. The failed step runs again, but these are not
+   * Steps that completed after a failure which the handler rethrew. The failed step runs again, but these are not
    * undone. Check that none of them is a compensation, such as a refund.
    */
   readonly afterFailure?: readonly KindStep[]
-  /** Jobs that a hook keeps from the retry. */
+  /** Jobs whose retry is blocked by a hook. */
   readonly blocked?: readonly BlockedJob[]
   /** How many of the matched jobs are blocked, or have no step named `from`. */
   readonly skipped?: number
@@ -94,7 +94,7 @@ function checkFlag(option: string, value: unknown = false): boolean {
 
 interface Summary {
   add(job: PlannedJob): void
-  /** `isWhole`: the call has seen all jobs. If none of them has the step, this throws `InvalidOptionError`. */
+  /** `isComplete`: the call has seen all jobs. If none of them has the step, this throws `InvalidOptionError`. */
   resultOf(changed: ChangedStep, isWhole: boolean): RetryResult
 }
 

@@ -5,10 +5,10 @@ import { hintsOf } from '../enqueue/enqueue-statements.ts'
 export type RescheduleParams = {
   readonly ids: string
   readonly states: string
-  /** The new time, or the delay from now; both null: as before. A time in the past means now. */
+  /** The new time, or the delay from now; both null: unchanged. A time in the past means now. */
   readonly due_at: string | null
   readonly delay_ms: number | null
-  /** Null: as before. */
+  /** Null: unchanged. */
   readonly priority: number | null
   readonly by: string | null
   readonly why: string | null
@@ -23,8 +23,8 @@ interface RescheduledRow {
 
 // Changes pending jobs only. A claim that began earlier skips the changed row and takes it next time. The priority in `jobs`
 // changes as well, so that a later retry keeps it. A job that waits for the end of a run of its key no longer waits when
-// it gets a time. A message that waits behind another of its key keeps its place; the new time counts when it is next.
-// A suspended workflow keeps its time, which is that of its waits. Steps in backoff get the new time.
+// it gets a time. A message that waits behind another of its key keeps its position; the new time counts when it is
+// next. A suspended workflow keeps its time, which is that of its waits. Steps in backoff get the new time.
 export const rescheduleJobs: Statement<RescheduleParams, RescheduledRow> = statement(
   'reschedule_jobs',
   `

@@ -54,7 +54,7 @@ const EXPIRES_FIRST =
 function placeOf(to: Reschedule): Pick<RescheduleParams, 'due_at' | 'delay_ms' | 'priority'> {
   const { at, delay, priority } = checkOptions('reschedule()', to, ['at', 'delay', 'priority'])
   if (at !== undefined && delay !== undefined) {
-    throw new InvalidOptionError('delay', delay, 'there is an `at` too. Pass one of them.')
+    throw new InvalidOptionError('delay', delay, '`at` is also set. Pass only one of them.')
   }
   if (at === undefined && delay === undefined && priority === undefined) {
     throw new InvalidOptionError('reschedule', to, 'pass at, delay or priority')

@@ -1,4 +1,4 @@
-// A workflow that has recorded a step takes no merges: its later steps would get another input than its earlier
+// A workflow that has recorded a step accepts no merges: its later steps would get a different input than its earlier
 // ones. So for its dedup key it counts as running, also while it is pending.
 
 /** Whether the job of this row of `ready` has recorded a step. Failed attempts do not count. */

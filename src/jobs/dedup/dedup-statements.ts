@@ -14,7 +14,7 @@ export interface KeyLook {
   readonly merged_into: string | null
   readonly merged_as: string | null
   readonly merged_at: number | null
-  /** A running job with the same key that is not to be cancelled, or a workflow that has begun. */
+  /** A running job with the same key that is not to be cancelled, or a workflow that has started. */
   readonly running: string | null
   /** The waiting job to merge with. The version of its row guards the merge. */
   readonly job_id: string | null
@@ -24,7 +24,7 @@ export interface KeyLook {
   readonly failures: number | null
   readonly priority: number | null
   readonly is_rerun: boolean | null
-  /** In milliseconds since the epoch. Null also if it waits for something else than a time. */
+  /** In milliseconds since the epoch. Also null if it waits for something other than a time. */
   readonly due_at: number | null
   readonly expires_at: number | null
   readonly created_at: number | null
@@ -103,22 +103,22 @@ export const lookBesideWorkflows: Statement<{ asks: string }, KeyLook> = stateme
   look(begunWorkflow('x'), `not ${hasSteps('r')}`),
 )
 
-/** A waiting job after one or more merges (`merge-plan.ts`). Members that are left out do not change. */
+/** A waiting job after one or more merges (`merge-plan.ts`). Omitted fields do not change. */
 export interface MergeRow {
   readonly job_id: string
   readonly row_place: string
   readonly row_version: string
-  /** Left out if all decisions were `keep`, and so are the next five members. */
+  /** Omitted if all decisions were `keep`, and so are the next five fields. */
   readonly payload?: string
   readonly queue?: string
   readonly priority?: number
   readonly lease_ms?: number
-  /** With a payload, these two are null if they are left out. */
+  /** With a payload, these two are null if they are omitted. */
   readonly options?: string | undefined
   readonly expires_at?: string | undefined
   readonly due_at?: string | undefined
   readonly carry?: string | undefined
-  /** A `replace` makes it start anew: without failures, and without the stored carry. */
+  /** A `replace` makes it start over: without failures, and without the stored carry. */
   readonly is_replaced?: boolean
   readonly entries: readonly MergeEntry[]
 }

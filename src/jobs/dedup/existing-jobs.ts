@@ -12,12 +12,12 @@ import type { MergePlan } from './merge-plan.ts'
 import { placeBesideWorkflows, placeIndependent, placeKeyed } from './place-statements.ts'
 import { announceRerun } from './rerun-statements.ts'
 
-/** What becomes of the new jobs of one key. Those that it leaves out are decided in the next attempt. */
+/** The decisions about the new jobs of one key. Jobs that it omits are decided in the next attempt. */
 interface KeyDecision {
   readonly kind: string
   readonly independent: KeyedJob[]
   plan: MergePlan | null
-  /** They hold only if the plan is written. */
+  /** Valid only if the plan is written. */
   readonly outcomes: Outcomes
   /** The first job that found a running job of its key and no waiting one. */
   besideRunning?: KeyedJob
@@ -104,7 +104,7 @@ async function addMerge(
     // It must not be inserted before the merges of earlier calls are certain.
     if (plan.row.entries.length > 0) return false
     decision.independent.push(job)
-    // With an id of the caller's it may be the oldest job of the key now.
+    // With a custom id it may be the oldest job of the key now.
     return !job.hasGivenId
   } else {
     decision.plan = withMerge(
@@ -169,7 +169,7 @@ const OUTCOMES: Readonly<Record<MergeEntry['decision'], EnqueueResult['outcome']
   merge: 'merged',
 }
 
-/** If the id was enqueued before: `kept`, or what an earlier try of this very call did. */
+/** If the id was enqueued before: `kept`, or what an earlier attempt of this same call did. */
 function earlierResult(
   job: KeyedJob,
   look: KeyLook,
@@ -185,7 +185,7 @@ function earlierResult(
   return existingResult(job, look.merged_into, isNew ? OUTCOMES[decision] : 'kept')
 }
 
-/** With scope `live` a running job is enough, unless the kind wants a rerun. */
+/** With scope `live` a running job is enough, unless the kind has `rerun`. */
 function runningResult(job: KeyedJob, { running }: KeyLook): EnqueueResult | null {
   const { mode } = job.keyed
   const isEnough = mode.type === 'live' && !mode.rerun && running !== null

@@ -4,7 +4,7 @@ import type { LockRow } from './key-statements.ts'
 import { needsKeyLock } from './keyed-job.ts'
 import type { KeyedJob } from './keyed-job.ts'
 
-// The server has room for some 64 locks per connection, shared by all its sessions. A call that
+// The server has room for about 64 locks per connection, shared by all its sessions. A call that
 // locked 20 000 keys would fail, and other sessions with it.
 const MAX_KEY_LOCKS = 1_000
 

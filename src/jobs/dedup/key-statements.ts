@@ -9,9 +9,8 @@ export interface LockRow {
   readonly is_shared: boolean
 }
 
-// For keys with scope `live` or `record`: calls for the same key go one after another. This must be a statement
-// of its own, so that the next one sees what the call before has committed. The name of the channel
-// keeps namespaces apart.
+// For keys with scope `live` or `record`: calls for the same key are serialized. This must be a separate statement, so
+// that the next one sees what the previous call has committed. The name of the channel keeps namespaces apart.
 export const lockKeys: Statement<{ locks: string }, { locked: number }> = statement(
   'lock_keys',
   `
@@ -40,7 +39,7 @@ export interface ThrottleRow {
 // cancelled or is to be cancelled, its work was not done, and the next call takes the window.
 //
 // `held` sees the window as it was before this statement. If that one is over or void and another
-// call has just taken a new one, no id is returned, and the next try sees the new window. A
+// call has just taken a new one, no id is returned, and the next attempt sees the new window. A
 // repeated id takes no window and returns its own job. Windows are compared with the time of the
 // call, not with the current time: so the second of two jobs in one call never finds the window of
 // the first over. `is true` keeps the planner from the index on `until`, which cannot find a key. The

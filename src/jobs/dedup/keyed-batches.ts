@@ -63,7 +63,7 @@ export function createKeyedBatches({
   const waiting = new Map<string, Call[]>()
   // Keys whose calls are being written alone.
   const busy = new Set<string>()
-  // Keys whose last call met a job. The next one probably does too, and saves the attempt to insert.
+  // Keys whose last call found an existing job. The next one probably does too, and skips the attempt to insert.
   const taken = new Set<string>()
   let isRunning = false
 
@@ -177,7 +177,7 @@ export function createKeyedBatches({
 
   function writeAlone(call: Call, failure: Failure | undefined): Promise<EnqueueResult> {
     const requestedAt = failure?.requestedAt ?? instantText(call.at)
-    // If the batch may have committed, it counts as the first try.
+    // If the batch may have committed, it counts as the first attempt.
     let lost =
       failure?.error instanceof DatabaseError && failure.error.outcomeUnknown
         ? failure.error

@@ -14,12 +14,12 @@ import type { Results } from './keyed-enqueue.ts'
 /**
  * Enqueues the jobs with dedup keys of one `enqueueMany`. They are sorted by key, so that two calls
  * with the same keys wait for each other and do not deadlock. First all jobs whose keys are free
- * are inserted, many by one statement. The others meet existing jobs and are merged, also many at
- * once. If a key is there several times, its jobs go in rounds, in the order of the call.
+ * are inserted, many per statement. The others conflict with existing jobs and are merged, also many at once. If a key
+ * occurs several times, its jobs are written in rounds, in the order of the call.
  *
  * Inserts and merges take their locks one after the other. So if another call takes a key in
- * between, a deadlock is still possible. The server then ends one of the two calls, which goes back
- * to its savepoint and tries again.
+ * between, a deadlock is still possible. The server then aborts one of the two calls, which rolls back to its savepoint
+ * and tries again.
  */
 export interface KeyedBulk {
   /** Writes in the transaction of `runner`. Returns the result of each job with its index. */
@@ -32,7 +32,7 @@ export interface KeyedBulk {
 
 export interface Numbered {
   readonly job: KeyedJob
-  /** Its place in the call. */
+  /** Its position in the call. */
   readonly index: number
 }
 

@@ -10,7 +10,7 @@ export interface KeyedContext {
   readonly warn: Warn
   /** The time of the call. A retry passes the same time again. */
   readonly requestedAt: string
-  /** An earlier try may have committed. Then there is a job with this id and the time `requestedAt`. */
+  /** An earlier attempt may have committed. Then there is a job with this id and the time `requestedAt`. */
   readonly isUncertain: boolean
   /** The jobs were not inserted, because their keys are taken; keys that need a lock have it already. */
   readonly isMet?: boolean | undefined

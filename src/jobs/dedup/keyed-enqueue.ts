@@ -23,7 +23,7 @@ export type Results = ReadonlyMap<string, EnqueueResult>
  * Enqueues jobs that have a dedup key. The first job of a key is inserted under a unique index. A
  * later one reads the job that is there, decides in JavaScript whether to merge, and writes only if
  * that job has not changed in between; else it starts again. So no input gets lost, and none is
- * merged into a run that has already begun.
+ * merged into a run that has already started.
  *
  * The ids must differ. The jobs must be sorted by key, or two calls could deadlock.
  */
@@ -31,7 +31,7 @@ export async function writeKeyed(jobs: readonly KeyedJob[], write: KeyedWrite): 
   const { isMet = false } = write
   if (!isMet) await lockKeysOf(write.runner, jobs)
   let left = jobs
-  // With scope `live` there is mostly a job already, so the first attempt does not try to insert.
+  // With scope `live` there is usually a job already, so the first attempt does not try to insert.
   let mayInsert =
     !isMet && write.areKeysTaken !== true && !jobs.every(({ keyed }) => keyed.mode.type === 'live')
   for (let failed = 0; failed < MAX_ATTEMPTS; mayInsert = true) {
@@ -97,7 +97,7 @@ function groupsOf(jobs: readonly KeyedJob[]): readonly KeyGroup[] {
   return [...groups.values()]
 }
 
-/** If a job gets no outcome, the job that it met has changed meanwhile, and the caller tries again. */
+/** If a job gets no outcome, the existing job has changed meanwhile, and the caller tries again. */
 async function writeOnce(
   groups: readonly KeyGroup[],
   write: KeyedWrite,

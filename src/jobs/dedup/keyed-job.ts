@@ -19,12 +19,12 @@ export function needsKeyLock({ keyed: { mode } }: KeyedJob): boolean {
   return mode.type === 'live' || mode.type === 'record'
 }
 
-/** These modes keep the existing job as it is, and each has a statement of its own. */
+/** These modes keep the existing job as it is, and each has its own statement. */
 export function neverMerges({ keyed: { mode } }: KeyedJob): boolean {
   return mode.type === 'throttle' || mode.type === 'record'
 }
 
-/** The same text for jobs that meet each other. The name of a kind cannot contain U+0000. */
+/** The same string for jobs that are duplicates of each other. The name of a kind cannot contain U+0000. */
 export function keyOf({ kind, keyed }: KeyedJob): string {
   return `${kind}\u0000${keyed.key}`
 }

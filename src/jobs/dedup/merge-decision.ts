@@ -6,7 +6,7 @@ import { decisionFrom } from '../define/merge-rule.ts'
 import type { JournalEntry } from '../job.ts'
 import type { KeyedJob } from './keyed-job.ts'
 
-/** What happens to the waiting job. Input and carry are texts, ready to be written. */
+/** What happens to the waiting job. Input and carry are JSON text, ready to be written. */
 export type MergeStep =
   | { readonly type: 'keep' }
   | { readonly type: 'independent' }
@@ -35,7 +35,7 @@ export function hasMergeFunction({ keyed: { definition, mode } }: KeyedJob): boo
  * throws, the caller of `enqueue` gets the error, and the waiting job stays as it was.
  *
  * The stored input or carry of the waiting job may be unreadable. `'replace'` overwrites it. A
- * merge function cannot be called, so the new job becomes one of its own. The same happens if the
+ * merge function cannot be called, so the new job is inserted as an independent job. The same happens if the
  * row with the input is missing.
  */
 export async function decideMerge(
@@ -67,7 +67,7 @@ export async function decideMerge(
   }
 }
 
-/** What the merge function gets of the waiting job. Null: it cannot be read. */
+/** The waiting job, as passed to the merge function. Null: it cannot be read. */
 async function existingSide(
   { keyed: { definition } }: KeyedJob,
   {

@@ -5,7 +5,7 @@ import type { KeyedJob } from './keyed-job.ts'
 import type { ExistingJob, MergeStep } from './merge-decision.ts'
 
 /**
- * A waiting job, and the merges into it that are not written yet. Each new job of its key meets the result
+ * A waiting job, and the merges into it that are not written yet. Each new job of its key sees the result
  * of the ones before it, as if the calls were made one after another. One statement then writes them all.
  */
 export interface MergePlan extends ExistingJob {
@@ -68,7 +68,7 @@ export function withMerge(
   }
 }
 
-/** The job gets the input and options of the new one, the better priority and the later expiry. */
+/** The job gets the input and options of the new one, the higher priority and the later expiry. */
 function withInput(
   plan: MergePlan,
   {

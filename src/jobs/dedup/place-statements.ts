@@ -65,7 +65,7 @@ export const DUE: string = `
 
 /**
  * `asked_at` is the time of the call. A retry passes the same time again, and finds by it what an
- * earlier try has written. `$now` is the current time, which decides what has expired.
+ * earlier attempt has written. `$now` is the current time, which decides what has expired.
  */
 export type PlaceParams = {
   readonly asks: string

@@ -11,7 +11,8 @@ import type { PlaceParams } from './place-statements.ts'
 // index with this order: with `=`, the planner may walk the primary key.
 //
 // Under REPEATABLE READ the snapshot may be older than the lock, and miss a job. So each new job also writes the row
-// of its key in `throttles`. An upsert that meets a row which its snapshot cannot see fails with a serialization error.
+// of its key in `throttles`. An upsert that conflicts with a row which its snapshot cannot see fails with a
+// serialization error.
 //
 // A client that defines the kind with another scope takes no lock. If it has just inserted the key, no id is returned,
 // and the next attempt finds its job.

@@ -4,7 +4,7 @@ import type { Statement } from '../../database/statement.ts'
 import { hintsOf } from '../enqueue/enqueue-statements.ts'
 import { begunWorkflow } from './begun-workflows.ts'
 
-// Tells workers that a job waits for a rerun, so that they check for it. They hear it when the new
+// Notifies workers that a job waits for a rerun, so that they check for it. They receive it when the new
 // job is committed.
 export const announceRerun: Statement<{ hint_until: string }, { sent: number }> = statement(
   'announce_rerun',
@@ -19,7 +19,7 @@ export interface ReleasedRow {
   readonly waiting: boolean
 }
 
-/** How many one statement releases at most. If it releases so many, there may be more. */
+/** The batch size of one statement. If it releases this many, there may be more. */
 export const MOST_RELEASED = 500
 
 const RELEASED = `

@@ -11,7 +11,7 @@ import { InvalidOptionError } from '../../errors.ts'
 export type DedupKey<In> = string | ((input: In) => string | undefined)
 
 /**
- * When two jobs of a kind are the same. Each kind has its own keys.
+ * When two jobs of a kind are duplicates. Each kind has its own keys.
  *
  * - a key alone, or `scope: 'pending'`: if a job with the key is waiting, `enqueue` updates it (see
  *   `merge`) and creates no other;
@@ -19,8 +19,8 @@ export type DedupKey<In> = string | ((input: In) => string | undefined)
  *   With `rerun: true` it creates a job that waits, and runs once after the current run;
  * - `scope: 'record'`: a job in any state counts, until retention deletes its record. `enqueue` changes
  *   nothing and returns its id. It cannot be combined with `merge`;
- * - `throttle`: at most one job per key in this time;
- * - `debounce`: the job runs when no call has come for this time, with the last input, and at the
+ * - `throttle`: at most one job per key within this duration;
+ * - `debounce`: the job runs when there has been no call for this long, with the last input, and at the
  *   latest `atMost` after the first call. It never runs before the `delay` or `at` of the last call.
  *
  * @example
@@ -37,7 +37,7 @@ export type Dedup<In> =
       | { key: DedupKey<In>; debounce: Duration; atMost?: Duration | undefined }
     >
 
-/** What the `dedup` option asks for besides the key, checked. */
+/** The validated `dedup` option, without the key. */
 export type DedupMode =
   | { readonly type: 'pending' }
   | { readonly type: 'live'; readonly rerun: boolean }
@@ -45,13 +45,13 @@ export type DedupMode =
   | { readonly type: 'throttle'; readonly windowMs: number }
   | { readonly type: 'debounce'; readonly windowMs: number; readonly atMostMs: number | null }
 
-/** The `dedup` option of a kind, checked. */
+/** The `dedup` option of a kind, validated. */
 export interface DedupRule {
   readonly key: string | ((input: unknown) => unknown)
   readonly mode: DedupMode
 }
 
-/** The mode of a key that is given to `enqueue` when the kind has no `dedup`. */
+/** The mode of a key that is passed to `enqueue` when the kind has no `dedup`. */
 export const PENDING: DedupMode = { type: 'pending' }
 
 /** Checks the `dedup` option of a kind. Throws `InvalidOptionError` or `InvalidNameError`. */
@@ -69,7 +69,7 @@ export function readDedup(value: unknown): DedupRule {
     throw new InvalidOptionError(
       'dedup.key',
       given['key'],
-      'give a text, or a function of the input',
+      'pass a string, or a function of the input',
     )
   }
   return { key: keySource(given['key']), mode: readMode(given) }
@@ -87,13 +87,13 @@ function readMode(given: OptionsRead): DedupMode {
   const { scope, rerun, throttle, debounce, atMost } = given
   const ways = [scope, throttle, debounce].filter((way) => way !== undefined)
   if (ways.length > 1) {
-    throw new InvalidOptionError('dedup', given, 'give one of scope, throttle and debounce')
+    throw new InvalidOptionError('dedup', given, 'pass only one of scope, throttle and debounce')
   }
   if (rerun !== undefined && scope !== 'live') {
-    throw new InvalidOptionError('dedup.rerun', rerun, "it goes with scope: 'live'")
+    throw new InvalidOptionError('dedup.rerun', rerun, "it requires scope: 'live'")
   }
   if (atMost !== undefined && debounce === undefined) {
-    throw new InvalidOptionError('dedup.atMost', atMost, 'it goes with debounce')
+    throw new InvalidOptionError('dedup.atMost', atMost, 'it requires debounce')
   }
   if (throttle !== undefined) {
     return { type: 'throttle', windowMs: milliseconds('dedup.throttle', throttle) }
@@ -112,10 +112,10 @@ function readScope(scope: unknown, rerun: unknown): DedupMode {
   if (scope === undefined || scope === 'pending') return PENDING
   if (scope === 'record') return { type: 'record' }
   if (scope !== 'live') {
-    throw new InvalidOptionError('dedup.scope', scope, "give 'pending', 'live' or 'record'")
+    throw new InvalidOptionError('dedup.scope', scope, "pass 'pending', 'live' or 'record'")
   }
   if (rerun !== undefined && typeof rerun !== 'boolean') {
-    throw new InvalidOptionError('dedup.rerun', rerun, 'give true or false')
+    throw new InvalidOptionError('dedup.rerun', rerun, 'pass true or false')
   }
   return { type: 'live', rerun: rerun === true }
 }

@@ -17,7 +17,7 @@ import { ATTEMPT_OPTIONS, readAttemptOptions } from './step-options.ts'
 import type { AttemptSettings } from './step-options.ts'
 
 /**
- * What `defineJob` was given, checked. The rest of Millrace reads it with `definitionOf(kind)`; users
+ * The validated arguments of `defineJob`. The rest of Millrace reads it with `definitionOf(kind)`; users
  * do not see it. This folder must not import from Node: browsers load it through `millrace/define`.
  */
 export interface Definition {
@@ -28,7 +28,7 @@ export interface Definition {
   readonly keepsResult: boolean
   /** The carry of a first run. Null: the kind has no carry. */
   readonly carry: CarrySource | null
-  /** Null: jobs have a key only if the call gives one. */
+  /** Null: jobs have a key only if the call passes one. */
   readonly dedup: DedupRule | null
   readonly merge: MergeRule
   /** The schema of each signal. Missing if a copy of an earlier release defined the kind. */
@@ -37,9 +37,9 @@ export interface Definition {
   readonly steps?: AttemptSettings
   /** Missing if the kind has none. */
   readonly hooks?: readonly Hook[]
-  /** The options that were given as values. */
+  /** The options that were passed as values. */
   readonly settings: Settings
-  /** The options that were given as functions of the input. */
+  /** The options that were passed as functions of the input. */
   readonly derived: readonly Derived[]
 }
 
@@ -69,7 +69,7 @@ export function definitionOf(kind: object): Definition {
 // From the global registry, so that a kind also works if the process has loaded this package twice.
 export const definition: unique symbol = Symbol.for('millrace.definition')
 
-/** The hidden member of every kind. */
+/** The hidden property of every kind. */
 export interface Defined {
   readonly [definition]: Definition
 }
@@ -117,7 +117,7 @@ export function definitionFrom(name: string, options: object): Definition {
 }
 
 /**
- * The carry that a job begins with; undefined if the kind has none. A copy each time: the definition
+ * The carry that a job starts with; undefined if the kind has none. A copy each time: the definition
  * has one object for the whole process, and a handler that changes it would change every later job.
  */
 export function initialCarry({ carry }: Definition, input: unknown): unknown {
@@ -157,9 +157,9 @@ function encodeCarry(carry: unknown): string {
   try {
     return encodeJson(carry)
   } catch (cause) {
-    const why = cause instanceof Error ? cause.message : 'JSON cannot hold it'
+    const why = cause instanceof Error ? cause.message : 'it is not JSON-serializable'
     throw new InvalidOptionError('carry', carry, {
-      text: `${why}. Give a value that JSON can hold.`,
+      text: `${why}. Pass a JSON-serializable value.`,
       cause,
     })
   }
@@ -176,6 +176,6 @@ function schemaIn(option: 'input' | 'result', given: OptionsRead): Schema | null
   throw new InvalidOptionError(
     option,
     schema,
-    'it is no Standard Schema. Pass one of zod, valibot or arktype, or typed<T>().',
+    'it is not a Standard Schema. Pass a schema from zod, valibot or arktype, or typed<T>().',
   )
 }

@@ -12,7 +12,7 @@ import { joinOptions } from './trace-context.ts'
 export interface HookInput<Input = unknown, Reason = DeadReason | 'cancelled'> {
   readonly id: string
   readonly kind: string
-  /** As `enqueue` got it. Null if the job has no input. */
+  /** As passed to `enqueue`. Null if the job has no input. */
   readonly input: Input
   readonly reason: Reason
   /** Null if the job has expired or was cancelled. */

@@ -4,7 +4,7 @@ import { byteLength } from '../../core/text.ts'
 import { InvalidInputError, PayloadTooLargeError } from '../../errors.ts'
 import type { Definition } from './definition.ts'
 
-// The input is stored as the caller gave it. The worker parses it again, with the schema of its own
+// The input is stored as the caller passed it. The worker parses it again, with the schema of its own
 // release, before it calls the handler. No input (undefined) is stored as JSON null.
 
 /** The text to store. Throws `PayloadTooLargeError`, or `InvalidInputError` with the path of the bad value. */
@@ -29,11 +29,11 @@ export function encodeInput(
 export function parseInput({ name, input: schema }: Definition, input: unknown): unknown {
   if (schema !== null) return validate(schema, name, input)
   if (input === undefined) return undefined
-  const message = 'this kind takes no input. Pass none, or give it one in defineJob()'
+  const message = 'this kind takes no input. Pass none, or declare an input in defineJob()'
   throw new InvalidInputError(name, [{ message, path: [] }])
 }
 
-/** As `inputFrom`, of the stored text. Throws `SyntaxError` too. */
+/** Like `inputFrom`, for the stored text. Also throws `SyntaxError`. */
 export function readInput(definition: Definition, payload: string): unknown {
   return inputFrom(definition, decodeJson(payload))
 }

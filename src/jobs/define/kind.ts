@@ -28,7 +28,7 @@ export interface KindTypes {
  */
 export interface JobKind<T extends KindTypes = KindTypes> {
   readonly name: T['name']
-  // Never there at run time. A single covariant member, so that every kind can be assigned to `JobKind`.
+  // Never set at run time. A single covariant property, so that every kind can be assigned to `JobKind`.
   readonly '~types'?: T | undefined
   /**
    * Whether a job is of this kind. If so, TypeScript knows the types of its input and result.
@@ -58,7 +58,7 @@ export type ResultOf<K extends JobKind> = TypesOf<K>['result']
 
 // Records are in this file because a kind and its records need each other's types.
 
-/** What the record of a job has in every state. */
+/** The fields that a job record has in every state. */
 export interface JobFacts<K extends JobKind = JobKind> {
   readonly id: string
   readonly kind: NameOf<K>
@@ -66,13 +66,13 @@ export interface JobFacts<K extends JobKind = JobKind> {
   /** From 0 (first) to 9 (last). */
   readonly priority: number
   readonly dedupKey: string | null
-  /** As `enqueue` got it. The handler gets what the schema returns for it. */
+  /** As passed to `enqueue`. The handler gets what the schema returns for it. */
   readonly input: InputOf<K>
   /**
    * What earlier runs saved for the next one. Null while it is the kind's default, or if the kind has no carry.
    */
   readonly carry: CarryOf<K> | null
-  /** How many runs have begun. */
+  /** How many runs have started. */
   readonly run: number
   readonly failures: number
   /** At this number of failures the job is dead. */
@@ -88,7 +88,7 @@ export interface JobFacts<K extends JobKind = JobKind> {
   readonly traceId: string | null
 }
 
-/** A job that waits: for a worker, for its time, or for its next run. */
+/** A job that waits: for a worker, for its due time, or for its next run. */
 export type PendingJob<K extends JobKind = JobKind> = JobFacts<K> & {
   readonly state: 'pending'
   /** `retrying` after a failure, `paused` by its handler. Otherwise `due`, or `scheduled` for later. */
@@ -115,10 +115,10 @@ export type RunningJob<K extends JobKind = JobKind> = JobFacts<K> & {
   readonly progress: Progress | null
 }
 
-/** What the record of a job has once the job has ended. */
+/** The fields that a job record has once the job has ended. */
 export interface Ended {
   readonly finishedAt: Date
-  /** When the last run began. Null if the job never ran. */
+  /** When the last run started. Null if the job never ran. */
   readonly startedAt: Date | null
   readonly worker: string | null
   readonly note: string | null
@@ -148,7 +148,7 @@ export type FinishedJob<K extends JobKind = JobKind> =
   | CancelledJob<K>
 
 /**
- * A job as it was when it was read. Check `state` to get at the members that only some states have.
+ * A job as it was when it was read. Check `state` to access the fields that only some states have.
  *
  * @example
  * const job = await mill.jobs.get(charge, id)
@@ -180,13 +180,13 @@ export interface JobOptions<
   Cancelled extends JobKind = JobKind,
 > extends Derivable<SchemaOut<S>> {
   /**
-   * The type of the input: a Standard Schema (zod, valibot, arktype), which also checks each input,
+   * The type of the input: a Standard Schema (zod, valibot, arktype), which also validates each input,
    * or `typed<T>()`, which does not. Without it the kind takes no input.
    */
   input?: (S & MustBeJson<SchemaIn<S>, 'input'>) | undefined
   /**
-   * The type of what the handler returns. Without it no result is stored. The schema does not check
-   * results: by then the handler has done its work, and an error could not undo it.
+   * The type of what the handler returns. Without it no result is stored. The schema does not validate results: by then
+   * the handler has done its work, and an error could not undo it.
    */
   result?: (R & MustBeJson<SchemaIn<R>, 'result'>) | undefined
   /**
@@ -194,14 +194,14 @@ export interface JobOptions<
    * the last one left. Each run gets a copy.
    */
   carry?: ((Carry | ((input: SchemaOut<S>) => Carry)) & MustBeJson<Carry, 'carry'>) | undefined
-  /** When two jobs are the same, so that only one of them runs. Default: never. */
+  /** When two jobs are duplicates, so that only one of them runs. Default: never. */
   dedup?: Dedup<SchemaOut<S>> | undefined
   /**
    * What `enqueue` does if a job with the same key is already waiting. Default `'replace'`: it gets
    * the new input.
    */
   merge?: Merge<SchemaIn<S>, NoInfer<Carry>> | undefined
-  /** What can be sent to a job until it ends: for each name the type of its data. See `run.waitFor`. */
+  /** The signals that can be sent to a job until it ends: for each name the type of its data. See `run.waitFor`. */
   signals?: DeclaredSignals<Sigs> | undefined
   /** The defaults for `run.step` and for `run.transaction` with a name. */
   steps?: AttemptOptions | undefined
@@ -226,9 +226,9 @@ type NoSignals = Record<never, never>
 
 /**
  * Defines a kind of job. It has no connection and no handler, so the code that enqueues and the
- * code that works can both import it. All options have defaults: see `StampedOptions`.
+ * code that handles it can both import it. All options have defaults: see `StampedOptions`.
  *
- * Throws `InvalidNameError` if the name is blank, longer than 200 bytes or begins with `millrace.`,
+ * Throws `InvalidNameError` if the name is blank, longer than 200 bytes or starts with `millrace.`,
  * and `InvalidOptionError` if an option does not exist or is out of range.
  *
  * @example

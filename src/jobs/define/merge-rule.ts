@@ -2,16 +2,16 @@ import { InvalidOptionError } from '../../errors.ts'
 import type { JournalEntry } from '../job.ts'
 import type { DedupRule } from './dedup-options.ts'
 
-/** What a merge function gets of the new job. */
+/** The new job, as passed to a merge function. */
 export interface MergeSide<In, Carry> {
   readonly input: In
   readonly carry: Carry
 }
 
-/** What a merge function gets of the job that is waiting. */
+/** The waiting job, as passed to a merge function. */
 export interface MergeExisting<In, Carry> extends MergeSide<In, Carry> {
   readonly id: string
-  /** How many runs have begun. */
+  /** How many runs have started. */
   readonly run: number
   readonly failures: number
   readonly journal: readonly JournalEntry[]
@@ -19,7 +19,7 @@ export interface MergeExisting<In, Carry> extends MergeSide<In, Carry> {
 
 type Merged<In, Carry> = [Carry] extends [undefined] ? { input: In } : { input: In; carry: Carry }
 
-/** What a merge function may return: a word, or the input (and carry) that the waiting job gets. */
+/** What a merge function may return: the name of a strategy, or the input (and carry) that the waiting job gets. */
 export type MergeDecision<In, Carry> = 'keep' | 'replace' | 'independent' | Merged<In, Carry>
 
 /**
@@ -28,8 +28,8 @@ export type MergeDecision<In, Carry> = 'keep' | 'replace' | 'independent' | Merg
  * - `'replace'` (default): the waiting job gets the new input;
  * - `'keep'`: the waiting job stays as it is;
  * - `'independent'`: both jobs run;
- * - a function decides, and can combine the inputs. It must not be async. Inputs are as they were
- *   given to `enqueue`, before the schema changed them.
+ * - a function decides, and can combine the inputs. It must not be async. Inputs are as they were passed to `enqueue`,
+ *   before the schema transformed them.
  *
  * @example
  * defineJob('recount', {
@@ -52,12 +52,12 @@ export type Merge<In, Carry> =
       incoming: MergeSide<In, Carry>,
     ) => MergeDecision<In, Carry>)
 
-/** The `merge` option of a kind, checked: a word or a function. */
+/** The `merge` option of a kind, validated: a strategy or a function. */
 export type MergeRule = MergeWord | ((existing: unknown, incoming: unknown) => unknown)
 
 export type MergeWord = 'keep' | 'replace' | 'independent'
 
-/** A checked decision: a word, or the input and carry that the waiting job gets. */
+/** A validated decision: a strategy, or the input and carry that the waiting job gets. */
 export type Decision = MergeWord | { readonly input: unknown; readonly carry: unknown }
 
 const WORDS: ReadonlySet<unknown> = new Set(['keep', 'replace', 'independent'])
@@ -78,21 +78,21 @@ export function readMerge(value: unknown, dedup: DedupRule | null = null): Merge
   throw new InvalidOptionError(
     'merge',
     value,
-    "give 'keep', 'replace', 'independent' or a function of both jobs",
+    "pass 'keep', 'replace', 'independent' or a function of both jobs",
   )
 }
 
 /**
- * Checks what a merge function returned. A promise is refused: when it settles, the job that the
+ * Checks what a merge function returned. A promise is not allowed: when it settles, the job that the
  * function decided about may have started.
  */
 export function decisionFrom(returned: unknown, hasCarry: boolean): Decision {
   if (isWord(returned)) return returned
-  // Refused below. If the promise rejects later, that must not end the process as an unhandled rejection.
+  // The error is thrown below. If the promise rejects later, that must not end the process as an unhandled rejection.
   if (returned instanceof Promise) returned.catch(() => undefined)
   if (isObject(returned) && 'input' in returned && !('then' in returned)) {
     const carry = 'carry' in returned ? returned.carry : undefined
-    // A carry is an error if the kind has none: it would be dropped without a word.
+    // A carry is an error if the kind has none: it would be dropped silently.
     if (hasCarry ? 'carry' in returned : carry === undefined)
       return { input: returned.input, carry }
   }
@@ -100,7 +100,7 @@ export function decisionFrom(returned: unknown, hasCarry: boolean): Decision {
   throw new InvalidOptionError(
     'merge',
     returned,
-    `a merge function returns 'keep', 'replace', 'independent' or ${shape}, and no promise`,
+    `a merge function must return 'keep', 'replace', 'independent' or ${shape}, not a promise`,
   )
 }
 

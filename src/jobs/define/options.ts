@@ -17,20 +17,19 @@ import { readOption, readOptions, STAMPED_OPTIONS } from './stamped-options.ts'
 import { joinOptions } from './trace-context.ts'
 
 /**
- * Options of one `enqueue`. They come before those of the kind. All of `StampedOptions` can be
- * given, as values. `delay` or `at` says when the job may run, at the earliest; default now. A time
- * in the past means now.
+ * Options of one `enqueue`. They override those of the kind. All of `StampedOptions` can be passed, as values. `delay`
+ * or `at` sets the earliest time at which the job may run; default now. A time in the past means now.
  *
  * @example
  * await mill.enqueue(welcome, { userId }, { delay: '5m', priority: 'high' })
  */
 export type EnqueueOptions = StampedOptions & {
   /**
-   * An id of your own, a ULID. Use it if you may have to repeat the call: while there is a record
-   * of the job, the same id again changes nothing. Default: a new id.
+   * A custom id, a ULID. Use it if you may have to repeat the call: while there is a record
+   * of the job, a second call with the same id changes nothing. Default: a new id.
    */
   id?: string | undefined
-  /** The dedup key of this job, in place of the one that the kind gives it. */
+  /** The dedup key of this job, instead of the one from the kind. */
   dedup?: string | undefined
 } & OneOf<{ delay?: Duration | undefined } | { at?: Date | undefined }>
 
@@ -40,7 +39,7 @@ export type InputArgs<K extends JobKind, Options> =
     ? [input?: InputOf<K>, options?: Options]
     : [input: InputOf<K>, options?: Options]
 
-/** All that is stored with a job besides its id and payload. Times are in milliseconds since the epoch. */
+/** Everything that is stored with a job besides its id and payload. Times are in milliseconds since the epoch. */
 export interface Stamp {
   readonly queue: string
   readonly priority: number
@@ -88,7 +87,7 @@ export function stampOptions(
 
 export interface StampContext {
   readonly options: EnqueueOptions
-  /** The options that queues have for jobs that come without. Default none. */
+  /** The default options of queues. Default none. */
   readonly queues?: Pick<KnownDefaults, 'defaultsOf'> | undefined
 }
 
@@ -146,7 +145,7 @@ function withHooks(
   defaultsOf: DefaultsOf,
 ): string | null {
   if (hooks === undefined) return policyText
-  // A workflow may end during its first step, with nothing in its log. A retry must still know what it is.
+  // A workflow may end during its first step, with nothing in its step log. A retry must still know what it is.
   const isWorkflow = (signals?.size ?? 0) + Object.keys(steps ?? {}).length > 0
   let text = isWorkflow ? joinOptions(policyText, '{"isWorkflow":true}') : policyText
   for (const { option, definition } of hooks)
@@ -188,7 +187,7 @@ function givenOr(given: number | null | undefined, fallback: number | null): num
 
 function timingFrom({ delay, at }: OptionsRead): Pick<Stamp, 'delayMs' | 'at'> {
   if (delay !== undefined && at !== undefined) {
-    throw new InvalidOptionError('delay', delay, 'there is an `at` too. Give one of them.')
+    throw new InvalidOptionError('delay', delay, '`at` is also set. Pass only one of them.')
   }
   return {
     delayMs: delay === undefined ? null : milliseconds('delay', delay, { zero: true }),

@@ -42,7 +42,7 @@ export const DEFAULT_POLICY: Policy = Object.freeze({
 /** The text to store: what differs from the defaults, as JSON. Null if nothing does. */
 export function encodePolicy(policy: Policy): string | null {
   const { failures, crashes, backoff, leaseMs, timeoutMs, keep } = policy
-  // JSON leaves out members that are undefined.
+  // JSON omits properties that are undefined.
   const text = JSON.stringify({
     failures: unlessDefault(failures, DEFAULT_POLICY.failures),
     crashes: unlessDefault(crashes, DEFAULT_POLICY.crashes),
@@ -55,8 +55,8 @@ export function encodePolicy(policy: Policy): string | null {
 }
 
 /**
- * Reads what `encodePolicy` wrote. A member that is missing or wrong gets its default, so that the
- * job can still run: the row may have been written by hand, or by a later release.
+ * Reads what `encodePolicy` wrote. A field that is missing or invalid gets its default, so that the
+ * job can still run: the row may have been written manually, or by a later release.
  */
 export function decodePolicy(text: string | null): Policy {
   if (text === null) return DEFAULT_POLICY
@@ -64,7 +64,7 @@ export function decodePolicy(text: string | null): Policy {
   return latest.policy
 }
 
-// Jobs that are claimed together mostly have the same policy.
+// Jobs that are claimed together usually have the same policy.
 let latest: { readonly text: string; readonly policy: Policy } = {
   text: '{}',
   policy: DEFAULT_POLICY,
@@ -87,7 +87,7 @@ function policyFrom(text: string): Policy {
   }
 }
 
-/** The policy of a job in a worker that has a limit of failures of its own: the lower one counts. */
+/** The policy of a job in a worker that has its own failure limit: the lower one applies. */
 export function stricter(policy: Policy, failures: number | null): Policy {
   return failures === null || failures >= policy.failures ? policy : { ...policy, failures }
 }

@@ -5,7 +5,7 @@ import { readOption, STAMPED_OPTIONS } from './stamped-options.ts'
 import type { Settings, StampedOptions } from './stamped-options.ts'
 
 /**
- * Options for the jobs of a queue, where neither the call nor the kind sets them.
+ * Default options for the jobs of a queue. They apply where neither the call nor the kind sets them.
  *
  * @example
  * await mill.queues.set('mail', { retry: { failures: 3 }, timeout: '1m' })
@@ -24,7 +24,7 @@ export interface KnownDefaults {
 const OPTIONS = STAMPED_OPTIONS.filter((option) => option !== 'queue')
 
 /**
- * The text to store, as it was given, so that people can read it. Null if no option is set. Throws
+ * The JSON to store, with the options as passed, so that people can read it. Null if no option is set. Throws
  * `InvalidOptionError`.
  */
 export function encodeDefaults(defaults: QueueDefaults): string | null {
@@ -35,7 +35,7 @@ export function encodeDefaults(defaults: QueueDefaults): string | null {
     throw new InvalidOptionError(
       'expires',
       given['expires'],
-      'for a queue, give a duration from the enqueue. With a date, all later jobs would expire at once.',
+      'for a queue, pass a duration from the enqueue. With a date, all later jobs would expire at once.',
     )
   }
   if (set.length === 0) return null
@@ -57,7 +57,7 @@ export function decodeDefaults(text: string): Settings {
   return settings
 }
 
-/** What was stored, as it was given. */
+/** The stored defaults, as they were passed. */
 export function defaultsFrom(text: string): QueueDefaults {
   return membersOf(text)
 }

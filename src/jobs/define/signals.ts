@@ -46,6 +46,8 @@ export function signalSchema(
   )
 }
 
-const NO_OBJECT = 'give a schema for each name, as { approved: typed<{ by: string }>() }.'
-const HAS_COLON = 'a colon begins the suffix of one signal. Declare only the part before it.'
-const NO_SCHEMA = 'it is no Standard Schema. Pass one of zod, valibot or arktype, or typed<T>().'
+const NO_OBJECT = 'pass a schema for each name, such as { approved: typed<{ by: string }>() }.'
+const HAS_COLON =
+  'a colon separates the name of a signal from its suffix. Declare only the part before it.'
+const NO_SCHEMA =
+  'it is not a Standard Schema. Pass a schema from zod, valibot or arktype, or typed<T>().'

@@ -32,10 +32,10 @@ export interface Retry {
   backoff?: Backoff | undefined
 }
 
-/** How long the record of a job stays after the job has ended. 0: until the next cleanup. */
+/** How long the record of a job is kept after the job has ended. 0: until the next cleanup. */
 export type Keep = Duration | 'forever'
 
-/** How long records stay, by how the job ended. Default 7 days; 30 days for dead jobs. */
+/** How long records are kept, by final state. Default 7 days; 30 days for dead jobs. */
 export interface KeepOptions {
   completed?: Keep | undefined
   cancelled?: Keep | undefined
@@ -61,17 +61,17 @@ export interface StampedOptions {
   /** How long one run may take. A run that takes longer has failed. At most 24 days. Default: no limit. */
   timeout?: Duration | undefined
   /**
-   * A job that still waits then is dead, also if it waits for a retry or after a pause. A run that
-   * has begun goes on. A duration from the enqueue, or a `Date`. Default: never.
+   * A job that is still pending at this time is dead, even if it waits for a retry or after a pause. A run that has
+   * already started continues. A duration from the enqueue, or a `Date`. Default: never.
    */
   expires?: Duration | Date | undefined
-  /** How long the record stays after the end. Default 7 days; 30 days for dead jobs. */
+  /** How long the record is kept after the job has ended. Default 7 days; 30 days for dead jobs. */
   keep?: KeepOptions | undefined
 }
 
 /**
- * Stamped options, checked and flat. The call, the kind and the queue can each give some of them, and
- * the nearest wins member by member: a call with `retry: { failures: 3 }` keeps the backoff of the kind.
+ * Stamped options, validated and flattened. The call, the kind and the queue can each set some of them, and the most
+ * specific wins field by field: a call with `retry: { failures: 3 }` keeps the backoff of the kind.
  */
 export interface Settings {
   readonly queue?: string
@@ -84,7 +84,7 @@ export interface Settings {
   readonly crashes?: number
   readonly backoff?: Curve
   readonly timeoutMs?: number
-  /** How long the record stays, in milliseconds. Null: forever. */
+  /** How long the record is kept, in milliseconds. Null: forever. */
   readonly keepCompleted?: number | null
   readonly keepCancelled?: number | null
   readonly keepDead?: number | null
@@ -127,7 +127,7 @@ export const STAMPED_OPTIONS: readonly StampedOption[] = [
   'keep',
 ]
 
-// A timer of Node holds at most 2³¹ ms, a little more than 24 days.
+// A Node.js timer can wait at most 2³¹ ms, a little more than 24 days.
 const MAX_TIMER = 24 * 86_400_000
 
 const PRIORITIES: ReadonlyMap<unknown, number> = new Map([
@@ -145,7 +145,7 @@ function readPriority(value: unknown): number {
   throw new InvalidOptionError(
     'priority',
     value,
-    "give 'high', 'normal' or 'low', or a whole number from 0 (first) to 9 (last).",
+    "pass 'high', 'normal' or 'low', or an integer from 0 (first) to 9 (last).",
   )
 }
 

@@ -9,7 +9,7 @@ import type { Retry } from './stamped-options.ts'
 /** How a step of a workflow is attempted. These are not stored with the job, so a release can change them. */
 export interface AttemptOptions {
   /**
-   * Retries the step in place: its promise stays pending, and the run goes on. A backoff over a minute ends the run.
+   * Retries the step in place: its promise stays pending, and the run continues. A backoff over a minute ends the run.
    * Defaults: the job's `failures`, and an exponential backoff from 1 s, at most 30 s.
    */
   retry?: Omit<Retry, 'crashes'> | undefined
@@ -17,7 +17,7 @@ export interface AttemptOptions {
   timeout?: Duration | undefined
 }
 
-/** Checked `AttemptOptions`. Those of a step override those of its kind field by field. */
+/** Validated `AttemptOptions`. Those of a step override those of its kind field by field. */
 export interface AttemptSettings {
   readonly isInPlace?: true
   readonly failures?: number

@@ -2,21 +2,21 @@ import { decodeJson } from '../../core/json.ts'
 import type { TraceContext } from '../../core/contracts/tracing.ts'
 
 /**
- * A traced job has its trace context among its stored options, as the members `traceparent` and
- * `tracestate`. So other jobs cost nothing, and releases that do not know the members ignore them.
+ * A traced job has its trace context among its stored options, as the fields `traceparent` and
+ * `tracestate`. So other jobs cost nothing, and releases that do not know the fields ignore them.
  */
 export function withTraceContext(options: string | null, context: TraceContext): string {
   return joinOptions(options, JSON.stringify(context))
 }
 
-/** Joins two JSON objects without parsing them. The second must have a member. */
+/** Joins two JSON objects without parsing them. The second must not be empty. */
 export function joinOptions(options: string | null, own: string): string {
   return options === null ? own : `${options.slice(0, -1)},${own.slice(1)}`
 }
 
 /** The trace context among the stored options of a job. */
 export function traceContextOf(options: string | null): TraceContext | null {
-  // Spares most jobs the parsing.
+  // Avoids parsing for most jobs.
   if (options?.includes('"traceparent"') !== true) return null
   const stored = parsed(options)
   if (typeof stored !== 'object' || stored === null || !('traceparent' in stored)) return null

@@ -28,7 +28,7 @@ import type { NewJob } from './new-job.ts'
  * inputs were read once, and cannot be read again.
  */
 export interface BulkEnqueue {
-  /** In a transaction of the client's own. */
+  /** In the client's own transaction. */
   own(chunks: NewJobChunks): Promise<readonly EnqueueResult[]>
   /** In the caller's transaction. */
   on(runner: Runner, chunks: NewJobChunks): Promise<readonly EnqueueResult[]>
@@ -89,7 +89,7 @@ export function createBulkEnqueue(options: BulkOptions): BulkEnqueue {
     return attempt(lane, all, { requestedAt, isUncertain: false, isReading: true })
   }
 
-  /** A transaction of the application may hold one of the keys or ids. So this has lanes of its own too. */
+  /** A transaction of the application may hold one of the keys or ids. So this has its own lanes too. */
   async function writeWaiting(all: readonly Batch[]): Promise<readonly EnqueueResult[]> {
     const isTransient = transientForKeyed(clock)
     await withRetries({ clock, until: forever, isTransient }, () =>

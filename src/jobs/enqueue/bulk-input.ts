@@ -4,8 +4,8 @@ import type { NewJob } from './new-job.ts'
 import { bytesOf } from './insert.ts'
 
 /**
- * The jobs of one `enqueueMany` as they are read: in lists of up to 500, much less than fits a
- * statement. A step of an async generator takes longer than preparing a job, and each list goes
+ * The jobs of one `enqueueMany` as they are read: in arrays of up to 500, much less than fits a
+ * statement. A step of an async generator takes longer than preparing a job, and each array goes
  * through several generators.
  */
 export type NewJobChunks = AsyncIterable<readonly NewJob[]>
@@ -14,8 +14,8 @@ const CHUNK_JOBS = 500
 const CHUNK_BYTES = 500_000
 
 /**
- * Reads and checks each input when it is needed. If an input had to be awaited, its chunk goes on at
- * once, because the next input may be awaited too. A source that is not read to its end is closed.
+ * Reads and checks each input when it is needed. If an input had to be awaited, its chunk is yielded at once, because
+ * the next input may be awaited too. A source that is not read to its end is closed.
  */
 export async function* newJobChunks<Input>(
   inputs: Iterable<Input> | AsyncIterable<Input>,
@@ -69,7 +69,7 @@ export async function* batchesOf(chunks: NewJobChunks): Batches {
   if (jobs.length > 0) yield { jobs, isLast: true }
 }
 
-/** Reads all batches before it gives the first. */
+/** Reads all batches before it yields the first. */
 export async function* readFully(batches: Batches): Batches {
   yield* await buffered(batches)
 }

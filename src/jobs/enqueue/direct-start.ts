@@ -14,7 +14,7 @@ import type { Insert } from './insert.ts'
 export interface DirectStart {
   /** The worker that gets the lease. */
   readonly worker: string
-  /** The statement is being sent. The lease begins at this time, in milliseconds since the epoch. */
+  /** The statement is being sent. The lease starts at this time, in milliseconds since the epoch. */
   sent(now: number): void
   /** The insert has committed: the run can start. */
   begun(): void

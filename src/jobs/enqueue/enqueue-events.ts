@@ -7,9 +7,9 @@ import type { EnqueueResult } from '../job.ts'
 /** The ways to write new jobs: one or many, on the client's own connections or in the caller's transaction. */
 export interface JobWriter {
   /**
-   * Writes a job together with others that are enqueued at the same time. A job with an id of the
-   * caller's may have to wait, because another transaction may have inserted the same id. So such jobs
-   * are written apart from the others; if one of them has waited a second, each is written by itself.
+   * Writes a job together with others that are enqueued at the same time. A job with a custom id may have to wait,
+   * because another transaction may have inserted the same id. So such jobs are written separately from the others; if
+   * one of them has waited a second, each is written by itself.
    */
   enqueue(job: NewJob): Promise<EnqueueResult>
   /** Any number of jobs, all or none. */
@@ -63,7 +63,7 @@ export function withEnqueueEvents(writer: JobWriter, events: JobEvents): JobWrit
 
 type Place = Pick<EventJob, 'kind' | 'queue'>
 
-/** Notes kind and queue of each job, but not its payload: a call may have any number of jobs. */
+/** Collects the kind and queue of each job, but not its payload: a call may have any number of jobs. */
 async function* notePlaces(
   chunks: NewJobChunks,
   places: Place[],
@@ -84,7 +84,7 @@ function emitResult(
   { kind, queue }: Place,
   { inTransaction, events }: { readonly inTransaction: boolean; readonly events: JobEvents },
 ): void {
-  // Written out, not spread: this runs for every job of a bulk, and a spread would take most of its time.
+  // Written out, not spread: this runs for every job of a bulk enqueue, and a spread would take most of its time.
   if (outcome === 'inserted') events.emit('created', { id, kind, queue, inTransaction })
   else if (id !== asked) events.emit('merged', { id, asked, kind, queue, inTransaction })
 }

@@ -2,7 +2,7 @@ import { HINTS_FIT } from '../../database/notifier/notification-queue.ts'
 import { NOW, statement } from '../../database/statement.ts'
 import type { Statement } from '../../database/statement.ts'
 
-/** A new job, as the statements read it from `$asks`. Members that are left out are NULL. */
+/** A new job, as the statements read it from `$asks`. Omitted fields are NULL. */
 export interface NewJobRow {
   readonly id: string
   readonly kind: string
@@ -43,9 +43,9 @@ const PLACE = `
 
 /**
  * Inserts the jobs of a CTE that do not exist yet: first into `jobs`, then those that were inserted
- * into `ready`. So a repeated id changes nothing, also if its job has ended. The order by id keeps
- * two batches with the same ids from a deadlock. Each id must be in the CTE only once. Then `ready`
- * needs no `on conflict`, which would write a further WAL record for each row.
+ * into `ready`. So a repeated id changes nothing, also if its job has ended. The order by id prevents a deadlock
+ * between two batches with the same ids. Each id must be in the CTE only once. Then `ready` needs no `on conflict`,
+ * which would write a further WAL record for each row.
  */
 export const insertNewJobs = (asks: string): string => `
 body as (
@@ -115,7 +115,7 @@ select sent::int4 as hinted
 from hints`,
 )
 
-/** What jobs have in common that differ in id and payload only. */
+/** The shared parameters of jobs that differ only in id and payload. */
 export type CommonParams = {
   readonly kind: string
   readonly queue: string
@@ -143,8 +143,8 @@ const HINTED = `
 select (pg_notify('{{channel}}', $hint::text) is not null)::int4 as hinted
 where $hint::text is not null and ${HINTS_FIT}`
 
-// For jobs that differ in id and payload only, as most batches have them. All else is passed once. The
-// server splits two long texts, which is faster than to parse JSON and keep its rows for the second insert.
+// For jobs that differ in id and payload only, as in most batches. Everything else is passed once. The server splits
+// two long strings, which is faster than parsing JSON and keeping its rows for the second insert.
 export const enqueueAlikeJobs: Statement<AlikeParams, { hinted: number }> = statement(
   'enqueue_alike_jobs',
   `

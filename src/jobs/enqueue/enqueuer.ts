@@ -27,7 +27,7 @@ import type { JobWriter } from './enqueue-events.ts'
 /**
  * Writes new jobs. Calls that arrive while an insert is running are batched into the next one. If the
  * connection is lost before the response, the client checks whether the insert took effect before it
- * retries, so no job is created twice. Jobs with a dedup key have batches of their own, because each may
+ * retries, so no job is created twice. Jobs with a dedup key have separate batches, because each may
  * have to merge with another. In the caller's transaction nothing is batched or retried.
  */
 export interface Enqueuer extends JobWriter {
@@ -48,7 +48,7 @@ const OFFER_NONE: OfferDirectStart = () => null
 interface FlushOptions {
   /** Offers the jobs to workers that can start them at once. Default: to none. */
   readonly offer?: OfferDirectStart | undefined
-  /** Which errors are followed by another try. Default: those that pass. */
+  /** Which errors are retried. Default: transient ones. */
   readonly isTransient?: ((error: DatabaseError) => boolean) | undefined
 }
 
@@ -111,7 +111,7 @@ export function createEnqueuer(options: EnqueuerOptions): Enqueuer {
     }
 
     /**
-     * Takes the time again if a new connection has set the clock back: with the old time the jobs
+     * Reads the clock again if a new connection has set the clock back: with the old time the jobs
      * would start late.
      */
     async function refreshTime(): Promise<void> {
@@ -130,11 +130,11 @@ export function createEnqueuer(options: EnqueuerOptions): Enqueuer {
       const insert = startingInsert ?? insertFor(left, isUncertain)
       startingInsert = undefined
       const written = await insert(lane, { hint_until: hintUntil(), now: requestedAt })
-      // An insert returns `all` only if no earlier try can have written anything, so `inserted` is empty.
+      // An insert returns `all` only if no earlier attempt can have written anything, so `inserted` is empty.
       areAllNew = written === 'all'
       if (written === 'all') left = []
       else record(written)
-      // An earlier try may have committed after the first look-up. This insert waited for it, so
+      // An earlier attempt may have committed after the first look-up. This insert waited for it, so
       // now it is there.
       if (isUncertain && left.length > 0) await lookUp()
     })
@@ -157,7 +157,7 @@ export function createEnqueuer(options: EnqueuerOptions): Enqueuer {
     return result
   }
 
-  /** Calls with the same id go one after another, so that the first one wins. */
+  /** Calls with the same id are serialized, so that the first one wins. */
   function inTurnOfId<T>(id: string, work: () => Promise<T>): Promise<T> {
     const result = (lastOfId.get(id) ?? Promise.resolve()).then(work)
     const forget = (): void => void (lastOfId.get(id) === done && lastOfId.delete(id))

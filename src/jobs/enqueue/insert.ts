@@ -16,16 +16,16 @@ import type { NewJob } from './new-job.ts'
 import { newJobRow } from './new-job.ts'
 import type { EnqueueResult } from '../job.ts'
 
-/** Writes certain jobs without a dedup key by one statement. Returns which of them are new. */
+/** Writes a fixed set of jobs without a dedup key in one statement. Returns which of them are new. */
 export type Insert = (runner: Runner, timing: Omit<EnqueueParams, 'asks'>) => Promise<Inserted>
 
 /** The ids of the jobs that are new, or `all`. */
 export type Inserted = ReadonlySet<string> | 'all'
 
 /**
- * Chooses the statement for these jobs, and makes the text of its rows before it is needed. Usually
+ * Chooses the statement for these jobs, and serializes its rows in advance. Usually
  * all ids are new, and nothing has to be looked up. But some jobs may be in the database already if
- * the caller gave their ids, or if they were sent before and the response was lost (`isUncertain`).
+ * the caller passed their ids, or if they were sent before and the response was lost (`isUncertain`).
  */
 export function insertFor(jobs: readonly NewJob[], isUncertain: boolean): Insert {
   if (isUncertain || jobs.some(({ hasGivenId }) => hasGivenId)) return insertMissing(jobs)
@@ -51,7 +51,7 @@ function insertNew(jobs: readonly NewJob[]): Insert {
   const ids = `{${jobs.map(({ id }) => id).join(',')}}`
   const payloads = jobs.map(({ payload }) => payload).join(SEPARATOR)
   return async (runner, timing) => {
-    // The spread comes last: members after a spread are slow in V8.
+    // The spread comes last: properties after a spread are slow in V8.
     await runner.run(enqueueAlikeJobs, { ids, payloads, ...commonParams(first, timing) })
     return 'all'
   }
@@ -114,7 +114,7 @@ function commonParams(
   }
 }
 
-/** What `enqueue` returns for each job, in order. If an id is there twice, the first of the two was inserted. */
+/** What `enqueue` returns for each job, in order. If an id occurs twice, the first of the two was inserted. */
 export function resultsOf(jobs: readonly NewJob[], inserted: Inserted): readonly EnqueueResult[] {
   if (inserted === 'all') {
     return jobs.map(({ id }): EnqueueResult => ({ id, outcome: 'inserted', asked: id }))
@@ -127,7 +127,7 @@ export function resultsOf(jobs: readonly NewJob[], inserted: Inserted): readonly
   })
 }
 
-/** About how many bytes a job adds to a statement: its payload, and some 200 for the rest. */
+/** About how many bytes a job adds to a statement: its payload, and about 200 for the rest. */
 export function bytesOf(job: NewJob): number {
   return job.payload.length + 200
 }
@@ -135,13 +135,13 @@ export function bytesOf(job: NewJob): number {
 // How long an enqueue is retried while the database cannot be reached.
 const RETRY_FOR = 10_000
 
-/** Until when an enqueue that begins now is retried. */
+/** Until when an enqueue that starts now is retried. */
 export function retryUntil(clock: Clock): () => number {
   const end = clock.now() + RETRY_FOR
   return () => end
 }
 
-// How long in all an enqueue waits for transactions of the application. Each try waits a second.
+// How long an enqueue waits in total for transactions of the application. Each attempt waits a second.
 const WAIT_FOR_LOCKS = 30_000
 const LOCK_NOT_AVAILABLE = '55P03'
 const UNIQUE_VIOLATION = '23505'
@@ -152,9 +152,9 @@ export function isLocked(error: unknown): boolean {
 }
 
 /**
- * Which errors are followed by another try, for a job with a dedup key or a given id that is
+ * Which errors are retried, for a job with a dedup key or a custom id that is
  * enqueued now. A unique violation is one of them: a job with the same id was committed and claimed
- * while the statement ran, and the next try finds it.
+ * while the statement ran, and the next attempt finds it.
  */
 export function transientForKeyed(clock: Clock): (error: DatabaseError) => boolean {
   const begun = clock.now()

@@ -15,7 +15,7 @@ import type { KnownDefaults } from '../define/queue-defaults.ts'
 import type { NewJobRow } from './enqueue-statements.ts'
 import { warnOfOptions } from './option-warnings.ts'
 
-/** A job that is ready to be written: checked and encoded. Only the time of the insert is missing. */
+/** A job that is ready to be written: validated and encoded. Only the time of the insert is missing. */
 export interface NewJob {
   readonly id: string
   /** The caller chose the id, so a job may have it already, also one in a transaction that is still open. */
@@ -46,9 +46,9 @@ export interface NewJobContext {
   readonly now: number
   /** In bytes of UTF-8. */
   readonly maxPayload: number
-  /** The options that queues have for jobs that come without. Default none. */
+  /** The default options of queues. Default none. */
   readonly queues?: KnownDefaults | undefined
-  /** Gets warnings of options that have no effect. */
+  /** Receives warnings about options that have no effect. */
   readonly warn?: Warn | undefined
 }
 
@@ -92,7 +92,7 @@ async function stampParsed(
 
 /**
  * Checks the options at once, with the defaults of the queue as last read. If those are too old,
- * they are read again and the options are resolved anew.
+ * they are read again and the options are resolved again.
  */
 function stampJob(checked: CheckedInput, context: NewJobContext): NewJob | Promise<NewJob> {
   const stamp = stampOptions(checked.kind, checked.parsed, context)
@@ -135,7 +135,7 @@ function idFrom({ options, now }: NewJobContext): string {
   )
 }
 
-/** A new job as the statements take it. Members that are left out are NULL in SQL. */
+/** A new job as the statements take it. Omitted fields are NULL in SQL. */
 export function newJobRow({ id, kind, payload, stamp }: NewJob): NewJobRow {
   return {
     id,

@@ -9,7 +9,7 @@ interface ResolvedOptions {
   readonly keyed: { readonly mode: DedupMode; readonly definition: Definition } | null
 }
 
-/** Warns of options that another option of the job overrides. They may come from the call, the kind or the queue. */
+/** Warns about options that another option of the job overrides. They may come from the call, the kind or the queue. */
 export function warnOfOptions(job: ResolvedOptions, now: number, warn: Warn): void {
   const { kind, keyed } = job
   if (expiresBeforeDue(job, now)) {

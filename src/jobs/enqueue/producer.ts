@@ -15,7 +15,7 @@ import type { KnownDefaults } from '../define/queue-defaults.ts'
 import type { SignalSender } from '../workflow/signal-sender.ts'
 
 /**
- * What you can write in a transaction of your own: `mill.in(tx)` returns a producer. The client has
+ * The methods that write inside your own transaction: `mill.in(tx)` returns a producer. The client has
  * the same methods, outside of your transaction.
  *
  * @example
@@ -23,13 +23,12 @@ import type { SignalSender } from '../workflow/signal-sender.ts'
  */
 export interface Producer extends JobProducer, EventProducer, MessageProducer, SignalSender {
   /**
-   * Sends a text to all who are listening on the channel at this moment (`mill.listen`). It is not
+   * Sends a string to all current listeners of the channel (`mill.listen`). It is not
    * stored. `payload` has at most 7 999 bytes of UTF-8; default empty. In your transaction it is sent
-   * when you commit, and equal texts are sent once. If the connection breaks, it may be sent twice.
+   * when you commit, and identical payloads are sent once. If the connection breaks, it may be sent twice.
    *
-   * Throws `InvalidNameError`, `InvalidOptionError` (if the text has U+0000 or half of a surrogate
-   * pair) or `PayloadTooLargeError` before anything is sent, and `DatabaseError` if the database
-   * cannot be reached for 10 s.
+   * Throws `InvalidNameError`, `InvalidOptionError` (if the payload contains U+0000 or a lone surrogate) or
+   * `PayloadTooLargeError` before anything is sent, and `DatabaseError` if the database cannot be reached for 10 s.
    *
    * @example
    * await mill.notify('prices', JSON.stringify({ id: 7 }))
@@ -111,4 +110,4 @@ export function createProducer(destination: Destination): JobProducer {
 
 const SAME_ID =
   'enqueueMany() got one id for several inputs, so only the first is enqueued. Pass a function that returns the options of each input.'
-const NO_LIST = 'give a list of inputs, or another iterable. To enqueue one job, call enqueue().'
+const NO_LIST = 'pass an array of inputs, or another iterable. To enqueue one job, call enqueue().'

@@ -62,7 +62,7 @@ async function* stampedChunks(
   context: TraceContext | null,
   read: { count: number; readonly queues: Set<string> },
 ): AsyncGenerator<readonly NewJob[], void> {
-  // Jobs that share a stamp go on sharing one, so that they are written by the fastest statement.
+  // Jobs that share a stamp keep sharing one, so that they are written by the fastest statement.
   let latest: { readonly own: Stamp; readonly traced: Stamp } | undefined
   for await (const chunk of chunks) {
     read.count += chunk.length
@@ -78,7 +78,7 @@ async function* stampedChunks(
 
 type Prepare = (kind: JobKind, input: unknown, options: object) => NewJob | Promise<NewJob>
 
-/** Gives each job that a run enqueues a span of its own. The job is written later, with the end of the run. */
+/** Gives each job that a run enqueues its own span. The job is written later, with the end of the run. */
 export function traceJobs(tracing: JobTracing, prepare: Prepare): Prepare {
   const created = (job: NewJob): NewJob => {
     const { id, kind, stamp } = job

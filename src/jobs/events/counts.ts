@@ -13,7 +13,7 @@ const FAILED = 2
 const DEAD = 3
 const LOST = 4
 const STEP_FAILURES = 5
-// The sum of the durations, and behind it their histogram.
+// The sum of the durations, followed by their histogram.
 const RUN_MS = 6
 const WAIT_MS: number = RUN_MS + 1 + BUCKET_COUNT
 const LENGTH: number = WAIT_MS + 1 + BUCKET_COUNT
@@ -74,7 +74,7 @@ export interface RollupRow {
   readonly step_failures: number
   readonly run_ms: number
   readonly wait_ms: number
-  /** Left out if nothing was measured. */
+  /** Omitted if nothing was measured. */
   readonly run_times?: readonly number[] | undefined
   readonly waits?: readonly number[] | undefined
 }

@@ -29,7 +29,7 @@ from json_array_elements_text($messages::text::json) m (message)
 where ${HINTS_FIT}`,
 )
 
-// PostgreSQL allows 8 000 bytes in a notification. The word `events` before the text needs some of them.
+// PostgreSQL allows 8 000 bytes in a notification. The prefix `events` needs some of them.
 const MOST_BYTES = 7_900
 // Events wait while a statement is running. If there are more than this, the database is too slow
 // or cannot be reached.

@@ -8,7 +8,7 @@ import type { SentEvent } from './event-text.ts'
 
 /**
  * An event of a job, from a process that opened its client with `events: true`. Or `resync`: events
- * before it may be missing, because listening has just begun, was interrupted, or the reader was
+ * before it may be missing, because listening has just started, was interrupted, or the reader was
  * 10 000 events behind.
  *
  * @example

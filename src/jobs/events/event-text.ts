@@ -1,9 +1,9 @@
 import type { JobEvent, JobEventName, EventJob } from '../../core/contracts/job-events.ts'
 
-/** An event of a job, as other processes get it. */
+/** An event of a job, as other processes receive it. */
 export type SentEvent = Omit<JobEvent, 'origin'>
 
-/** An event as JSON, with one letter for each member, so that many fit a notification. */
+/** An event as JSON, with one letter for each field, so that many fit a notification. */
 export function encodeEvent(event: JobEventName, job: EventJob, at: number): string {
   const { id, kind, queue, run, worker, asked, inTransaction } = job
   const open = inTransaction === true ? 1 : undefined
@@ -30,7 +30,7 @@ export function decodeEvents(text: string): readonly SentEvent[] {
   }
 }
 
-/** Checks each member: the text comes from another process. */
+/** Checks each field: the text comes from another process. */
 function eventIn(value: unknown): readonly SentEvent[] {
   if (typeof value !== 'object' || value === null) return []
   const member = (name: string): unknown => Reflect.get(value, name)

@@ -20,7 +20,7 @@ export async function addUpRollups(
   return row?.summed ?? 0
 }
 
-/** Deletes sums by minute after a day and a bit, and by hour after 90 days. Returns how many. */
+/** Deletes sums by minute after a little over a day, and by hour after 90 days. Returns how many. */
 export async function forgetRollups(
   lane: Lane,
   clock: Pick<Clock, 'now'>,

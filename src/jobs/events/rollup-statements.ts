@@ -19,7 +19,7 @@ export const SUMS: string = [
   ...HISTOGRAMS.map((name) => `${histogramSum(name)} as ${name}`),
 ].join(',\n    ')
 
-// The row that is there is called `kept`.
+// The existing row has the alias `kept`.
 const ADDED = [
   ...SUMMED.map((name) => `${name} = kept.${name} + excluded.${name}`),
   ...HISTOGRAMS.map(
@@ -57,7 +57,7 @@ select count(*)::int4 as appended
 from added`,
 )
 
-// Moves rows into the sums in one statement: each row is counted once, also if the statement is repeated or
+// Moves rows into the sums in one statement: each row is counted once, even if the statement is repeated or
 // the worker dies. The lock lets one worker at a time do this. Another one finds no rows and does not wait.
 export const sumRollups: Statement<{ before: string; most: number }, { summed: number }> =
   statement(

@@ -48,7 +48,7 @@ export function createRollups({ clock, events, lane }: RollupsOptions): Rollups 
 
   // This runs several times for every job, and allocates nothing.
   const unsubscribe = events.subscribe((event, job) => {
-    // Events of jobs that only change their place are not counted.
+    // Events of jobs that only move between tables are not counted.
     if (event === 'released' || event === 'merged') return
     const { queue, kind } = job
     if (lastKind !== kind || lastQueue !== queue) {

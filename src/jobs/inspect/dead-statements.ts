@@ -14,7 +14,7 @@ export type DeadParams = {
   readonly before: string
   /** How many dead jobs the statement reads, matching or not. */
   readonly bound: number
-  /** How many it returns at most. */
+  /** The maximum number that it returns. */
   readonly most: number
 }
 

@@ -21,7 +21,7 @@ interface DeadContext {
   readonly clock: Clock
 }
 
-/** Lists dead jobs in the order of their deaths, the newest first. */
+/** Lists dead jobs by the time they died, newest first. */
 export function listOfDead<K extends JobKind>(
   filter: DeadFilter<K>,
   options: DeadListOptions,
@@ -40,7 +40,7 @@ export function listOfDead<K extends JobKind>(
   }
   const isFiltered = Object.values(params).some((value) => value !== null)
 
-  /** Reads on until the page is full, nothing is left, or its time is over. */
+  /** Keeps reading until the page is full, nothing is left, or its time is over. */
   async function read({ after, limit }: PageQuery): Promise<SearchedPage<DeadSummary<K>>> {
     const time = createStepTime(clock, withinMs)
     const items: DeadSummary<K>[] = []
@@ -70,10 +70,10 @@ export function listOfDead<K extends JobKind>(
   return searchListing({ ...rest, signal, isKey }, read)
 }
 
-// While a filter matches little, one statement reads so many jobs.
+// While a filter matches few jobs, one statement reads this many.
 const READ = 5_000
 
-/** A place in the order of deaths: the time in microseconds, and the id. */
+/** A position in the list of dead jobs: the time of death in microseconds, and the id. */
 interface Place {
   readonly died_at: string
   readonly before: string

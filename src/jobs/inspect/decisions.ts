@@ -9,13 +9,12 @@ import type { Cursor, Listing } from './list-options.ts'
 import { listing } from './listing.ts'
 
 /**
- * What people changed by hand: `mill.decisions`. Changes of jobs are in the journal of each job. Decisions are kept for
- * 90 days, and the pause of a queue as long as it lasts.
+ * The audit log of manual changes: `mill.decisions`. Changes to jobs are in the journal of each job. Decisions are kept
+ * for 90 days, and the pause of a queue as long as it lasts.
  */
 export interface Decisions {
   /**
-   * Lists decisions, newest first. A change that had no effect, such as a second pause, is no
-   * decision.
+   * Lists decisions, newest first. A change that had no effect, such as a second pause, is not recorded.
    *
    * @example
    * for await (const { at, what, by, why } of mill.decisions.list({ name: 'mail' })) …
@@ -28,9 +27,9 @@ export interface DecisionListOptions {
   what?: DecisionWhat | undefined
   /** The name of a queue, schedule, lock or outbox. Default: all. */
   name?: string | undefined
-  /** How many a page has, default 100. An iteration ends after so many too. */
+  /** The page size, default 100. If set, it also limits the total of an iteration. */
   limit?: number | undefined
-  /** Where to go on: `next` of the last page. */
+  /** Where to continue: `next` of the previous page. */
   cursor?: Cursor | string | undefined
 }
 
@@ -41,7 +40,7 @@ export interface DecisionRecord {
   readonly name: string
   /** The job that `run-schedule` enqueued, or the message that `skip-message` skipped. */
   readonly jobId: string | null
-  /** Null: the caller did not say. */
+  /** Null: the caller did not specify it. */
   readonly by: string | null
   readonly why: string | null
 }
@@ -65,7 +64,7 @@ export function createDecisions({ runner }: { readonly runner: () => Runner }): 
       checkOptions('decisions.list()', options, ['what', 'name', 'limit', 'cursor'])
       const { what = null, limit, cursor } = options
       if (what !== null && !ALL.includes(what)) {
-        throw new InvalidOptionError('what', what, `give one of ${ALL.join(', ')}`)
+        throw new InvalidOptionError('what', what, `pass one of ${ALL.join(', ')}`)
       }
       const name = options.name === undefined ? null : textOption('name', options.name)
       return listing({ limit, cursor, isKey }, async ({ after, limit: most }) => {
@@ -79,7 +78,7 @@ export function createDecisions({ runner }: { readonly runner: () => Runner }): 
   }
 }
 
-/** Leaves out what only a later release knows. */
+/** Skips types of decisions that only a later release knows. */
 function decisionIn(row: DecisionRow): readonly DecisionRecord[] {
   const what = ALL.find((each) => each === row.what)
   if (what === undefined) return []

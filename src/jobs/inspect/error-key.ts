@@ -1,8 +1,8 @@
 import { InvalidOptionError } from '../../errors.ts'
 
 /**
- * What failures have in common. Two errors are the same if their names and the first lines of their
- * messages are. Numbers, UUIDs and ids of jobs count as equal: each is replaced by `#`.
+ * The key by which failures are grouped. Two errors are the same if their names and the first lines of their
+ * messages are. Numbers, UUIDs and job ids count as equal: each is replaced by `#`.
  */
 export interface ErrorKey {
   /**
@@ -15,7 +15,7 @@ export interface ErrorKey {
 }
 
 /**
- * The key of an error. Every member of a group has the same.
+ * The key of an error. All failures of a group have the same key.
  *
  * @example
  * errorKey({ name: 'HttpError', message: 'order 4711 was refused\n…' }) // order # was refused
@@ -27,13 +27,17 @@ export function errorKey({ name, message }: ErrorKey): ErrorKey {
   return { name, message: start(replaced, LONGEST).replace(/[ \t]+$/, '') }
 }
 
-/** The same of an option. Throws `InvalidOptionError`. */
+/** The same for an option. Throws `InvalidOptionError`. */
 export function errorKeyOption(given: unknown): ErrorKey {
   if (typeof given === 'object' && given !== null && 'name' in given && 'message' in given) {
     const { name, message } = given
     if (isStorable(name) && isStorable(message)) return errorKey({ name, message })
   }
-  throw new InvalidOptionError('error', given, 'pass the name and the message of an error, as text')
+  throw new InvalidOptionError(
+    'error',
+    given,
+    'pass the name and the message of an error, as strings',
+  )
 }
 
 /**
@@ -71,14 +75,14 @@ const LOST_MESSAGE = 'the worker was lost, or could not renew the lease'
 const READ = 1_000
 const LONGEST = 200
 
-// JavaScript and PostgreSQL understand this pattern in the same way. UUIDs, ids of jobs, numbers.
+// JavaScript and PostgreSQL understand this pattern in the same way. UUIDs, job ids, numbers.
 const VARIABLE =
   /[0-9a-fA-F]{8}-[0-9a-fA-F]{4}-[0-9a-fA-F]{4}-[0-9a-fA-F]{4}-[0-9a-fA-F]{12}|[0-7][0-9A-HJKMNP-TV-Z]{25}|[0-9]+/g
 
-// Each UUID and id of a job has such a part. Most messages have none, and need only the simple pattern.
+// Each UUID and job id has such a part. Most messages have none, and need only the simple pattern.
 const LONG_VARIABLE = '[0-9A-Za-f-]{26}'
 
-/** The beginning of a text, counted in characters as PostgreSQL does. */
+/** Truncates a string, counted in characters as PostgreSQL does. */
 function start(text: string, length: number): string {
   return text.length <= length
     ? text

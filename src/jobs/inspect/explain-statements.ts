@@ -51,12 +51,12 @@ export type ExplainParams = {
   readonly now: string
 }
 
-/** Up to so many jobs before it are counted, of better priorities and of its own. */
+/** Up to this many jobs ahead of it are counted, of higher priorities and of its own. */
 export const AHEAD_LIMIT = 10_000
 
 const MOST_OPEN_STEPS = 20
 
-// Workers report their queues as patterns: * stands for any text, [*] for a star.
+// Workers report their queues as patterns: * stands for any string, [*] for a star.
 export const isPattern = (name: string): string => `strpos(replace(${name}, '[*]', ''), '*') > 0`
 const asLike = (name: string): string =>
   `replace(replace(regexp_replace(${name}, '([\\\\%_])', '\\\\\\1', 'g'), '*', '%'), '[%]', '*')`

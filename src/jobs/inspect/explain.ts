@@ -67,9 +67,9 @@ export type ExplainReason =
 export interface ExplainReport {
   readonly id: string
   readonly state: JobState
-  /** The answer in a sentence. */
+  /** The explanation in a sentence. */
   readonly summary: string
-  /** Begin with the first. Empty when a worker may take the job now, and for a job that is not pending. */
+  /** In the order in which to fix them. Empty when a worker may take the job now, and for a job that is not pending. */
   readonly reasons: readonly ExplainReason[]
   readonly at: Date
 }
@@ -160,7 +160,7 @@ export function summaryOf(row: ExplainRow, reasons: readonly ExplainReason[]): s
     case 'completed':
       return `it completed at ${instant(row.finished_at)}`
     case 'dead':
-      return `it is dead (${row.reason}) since ${instant(row.finished_at)}; retry makes it pending again`
+      return `it has been dead (${row.reason}) since ${instant(row.finished_at)}; retry makes it pending again`
     case 'cancelled':
       return `it was cancelled at ${instant(row.finished_at)}; retry makes it pending again`
   }
@@ -184,7 +184,7 @@ export function reasonText(reason: ExplainReason): string {
       if (reason.suspended !== undefined) return suspendedText(reason.suspended)
       return `it is due at ${reason.dueAt.toISOString()} (${reason.because}${after(reason.error)})`
     case 'queue-paused':
-      return `queue "${reason.queue}" is paused since ${reason.since.toISOString()}`
+      return `queue "${reason.queue}" has been paused since ${reason.since.toISOString()}`
     case 'no-worker':
       return noWorkerText(reason)
     case 'kind-at-cap':

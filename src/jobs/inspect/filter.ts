@@ -56,7 +56,7 @@ export function filterParams(filter: JobFilter): FilterParams {
   }
 }
 
-/** Warns of members of a valid filter that do not do what they seem to. */
+/** Warns about fields of a valid filter that do not do what they seem to. */
 export function warnOfFilter(filter: JobFilter, warn: Warn): void {
   for (const option of ['kind', 'queue'] as const) {
     const name = listOf<unknown>(filter[option])?.find(
@@ -73,7 +73,7 @@ export function warnOfFilter(filter: JobFilter, warn: Warn): void {
   }
 }
 
-/** A member that is undefined does not restrict a change. Callers rely on that, but it may be a mistake. */
+/** A field that is undefined does not restrict a change. Callers rely on that, but it may be a mistake. */
 export function warnOfUndefined(filter: object, warn: Warn): void {
   for (const [option, value] of Object.entries(filter)) {
     if (value !== undefined) continue
@@ -83,7 +83,7 @@ export function warnOfUndefined(filter: object, warn: Warn): void {
   }
 }
 
-/** How many jobs of each table one statement reads, matching or not: that takes some 20 ms. */
+/** How many jobs of each table one statement reads, matching or not: that takes about 20 ms. */
 export function boundOf({ dedup_key, schedule, text, parent }: FilterParams): number {
   if (parent !== null) return 2_000
   return [dedup_key, schedule, text].every((each) => each === null) ? 20_000 : 5_000
@@ -94,7 +94,7 @@ export function isKeyed({ kinds, dedup_key }: FilterParams): boolean {
   return kinds !== null && dedup_key !== null
 }
 
-/** Ids between the two, without them. */
+/** A range of ids. Both bounds are exclusive. */
 export interface IdRange {
   readonly after: string
   readonly before: string
@@ -103,7 +103,8 @@ export interface IdRange {
 // Greater than every id: ids begin with a digit below 8.
 export const ALL_IDS: IdRange = { after: '', before: '8' }
 
-// An id is made when the job is enqueued, or earlier if the enqueue was repeated. It is later only by as much as clocks differ.
+// An id is generated when the job is enqueued, or earlier if the enqueue was repeated. It is later only by as much as
+// clocks differ.
 const MADE_EARLIER = 600_000
 const MADE_LATER = 60_000
 
@@ -128,7 +129,7 @@ export function statesOf({ state: given, waiting, error }: JobFilter): readonly 
   const states = listOf(given) ?? (waiting === undefined ? STATES : ['pending'])
   for (const state of states) {
     if (!STATES.includes(state)) {
-      throw new InvalidOptionError('state', state, `give one of ${STATES.join(', ')}`)
+      throw new InvalidOptionError('state', state, `pass one of ${STATES.join(', ')}`)
     }
   }
   return error === undefined ? states : states.filter((state) => state === 'dead')
@@ -151,11 +152,11 @@ function waitingOrNull(filter: JobFilter): string | null {
   const wrong = names?.find((name) => !WAITING.includes(name))
   if (wrong === undefined)
     return names === undefined ? null : arrayText(names.map((name) => prefix + name))
-  throw new InvalidOptionError('waiting', wrong, `give one of ${WAITING.join(', ')}`)
+  throw new InvalidOptionError('waiting', wrong, `pass one of ${WAITING.join(', ')}`)
 }
 
 export function namesOrNull(option: 'kind' | 'queue', given: JobFilter['kind']): string | null {
-  const names = listOf(given)?.map((each: unknown) => nameOf(option, each, ', or a list of them'))
+  const names = listOf(given)?.map((each: unknown) => nameOf(option, each, ', or an array of them'))
   return names === undefined ? null : arrayText(names)
 }
 
@@ -167,7 +168,7 @@ export function kindOption(given: unknown): string {
 function nameOf(option: 'kind' | 'queue', given: unknown, more: string): string {
   const name = isNamed(given) ? given.name : given
   if (typeof name === 'string') return name
-  throw new InvalidOptionError(option, given, `give the name of a ${option}${more}`)
+  throw new InvalidOptionError(option, given, `pass the name of a ${option}${more}`)
 }
 
 /** The names of kinds: a caller may pass the kind itself. */
@@ -189,10 +190,10 @@ function textOrNull(option: string, value: string | undefined): string | null {
   return value === undefined ? null : textOption(option, value)
 }
 
-/** A text that can be compared with stored ones. Throws `InvalidOptionError`. */
+/** A string that can be compared with stored ones. Throws `InvalidOptionError`. */
 export function textOption(option: string, value: unknown): string {
   if (typeof value !== 'string' || value.includes('\u0000')) {
-    throw new InvalidOptionError(option, value, 'pass text without U+0000')
+    throw new InvalidOptionError(option, value, 'pass a string without U+0000')
   }
   return value
 }

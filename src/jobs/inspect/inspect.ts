@@ -62,7 +62,7 @@ const JOBS = { oldest: listJobsOldest, newest: listJobsNewest }
 const KEYED = { oldest: listKeyedOldest, newest: listKeyedNewest }
 const CHILDREN = { oldest: listChildrenOldest, newest: listChildrenNewest }
 const FIRED = { oldest: listFiredOldest, newest: listFiredNewest }
-// Their rows lie all over the table, and nearly all of them match.
+// The jobs of a schedule are scattered across the table, and nearly all of them match.
 const LOOK_AT_FIRED = 1_000
 const FIRST_ENTRY = '-1'
 
@@ -79,7 +79,7 @@ export function createInspector(
   const toRecord = documents === 'text' ? textRecordOf : recordOf
   const toEntry = documents === 'text' ? textEntryOf : entryOf
 
-  /** Reads on until the page is full, nothing is left, or its time is over. */
+  /** Keeps reading until the page is full, nothing is left, or its time is over. */
   async function listPage<T>(
     { filter, options, itemOf }: JobWalk<T>,
     query: PageQuery,
@@ -151,7 +151,7 @@ export function createInspector(
 
   return {
     async get(id, kind) {
-      // There is no record under such an id, and the database would refuse some of them.
+      // There is no record under such an id, and the database would reject some of them.
       if (!isId(id)) return null
       const [row] = await runner().run(getJob, { id })
       if (row === undefined) return null
@@ -190,7 +190,7 @@ export async function readJournal(
     .toReversed()
 }
 
-/** Which jobs a list reads, and what it makes of a row. */
+/** Which jobs a list reads, and how it converts a row. */
 interface JobWalk<T> {
   readonly filter: JobFilter
   readonly options: JobListOptions | SummaryListOptions
@@ -229,12 +229,16 @@ function withinOf({ within }: Pick<JobListOptions, 'within'>): number {
 
 function hasBodies({ bodies = true }: { readonly bodies?: unknown }): boolean {
   if (typeof bodies === 'boolean') return bodies
-  throw new InvalidOptionError('bodies', bodies, 'give false to leave them out')
+  throw new InvalidOptionError('bodies', bodies, 'pass false to leave them out')
 }
 
 function trustsIds({ trustIds = false }: { readonly trustIds?: unknown }): boolean {
   if (typeof trustIds === 'boolean') return trustIds
-  throw new InvalidOptionError('trustIds', trustIds, 'give true to look for times by the ids')
+  throw new InvalidOptionError(
+    'trustIds',
+    trustIds,
+    'pass true to search by the timestamps in the ids',
+  )
 }
 
 const LIST_OPTIONS = ['order', 'limit', 'cursor', 'signal']
@@ -244,7 +248,7 @@ export function checkListOptions(options: ListOptions, more: readonly string[] =
   checkOptions('list options', options, [...LIST_OPTIONS, ...more])
   const { order } = options
   if (order !== undefined && order !== 'newest' && order !== 'oldest') {
-    throw new InvalidOptionError('order', order, "give 'newest' or 'oldest'")
+    throw new InvalidOptionError('order', order, "pass 'newest' or 'oldest'")
   }
   return options
 }

@@ -7,7 +7,7 @@ import { entryOf } from './records.ts'
 /** How many entries of a job's journal are kept. */
 export const KEPT_ENTRIES = 1_000
 
-/** The journals of jobs that have not ended, oldest entry first, by one statement. An empty one is left out. */
+/** The journals of jobs that have not ended, oldest entry first, in one statement. Empty ones are omitted. */
 export async function readJournals(
   runner: Runner,
   ids: readonly string[],

@@ -22,7 +22,7 @@ type SummaryOf<Job> = Job extends { readonly error: unknown }
   ? Omit<Job, Bodies | 'error'> & { readonly error: ErrorSummary | null }
   : Omit<Job, Bodies>
 
-/** Where a list goes on. A text without meaning of its own; it stays valid, and can be part of a URL as it is. */
+/** A position in a list. An opaque string that stays valid and is URL-safe. */
 export type Cursor = string & { readonly '~cursor': true }
 
 /** One page of a list. `next` is the cursor of the next page; null: this is the last one. */
@@ -52,19 +52,18 @@ export interface Looked {
   readonly ended: boolean
 }
 
-/** A page of a search. With a limit of time it may be empty and still have `next`. */
+/** A page of a search. With a time limit it may be empty and still have `next`. */
 export interface SearchPage<T> extends Page<T> {
   readonly looked: Looked
 }
 
-/** A list that is searched for. Each page says how far the search went. */
+/** The results of a search. Each page says how far the search went. */
 export interface SearchListing<T> extends Listing<T> {
   page(): Promise<SearchPage<T>>
 }
 
 /**
- * Which jobs to take: those that match all the members you give. A time that is equal to a bound
- * does not match.
+ * Selects the jobs that match all the fields you set. Time bounds are exclusive.
  *
  * Some filters are slow if few jobs match, because the server then searches all completed jobs.
  * Their comments say so. They are fast if `state` leaves out `'completed'`, except `text`. With the
@@ -79,7 +78,7 @@ export interface JobFilter<K extends JobKind = JobKind> {
   /** If the queue is rare or does not exist, the server searches all completed jobs. */
   queue?: string | readonly string[] | undefined
   state?: JobState | readonly JobState[] | undefined
-  /** Why pending jobs wait, as `PendingJob` says it. Without `state` only pending jobs match. */
+  /** Why pending jobs wait, as in `PendingJob`. Without `state` only pending jobs match. */
   waiting?: Waiting | readonly Waiting[] | undefined
   /** If few jobs match, the server searches all completed jobs. */
   createdAfter?: Date | undefined
@@ -95,7 +94,7 @@ export interface JobFilter<K extends JobKind = JobKind> {
   schedule?: string | undefined
   /** The id of the workflow that called the job. The server reads only the children of that job. */
   parent?: string | undefined
-  /** A part of the input's JSON text. The server searches all jobs. */
+  /** A substring of the input's JSON text. The server searches all jobs. */
   text?: string | undefined
   /**
    * Only dead jobs with this error: `error` of a group of `jobs.failures()`, or of any dead job.
@@ -108,32 +107,32 @@ export interface ListOptions {
   /** Default `'newest'` first. */
   order?: 'newest' | 'oldest' | undefined
   /**
-   * How many items a page has, default 100. An iteration ends after so many too; without a limit it gives all.
+   * The page size, default 100. It also limits the total of an iteration, which otherwise yields all items.
    */
   limit?: number | undefined
-  /** Where to go on: `next` of the last page. */
+  /** Where to continue: `next` of the previous page. */
   cursor?: Cursor | string | undefined
   signal?: AbortSignal | undefined
 }
 
 export interface JobListOptions extends ListOptions {
   /**
-   * Begins the list at this time: with the jobs enqueued before it, or after it if the oldest come
-   * first. It goes by the time in the ids.
+   * Starts the list at this time: with the jobs enqueued before it, or after it if the oldest come
+   * first. It uses the timestamps in the ids.
    */
   from?: Date | undefined
   /**
    * How long a page may search. After that time it ends with the jobs it has found, perhaps fewer
-   * than `limit`, and `next` goes on from there. Default: until the page is full.
+   * than `limit`, and `next` continues from there. Default: until the page is full.
    */
   within?: Duration | undefined
   /**
-   * Searches `createdAfter`, `createdBefore` and `finishedBefore` by the time in the ids, which is
-   * fast also among millions of jobs. It misses jobs with an `id` of your own if that was made more
-   * than ten minutes before the job was enqueued, or more than a minute after. Default false.
+   * Searches `createdAfter`, `createdBefore` and `finishedBefore` by the timestamps in the ids, which is fast even
+   * among millions of jobs. It misses jobs with a custom `id` if that was generated more than ten minutes before the
+   * job was enqueued, or more than a minute after. Default false.
    */
   trustIds?: boolean | undefined
-  /** `false` gives `JobSummary`. Default true: whole records. */
+  /** `false` returns `JobSummary`. Default true: full records. */
   bodies?: true | undefined
 }
 
@@ -153,10 +152,10 @@ export interface DeadFilter<K extends JobKind = JobKind> {
 export interface DeadListOptions extends Pick<ListOptions, 'limit' | 'cursor' | 'signal'> {
   /**
    * How long a page may search. After that time it ends with the jobs it has found, perhaps fewer
-   * than `limit`, and `next` goes on from there. Default: until the page is full.
+   * than `limit`, and `next` continues from there. Default: until the page is full.
    */
   within?: Duration | undefined
 }
 
-/** Why a pending job waits. Filters and counts keep `suspended` workflows apart from other `paused` jobs. */
+/** Why a pending job waits. Filters and counts distinguish `suspended` workflows from other `paused` jobs. */
 export type Waiting = PendingJob['waiting'] | 'suspended'

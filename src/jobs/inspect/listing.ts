@@ -3,7 +3,7 @@ import { InvalidOptionError } from '../../errors.ts'
 import type { Cursor, Listing, Looked, Page, SearchListing } from './list-options.ts'
 
 /**
- * Lists in pages. A page ends with a cursor, the key after which the next page begins. So no row is missed or
+ * Keyset pagination. A page ends with a cursor, the key after which the next page begins. So no row is missed or
  * repeated when others are added or deleted between two pages.
  */
 export interface PageQuery {
@@ -108,7 +108,7 @@ function pageOf<T>({ items, last }: KeyedPage<T>): Page<T> {
 function limitOf(limit: number | undefined): number | undefined {
   if (limit === undefined) return undefined
   if (!Number.isInteger(limit) || limit > LARGEST_PAGE) {
-    throw new InvalidOptionError('limit', limit, `pass a whole number up to ${LARGEST_PAGE}`)
+    throw new InvalidOptionError('limit', limit, `pass an integer up to ${LARGEST_PAGE}`)
   }
   return Math.max(0, limit)
 }
@@ -123,7 +123,7 @@ export function keyOf(cursor: string, isKey: (key: string) => boolean): string {
   throw new InvalidOptionError('cursor', cursor, 'pass the `next` of a page of the same listing')
 }
 
-/** The type says which list a cursor belongs to. At run time it is a text. */
+/** The type says which list a cursor belongs to. At run time it is a string. */
 function asCursor(text: string): Cursor {
   // oxlint-disable-next-line typescript/no-unsafe-type-assertion -- the type has no value at run time
   return text as Cursor

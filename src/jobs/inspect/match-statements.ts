@@ -1,7 +1,7 @@
 import { errorKeyOf } from './error-key.ts'
 import { waitingMatches } from './waiting-statements.ts'
 
-/** A filter as parameters. A member that is null does not restrict. */
+/** A filter as parameters. A field that is null does not restrict. */
 export type FilterParams = {
   readonly states: string
   readonly kinds: string | null
@@ -19,17 +19,17 @@ export type FilterParams = {
   /** The key of an error; both or none are null. */
   readonly error_name: string | null
   readonly error_message: string | null
-  /** Whether a member but `created_before` needs a column of `jobs`: then each job is looked up there. */
+  /** Whether a field other than `created_before` needs a column of `jobs`: then each job is looked up there. */
   readonly asks_body: boolean
 }
 
 export type MatchParams = FilterParams & {
-  /** Ids between the two, without them. */
+  /** A range of ids. Both bounds are exclusive. */
   readonly after: string
   readonly before: string
   /** How many jobs of each table the statement reads, matching or not. */
   readonly bound: number
-  /** How many ids it returns at most. */
+  /** The maximum number of ids that it returns. */
   readonly most: number
 }
 
@@ -42,13 +42,13 @@ interface Place {
   readonly here: string
   /** Which of its jobs match, by columns that only it has. */
   readonly among?: string
-  /** What a filter compares, beside kind and queue. */
+  /** What a filter compares, besides kind and queue. */
   readonly columns: string
 }
 
 type Places = Readonly<Record<string, Place>>
 
-// Only dead jobs have an error, and a filter by error asks for these alone.
+// Only dead jobs have an error, and a filter by error selects only these.
 export const errorMatches = (job: string): string => `(
       $error_name::text is null
       or (
@@ -169,8 +169,8 @@ const EDGE = {
         )`,
 }
 
-// Reading ends as soon as enough jobs match. If too few do, and there are more to read, the answer says how far the
-// statement came.
+// Reading ends as soon as enough jobs match. If too few do, and there are more to read, the result says how far the
+// statement read.
 const walked = (name: string, place: Place, order: Order): string => {
   const range = name === 'completed' ? '' : ` and ${EDGE[order]}`
   const within = `

@@ -24,7 +24,7 @@ export type StepsParams = {
   readonly id: string
   /** 1: oldest first; -1: newest first. */
   readonly direction: number
-  /** The last entry of the page before. */
+  /** The last entry of the previous page. */
   readonly after: number | null
   readonly most: number
 }
@@ -85,7 +85,7 @@ export interface ListedSignalRow {
   readonly is_read: boolean
 }
 
-// Releases before migration 0029 did not record which signal a wait has read, so there the data tells.
+// Releases before migration 0029 did not record which signal a wait has read, so there the data is compared.
 export const listSignals: Statement<
   Omit<StepsParams, 'after'> & { after: string | null },
   ListedSignalRow

@@ -14,17 +14,19 @@ import type { ListedStepRow } from './steps-statements.ts'
 
 /** A step of a workflow, a sleep, a wait for a signal, or a call. */
 export interface JobStep {
-  /** Its place in the order in which the handler began its steps. Numbers may be left out. */
+  /** Its position in the order in which the handler started its steps. The numbers may have gaps. */
   readonly entry: number
   readonly name: string
   readonly type: 'step' | 'sleep' | 'signal' | 'call' | 'call-many'
-  /** The loser of a `Promise.race` may stay `waiting`, also after the job has ended. */
+  /** The loser of a `Promise.race` may stay `waiting`, even after the job has ended. */
   readonly outcome: 'waiting' | 'completed' | 'failed' | 'timed-out'
   /** The run that recorded it last. */
   readonly run: number
   /** Only if attempts of the step have failed: how many. */
   readonly failures?: number
-  /** Only of `run.receive`: the names of its signals. Its `value` is `{ signal, data }`, or undefined after a timeout. */
+  /**
+   * Only for `run.receive`: the names of its signals. Its `value` is `{ signal, data }`, or undefined after a timeout.
+   */
   readonly signals?: readonly string[]
   readonly startedAt: Date
   readonly finishedAt: Date | null
@@ -32,7 +34,7 @@ export interface JobStep {
   readonly until: Date | null
   /** The result, the data of the signal, or the counts of `callMany`. Undefined unless it has completed. */
   readonly value: unknown
-  /** Why the step, its last attempt or the child failed. Null also for a child that was cancelled or has expired. */
+  /** Why the step, its last attempt or the child failed. Also null for a child that was cancelled or has expired. */
   readonly error: RecordedError | null
   /** For `run.call`: the id of the child. */
   readonly child: string | null
@@ -43,7 +45,7 @@ export interface JobStep {
 export interface StepListOptions extends ListOptions {
   /** Default `'oldest'` first. */
   order?: ListOptions['order']
-  /** Gives each value as a `JsonText`, exactly as it is stored. Default: as the client's `documents` says. */
+  /** Returns each value as a `JsonText`, exactly as it is stored. Default: follows the client's `documents` option. */
   text?: boolean | undefined
 }
 
@@ -59,7 +61,7 @@ export function listOfSteps(
 ): Listing<JobStep> {
   checkListOptions(options, ['text'])
   const { order, text = documents === 'text' } = options
-  if (typeof text !== 'boolean') throw new InvalidOptionError('text', text, 'give true or false')
+  if (typeof text !== 'boolean') throw new InvalidOptionError('text', text, 'pass true or false')
   return listing(
     { ...options, isKey: (key) => /^\d{1,9}$/.test(key) },
     async ({ after, limit }) => {

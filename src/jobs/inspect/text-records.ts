@@ -23,7 +23,7 @@ type TextsOf<Job> = Job extends unknown
 
 /**
  * Records for a client that was opened with `documents: 'text'`. The documents of the application are not
- * parsed: they come as their exact text. Errors and other documents of Millrace come as always.
+ * parsed: they are returned as their exact text. Errors and other documents of Millrace are parsed as usual.
  */
 export function textRecordOf<K extends JobKind>(row: JobRow): JobRecord<K> {
   const bare = { ...row, payload: null, carry: null, attachment: null, result: null }
@@ -57,8 +57,11 @@ function attachmentOf({ attachment }: { readonly attachment: string | null }): J
   return attachment === null ? null : new JsonText(attachment)
 }
 
-/** The types of a kind describe parsed documents; a caller who asked for texts knows that. Undefined if there is none. */
+/**
+ * The types of a kind describe parsed documents; a caller who requested JSON text knows that. Undefined if there is
+ * none.
+ */
 function textOf<T>(text: string | null): T {
-  // oxlint-disable-next-line typescript/no-unsafe-type-assertion -- the caller asked for texts in their place
+  // oxlint-disable-next-line typescript/no-unsafe-type-assertion -- the caller requested JSON text instead
   return (text === null ? undefined : new JsonText(text)) as T
 }

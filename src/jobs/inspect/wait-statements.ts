@@ -17,7 +17,7 @@ where not coalesce(
 )`,
 )
 
-// Tells workers that a client waits for these jobs.
+// Notifies workers that a client waits for these jobs.
 export const announceWaits: Statement<{ ids: string; hint_until: string }, { sent: number }> =
   statement(
     'announce_waits',
@@ -27,8 +27,8 @@ from unnest($ids::text::text[]) x (id)
 where $now::text::timestamptz <= $hint_until::text::timestamptz and ${HINTS_FIT}`,
   )
 
-// Tells clients that these jobs were settled. A statement after the settlement, so that only jobs for which a client
-// waits cost anything.
+// Notifies clients that these jobs were settled. A separate statement after the settlement, so that only jobs for which
+// a client waits cost anything.
 export const announceEnds: Statement<{ ids: string }, { sent: number }> = statement(
   'announce_ends',
   `

@@ -24,9 +24,9 @@ import { announceWaits, endedJobs } from './wait-statements.ts'
 import type { FinishedJob, JobRecord } from '../define/kind.ts'
 
 export interface WaitOptions {
-  /** Rejects with `WaitTimeoutError` after this time. Default: waits for ever. */
+  /** Rejects with `WaitTimeoutError` after this time. Default: waits forever. */
   timeout?: Duration | undefined
-  /** Ends the waiting and rejects with its reason. The job goes on. */
+  /** Aborts the wait and rejects with its reason. The job continues. */
   signal?: AbortSignal | undefined
 }
 
@@ -37,7 +37,7 @@ export interface WaitContext {
   readonly get: (id: string) => Promise<JobRecord | null>
 }
 
-/** Waits until a job has ended, and answers its record. */
+/** Waits until a job has ended, and returns its record. */
 export async function waitForEnd(
   id: unknown,
   options: WaitOptions,
@@ -67,7 +67,7 @@ export async function waitUntil<T>(
   { clock, watch }: Omit<WaitContext, 'get'>,
 ): Promise<T> {
   if (options.signal?.aborted === true) await pauseBriefly()
-  if (!isId(id)) throw new InvalidOptionError('id', id, 'pass the id that enqueue() answered')
+  if (!isId(id)) throw new InvalidOptionError('id', id, 'pass the id that enqueue() returned')
   const timeoutMs = options.timeout === undefined ? null : milliseconds('timeout', options.timeout)
   const over = new AbortController()
   const stop = timeoutMs === null ? undefined : clock.after(timeoutMs, () => over.abort())
@@ -88,7 +88,7 @@ export async function waitUntil<T>(
 
 function timeoutError(id: string, ms: number, step: AwaitedStep | undefined): WaitTimeoutError {
   if (step === undefined) return new WaitTimeoutError(id, ms)
-  const text = `the step ${shown(step.name)} of job ${id} had no result after ${ms} ms; the job goes on. Wait again, pass a longer \`timeout\`, or see why with jobs.steps() and jobs.explain().`
+  const text = `the step ${shown(step.name)} of job ${id} had no result after ${ms} ms; the job continues. Wait again, pass a longer \`timeout\`, or see why with jobs.steps() and jobs.explain().`
   return new WaitTimeoutError(id, ms, text)
 }
 
@@ -101,13 +101,16 @@ function hasEnded(job: JobRecord): job is FinishedJob {
  * workers remember that (`worker/settle/end-notices.ts`) and send a notification when they have settled it. So a
  * job that no client waits for costs nothing. Without a notification (after a cancel, a recovery or an expiry, or
  * if the worker missed the announcement) the client finds the end by polling: after 20 ms, then less and less
- * often, at last once a second. One statement checks all jobs that the client waits for.
+ * often, finally once a second. One statement checks all jobs that the client waits for.
  *
  * Recording a step sends no notification, so that it costs nothing extra. While a caller waits for a step, the
  * client therefore polls more often, with one more statement for all such steps.
  */
 export interface EndWatch {
-  /** Resolves when the job or its `step` has ended, or `signal` aborts. Rejects when the client closes or the database refuses. */
+  /**
+   * Resolves when the job or its `step` has ended, or `signal` aborts. Rejects when the client closes or the query
+   * fails permanently.
+   */
   ended(id: string, signal: AbortSignal, step?: AwaitedStep): Promise<void>
   close(): void
 }
@@ -255,7 +258,7 @@ function newWaiter(
   return { promise, waiter }
 }
 
-// The next poll comes anyway. An error that will not pass rejects all waiting calls.
+// The next poll comes anyway. A permanent error rejects all waiting calls.
 function passes(error: unknown): boolean {
   return error instanceof DatabaseError && (isOutage(error) || error.sqlstate === null)
 }

@@ -21,7 +21,7 @@ export interface FailuresOptions {
 /** Failures of one kind with the same error. */
 export interface FailureGroup {
   readonly kind: string
-  /** What they have in common. Pass it as the filter `error` to `dead`, `list`, `retry` … */
+  /** The key of the group. Pass it as the filter `error` to `dead`, `list`, `retry` … */
   readonly error: ErrorKey
   /** Runs that failed, or were lost with their worker. */
   readonly runs: number
@@ -31,7 +31,7 @@ export interface FailureGroup {
   readonly retrying: number
   readonly firstAt: Date
   readonly lastAt: Date
-  /** The job that had the error last. */
+  /** The most recent job with this error. */
   readonly example: string
   /** The line of code that threw it: the first of the stack outside of Node.js and `node_modules`. */
   readonly frame: string | null
@@ -40,7 +40,7 @@ export interface FailureGroup {
 }
 
 export interface Failures {
-  /** The time at which the search began to count: so long ago as `last` says. */
+  /** The start of the period: `last` before now. */
   readonly from: Date
   /** All failures since then were counted. It is later than `from` if there were too many to read. */
   readonly until: Date

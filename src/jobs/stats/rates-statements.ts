@@ -6,7 +6,7 @@ import { COUNTED, histogramSum, SUMS } from '../events/rollup-statements.ts'
 export interface RateRow {
   readonly queue: string
   readonly kind: string
-  /** A JSON list of `RateStep`: the steps in which something happened. */
+  /** A JSON array of `RateStep`: the steps in which something happened. */
   readonly steps: string
   /** The counts of the histogram, separated by commas. */
   readonly run_times: string
@@ -29,8 +29,8 @@ export type RatesParams = {
   readonly last_step: number
 }
 
-// `sum_rollups` moves rows from `rollups` to the sums in one statement, so each count is in one of both
-// tables. A client's clock can be a little ahead. What it counted belongs to the last step.
+// `sum_rollups` moves rows from `rollups` to the sums in one statement, so each count is in one of the two tables. A
+// client's clock can be a little ahead. What it counted belongs to the last step.
 const ratesOf = (sums: string): string => `
 select
   s.queue, s.kind,

@@ -22,22 +22,22 @@ export interface RatesOptions {
   every?: Duration | undefined
 }
 
-/** Numbers of each step, oldest first. The last step has just begun, so its numbers still grow. */
+/** The counts for each step, oldest first. The last step is still in progress, so its counts still grow. */
 export interface RateSeries {
   readonly enqueued: readonly number[]
   /** Runs that completed. */
   readonly completed: readonly number[]
   /** Runs that failed, whether or not the job is retried. Lost runs are among them. */
   readonly failed: readonly number[]
-  /** Jobs that died, also those that expired before they ran. */
+  /** Jobs that died, including those that expired before they ran. */
   readonly dead: readonly number[]
   /** Runs whose lease expired, because their worker died or lost its connection. */
   readonly lost: readonly number[]
-  /** All runs that ended, over the whole time. That includes those that paused, or were suspended at a wait. */
+  /** All runs that ended, over the whole period. That includes those that paused, or were suspended at a wait. */
   readonly runs?: number
-  /** How long handlers ran, over the whole time. Null: nothing was measured. */
+  /** How long handlers ran, over the whole period. Null: nothing was measured. */
   readonly runMs: Percentiles | null
-  /** How long jobs were due before they ran, over the whole time. Null: nothing was measured. */
+  /** How long jobs were due before they ran, over the whole period. Null: nothing was measured. */
   readonly waitMs: Percentiles | null
 }
 
@@ -47,7 +47,7 @@ export interface Rates {
   readonly to: Date
   readonly everyMs: number
   readonly total: RateSeries
-  /** In the order of queue and kind. Left out where nothing happened. */
+  /** Sorted by queue and kind. Omitted where nothing happened. */
   readonly kinds: readonly (RateSeries & { readonly queue: string; readonly kind: string })[]
 }
 
@@ -129,10 +129,10 @@ function checkedRatesOptions(options: RatesOptions): { lastMs: number; everyMs: 
   return { lastMs, everyMs }
 }
 
-const WHOLE_MINUTES = "a step is whole minutes. Write it like '1m' or '5m'."
+const WHOLE_MINUTES = "a step must be whole minutes. Write it like '1m' or '5m'."
 const WHOLE_HOURS =
-  "a step is whole hours if `last` is more than 6 hours. Write it like '1h' or '1d'."
-const TOO_MANY = `that gives more than ${MOST_STEPS} steps. Give a longer one.`
+  "a step must be whole hours if `last` is more than 6 hours. Write it like '1h' or '1d'."
+const TOO_MANY = `that results in more than ${MOST_STEPS} steps. Pass a longer step.`
 
 type Steps = {
   readonly [Name in 'enqueued' | 'completed' | 'failed' | 'dead' | 'lost']: number[]

@@ -28,7 +28,7 @@ export interface StatsRow {
   readonly busy: number
 }
 
-/** Up to here numbers are exact. */
+/** Counts are exact up to this limit. */
 export const COUNT_LIMIT = 100_000
 
 const NONE = {
@@ -53,8 +53,9 @@ const counting = (counted: Partial<typeof NONE>): string =>
     .map(([name, value]) => `${value} as ${name}`)
     .join(', ')
 
-// Due jobs and future jobs are counted apart, each priority by its own scan of ready_claim, so that a million future
-// jobs do not hide ten that are due. A scan ends at the limit: the statement reads at most 100 000 rows a queue.
+// Due jobs and future jobs are counted separately, each priority by its own scan of ready_claim, so that a million
+// future jobs do not hide ten that are due. A scan ends at the limit: the statement reads at most 100 000 rows per
+// queue.
 const walked = (due: string, counts: string): string => `
   select q.queue, w.*
   from known q

@@ -5,7 +5,7 @@ import { dateOrNull } from '../inspect/records.ts'
 import { jobStats } from './stats-statements.ts'
 import type { StatsRow } from './stats-statements.ts'
 
-/** A number. With `exact: false` there are at least so many. */
+/** A count. With `exact: false` it is a lower bound. */
 export interface Count {
   readonly value: number
   readonly exact: boolean
@@ -17,11 +17,11 @@ export interface QueueStats {
   readonly kind: string
   /** Workers may take them now, unless the queue is paused. */
   readonly due: Count
-  /** Due later, since they were enqueued so. */
+  /** Due later, because they were enqueued for a later time. */
   readonly scheduled: Count
   /** Due later, after a failure or the death of a worker. */
   readonly retrying: Count
-  /** Due later, since their handler called `run.pause`. */
+  /** Due later, because their handler called `run.pause`. */
   readonly paused: Count
   /** Workflows that sleep, or wait for a signal or a child. */
   readonly suspended: Count
@@ -45,11 +45,11 @@ export interface QueueStats {
   }
 }
 
-/** All numbers are of the same moment. */
+/** All numbers come from one snapshot. */
 export interface Stats {
   readonly at: Date
   readonly total: Omit<QueueStats, 'queue' | 'kind'>
-  /** In the order of queue and kind. Left out where there are no jobs. */
+  /** Sorted by queue and kind. Omitted where there are no jobs. */
   readonly queues: readonly QueueStats[]
   /** Workers that reported within the last two minutes. `busy` is as old as their report. */
   readonly workers: {
@@ -59,7 +59,7 @@ export interface Stats {
   }
 }
 
-/** A worker that has not reported for so long counts as dead. It reports twice as often. */
+/** A worker that has not reported for this long counts as dead. It reports twice as often. */
 export const ALIVE_FOR = 120_000
 const ROLLED_FOR = 60_000
 

@@ -2,7 +2,7 @@ import type { Runner } from '../../database/connections/executor.ts'
 import { countsIn } from './rates.ts'
 import { jobTotals } from './rates-statements.ts'
 
-/** How many durations were measured, by their length. */
+/** A histogram of durations. */
 export interface DurationCounts {
   /**
    * The counts of 16 buckets, up to 0.005, 0.01, 0.025, 0.05, 0.1, 0.25, 0.5, 1, 2.5, 5, 10, 30, 60, 300,
@@ -14,8 +14,8 @@ export interface DurationCounts {
 }
 
 /**
- * What has happened to the jobs of a queue and kind since counting began. The numbers never fall, also
- * when records are deleted.
+ * What has happened to the jobs of a queue and kind since counting began. The numbers never decrease, even when records
+ * are deleted.
  */
 export interface JobTotals {
   readonly queue: string
@@ -29,7 +29,7 @@ export interface JobTotals {
   readonly dead: number
   /** Runs whose lease expired. */
   readonly lost: number
-  /** Attempts of workflow steps that threw or timed out, also if they were retried in place. */
+  /** Attempts of workflow steps that threw or timed out, even if they were retried in place. */
   readonly stepFailures: number
   /** How long handlers ran. */
   readonly runs: DurationCounts

@@ -6,7 +6,7 @@ import { hasOpenChild } from './open-children.ts'
 import { announced, isLive } from './signal-statements.ts'
 import { WORKFLOW_ROWS } from '../retention-statements.ts'
 
-/** Jobs that have ended, as lists with commas. Null: none. */
+/** Jobs that have ended, as comma-separated ids. Null: none. */
 export interface RelativesRow {
   /** Children whose end is not reported. */
   readonly children: string | null
@@ -34,7 +34,7 @@ export type ScanPosition = {
   readonly position: number
 }
 
-// Checks the next open children, since a process may die between the end of a job and its report. The answer has
+// Checks the next open children, since a process may die between the end of a job and its report. The result has
 // the position of the last one, and no row if there is none.
 export const scanChildren: Statement<
   ScanPosition & { most: number },
@@ -64,8 +64,8 @@ limit 1`,
 )
 
 // Reports the ends of children, after the commit that ended them. A child without a record counts as cancelled. The
-// parent gets a signal when no child of the call lives. If the last two end at once, the later check sees that both
-// have ended. Siblings are checked from the last one, which is the most likely to live.
+// parent gets a signal when no child of the call is live. If the last two end at once, the later check sees that both
+// have ended. Siblings are checked from the last one, which is the most likely to be live.
 export const notifyParents: Statement<{ ids: string; hint_until: string }, { notified: number }> =
   statement(
     'notify_parents',

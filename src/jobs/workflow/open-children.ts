@@ -1,6 +1,6 @@
 // One workflow may have nearly all children. The planner then expects a match in the first rows of the table for
-// any parent, and without the plan settings it reads the whole table for each parent that has none. An order that
-// only the index gives prevents this.
+// any parent, and without the plan settings it reads the whole table for each parent that has none. An order that only
+// the index provides prevents this.
 
 /** Whether any workflow has a child whose end is not reported. */
 export const ANY_OPEN_CHILD = `((

@@ -16,7 +16,7 @@ export interface Relatives {
   notifyParents(children: readonly string[]): Promise<void>
   /** Cancels the children of those parents that have ended, and their children too. */
   cancelChildren(parents: readonly string[]): Promise<void>
-  /** Checks the next open children. Answers whether there are more behind them, and whether any needed work. */
+  /** Checks the next open children. Returns whether there are more after them, and whether any needed work. */
   scan(): Promise<{ readonly hasMore: boolean; readonly hasFound: boolean }>
 }
 
@@ -24,9 +24,9 @@ export interface RelativesOptions {
   readonly runner: Runner
   readonly hintUntil: () => string
   readonly events?: JobEvents | undefined
-  /** Asked between two statements. What is left then is found by a scan. */
+  /** Checked between two statements. What is left then is found by a scan. */
   readonly isStopped: () => boolean
-  /** A parent has got a signal. */
+  /** A parent has received a signal. */
   readonly onNotified?: (() => void) | undefined
 }
 
@@ -79,7 +79,9 @@ export function createRelatives(options: RelativesOptions): Relatives {
   }
 }
 
-/** Emits an event for each job that a cancel has ended, and returns their ids. Running jobs were only asked to end. */
+/**
+ * Emits an event for each job that a cancel has ended, and returns their ids. Running jobs only got a cancel request.
+ */
 export function emitCancelled(
   events: JobEvents | undefined,
   rows: readonly CancelledRow[],

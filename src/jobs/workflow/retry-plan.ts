@@ -1,10 +1,10 @@
 import type { RecordedError } from '../../core/recorded-error.ts'
 import { shown } from '../../errors.ts'
 
-/** Why the hook of a job keeps it from a retry. Only a workflow has `hook-has-run`. */
+/** Why the hook of a job blocks its retry. Only a workflow has `hook-has-run`. */
 export type HookState = 'hook-unfinished' | 'hook-has-run' | null
 
-/** What a retry needs to know of a step. Times are in milliseconds since the Unix epoch. */
+/** What a retry needs to know about a step. Times are in milliseconds since the Unix epoch. */
 export interface StepFacts {
   readonly name: string
   readonly type: 'step' | 'sleep' | 'signal' | 'call' | 'call-many'
@@ -22,19 +22,19 @@ export interface StepFacts {
 }
 
 export interface EndedWorkflow {
-  /** In the order in which the handler began them. */
+  /** In the order in which the handler started them. */
   readonly steps: readonly StepFacts[]
   readonly error: RecordedError | null
   /** Its hook has completed. */
   readonly isCleanedUp: boolean
 }
 
-/** What a retry by hand does to the steps of a workflow (docs/adr/0030). All are names. */
+/** What a manual retry does to the steps of a workflow (docs/adr/0030). The arrays hold step names. */
 export interface RetryPlan {
   readonly forget: readonly string[]
   /** Those of them whose work is done again, with new keys or new children. */
   readonly repeat: readonly string[]
-  /** All steps get new keys, also those without a record: the hook has undone whatever took effect. */
+  /** All steps get new keys, including those without a record: the hook has undone whatever took effect. */
   readonly renewsKeys: boolean
   /** Completed steps that stay recorded, although they followed a failure that is forgotten. */
   readonly afterFailure: readonly string[]
@@ -97,7 +97,7 @@ function handledFailures(steps: readonly StepFacts[]): ReadonlySet<StepFacts> {
   return handled
 }
 
-/** Tells whether the failure of a step is the error of the job, or a cause of it. */
+/** Checks whether the failure of a step is the error of the job, or a cause of it. */
 function endedBy(error: RecordedError | null): (step: StepFacts) => boolean {
   if (error === null) return () => false
   if (error.failedSteps !== undefined) {

@@ -59,11 +59,7 @@ export function createSendSignal(options: SendSignalOptions): SendSignal {
     // Elsewhere that means "any". Here it would send the signal of one user to the jobs of all.
     const [unset] = Object.entries(which ?? {}).find(([, value]) => value === undefined) ?? []
     if (unset !== undefined)
-      throw new InvalidOptionError(
-        unset,
-        undefined,
-        'give it a value, or leave it out of the filter.',
-      )
+      throw new InvalidOptionError(unset, undefined, 'pass a value, or leave it out of the filter.')
     if (restricted(which).kind !== undefined) {
       throw new InvalidOptionError(
         'kind',
@@ -130,4 +126,4 @@ export function signalLabel(kind: string, name: string): string {
 }
 
 const NO_IDS =
-  'pass the id that enqueue() answered, or a list of ids. A filter works only outside of a transaction.'
+  'pass the id that enqueue() returned, or an array of ids. A filter works only outside of a transaction.'

@@ -33,14 +33,14 @@ export interface SignalOptions {
 }
 
 export interface SignalResult extends Changed {
-  /** Dead jobs that get the signal when they are retried. Left out if there are none. */
+  /** Dead jobs that get the signal when they are retried. Omitted if there are none. */
   readonly stored?: number
 }
 
 /** The method of a producer that sends signals to workflows. */
 export interface SignalSender<Which = Ids> {
   /**
-   * Sends a signal to jobs that have not ended. The handler gets it also if it begins to wait later.
+   * Sends a signal to jobs that have not ended. The handler receives it even if it starts to wait later.
    * `run.waitFor` returns the first signal of a name. `run.receive` returns each, so pass an `id` if you may repeat the call.
    * `matched` counts the jobs of this kind that were found, `applied` those that have not ended.
    * A dead job keeps the signal for its retry, and counts in `stored`.

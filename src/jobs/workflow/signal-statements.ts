@@ -47,7 +47,7 @@ export type SendParams = {
   readonly key: string | null
   /** False in a transaction of the application: a job that it locked could not be claimed or cancelled meanwhile. */
   readonly wakes: boolean
-  /** A filter found the jobs. It does not mean a dead job whose dedup key has a newer one. */
+  /** A filter found the jobs. It excludes a dead job whose dedup key has a newer job. */
   readonly is_filtered: boolean
   readonly hint_until: string
 }
@@ -126,7 +126,7 @@ select
 where (select sent from hints) + (select sent from announced) is not null`,
 )
 
-// For a job whose handler went on after its run was suspended. Like the signal of a child, it only wakes the job.
+// For a job whose handler continued after its run was suspended. Like the signal of a child, it only wakes the job.
 export const wakeAgain: Statement<{ id: string; hint_until: string }, { sent: number }> = statement(
   'wake_again',
   `
@@ -145,7 +145,7 @@ export const IS_EARLY: string = `s.is_of_child and ${callHasOpenChild('s')}`
 export const MOST_SIGNALS = 500
 
 export type WakeParams = {
-  /** The id of the last signal of the statement before. */
+  /** The id of the last signal of the previous statement. */
   readonly after: string
   readonly worker: string
   /** How much later a parent is due while it has other open children. Those that end together then wake it once. */
@@ -166,7 +166,7 @@ export interface WokenRow {
 }
 
 // Wakes suspended jobs that have new signals. A signal stops being new when a run that begins later will read it, or
-// when no run needs it. For a running job it stays new: the run may have looked already, and be suspended in a moment.
+// when no run needs it. For a running job it stays new: the run may have checked already, and be suspended in a moment.
 // Locked rows are skipped, and their signals stay new as well. So does that of a call with open children: the report of
 // the last child may be committed before that of an earlier one, which sends no signal.
 export const wakeJobs: Statement<WakeParams, WokenRow> = statement(

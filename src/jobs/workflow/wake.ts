@@ -22,7 +22,7 @@ export interface Woken {
   readonly hasChildren: boolean
 }
 
-/** One pass over all new signals: makes the jobs due that are suspended. Any worker does this. */
+/** One pass over all new signals: makes their suspended jobs due. Any worker does this. */
 export async function wakeSuspended(options: WakeOptions): Promise<Woken> {
   const { runner, hintUntil, worker, gatherMs: gather_ms } = options
   const forRuns: RunSignal[] = []

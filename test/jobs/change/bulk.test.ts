@@ -5,7 +5,7 @@ import { assertOnePlace, places, setup } from '../../support/mill.ts'
 
 const visit = defineJob('visit', { input: typed<string>() })
 
-test('a bulk change can count its matches in a dry run, goes in chunks with progress, and can stop between two', async () => {
+test('a bulk change can count its matches in a dry run, runs in chunks with progress, and can stop between two', async () => {
   await using bench = await setup()
   const { mill, sql, schema } = bench
   const names = Array.from({ length: 1_200 }, (_each, index) => `n${index}`)
@@ -56,7 +56,7 @@ test.each<readonly [why: string, which: string | string[] | JobFilter, options: 
   ['pass the id', ['01ARZ3NDEKTSV4RRFFQ69G5FAV', 'x'], {}],
   ['pass a text', { kind: 'visit' }, { by: 7 }],
 ])(
-  'a bulk change refuses invalid arguments before it changes anything: %s',
+  'a bulk change rejects invalid arguments before it changes anything: %s',
   async (why, which, options) => {
     await using bench = await setup()
     await bench.mill.enqueue(visit, 'x')

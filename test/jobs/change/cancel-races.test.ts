@@ -21,7 +21,7 @@ test.each([
   await claimByHand(sql, id)
 
   const cancelled = mill.jobs.cancel(id, { ...request, ...how })
-  // It looked in vain at least once before the claim commits.
+  // It has missed the job at least once before the claim commits.
   await until(() => statements.count('places_of_jobs') > 0)
   await sql.query('commit')
 
@@ -45,7 +45,7 @@ test.each<readonly [how: string, which: (id: string) => string | JobFilter, forc
   ['by id, forced', (id) => id, true],
   ['by filter', () => ({ kind: 'visit' }), false],
   ['by filter, forced', () => ({ kind: 'visit' }), true],
-])('a cancel %s meets a failed run that is being retried', async (_how, which, force) => {
+])('a cancel %s races with a failed run that is being retried', async (_how, which, force) => {
   await using bench = await setup()
   const { mill, sql, schema } = bench
   const { id } = await mill.enqueue(visit, 'x')
@@ -99,7 +99,7 @@ test('a cancel of pending jobs leaves a job that was claimed meanwhile', async (
   expect(await mill.jobs.get(id)).toMatchObject({ state: 'running', cancelRequestedAt: null })
 })
 
-test('a job that an open transaction has locked delays no other cancel, and is an error in the end', async () => {
+test('a job that an open transaction has locked delays no other cancel, and eventually causes an error', async () => {
   await using bench = await setup()
   const { mill, sql } = bench
   const jobs = await mill.enqueueMany(visit, ['a', 'b', 'c'])

@@ -10,7 +10,7 @@ import { until } from '../../support/until.ts'
 const visit = defineJob('visit', { input: typed<string>() })
 const request = { by: 'ada', why: 'it is not needed' }
 
-/** A job whose run has begun; what the handler does then is the test's. */
+/** A job whose run has started. The test supplies the rest of the handler. */
 async function runningJob(bench: Setup, handle: (run: Run) => unknown): Promise<string> {
   let hasBegun = false
   const worker = bench.mill.worker().handle(visit, async (_input, run) => {
@@ -54,7 +54,7 @@ describe('a pending job', () => {
     await assertSound(bench)
   })
 
-  test('its record is kept as long as its options say: for ever, a minute, or a week', async () => {
+  test('its record is kept as long as its options say: forever, a minute, or a week', async () => {
     await using bench = await setup()
     const { mill } = bench
     const keeps = [{ cancelled: 'forever' }, { cancelled: 0 }, undefined] as const
@@ -124,7 +124,7 @@ describe('a running job', () => {
     expect(leases).toEqual([{ cancel_by: 'ada', cancel_why: request.why }])
   })
 
-  test('a run that returns all the same completes its job', async () => {
+  test('a run that returns anyway completes its job', async () => {
     await using bench = await setup()
     const id = await runningJob(bench, aborted)
     await bench.mill.jobs.cancel(id, request)
@@ -188,7 +188,7 @@ describe('a running job', () => {
 })
 
 describe('force', () => {
-  test('ends a running job at once; the run is told that its lease is lost, and its result does not count', async () => {
+  test('ends a running job at once; the run is notified that its lease is lost, and its result does not count', async () => {
     await using bench = await setup()
     const { mill } = bench
     let reason: unknown

@@ -9,7 +9,7 @@ import type { Setup } from '../../support/mill.ts'
 
 const visit = defineJob('visit', { input: typed<string>() })
 
-/** All ended at noon; moves some of them. */
+/** All jobs ended at noon. This changes the finish time of one. */
 async function endedAt({ sql }: Setup, id: string, at: number): Promise<void> {
   await sql.query('update finished set finished_at = $2 where job_id = $1', [id, new Date(at)])
 }
@@ -114,7 +114,7 @@ test.each<readonly [why: string, filter: CleanupFilter]>([
   ['cannot be negative', { finishedBefore: -1 }],
   ['the Date is invalid', { finishedBefore: new Date(Number.NaN) }],
   ['no such option', { finishedBefore: '1d', ...MISSPELT }],
-])('a cleanup refuses invalid arguments before it removes anything: %s', async (why, filter) => {
+])('a cleanup rejects invalid arguments before it removes anything: %s', async (why, filter) => {
   await using t = await manualSetup()
   const cleaned = t.mill.jobs.cleanup(filter)
   await expect(cleaned).rejects.toThrow(InvalidOptionError)

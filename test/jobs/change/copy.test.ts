@@ -24,7 +24,7 @@ const charge = defineJob('charge', {
   dedup: ({ cents }) => String(cents),
 })
 
-test('a copy has the stored options and no dedup key, and says where it comes from', async () => {
+test('a copy has the stored options and no dedup key, and names its original', async () => {
   await using t = await setup()
   const { mill } = t
   const { id } = await mill.enqueue(charge, { cents: 5 }, { expires: '1h', delay: '1h' })
@@ -48,7 +48,7 @@ test('a copy has the stored options and no dedup key, and says where it comes fr
   await assertOnePlace(t.sql, t.schema)
 })
 
-test('copies dead, running and rescheduled jobs, with another input if one is given', async () => {
+test('copies dead, running and rescheduled jobs, with another input if one is passed', async () => {
   await using t = await setup()
   const { mill } = t
   const { id } = await mill.enqueue(charge, { cents: 5 })
@@ -63,7 +63,7 @@ test('copies dead, running and rescheduled jobs, with another input if one is gi
   expect((await mill.jobs.get(id))?.state).toBe('dead')
 })
 
-test('the same id makes one copy, also from two sessions at once', async () => {
+test('the same id creates one copy, even from two sessions at once', async () => {
   await using t = await setup()
   await using other = await setup({ schema: t.schema })
   const { id } = await t.mill.enqueue(charge, { cents: 5 }, { delay: '1h' })
@@ -76,7 +76,7 @@ test('the same id makes one copy, also from two sessions at once', async () => {
   expect(await collect(t.mill.jobs.journal(copy))).toHaveLength(1)
 })
 
-test('refuses inputs that cannot be stored, and jobs that do not exist', async () => {
+test('rejects inputs that cannot be stored, and jobs that do not exist', async () => {
   await using t = await setup({ maxPayload: 1_000 })
   const { mill } = t
   const { id } = await mill.enqueue(charge, { cents: 5 })

@@ -25,7 +25,7 @@ function noMatch(error: unknown): { matched: number } {
   throw error
 }
 
-test('an empty value in the filter of a change is refused or matches no job', async () => {
+test('an empty value in the filter of a change is rejected or matches no job', async () => {
   await using t = await manualSetup()
   const { jobs } = t.mill
   await t.mill.enqueue(mail, 'to ada')

@@ -99,11 +99,11 @@ test('a job that waits for a running job of its key no longer waits once it is r
 })
 
 test.each<readonly [why: string, to: Reschedule]>([
-  ['there is an `at` too', { at: new Date(NOON), delay: 0 }],
+  ['`at` is also set', { at: new Date(NOON), delay: 0 }],
   ['pass at, delay or priority', {}],
   ['cannot be negative', { delay: -1 }],
   ['the Date is invalid', { at: new Date(Number.NaN) }],
-])('a reschedule refuses invalid arguments before it changes anything: %s', async (why, to) => {
+])('a reschedule rejects invalid arguments before it changes anything: %s', async (why, to) => {
   await using t = await manualSetup()
   const { id } = await t.mill.enqueue(visit, 'x')
   const moved = t.mill.jobs.reschedule(id, to)

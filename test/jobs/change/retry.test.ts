@@ -18,7 +18,7 @@ import {
 import { watchStatements } from '../../support/statements.ts'
 import { until } from '../../support/until.ts'
 
-test('a redriven job is pending again with the same id, its failures are forgotten and its run numbers go on', async () => {
+test('a redriven job is pending again with the same id, its failures are forgotten and its run numbers continue', async () => {
   await using t = await setup()
   const kind = defineJob('second-try', { input: typed<{ n: number }>(), retry: { failures: 1 } })
   const worker = t.mill.worker().handle(kind, (_input, run) => {
@@ -119,7 +119,7 @@ test('a redrive matches pending, running and completed jobs but leaves them alon
   expect(await t.mill.jobs.get(waiting)).toMatchObject({ state: 'pending', waiting: 'due' })
 })
 
-test('many ids are redriven in chunks, and an id given twice counts once', async () => {
+test('many ids are redriven in chunks, and an id passed twice counts once', async () => {
   await using t = await manualSetup()
   const ids: string[] = []
   for (let n = 0; n < 1_100; n += 1) ids.push(makeId(NOON))
@@ -186,7 +186,7 @@ test('the name of the caller is kept as far as the server can store it: U+0000 b
   expect((await collect(t.mill.jobs.journal(id))).at(-1)).toMatchObject({ by: 'a\ufffdb' })
 })
 
-test('a redrive refuses an invalid id, an invalid option and an aborted signal', async () => {
+test('a redrive rejects an invalid id, an invalid option and an aborted signal', async () => {
   await using t = await manualSetup()
   await expect(t.mill.jobs.retry('nonsense')).rejects.toMatchObject({ option: 'id' })
   // @ts-expect-error there is no such option

@@ -41,7 +41,7 @@ async function failAgain({ sql }: Setup): Promise<void> {
   )
 }
 
-/** Answers how many jobs were retried. */
+/** Returns how many jobs were retried. */
 async function retryInSteps({ mill }: Setup, by: string): Promise<number> {
   let applied = 0
   let cursor: string | null = null
@@ -67,7 +67,7 @@ test('a retry in steps retries each job once, although the jobs fail again and s
   do {
     const step: ChangedStep = await jobs.retry(BROKEN, { ...BRIEFLY, cursor })
     await failAgain(t)
-    // As if the answer was lost. The first step has no cursor, so it cannot know what was retried.
+    // As if the response was lost. The first step has no cursor, so it cannot know what was retried.
     if (cursor !== null) await jobs.retry(BROKEN, { ...BRIEFLY, cursor })
     await failAgain(t)
     cursor = step.next
@@ -96,7 +96,7 @@ test('two people who retry the same jobs at once retry each of them once', async
   await assertOnePlace(t.sql, t.schema)
 })
 
-test('a list of ids can be changed in steps, and jobs enqueued meanwhile are left out of a filter', async () => {
+test('an array of ids can be changed in steps, and jobs enqueued meanwhile are left out of a filter', async () => {
   await using t = await setup()
   const { mill } = t
   const made = await mill.enqueueMany(
@@ -137,7 +137,7 @@ test.each<[which: string | JobFilter, options: object]>([
   [{ kind: 'a' }, { cursor: 7 }],
   [{ kind: 'a' }, { within: 0 }],
   [{ kind: 'a' }, { why: 7 }],
-])('a step with invalid options is refused: %j, %j', async (which, options) => {
+])('a step with invalid options is rejected: %j, %j', async (which, options) => {
   await using t = await setup()
   const retried = t.mill.jobs.retry(which, options satisfies StepOptions)
   await expect(retried).rejects.toThrow(InvalidOptionError)

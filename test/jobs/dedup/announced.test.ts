@@ -10,7 +10,7 @@ import { until } from '../../support/until.ts'
 
 const greet = defineJob('greet', { input: typed<{ n: number }>() })
 
-/** Listens on the channel; the function it returns gives the notifications received so far. */
+/** Listens on the channel; the function it returns resolves to the notifications received so far. */
 async function listen(t: Setup): Promise<() => Promise<readonly string[]>> {
   const { channel } = createNamespace(t.schema)
   const listener = await t.session()
@@ -73,7 +73,7 @@ test('a bulk enqueue of one kind announces its queue once, or not at all where p
   expect(hints).toEqual([{ type: 'due', queue: 'default', dueAt: job.dueAt.getTime() }])
 })
 
-test('an enqueue that was answered kept sends no notification', async () => {
+test('an enqueue that returned kept sends no notification', async () => {
   await using t = await setup()
   const { id } = await t.mill.enqueue(greet, { n: 1 })
   const heard = await listen(t)

@@ -76,7 +76,7 @@ test('when one call has several inputs for a key the last one counts', async () 
   expect(await t.mill.jobs.get(results[0]?.id ?? '')).toMatchObject({ input: { n: 3 } })
 })
 
-test('a job enqueued while another with the same key runs has a debounce window of its own', async () => {
+test('a job enqueued while another with the same key runs has its own debounce window', async () => {
   await using t = await manualSetup()
   let end: (() => void) | undefined
   const ended = new Promise<void>((resolve) => {

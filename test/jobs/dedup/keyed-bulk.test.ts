@@ -50,7 +50,7 @@ test('results are in the order of the call, whatever the order of the keys', asy
   ])
 })
 
-test('an id given twice in one call, with one key or two, is one job', async () => {
+test('an id passed twice in one call, with one key or two, is one job', async () => {
   await using t = await setup()
   const id = '01JZZZZZZZZZZZZZZZZZZZZZZZ'
   const inputs = [
@@ -101,7 +101,7 @@ test('a call whose merge function throws writes nothing', async () => {
   expect(await waiting(t)).toContainEqual({ key: 'z', n: 3 })
 })
 
-test('a call that fails in the caller’s transaction is undone as a whole, and the transaction goes on', async () => {
+test('a call that fails in the caller’s transaction is undone as a whole, and the transaction continues', async () => {
   await using t = await setup()
   const caller = await t.session()
   const touchy = defineJob('item', {
@@ -161,7 +161,7 @@ test('a call that the server ends because of a deadlock is repeated, and takes e
   const items = [{ n: 0 }, { key: 'a', n: 3 }, { key: 'b', n: 3 }]
   const call = t.mill.in(other).enqueueMany(item, items)
   await untilBlocked(t.sql)
-  // Closes the circle; the server ends the call, which waits with the shorter patience.
+  // Closes the cycle. The server aborts the call, which has the shorter deadlock timeout.
   await t.mill.in(caller).enqueue(item, { key: 'a', n: 2 })
   await caller.query('commit')
   expect((await call).map(({ outcome }) => outcome)).toEqual(['inserted', 'replaced', 'replaced'])
@@ -231,7 +231,7 @@ test('the first jobs of many keys with live scope are inserted together, without
   const results = await t.mill.in(held).enqueueMany(live, inputs)
   expect(results.every(({ outcome }) => outcome === 'inserted')).toBe(true)
   expect(statements.count('place_keyed')).toBe(1)
-  // The server has room for some thousands, for all its sessions together.
+  // The server has room for a few thousand, for all its sessions together.
   const { rowCount } = await held.query(
     `select from pg_locks where locktype = 'advisory' and pid = pg_backend_pid()`,
   )

@@ -10,7 +10,7 @@ import { until } from '../../support/until.ts'
 const input = typed<{ n: number }>()
 const sync = defineJob('sync', { input, dedup: { key: 'k', scope: 'live' } })
 
-test('with live scope an enqueue during the run is answered kept, with the id of the running job', async () => {
+test('with live scope an enqueue during the run returns kept, with the id of the running job', async () => {
   await using t = await setup()
   const runs = gate()
   await using worker = t.mill.worker().handle(sync, ({ n }) => runs.enter(String(n)))
@@ -144,7 +144,7 @@ test('with many sessions that enqueue one key, and jobs of 0 ms, no two jobs are
   await Promise.all(clients.map((client) => client.close()))
 })
 
-test('a run that enqueues its own key is not answered with itself', async () => {
+test('a run that enqueues its own key does not get its own job back', async () => {
   await using t = await setup()
   const runs: number[] = []
   await using worker = t.mill.worker().handle(sync, async ({ n }, run) => {

@@ -36,7 +36,7 @@ const numbers = typed<{ n: number }>()
 const withRule = (merge: 'keep' | 'replace' | 'independent'): JobKind =>
   defineJob('x', { input: numbers, dedup: 'k', merge })
 
-test('replace, keep and independent say what becomes of the job', async () => {
+test('replace, keep and independent decide what happens to the job', async () => {
   const existing = { payload: '{"n":1}' }
   expect(await step(withRule('keep'), { n: 2 }, existing)).toEqual({ type: 'keep' })
   expect(await step(withRule('independent'), { n: 2 }, existing)).toEqual({ type: 'independent' })
@@ -84,7 +84,7 @@ test('a merge function that changes its arguments changes nothing for the caller
   expect(definitionOf(kind).carry).toEqual({ value: { seen: [] } })
 })
 
-test('of a debounced key the latest input counts, whatever merge says', async () => {
+test('for a debounced key the latest input wins, regardless of merge', async () => {
   const kind = defineJob('x', {
     input: numbers,
     dedup: { key: 'k', debounce: '1s' },
@@ -108,17 +108,17 @@ describe('a job that cannot be read', () => {
     expect(await step(kind, { n: 2 }, { payload: '{"m":1}' })).toMatchObject({ type: 'replace' })
   })
 
-  test('is not shown to a merge function: the new job is inserted beside it', async () => {
+  test('is not passed to a merge function: the new job is inserted beside it', async () => {
     const kind = defineJob('x', { input, dedup: 'k', merge: never })
     expect(await step(kind, { n: 2 }, { payload: '{"m":1}' })).toEqual({ type: 'independent' })
   })
 
-  test('nor one whose carry cannot be made', async () => {
+  test('is not passed to a merge function if its carry cannot be created', async () => {
     const kind = defineJob('x', { input, carry, dedup: 'k', merge: never })
     expect(await step(kind, { n: 2 }, { payload: '{"n":1}' })).toEqual({ type: 'independent' })
   })
 
-  test('nor one without a body, which not even a replacement could mend', async () => {
+  test('is not even replaced if it has no body', async () => {
     const kind = defineJob('x', { input, dedup: 'k' })
     expect(await step(kind, { n: 2 }, { payload: null })).toEqual({ type: 'independent' })
   })
@@ -132,13 +132,13 @@ test.each<readonly [what: string, merge: () => unknown, message: string]>([
     },
     'no',
   ],
-  ['answers nonsense', () => 'both', 'no promise'],
-  ['answers a promise', () => Promise.resolve('keep'), 'no promise'],
-  ['answers what JSON cannot hold', () => ({ input: { n: 1n } }), 'invalid input'],
-  ['answers what the schema refuses', () => ({ input: { n: 'one' } }), 'invalid input'],
-  ['answers too much', () => ({ input: { n: 1, text: 'x'.repeat(2_000) } }), '1000'],
+  ['returns nonsense', () => 'both', 'not a promise'],
+  ['returns a promise', () => Promise.resolve('keep'), 'not a promise'],
+  ['returns a value that is not JSON-serializable', () => ({ input: { n: 1n } }), 'invalid input'],
+  ['returns what the schema rejects', () => ({ input: { n: 'one' } }), 'invalid input'],
+  ['returns too much', () => ({ input: { n: 1, text: 'x'.repeat(2_000) } }), '1000'],
 ])('a merge function that %s rejects the enqueue', async (_what, merge, message) => {
-  // @ts-expect-error a JavaScript caller's slip
+  // @ts-expect-error a JavaScript caller's mistake
   const kind = defineJob('x', { input: z.looseObject({ n: z.number() }), dedup: 'k', merge })
   await expect(step(kind, { n: 2 }, { payload: '{"n":1}' })).rejects.toThrow(message)
 })

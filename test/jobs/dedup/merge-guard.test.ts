@@ -9,7 +9,7 @@ import { replaced, waiting } from '../../support/sums.ts'
 import type { Sum } from '../../support/sums.ts'
 import { until } from '../../support/until.ts'
 
-/** Runs the one job that waits, as far as its pause; its row comes back where the first row of a table stands. */
+/** Runs the only pending job until it pauses. Its row is written back to the first position of the table. */
 async function runOnce({ mill, sql, clock }: ManualSetup, runs: number): Promise<void> {
   clock.advance(1_000)
   const [handle] = await mill.claim({ kinds: [replaced] })
@@ -19,7 +19,7 @@ async function runOnce({ mill, sql, clock }: ManualSetup, runs: number): Promise
   expect(await handle.pause({ for: '1s' })).toBe(true)
 }
 
-/** Resolves when a vacuum gave back what the deleted rows held, so that their places are taken again. */
+/** Resolves when a vacuum has freed the space of the deleted rows, so that their positions are reused. */
 async function untilEmptied(sql: Client): Promise<void> {
   await until(async () => {
     await sql.query('vacuum ready')
@@ -30,7 +30,7 @@ async function untilEmptied(sql: Client): Promise<void> {
   })
 }
 
-/** Where the one row of `ready` stands, and who wrote it. */
+/** The position of the only row of `ready`, and the transaction that wrote it. */
 async function versionOf(sql: Client): Promise<{ tid: string; by: string } | undefined> {
   const { rows } = await sql.query<{ tid: string; by: string }>(
     'select ctid::text as tid, xmin::text as by from ready',
@@ -78,7 +78,7 @@ test('a job that ran and is pending again during its merge decision is read agai
   decide?.()
 
   expect(await enqueued).toMatchObject({ id, outcome: 'merged' })
-  // Only who wrote the row tells the two apart.
+  // Only the writing transaction distinguishes the two.
   expect(after?.tid).toBe(before?.tid)
   expect(after?.by).not.toBe(before?.by)
   expect(seen).toEqual([1, 2])

@@ -106,7 +106,7 @@ test('a claim with an older snapshot does not run the input that was replaced', 
   expect(await claimAround(() => Promise.resolve())).toEqual(['{"n":2}'])
 })
 
-test('a new job that would replace one that runs, and then fails, is a job of its own', async () => {
+test('a new job that would replace one that runs, and then fails, is a separate job', async () => {
   await using t = await manualSetup()
   const retry = { failures: 5, backoff: { type: 'fixed', base: '1m', jitter: 0 } } as const
   const old = await t.mill.enqueue(replaced, { n: 1 }, { retry })

@@ -13,7 +13,7 @@ const ship = defineJob('ship', { input, dedup: { key: ({ order }) => order, scop
 const A = { order: 'a' }
 const OWN_ID = '01ARZ3NDEKTSV4RRFFQ69G5FAV'
 
-test('merge and rerun are refused with scope record', () => {
+test('merge and rerun are rejected with scope record', () => {
   const dedup = { key: 'k', scope: 'record' } as const
   const withMerge = () => defineJob('ship', { dedup, merge: 'replace' })
   expect(withMerge).toThrow(InvalidOptionError)

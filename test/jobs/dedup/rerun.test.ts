@@ -178,11 +178,11 @@ test('a rerun enqueued by a client without notifications is due within a minute,
   await worker.start()
   await until(() => isListening(t))
   using statements = watchStatements(t.schema)
-  // Until it listened it looked each second, and may do so once more.
+  // Until it listened it polled each second, and may do so once more.
   t.clock.advance(1_000)
   await statements.quiet()
   await silent.mill.enqueue(build, { n: 2 })
-  // As a worker that died before it could tell.
+  // As a worker that died before it could notify.
   await t.sql.query(`
     with gone as (delete from leases returning *)
     insert into finished (job_id, state, kind, queue, run, failures, finished_at)
@@ -190,7 +190,7 @@ test('a rerun enqueued by a client without notifications is due within a minute,
   const looks = statements.count('release_reruns')
   t.clock.advance(60_000)
   await until(() => statements.count('release_reruns') > looks)
-  // A rerun that becomes due begins at once, or with the next check a second later.
+  // A rerun that becomes due starts at once, or with the next check a second later.
   await until(
     () => {
       t.clock.advance(1_000)

@@ -17,7 +17,7 @@ const digest = defineJob('digest', {
   dedup: { key: ({ to }) => to, throttle: '10s' },
 })
 
-test('a throttled key has one job per window, and later enqueues in it are answered with that job', async () => {
+test('a throttled key has one job per window, and later enqueues in it return that job', async () => {
   await using t = await manualSetup()
   const won = await t.mill.enqueue(digest, { to: 'ada', n: 1 })
   expect(won).toEqual({ id: won.id, outcome: 'inserted', asked: won.id })
@@ -33,7 +33,7 @@ test('a throttled key has one job per window, and later enqueues in it are answe
   expect(rows.map(({ n }) => n)).toEqual([1, 3, 4])
 })
 
-test('a throttle window goes on after its job has ended', async () => {
+test('a throttle window continues after its job has ended', async () => {
   await using t = await manualSetup()
   const { id } = await t.mill.enqueue(digest, { to: 'ada', n: 1 })
   await using worker = t.mill.worker().handle(digest, () => undefined)
@@ -45,7 +45,7 @@ test('a throttle window goes on after its job has ended', async () => {
 test.each<[how: string, end: (t: ManualSetup, id: string) => Promise<unknown>]>([
   ['was cancelled', ({ mill }, id) => mill.jobs.cancel(id)],
   [
-    'is to end, while its run goes on',
+    'has a cancel request, while its run continues',
     async ({ mill }, id) => {
       await mill.claim({ kinds: [digest] })
       await mill.jobs.cancel(id)
@@ -69,7 +69,7 @@ test.each<[how: string, end: (t: ManualSetup, id: string) => Promise<unknown>]>(
     expect(right).toEqual({ id: right.asked, outcome: 'inserted', asked: right.asked })
     const bulk = await t.mill.enqueueMany(digest, [{ to: 'ada', n: 3 }])
     expect(bulk).toMatchObject([{ id: right.id, outcome: 'kept' }])
-    // What was redriven by hand runs beside it.
+    // A manually redriven job runs beside it.
     await t.mill.jobs.retry(wrong.id)
     expect(await t.mill.enqueue(digest, { to: 'ada', n: 4 })).toMatchObject({ id: right.id })
   },
@@ -83,7 +83,7 @@ test('a cancelled job that is redriven before the next enqueue has its window ag
   expect(await t.mill.enqueue(digest, { to: 'ada', n: 2 })).toMatchObject({ id, outcome: 'kept' })
 })
 
-test('of many enqueues after a cancel one creates a job, and all others are answered with it', async () => {
+test('of many enqueues after a cancel one creates a job, and all others return it', async () => {
   await using t = await setup()
   const wrong = await t.mill.enqueue(digest, { to: 'ada', n: 0 })
   await t.mill.jobs.cancel(wrong.id)
@@ -123,7 +123,7 @@ test('many sessions that enqueue a throttled key get one job; a rollback frees t
   await Promise.all(clients.map((client) => client.close()))
 })
 
-test('an enqueue that waits for a new window is answered with the job of that window, not of the last', async () => {
+test('an enqueue that waits for a new window returns the job of that window, not of the last', async () => {
   await using t = await manualSetup()
   const last = await t.mill.enqueue(digest, { to: 'ada', n: 0 })
   t.clock.advance(10_000)
@@ -149,7 +149,7 @@ test('one call starts one window for each key, in the order of the call', async 
   expect(results[2]?.id).toBe(results[0]?.id)
 })
 
-test('a repeated enqueue is answered with its own job, whichever job has the window by then', async () => {
+test('a repeated enqueue returns its own job, whichever job has the window by then', async () => {
   await using t = await manualSetup()
   const first = await t.mill.enqueue(digest, { to: 'ada', n: 1 })
   const again = () => t.mill.enqueue(digest, { to: 'ada', n: 1 }, { id: first.id })

@@ -61,7 +61,7 @@ test('a new job merges with the oldest pending job of its key', async () => {
   expect(await t.mill.enqueue(page, { n: 3, key: 'a' })).toMatchObject({ id: oldest.id })
 })
 
-test('a new job does not merge with an expired one, but moves it to its end', async () => {
+test('a new job does not merge with an expired one, but ends it', async () => {
   await using t = await manualSetup()
   const old = await t.mill.enqueue(page, { n: 1, key: 'a' }, { expires: '1s' })
   t.clock.advance(1_000)
@@ -88,7 +88,7 @@ test('a job that expires during the merge decision is not merged with, and stops
   expect(await t.mill.jobs.get(id)).toMatchObject({ state: 'pending', input: { n: 2 } })
 })
 
-test('an enqueue that inserted or merged is answered kept when it is repeated', async () => {
+test('an enqueue that inserted or merged returns kept when it is repeated', async () => {
   await using t = await setup()
   const first = await t.mill.enqueue(page, { n: 1, key: 'a' })
   const merged = await t.mill.enqueue(page, { n: 2, key: 'a' })
@@ -160,7 +160,7 @@ test('an enqueue that waits for another of its key delays no other key of its cl
   expect(await waiting).toMatchObject({ outcome: 'replaced' })
 })
 
-test('nor do more waiting enqueues than there are connections, however many run at once', async () => {
+test('waiting enqueues delay no other key, even if there are more of them than connections', async () => {
   await using t = await setup()
   const held = await t.session()
   const blocked = ['a', 'b', 'c', 'd', 'e', 'f']
@@ -210,7 +210,7 @@ test('a run that returns does not wait for an uncommitted job of its key, nor do
   const ids = [first, ...rest].map(({ id }) => id)
   const { rows } = await t.sql.query('select job_id from ready where job_id = any ($1)', [ids])
   expect(rows).toHaveLength(21)
-  // Both of the key are there; the oldest takes what comes next.
+  // Both jobs of the key exist. The oldest takes the next merge.
   expect(await t.mill.enqueue(page, { n: 3, key: 'a' })).toMatchObject({ id: first.id })
 })
 

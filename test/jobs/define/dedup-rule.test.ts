@@ -6,7 +6,7 @@ import { defineJob } from '../../../src/jobs/define/kind.ts'
 const key = (input: unknown): unknown => input
 
 test.each<readonly [what: string, given: unknown, mode: object]>([
-  ['a text', 'k', { type: 'pending' }],
+  ['a string', 'k', { type: 'pending' }],
   ['a function', key, { type: 'pending' }],
   ['a key alone', { key }, { type: 'pending' }],
   ['scope pending', { key, scope: 'pending' }, { type: 'pending' }],
@@ -19,7 +19,7 @@ test.each<readonly [what: string, given: unknown, mode: object]>([
     { key, debounce: '1s', atMost: '1m' },
     { type: 'debounce', windowMs: 1_000, atMostMs: 60_000 },
   ],
-])('%s says how jobs with the same key meet', (_what, given, mode) => {
+])('%s sets the dedup mode', (_what, given, mode) => {
   expect(readDedup(given).mode).toEqual(mode)
 })
 
@@ -29,27 +29,27 @@ test.each<readonly [what: string, given: unknown, option: string]>([
   ['a key that is a number', { key: 5 }, 'dedup.key'],
   ['an option that does not exist', { key, throtle: '5s' }, 'throtle'],
   ['a scope that does not exist', { key, scope: 'running' }, 'dedup.scope'],
-  ['two ways at once', { key, throttle: '5s', debounce: '5s' }, 'dedup'],
+  ['two modes at once', { key, throttle: '5s', debounce: '5s' }, 'dedup'],
   ['a scope beside a throttle', { key, scope: 'live', throttle: '5s' }, 'dedup'],
   ['rerun without live', { key, rerun: true }, 'dedup.rerun'],
-  ['a rerun that is a text', { key, scope: 'live', rerun: 'yes' }, 'dedup.rerun'],
+  ['a rerun that is a string', { key, scope: 'live', rerun: 'yes' }, 'dedup.rerun'],
   ['atMost without debounce', { key, atMost: '5s' }, 'dedup.atMost'],
   ['no window', { key, throttle: 0 }, 'dedup.throttle'],
   ['a negative window', { key, debounce: '-5s' }, 'dedup.debounce'],
-])('defineJob refuses %s', (_what, given, option) => {
+])('defineJob rejects %s', (_what, given, option) => {
   const define = (): unknown => readDedup(given)
   expect(define).toThrow(InvalidOptionError)
   expect(define).toThrow(expect.objectContaining({ option }))
 })
 
 test('defineJob reads dedup and merge when the kind is defined', () => {
-  // @ts-expect-error a JavaScript caller's slip
+  // @ts-expect-error a JavaScript caller's mistake
   expect(() => defineJob('x', { dedup: { key: 'k', scope: 'all' } })).toThrow(InvalidOptionError)
-  // @ts-expect-error a JavaScript caller's slip
+  // @ts-expect-error a JavaScript caller's mistake
   expect(() => defineJob('x', { merge: 'override' })).toThrow(InvalidOptionError)
 })
 
-test('the key of the call overrides that of the kind, and a key function that returns undefined gives none', () => {
+test('the key of the call overrides that of the kind, and a key function that returns undefined sets none', () => {
   const rule = readDedup((input: unknown) => (input === 1 ? undefined : `k${String(input)}`))
   expect(keyOf(rule, 2, undefined)).toBe('k2')
   expect(keyOf(rule, 2, 'mine')).toBe('mine')
@@ -62,11 +62,11 @@ test.each<readonly [what: string, key: unknown]>([
   ['is empty', ''],
   ['is a megabyte', 'k'.repeat(1_000_000)],
   ['is 1 001 bytes', 'é'.repeat(500) + 'k'],
-  ['holds U+0000', 'a\u0000b'],
-  ['holds half a surrogate pair', 'a\ud800'],
+  ['contains U+0000', 'a\u0000b'],
+  ['contains a lone surrogate', 'a\ud800'],
   ['is a number', 5],
   ['is null', null],
-])('a key that %s is refused with a short message', (_what, given) => {
+])('a key that %s is rejected with a short message', (_what, given) => {
   const rule = readDedup(() => given)
   const read = (): unknown => keyOf(rule, {}, undefined)
   expect(read).toThrow(InvalidNameError)

@@ -32,7 +32,7 @@ test.each<[string, Schema | undefined, unknown, unknown]>([
   expect(readInput(kind, encodeInput(kind, given, 100))).toEqual(parsed)
 })
 
-test('an asynchronous schema, too, gets null when it refuses undefined', async () => {
+test('an asynchronous schema, too, gets null when it rejects undefined', async () => {
   const input = z
     .string()
     .nullable()

@@ -12,7 +12,7 @@ test('a kind is a frozen value that shows its name and nothing else', () => {
   expect(JSON.stringify(welcome)).toBe('{"name":"welcome"}')
 })
 
-test('is() tells a record of this kind from others', () => {
+test('is() distinguishes a record of this kind from others', () => {
   const welcome = defineJob('welcome')
   const record = { kind: 'welcome' }
   expect(Reflect.apply(welcome.is, undefined, [record])).toBe(true)
@@ -51,7 +51,7 @@ test('a kind without input has none', () => {
 })
 
 test.each([['welcome'], [undefined], [null], [{ name: 'welcome' }]])(
-  'what defineJob did not make is refused: %j',
+  'a value that defineJob did not create is rejected: %j',
   (kind) => {
     const read = (): unknown => Reflect.apply(definitionOf, undefined, [kind])
     expect(read).toThrow(InvalidOptionError)
@@ -75,8 +75,8 @@ describe('options are checked when the kind is defined', () => {
     [{ schema: z.string() }, 'Use input.'],
     [{ prioritty: 3 }, 'Did you mean priority?'],
     [{ delay: '5s' }, 'It has: input, result, carry, dedup, merge, signals, steps, whenDead'],
-    [{ input: { userId: 'string' } }, 'it is no Standard Schema'],
-    [{ result: 'string' }, 'it is no Standard Schema'],
+    [{ input: { userId: 'string' } }, 'it is not a Standard Schema'],
+    [{ result: 'string' }, 'it is not a Standard Schema'],
     [{ queue: '' }, 'cannot be a queue'],
     [{ queue: 5 }, 'cannot be a queue'],
     [{ priority: 10 }, 'from 0 (first) to 9 (last)'],
@@ -104,7 +104,7 @@ describe('options are checked when the kind is defined', () => {
     expect(defining(options)).toThrow(message)
   })
 
-  test('members that are undefined are not there', () => {
+  test('undefined options are ignored', () => {
     const options = { queue: undefined, retry: { failures: undefined }, keep: {}, input: undefined }
     expect(definitionOf(defineJob('k', options)).settings).toEqual({})
   })

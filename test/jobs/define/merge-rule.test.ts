@@ -7,11 +7,11 @@ test('a kind replaces unless its options say otherwise', () => {
   expect(readMerge('keep')).toBe('keep')
 })
 
-test.each([['override'], [5], [null], [{ input: 1 }]])('the rule %j is refused', (value) => {
+test.each([['override'], [5], [null], [{ input: 1 }]])('the rule %j is rejected', (value) => {
   expect(() => readMerge(value)).toThrow(InvalidOptionError)
 })
 
-test('a merge function returns a word, or the input and carry of the merged job', () => {
+test('a merge function returns a strategy, or the input and carry of the merged job', () => {
   expect(decisionFrom('keep', false)).toBe('keep')
   expect(decisionFrom({ input: 1 }, false)).toEqual({ input: 1, carry: undefined })
   expect(decisionFrom({ input: undefined }, false)).toEqual({ input: undefined, carry: undefined })
@@ -28,7 +28,7 @@ class Thenable {
 const nonsense: readonly (readonly [what: string, answer: unknown, hasCarry: boolean])[] = [
   ['nothing', undefined, false],
   ['null', null, false],
-  ['another word', 'merge', false],
+  ['another string', 'merge', false],
   ['an input by itself', 5, false],
   ['no input', { carry: 1 }, true],
   ['no carry where the kind has one', { input: 1 }, true],
@@ -37,18 +37,18 @@ const nonsense: readonly (readonly [what: string, answer: unknown, hasCarry: boo
   ['a thenable in disguise', Object.assign(new Thenable(), { input: 1 }), false],
 ]
 
-test.each(nonsense)('a merge function that answers %s is an error', (_what, answer, hasCarry) => {
+test.each(nonsense)('a merge function that returns %s is an error', (_what, answer, hasCarry) => {
   const decide = (): unknown => decisionFrom(answer, hasCarry)
   expect(decide).toThrow(InvalidOptionError)
   expect(decide).toThrow(hasCarry ? '{ input, carry }' : '{ input }')
 })
 
-test('an asynchronous merge function that rejects later ends no process', async () => {
+test('an asynchronous merge function that rejects later does not crash the process', async () => {
   const unheard: unknown[] = []
   const listener = (reason: unknown): void => void unheard.push(reason)
   process.on('unhandledRejection', listener)
   const rejected = Promise.reject(new Error('too late'))
-  expect(() => decisionFrom(rejected, false)).toThrow('no promise')
+  expect(() => decisionFrom(rejected, false)).toThrow('not a promise')
   await new Promise((resolve) => {
     setImmediate(resolve)
   })

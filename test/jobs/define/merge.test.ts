@@ -16,7 +16,7 @@ import {
 } from '../../support/sums.ts'
 import { until } from '../../support/until.ts'
 
-describe('a new job that meets one that failed once', () => {
+describe('a new job that merges with one that failed once', () => {
   test('replace: the new input, the default carry, no failures; due at the earlier time', async () => {
     await using t = await manualSetup()
     const id = await failedOnce(t)
@@ -26,7 +26,7 @@ describe('a new job that meets one that failed once', () => {
     expect(await t.mill.jobs.get(id)).toMatchObject({ run: 1, createdAt: new Date(NOON) })
   })
 
-  test('a merge: input and carry as the function gave them, the failures stay', async () => {
+  test('a merge: input and carry as the function returned them, the failures stay', async () => {
     await using t = await manualSetup()
     const id = await failedOnce(t)
     expect(await t.mill.enqueue(added, { n: 2 })).toMatchObject({ id, outcome: 'merged' })
@@ -59,8 +59,8 @@ describe('a new job that meets one that failed once', () => {
 })
 
 test.each<readonly [what: string, first: EnqueueOptions, second: EnqueueOptions, row: object]>([
-  ['priority: the better', { priority: 3 }, { priority: 7 }, { priority: 3 }],
-  ['priority: the better', { priority: 7 }, { priority: 3 }, { priority: 3 }],
+  ['priority: the higher', { priority: 3 }, { priority: 7 }, { priority: 3 }],
+  ['priority: the higher', { priority: 7 }, { priority: 3 }, { priority: 3 }],
   ['due_at: the earlier', { delay: '5s' }, { delay: '9s' }, { due: 5 }],
   ['due_at: the earlier', { delay: '9s' }, { delay: '5s' }, { due: 5 }],
   ['due_at: now', { delay: '9s' }, {}, { due: 0 }],
@@ -139,13 +139,13 @@ test.each<readonly [what: string, merge: () => unknown, message: string]>([
     },
     'not like this',
   ],
-  ['answers nonsense', () => ({ output: 1 }), 'no promise'],
-  ['answers a promise', () => Promise.resolve('replace'), 'no promise'],
+  ['returns nonsense', () => ({ output: 1 }), 'not a promise'],
+  ['returns a promise', () => Promise.resolve('replace'), 'not a promise'],
 ])('a merge function that %s leaves the job as it was', async (_what, merge, message) => {
   await using t = await manualSetup()
   await failedOnce(t)
   const before = await waiting(t)
-  // @ts-expect-error a JavaScript caller's slip
+  // @ts-expect-error a JavaScript caller's mistake
   const broken = defineJob('sum', { input, carry: { runs: 0 }, dedup: 'k', merge })
   await expect(t.mill.enqueue(broken, { n: 2 })).rejects.toThrow(message)
   await expect(t.mill.enqueueMany(broken, [{ n: 2 }, { n: 3 }])).rejects.toThrow(message)

@@ -63,7 +63,7 @@ describe('the call overrides the kind, which overrides the defaults', () => {
     })
   })
 
-  test('the call wins, member by member', () => {
+  test('the call wins, field by field', () => {
     const stamp = stampOptions(kind, undefined, {
       queue: 'slow',
       priority: 0,
@@ -121,7 +121,7 @@ describe('options that are functions of the input', () => {
     expect(stampOptions(kind, { size: 5 }, {}).queue).toBe('default')
   })
 
-  test('give way to the call', () => {
+  test('are overridden by the call', () => {
     expect(stampOptions(kind, { size: 200 }, { queue: 'small' }).queue).toBe('small')
   })
 
@@ -170,7 +170,7 @@ describe('when', () => {
   })
 
   test.each<[object, string]>([
-    [{ delay: '5m', at: new Date(0) }, 'there is an `at` too. Give one of them.'],
+    [{ delay: '5m', at: new Date(0) }, '`at` is also set. Pass only one of them.'],
     [{ delay: -1 }, 'cannot be negative'],
     [{ at: new Date(NaN) }, 'option "at" got "Invalid Date"'],
     [{ at: 1_700_000_000 }, 'it must be a Date'],

@@ -10,7 +10,7 @@ import { until } from '../../support/until.ts'
 const input = typed<{ n: number }>()
 const HOUR = 3_600_000
 
-/** What the tables hold of the one job there is. */
+/** The stored columns of the only job. */
 async function stored({ sql }: ManualSetup): Promise<Record<string, unknown>> {
   const { rows } = await sql.query<Record<string, unknown>>(
     `select r.queue, r.priority, r.lease_ms::float8 as lease_ms, j.options,
@@ -37,7 +37,7 @@ test('without options a job has the defaults, and nothing of them is stored', as
   })
 })
 
-test('the call wins over the kind, member by member', async () => {
+test('the call wins over the kind, field by field', async () => {
   await using t = await manualSetup()
   const kind = defineJob('mail', {
     input,
@@ -106,7 +106,7 @@ test.each([
   ['an instant', { at: new Date(NOON + HOUR) }, NOON + HOUR],
   ['an instant that has passed', { at: new Date(NOON - HOUR) }, NOON],
   ['an instant of long ago', { at: new Date(-8.64e15) }, NOON],
-  ['the last instant there is', { at: new Date(8.64e15) }, 8.64e15],
+  ['the latest possible instant', { at: new Date(8.64e15) }, 8.64e15],
 ] as const)('with %s the job is due when it should be', async (_what, options, due) => {
   await using t = await manualSetup()
   const { id } = await t.mill.enqueue(defineJob('plain', { input }), { n: 1 }, options)
@@ -180,7 +180,7 @@ describe('before anything is written', () => {
     [{ keep: { dead: 'never' } }, 'keep.dead'],
     [{ attempts: 3 }, 'attempts'],
     [{ retry: { attempts: 3 } }, 'attempts'],
-  ])('%j is refused by name', async (options, option) => {
+  ])('%j is rejected by name', async (options, option) => {
     // @ts-expect-error out of range by type, or by value
     const enqueued = t.mill.enqueue(defineJob('plain', { input }), { n: 1 }, options)
     await expect(enqueued).rejects.toMatchObject({ code: 'INVALID_OPTION', option })

@@ -4,7 +4,7 @@ import { setup } from '../../support/mill.ts'
 
 const visit = defineJob('visit', { input: typed<number>() })
 
-// The server refuses the second statement while the inputs of a third are read.
+// The server rejects the second statement while the inputs of a third are read.
 const JOBS = 10_001
 
 test('a bulk enqueue that fails rejects at once, though its source has more inputs and waits', async () => {

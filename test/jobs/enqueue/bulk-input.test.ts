@@ -24,8 +24,8 @@ async function* waited(inputs: readonly string[]): AsyncGenerator<string, void> 
 }
 
 test.each([
-  ['a list', texts(1_200), plain, [500, 500, 200]],
-  ['long texts', texts(12, 100_000), plain, [5, 5, 2]],
+  ['an array', texts(1_200), plain, [500, 500, 200]],
+  ['long strings', texts(12, 100_000), plain, [5, 5, 2]],
   ['a source that may wait', waited(texts(3)), plain, [1, 1, 1]],
   ['a schema that waits', texts(3), slow, [1, 1, 1]],
   ['promises', texts(3).map((text) => Promise.resolve(text)), plain, [3]],

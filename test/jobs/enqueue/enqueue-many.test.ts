@@ -64,7 +64,7 @@ test('an invalid input far into a bulk enqueue undoes everything before it', asy
   const inputs = numbers(12_000).map((input) => (input.n === 11_000 ? { n: 2_000_000 } : input))
   await expect(t.mill.enqueueMany(greet, inputs)).rejects.toThrow(InvalidInputError)
   expect(await places(t.sql, t.schema)).toEqual({ jobs: 0, ready: 0, leases: 0, finished: 0 })
-  // And the connection is as good as before.
+  // And the connection is still usable.
   expect(await t.mill.enqueueMany(greet, numbers(6_000))).toHaveLength(6_000)
 })
 
@@ -103,7 +103,7 @@ test('options are the same for all jobs, or computed from the input and its inde
   ])
 })
 
-test('a repeated id is answered kept, in the same statement, in a later one, and from before', async () => {
+test('a repeated id returns kept, in the same statement, in a later one, and from before', async () => {
   await using t = await setup()
   const id = makeId(NOON)
   const known = makeId(NOON)
@@ -130,14 +130,14 @@ test('a repeated id is answered kept, in the same statement, in a later one, and
   await assertOnePlace(t.sql, t.schema)
 })
 
-test('no inputs are no jobs and no statement', async () => {
+test('an empty input creates no jobs and sends no statement', async () => {
   await using t = await setup()
   using statements = watchStatements(t.schema)
   expect(await t.mill.enqueueMany(greet, [])).toEqual([])
   expect(statements.names).toEqual([])
 })
 
-test('an invalid input is refused with its issues and path, and the job before it is not written', async () => {
+test('an invalid input is rejected with its issues and path, and the job before it is not written', async () => {
   await using t = await setup()
   const enqueued = t.mill.enqueueMany(greet, [{ n: 1 }, { n: 2_000_000 }])
   await expect(enqueued).rejects.toMatchObject({ code: 'INVALID_INPUT', issues: [{ path: ['n'] }] })
@@ -150,11 +150,11 @@ async function* brokenOff(): AsyncGenerator<{ n: number }, void> {
 }
 
 test.each([undefined, 5, 'abc', { n: 1 }])(
-  'inputs that are no list are refused before any I/O: %j',
+  'inputs that are not iterable are rejected before any I/O: %j',
   async (inputs) => {
     await using t = await setup()
     using statements = watchStatements(t.schema)
-    // @ts-expect-error no list
+    // @ts-expect-error not iterable
     const enqueued = t.mill.enqueueMany(greet, inputs)
     await expect(enqueued).rejects.toMatchObject({ code: 'INVALID_OPTION', option: 'inputs' })
     expect(statements.names).toEqual([])

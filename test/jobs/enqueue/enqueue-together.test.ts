@@ -54,7 +54,7 @@ test('jobs of calls made in one tick run in the order of the calls', async () =>
   expect(rows.map(({ n }) => n)).toEqual(numbers(50))
 })
 
-test('a job that the server refuses fails alone, and the others of its statement are written', async () => {
+test('a job that the server rejects fails alone, and the others of its statement are written', async () => {
   await using t = await setup()
   await t.sql.query(`alter table jobs add constraint refuses check (payload::text <> '{"n":13}')`)
   const calls = numbers(20).map((n) => t.mill.enqueue(greet, { n }))
@@ -70,7 +70,7 @@ test('a job that the server refuses fails alone, and the others of its statement
   await assertOnePlace(t.sql, t.schema)
 })
 
-test('jobs enqueued before close are written, later calls are refused', async () => {
+test('jobs enqueued before close are written, later calls are rejected', async () => {
   await using t = await setup()
   const enqueued = numbers(300).map((n) => t.mill.enqueue(greet, { n }))
   const closing = t.mill.close()

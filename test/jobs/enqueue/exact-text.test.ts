@@ -5,7 +5,7 @@ import { setup } from '../../support/mill.ts'
 import type { Setup } from '../../support/mill.ts'
 import { until } from '../../support/until.ts'
 
-// Texts come back unchanged: for the handler, from the handler, and in jobs.get.
+// Strings come back unchanged: for the handler, from the handler, and in jobs.get.
 const echo = defineJob('echo', { input: typed<unknown>(), result: typed<unknown>() })
 
 let t: Setup
@@ -37,13 +37,13 @@ describe('an input, a result and an attachment come back unchanged:', () => {
   test.each([
     ['the order of keys', { b: 1, a: 2, 10: 3, c: { z: 1, y: 2 } }],
     ['U+0000', { 'k\u0000': 'a\u0000b' }],
-    ['half of a surrogate pair', ['\ud800', 'x\udc00y']],
+    ['a lone surrogate', ['\ud800', 'x\udc00y']],
     ['the six characters of an escape', { text: '\\u0000' }],
     ['other planes', '👋 𝔘 é \u2028'],
     ['numbers', [0, -1, 1e21, 5e-324, 1.7976931348623157e308, 0.1, 9007199254740991]],
     ['null inside', [null, { a: null }]],
     ['bare values', 'text'],
-    ['an empty text as a key', { '': [] }],
+    ['an empty string as a key', { '': [] }],
     ['__proto__ as a key', JSON.parse('{"__proto__": {"a": 1}}') as unknown],
     ['a deep one', JSON.parse('['.repeat(500) + ']'.repeat(500)) as unknown],
     ['a large one', 'x'.repeat(200_000)],
@@ -63,7 +63,7 @@ describe('an input, a result and an attachment come back unchanged:', () => {
   })
 })
 
-test('the jobs of a bulk enqueue, which is sent as one text, are separated correctly', async () => {
+test('the jobs of a bulk enqueue, which is sent as one string, are separated correctly', async () => {
   const inputs = ['\u001e', '\\u001E', 'a\u001eb', '","', '},{', "E'\\x1E'", '', null, [], 'null']
   const results = await t.mill.enqueueMany(echo, inputs)
   const { rows } = await t.sql.query<{ id: string; payload: string }>(
@@ -84,7 +84,7 @@ test('characters of a note that the server cannot store become U+FFFD', async ()
   expect(journal.items).toMatchObject([{ note: 'noted \ufffd \ufffd', attachment: { input: 1 } }])
 })
 
-test('payloads written by other languages stay as they are: double keys, spaces, long numbers', async () => {
+test('payloads written by other languages stay as they are: duplicate keys, spaces, long numbers', async () => {
   const payload = '{ "n" : 12345678901234567890, "n":1.50 }'
   const { rows } = await t.sql.query<{ id: string }>(
     `select enqueue('elsewhere', $1::text::json) as id`,

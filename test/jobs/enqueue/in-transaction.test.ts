@@ -25,7 +25,7 @@ describe.each(CALLERS)('in %s', (_name, open) => {
     return (await caller.rows(`select job_id from ready where job_id in (${list})`)).length
   }
 
-  /** What was said on the channel while `work` ran. */
+  /** The notifications on the channel while `work` ran. */
   async function hints(work: () => Promise<unknown>): Promise<readonly string[]> {
     const before = caller.heard.length
     await work()
@@ -75,7 +75,7 @@ describe.each(CALLERS)('in %s', (_name, open) => {
     expect(rows).toEqual([{ payload: '{"n":7}' }])
   })
 
-  test('the second enqueue of an id in one transaction is answered kept', async () => {
+  test('the second enqueue of an id in one transaction returns kept', async () => {
     const id = '01JZZZZZZZZZZZZZZZZZZZZZZZ'
     const outcomes: string[] = []
     await caller.transaction(async ({ producer }) => {
@@ -85,7 +85,7 @@ describe.each(CALLERS)('in %s', (_name, open) => {
     expect(outcomes).toEqual(['inserted', 'kept'])
   })
 
-  test('enqueueMany returns results in order and writes all or nothing; after bad input the transaction goes on', async () => {
+  test('enqueueMany returns results in order and writes all or nothing; after bad input the transaction continues', async () => {
     let problem: unknown
     let after = ''
     const before = await caller.rows('select count(*)::int as n from ready')
@@ -161,7 +161,7 @@ test.each(['repeatable read', 'serializable'])(
   },
 )
 
-test('mill.in(tx) refuses once the transaction has ended, and says what to do', async () => {
+test('mill.in(tx) throws once the transaction has ended, and says what to do', async () => {
   await using t = await setup()
   await t.sql.query('begin')
   const producer = t.mill.in(t.sql)
@@ -171,13 +171,13 @@ test('mill.in(tx) refuses once the transaction has ended, and says what to do', 
   await expect(late).rejects.toThrow('Enqueue inside of it, before the commit')
 })
 
-test('a pool, and a client outside a transaction, are refused at run time', async () => {
+test('a pool, and a client outside a transaction, are rejected at run time', async () => {
   await using t = await setup()
   const pool = new Pool({ connectionString: await databaseOfFile() })
   try {
-    // @ts-expect-error a pool is no transaction
+    // @ts-expect-error a pool is not a transaction
     expect(() => t.mill.in(pool)).toThrow(InvalidOptionError)
-    // @ts-expect-error a pool is no transaction
+    // @ts-expect-error a pool is not a transaction
     expect(() => t.mill.in(pool)).toThrow('mill.in() wants a transaction')
     expect(() => t.mill.in(t.sql)).toThrow('none is open on this client')
   } finally {

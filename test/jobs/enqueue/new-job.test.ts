@@ -37,7 +37,7 @@ test('a job with an asynchronous schema is prepared as a promise', async () => {
   await expect(prepareJob(kind, { n: 'no' }, context)).rejects.toBeInstanceOf(InvalidInputError)
 })
 
-test('the input is stored as it was given; option functions get the parsed one', () => {
+test('the input is stored as passed; option functions get the parsed one', () => {
   const kind = defineJob('resize', {
     input: z.object({ size: z.string().transform(Number), unit: z.string().default('px') }),
     queue: ({ size, unit }) => `${unit}-${size + 1}`,
@@ -56,7 +56,7 @@ test('the input is stored as it was at the call, whatever happens to the object 
 })
 
 describe('before any I/O', () => {
-  test('an input that the schema refuses', () => {
+  test('an input that the schema rejects', () => {
     expect(preparing(welcome, { userId: 7 })).toThrow(InvalidInputError)
     expect(preparing(welcome, undefined)).toThrow(InvalidInputError)
   })
@@ -66,7 +66,7 @@ describe('before any I/O', () => {
     [{ ratio: NaN }, ['ratio'], 'ratio: NaN would be stored as null'],
     [{ at: new Date(0) }, ['at'], 'at: a Date would come back as text'],
     [new Map(), [], 'invalid input for "anything": a Map would be stored empty'],
-  ])('an input that JSON cannot hold: %o', (input, path, message) => {
+  ])('an input that is not JSON-serializable: %o', (input, path, message) => {
     expect(preparing(anything, input)).toThrow(message)
     expect(preparing(anything, input)).toThrow(
       expect.objectContaining({

@@ -32,7 +32,7 @@ test.each([
   ['bytes', { bytes: new Uint8Array(1) }, ['bytes']],
   ['a cycle', cycle, ['self']],
   ['undefined in an array', [undefined], [0]],
-])('%s is refused with its path, before any SQL', async (_what, input, path) => {
+])('%s is rejected with its path, before any SQL', async (_what, input, path) => {
   const enqueued = t.mill.enqueue(anything, input)
   await expect(enqueued).rejects.toMatchObject({ code: 'INVALID_INPUT', issues: [{ path }] })
   expect(statements.names).toEqual([])
@@ -45,7 +45,7 @@ test('a number of 20 digits comes back as JavaScript rounds it, digits in a stri
   expect(await t.mill.jobs.get(id)).toMatchObject({ input })
 })
 
-test('an input that the schema refuses is reported with all its issues, before any statement', async () => {
+test('an input that the schema rejects is reported with all its issues, before any statement', async () => {
   const kind = defineJob('strict', {
     input: z.object({ to: z.email(), count: z.number().int() }),
   })
@@ -66,7 +66,7 @@ test('enqueue waits for an asynchronous schema', async () => {
   expect(statements.names).toEqual([])
 })
 
-test('a payload over the limit is refused with its size, in bytes', async () => {
+test('a payload over the limit is rejected with its size, in bytes', async () => {
   const input = 'é'.repeat(500)
   await expect(t.mill.enqueue(anything, input)).rejects.toMatchObject({
     code: 'PAYLOAD_TOO_LARGE',
@@ -76,7 +76,7 @@ test('a payload over the limit is refused with its size, in bytes', async () => 
   expect(statements.names).toEqual([])
 })
 
-test('a refused input does not fail other calls of the same tick', async () => {
+test('a rejected input does not fail other calls of the same tick', async () => {
   const [good, bad] = await Promise.allSettled([
     t.mill.enqueue(anything, 1),
     t.mill.enqueue(anything, 1n),
@@ -93,7 +93,7 @@ test('properties that are undefined are left out, as in JSON', async () => {
   expect(rows).toEqual([{ payload: '{"b":1}' }])
 })
 
-test('a missing input is stored as null, and a kind without input refuses one', async () => {
+test('a missing input is stored as null, and a kind without input rejects one', async () => {
   const bare = defineJob('bare')
   const { id } = await t.mill.enqueue(bare)
   const { rows } = await t.sql.query('select payload::text as payload from jobs where id = $1', [

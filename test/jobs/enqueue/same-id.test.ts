@@ -21,7 +21,7 @@ test('the result has the id of the job, the outcome inserted, and the id of the 
   expect({ outcome, asked }).toEqual({ outcome: 'inserted', asked: id })
 })
 
-test('a second enqueue of an id changes nothing and is answered kept', async () => {
+test('a second enqueue of an id changes nothing and returns kept', async () => {
   await using t = await setup()
   const id = makeId(NOON)
   const first = await t.mill.enqueue(greet, { n: 1 }, { id })
@@ -33,7 +33,7 @@ test('a second enqueue of an id changes nothing and is answered kept', async () 
   expect(await places(t.sql, t.schema)).toMatchObject({ jobs: 1, ready: 1 })
 })
 
-test('an id given twice in one statement inserts the first job and keeps it', async () => {
+test('an id passed twice in one statement inserts the first job and keeps it', async () => {
   await using t = await setup()
   const id = makeId(NOON)
   const results = await Promise.all([1, 2, 3].map((n) => t.mill.enqueue(greet, { n }, { id })))
@@ -41,7 +41,7 @@ test('an id given twice in one statement inserts the first job and keeps it', as
   expect(await t.mill.jobs.get(greet, id)).toMatchObject({ input: { n: 1 } })
 })
 
-test('two clients that enqueue one id at once create one job, and one of them is answered kept', async () => {
+test('two clients that enqueue one id at once create one job, and one of them gets kept', async () => {
   await using t = await setup()
   await using other = await setup({ schema: t.schema })
   const ids = Array.from({ length: 50 }, () => makeId(NOON))
@@ -67,7 +67,7 @@ test('an enqueue waits for an open transaction with the same id, and no other en
   expect(await places(t.sql, t.schema)).toMatchObject({ jobs: 3, ready: 3 })
 })
 
-test('nor do jobs with other ids, alone or in bulk, however many wait', async () => {
+test('jobs with other ids do not wait for an open transaction, alone or in bulk, however many others wait', async () => {
   await using t = await setup()
   const { mill, sql } = t
   const [id, ...others] = Array.from({ length: 8 }, () => makeId(NOON))
@@ -101,7 +101,7 @@ test('an id whose transaction was rolled back can be used again', async () => {
   expect(await t.mill.jobs.get(greet, id)).toMatchObject({ input: { n: 2 } })
 })
 
-test('the id of an ended job is answered kept too, and the job does not run again', async () => {
+test('the id of an ended job returns kept too, and the job does not run again', async () => {
   await using t = await setup()
   const once = defineJob('once', { input: typed<{ n: number }>(), keep: { completed: 0 } })
   let runs = 0
@@ -117,7 +117,7 @@ test('the id of an ended job is answered kept too, and the job does not run agai
   expect(await places(t.sql, t.schema)).toEqual({ jobs: 1, ready: 0, leases: 0, finished: 1 })
 })
 
-test('an id that is no ULID in canonical text is refused before anything is written', async () => {
+test('an id that is not a canonical ULID is rejected before anything is written', async () => {
   await using t = await setup()
   const wrong = [
     '01arz3ndektsv4rrffq69g5fav',
@@ -134,7 +134,7 @@ test('an id that is no ULID in canonical text is refused before anything is writ
   expect(await places(t.sql, t.schema)).toMatchObject({ jobs: 0 })
 })
 
-test('when the response is lost after the commit, the client looks the job up: one job, answered inserted', async () => {
+test('when the response is lost after the commit, the client looks the job up: one job, reported as inserted', async () => {
   await using proxy = await proxyTo(await databaseOfFile())
   await using t = await setup({ database: proxy.url })
   using statements = watchStatements(t.schema)
@@ -183,7 +183,7 @@ test('an enqueue that never reached the server is written once the connection is
   expect(await places(t.sql, t.schema)).toMatchObject({ jobs: 2, ready: 2 })
 })
 
-test('a first attempt that reaches the server after its repetition fails, and writes nothing', async () => {
+test('a first attempt that reaches the server after its retry fails, and writes nothing', async () => {
   await using t = await setup()
   await using executor = await executorOn(t)
   const lane = executor.lane('enqueue')

@@ -72,7 +72,7 @@ test('its job runs like any other', async () => {
   await worker.stop()
 })
 
-test('it takes queue, priority, due_at and id as given, and a time that has passed means now', async () => {
+test('it takes queue, priority, due_at and id as passed, and a time that has passed means now', async () => {
   const id = '01JZZZZZZZZZZZZZZZZZZZZZZ1'
   await enqueue(`'greet', 'null', 'mail', 2, '2100-01-01T00:00:00Z', '${id}'`)
   expect(await t.mill.jobs.get(id)).toMatchObject({
@@ -95,7 +95,7 @@ test('the same id again changes nothing, also between the function and the clien
   await assertOnePlace(t.sql, t.schema)
 })
 
-test('a json text comes back exactly, with its double keys and long numbers', async () => {
+test('a json text comes back exactly, with its duplicate keys and long numbers', async () => {
   const payload = '{"b":1, "a":1.10, "a":12345678901234567890 , "u":"\\u0000"}'
   const { rows } = await t.sql.query<{ id: string }>(
     `select enqueue('greet', $1::text::json) as id`,
@@ -148,7 +148,7 @@ test('called in a trigger, it creates a job for every row of the statement', asy
   expect(jobs[0]).toMatchObject({ queue: 'orders', state: 'pending' })
 })
 
-describe('it refuses, with the value and the rule,', () => {
+describe('it rejects, with the value and the rule,', () => {
   test.each([
     [`''`, "'' cannot be a kind"],
     [`' '`, "' ' cannot be a kind"],

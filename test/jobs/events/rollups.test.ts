@@ -59,7 +59,7 @@ test('waits, run times and deaths are counted', async () => {
   expect(total.waitMs).toEqual({ p50: 3_750, p95: 4_875, p99: 4_975 })
 })
 
-test('the run of a worker is measured from its begin to the end of its handler', async () => {
+test('the run of a worker is measured from its start to the end of its handler', async () => {
   await using t = await manualSetup()
   const { mill, clock, sql } = t
   await mill.enqueue(visit)
@@ -139,7 +139,7 @@ test('rates and totals are the same before and after the counts are summed', asy
   expect(before.series.map(({ enqueued }) => sumOf(enqueued))).toEqual([1, 3, 6])
 })
 
-test('totals never fall while counts are written, summed and forgotten', async () => {
+test('totals never fall while counts are written, summed and pruned', async () => {
   await using t = await manualSetup()
   await using executor = await executorOn(t, t.clock)
   const [writer, worker] = [await t.session(), await t.session()]

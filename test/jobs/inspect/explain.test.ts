@@ -74,7 +74,7 @@ test('explain names a paused queue, and since when', async () => {
   expect((await t.mill.jobs.explain(id)).reasons).toEqual([])
 })
 
-test('explain says when no live worker claims the kind from the queue, or one did until lately', async () => {
+test('explain says when no live worker claims the kind from the queue, or one did until recently', async () => {
   await using t = await manualSetup()
   const { mill, clock } = t
   const { id } = await mill.enqueue(visit)
@@ -200,7 +200,7 @@ test('explaining an unknown job is an error', async () => {
   await expect(t.mill.jobs.explain(makeId(t.clock.now()))).rejects.toThrow(UnknownJobError)
 })
 
-test('a claim takes the jobs for which explain gives no reason to wait, and leaves the others', async () => {
+test('a claim takes the jobs for which explain reports no reason to wait, and leaves the others', async () => {
   await using t = await manualSetup()
   const { mill } = t
   await workerRow(t, { kinds: { visit: null, guest: null } })

@@ -61,7 +61,7 @@ async function insertError(t: Setup, id: string, error: object | null): Promise<
   await t.sql.query('update finished set error = $2 where job_id = $1', [id, error])
 }
 
-test('lost runs and jobs that expired have names of their own', async () => {
+test('lost runs and jobs that expired have their own error names', async () => {
   await using t = await manualSetup()
   const made = []
   for (const run of [1, 2, 3]) made.push(await insertFinished(t.sql, { state: 'dead', run }))
@@ -168,7 +168,7 @@ test.each<[filter: object, options: object, failures: object]>([
   ],
   [{ error: { name: 'TypeError' } }, { within: 'soon' }, { kind: 7 }],
   [{ queue: 7 }, { cursor: null }, { kind: 'charge\u0000' }],
-])('invalid arguments are refused: %j, %j, %j', async (filter, options, failures) => {
+])('invalid arguments are rejected: %j, %j, %j', async (filter, options, failures) => {
   await using t = await manualSetup()
   const { jobs } = t.mill
   expect(() => jobs.dead(filter satisfies DeadFilter)).toThrow(InvalidOptionError)

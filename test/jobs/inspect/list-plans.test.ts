@@ -63,13 +63,13 @@ beforeAll(async () => {
 })
 afterAll(() => t.close())
 
-// A page of 10, by id, costs some 15 buffers a job; the whole table has some 600, its jobs one by one 60 000.
+// A page of 10, by id, costs about 15 buffers per job; the whole table has about 600, its jobs one by one 60 000.
 test.each<[string, JobFilter, number]>([
   ['all', {}, 300],
   ['dead jobs', { state: 'dead' }, 300],
   ['cancelled jobs', { state: 'cancelled' }, 300],
   ['dead jobs of a rare kind', { state: 'dead', kind: 'rare' }, 300],
-  ['dead jobs of a kind that there is not', { state: 'dead', kind: 'missing' }, 50],
+  ['dead jobs of a kind that does not exist', { state: 'dead', kind: 'missing' }, 50],
   ['dead jobs of an hour', { state: 'dead', finishedAfter: at(FINISHED - 3_600) }, 300],
   ['a minute long ago', { createdAfter: at(5_000), createdBefore: at(5_060) }, 12_000],
   ['what ended before an instant', { finishedBefore: at(5_000) }, 1_000],

@@ -66,13 +66,13 @@ describe('500 jobs of one millisecond', () => {
     },
   )
 
-  test('a list gives all jobs, newest first, unless options say otherwise', async () => {
+  test('a list returns all jobs, newest first, unless options say otherwise', async () => {
     expect(await ids(t)).toEqual(all.toReversed())
     const page = await t.mill.jobs.list().page()
     expect(page.items).toHaveLength(100)
   })
 
-  test('a limit ends the iteration, and 0 or less gives and reads nothing', async () => {
+  test('a limit ends the iteration, and 0 or less returns and reads nothing', async () => {
     using statements = watchStatements(t.schema)
     expect(await ids(t, {}, { limit: 0 })).toEqual([])
     expect(await ids(t, {}, { limit: -1 })).toEqual([])
@@ -113,7 +113,7 @@ test.each([
   [{ page: 2 }, 'page'],
   [{ within: 'soon' }, 'within'],
   [{ bodies: 'no' }, 'bodies'],
-])('list options %j are refused by name', async (options, option) => {
+])('list options %j are rejected by name', async (options, option) => {
   await using t = await manualSetup()
   // @ts-expect-error wrong by type, or by value
   expect(() => t.mill.jobs.list({}, options)).toThrow(
@@ -129,7 +129,7 @@ test.each([
   [{ kind: null }, 'kind'],
   [{ kind: ['greet', undefined] }, 'kind'],
   [{ queue: 7 }, 'queue'],
-])('the filter %j is refused by name', async (filter, option) => {
+])('the filter %j is rejected by name', async (filter, option) => {
   await using t = await manualSetup()
   // @ts-expect-error wrong by type, or by value
   expect(() => t.mill.jobs.list(filter)).toThrow(
@@ -197,7 +197,7 @@ describe('a filter', () => {
       (job, n) => n % 2 === 0 && job.state === 'completed' && n % 3 === 0,
     ],
   ])(
-    '%s gives exactly what matches, in either order and in small pages',
+    '%s returns exactly what matches, in either order and in small pages',
     async (_what, filter, matches) => {
       expect(made).toHaveLength(40)
       const wanted = made.filter(matches).map(({ id }) => id)
@@ -209,7 +209,7 @@ describe('a filter', () => {
   )
 })
 
-/** Ends or starts a job by hand, in one of the ways there are. */
+/** Manually moves a job to one of the other states, chosen by `n`. */
 async function end({ sql, clock }: ManualSetup, id: string, n: number): Promise<void> {
   const states: readonly JobState[] = ['completed', 'dead', 'cancelled', 'running']
   const state = states[Math.floor(n / 4) % 4] ?? 'completed'

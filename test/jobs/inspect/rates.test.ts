@@ -7,7 +7,7 @@ const visit = defineJob('visit')
 const guest = defineJob('guest', { queue: 'mail' })
 const MINUTE = 60_000
 
-test('rates are counted in steps, by queue and kind, and the last step has begun', async () => {
+test('rates are counted in steps, by queue and kind, and the last step is in progress', async () => {
   await using t = await manualSetup()
   const { mill, clock, sql } = t
   await mill.enqueueMany(visit, [undefined, undefined, undefined])
@@ -59,7 +59,7 @@ test('a client whose clock is ahead counts in the last step', async () => {
   expect(total).toMatchObject({ enqueued: [0, 1], completed: [0, 2], failed: [0, 3] })
 })
 
-test('the length of a step is chosen by the time, or refused', async () => {
+test('the length of a step is chosen by the time, or rejected', async () => {
   await using t = await manualSetup()
   const { rates } = t.mill.jobs
   const chosen = async (last: '1m' | '24h' | '25h' | '7d' | '90d') => {

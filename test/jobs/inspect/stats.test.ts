@@ -252,7 +252,7 @@ test('workers with a heartbeat in the last two minutes count, with their slots',
   expect(workers).toEqual({ alive: 2, slots: 10, busy: 4 })
 })
 
-/** The one queue and kind there is. */
+/** The statistics of the only queue and kind. */
 async function only(stats: Promise<Stats>): Promise<QueueStats | undefined> {
   const { queues } = await stats
   expect(queues).toHaveLength(1)

@@ -35,7 +35,7 @@ test('`text: true` returns the documents exactly as they are stored', async () =
 })
 
 test.each([null, [], { texts: true }, { text: 'yes' }])(
-  '%j are no options of get',
+  'get rejects the options %j',
   async (given) => {
     await using t = await setup()
     // @ts-expect-error -- JavaScript callers may pass any value

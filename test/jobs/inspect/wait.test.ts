@@ -102,7 +102,7 @@ test('all waits of one client are checked in one statement, less and less often'
   expect(await Promise.all(waits)).toHaveLength(100)
 })
 
-test('a wait rejects after its timeout, and the job goes on', async () => {
+test('a wait rejects after its timeout, and the job continues', async () => {
   await using bench = await manualSetup()
   const { mill, clock, schema } = bench
   const { id } = await mill.enqueue(add, [1])
@@ -151,7 +151,7 @@ test('closing a client rejects its waits, and leaves no timer', async () => {
   expect(clock.timers).toBe(0)
 })
 
-test('a wait refuses an invalid kind, an invalid id and an invalid option', async () => {
+test('a wait rejects an invalid kind, an invalid id and an invalid option', async () => {
   await using bench = await setup()
   const { mill } = bench
   await expect(mill.jobs.wait('x')).rejects.toThrow(InvalidOptionError)
