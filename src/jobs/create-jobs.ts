@@ -14,7 +14,7 @@ import { createEventStream } from './events/event-stream.ts'
 import { explain } from './inspect/explain.ts'
 import { createInspector } from './inspect/inspect.ts'
 import type { FinishedJob, JobRecord, JobKind } from './define/kind.ts'
-import { listOfDead } from './inspect/dead.ts'
+import { listDeadJobs } from './inspect/dead.ts'
 import { readFailures } from './stats/failures.ts'
 import type {
   JobFilter,
@@ -28,13 +28,13 @@ import { reschedule } from './change/reschedule.ts'
 import { readRates } from './stats/rates.ts'
 import { readTotals } from './stats/totals.ts'
 import { readStats } from './stats/stats.ts'
-import { listOfSignals } from './inspect/signals.ts'
-import { listOfSteps } from './inspect/steps.ts'
+import { listJobSignals } from './inspect/signals.ts'
+import { listJobSteps } from './inspect/steps.ts'
 import type { JobTexts } from './inspect/text-records.ts'
 import type { WaitOptions } from './inspect/wait.ts'
 import { createWaitForStep } from './inspect/wait-for-step.ts'
 import type { StepErrorFactory } from './inspect/wait-for-step.ts'
-import { warnOfFilter } from './inspect/filter.ts'
+import { warnAboutFilter } from './inspect/filter.ts'
 import type { Jobs } from './jobs.ts'
 
 export interface JobsOptions {
@@ -78,7 +78,7 @@ export function createJobs(options: JobsOptions): JobsParts {
     if (typeof kindOrId !== 'string') {
       return inspector.get(typeof idOrSettings === 'string' ? idOrSettings : '', kindOrId)
     }
-    return isTextAsked(idOrSettings) ? inspector.texts(kindOrId) : inspector.get(kindOrId)
+    return isTextRequested(idOrSettings) ? inspector.texts(kindOrId) : inspector.get(kindOrId)
   }
 
   function list<K extends JobKind>(
@@ -97,7 +97,7 @@ export function createJobs(options: JobsOptions): JobsParts {
       settings.bodies === false
         ? searcher.summaries(filter, settings)
         : searcher.list(filter, settings)
-    warnOfFilter(filter, options.warn)
+    warnAboutFilter(filter, options.warn)
     return listing
   }
 
@@ -126,14 +126,14 @@ export function createJobs(options: JobsOptions): JobsParts {
     list,
     signal: options.sendSignal,
     dead(filter = {}, settings = {}) {
-      const listing = listOfDead(filter, settings, { clock, runner: longRunner })
-      warnOfFilter(filter, options.warn)
+      const listing = listDeadJobs(filter, settings, { clock, runner: longRunner })
+      warnAboutFilter(filter, options.warn)
       return listing
     },
     failures: async (settings = {}) => readFailures(settings, longRunner(), clock),
     journal: (id, settings = {}) => inspector.journal(id, settings),
-    signals: (id, settings = {}) => listOfSignals(id, settings, options.runner),
-    steps: (id, settings = {}) => listOfSteps(id, settings, options),
+    signals: (id, settings = {}) => listJobSignals(id, settings, options.runner),
+    steps: (id, settings = {}) => listJobSteps(id, settings, options),
     cancel: async (which, settings = {}) => cancel(which, settings, options),
     retry: async (which, settings = {}) => redrive(which, settings, options),
     reschedule: async (which, to, settings = {}) =>
@@ -161,7 +161,7 @@ export function createJobs(options: JobsOptions): JobsParts {
 }
 
 /** Whether `get` was called with `{ text: true }`. Throws `InvalidOptionError`. */
-function isTextAsked(settings: unknown): boolean {
+function isTextRequested(settings: unknown): boolean {
   if (typeof settings !== 'object') return false
   const { text = false } = checkOptions('get()', settings, ['text'])
   if (typeof text === 'boolean') return text

@@ -26,7 +26,7 @@ export interface TrimmedRow {
 }
 
 const SAMPLE_STEP = 97
-const MOST_SAMPLES = 10_000
+const MAX_SAMPLES = 10_000
 
 const KEPT_MS = {
   cancelled: DEFAULT_POLICY.keep.cancelled ?? 0,
@@ -188,7 +188,7 @@ with latest as materialized (
   select coalesce((select id from millrace.journal order by id desc limit 1), 0) as top
 ),
 span as (
-  select top, greatest($after::text::bigint, top - ${SAMPLE_STEP * MOST_SAMPLES}) as bottom
+  select top, greatest($after::text::bigint, top - ${SAMPLE_STEP * MAX_SAMPLES}) as bottom
   from latest
 ),
 sampled as materialized (

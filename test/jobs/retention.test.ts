@@ -14,8 +14,8 @@ import { until } from '../support/until.ts'
 const plain = defineJob('plain', { input: typed<{ n: number }>() })
 const now = instantText(NOON)
 
-async function prune(runner: Runner, most = 1_000): Promise<number> {
-  const [row] = await runner.run(pruneJobs, { most })
+async function prune(runner: Runner, batchSize = 1_000): Promise<number> {
+  const [row] = await runner.run(pruneJobs, { most: batchSize })
   return row?.pruned ?? 0
 }
 
@@ -35,12 +35,12 @@ async function redrive(runner: Runner, id: string): Promise<number> {
 
 test('a record past its retention is deleted with its body and its journal, but not at the exact time', async () => {
   await using t = await manualSetup()
-  await using statements = await executorOn(t)
+  await using executor = await executorOn(t)
   const gone = await insertFinished(t.sql, { pruneAt: NOON - 1 })
   await insertFinished(t.sql, { pruneAt: NOON })
   await insertFinished(t.sql, { pruneAt: NOON + 1 })
   await insertFinished(t.sql, { pruneAt: null })
-  expect(await prune(statements.lane('prune'))).toBe(1)
+  expect(await prune(executor.lane('prune'))).toBe(1)
   expect(await t.mill.jobs.get(gone)).toBeNull()
   expect(await places(t.sql, t.schema)).toEqual({ jobs: 3, ready: 0, leases: 0, finished: 3 })
   const { rowCount } = await t.sql.query('select from journal')
@@ -49,11 +49,11 @@ test('a record past its retention is deleted with its body and its journal, but 
 
 test('records are pruned in bounded batches, the oldest first, and never those of live jobs', async () => {
   await using t = await manualSetup()
-  await using statements = await executorOn(t)
+  await using executor = await executorOn(t)
   await t.mill.enqueue(plain, { n: 1 }, { expires: new Date(NOON - 1) })
   const ids: string[] = []
   for (let n = 0; n < 5; n += 1) ids.push(await insertFinished(t.sql, { pruneAt: NOON - 100 + n }))
-  const lane = statements.lane('prune')
+  const lane = executor.lane('prune')
   expect(await prune(lane, 2)).toBe(2)
   expect(await Promise.all(ids.map(async (id) => (await t.mill.jobs.get(id)) === null))).toEqual([
     true,
@@ -68,28 +68,28 @@ test('records are pruned in bounded batches, the oldest first, and never those o
 
 test('a redrive before the prune keeps the body, and the prune leaves the job', async () => {
   await using t = await manualSetup()
-  await using statements = await executorOn(t)
+  await using executor = await executorOn(t)
   const id = await insertFinished(t.sql, { pruneAt: NOON - 1 })
   const other = await insertFinished(t.sql, { pruneAt: NOON - 1 })
-  const pruned = await statements.lane('redrive').transaction(async (redriving) => {
+  const pruned = await executor.lane('redrive').transaction(async (redriving) => {
     expect(await redrive(redriving, id)).toBe(1)
     // The row is gone for the one, and locked for the other.
-    return prune(statements.lane('prune'))
+    return prune(executor.lane('prune'))
   })
   expect(pruned).toBe(1)
   expect(await t.mill.jobs.get(id)).toMatchObject({ state: 'pending', input: { n: 1 } })
   expect(await t.mill.jobs.get(other)).toBeNull()
-  expect(await prune(statements.lane('prune'))).toBe(0)
+  expect(await prune(executor.lane('prune'))).toBe(0)
   await assertOnePlace(t.sql, t.schema)
 })
 
 test('a prune before the redrive makes that wait, and then there is nothing to redrive', async () => {
   await using t = await manualSetup()
-  await using statements = await executorOn(t)
+  await using executor = await executorOn(t)
   const id = await insertFinished(t.sql, { pruneAt: NOON - 1 })
-  const redriving = await statements.lane('prune').transaction(async (pruning) => {
+  const redriving = await executor.lane('prune').transaction(async (pruning) => {
     expect(await prune(pruning)).toBe(1)
-    const redriven = redrive(statements.lane('redrive'), id)
+    const redriven = redrive(executor.lane('redrive'), id)
     await until(async () => {
       const { rows } = await t.sql.query(
         `select from pg_stat_activity
@@ -107,12 +107,12 @@ test('a prune before the redrive makes that wait, and then there is nothing to r
 
 test('a prune that is rolled back leaves everything to the redrive that waited', async () => {
   await using t = await manualSetup()
-  await using statements = await executorOn(t)
+  await using executor = await executorOn(t)
   const id = await insertFinished(t.sql, { pruneAt: NOON - 1 })
   let redriven: Promise<number> = Promise.resolve(0)
-  const pruning = statements.lane('prune').transaction(async (runner) => {
+  const pruning = executor.lane('prune').transaction(async (runner) => {
     await prune(runner)
-    redriven = redrive(statements.lane('redrive'), id)
+    redriven = redrive(executor.lane('redrive'), id)
     throw new Error('rolled back')
   })
   await expect(pruning).rejects.toThrow('rolled back')
@@ -123,9 +123,9 @@ test('a prune that is rolled back leaves everything to the redrive that waited',
 
 test('a job that is claimed after it was read as expired is left to its run', async () => {
   await using t = await manualSetup()
-  await using statements = await executorOn(t)
+  await using executor = await executorOn(t)
   const { id } = await t.mill.enqueue(plain, { n: 1 }, { expires: new Date(NOON) })
-  const lane = statements.lane('expire')
+  const lane = executor.lane('expire')
   const [row] = await lane.run(expiredJobs, { most: 10, now })
   expect(row).toEqual({ job_id: id, options: null })
   await t.sql.query('begin')
@@ -141,11 +141,11 @@ test('a job that is claimed after it was read as expired is left to its run', as
 
 test('an expiry that is changed after it was read does not end the job', async () => {
   await using t = await manualSetup()
-  await using statements = await executorOn(t)
+  await using executor = await executorOn(t)
   const { id } = await t.mill.enqueue(plain, { n: 1 }, { expires: new Date(NOON) })
   await t.sql.query(`update ready set expires_at = null`)
   const jobs = JSON.stringify([{ id, keep_ms: 1_000 }])
-  expect(await statements.lane('expire').run(expireJobs, { jobs, now })).toEqual([])
+  expect(await executor.lane('expire').run(expireJobs, { jobs, now })).toEqual([])
   expect(await t.mill.jobs.get(id)).toMatchObject({ state: 'pending' })
 })
 
@@ -156,12 +156,12 @@ test.each([
   '%d ms past its expiry a job is %s for a clock that may be half a second ahead',
   async (past, state) => {
     await using t = await manualSetup()
-    await using statements = await executorOn(t)
+    await using executor = await executorOn(t)
     const { id } = await t.mill.enqueue(plain, { n: 1 }, { expires: new Date(NOON - past) })
     await createCleaner({
-      clock: statements.clock,
+      clock: executor.clock,
       aheadMs: () => 499.5,
-      lane: statements.lane('expire'),
+      lane: executor.lane('expire'),
       everyMs: 1_000,
       onFailure: (error) => {
         throw error

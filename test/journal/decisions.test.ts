@@ -15,27 +15,27 @@ import { manualSetup, setup } from '../support/mill.ts'
 import { until } from '../support/until.ts'
 
 const visit = defineJob('visit', { input: typed<string>() })
-const said = { by: 'ada', why: 'a test' }
+const decision = { by: 'ada', why: 'a test' }
 
 test('manual changes are recorded with who made them and why', async () => {
   await using t = await setup()
   const { mill } = t
-  await mill.queues.pause('mail', said)
+  await mill.queues.pause('mail', decision)
   expect(await mill.queues.list()).toMatchObject([
     { queue: 'mail', paused: true, pausedBy: 'ada', pausedWhy: 'a test', defaults: null },
   ])
   await mill.queues.resume('mail')
-  await mill.queues.set('mail', { priority: 'low', retry: { failures: 3 } }, said)
+  await mill.queues.set('mail', { priority: 'low', retry: { failures: 3 } }, decision)
   expect(await mill.queues.list()).toMatchObject([
     { pausedBy: null, pausedWhy: null, defaults: { priority: 'low', retry: { failures: 3 } } },
   ])
   await mill.schedule('nightly', { cron: '0 2 * * *', kind: visit, input: 'ada' })
-  await mill.schedules.pause('nightly', said)
-  const { id } = await mill.schedules.runNow('nightly', said)
-  await mill.schedules.resume('nightly', said)
-  await mill.schedules.remove('nightly', said)
+  await mill.schedules.pause('nightly', decision)
+  const { id } = await mill.schedules.runNow('nightly', decision)
+  await mill.schedules.resume('nightly', decision)
+  await mill.schedules.remove('nightly', decision)
   await using _lock = await mill.lock('import', { ttl: '1m' })
-  await mill.locks.release('import', said)
+  await mill.locks.release('import', decision)
   const decisions = await collect(mill.decisions.list())
   expect(decisions.toReversed().map(({ what, name, by }) => [what, name, by])).toEqual([
     ['pause-queue', 'mail', 'ada'],
@@ -61,7 +61,7 @@ test('a schedule with a dedup key records the job that it found', async () => {
   const once = defineJob('once', { input: typed<string>(), dedup: (name) => name })
   const { id } = await mill.enqueue(once, 'ada', { delay: '1h' })
   await mill.schedule('nightly', { cron: '0 2 * * *', kind: once, input: 'ada' })
-  await mill.schedules.runNow('nightly', said)
+  await mill.schedules.runNow('nightly', decision)
   expect(await collect(mill.decisions.list())).toMatchObject([{ what: 'run-schedule', jobId: id }])
 })
 
@@ -79,7 +79,7 @@ test('a skipped message is recorded', async () => {
   await worker.start()
   const { id } = await mill.send(letters, 'bad')
   await until(async () => (await mill.outboxes.halted()).length === 1)
-  await mill.outboxes.skip(letters, 'k', said)
+  await mill.outboxes.skip(letters, 'k', decision)
   expect(await collect(mill.decisions.list())).toMatchObject([
     { what: 'skip-message', name: 'letters', jobId: id, by: 'ada', why: 'a test' },
   ])
@@ -88,13 +88,13 @@ test('a skipped message is recorded', async () => {
 test('a change without an effect is not recorded', async () => {
   await using t = await setup()
   const { mill } = t
-  await mill.queues.resume('mail', said)
-  await mill.queues.pause('mail', said)
+  await mill.queues.resume('mail', decision)
+  await mill.queues.pause('mail', decision)
   await mill.queues.pause('mail', { by: 'bob' })
   await mill.queues.set('mail', { priority: 'low' })
   await mill.queues.set('mail', { priority: 'low' })
-  await mill.locks.release('import', said)
-  await expect(mill.schedules.pause('nightly', said)).rejects.toThrow(UnknownScheduleError)
+  await mill.locks.release('import', decision)
+  await expect(mill.schedules.pause('nightly', decision)).rejects.toThrow(UnknownScheduleError)
   expect((await collect(mill.decisions.list())).map(({ what }) => what)).toEqual([
     'set-queue',
     'pause-queue',
@@ -123,7 +123,7 @@ test('of two clients that pause a queue at the same time, one has decided', asyn
 
 test('the pause of an earlier release, which records nothing, has no name', async () => {
   await using t = await setup()
-  await t.mill.queues.pause('mail', said)
+  await t.mill.queues.pause('mail', decision)
   // What such a release sends to resume and to pause.
   await t.sql.query(`update queues set paused_at = null where queue = 'mail'`)
   await t.sql.query(`update queues set paused_at = now() where queue = 'mail'`)
@@ -133,16 +133,16 @@ test('the pause of an earlier release, which records nothing, has no name', asyn
 test('decisions are deleted after 90 days, but not that of a queue that is still paused', async () => {
   await using t = await manualSetup()
   const { mill, clock } = t
-  await mill.queues.pause('held', said)
-  await mill.queues.pause('mail', said)
-  await mill.queues.resume('mail', said)
+  await mill.queues.pause('held', decision)
+  await mill.queues.pause('mail', decision)
+  await mill.queues.resume('mail', decision)
   clock.advance(91 * 86_400_000)
-  await mill.queues.pause('new', said)
-  await using statements = await executorOn(t, clock)
+  await mill.queues.pause('new', decision)
+  await using executor = await executorOn(t, clock)
   const cleaner = createCleaner({
     clock,
     aheadMs: () => 0,
-    lane: statements.lane('maintenance'),
+    lane: executor.lane('maintenance'),
     everyMs: 1_000,
     onFailure: (error) => {
       throw error

@@ -70,18 +70,18 @@ describe('a journal of 250 entries and an end', () => {
   })
   afterAll(() => t.close())
 
-  const wanted = Array.from({ length: 251 }, (_, index) => index + 1)
+  const expected = Array.from({ length: 251 }, (_, index) => index + 1)
 
   test('can be iterated completely, in either order', async () => {
-    expect(await runs({})).toEqual(wanted)
-    expect(await runs({ order: 'newest' })).toEqual(wanted.toReversed())
+    expect(await runs({})).toEqual(expected)
+    expect(await runs({ order: 'newest' })).toEqual(expected.toReversed())
   })
 
   test.each([1, 50, 250, 251, 252])(
     'is read in pages of %d without gaps or repeated entries',
     async (limit) => {
-      expect(await paged({ limit })).toEqual(wanted)
-      expect(await paged({ limit, order: 'newest' })).toEqual(wanted.toReversed())
+      expect(await paged({ limit })).toEqual(expected)
+      expect(await paged({ limit, order: 'newest' })).toEqual(expected.toReversed())
     },
   )
 
@@ -132,9 +132,9 @@ test('entries of every outcome are read with their own type', async () => {
     }
     const all = { ...row, run: 1, failures: 1, worker: 'w', outcome, ...columns }
     const names = Object.keys(all)
-    const places = names.map((_name, index) => `$${index + 1}`)
+    const placeholders = names.map((_name, index) => `$${index + 1}`)
     await t.sql.query(
-      `insert into journal (${names.join(', ')}) values (${places.join(', ')})`,
+      `insert into journal (${names.join(', ')}) values (${placeholders.join(', ')})`,
       Object.values(all),
     )
   }

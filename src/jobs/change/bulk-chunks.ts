@@ -23,28 +23,28 @@ export interface Chunk {
 export const CHUNK = 500
 
 /** Where a change starts or resumes. */
-export interface Start {
+export interface BulkPosition {
   /** The last id of the previous step. */
   readonly after: string
   /** When the first step began. Null: this is the first step. */
-  readonly begunAt: number | null
+  readonly startedAt: number | null
   readonly now: number
 }
 
 /** Throws `InvalidOptionError`. */
-export function startOf(cursor: string | null | undefined, clock: Clock): Start {
+export function parseBulkCursor(cursor: string | null | undefined, clock: Clock): BulkPosition {
   const now = clock.now()
-  if (cursor === null || cursor === undefined) return { after: ALL_IDS.after, begunAt: null, now }
-  const [after = '', begunAt = ''] = keyOf(cursor, isStart).split(' ')
-  return { after, begunAt: Number(begunAt), now }
+  if (cursor === null || cursor === undefined) return { after: ALL_IDS.after, startedAt: null, now }
+  const [after = '', startedAt = ''] = keyOf(cursor, isCursorKey).split(' ')
+  return { after, startedAt: Number(startedAt), now }
 }
 
 /** The key of the cursor of the next step. */
-export function startKey({ after, begunAt, now }: Start): string {
-  return `${after} ${begunAt ?? Math.floor(now)}`
+export function toCursorKey({ after, startedAt, now }: BulkPosition): string {
+  return `${after} ${startedAt ?? Math.floor(now)}`
 }
 
-function isStart(key: string): boolean {
+function isCursorKey(key: string): boolean {
   return /^\S{26} \d{1,15}$/.test(key) && isId(key.slice(0, 26))
 }
 
@@ -52,13 +52,13 @@ function isStart(key: string): boolean {
 export function* idChunks(
   which: string | readonly string[],
   states: readonly JobState[],
-  { after }: Start,
+  { after }: BulkPosition,
 ): Generator<Chunk, void> {
-  const given = [...new Set(typeof which === 'string' ? [which] : which)].toSorted()
-  for (const id of given) {
+  const sorted = [...new Set(typeof which === 'string' ? [which] : which)].toSorted()
+  for (const id of sorted) {
     if (!isId(id)) throw new InvalidOptionError('id', id, 'pass the id that enqueue() returned')
   }
-  const ids = given.filter((id) => id > after)
+  const ids = sorted.filter((id) => id > after)
   for (let start = 0; start < ids.length; start += CHUNK) {
     const chunk = ids.slice(start, start + CHUNK)
     const last = start + CHUNK < ids.length ? (chunk.at(-1) ?? null) : null
@@ -66,11 +66,11 @@ export function* idChunks(
   }
 }
 
-interface Search {
-  readonly start: Start
+interface SearchOptions {
+  readonly start: BulkPosition
   readonly runner: () => Runner
   /** The size of a chunk. */
-  readonly most: number
+  readonly chunkSize: number
   /** The statement for a filter by kind and key. */
   readonly byKey?: typeof matchingKeyed
 }
@@ -82,21 +82,25 @@ interface Search {
 export async function* matchingChunks(
   filter: JobFilter,
   changeable: readonly JobState[],
-  { start, runner, most, byKey = matchingKeyed }: Search,
+  { start, runner, chunkSize, byKey = matchingKeyed }: SearchOptions,
 ): AsyncGenerator<Chunk, void> {
-  const asked = statesOf(restricted(filter))
-  const states = changeable.filter((state) => asked.includes(state))
-  const params = filterParams({ ...filter, ...timesOf(filter, changeable, start), state: states })
+  const requested = statesOf(requireRestriction(filter))
+  const states = changeable.filter((state) => requested.includes(state))
+  const params = filterParams({
+    ...filter,
+    ...timeBoundsOf(filter, changeable, start),
+    state: states,
+  })
   if (states.length === 0) return
   const matching =
     params.parent !== null ? matchingChildren : isKeyed(params) ? byKey : matchingJobs
   const { before } = ALL_IDS
   let { after } = start
   for (;;) {
-    const keys = { after, before, bound: boundOf(params), most }
+    const keys = { after, before, bound: boundOf(params), most: chunkSize }
     const rows = await runner().run(matching, { ...params, ...keys })
     const ids = rows.flatMap(({ id }) => id ?? [])
-    const last = ids.length === most ? (ids.at(-1) ?? null) : (rows[0]?.looked_until ?? null)
+    const last = ids.length === chunkSize ? (ids.at(-1) ?? null) : (rows[0]?.looked_until ?? null)
     yield { ids, states, areFound: true, last }
     if (last === null) return
     after = last
@@ -107,16 +111,16 @@ export async function* matchingChunks(
  * Jobs enqueued after the change began do not count, or it might never end. A later step of a retry leaves out those
  * that ended since, too: an earlier step may have retried them.
  */
-function timesOf(
+function timeBoundsOf(
   { createdBefore, finishedBefore }: JobFilter,
   changeable: readonly JobState[],
-  { begunAt, now }: Start,
+  { startedAt, now }: BulkPosition,
 ): Pick<JobFilter, 'createdBefore' | 'finishedBefore'> {
-  const created = createdBefore ?? new Date((begunAt ?? now) + 1)
-  if (begunAt === null || !changeable.includes('dead')) {
+  const created = createdBefore ?? new Date((startedAt ?? now) + 1)
+  if (startedAt === null || !changeable.includes('dead')) {
     return { createdBefore: created, finishedBefore }
   }
-  const ended = new Date(Math.min(finishedBefore?.getTime() ?? Infinity, begunAt + 1))
+  const ended = new Date(Math.min(finishedBefore?.getTime() ?? Infinity, startedAt + 1))
   return { createdBefore: created, finishedBefore: ended }
 }
 
@@ -126,7 +130,7 @@ export function idsText(ids: Iterable<string>): string {
 }
 
 /** Rejects a filter that matches more than the caller meant, as when it comes from variables that are not set. */
-export function restricted(filter: JobFilter): JobFilter {
+export function requireRestriction(filter: JobFilter): JobFilter {
   // Checks the caller's own values, before defaults replace a null.
   const { text } = filterParams(filter)
   if (text?.trim() === '') {

@@ -1,18 +1,18 @@
 import { statement } from '../../database/statement.ts'
 import type { Statement } from '../../database/statement.ts'
 import type { JobState } from '../job.ts'
-import { foundJobs, KEYED_PLACES, SIGNAL_RECEIVER_SOURCES } from '../inspect/match-statements.ts'
+import { foundJobs, KEYED_SOURCES, SIGNAL_RECEIVER_SOURCES } from '../inspect/match-statements.ts'
 import type { MatchParams } from '../inspect/match-statements.ts'
 import { foundChildren } from '../inspect/owned-statements.ts'
 
-export interface PlaceRow {
+export interface JobStateRow {
   readonly id: string
   readonly state: JobState
 }
 
 // The states of these jobs, in one snapshot; jobs without a record are left out. It runs after the change, to
 // distinguish jobs that were moving from jobs whose state does not allow the change.
-export const placesOfJobs: Statement<{ ids: string }, PlaceRow> = statement(
+export const placesOfJobs: Statement<{ ids: string }, JobStateRow> = statement(
   'places_of_jobs',
   `
 select x.id, case when r.here then 'pending' when l.here then 'running' else f.state end as state
@@ -49,7 +49,7 @@ export const matchingJobs: Statement<MatchParams, MatchRow> = matching(
 /** The same for a filter by kind and key. */
 export const matchingKeyed: Statement<MatchParams, MatchRow> = matching(
   'matching_keyed',
-  foundJobs('asc', KEYED_PLACES),
+  foundJobs('asc', KEYED_SOURCES),
 )
 
 export const matchingReceivers: Statement<MatchParams, MatchRow> = matching(

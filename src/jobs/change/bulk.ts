@@ -13,15 +13,15 @@ import {
   idChunks,
   idsText,
   matchingChunks,
-  restricted,
-  startKey,
-  startOf,
+  requireRestriction,
+  toCursorKey,
+  parseBulkCursor,
 } from './bulk-chunks.ts'
 import type { Chunk } from './bulk-chunks.ts'
 import { placesOfJobs } from './bulk-statements.ts'
 import type { Cursor, JobFilter } from '../inspect/list-options.ts'
 import { cursorOf } from '../inspect/listing.ts'
-import { warnOfFilter, warnOfUndefined } from '../inspect/filter.ts'
+import { warnAboutFilter, warnOfUndefined } from '../inspect/filter.ts'
 import type { JobState } from '../job.ts'
 
 /** An id, or several. */
@@ -127,9 +127,9 @@ export async function changeJobs(
     clock,
     within === undefined ? Infinity : milliseconds('within', within),
   )
-  const start = startOf(options.cursor, clock)
+  const start = parseBulkCursor(options.cursor, clock)
   if (!isIds(which)) {
-    warnOfFilter(restricted(which), context.warn)
+    warnAboutFilter(requireRestriction(which), context.warn)
     warnOfUndefined(which, context.warn)
   }
   const chunks = isIds(which)
@@ -137,7 +137,7 @@ export async function changeJobs(
     : matchingChunks(which, states, {
         start,
         runner: context.runner,
-        most: dryRun ? COUNTED : CHUNK,
+        chunkSize: dryRun ? DRY_RUN_CHUNK_SIZE : CHUNK,
       })
   let matched = 0
   let applied = 0
@@ -145,15 +145,15 @@ export async function changeJobs(
   for await (const chunk of chunks) {
     if (chunk.ids.length > 0) {
       const done = await (dryRun
-        ? counted(chunk, change, context)
-        : changed(chunk, change, { signal, context }))
+        ? countChunk(chunk, change, context)
+        : changeChunk(chunk, change, { signal, context }))
       matched += done.matched
       applied += done.applied
       onProgress?.(matched)
     }
     signal?.throwIfAborted()
     if (chunk.last !== null && time.isOver()) {
-      return { matched, applied, next: cursorOf(startKey({ ...start, after: chunk.last })) }
+      return { matched, applied, next: cursorOf(toCursorKey({ ...start, after: chunk.last })) }
     }
   }
   return { matched, applied, next: null }
@@ -163,54 +163,54 @@ export function isIds(which: Ids | JobFilter): which is Ids {
   return typeof which === 'string' || Array.isArray(which)
 }
 
-async function counted(
+async function countChunk(
   { ids, states, areFound }: Chunk,
   { preview }: Change,
   { runner }: BulkContext,
 ): Promise<Changed> {
   await preview?.(idsText(ids), idsText(states))
   if (areFound) return { matched: ids.length, applied: 0 }
-  const places = await runner().run(placesOfJobs, { ids: idsText(ids) })
-  return { matched: places.length, applied: 0 }
+  const rows = await runner().run(placesOfJobs, { ids: idsText(ids) })
+  return { matched: rows.length, applied: 0 }
 }
 
 // Nothing is locked while jobs are only counted.
-const COUNTED = 5_000
+const DRY_RUN_CHUNK_SIZE = 5_000
 
 // The delays add up to a little over five seconds.
-const REPEATS = 10
-const FIRST_PAUSE = 5
+const MAX_RETRIES = 10
+const FIRST_RETRY_DELAY_MS = 5
 
-async function changed(
+async function changeChunk(
   { ids, states }: Chunk,
   change: Change,
   { signal, context }: { readonly signal: Bulk['signal']; readonly context: BulkContext },
 ): Promise<Changed> {
-  const left = new Set(ids)
-  const unfit = new Set<string>()
+  const remaining = new Set(ids)
+  const skipped = new Set<string>()
   let applied = 0
   function skip(id: string): void {
-    left.delete(id)
-    unfit.add(id)
+    remaining.delete(id)
+    skipped.add(id)
   }
-  for (let repeats = 0; ; repeats += 1) {
-    for (const id of await change.apply(idsText(left), idsText(states), skip)) {
-      left.delete(id)
+  for (let retries = 0; ; retries += 1) {
+    for (const id of await change.apply(idsText(remaining), idsText(states), skip)) {
+      remaining.delete(id)
       applied += 1
     }
-    if (left.size === 0) break
-    const places = await context.runner().run(placesOfJobs, { ids: idsText(left) })
-    left.clear()
-    for (const { id, state } of places) (states.includes(state) ? left : unfit).add(id)
-    if (left.size === 0) break
-    if (repeats === REPEATS) throw heldError(left)
-    await wait(context.clock, FIRST_PAUSE * 2 ** repeats, signal)
+    if (remaining.size === 0) break
+    const rows = await context.runner().run(placesOfJobs, { ids: idsText(remaining) })
+    remaining.clear()
+    for (const { id, state } of rows) (states.includes(state) ? remaining : skipped).add(id)
+    if (remaining.size === 0) break
+    if (retries === MAX_RETRIES) throw lockedError(remaining)
+    await wait(context.clock, FIRST_RETRY_DELAY_MS * 2 ** retries, signal)
     signal?.throwIfAborted()
   }
-  return { matched: applied + unfit.size, applied }
+  return { matched: applied + skipped.size, applied }
 }
 
-function heldError(ids: ReadonlySet<string>): DatabaseError {
+function lockedError(ids: ReadonlySet<string>): DatabaseError {
   const [first = ''] = ids
   return new DatabaseError(
     `${ids.size === 1 ? `job ${first} is` : `${ids.size} jobs, starting with ${first}, are`} locked by an open transaction. End that transaction (pg_stat_activity lists it) and call again. Jobs changed so far stay changed.`,
@@ -219,7 +219,7 @@ function heldError(ids: ReadonlySet<string>): DatabaseError {
 }
 
 /** Who makes a change, and why. Null if the caller did not specify it. Throws `InvalidOptionError`. */
-export function saidBy({ by, why }: StepOptions): {
+export function decisionFromOptions({ by, why }: StepOptions): {
   readonly by: string | null
   readonly why: string | null
 } {

@@ -39,7 +39,7 @@ gone as (
 
 // Notifies the worker by its name, in the same commit. The worker then reads which of its runs were cancelled. Clients with
 // `wake: 'poll'` notify as well: cancels are rare, and a worker that listens polls for them rarely.
-const toldWorkers = (touched: string): string => `
+const notifyWorkers = (touched: string): string => `
 hints as (
   select count(pg_notify('{{channel}}', 'cancel ' || h.worker)) as sent
   from (select distinct worker from ${touched}) h
@@ -77,7 +77,7 @@ asked as (
   where job_id = any (array(select job_id from running))
   returning job_id, worker
 ),
-${toldWorkers('asked')}`
+${notifyWorkers('asked')}`
 
 /** The result of a statement with `cancelling`. */
 export const CANCELLED = `select done.job_id, done.kind, done.queue, done.run, null::text as dedup_key
@@ -151,7 +151,7 @@ ended as (
   from done d
   on conflict (job_id) do nothing
 ),
-${toldWorkers('(select worker from taken union all select worker from marked) w')}
+${notifyWorkers('(select worker from taken union all select worker from marked) w')}
 select done.job_id, done.kind, done.queue, done.run, done.dedup_key
 from done
 where (select sent from hints) is not null`,

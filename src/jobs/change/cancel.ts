@@ -1,6 +1,6 @@
 import { checkOptions } from '../../core/names.ts'
 import { idsText } from './bulk-chunks.ts'
-import { changeJobs, isIds, saidBy, STEP_OPTIONS } from './bulk.ts'
+import { changeJobs, isIds, decisionFromOptions, STEP_OPTIONS } from './bulk.ts'
 import type { BulkContext, ChangedStep, Ids, StepOptions } from './bulk.ts'
 import { cancelJobs, forceCancelJobs, hooksAmong } from './cancel-statements.ts'
 import type { CancelledRow } from './cancel-statements.ts'
@@ -24,10 +24,10 @@ export function cancel(
 ): Promise<ChangedStep> {
   checkOptions('cancel()', options, ['force', ...STEP_OPTIONS])
   const { force = false } = options
-  const said = saidBy(options)
+  const decision = decisionFromOptions(options)
 
   // The hooks of one cancel match the filter of the next, and their refunds must not get lost.
-  const sparesHooks = !isIds(which) && which?.kind === undefined && said.by !== BY_LABEL
+  const skipsHooks = !isIds(which) && which?.kind === undefined && decision.by !== BY_LABEL
 
   async function withoutHooks(ids: string, skip: (id: string) => void): Promise<string> {
     const hooks = new Set((await context.runner().run(hooksAmong, { ids })).map(({ id }) => id))
@@ -47,12 +47,12 @@ export function cancel(
     states: string,
     skip: (id: string) => void,
   ): Promise<readonly string[]> {
-    const ids = sparesHooks ? await withoutHooks(all, skip) : all
+    const ids = skipsHooks ? await withoutHooks(all, skip) : all
     const statement = force ? forceCancelJobs : cancelJobs
-    const rows = await context.runner().run(statement, { ids, states, ...said })
+    const rows = await context.runner().run(statement, { ids, states, ...decision })
     const ended = emitCancelled(context.events, rows)
     await freeKeys(rows)
-    if (said.by !== BY_LABEL) await tellRelatives(ended, context)
+    if (decision.by !== BY_LABEL) await notifyRelatives(ended, context)
     return rows.map(({ job_id }) => job_id)
   }
 
@@ -72,11 +72,11 @@ export function cancel(
 const BY_LABEL = 'millrace migrate label'
 
 // The caller does not wait until a million children are cancelled.
-const FOR_CHILDREN = 1_000
+const CANCEL_CHILDREN_TIMEOUT_MS = 1_000
 
 /** Workers scan for what is left, so a failure here does not fail the cancel. */
-function tellRelatives(ids: readonly string[], context: BulkContext): Promise<void> {
-  const end = context.clock.elapsed() + FOR_CHILDREN
+function notifyRelatives(ids: readonly string[], context: BulkContext): Promise<void> {
+  const end = context.clock.elapsed() + CANCEL_CHILDREN_TIMEOUT_MS
   const isStopped = (): boolean => context.clock.elapsed() > end
   const relatives = createRelatives({ ...context, runner: context.runner(), isStopped })
   return relatives.ended(ids).catch(() => undefined)

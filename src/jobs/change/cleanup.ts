@@ -11,7 +11,7 @@ import type { Bulk, BulkContext, Changed } from './bulk.ts'
 import { cleanUpFinished, countFinished } from './cleanup-statements.ts'
 import type { CleanupParams, CleanupRow } from './cleanup-statements.ts'
 import type { JobKind } from '../define/kind.ts'
-import { kindOption, warnOfFilter, warnOfUndefined } from '../inspect/filter.ts'
+import { kindOption, warnAboutFilter, warnOfUndefined } from '../inspect/filter.ts'
 
 /** Which records of ended jobs to delete. */
 export interface CleanupFilter {
@@ -24,10 +24,10 @@ export interface CleanupFilter {
 
 type EndState = 'completed' | 'dead' | 'cancelled'
 
-const ENDS: readonly EndState[] = ['completed', 'dead', 'cancelled']
-const BATCH = 1_000
+const END_STATES: readonly EndState[] = ['completed', 'dead', 'cancelled']
+const BATCH_SIZE = 1_000
 // Counting locks nothing, so more rows are read at once.
-const COUNTED = 20_000
+const DRY_RUN_BATCH_SIZE = 20_000
 
 /**
  * Manually deletes the records of ended jobs, regardless of their `keep`, with payload, carry and journal. A statement
@@ -40,11 +40,11 @@ export async function cleanUp(
 ): Promise<Changed> {
   checkOptions('cleanup()', options, BULK_OPTIONS)
   const params = cleanupParams(filter, confirmedTime(context.clock.now(), context.aheadMs()))
-  warnOfFilter({ kind: filter.kind }, context.warn)
+  warnAboutFilter({ kind: filter.kind }, context.warn)
   warnOfUndefined(filter, context.warn)
   const { dryRun = false, onProgress, signal } = options
   const statement = dryRun ? countFinished : cleanUpFinished
-  const bound = dryRun ? COUNTED : BATCH
+  const bound = dryRun ? DRY_RUN_BATCH_SIZE : BATCH_SIZE
   let matched = 0
   for (let after: string | null = ''; after !== null;) {
     signal?.throwIfAborted()
@@ -77,15 +77,19 @@ function cleanupParams(
 ): Pick<CleanupParams, 'states' | 'before' | 'kind'> {
   checkOptions('cleanup()', filter, ['finishedBefore', 'kind', 'state'])
   const { finishedBefore, kind, state } = filter
-  if (state !== undefined && !ENDS.includes(state)) {
-    throw new InvalidOptionError('state', state, `pass ${ENDS.join(', ')}, or leave it out for all`)
+  if (state !== undefined && !END_STATES.includes(state)) {
+    throw new InvalidOptionError(
+      'state',
+      state,
+      `pass ${END_STATES.join(', ')}, or leave it out for all`,
+    )
   }
   const before =
     finishedBefore instanceof Date
       ? instant('finishedBefore', finishedBefore)
       : now - milliseconds('finishedBefore', finishedBefore, { zero: true })
   return {
-    states: arrayText(state === undefined ? ENDS : [state]),
+    states: arrayText(state === undefined ? END_STATES : [state]),
     before: instantText(before),
     kind: kind === undefined ? null : kindOption(kind),
   }

@@ -40,7 +40,7 @@ export async function copy(
   checkOptions('copy()', options, ['input', 'by', 'why', 'id'])
   const { clock, runner, events, hintUntil, maxPayload } = context
   const { input } = options
-  const said = { by: saidText('by', options.by), why: saidText('why', options.why) }
+  const decision = { by: saidText('by', options.by), why: saidText('why', options.why) }
   const payload =
     input === undefined ? null : encodeInput({ name: `copy of ${id}` }, input, maxPayload)
   if (options.id !== undefined && !isId(options.id)) {
@@ -48,14 +48,14 @@ export async function copy(
   }
   if (!isId(id)) throw new UnknownJobError(id)
   const now = clock.now()
-  const made = options.id ?? makeId(now)
-  const params = { id, copy: made, payload, ...said, now: instantText(now) }
+  const copyId = options.id ?? makeId(now)
+  const params = { id, copy: copyId, payload, ...decision, now: instantText(now) }
   // After a lost response the same id is sent again, and nothing is written twice.
   const [copied] = await withRetries({ clock, until: retryUntil(clock) }, () =>
     runner().run(copyJob, { ...params, hint_until: hintUntil() }),
   )
   if (copied === undefined) throw new UnknownJobError(id)
   const { kind, queue, is_new: isNew } = copied
-  if (isNew) events?.emit('created', { id: made, kind, queue, inTransaction: false })
-  return { id: made }
+  if (isNew) events?.emit('created', { id: copyId, kind, queue, inTransaction: false })
+  return { id: copyId }
 }

@@ -45,7 +45,7 @@ export async function planJobs(
     const forgotten = new Set(plan?.forget)
     const calls = steps.filter(({ name }) => forgotten.has(name))
     const states = new Set([row.hook_state, ...calls.map(({ child_hook }) => child_hook)])
-    return { row, steps, plan, blockedBy: blockOf(states, row.is_obsolete, force) }
+    return { row, steps, plan, blockedBy: blockReasonOf(states, row.is_obsolete, force) }
   })
   const obsolete = new Set(jobs.filter(isRetriable).map(({ row }) => row.hook_id))
   return jobs.map((job) =>
@@ -53,7 +53,7 @@ export async function planJobs(
   )
 }
 
-function blockOf(
+function blockReasonOf(
   states: ReadonlySet<HookState>,
   isObsolete: boolean,
   isForced: boolean,

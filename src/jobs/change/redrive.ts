@@ -1,6 +1,6 @@
 import { checkName, checkOptions } from '../../core/names.ts'
 import { InvalidOptionError, shown } from '../../errors.ts'
-import { changeJobs, saidBy, STEP_OPTIONS } from './bulk.ts'
+import { changeJobs, decisionFromOptions, STEP_OPTIONS } from './bulk.ts'
 import type { BulkContext, Change, ChangedStep, Ids, StepOptions } from './bulk.ts'
 import type { JobFilter } from '../inspect/list-options.ts'
 import { isRetriable, planJobs, retryPlanned } from './planned-retries.ts'
@@ -54,7 +54,7 @@ export function redrive(
   checkOptions('retry()', options, [...STEP_OPTIONS, 'from', 'force', 'discardSignals'])
   const force = checkFlag('force', options.force)
   const discardSignals = checkFlag('discardSignals', options.discardSignals)
-  const said = saidBy(options)
+  const decision = decisionFromOptions(options)
   const from = options.from === undefined ? undefined : checkName('step name', options.from)
   const summary = createSummary(from)
   const change: Change = {
@@ -67,7 +67,7 @@ export function redrive(
       const jobs = await planJobs(context.runner(), { ids, states }, { from, force })
       const params = {
         states,
-        ...said,
+        ...decision,
         is_forced: force,
         discards_signals: discardSignals,
         hint_until: context.hintUntil(),
@@ -95,7 +95,7 @@ function checkFlag(option: string, value: unknown = false): boolean {
 interface Summary {
   add(job: PlannedJob): void
   /** `isComplete`: the call has seen all jobs. If none of them has the step, this throws `InvalidOptionError`. */
-  resultOf(changed: ChangedStep, isWhole: boolean): RetryResult
+  resultOf(changed: ChangedStep, isComplete: boolean): RetryResult
 }
 
 function createSummary(from: string | undefined): Summary {
@@ -120,8 +120,8 @@ function createSummary(from: string | undefined): Summary {
       addSteps(repeated, kind, plan.repeat)
       addSteps(afterFailure, kind, plan.afterFailure)
     },
-    resultOf(changed, isWhole) {
-      if (isWhole && skipped > 0 && planned === 0) throw unknownStepError(from, [...otherNames])
+    resultOf(changed, isComplete) {
+      if (isComplete && skipped > 0 && planned === 0) throw unknownStepError(from, [...otherNames])
       return {
         ...changed,
         ...(repeated.size > 0 && { repeated: [...repeated.values()] }),

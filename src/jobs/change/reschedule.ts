@@ -4,7 +4,7 @@ import { instantText } from '../../core/time/instant-text.ts'
 import { instant } from '../../core/time/instant.ts'
 import { checkOptions } from '../../core/names.ts'
 import { InvalidOptionError } from '../../errors.ts'
-import { changeJobs, saidBy, STEP_OPTIONS } from './bulk.ts'
+import { changeJobs, decisionFromOptions, STEP_OPTIONS } from './bulk.ts'
 import type { BulkContext, ChangedStep, Ids, StepOptions } from './bulk.ts'
 import type { JobFilter } from '../inspect/list-options.ts'
 import type { Priority } from '../define/stamped-options.ts'
@@ -30,12 +30,12 @@ export function reschedule(
   { options, context }: { readonly options: RescheduleOptions; readonly context: BulkContext },
 ): Promise<ChangedStep> {
   checkOptions('reschedule()', options, STEP_OPTIONS)
-  const place = { ...placeOf(to), ...saidBy(options) }
-  const hasTime = place.due_at !== null || place.delay_ms !== null
+  const changes = { ...toRescheduleParams(to), ...decisionFromOptions(options) }
+  const hasTime = changes.due_at !== null || changes.delay_ms !== null
 
   async function apply(ids: string, states: string): Promise<readonly string[]> {
     const hint_until = context.hintUntil()
-    const rows = await context.runner().run(rescheduleJobs, { ids, states, ...place, hint_until })
+    const rows = await context.runner().run(rescheduleJobs, { ids, states, ...changes, hint_until })
     for (const { job_id: id, reason, expires_first } of hasTime ? rows : []) {
       if (reason === 'suspend') context.warn(SUSPENDED, { id })
       else if (expires_first === true) context.warn(EXPIRES_FIRST, { id })
@@ -51,7 +51,9 @@ const SUSPENDED =
 const EXPIRES_FIRST =
   'a rescheduled job expires before it is due, so it will not run. Pass an earlier time.'
 
-function placeOf(to: Reschedule): Pick<RescheduleParams, 'due_at' | 'delay_ms' | 'priority'> {
+function toRescheduleParams(
+  to: Reschedule,
+): Pick<RescheduleParams, 'due_at' | 'delay_ms' | 'priority'> {
   const { at, delay, priority } = checkOptions('reschedule()', to, ['at', 'delay', 'priority'])
   if (at !== undefined && delay !== undefined) {
     throw new InvalidOptionError('delay', delay, '`at` is also set. Pass only one of them.')

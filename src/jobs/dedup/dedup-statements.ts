@@ -4,7 +4,7 @@ import { hintsOf } from '../enqueue/enqueue-statements.ts'
 import { begunWorkflow, hasSteps } from './begun-workflows.ts'
 
 /** What the database has for a new job whose key is taken. */
-export interface KeyLook {
+export interface KeyLookup {
   /** The id of the new job. */
   readonly asked: string
   /** The same id, if a job has it already; and when that was enqueued. */
@@ -38,7 +38,7 @@ const milliseconds = (column: string): string =>
 // Reads all that the decision needs in one snapshot. The oldest job of a key is the one with an empty
 // `sibling`, or the one with the lowest `sibling`: so two index probes find it, however many there are.
 // For a job without `dedup_key` only the id is looked up. `offset 0` keeps `min` from walking the primary key.
-const look = (workflow: string, takesMerges: string): string => `
+const lookupSql = (workflow: string, takesMerges: string): string => `
 with x as materialized (
   select * from json_to_recordset($asks::text::json) as a(id text, kind text, dedup_key text)
 )
@@ -92,15 +92,15 @@ left join lateral (
 ) c on true
 left join lateral (select payload, created_at from millrace.jobs where id = c.job_id limit 1) b on true`
 
-export const lookAtKeys: Statement<{ asks: string }, KeyLook> = statement(
+export const lookAtKeys: Statement<{ asks: string }, KeyLookup> = statement(
   'look_at_keys',
-  look('null', 'true'),
+  lookupSql('null', 'true'),
 )
 
 // The same if a waiting job has run before, and so may be a workflow. It takes longer to plan.
-export const lookBesideWorkflows: Statement<{ asks: string }, KeyLook> = statement(
+export const lookBesideWorkflows: Statement<{ asks: string }, KeyLookup> = statement(
   'look_beside_workflows',
-  look(begunWorkflow('x'), `not ${hasSteps('r')}`),
+  lookupSql(begunWorkflow('x'), `not ${hasSteps('r')}`),
 )
 
 /** A waiting job after one or more merges (`merge-plan.ts`). Omitted fields do not change. */

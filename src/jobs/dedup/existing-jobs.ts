@@ -1,8 +1,8 @@
 import { readJournals } from '../inspect/journals.ts'
 import type { EnqueueResult } from '../job.ts'
 import { lookAtKeys, lookBesideWorkflows, mergeIntoKeys } from './dedup-statements.ts'
-import type { KeyLook, MergeEntry } from './dedup-statements.ts'
-import { timing } from './keyed-context.ts'
+import type { KeyLookup, MergeEntry } from './dedup-statements.ts'
+import { timingParams } from './keyed-context.ts'
 import type { KeyedContext, KeyedWrite, KeyGroup, Outcomes } from './keyed-context.ts'
 import { existingResult, insertedResult, isRerun, keyedRows } from './keyed-job.ts'
 import type { KeyedJob } from './keyed-job.ts'
@@ -24,31 +24,34 @@ interface KeyDecision {
 }
 
 /** For jobs whose keys are taken: reads the jobs that are there, decides about each new one, and writes that. */
-export async function meetExisting(groups: readonly KeyGroup[], write: KeyedWrite): Promise<void> {
+export async function resolveConflicts(
+  groups: readonly KeyGroup[],
+  write: KeyedWrite,
+): Promise<void> {
   const { runner } = write
-  const asks = JSON.stringify(groups.flatMap((group) => lookupsOf(group, write)))
-  const found = await runner.run(lookAtKeys, { asks })
-  const mayMeetWorkflow = found.some(({ run }) => run !== null && run > 0)
-  const rows = mayMeetWorkflow ? await runner.run(lookBesideWorkflows, { asks }) : found
-  const looks = new Map(rows.map((look) => [look.asked, look]))
+  const requests = JSON.stringify(groups.flatMap((group) => lookupRequestsOf(group, write)))
+  const found = await runner.run(lookAtKeys, { asks: requests })
+  const mayHaveWorkflow = found.some(({ run }) => run !== null && run > 0)
+  const rows = mayHaveWorkflow ? await runner.run(lookBesideWorkflows, { asks: requests }) : found
+  const lookups = new Map(rows.map((lookup) => [lookup.asked, lookup]))
   const merging = groups.filter((group) => group.some(hasMergeFunction))
   const journals = await readJournals(
     runner,
-    merging.flatMap(([first]) => looks.get(first.id)?.job_id ?? []),
+    merging.flatMap(([first]) => lookups.get(first.id)?.job_id ?? []),
   )
 
   const decisions: KeyDecision[] = []
   for (const group of groups) {
-    const look = looks.get(group[0].id)
-    if (look === undefined) continue
-    const plan = mergePlanOf(look, journals.get(look.job_id ?? '') ?? [])
-    decisions.push(await decide(group, { look, looks, plan }, write))
+    const lookup = lookups.get(group[0].id)
+    if (lookup === undefined) continue
+    const plan = mergePlanOf(lookup, journals.get(lookup.job_id ?? '') ?? [])
+    decisions.push(await decide(group, { lookup, lookups, plan }, write))
   }
   const beside = decisions.flatMap(({ besideRunning }) => besideRunning ?? [])
   await insertBesideRunning(
-    beside.filter((job) => mayMeetWorkflow || isRerun(job)),
+    beside.filter((job) => mayHaveWorkflow || isRerun(job)),
     write,
-    mayMeetWorkflow,
+    mayHaveWorkflow,
   )
   await insertIndependent(
     decisions.flatMap(({ independent }) => independent),
@@ -58,8 +61,11 @@ export async function meetExisting(groups: readonly KeyGroup[], write: KeyedWrit
 }
 
 /** The key is read once. The id of a later job is looked up only if it may be known already. */
-function lookupsOf([first, ...rest]: KeyGroup, { isUncertain }: KeyedContext): readonly object[] {
-  const known = rest.filter(({ hasGivenId }) => hasGivenId || isUncertain)
+function lookupRequestsOf(
+  [first, ...rest]: KeyGroup,
+  { isUncertain }: KeyedContext,
+): readonly object[] {
+  const known = rest.filter(({ hasGivenId: hasCustomId }) => hasCustomId || isUncertain)
   return [
     { id: first.id, kind: first.kind, dedup_key: first.keyed.key },
     ...known.map(({ id }) => ({ id })),
@@ -68,25 +74,25 @@ function lookupsOf([first, ...rest]: KeyGroup, { isUncertain }: KeyedContext): r
 
 interface Found {
   /** For the key. */
-  readonly look: KeyLook
+  readonly lookup: KeyLookup
   /** By the id of a new job. */
-  readonly looks: ReadonlyMap<string, KeyLook>
+  readonly lookups: ReadonlyMap<string, KeyLookup>
   readonly plan: MergePlan | null
 }
 
 async function decide(
   group: KeyGroup,
-  { look, looks, plan }: Found,
+  { lookup, lookups, plan }: Found,
   write: KeyedWrite,
 ): Promise<KeyDecision> {
   const decision: KeyDecision = { kind: group[0].kind, independent: [], plan, outcomes: new Map() }
   for (const job of group) {
-    const own = looks.get(job.id)
+    const own = lookups.get(job.id)
     const known =
-      (own === undefined ? null : earlierResult(job, own, write)) ?? runningResult(job, look)
+      (own === undefined ? null : earlierResult(job, own, write)) ?? runningResult(job, lookup)
     if (known !== null) write.outcomes.set(job.id, known)
     else if (decision.plan === null)
-      return look.running === null ? decision : { ...decision, besideRunning: job }
+      return lookup.running === null ? decision : { ...decision, besideRunning: job }
     else if (!(await addMerge(decision, { job, plan: decision.plan }, write))) break
   }
   return decision
@@ -121,7 +127,7 @@ async function writeMerges(decisions: readonly KeyDecision[], write: KeyedWrite)
   const merges = decisions.flatMap(({ plan }) =>
     plan === null || plan.row.entries.length === 0 ? [] : plan.row,
   )
-  const params = { merges: JSON.stringify(merges), ...timing(write) }
+  const params = { merges: JSON.stringify(merges), ...timingParams(write) }
   const rows = merges.length === 0 ? [] : await write.runner.run(mergeIntoKeys, params)
   const written = new Set(rows.map(({ job_id: id }) => id))
   for (const { kind, plan, outcomes } of decisions) {
@@ -137,18 +143,21 @@ async function writeMerges(decisions: readonly KeyDecision[], write: KeyedWrite)
 
 async function insertIndependent(jobs: readonly KeyedJob[], write: KeyedWrite): Promise<void> {
   if (jobs.length === 0) return
-  await write.runner.run(placeIndependent, { asks: keyedRows(jobs), ...timing(write) })
+  await write.runner.run(placeIndependent, { asks: keyedRows(jobs), ...timingParams(write) })
   for (const job of jobs) write.outcomes.set(job.id, insertedResult(job))
 }
 
 async function insertBesideRunning(
   jobs: readonly KeyedJob[],
   write: KeyedWrite,
-  mayMeetWorkflow: boolean,
+  mayHaveWorkflow: boolean,
 ): Promise<void> {
   if (jobs.length === 0) return
-  const place = mayMeetWorkflow ? placeBesideWorkflows : placeKeyed
-  const rows = await write.runner.run(place, { asks: keyedRows(jobs, true), ...timing(write) })
+  const statement = mayHaveWorkflow ? placeBesideWorkflows : placeKeyed
+  const rows = await write.runner.run(statement, {
+    asks: keyedRows(jobs, true),
+    ...timingParams(write),
+  })
   const ids = new Set(rows.map(({ id }) => id))
   const inserted = jobs.filter(({ id }) => ids.has(id))
   const reruns = inserted.filter(isRerun)
@@ -172,21 +181,21 @@ const OUTCOMES: Readonly<Record<MergeEntry['decision'], EnqueueResult['outcome']
 /** If the id was enqueued before: `kept`, or what an earlier attempt of this same call did. */
 function earlierResult(
   job: KeyedJob,
-  look: KeyLook,
+  lookup: KeyLookup,
   { isUncertain, requestedAt }: KeyedContext,
 ): EnqueueResult | null {
   const isOwn = (at: number | null): boolean => isUncertain && at === Date.parse(requestedAt)
-  if (look.repeated !== null) {
-    return isOwn(look.repeated_at) ? insertedResult(job) : existingResult(job, job.id, 'kept')
+  if (lookup.repeated !== null) {
+    return isOwn(lookup.repeated_at) ? insertedResult(job) : existingResult(job, job.id, 'kept')
   }
-  if (look.merged_into === null) return null
-  const { merged_as: decision } = look
-  const isNew = isOwn(look.merged_at) && (decision === 'replace' || decision === 'merge')
-  return existingResult(job, look.merged_into, isNew ? OUTCOMES[decision] : 'kept')
+  if (lookup.merged_into === null) return null
+  const { merged_as: decision } = lookup
+  const isNew = isOwn(lookup.merged_at) && (decision === 'replace' || decision === 'merge')
+  return existingResult(job, lookup.merged_into, isNew ? OUTCOMES[decision] : 'kept')
 }
 
 /** With scope `live` a running job is enough, unless the kind has `rerun`. */
-function runningResult(job: KeyedJob, { running }: KeyLook): EnqueueResult | null {
+function runningResult(job: KeyedJob, { running }: KeyLookup): EnqueueResult | null {
   const { mode } = job.keyed
   const isEnough = mode.type === 'live' && !mode.rerun && running !== null
   return isEnough ? existingResult(job, running, 'kept') : null

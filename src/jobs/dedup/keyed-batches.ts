@@ -9,8 +9,8 @@ import { forever, withRetries } from '../../database/connections/with-retries.ts
 import { DatabaseError } from '../../errors.ts'
 import { bytesOf, transientForKeyed } from '../enqueue/insert.ts'
 import type { EnqueueResult } from '../job.ts'
-import { MAX_MET } from './keyed-bulk.ts'
-import type { KeyedTries } from './keyed-bulk.ts'
+import { MAX_MERGE_BATCH_SIZE } from './keyed-bulk.ts'
+import type { KeyedAttempt } from './keyed-bulk.ts'
 import type { KeyedContext, Outcomes } from './keyed-context.ts'
 import { enqueueOneKeyed, writeKeyed } from './keyed-enqueue.ts'
 import { byKey, keyOf, needsKeyLock } from './keyed-job.ts'
@@ -33,7 +33,7 @@ export interface KeyedBatchesOptions {
   readonly executor: Executor
   /** For calls that are written alone. */
   readonly pool: LanePool
-  readonly contextFor: (tries: KeyedTries) => KeyedContext
+  readonly contextFor: (attemptInfo: KeyedAttempt) => KeyedContext
 }
 
 interface Call {
@@ -52,7 +52,7 @@ interface Failure {
 }
 
 const MAX_CALLS = 500
-const MAX_TAKEN = 2_000
+const MAX_TAKEN_KEYS = 2_000
 
 export function createKeyedBatches({
   executor,
@@ -90,7 +90,7 @@ export function createKeyedBatches({
     let [keys, bytes] = [0, 0]
     let isLocking: boolean | undefined
     for (const [key, calls] of waiting) {
-      if (keys === MAX_MET || batch.size === MAX_CALLS || bytes >= MOST_BYTES) break
+      if (keys === MAX_MERGE_BATCH_SIZE || batch.size === MAX_CALLS || bytes >= MOST_BYTES) break
       if (busy.has(key)) continue
       if (calls[0] !== undefined && mayBeSlow(calls[0])) {
         waiting.delete(key)
@@ -139,7 +139,7 @@ export function createKeyedBatches({
         reject(outcome.error)
         continue
       }
-      if (taken.size >= MAX_TAKEN) taken.clear()
+      if (taken.size >= MAX_TAKEN_KEYS) taken.clear()
       if (outcome.outcome === 'inserted') taken.delete(keyOf(job))
       else taken.add(keyOf(job))
       resolve(outcome)

@@ -25,12 +25,12 @@ export interface KeyedBulk {
   /** Writes in the transaction of `runner`. Returns the result of each job with its index. */
   write(
     runner: Runner,
-    jobs: readonly Numbered[],
-    tries: KeyedTries,
+    jobs: readonly IndexedJob[],
+    attemptInfo: KeyedAttempt,
   ): Promise<readonly IndexedResult[]>
 }
 
-export interface Numbered {
+export interface IndexedJob {
   readonly job: KeyedJob
   /** Its position in the call. */
   readonly index: number
@@ -41,21 +41,25 @@ type IndexedResult = readonly [index: number, result: EnqueueResult]
 export interface KeyedBulkOptions {
   readonly hintUntil: () => string
   /** Enqueues jobs with different keys and ids. */
-  readonly keyed: (runner: Runner, jobs: readonly KeyedJob[], tries: KeyedTries) => Promise<Results>
+  readonly keyed: (
+    runner: Runner,
+    jobs: readonly KeyedJob[],
+    attemptInfo: KeyedAttempt,
+  ) => Promise<Results>
 }
 
-export type KeyedTries = Pick<KeyedContext, 'requestedAt' | 'isUncertain' | 'isMet'>
+export type KeyedAttempt = Pick<KeyedContext, 'requestedAt' | 'isUncertain' | 'hasConflict'>
 
 // Each further attempt means that another call with the same keys was faster.
 const MAX_ATTEMPTS = 10
 // The inputs of the existing jobs are read, and may be large.
-export const MAX_MET = 100
+export const MAX_MERGE_BATCH_SIZE = 100
 
 export function createKeyedBulk({ hintUntil, keyed }: KeyedBulkOptions): KeyedBulk {
   async function writeRounds(
     runner: Runner,
     { sorted, rounds }: Ordered,
-    tries: KeyedTries,
+    attemptInfo: KeyedAttempt,
   ): Promise<readonly IndexedResult[]> {
     await lockKeysOf(
       runner,
@@ -64,11 +68,11 @@ export function createKeyedBulk({ hintUntil, keyed }: KeyedBulkOptions): KeyedBu
     const indexed: IndexedResult[] = []
     for (const [round, numbered] of rounds.entries()) {
       const jobs = numbered.map(({ job }) => job)
-      const results = new Map(round === 0 ? await insertFirst(runner, jobs, tries) : [])
-      const left = jobs.filter(({ id }) => !results.has(id))
-      for (const batch of batchesOf(left, MAX_MET)) {
-        const met = await keyed(runner, batch, { ...tries, isMet: true })
-        for (const [id, result] of met) results.set(id, result)
+      const results = new Map(round === 0 ? await insertFirst(runner, jobs, attemptInfo) : [])
+      const remaining = jobs.filter(({ id }) => !results.has(id))
+      for (const batch of batchesOf(remaining, MAX_MERGE_BATCH_SIZE)) {
+        const merged = await keyed(runner, batch, { ...attemptInfo, hasConflict: true })
+        for (const [id, result] of merged) results.set(id, result)
       }
       for (const { job, index } of numbered) {
         const result = results.get(job.id)
@@ -81,7 +85,7 @@ export function createKeyedBulk({ hintUntil, keyed }: KeyedBulkOptions): KeyedBu
   async function insertFirst(
     runner: Runner,
     jobs: readonly KeyedJob[],
-    { requestedAt }: KeyedTries,
+    { requestedAt }: KeyedAttempt,
   ): Promise<Results> {
     const results = new Map<string, EnqueueResult>()
     const merging = jobs.filter((job) => !neverMerges(job))
@@ -93,13 +97,13 @@ export function createKeyedBulk({ hintUntil, keyed }: KeyedBulkOptions): KeyedBu
   }
 
   return {
-    async write(runner, jobs, tries) {
+    async write(runner, jobs, attemptInfo) {
       if (jobs.length === 0) return []
       const sorted = jobs.toSorted((a, b) => byKey(a.job, b.job))
       const ordered = { sorted, rounds: roundsOf(jobs, sorted) }
       for (let attempt = 1; ; attempt += 1) {
         try {
-          return await withSavepoint(runner, () => writeRounds(runner, ordered, tries))
+          return await withSavepoint(runner, () => writeRounds(runner, ordered, attemptInfo))
         } catch (error) {
           if (attempt === MAX_ATTEMPTS || !isCollision(error)) throw error
         }
@@ -110,8 +114,8 @@ export function createKeyedBulk({ hintUntil, keyed }: KeyedBulkOptions): KeyedBu
 
 interface Ordered {
   /** By key. */
-  readonly sorted: readonly Numbered[]
-  readonly rounds: readonly (readonly Numbered[])[]
+  readonly sorted: readonly IndexedJob[]
+  readonly rounds: readonly (readonly IndexedJob[])[]
 }
 
 /**
@@ -119,10 +123,10 @@ interface Ordered {
  * first job of an id counts. Within a round the jobs are sorted by key.
  */
 function roundsOf(
-  jobs: readonly Numbered[],
-  sorted: readonly Numbered[],
-): readonly (readonly Numbered[])[] {
-  const roundOf = new Map<Numbered, number>()
+  jobs: readonly IndexedJob[],
+  sorted: readonly IndexedJob[],
+): readonly (readonly IndexedJob[])[] {
+  const roundOf = new Map<IndexedJob, number>()
   const nextOfKey = new Map<string, number>()
   const nextOfId = new Map<string, number>()
   let count = 0
@@ -135,18 +139,21 @@ function roundsOf(
     nextOfId.set(id, round + 1)
     count = Math.max(count, round + 1)
   }
-  const rounds = Array.from({ length: count }, (): Numbered[] => [])
+  const rounds = Array.from({ length: count }, (): IndexedJob[] => [])
   for (const numbered of sorted) rounds[roundOf.get(numbered) ?? 0]?.push(numbered)
   return rounds
 }
 
 /** Splits the jobs into batches that fit a statement. */
-function* batchesOf(jobs: readonly KeyedJob[], most: number): Generator<readonly KeyedJob[], void> {
+function* batchesOf(
+  jobs: readonly KeyedJob[],
+  maxSize: number,
+): Generator<readonly KeyedJob[], void> {
   let batch: KeyedJob[] = []
   let bytes = 0
   for (const job of jobs) {
     const size = bytesOf(job)
-    if (batch.length > 0 && (batch.length === most || bytes + size > MOST_BYTES)) {
+    if (batch.length > 0 && (batch.length === maxSize || bytes + size > MOST_BYTES)) {
       yield batch
       batch = []
       bytes = 0

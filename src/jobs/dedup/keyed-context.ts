@@ -13,7 +13,7 @@ export interface KeyedContext {
   /** An earlier attempt may have committed. Then there is a job with this id and the time `requestedAt`. */
   readonly isUncertain: boolean
   /** The jobs were not inserted, because their keys are taken; keys that need a lock have it already. */
-  readonly isMet?: boolean | undefined
+  readonly hasConflict?: boolean | undefined
   /** The keys are probably taken, so they are read before anything is inserted. */
   readonly areKeysTaken?: boolean | undefined
 }
@@ -30,7 +30,7 @@ export interface KeyedWrite extends KeyedContext {
 /** New jobs with the same key and mode, in the order of their calls. */
 export type KeyGroup = readonly [KeyedJob, ...KeyedJob[]]
 
-export function timing({
+export function timingParams({
   hintUntil,
   requestedAt,
 }: Pick<KeyedContext, 'hintUntil' | 'requestedAt'>): {

@@ -3,10 +3,10 @@ import { DatabaseError } from '../../errors.ts'
 import type { DedupMode } from '../define/dedup-options.ts'
 import type { EnqueueResult } from '../job.ts'
 import { mergeIntoKeys } from './dedup-statements.ts'
-import { meetExisting } from './existing-jobs.ts'
+import { resolveConflicts } from './existing-jobs.ts'
 import { lockKeysOf } from './key-order.ts'
 import { throttleAsk } from './key-statements.ts'
-import { timing } from './keyed-context.ts'
+import { timingParams } from './keyed-context.ts'
 import type { KeyedContext, KeyedWrite, KeyGroup, Outcomes } from './keyed-context.ts'
 import { existingResult, insertedResult, keyedRows, keyOf, neverMerges } from './keyed-job.ts'
 import type { KeyedJob } from './keyed-job.ts'
@@ -28,21 +28,23 @@ export type Results = ReadonlyMap<string, EnqueueResult>
  * The ids must differ. The jobs must be sorted by key, or two calls could deadlock.
  */
 export async function writeKeyed(jobs: readonly KeyedJob[], write: KeyedWrite): Promise<void> {
-  const { isMet = false } = write
-  if (!isMet) await lockKeysOf(write.runner, jobs)
-  let left = jobs
+  const { hasConflict = false } = write
+  if (!hasConflict) await lockKeysOf(write.runner, jobs)
+  let remaining = jobs
   // With scope `live` there is usually a job already, so the first attempt does not try to insert.
   let mayInsert =
-    !isMet && write.areKeysTaken !== true && !jobs.every(({ keyed }) => keyed.mode.type === 'live')
+    !hasConflict &&
+    write.areKeysTaken !== true &&
+    !jobs.every(({ keyed }) => keyed.mode.type === 'live')
   for (let failed = 0; failed < MAX_ATTEMPTS; mayInsert = true) {
-    await writeOnce(groupsOf(left), write, mayInsert)
-    const rest = left.filter(({ id }) => !write.outcomes.has(id))
+    await writeOnce(groupsOf(remaining), write, mayInsert)
+    const rest = remaining.filter(({ id }) => !write.outcomes.has(id))
     if (rest.length === 0) return
-    failed = rest.length < left.length ? 0 : failed + 1
-    left = rest
+    failed = rest.length < remaining.length ? 0 : failed + 1
+    remaining = rest
   }
   throw new DatabaseError(
-    `jobs of kind "${left[0]?.kind}" with this key changed ${MAX_ATTEMPTS} times during one enqueue. Try again.`,
+    `jobs of kind "${remaining[0]?.kind}" with this key changed ${MAX_ATTEMPTS} times during one enqueue. Try again.`,
     { sqlstate: null, statement: mergeIntoKeys.name, retryable: true, outcomeUnknown: false },
   )
 }
@@ -79,7 +81,7 @@ export async function insertKeyed(
   runner: Runner,
   context: Pick<KeyedContext, 'hintUntil' | 'requestedAt'>,
 ): Promise<ReadonlySet<string>> {
-  const rows = await runner.run(placeKeyed, { asks: keyedRows(jobs), ...timing(context) })
+  const rows = await runner.run(placeKeyed, { asks: keyedRows(jobs), ...timingParams(context) })
   return new Set(rows.map(({ id }) => id))
 }
 
@@ -107,15 +109,15 @@ async function writeOnce(
   await insertOrKeep(placeUnlessRecorded, groupsWith('record', groups), write)
   const others = groups.filter(([first]) => !neverMerges(first))
   if (others.length === 0) return
-  const firsts = others.map(([first]) => first)
-  const inserted = mayInsert ? await insertKeyed(firsts, write.runner, write) : new Set()
-  const met = others.flatMap((group): readonly KeyGroup[] => {
+  const firstJobs = others.map(([first]) => first)
+  const inserted = mayInsert ? await insertKeyed(firstJobs, write.runner, write) : new Set()
+  const conflicting = others.flatMap((group): readonly KeyGroup[] => {
     const [first, second, ...rest] = group
     if (!inserted.has(first.id)) return [group]
     write.outcomes.set(first.id, insertedResult(first))
     return second === undefined ? [] : [[second, ...rest]]
   })
-  if (met.length > 0) await meetExisting(met, write)
+  if (conflicting.length > 0) await resolveConflicts(conflicting, write)
 }
 
 function groupsWith(type: DedupMode['type'], groups: readonly KeyGroup[]): readonly KeyGroup[] {
@@ -132,7 +134,7 @@ async function insertOrKeep(
   const { runner, outcomes, isUncertain, requestedAt } = write
   const rows = await runner.run(statement, {
     asks: keyedRows(groups.map(([first]) => first)),
-    ...timing(write),
+    ...timingParams(write),
   })
   const rowOf = new Map(rows.map((row) => [row.asked, row]))
   for (const [first, ...rest] of groups) {

@@ -1,6 +1,6 @@
 import { instantText } from '../../core/time/instant-text.ts'
 import type { JournalEntry } from '../job.ts'
-import type { KeyLook, MergeRow } from './dedup-statements.ts'
+import type { KeyLookup, MergeRow } from './dedup-statements.ts'
 import type { KeyedJob } from './keyed-job.ts'
 import type { ExistingJob, MergeStep } from './merge-decision.ts'
 
@@ -27,22 +27,22 @@ export interface MergeTimes {
 }
 
 /** Null: no job is waiting. */
-export function mergePlanOf(look: KeyLook, journal: readonly JournalEntry[]): MergePlan | null {
-  const { job_id, row_place, row_version, payload, carry } = look
+export function mergePlanOf(lookup: KeyLookup, journal: readonly JournalEntry[]): MergePlan | null {
+  const { job_id, row_place, row_version, payload, carry } = lookup
   if (job_id === null || row_place === null || row_version === null) return null
   return {
     id: job_id,
-    run: look.run ?? 0,
-    failures: look.failures ?? 0,
+    run: lookup.run ?? 0,
+    failures: lookup.failures ?? 0,
     payload,
     carry,
     journal,
     row: { job_id, row_place, row_version, entries: [] },
-    priority: look.priority ?? 0,
-    isRerun: look.is_rerun === true,
-    dueAt: look.due_at ?? Number.POSITIVE_INFINITY,
-    expiresAt: look.expires_at,
-    createdAt: look.created_at ?? Number.POSITIVE_INFINITY,
+    priority: lookup.priority ?? 0,
+    isRerun: lookup.is_rerun === true,
+    dueAt: lookup.due_at ?? Number.POSITIVE_INFINITY,
+    expiresAt: lookup.expires_at,
+    createdAt: lookup.created_at ?? Number.POSITIVE_INFINITY,
     isEarly: false,
   }
 }

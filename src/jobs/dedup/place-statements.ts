@@ -17,7 +17,7 @@ export interface KeyedRow extends NewJobRow {
   readonly window_ms?: number
 }
 
-export interface PlacedRow {
+export interface InsertedRow {
   readonly id: string
 }
 
@@ -67,7 +67,7 @@ export const DUE: string = `
  * `asked_at` is the time of the call. A retry passes the same time again, and finds by it what an
  * earlier attempt has written. `$now` is the current time, which decides what has expired.
  */
-export type PlaceParams = {
+export type KeyedInsertParams = {
   readonly asks: string
   readonly asked_at: string
   readonly hint_until: string
@@ -83,7 +83,7 @@ export type PlaceParams = {
 // first wins. `ready` and `leases` are read in one snapshot, so a job that is claimed meanwhile is
 // found in one of them. The checks are scalar subqueries, because for `not exists` the planner may
 // hash a whole table when its statistics are old.
-const placeFree = (holdsKey: string): string => `
+const insertIfKeyFree = (holdsKey: string): string => `
 with ${KEYED},
 ${EXPIRED},
 place as (
@@ -126,20 +126,20 @@ select body.id
 from body
 where (select sent from hints) is not null`
 
-export const placeKeyed: Statement<PlaceParams, PlacedRow> = statement(
+export const placeKeyed: Statement<KeyedInsertParams, InsertedRow> = statement(
   'place_keyed',
-  placeFree('true'),
+  insertIfKeyFree('true'),
 )
 
 // The same for keys that a pending workflow has. It takes longer to plan.
-export const placeBesideWorkflows: Statement<PlaceParams, PlacedRow> = statement(
+export const placeBesideWorkflows: Statement<KeyedInsertParams, InsertedRow> = statement(
   'place_beside_workflows',
-  placeFree(`(x.is_live or not ${hasSteps('r')})`),
+  insertIfKeyFree(`(x.is_live or not ${hasSteps('r')})`),
 )
 
 // A second job with the same key, because `merge` decided `independent`. Its id is its `sibling`,
 // as with a job that is retried, so the unique index allows it.
-export const placeIndependent: Statement<PlaceParams, PlacedRow> = statement(
+export const placeIndependent: Statement<KeyedInsertParams, InsertedRow> = statement(
   'place_independent',
   `
 with ${KEYED},

@@ -3,7 +3,7 @@ import type { Statement } from '../../database/statement.ts'
 import { hintsOf } from '../enqueue/enqueue-statements.ts'
 import type { ThrottleRow } from './key-statements.ts'
 import { DUE, KEYED } from './place-statements.ts'
-import type { PlaceParams } from './place-statements.ts'
+import type { KeyedInsertParams } from './place-statements.ts'
 
 // For different keys with scope `record`, after `lock_keys`. It inserts the jobs whose keys have no row in `jobs`,
 // and returns the newest job of each other key. That row stays while a job moves between the other tables, so claims
@@ -16,7 +16,7 @@ import type { PlaceParams } from './place-statements.ts'
 //
 // A client that defines the kind with another scope takes no lock. If it has just inserted the key, no id is returned,
 // and the next attempt finds its job.
-export const placeUnlessRecorded: Statement<PlaceParams, ThrottleRow> = statement(
+export const placeUnlessRecorded: Statement<KeyedInsertParams, ThrottleRow> = statement(
   'place_unless_recorded',
   `
 with ${KEYED},

@@ -57,7 +57,7 @@ export const PENDING: DedupMode = { type: 'pending' }
 /** Checks the `dedup` option of a kind. Throws `InvalidOptionError` or `InvalidNameError`. */
 export function readDedup(value: unknown): DedupRule {
   if (isKeySource(value)) return { key: keySource(value), mode: PENDING }
-  const given = checkOptions('dedup', value, [
+  const options = checkOptions('dedup', value, [
     'key',
     'scope',
     'rerun',
@@ -65,14 +65,14 @@ export function readDedup(value: unknown): DedupRule {
     'debounce',
     'atMost',
   ])
-  if (!isKeySource(given['key'])) {
+  if (!isKeySource(options['key'])) {
     throw new InvalidOptionError(
       'dedup.key',
-      given['key'],
+      options['key'],
       'pass a string, or a function of the input',
     )
   }
-  return { key: keySource(given['key']), mode: readMode(given) }
+  return { key: keySource(options['key']), mode: readMode(options) }
 }
 
 /** The key of one job: from the call, or else from the kind. Null: it has none. */
@@ -83,11 +83,11 @@ export function keyOf(rule: DedupRule | null, input: unknown, call: unknown): st
   return key === undefined ? null : checkKey('dedup key', key)
 }
 
-function readMode(given: OptionsRead): DedupMode {
-  const { scope, rerun, throttle, debounce, atMost } = given
-  const ways = [scope, throttle, debounce].filter((way) => way !== undefined)
-  if (ways.length > 1) {
-    throw new InvalidOptionError('dedup', given, 'pass only one of scope, throttle and debounce')
+function readMode(options: OptionsRead): DedupMode {
+  const { scope, rerun, throttle, debounce, atMost } = options
+  const modes = [scope, throttle, debounce].filter((mode) => mode !== undefined)
+  if (modes.length > 1) {
+    throw new InvalidOptionError('dedup', options, 'pass only one of scope, throttle and debounce')
   }
   if (rerun !== undefined && scope !== 'live') {
     throw new InvalidOptionError('dedup.rerun', rerun, "it requires scope: 'live'")

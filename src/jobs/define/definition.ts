@@ -91,25 +91,25 @@ export function definitionFrom(name: string, options: object): Definition {
     ...HOOK_OPTIONS,
     ...STAMPED_OPTIONS,
   ]
-  const given = checkOptions(`defineJob(${JSON.stringify(name)})`, options, known)
+  const raw = checkOptions(`defineJob(${JSON.stringify(name)})`, options, known)
   const settings: Settings = {}
   const derived: Derived[] = []
   for (const option of STAMPED_OPTIONS) {
-    const value = given[option]
+    const value = raw[option]
     if (isDerivation(value)) derived.push({ option, from: value })
     else if (value !== undefined) Object.assign(settings, readOption(option, value))
   }
-  const hooks = HOOK_OPTIONS.flatMap((option) => readHook(option, given[option]))
-  const dedup = given['dedup'] === undefined ? null : readDedup(given['dedup'])
+  const hooks = HOOK_OPTIONS.flatMap((option) => readHook(option, raw[option]))
+  const dedup = raw['dedup'] === undefined ? null : readDedup(raw['dedup'])
   return Object.freeze({
     name,
-    input: schemaIn('input', given),
-    keepsResult: schemaIn('result', given) !== null,
-    carry: carryIn(given),
+    input: readSchema('input', raw),
+    keepsResult: readSchema('result', raw) !== null,
+    carry: readCarry(raw),
     dedup,
-    merge: readMerge(given['merge'], dedup),
-    signals: readSignals(given['signals']),
-    steps: readAttemptOptions(checkOptions('steps', given['steps'] ?? {}, ATTEMPT_OPTIONS)),
+    merge: readMerge(raw['merge'], dedup),
+    signals: readSignals(raw['signals']),
+    steps: readAttemptOptions(checkOptions('steps', raw['steps'] ?? {}, ATTEMPT_OPTIONS)),
     ...(hooks.length > 0 && { hooks }),
     settings,
     derived,
@@ -146,7 +146,7 @@ function hookProblem({ hooks, input, derived, settings }: Definition): string | 
   return null
 }
 
-function carryIn({ carry }: OptionsRead): CarrySource | null {
+function readCarry({ carry }: OptionsRead): CarrySource | null {
   if (carry === undefined) return null
   if (isDerivation(carry)) return { from: carry }
   // A copy, so that jobs do not change if the caller changes the object later.
@@ -169,8 +169,8 @@ function isDerivation(value: unknown): value is Derived['from'] {
   return typeof value === 'function'
 }
 
-function schemaIn(option: 'input' | 'result', given: OptionsRead): Schema | null {
-  const schema = given[option]
+function readSchema(option: 'input' | 'result', raw: OptionsRead): Schema | null {
+  const schema = raw[option]
   if (schema === undefined) return null
   if (isSchema(schema)) return schema
   throw new InvalidOptionError(

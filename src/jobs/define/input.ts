@@ -13,7 +13,7 @@ export function encodeInput(
   input: unknown,
   maxBytes: number,
 ): string {
-  const text = encoded(definition, input)
+  const text = encodeOrThrow(definition, input)
   // A UTF-16 unit has at most three bytes in UTF-8, so the bytes of short payloads need not be counted.
   const bytes = text.length * 3 <= maxBytes ? text.length : byteLength(text)
   if (bytes > maxBytes) {
@@ -53,10 +53,10 @@ export function inputFrom(definition: Definition, stored: unknown): unknown {
 
 /** The carry to store. Throws `InvalidInputError` with the path of the bad value. */
 export function encodeCarry(definition: Definition, carry: unknown): string {
-  return encoded(definition, carry)
+  return encodeOrThrow(definition, carry)
 }
 
-function encoded(definition: Pick<Definition, 'name'>, input: unknown): string {
+function encodeOrThrow(definition: Pick<Definition, 'name'>, input: unknown): string {
   try {
     return encodeJson(input)
   } catch (error) {

@@ -53,14 +53,14 @@ export type Merge<In, Carry> =
     ) => MergeDecision<In, Carry>)
 
 /** The `merge` option of a kind, validated: a strategy or a function. */
-export type MergeRule = MergeWord | ((existing: unknown, incoming: unknown) => unknown)
+export type MergeRule = MergeStrategy | ((existing: unknown, incoming: unknown) => unknown)
 
-export type MergeWord = 'keep' | 'replace' | 'independent'
+export type MergeStrategy = 'keep' | 'replace' | 'independent'
 
 /** A validated decision: a strategy, or the input and carry that the waiting job gets. */
-export type Decision = MergeWord | { readonly input: unknown; readonly carry: unknown }
+export type Decision = MergeStrategy | { readonly input: unknown; readonly carry: unknown }
 
-const WORDS: ReadonlySet<unknown> = new Set(['keep', 'replace', 'independent'])
+const STRATEGIES: ReadonlySet<unknown> = new Set(['keep', 'replace', 'independent'])
 
 /** Checks the `merge` option of a kind. Default `replace`. */
 export function readMerge(value: unknown, dedup: DedupRule | null = null): MergeRule {
@@ -74,7 +74,7 @@ export function readMerge(value: unknown, dedup: DedupRule | null = null): Merge
     )
   }
   if (value === undefined) return 'replace'
-  if (isWord(value) || isFunction(value)) return value
+  if (isStrategy(value) || isFunction(value)) return value
   throw new InvalidOptionError(
     'merge',
     value,
@@ -87,7 +87,7 @@ export function readMerge(value: unknown, dedup: DedupRule | null = null): Merge
  * function decided about may have started.
  */
 export function decisionFrom(returned: unknown, hasCarry: boolean): Decision {
-  if (isWord(returned)) return returned
+  if (isStrategy(returned)) return returned
   // The error is thrown below. If the promise rejects later, that must not end the process as an unhandled rejection.
   if (returned instanceof Promise) returned.catch(() => undefined)
   if (isObject(returned) && 'input' in returned && !('then' in returned)) {
@@ -104,8 +104,8 @@ export function decisionFrom(returned: unknown, hasCarry: boolean): Decision {
   )
 }
 
-function isWord(value: unknown): value is MergeWord {
-  return WORDS.has(value)
+function isStrategy(value: unknown): value is MergeStrategy {
+  return STRATEGIES.has(value)
 }
 
 function isFunction(value: unknown): value is (existing: unknown, incoming: unknown) => unknown {

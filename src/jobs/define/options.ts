@@ -71,15 +71,15 @@ export function stampOptions(
 ): Stamp {
   const definition = definitionOf(kind)
   const defaultsOf = queues?.defaultsOf ?? NO_DEFAULTS
-  const given = checkOptions('enqueue()', options, ENQUEUE_OPTIONS)
-  const isPlain = definition.derived.length === 0 && Object.keys(given).length === 0
+  const raw = checkOptions('enqueue()', options, ENQUEUE_OPTIONS)
+  const isPlain = definition.derived.length === 0 && Object.keys(raw).length === 0
   return isPlain
     ? plainStamp(definition, defaultsOf)
     : stampFrom(
         definition,
-        { ...derivedFrom(definition, input), ...readOptions(given) },
+        { ...derivedFrom(definition, input), ...readOptions(raw) },
         {
-          given,
+          raw,
           defaultsOf,
         },
       )
@@ -111,7 +111,7 @@ function plainStamp(definition: Definition, defaultsOf: DefaultsOf): Stamp {
     if (hooks === undefined || hooks.every((hook, index) => hook === known.hooks?.[index]))
       return known.stamp
   }
-  const stamp = stampFrom(definition, {}, { given: {}, defaultsOf })
+  const stamp = stampFrom(definition, {}, { raw: {}, defaultsOf })
   plainStamps.set(definition, { stamp, defaults, hooks })
   return stamp
 }
@@ -119,13 +119,13 @@ function plainStamp(definition: Definition, defaultsOf: DefaultsOf): Stamp {
 function stampFrom(
   definition: Definition,
   overrides: Settings,
-  { given, defaultsOf }: { readonly given: OptionsRead; readonly defaultsOf: DefaultsOf },
+  { raw, defaultsOf }: { readonly raw: OptionsRead; readonly defaultsOf: DefaultsOf },
 ): Stamp {
   const own = { ...definition.settings, ...overrides }
   const queue = own.queue ?? DEFAULT_QUEUE
   const settings = { ...defaultsOf(queue), ...own }
   const policy = policyFrom(settings)
-  const { delayMs, at } = timingFrom(given)
+  const { delayMs, at } = timingFrom(raw)
   return {
     queue,
     priority: settings.priority ?? DEFAULT_PRIORITY,
@@ -173,16 +173,16 @@ function policyFrom(settings: Settings): Policy {
     leaseMs: settings.leaseMs ?? DEFAULT_POLICY.leaseMs,
     timeoutMs: settings.timeoutMs ?? DEFAULT_POLICY.timeoutMs,
     keep: {
-      completed: givenOr(settings.keepCompleted, keep.completed),
-      cancelled: givenOr(settings.keepCancelled, keep.cancelled),
-      dead: givenOr(settings.keepDead, keep.dead),
+      completed: valueOr(settings.keepCompleted, keep.completed),
+      cancelled: valueOr(settings.keepCancelled, keep.cancelled),
+      dead: valueOr(settings.keepDead, keep.dead),
     },
   }
 }
 
 // Not `??`: null is a value here. It means forever.
-function givenOr(given: number | null | undefined, fallback: number | null): number | null {
-  return given === undefined ? fallback : given
+function valueOr(raw: number | null | undefined, fallback: number | null): number | null {
+  return raw === undefined ? fallback : raw
 }
 
 function timingFrom({ delay, at }: OptionsRead): Pick<Stamp, 'delayMs' | 'at'> {

@@ -15,10 +15,10 @@ export interface Policy {
   /** How long a run may take. Null: no limit. */
   readonly timeoutMs: number | null
   /** How long the record stays after the end, in milliseconds. Null: forever. */
-  readonly keep: Kept
+  readonly keep: Retention
 }
 
-export interface Kept {
+export interface Retention {
   readonly completed: number | null
   readonly cancelled: number | null
   readonly dead: number | null
@@ -48,8 +48,8 @@ export function encodePolicy(policy: Policy): string | null {
     crashes: unlessDefault(crashes, DEFAULT_POLICY.crashes),
     leaseMs: unlessDefault(leaseMs, DEFAULT_POLICY.leaseMs),
     timeoutMs: unlessDefault(timeoutMs, DEFAULT_POLICY.timeoutMs),
-    backoff: backoff === DEFAULT_CURVE ? undefined : unlessEmpty(ofCurve(backoff)),
-    keep: unlessEmpty(ofKept(keep)),
+    backoff: backoff === DEFAULT_CURVE ? undefined : unlessEmpty(encodeCurve(backoff)),
+    keep: unlessEmpty(encodeRetention(keep)),
   })
   return text === '{}' ? null : text
 }
@@ -71,18 +71,18 @@ let latest: { readonly text: string; readonly policy: Policy } = {
 }
 
 function policyFrom(text: string): Policy {
-  const stored = membersOf(parsed(text))
-  const keep = membersOf(stored['keep'])
+  const stored = fieldsOf(tryParse(text))
+  const keep = fieldsOf(stored['keep'])
   return {
     failures: numberOr(stored['failures'], DEFAULT_POLICY.failures),
-    crashes: orForever(stored['crashes'], DEFAULT_POLICY.crashes),
+    crashes: nullableNumberOr(stored['crashes'], DEFAULT_POLICY.crashes),
     backoff: curveFrom(stored['backoff']),
     leaseMs: numberOr(stored['leaseMs'], DEFAULT_POLICY.leaseMs),
-    timeoutMs: orForever(stored['timeoutMs'], DEFAULT_POLICY.timeoutMs),
+    timeoutMs: nullableNumberOr(stored['timeoutMs'], DEFAULT_POLICY.timeoutMs),
     keep: {
-      completed: orForever(keep['completed'], DEFAULT_POLICY.keep.completed),
-      cancelled: orForever(keep['cancelled'], DEFAULT_POLICY.keep.cancelled),
-      dead: orForever(keep['dead'], DEFAULT_POLICY.keep.dead),
+      completed: nullableNumberOr(keep['completed'], DEFAULT_POLICY.keep.completed),
+      cancelled: nullableNumberOr(keep['cancelled'], DEFAULT_POLICY.keep.cancelled),
+      dead: nullableNumberOr(keep['dead'], DEFAULT_POLICY.keep.dead),
     },
   }
 }
@@ -97,9 +97,9 @@ export function diesIfInterrupted({ crashes }: Policy): boolean {
   return crashes === 1
 }
 
-type Members = Readonly<Record<string, unknown>>
+type Fields = Readonly<Record<string, unknown>>
 
-function ofCurve({ type, baseMs, factor, capMs, jitter }: Curve): object {
+function encodeCurve({ type, baseMs, factor, capMs, jitter }: Curve): object {
   return {
     type: unlessDefault(type, DEFAULT_CURVE.type),
     baseMs: unlessDefault(baseMs, DEFAULT_CURVE.baseMs),
@@ -109,7 +109,7 @@ function ofCurve({ type, baseMs, factor, capMs, jitter }: Curve): object {
   }
 }
 
-function ofKept({ completed, cancelled, dead }: Kept): object {
+function encodeRetention({ completed, cancelled, dead }: Retention): object {
   return {
     completed: unlessDefault(completed, DEFAULT_POLICY.keep.completed),
     cancelled: unlessDefault(cancelled, DEFAULT_POLICY.keep.cancelled),
@@ -121,11 +121,11 @@ function unlessDefault<T>(value: T, fallback: T): T | undefined {
   return value === fallback ? undefined : value
 }
 
-function unlessEmpty(members: object): object | undefined {
-  return Object.values(members).some((member) => member !== undefined) ? members : undefined
+function unlessEmpty(fields: object): object | undefined {
+  return Object.values(fields).some((field) => field !== undefined) ? fields : undefined
 }
 
-function parsed(text: string): unknown {
+function tryParse(text: string): unknown {
   try {
     return decodeJson(text)
   } catch {
@@ -133,16 +133,16 @@ function parsed(text: string): unknown {
   }
 }
 
-function membersOf(value: unknown): Members {
-  return isMembers(value) ? value : {}
+function fieldsOf(value: unknown): Fields {
+  return isObject(value) ? value : {}
 }
 
-function isMembers(value: unknown): value is Members {
+function isObject(value: unknown): value is Fields {
   return typeof value === 'object' && value !== null
 }
 
 function curveFrom(backoff: unknown): Curve {
-  if (!isMembers(backoff)) return DEFAULT_CURVE
+  if (!isObject(backoff)) return DEFAULT_CURVE
   const stored = backoff
   return {
     type: BACKOFF_TYPES.find((type) => type === stored['type']) ?? DEFAULT_CURVE.type,
@@ -153,15 +153,15 @@ function curveFrom(backoff: unknown): Curve {
   }
 }
 
-function numberOr(value: unknown, fallback: number, most: number = LONGEST): number {
-  return isInRange(value, most) ? value : fallback
+function numberOr(value: unknown, fallback: number, max: number = LONGEST): number {
+  return isInRange(value, max) ? value : fallback
 }
 
-function orForever(value: unknown, fallback: number | null): number | null {
+function nullableNumberOr(value: unknown, fallback: number | null): number | null {
   return value === null ? null : isInRange(value, LONGEST) ? value : fallback
 }
 
 // With a longer time the next date would be invalid, and the outcome of the run could never be written.
-function isInRange(value: unknown, most: number): value is number {
-  return typeof value === 'number' && value >= 0 && value <= most
+function isInRange(value: unknown, max: number): value is number {
+  return typeof value === 'number' && value >= 0 && value <= max
 }

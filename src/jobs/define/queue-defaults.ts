@@ -28,30 +28,30 @@ const OPTIONS = STAMPED_OPTIONS.filter((option) => option !== 'queue')
  * `InvalidOptionError`.
  */
 export function encodeDefaults(defaults: QueueDefaults): string | null {
-  const given = checkOptions('queues.set()', defaults, OPTIONS)
-  const set = OPTIONS.filter((option) => given[option] !== undefined)
-  for (const option of set) readOption(option, given[option])
-  if (given['expires'] instanceof Date) {
+  const raw = checkOptions('queues.set()', defaults, OPTIONS)
+  const set = OPTIONS.filter((option) => raw[option] !== undefined)
+  for (const option of set) readOption(option, raw[option])
+  if (raw['expires'] instanceof Date) {
     throw new InvalidOptionError(
       'expires',
-      given['expires'],
+      raw['expires'],
       'for a queue, pass a duration from the enqueue. With a date, all later jobs would expire at once.',
     )
   }
   if (set.length === 0) return null
-  return encodeJson(Object.fromEntries(set.map((option) => [option, given[option]])))
+  return encodeJson(Object.fromEntries(set.map((option) => [option, raw[option]])))
 }
 
 /** Reads what was stored. An option that cannot be read is left out: another release may have written it. */
 export function decodeDefaults(text: string): Settings {
-  const stored = membersOf(text)
+  const stored = parseObject(text)
   const settings: Settings = {}
   for (const option of OPTIONS) {
     const value = stored[option]
     if (value !== undefined)
       Object.assign(
         settings,
-        readable(() => readOption(option, value)),
+        tryRead(() => readOption(option, value)),
       )
   }
   return settings
@@ -59,19 +59,19 @@ export function decodeDefaults(text: string): Settings {
 
 /** The stored defaults, as they were passed. */
 export function defaultsFrom(text: string): QueueDefaults {
-  return membersOf(text)
+  return parseObject(text)
 }
 
-function membersOf(text: string): Readonly<Record<string, unknown>> {
-  const value = readable((): unknown => decodeJson(text))
-  return isMembers(value) ? value : {}
+function parseObject(text: string): Readonly<Record<string, unknown>> {
+  const value = tryRead((): unknown => decodeJson(text))
+  return isObject(value) ? value : {}
 }
 
-function isMembers(value: unknown): value is Readonly<Record<string, unknown>> {
+function isObject(value: unknown): value is Readonly<Record<string, unknown>> {
   return typeof value === 'object' && value !== null
 }
 
-function readable<T>(read: () => T): T | undefined {
+function tryRead<T>(read: () => T): T | undefined {
   try {
     return read()
   } catch {

@@ -15,16 +15,16 @@ export type DeclaredSignals<Sigs extends Signals> = {
 }
 
 /** Checks the option `signals`. Throws `InvalidOptionError` or `InvalidNameError`. */
-export function readSignals(given: unknown = {}): ReadonlyMap<string, Schema> {
-  if (typeof given !== 'object' || given === null || Symbol.iterator in given || isSchema(given)) {
-    throw new InvalidOptionError('signals', given, NO_OBJECT)
+export function readSignals(value: unknown = {}): ReadonlyMap<string, Schema> {
+  if (typeof value !== 'object' || value === null || Symbol.iterator in value || isSchema(value)) {
+    throw new InvalidOptionError('signals', value, NOT_AN_OBJECT)
   }
   const signals = new Map<string, Schema>()
-  for (const [name, schema] of Object.entries(given)) {
+  for (const [name, schema] of Object.entries(value)) {
     if (checkName('signal name', name).includes(':')) {
       throw new InvalidNameError('signal name', name, HAS_COLON)
     }
-    if (!isSchema(schema)) throw new InvalidOptionError(`signals.${name}`, schema, NO_SCHEMA)
+    if (!isSchema(schema)) throw new InvalidOptionError(`signals.${name}`, schema, NOT_A_SCHEMA)
     signals.set(name, schema)
   }
   return signals
@@ -46,8 +46,8 @@ export function signalSchema(
   )
 }
 
-const NO_OBJECT = 'pass a schema for each name, such as { approved: typed<{ by: string }>() }.'
+const NOT_AN_OBJECT = 'pass a schema for each name, such as { approved: typed<{ by: string }>() }.'
 const HAS_COLON =
   'a colon separates the name of a signal from its suffix. Declare only the part before it.'
-const NO_SCHEMA =
+const NOT_A_SCHEMA =
   'it is not a Standard Schema. Pass a schema from zod, valibot or arktype, or typed<T>().'

@@ -98,10 +98,10 @@ export function readOption(option: StampedOption, value: unknown): Settings {
 }
 
 /** Checks the options that are set. One that is undefined counts as not set. */
-export function readOptions(given: OptionsRead): Settings {
+export function readOptions(options: OptionsRead): Settings {
   const settings: Settings = {}
   for (const option of STAMPED_OPTIONS) {
-    const value = given[option]
+    const value = options[option]
     if (value !== undefined) Object.assign(settings, readOption(option, value))
   }
   return settings
@@ -111,8 +111,8 @@ const READERS: Readonly<Record<StampedOption, (value: unknown) => Settings>> = {
   queue: (value) => ({ queue: checkName('queue', value) }),
   priority: (value) => ({ priority: readPriority(value) }),
   retry: readRetry,
-  lease: (value) => ({ leaseMs: leaseMilliseconds('lease', value, { max: MAX_TIMER }) }),
-  timeout: (value) => ({ timeoutMs: milliseconds('timeout', value, { max: MAX_TIMER }) }),
+  lease: (value) => ({ leaseMs: leaseMilliseconds('lease', value, { max: MAX_TIMER_MS }) }),
+  timeout: (value) => ({ timeoutMs: milliseconds('timeout', value, { max: MAX_TIMER_MS }) }),
   expires: readExpires,
   keep: readKeep,
 }
@@ -128,7 +128,7 @@ export const STAMPED_OPTIONS: readonly StampedOption[] = [
 ]
 
 // A Node.js timer can wait at most 2³¹ ms, a little more than 24 days.
-const MAX_TIMER = 24 * 86_400_000
+const MAX_TIMER_MS = 24 * 86_400_000
 
 const PRIORITIES: ReadonlyMap<unknown, number> = new Map([
   ['high', 2],
@@ -189,12 +189,16 @@ function readKeep(value: unknown): Settings {
   const keep = checkOptions('keep', value, ['completed', 'cancelled', 'dead'])
   const { completed, cancelled, dead } = keep
   return {
-    ...(completed === undefined ? {} : { keepCompleted: readKept('keep.completed', completed) }),
-    ...(cancelled === undefined ? {} : { keepCancelled: readKept('keep.cancelled', cancelled) }),
-    ...(dead === undefined ? {} : { keepDead: readKept('keep.dead', dead) }),
+    ...(completed === undefined
+      ? {}
+      : { keepCompleted: readRetention('keep.completed', completed) }),
+    ...(cancelled === undefined
+      ? {}
+      : { keepCancelled: readRetention('keep.cancelled', cancelled) }),
+    ...(dead === undefined ? {} : { keepDead: readRetention('keep.dead', dead) }),
   }
 }
 
-function readKept(option: string, value: unknown): number | null {
+function readRetention(option: string, value: unknown): number | null {
   return value === 'forever' ? null : milliseconds(option, value, { zero: true })
 }

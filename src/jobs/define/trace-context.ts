@@ -18,7 +18,7 @@ export function joinOptions(options: string | null, own: string): string {
 export function traceContextOf(options: string | null): TraceContext | null {
   // Avoids parsing for most jobs.
   if (options?.includes('"traceparent"') !== true) return null
-  const stored = parsed(options)
+  const stored = tryParse(options)
   if (typeof stored !== 'object' || stored === null || !('traceparent' in stored)) return null
   const { traceparent } = stored
   if (typeof traceparent !== 'string' || !TRACEPARENT.test(traceparent)) return null
@@ -33,7 +33,7 @@ export function traceIdOf(options: string | null): string | null {
 
 const TRACEPARENT = /^[\da-f]{2}-[\da-f]{32}-[\da-f]{16}-[\da-f]{2}/
 
-function parsed(text: string): unknown {
+function tryParse(text: string): unknown {
   try {
     return decodeJson(text)
   } catch {

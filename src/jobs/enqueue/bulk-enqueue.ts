@@ -10,7 +10,7 @@ import { DatabaseError } from '../../errors.ts'
 import { mergedAsks } from '../dedup/dedup-statements.ts'
 import { isKeyed } from '../dedup/keyed-job.ts'
 import { createKeyedBulk } from '../dedup/keyed-bulk.ts'
-import type { KeyedBulkOptions, KeyedTries, Numbered } from '../dedup/keyed-bulk.ts'
+import type { KeyedBulkOptions, KeyedAttempt, IndexedJob } from '../dedup/keyed-bulk.ts'
 import type { EnqueueResult } from '../job.ts'
 import { batchesOf, prepend, readAhead, readFully } from './bulk-input.ts'
 import type { Batch, Batches, NewJobChunks } from './bulk-input.ts'
@@ -84,7 +84,7 @@ export function createBulkEnqueue(options: BulkOptions): BulkEnqueue {
     batches: AsyncIterable<Batch>,
   ): Promise<readonly EnqueueResult[]> {
     await withRetries({ clock, until: retryUntil(clock) }, () => lane.ready())
-    const all = readAhead(prepared(prepend(first, batches)))
+    const all = readAhead(prepareBatches(prepend(first, batches)))
     const requestedAt = instantText(clock.now())
     return attempt(lane, all, { requestedAt, isUncertain: false, isReading: true })
   }
@@ -98,7 +98,7 @@ export function createBulkEnqueue(options: BulkOptions): BulkEnqueue {
     const requestedAt = instantText(clock.now())
     return withRetries({ clock, until: forever, isTransient }, (isUncertain) =>
       waiting.run((lane) =>
-        attempt(lane, prepared(all), { requestedAt, isUncertain, isReading: false }),
+        attempt(lane, prepareBatches(all), { requestedAt, isUncertain, isReading: false }),
       ),
     )
   }
@@ -107,20 +107,20 @@ export function createBulkEnqueue(options: BulkOptions): BulkEnqueue {
   async function attempt(
     lane: Lane,
     batches: AsyncIterable<PreparedBatch>,
-    tries: KeyedTries & { readonly isReading: boolean },
+    attemptInfo: KeyedAttempt & { readonly isReading: boolean },
   ): Promise<readonly EnqueueResult[]> {
     let results: readonly EnqueueResult[] = []
     try {
       await lane.transaction(async (runner) => {
-        if (tries.isReading) await runner.run(allowIdling, {})
-        results = await write(runner, batches, tries)
+        if (attemptInfo.isReading) await runner.run(allowIdling, {})
+        results = await write(runner, batches, attemptInfo)
       })
     } catch (error) {
       const isUnknown = error instanceof DatabaseError && error.outcomeUnknown && results.length > 0
       if (!isUnknown) throw error
-      // If the look-up fails too, the outcome stays unknown, and the caller gets the first error.
+      // If the lookup fails too, the outcome stays unknown, and the caller gets the first error.
       const isCommitted = await withRetries({ clock, until: retryUntil(clock) }, () =>
-        wereWritten(lane, results, tries.requestedAt),
+        wereWritten(lane, results, attemptInfo.requestedAt),
       ).catch(() => false)
       if (!isCommitted) throw error
     }
@@ -130,10 +130,10 @@ export function createBulkEnqueue(options: BulkOptions): BulkEnqueue {
   async function write(
     runner: Runner,
     batches: AsyncIterable<PreparedBatch>,
-    tries: KeyedTries,
+    attemptInfo: KeyedAttempt,
   ): Promise<readonly EnqueueResult[]> {
     const results: EnqueueResult[] = []
-    const keyed: Numbered[] = []
+    const keyed: IndexedJob[] = []
     const late: NewJob[] = []
     const lateIndexes: number[] = []
     let index = 0
@@ -147,12 +147,13 @@ export function createBulkEnqueue(options: BulkOptions): BulkEnqueue {
         } else indexes.push(index)
         index += 1
       }
-      const written = await writePlain(runner, batch, tries)
+      const written = await writePlain(runner, batch, attemptInfo)
       for (const [at, each] of indexes.entries()) put(results, each, written[at])
     }
-    for (const [at, result] of await keyedBulk.write(runner, keyed, tries)) put(results, at, result)
+    for (const [at, result] of await keyedBulk.write(runner, keyed, attemptInfo))
+      put(results, at, result)
     const last = { plain: late, insert: insertFor(late, false) }
-    const written = await writePlain(runner, last, tries)
+    const written = await writePlain(runner, last, attemptInfo)
     for (const [at, each] of lateIndexes.entries()) put(results, each, written[at])
     return results
   }
@@ -160,7 +161,7 @@ export function createBulkEnqueue(options: BulkOptions): BulkEnqueue {
   async function writePlain(
     runner: Runner,
     { plain: jobs, insert: firstInsert }: Pick<PreparedBatch, 'plain' | 'insert'>,
-    { requestedAt: now, isUncertain }: KeyedTries,
+    { requestedAt: now, isUncertain }: KeyedAttempt,
   ): Promise<readonly EnqueueResult[]> {
     if (jobs.length === 0) return []
     const insert = isUncertain ? insertFor(jobs, true) : firstInsert
@@ -175,7 +176,7 @@ export function createBulkEnqueue(options: BulkOptions): BulkEnqueue {
     own,
     on: (runner, chunks) =>
       withSavepoint(runner, () =>
-        write(runner, prepared(batchesOf(chunks)), {
+        write(runner, prepareBatches(batchesOf(chunks)), {
           requestedAt: instantText(clock.now()),
           isUncertain: false,
         }),
@@ -198,7 +199,7 @@ interface PreparedBatch extends Batch {
   readonly late: ReadonlySet<NewJob>
 }
 
-async function* prepared(
+async function* prepareBatches(
   batches: AsyncIterable<Batch> | Iterable<Batch>,
 ): AsyncGenerator<PreparedBatch, void> {
   const keyedIds = new Set<string>()

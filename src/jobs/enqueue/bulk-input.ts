@@ -10,8 +10,8 @@ import { bytesOf } from './insert.ts'
  */
 export type NewJobChunks = AsyncIterable<readonly NewJob[]>
 
-const CHUNK_JOBS = 500
-const CHUNK_BYTES = 500_000
+const MAX_CHUNK_JOBS = 500
+const MAX_CHUNK_BYTES = 500_000
 
 /**
  * Reads and checks each input when it is needed. If an input had to be awaited, its chunk is yielded at once, because
@@ -33,7 +33,7 @@ export async function* newJobChunks<Input>(
     const job = prepared instanceof Promise ? await prepared : prepared
     chunk.push(job)
     bytes += bytesOf(job)
-    if (job !== prepared || chunk.length === CHUNK_JOBS || bytes >= CHUNK_BYTES) {
+    if (job !== prepared || chunk.length === MAX_CHUNK_JOBS || bytes >= MAX_CHUNK_BYTES) {
       yield chunk
       chunk = []
       bytes = 0

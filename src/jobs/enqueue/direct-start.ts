@@ -115,9 +115,9 @@ function byPriority(a: NewJob, b: NewJob): number {
 }
 
 /** Only jobs that are due now and certainly new: other statements check whether an id exists. */
-function mayStart({ hasGivenId, stamp }: NewJob): boolean {
+function mayStart({ hasGivenId: hasCustomId, stamp }: NewJob): boolean {
   const { delayMs, at, expiresAfterMs, expiresAt } = stamp
-  return !hasGivenId && (delayMs ?? at ?? expiresAfterMs ?? expiresAt) === null
+  return !hasCustomId && (delayMs ?? at ?? expiresAfterMs ?? expiresAt) === null
 }
 
 function workerOf(start: DirectStart | undefined): { readonly worker?: string } {

@@ -42,12 +42,12 @@ export function withEnqueueEvents(writer: JobWriter, events: JobEvents): JobWrit
     write: (chunks: NewJobChunks) => Promise<readonly EnqueueResult[]>,
     inTransaction: boolean,
   ): Promise<readonly EnqueueResult[]> {
-    const places: Place[] = []
-    const results = await write(notePlaces(chunks, places))
+    const targets: JobTarget[] = []
+    const results = await write(collectTargets(chunks, targets))
     const context = { inTransaction, events }
     results.forEach((result, index) => {
-      const place = places[index]
-      if (place !== undefined) emitResult(result, place, context)
+      const target = targets[index]
+      if (target !== undefined) emitResult(result, target, context)
     })
     return results
   }
@@ -61,19 +61,19 @@ export function withEnqueueEvents(writer: JobWriter, events: JobEvents): JobWrit
   }
 }
 
-type Place = Pick<EventJob, 'kind' | 'queue'>
+type JobTarget = Pick<EventJob, 'kind' | 'queue'>
 
 /** Collects the kind and queue of each job, but not its payload: a call may have any number of jobs. */
-async function* notePlaces(
+async function* collectTargets(
   chunks: NewJobChunks,
-  places: Place[],
+  targets: JobTarget[],
 ): AsyncGenerator<readonly NewJob[], void> {
-  let last: Place | undefined
+  let last: JobTarget | undefined
   for await (const chunk of chunks) {
     for (const { kind, stamp } of chunk) {
       const { queue } = stamp
       if (last?.kind !== kind || last.queue !== queue) last = { kind, queue }
-      places.push(last)
+      targets.push(last)
     }
     yield chunk
   }
@@ -81,7 +81,7 @@ async function* notePlaces(
 
 function emitResult(
   { id, outcome, asked }: EnqueueResult,
-  { kind, queue }: Place,
+  { kind, queue }: JobTarget,
   { inTransaction, events }: { readonly inTransaction: boolean; readonly events: JobEvents },
 ): void {
   // Written out, not spread: this runs for every job of a bulk enqueue, and a spread would take most of its time.

@@ -31,11 +31,11 @@ export const NEW_JOB_COLUMNS = `
 
 const BODY_COLUMNS = 'id, kind, queue, payload, priority, created_at, options'
 
-const BODY = `id, kind, queue, payload::json, priority, ${NOW}, options::json`
+const BODY_VALUES = `id, kind, queue, payload::json, priority, ${NOW}, options::json`
 
-const PLACE_COLUMNS = 'job_id, queue, kind, priority, due_at, expires_at, lease_ms, run, failures'
+const READY_COLUMNS = 'job_id, queue, kind, priority, due_at, expires_at, lease_ms, run, failures'
 
-const PLACE = `
+const READY_VALUES = `
     a.id, a.queue, a.kind, a.priority,
     greatest(${NOW}, a.due_at, ${NOW} + a.delay_ms * interval '1 millisecond'),
     coalesce(a.expires_at, ${NOW} + a.expires_after_ms * interval '1 millisecond'),
@@ -47,20 +47,20 @@ const PLACE = `
  * between two batches with the same ids. Each id must be in the CTE only once. Then `ready` needs no `on conflict`,
  * which would write a further WAL record for each row.
  */
-export const insertNewJobs = (asks: string): string => `
+export const insertNewJobs = (source: string): string => `
 body as (
   insert into millrace.jobs (${BODY_COLUMNS})
-  select ${BODY}
-  from ${asks}
+  select ${BODY_VALUES}
+  from ${source}
   order by id
   on conflict (id) do nothing
   returning id
 ),
 place as (
-  insert into millrace.ready (${PLACE_COLUMNS})
-  select ${PLACE}
+  insert into millrace.ready (${READY_COLUMNS})
+  select ${READY_VALUES}
   from body
-  join ${asks} a on a.id = body.id
+  join ${source} a on a.id = body.id
   returning queue, due_at
 )`
 
@@ -68,38 +68,38 @@ place as (
  * Notifies workers of the rows that a CTE put into `ready`, if they are due soon enough: once per
  * queue, on commit.
  */
-export const hintsOf = (placed: string): string => `
+export const hintsOf = (source: string): string => `
 hints as (
   select count(pg_notify('{{channel}}', 'due ' || floor(extract(epoch from h.due_at) * 1000)::bigint || ' ' || h.queue)) as sent
   from (
     select queue, min(due_at) as due_at
-    from ${placed}
+    from ${source}
     where due_at <= (select $hint_until::text::timestamptz)
     group by queue
   ) h
   where ${HINTS_FIT}
 )`
 
-const ASKS = `
+const NEW_JOBS = `
 x as materialized (
   select *
   from json_to_recordset($asks::text::json) as a(${NEW_JOB_COLUMNS}
   )
 )`
 
-const newBodies = (asks: string): string => `
+const newBodies = (source: string): string => `
 body as (
   insert into millrace.jobs (${BODY_COLUMNS})
-  select ${BODY}
-  from ${asks}
+  select ${BODY_VALUES}
+  from ${source}
 )`
 
 /** Inserts the jobs of a CTE, whose ids are certainly new. */
-export const insertJobs = (asks: string): string => `${newBodies(asks)},
+export const insertJobs = (source: string): string => `${newBodies(source)},
 place as (
-  insert into millrace.ready (${PLACE_COLUMNS})
-  select ${PLACE}
-  from ${asks} a
+  insert into millrace.ready (${READY_COLUMNS})
+  select ${READY_VALUES}
+  from ${source} a
   returning queue, due_at
 )`
 
@@ -108,7 +108,7 @@ place as (
 export const enqueueJobs: Statement<EnqueueParams, { hinted: number }> = statement(
   'enqueue_jobs',
   `
-with ${ASKS},
+with ${NEW_JOBS},
 ${insertJobs('x')},
 ${hintsOf('place')}
 select sent::int4 as hinted
@@ -154,7 +154,7 @@ with body as (
   from rows from (unnest($ids::text[]), string_to_table($payloads::text, E'\\x1E')) as a(id, payload)
 ),
 place as (
-  insert into millrace.ready (${PLACE_COLUMNS})
+  insert into millrace.ready (${READY_COLUMNS})
   select
     id, $queue::text, $kind::text, $priority::smallint, (select $due_at::text::timestamptz),
     (select $expires_at::text::timestamptz), $lease_ms::bigint, 0, 0
@@ -179,7 +179,7 @@ export const enqueueJob: Statement<OneParams, Record<string, never>> = statement
   'enqueue_job',
   `
 with ${ONE_BODY}
-insert into millrace.ready (${PLACE_COLUMNS})
+insert into millrace.ready (${READY_COLUMNS})
 select
   $id::text, $queue::text, $kind::text, $priority::smallint, $due_at::text::timestamptz,
   $expires_at::text::timestamptz, $lease_ms::bigint, 0, 0
@@ -203,8 +203,8 @@ with x as materialized (
 ),
 ${newBodies('x')},
 place as (
-  insert into millrace.ready (${PLACE_COLUMNS})
-  select ${PLACE}
+  insert into millrace.ready (${READY_COLUMNS})
+  select ${READY_VALUES}
   from x a
   where worker is null
   returning queue, due_at
@@ -227,7 +227,7 @@ from hints`,
 export const enqueueMissingJobs: Statement<EnqueueParams, { id: string }> = statement(
   'enqueue_missing_jobs',
   `
-with ${ASKS},
+with ${NEW_JOBS},
 ${insertNewJobs('x')},
 ${hintsOf('place')}
 select body.id

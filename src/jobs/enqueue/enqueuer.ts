@@ -17,7 +17,7 @@ import type { EnqueueResult } from '../job.ts'
 import { isKeyed } from '../dedup/keyed-job.ts'
 import { enqueueKeyed, enqueueOneKeyed } from '../dedup/keyed-enqueue.ts'
 import type { KeyedContext } from '../dedup/keyed-context.ts'
-import type { KeyedTries } from '../dedup/keyed-bulk.ts'
+import type { KeyedAttempt } from '../dedup/keyed-bulk.ts'
 import { createKeyedBatches } from '../dedup/keyed-batches.ts'
 import { insertStarting, createStarters } from './direct-start.ts'
 import type { OfferDirectStart, Starters } from './direct-start.ts'
@@ -65,7 +65,7 @@ export function createEnqueuer(options: EnqueuerOptions): Enqueuer {
   const bulk = createBulkEnqueue({
     ...options,
     plain: (jobs, lane) => flush(jobs, lane),
-    keyed: (runner, jobs, tries) => enqueueKeyed(jobs, runner, contextFor(tries)),
+    keyed: (runner, jobs, attemptInfo) => enqueueKeyed(jobs, runner, contextFor(attemptInfo)),
   })
   const starters = createStarters()
   const batches = batchesOn(executor.lane('enqueue'), { offer: starters.offer })
@@ -91,19 +91,19 @@ export function createEnqueuer(options: EnqueuerOptions): Enqueuer {
     let now = clock.now()
     let requestedAt = instantText(now)
     const triedAt = [requestedAt]
-    let isRepeated = false
+    let isRetry = false
     let startingInsert = insertStarting(jobs, offer, now)
     const inserted = new Set<string>()
     let areAllNew = false
-    let left = jobs
+    let remaining = jobs
 
     function record(ids: Iterable<string>): void {
       for (const id of ids) inserted.add(id)
-      left = left.filter((job) => !inserted.has(job.id))
+      remaining = remaining.filter((job) => !inserted.has(job.id))
     }
 
     async function lookUp(): Promise<void> {
-      const ids = `{${left.map((job) => job.id).join(',')}}`
+      const ids = `{${remaining.map((job) => job.id).join(',')}}`
       for (const time of triedAt) {
         const found = await lane.run(enqueuedJobs, { ids, asked_at: time })
         record(found.map(({ id }) => id))
@@ -124,19 +124,19 @@ export function createEnqueuer(options: EnqueuerOptions): Enqueuer {
 
     await withRetries({ clock, until, isTransient }, async (isUncertain) => {
       if (isUncertain) await lookUp()
-      if (left.length === 0) return
-      if (isRepeated) await refreshTime()
-      isRepeated = true
-      const insert = startingInsert ?? insertFor(left, isUncertain)
+      if (remaining.length === 0) return
+      if (isRetry) await refreshTime()
+      isRetry = true
+      const insert = startingInsert ?? insertFor(remaining, isUncertain)
       startingInsert = undefined
       const written = await insert(lane, { hint_until: hintUntil(), now: requestedAt })
       // An insert returns `all` only if no earlier attempt can have written anything, so `inserted` is empty.
       areAllNew = written === 'all'
-      if (written === 'all') left = []
+      if (written === 'all') remaining = []
       else record(written)
-      // An earlier attempt may have committed after the first look-up. This insert waited for it, so
+      // An earlier attempt may have committed after the first lookup. This insert waited for it, so
       // now it is there.
-      if (isUncertain && left.length > 0) await lookUp()
+      if (isUncertain && remaining.length > 0) await lookUp()
     })
     return resultsOf(jobs, areAllNew ? 'all' : inserted)
   }
@@ -148,7 +148,7 @@ export function createEnqueuer(options: EnqueuerOptions): Enqueuer {
     } catch (error) {
       if (!isLocked(error)) throw error
     }
-    const [result] = await inTurnOfId(job.id, () =>
+    const [result] = await serializeById(job.id, () =>
       withRetries({ clock, until: forever, isTransient }, () =>
         pool.run((lane) => flush([job], lane, BY_ID)),
       ),
@@ -158,7 +158,7 @@ export function createEnqueuer(options: EnqueuerOptions): Enqueuer {
   }
 
   /** Calls with the same id are serialized, so that the first one wins. */
-  function inTurnOfId<T>(id: string, work: () => Promise<T>): Promise<T> {
+  function serializeById<T>(id: string, work: () => Promise<T>): Promise<T> {
     const result = (lastOfId.get(id) ?? Promise.resolve()).then(work)
     const forget = (): void => void (lastOfId.get(id) === done && lastOfId.delete(id))
     const done: Promise<void> = result.then(forget, forget)
@@ -166,8 +166,8 @@ export function createEnqueuer(options: EnqueuerOptions): Enqueuer {
     return result
   }
 
-  function contextFor(tries: KeyedTries): KeyedContext {
-    return { maxPayload: options.maxPayload, now: clock.now, hintUntil, warn, ...tries }
+  function contextFor(attemptInfo: KeyedAttempt): KeyedContext {
+    return { maxPayload: options.maxPayload, now: clock.now, hintUntil, warn, ...attemptInfo }
   }
 
   const writer: JobWriter = {

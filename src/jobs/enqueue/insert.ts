@@ -28,7 +28,8 @@ export type Inserted = ReadonlySet<string> | 'all'
  * the caller passed their ids, or if they were sent before and the response was lost (`isUncertain`).
  */
 export function insertFor(jobs: readonly NewJob[], isUncertain: boolean): Insert {
-  if (isUncertain || jobs.some(({ hasGivenId }) => hasGivenId)) return insertMissing(jobs)
+  if (isUncertain || jobs.some(({ hasGivenId: hasCustomId }) => hasCustomId))
+    return insertMissing(jobs)
   return insertNew(jobs)
 }
 
@@ -133,16 +134,16 @@ export function bytesOf(job: NewJob): number {
 }
 
 // How long an enqueue is retried while the database cannot be reached.
-const RETRY_FOR = 10_000
+const RETRY_TIMEOUT_MS = 10_000
 
 /** Until when an enqueue that starts now is retried. */
 export function retryUntil(clock: Clock): () => number {
-  const end = clock.now() + RETRY_FOR
+  const end = clock.now() + RETRY_TIMEOUT_MS
   return () => end
 }
 
 // How long an enqueue waits in total for transactions of the application. Each attempt waits a second.
-const WAIT_FOR_LOCKS = 30_000
+const LOCK_WAIT_TIMEOUT_MS = 30_000
 const LOCK_NOT_AVAILABLE = '55P03'
 const UNIQUE_VIOLATION = '23505'
 
@@ -157,10 +158,10 @@ export function isLocked(error: unknown): boolean {
  * while the statement ran, and the next attempt finds it.
  */
 export function transientForKeyed(clock: Clock): (error: DatabaseError) => boolean {
-  const begun = clock.now()
+  const startedAt = clock.now()
   return (error) => {
-    const most = isLocked(error) ? WAIT_FOR_LOCKS : RETRY_FOR
+    const timeoutMs = isLocked(error) ? LOCK_WAIT_TIMEOUT_MS : RETRY_TIMEOUT_MS
     const isTransient = error.retryable || error.sqlstate === UNIQUE_VIOLATION
-    return isTransient && clock.now() < begun + most
+    return isTransient && clock.now() < startedAt + timeoutMs
   }
 }

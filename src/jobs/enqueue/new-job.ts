@@ -13,7 +13,7 @@ import type { EnqueueOptions, Stamp } from '../define/options.ts'
 import { stampOptions } from '../define/options.ts'
 import type { KnownDefaults } from '../define/queue-defaults.ts'
 import type { NewJobRow } from './enqueue-statements.ts'
-import { warnOfOptions } from './option-warnings.ts'
+import { warnAboutOptions } from './option-warnings.ts'
 
 /** A job that is ready to be written: validated and encoded. Only the time of the insert is missing. */
 export interface NewJob {
@@ -108,18 +108,25 @@ function newJobFrom(checked: CheckedInput, stamp: Stamp, context: NewJobContext)
   const { options } = context
   const definition = definitionOf(kind)
   const keyed = dedupSettingsFrom(definition, checked, options.dedup)
-  const hasGivenId = options.id !== undefined
-  const job = { id: idFrom(context), hasGivenId, kind: definition.name, payload, keyed, stamp }
-  if (context.warn !== undefined) warnOfOptions(job, context.now, context.warn)
+  const hasCustomId = options.id !== undefined
+  const job: NewJob = {
+    id: idFrom(context),
+    hasGivenId: hasCustomId,
+    kind: definition.name,
+    payload,
+    keyed,
+    stamp,
+  }
+  if (context.warn !== undefined) warnAboutOptions(job, context.now, context.warn)
   return job
 }
 
 function dedupSettingsFrom(
   definition: Definition,
   { parsed, isAsync }: CheckedInput,
-  givenKey: unknown,
+  keyOption: unknown,
 ): DedupSettings | null {
-  const key = keyOf(definition.dedup, parsed, givenKey)
+  const key = keyOf(definition.dedup, parsed, keyOption)
   if (key === null) return null
   return { key, mode: definition.dedup?.mode ?? PENDING, definition, parsed, isAsync }
 }

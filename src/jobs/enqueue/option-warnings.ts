@@ -10,7 +10,7 @@ interface ResolvedOptions {
 }
 
 /** Warns about options that another option of the job overrides. They may come from the call, the kind or the queue. */
-export function warnOfOptions(job: ResolvedOptions, now: number, warn: Warn): void {
+export function warnAboutOptions(job: ResolvedOptions, now: number, warn: Warn): void {
   const { kind, keyed } = job
   if (expiresBeforeDue(job, now)) {
     warn(

@@ -96,7 +96,7 @@ export function createProducer(destination: Destination): JobProducer {
       return destination.one(job instanceof Promise ? await destination.preparing(job) : job)
     },
     async enqueueMany(kind, inputs, options = {}) {
-      if (!isIterable(inputs)) throw new InvalidOptionError('inputs', inputs, NO_LIST)
+      if (!isIterable(inputs)) throw new InvalidOptionError('inputs', inputs, NOT_ITERABLE)
       let index = -1
       const chunks = newJobChunks(inputs, (input) => {
         index += 1
@@ -110,4 +110,5 @@ export function createProducer(destination: Destination): JobProducer {
 
 const SAME_ID =
   'enqueueMany() got one id for several inputs, so only the first is enqueued. Pass a function that returns the options of each input.'
-const NO_LIST = 'pass an array of inputs, or another iterable. To enqueue one job, call enqueue().'
+const NOT_ITERABLE =
+  'pass an array of inputs, or another iterable. To enqueue one job, call enqueue().'

@@ -13,7 +13,7 @@ export interface EventOutlets {
 }
 
 // If the database cannot be reached, the client closes without the last counts and events.
-const CLOSE_WITHIN = 1_000
+const CLOSE_TIMEOUT_MS = 1_000
 
 export interface EventOutletsOptions extends RollupsOptions, EventSenderOptions {
   readonly clock: RollupsOptions['clock']
@@ -27,7 +27,7 @@ export function createEventOutlets(options: EventOutletsOptions): EventOutlets {
     async close() {
       const timeout = new AbortController()
       const sent = Promise.all([sender?.close(), counts.close()])
-      await Promise.race([sent, wait(options.clock, CLOSE_WITHIN, timeout.signal)])
+      await Promise.race([sent, wait(options.clock, CLOSE_TIMEOUT_MS, timeout.signal)])
       timeout.abort()
     },
   }

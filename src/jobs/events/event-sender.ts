@@ -30,24 +30,24 @@ where ${HINTS_FIT}`,
 )
 
 // PostgreSQL allows 8 000 bytes in a notification. The prefix `events` needs some of them.
-const MOST_BYTES = 7_900
+const MAX_NOTIFICATION_BYTES = 7_900
 // Events wait while a statement is running. If there are more than this, the database is too slow
 // or cannot be reached.
-const MOST_WAITING = 100_000
+const MAX_PENDING_EVENTS = 100_000
 
 export function createEventSender(options: EventSenderOptions): EventSender {
   const { clock, events, lane } = options
   const batcher = createBatcher<string, null>({ flush: send, bytes: (text) => text.length })
 
   const unsubscribe = events.subscribe((event: JobEventName, job: EventJob) => {
-    if (batcher.size >= MOST_WAITING) return
+    if (batcher.size >= MAX_PENDING_EVENTS) return
     // An event that cannot be sent is lost.
     batcher.add(encodeEvent(event, job, clock.now())).catch(() => undefined)
   })
 
-  async function send(texts: readonly string[]): Promise<readonly null[]> {
-    await lane().run(notifyEvents, { messages: JSON.stringify(packed(texts)) })
-    return texts.map(() => null)
+  async function send(encoded: readonly string[]): Promise<readonly null[]> {
+    await lane().run(notifyEvents, { messages: JSON.stringify(packEvents(encoded)) })
+    return encoded.map(() => null)
   }
 
   return {
@@ -59,12 +59,12 @@ export function createEventSender(options: EventSenderOptions): EventSender {
 }
 
 /** JSON arrays, each with as many events as fit a notification. */
-function packed(texts: readonly string[]): readonly string[] {
+function packEvents(encoded: readonly string[]): readonly string[] {
   const messages: string[] = []
   let message = ''
-  for (const text of texts) {
+  for (const text of encoded) {
     const longer = message === '' ? text : `${message},${text}`
-    if (message !== '' && Buffer.byteLength(longer) > MOST_BYTES) {
+    if (message !== '' && Buffer.byteLength(longer) > MAX_NOTIFICATION_BYTES) {
       messages.push(`[${message}]`)
       message = text
     } else message = longer

@@ -32,7 +32,7 @@ export interface EventsContext {
 }
 
 const MAX_UNREAD = 10_000
-const LONGEST_SLEEP = 60_000
+const MAX_SLEEP_MS = 60_000
 const RESYNC: JobNews = { event: 'resync' }
 
 /** Listens from the first step of the iteration to its end. */
@@ -49,14 +49,14 @@ export async function* createEventStream(
   const sleeper = createSleeper(clock)
   const source = notifier()
   // Notifications can arrive before `resync`. They are dropped: `resync` must be the first.
-  let hasBegun = source.isListening
-  let unread: JobNews[] = hasBegun ? [RESYNC] : []
+  let hasStarted = source.isListening
+  let unread: JobNews[] = hasStarted ? [RESYNC] : []
   const unsubscribe = source.subscribe((hint) => {
     if (hint.type === 'resync') {
-      hasBegun = true
+      hasStarted = true
       unread.push(RESYNC)
     }
-    if (hint.type === 'events' && hasBegun) unread.push(...decodeEvents(hint.text))
+    if (hint.type === 'events' && hasStarted) unread.push(...decodeEvents(hint.text))
     if (unread.length > MAX_UNREAD) unread = [RESYNC]
     sleeper.wake()
   })
@@ -66,7 +66,7 @@ export async function* createEventStream(
       const read = unread
       unread = []
       yield* read
-      if (unread.length === 0 && !signal.aborted) await sleeper.sleep(LONGEST_SLEEP)
+      if (unread.length === 0 && !signal.aborted) await sleeper.sleep(MAX_SLEEP_MS)
     }
   } finally {
     unsubscribe()

@@ -24,21 +24,21 @@ export function encodeEvent(event: JobEventName, job: EventJob, at: number): str
 export function decodeEvents(text: string): readonly SentEvent[] {
   try {
     const list: unknown = JSON.parse(text)
-    return Array.isArray(list) ? list.flatMap(eventIn) : []
+    return Array.isArray(list) ? list.flatMap(parseEvent) : []
   } catch {
     return []
   }
 }
 
 /** Checks each field: the text comes from another process. */
-function eventIn(value: unknown): readonly SentEvent[] {
+function parseEvent(value: unknown): readonly SentEvent[] {
   if (typeof value !== 'object' || value === null) return []
-  const member = (name: string): unknown => Reflect.get(value, name)
+  const field = (name: string): unknown => Reflect.get(value, name)
   const text = (name: string): string | null => {
-    const found = member(name)
+    const found = field(name)
     return typeof found === 'string' ? found : null
   }
-  const [event, id, kind, queue] = [member('e'), text('i'), text('k'), text('q')]
+  const [event, id, kind, queue] = [field('e'), text('i'), text('k'), text('q')]
   if (!isEventName(event) || id === null || kind === null || queue === null) return []
   return [
     {
@@ -46,11 +46,11 @@ function eventIn(value: unknown): readonly SentEvent[] {
       id,
       kind,
       queue,
-      run: Number(member('r') ?? 0),
+      run: Number(field('r') ?? 0),
       worker: text('w'),
       asked: text('a'),
-      inTransaction: member('o') === 1,
-      at: new Date(Number(member('t'))),
+      inTransaction: field('o') === 1,
+      at: new Date(Number(field('t'))),
     },
   ]
 }

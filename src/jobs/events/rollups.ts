@@ -31,7 +31,7 @@ export interface RollupsOptions {
   readonly lane: () => Lane
 }
 
-const FLUSH_EVERY = 10_000
+const FLUSH_INTERVAL_MS = 10_000
 
 /** The counts of each queue and kind. */
 type CountsByQueue = Map<string, Map<string, Counts>>
@@ -58,12 +58,12 @@ export function createRollups({ clock, events, lane }: RollupsOptions): Rollups 
     }
     if (event === 'started') countWait(lastCounts, job.waitedMs ?? 0)
     else countEvent(lastCounts, event, job)
-    cancelTimer ??= runDetached(clock.after, FLUSH_EVERY, flush)
+    cancelTimer ??= runDetached(clock.after, FLUSH_INTERVAL_MS, flush)
   })
 
   const unsubscribeFromSteps = events.subscribeToStepFailures(({ queue, kind }) => {
     countStepFailure(countsOf(queue, kind))
-    cancelTimer ??= runDetached(clock.after, FLUSH_EVERY, flush)
+    cancelTimer ??= runDetached(clock.after, FLUSH_INTERVAL_MS, flush)
   })
 
   function countsOf(queue: string, kind: string): Counts {
@@ -94,7 +94,7 @@ export function createRollups({ clock, events, lane }: RollupsOptions): Rollups 
       // The rows may have been written. If they were written again, they would count twice.
       if (error instanceof DatabaseError && error.outcomeUnknown) return
       for (const { queue, kind, counts } of all) addCounts(countsOf(queue, kind), counts)
-      cancelTimer ??= isClosed ? undefined : clock.after(FLUSH_EVERY, flush)
+      cancelTimer ??= isClosed ? undefined : clock.after(FLUSH_INTERVAL_MS, flush)
     }
   }
 

@@ -22,7 +22,7 @@ interface DeadContext {
 }
 
 /** Lists dead jobs by the time they died, newest first. */
-export function listOfDead<K extends JobKind>(
+export function listDeadJobs<K extends JobKind>(
   filter: DeadFilter<K>,
   options: DeadListOptions,
   { runner, clock }: DeadContext,
@@ -44,25 +44,25 @@ export function listOfDead<K extends JobKind>(
   async function read({ after, limit }: PageQuery): Promise<SearchedPage<DeadSummary<K>>> {
     const time = createStepTime(clock, withinMs)
     const items: DeadSummary<K>[] = []
-    let place = after === null ? NEWEST : placeOf(after)
+    let cursor = after === null ? NEWEST : parseKey(after)
     let count = 0
     for (;;) {
       signal?.throwIfAborted()
-      const left = limit - items.length
-      const most = left + 1
-      const bound = isFiltered ? Math.max(most, READ) : most
-      const rows = await runner().run(listDead, { ...params, ...place, bound, most })
+      const remaining = limit - items.length
+      const maxRows = remaining + 1
+      const bound = isFiltered ? Math.max(maxRows, SCAN_SIZE) : maxRows
+      const rows = await runner().run(listDead, { ...params, ...cursor, bound, most: maxRows })
       const found = rows.filter(isDeadRow)
-      const taken = found.slice(0, left)
+      const taken = found.slice(0, remaining)
       items.push(...taken.map((row) => deadSummary<K>(row)))
-      const isFull = found.length > left
+      const isFull = found.length > remaining
       const last = isFull ? lastTaken(taken) : lastRead(rows)
       count += last?.nth ?? 0
-      place = last ?? place
+      cursor = last ?? cursor
       const ended = !isFull && (last?.nth ?? 0) < bound
-      if (isFull || ended || left === taken.length || time.isOver()) {
-        const until = place === NEWEST ? null : dateFrom(Number(place.died_at) / 1_000)
-        return { items, last: ended ? null : keyOf(place), looked: { count, until, ended } }
+      if (isFull || ended || remaining === taken.length || time.isOver()) {
+        const until = cursor === NEWEST ? null : dateFrom(Number(cursor.died_at) / 1_000)
+        return { items, last: ended ? null : keyOf(cursor), looked: { count, until, ended } }
       }
     }
   }
@@ -71,39 +71,39 @@ export function listOfDead<K extends JobKind>(
 }
 
 // While a filter matches few jobs, one statement reads this many.
-const READ = 5_000
+const SCAN_SIZE = 5_000
 
 /** A position in the list of dead jobs: the time of death in microseconds, and the id. */
-interface Place {
+interface DeadCursor {
   readonly died_at: string
   readonly before: string
 }
 
 // The end of the year 9999.
-const NEWEST: Place = { died_at: '253402300799000000', before: ALL_IDS.before }
+const NEWEST: DeadCursor = { died_at: '253402300799000000', before: ALL_IDS.before }
 
-function lastTaken(rows: readonly DeadRow[]): (Place & { readonly nth: number }) | null {
+function lastTaken(rows: readonly DeadRow[]): (DeadCursor & { readonly nth: number }) | null {
   const row = rows.at(-1)
   if (row === undefined) return null
   return { died_at: row.died_at ?? '', before: row.id ?? '', nth: row.nth ?? 0 }
 }
 
-function lastRead([row]: readonly DeadRow[]): (Place & { readonly nth: number }) | null {
+function lastRead([row]: readonly DeadRow[]): (DeadCursor & { readonly nth: number }) | null {
   if (row === undefined || row.last_id === null) return null
   return { died_at: row.last_died_at ?? '', before: row.last_id, nth: row.looked }
 }
 
-function keyOf({ died_at, before }: Place): string {
+function keyOf({ died_at, before }: DeadCursor): string {
   return `${died_at} ${before}`
 }
 
-function placeOf(key: string): Place {
+function parseKey(key: string): DeadCursor {
   const [died_at = '', before = ''] = key.split(' ')
   return { died_at, before }
 }
 
 function isKey(key: string): boolean {
-  const { died_at, before } = placeOf(key)
+  const { died_at, before } = parseKey(key)
   return /^\d{1,18}$/.test(died_at) && isId(before) && key === keyOf({ died_at, before })
 }
 

@@ -45,7 +45,7 @@ export interface DecisionRecord {
   readonly why: string | null
 }
 
-const ALL: readonly DecisionWhat[] = [
+const DECISION_TYPES: readonly DecisionWhat[] = [
   'pause-queue',
   'resume-queue',
   'set-queue',
@@ -63,24 +63,24 @@ export function createDecisions({ runner }: { readonly runner: () => Runner }): 
     list(options = {}) {
       checkOptions('decisions.list()', options, ['what', 'name', 'limit', 'cursor'])
       const { what = null, limit, cursor } = options
-      if (what !== null && !ALL.includes(what)) {
-        throw new InvalidOptionError('what', what, `pass one of ${ALL.join(', ')}`)
+      if (what !== null && !DECISION_TYPES.includes(what)) {
+        throw new InvalidOptionError('what', what, `pass one of ${DECISION_TYPES.join(', ')}`)
       }
       const name = options.name === undefined ? null : textOption('name', options.name)
-      return listing({ limit, cursor, isKey }, async ({ after, limit: most }) => {
+      return listing({ limit, cursor, isKey }, async ({ after, limit: pageSize }) => {
         const before = after ?? AFTER_ALL
-        const rows = await runner().run(listDecisions, { before, what, name, most: most + 1 })
-        const taken = rows.slice(0, most)
-        const last = rows.length > most ? (taken.at(-1)?.entry ?? null) : null
-        return { items: taken.flatMap(decisionIn), last }
+        const rows = await runner().run(listDecisions, { before, what, name, most: pageSize + 1 })
+        const taken = rows.slice(0, pageSize)
+        const last = rows.length > pageSize ? (taken.at(-1)?.entry ?? null) : null
+        return { items: taken.flatMap(toDecisionRecords), last }
       })
     },
   }
 }
 
 /** Skips types of decisions that only a later release knows. */
-function decisionIn(row: DecisionRow): readonly DecisionRecord[] {
-  const what = ALL.find((each) => each === row.what)
+function toDecisionRecords(row: DecisionRow): readonly DecisionRecord[] {
+  const what = DECISION_TYPES.find((each) => each === row.what)
   if (what === undefined) return []
   const { name, job_id: jobId, decided_by: by, why } = row
   return [{ at: dateFrom(row.at), what, name, jobId, by, why }]

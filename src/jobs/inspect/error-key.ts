@@ -23,19 +23,19 @@ export interface ErrorKey {
 export function errorKey({ name, message }: ErrorKey): ErrorKey {
   if (name === LOST) return { name, message: LOST_MESSAGE }
   const [line = ''] = message.replace(/^[ \t\r\n]+/, '').split(/[\r\n]/, 1)
-  const replaced = start(line, READ).replaceAll(VARIABLE, '#').replaceAll(/#+/g, '#')
-  return { name, message: start(replaced, LONGEST).replace(/[ \t]+$/, '') }
+  const replaced = truncate(line, MAX_LINE_LENGTH).replaceAll(VARIABLE, '#').replaceAll(/#+/g, '#')
+  return { name, message: truncate(replaced, MAX_KEY_LENGTH).replace(/[ \t]+$/, '') }
 }
 
 /** The same for an option. Throws `InvalidOptionError`. */
-export function errorKeyOption(given: unknown): ErrorKey {
-  if (typeof given === 'object' && given !== null && 'name' in given && 'message' in given) {
-    const { name, message } = given
+export function errorKeyOption(value: unknown): ErrorKey {
+  if (typeof value === 'object' && value !== null && 'name' in value && 'message' in value) {
+    const { name, message } = value
     if (isStorable(name) && isStorable(message)) return errorKey({ name, message })
   }
   throw new InvalidOptionError(
     'error',
-    given,
+    value,
     'pass the name and the message of an error, as strings',
   )
 }
@@ -54,12 +54,12 @@ select
       case
         when e.line ~ '${LONG_VARIABLE}' then regexp_replace(e.line, '${VARIABLE.source}', '#', 'g')
         else regexp_replace(e.line, '[0-9]+', '#', 'g')
-      end, '#+', '#', 'g'), ${LONGEST}), E' \\t')
+      end, '#+', '#', 'g'), ${MAX_KEY_LENGTH}), E' \\t')
   end as message
 from (
   select
     e.name,
-    split_part(translate(left(ltrim(e.message, E' \\t\\r\\n'), ${READ}), E'\\r', E'\\n'), E'\\n', 1) as line
+    split_part(translate(left(ltrim(e.message, E' \\t\\r\\n'), ${MAX_LINE_LENGTH}), E'\\r', E'\\n'), E'\\n', 1) as line
   from (
     select
       coalesce(${error} ->> 'name', case ${reason} when 'lost' then '${LOST}' when 'expired' then 'Expired' else 'Error' end) as name,
@@ -72,8 +72,8 @@ const LOST = 'LeaseLostError'
 const LOST_MESSAGE = 'the worker was lost, or could not renew the lease'
 
 // Characters of the line that are read, and those of the key. More are read, since numbers become shorter.
-const READ = 1_000
-const LONGEST = 200
+const MAX_LINE_LENGTH = 1_000
+const MAX_KEY_LENGTH = 200
 
 // JavaScript and PostgreSQL understand this pattern in the same way. UUIDs, job ids, numbers.
 const VARIABLE =
@@ -83,7 +83,7 @@ const VARIABLE =
 const LONG_VARIABLE = '[0-9A-Za-f-]{26}'
 
 /** Truncates a string, counted in characters as PostgreSQL does. */
-function start(text: string, length: number): string {
+function truncate(text: string, length: number): string {
   return text.length <= length
     ? text
     : Array.from(text.slice(0, 2 * length))

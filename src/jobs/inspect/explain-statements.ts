@@ -54,7 +54,7 @@ export type ExplainParams = {
 /** Up to this many jobs ahead of it are counted, of higher priorities and of its own. */
 export const AHEAD_LIMIT = 10_000
 
-const MOST_OPEN_STEPS = 20
+const MAX_OPEN_STEPS = 20
 
 // Workers report their queues as patterns: * stands for any string, [*] for a star.
 export const isPattern = (name: string): string => `strpos(replace(${name}, '[*]', ''), '*') > 0`
@@ -190,7 +190,7 @@ open_steps as (
   from millrace.steps s
   where (select reason = 'suspend' from job) and s.job_id = $id::text and s.outcome = 'waiting' and s.type <> 'step'
   order by s.start_order desc
-  limit ${MOST_OPEN_STEPS}
+  limit ${MAX_OPEN_STEPS}
 )
 select
   job.state, job.kind, job.queue, job.reason,

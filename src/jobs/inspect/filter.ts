@@ -57,9 +57,9 @@ export function filterParams(filter: JobFilter): FilterParams {
 }
 
 /** Warns about fields of a valid filter that do not do what they seem to. */
-export function warnOfFilter(filter: JobFilter, warn: Warn): void {
+export function warnAboutFilter(filter: JobFilter, warn: Warn): void {
   for (const option of ['kind', 'queue'] as const) {
-    const name = listOf<unknown>(filter[option])?.find(
+    const name = toArray<unknown>(filter[option])?.find(
       (each) => typeof each === 'string' && each.includes('*'),
     )
     if (name === undefined) continue
@@ -105,8 +105,8 @@ export const ALL_IDS: IdRange = { after: '', before: '8' }
 
 // An id is generated when the job is enqueued, or earlier if the enqueue was repeated. It is later only by as much as
 // clocks differ.
-const MADE_EARLIER = 600_000
-const MADE_LATER = 60_000
+const MAX_ID_AGE_MS = 600_000
+const MAX_CLOCK_SKEW_MS = 60_000
 
 /**
  * Which ids can match a filter by time, for a list with `trustIds`. Ids are in the order of their time, so the
@@ -116,8 +116,8 @@ export function listedIds({ createdAfter, createdBefore, finishedBefore }: JobFi
   const until = [createdBefore, finishedBefore].flatMap((each) => each?.getTime() ?? [])
   return {
     after:
-      createdAfter === undefined ? ALL_IDS.after : idTime(createdAfter.getTime() - MADE_EARLIER),
-    before: until.length === 0 ? ALL_IDS.before : idTime(Math.min(...until) + MADE_LATER),
+      createdAfter === undefined ? ALL_IDS.after : idTime(createdAfter.getTime() - MAX_ID_AGE_MS),
+    before: until.length === 0 ? ALL_IDS.before : idTime(Math.min(...until) + MAX_CLOCK_SKEW_MS),
   }
 }
 
@@ -125,8 +125,8 @@ export function listedIds({ createdAfter, createdBefore, finishedBefore }: JobFi
  * The states of a filter. If it names none: pending if it says why they wait, otherwise all. If it names an error: dead
  * alone. Throws `InvalidOptionError`.
  */
-export function statesOf({ state: given, waiting, error }: JobFilter): readonly JobState[] {
-  const states = listOf(given) ?? (waiting === undefined ? STATES : ['pending'])
+export function statesOf({ state: value, waiting, error }: JobFilter): readonly JobState[] {
+  const states = toArray(value) ?? (waiting === undefined ? STATES : ['pending'])
   for (const state of states) {
     if (!STATES.includes(state)) {
       throw new InvalidOptionError('state', state, `pass one of ${STATES.join(', ')}`)
@@ -135,40 +135,42 @@ export function statesOf({ state: given, waiting, error }: JobFilter): readonly 
   return error === undefined ? states : states.filter((state) => state === 'dead')
 }
 
-function listOf<T>(value: T | readonly T[] | undefined): readonly T[] | undefined {
+function toArray<T>(value: T | readonly T[] | undefined): readonly T[] | undefined {
   if (value === undefined) return undefined
-  return isList(value) ? value : [value]
+  return isArray(value) ? value : [value]
 }
 
-function isList<T>(value: T | readonly T[]): value is readonly T[] {
+function isArray<T>(value: T | readonly T[]): value is readonly T[] {
   return Array.isArray(value)
 }
 
 const WAITING: readonly unknown[] = ['due', 'scheduled', 'retrying', 'paused', 'suspended']
 
 function waitingOrNull(filter: JobFilter): string | null {
-  const names = listOf(filter.waiting)
+  const names = toArray(filter.waiting)
   const prefix = AS_COUNTED in filter ? COUNTED_PREFIX : ''
-  const wrong = names?.find((name) => !WAITING.includes(name))
-  if (wrong === undefined)
+  const invalid = names?.find((name) => !WAITING.includes(name))
+  if (invalid === undefined)
     return names === undefined ? null : arrayText(names.map((name) => prefix + name))
-  throw new InvalidOptionError('waiting', wrong, `pass one of ${WAITING.join(', ')}`)
+  throw new InvalidOptionError('waiting', invalid, `pass one of ${WAITING.join(', ')}`)
 }
 
-export function namesOrNull(option: 'kind' | 'queue', given: JobFilter['kind']): string | null {
-  const names = listOf(given)?.map((each: unknown) => nameOf(option, each, ', or an array of them'))
+export function namesOrNull(option: 'kind' | 'queue', value: JobFilter['kind']): string | null {
+  const names = toArray(value)?.map((each: unknown) =>
+    nameOf(option, each, ', or an array of them'),
+  )
   return names === undefined ? null : arrayText(names)
 }
 
 /** The name of one kind. Throws `InvalidOptionError`. */
-export function kindOption(given: unknown): string {
-  return textOption('kind', nameOf('kind', given, ''))
+export function kindOption(value: unknown): string {
+  return textOption('kind', nameOf('kind', value, ''))
 }
 
-function nameOf(option: 'kind' | 'queue', given: unknown, more: string): string {
-  const name = isNamed(given) ? given.name : given
+function nameOf(option: 'kind' | 'queue', value: unknown, more: string): string {
+  const name = isNamed(value) ? value.name : value
   if (typeof name === 'string') return name
-  throw new InvalidOptionError(option, given, `pass the name of a ${option}${more}`)
+  throw new InvalidOptionError(option, value, `pass the name of a ${option}${more}`)
 }
 
 /** The names of kinds: a caller may pass the kind itself. */

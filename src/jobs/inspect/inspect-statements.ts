@@ -1,6 +1,6 @@
 import { statement } from '../../database/statement.ts'
 import type { Statement } from '../../database/statement.ts'
-import { countedJobs, foundJobs, KEYED_PLACES } from './match-statements.ts'
+import { countedJobs, foundJobs, KEYED_SOURCES } from './match-statements.ts'
 import type { MatchParams } from './match-statements.ts'
 import { countedOwned, foundChildren, foundFired } from './owned-statements.ts'
 
@@ -68,13 +68,13 @@ const BRIEF_ERROR = `
       json_build_object('name', f.error -> 'name', 'message', f.error -> 'message', 'code', f.error -> 'code')::text
   end`
 
-const asked = (column: string): string => `case when $bodies::boolean then ${column} end`
+const ifRequested = (column: string): string => `case when $bodies::boolean then ${column} end`
 
-const BODIES_IF_ASKED: BodyColumns = {
-  payload: asked(BODIES.payload),
-  carry: asked(BODIES.carry),
-  attachment: asked(BODIES.attachment),
-  result: asked(BODIES.result),
+const BODIES_IF_REQUESTED: BodyColumns = {
+  payload: ifRequested(BODIES.payload),
+  carry: ifRequested(BODIES.carry),
+  attachment: ifRequested(BODIES.attachment),
+  result: ifRequested(BODIES.result),
   error: `case
     when $bodies::boolean then f.error::text${BRIEF_ERROR}`,
 }
@@ -162,7 +162,7 @@ select looked.looked_until, counted.looked_count, counted.looked_last, m.*
 from looked
 cross join counted
 left join (
-  select ${recordColumns(BODIES_IF_ASKED)}
+  select ${recordColumns(BODIES_IF_REQUESTED)}
   from found
   cross join lateral (select * from millrace.jobs j where j.id = found.job_id limit 1) j
   ${RECORD_PLACES}
@@ -187,14 +187,14 @@ ${countedJobs('desc')}`,
 export const listKeyedOldest: Statement<ListParams, ListRow> = listJobs(
   'list_keyed_oldest',
   'asc',
-  `${foundJobs('asc', KEYED_PLACES)},
-${countedJobs('asc', KEYED_PLACES)}`,
+  `${foundJobs('asc', KEYED_SOURCES)},
+${countedJobs('asc', KEYED_SOURCES)}`,
 )
 export const listKeyedNewest: Statement<ListParams, ListRow> = listJobs(
   'list_keyed_newest',
   'desc',
-  `${foundJobs('desc', KEYED_PLACES)},
-${countedJobs('desc', KEYED_PLACES)}`,
+  `${foundJobs('desc', KEYED_SOURCES)},
+${countedJobs('desc', KEYED_SOURCES)}`,
 )
 
 /** The jobs of a schedule. */

@@ -63,7 +63,7 @@ const KEYED = { oldest: listKeyedOldest, newest: listKeyedNewest }
 const CHILDREN = { oldest: listChildrenOldest, newest: listChildrenNewest }
 const FIRED = { oldest: listFiredOldest, newest: listFiredNewest }
 // The jobs of a schedule are scattered across the table, and nearly all of them match.
-const LOOK_AT_FIRED = 1_000
+const FIRED_SCAN_SIZE = 1_000
 const FIRST_ENTRY = '-1'
 
 /** How a client reads records. */
@@ -85,7 +85,7 @@ export function createInspector(
     query: PageQuery,
   ): Promise<SearchedPage<T>> {
     const params = { ...filterParams(filter), bodies: hasBodies(options) }
-    const bound = filter.schedule === undefined ? boundOf(params) : LOOK_AT_FIRED
+    const bound = filter.schedule === undefined ? boundOf(params) : FIRED_SCAN_SIZE
     const isOldest = options.order === 'oldest'
     const list = statementsFor(params)
     const time = createStepTime(clock, withinOf(options))
@@ -96,21 +96,21 @@ export function createInspector(
     let seen: string | null = null
     for (;;) {
       options.signal?.throwIfAborted()
-      const left = query.limit - items.length
+      const remaining = query.limit - items.length
       const range = rangeFrom(last, isOldest, all)
       const rows = await runner().run(isOldest ? list.oldest : list.newest, {
         ...params,
         ...range,
         bound,
-        most: left + 1,
+        most: remaining + 1,
       })
       const found = rows.filter(isJobRow)
-      const taken = found.slice(0, left)
+      const taken = found.slice(0, remaining)
       items.push(...taken.map(itemOf))
-      const isFull = found.length > left
+      const isFull = found.length > remaining
       count += rows[0]?.looked_count ?? 0
       last = isFull ? (taken.at(-1)?.id ?? null) : (rows[0]?.looked_until ?? null)
-      if (isFull || last === null || left === taken.length || time.isOver()) {
+      if (isFull || last === null || remaining === taken.length || time.isOver()) {
         seen = last ?? rows[0]?.looked_last ?? seen
         const until = seen === null ? null : new Date(timeOfId(seen))
         return { items, last, looked: { count, until, ended: last === null } }
@@ -176,13 +176,13 @@ export function createInspector(
 export async function readJournal(
   runner: Runner,
   id: string,
-  most: number = KEPT_ENTRIES,
+  limit: number = KEPT_ENTRIES,
 ): Promise<readonly JournalEntry[]> {
   const rows = await runner.run(jobJournalNewest, {
     job_id: id,
     after: FIRST_ENTRY,
     before: null,
-    most,
+    most: limit,
   })
   return rows
     .map(entryOf)

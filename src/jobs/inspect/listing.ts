@@ -26,8 +26,8 @@ export interface ListingOptions {
   readonly isKey: (key: string) => boolean
 }
 
-export const PAGE = 100
-const LARGEST_PAGE = 10_000
+export const DEFAULT_PAGE_SIZE = 100
+const MAX_PAGE_SIZE = 10_000
 
 /** A page of a search also says how far it went. */
 export interface SearchedPage<T> extends KeyedPage<T> {
@@ -56,14 +56,14 @@ export function searchListing<T>(
   return {
     async page() {
       const page = await first()
-      if (page === null) return { items: [], next: null, looked: NOT_LOOKED }
+      if (page === null) return { items: [], next: null, looked: NOTHING_SCANNED }
       return { ...pageOf(page), looked: page.looked }
     },
     [Symbol.asyncIterator]: each,
   }
 }
 
-const NOT_LOOKED: Looked = { count: 0, until: null, ended: false }
+const NOTHING_SCANNED: Looked = { count: 0, until: null, ended: false }
 
 interface Pages<P extends KeyedPage<unknown>> {
   /** Null if the limit is 0. */
@@ -85,14 +85,14 @@ function pages<P extends KeyedPage<unknown>>(
   }
 
   return {
-    first: async () => (limit === 0 ? null : pageAfter(start, limit ?? PAGE)),
+    first: async () => (limit === 0 ? null : pageAfter(start, limit ?? DEFAULT_PAGE_SIZE)),
     async *each() {
       let after = start
-      let left = limit ?? Number.POSITIVE_INFINITY
-      while (left > 0) {
-        const { items, last } = await pageAfter(after, Math.min(left, PAGE))
+      let remaining = limit ?? Number.POSITIVE_INFINITY
+      while (remaining > 0) {
+        const { items, last } = await pageAfter(after, Math.min(remaining, DEFAULT_PAGE_SIZE))
         yield* items
-        left -= items.length
+        remaining -= items.length
         if (last === null) return
         after = last
       }
@@ -107,8 +107,8 @@ function pageOf<T>({ items, last }: KeyedPage<T>): Page<T> {
 // With a limit of 0 or less a page is empty.
 function limitOf(limit: number | undefined): number | undefined {
   if (limit === undefined) return undefined
-  if (!Number.isInteger(limit) || limit > LARGEST_PAGE) {
-    throw new InvalidOptionError('limit', limit, `pass an integer up to ${LARGEST_PAGE}`)
+  if (!Number.isInteger(limit) || limit > MAX_PAGE_SIZE) {
+    throw new InvalidOptionError('limit', limit, `pass an integer up to ${MAX_PAGE_SIZE}`)
   }
   return Math.max(0, limit)
 }

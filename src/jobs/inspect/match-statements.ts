@@ -36,7 +36,7 @@ export type MatchParams = FilterParams & {
 export type Order = 'asc' | 'desc'
 
 /** A table or part of it with an index in the order of ids. */
-interface Place {
+interface JobSource {
   readonly rows: string
   /** The condition of the index. */
   readonly here: string
@@ -46,7 +46,7 @@ interface Place {
   readonly columns: string
 }
 
-type Places = Readonly<Record<string, Place>>
+type JobSources = Readonly<Record<string, JobSource>>
 
 // Only dead jobs have an error, and a filter by error selects only these.
 export const errorMatches = (job: string): string => `(
@@ -62,7 +62,7 @@ export const errorMatches = (job: string): string => `(
 
 // Most jobs are completed, so these are read first and the other tables only as far. Dead and cancelled jobs have an
 // index of their own, finished_rare.
-const PLACES = {
+const SOURCES = {
   completed: {
     rows: 'millrace.finished',
     here: `'completed' = any ($states::text::text[])`,
@@ -87,7 +87,7 @@ const PLACES = {
     here: `'running' = any ($states::text::text[])`,
     columns: 'null::timestamptz as finished_at',
   },
-} satisfies Places
+} satisfies JobSources
 
 // There are few jobs of a key that have not ended, and each table has an index for them. `offset 0` keeps conditions on
 // the id out, which would offer the planner another index.
@@ -100,10 +100,10 @@ const ofKey = (table: string): string => `(
       ) r`
 
 /** The same for a filter by kind and key. */
-export const KEYED_PLACES: Places = {
-  ...PLACES,
-  pending: { ...PLACES.pending, rows: ofKey('ready') },
-  running: { ...PLACES.running, rows: ofKey('leases') },
+export const KEYED_SOURCES: JobSources = {
+  ...SOURCES,
+  pending: { ...SOURCES.pending, rows: ofKey('ready') },
+  running: { ...SOURCES.running, rows: ofKey('leases') },
 }
 
 // Ended jobs have their key only in `jobs`. The range leaves `jobs_key` as the only index with this order.
@@ -120,13 +120,13 @@ const NEWEST_OF_KEY = `(
       ) r`
 
 /** The same for a signal, which a dead job gets only if it is the newest of its key. */
-export const SIGNAL_RECEIVER_SOURCES: Places = {
-  ...KEYED_PLACES,
-  rare: { ...PLACES.rare, rows: NEWEST_OF_KEY },
+export const SIGNAL_RECEIVER_SOURCES: JobSources = {
+  ...KEYED_SOURCES,
+  rare: { ...SOURCES.rare, rows: NEWEST_OF_KEY },
 }
 
 // A subquery is evaluated once, an expression for each job.
-export const PLACE_MATCHES = `($kinds::text is null or s.kind = any ((select $kinds::text::text[])::text[]))
+export const SOURCE_MATCHES = `($kinds::text is null or s.kind = any ((select $kinds::text::text[])::text[]))
     and ($queues::text is null or s.queue = any ((select $queues::text::text[])::text[]))
     and ($finished_after::text is null or s.finished_at > (select $finished_after::text::timestamptz))
     and ($finished_before::text is null or s.finished_at < (select $finished_before::text::timestamptz))`
@@ -138,8 +138,8 @@ export const BODY_MATCHES = `($created_after::text is null or j.created_at > (se
           and ($text::text is null or strpos(j.payload::text, $text::text) > 0)`
 
 // A job is looked up only for a filter that needs it. A job that ended before a time was also created before it.
-const matches = ({ among }: Place): string => `${among ?? 'true'}
-    and ${PLACE_MATCHES}
+const matches = ({ among }: JobSource): string => `${among ?? 'true'}
+    and ${SOURCE_MATCHES}
     and (
       $created_before::text is null
       or s.finished_at < (select $created_before::text::timestamptz)
@@ -171,19 +171,19 @@ const EDGE = {
 
 // Reading ends as soon as enough jobs match. If too few do, and there are more to read, the result says how far the
 // statement read.
-const walked = (name: string, place: Place, order: Order): string => {
+const scanSource = (name: string, source: JobSource, order: Order): string => {
   const range = name === 'completed' ? '' : ` and ${EDGE[order]}`
   const within = `
-      from ${place.rows}
-      where ${place.here} and job_id > $after::text and job_id < $before::text${range}`
+      from ${source.rows}
+      where ${source.here} and job_id > $after::text and job_id < $before::text${range}`
   return `${name} as materialized (
   select s.job_id
   from (
-      select job_id, kind, queue, ${place.columns}${within}
+      select job_id, kind, queue, ${source.columns}${within}
       order by job_id ${order}
       limit $bound::int
   ) s
-  where ${matches(place)}
+  where ${matches(source)}
   order by s.job_id ${order}
   limit $most::int
 ),
@@ -202,15 +202,15 @@ ${name}_end as materialized (
  * there are no more). Each table is read along an index in the order of ids, at most $bound rows of each. So a
  * filter that matches little costs no more than one that matches everything.
  */
-export const foundJobs = (order: Order, places: Places = PLACES): string => `${Object.entries(
-  places,
+export const foundJobs = (order: Order, sources: JobSources = SOURCES): string => `${Object.entries(
+  sources,
 )
-  .map(([name, place]) => walked(name, place, order))
+  .map(([name, source]) => scanSource(name, source, order))
   .join(',\n')},
 looked as materialized (
   select ${order === 'asc' ? 'min' : 'max'}(job_id) as looked_until
   from (
-    ${Object.keys(places)
+    ${Object.keys(sources)
       .map((name) => `select job_id from ${name}_end`)
       .join('\n    union all ')}
   ) ends
@@ -218,7 +218,7 @@ looked as materialized (
 found as materialized (
   select m.job_id
   from (
-    ${Object.keys(places)
+    ${Object.keys(sources)
       .map((name) => `select job_id from ${name}`)
       .join('\n    union all ')}
   ) m
@@ -232,10 +232,10 @@ found as materialized (
  * How many jobs were read for `found` (`looked_count`), and the last of them (`looked_last`). If `found` is full, its
  * last job is on the next page, and does not count.
  */
-export const countedJobs = (order: Order, places: Places = PLACES): string =>
+export const countedJobs = (order: Order, sources: JobSources = SOURCES): string =>
   counted(
     order,
-    Object.entries(places)
+    Object.entries(sources)
       // The walk over completed jobs passes dead and cancelled ones, too.
       .map(([name, { rows, here }]) => {
         const once = name === 'rare' ? ` and not 'completed' = any ($states::text::text[])` : ''

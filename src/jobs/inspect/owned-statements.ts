@@ -3,7 +3,7 @@ import {
   counted,
   CREATED_BEFORE,
   errorMatches,
-  PLACE_MATCHES,
+  SOURCE_MATCHES,
 } from './match-statements.ts'
 import type { Order } from './match-statements.ts'
 import { waitingMatches } from './waiting-statements.ts'
@@ -33,7 +33,7 @@ found as materialized (
   ) s
   where s.state = any ((select $states::text::text[])::text[])
     and (s.state <> 'pending' or ${waitingMatches})
-    and ${PLACE_MATCHES}
+    and ${SOURCE_MATCHES}
     and ${BODY_MATCHES}
     and ($schedule::text is null or j.schedule = $schedule::text)
     and ($created_before::text is null or ${CREATED_BEFORE})

@@ -65,9 +65,9 @@ const BODIES = new Set(['input', 'carry', 'attachment', 'result'])
 
 /** A record without payload, result and other documents. */
 export function summaryOf<K extends JobKind>(row: JobRow): JobSummary<K> {
-  const members = Object.entries(recordOf<K>(row)).filter(([name]) => !BODIES.has(name))
+  const fields = Object.entries(recordOf<K>(row)).filter(([name]) => !BODIES.has(name))
   // oxlint-disable-next-line typescript/no-unsafe-type-assertion -- the only cast of rows: the remaining fields are those of the type
-  return Object.fromEntries(members) as unknown as JobSummary<K>
+  return Object.fromEntries(fields) as unknown as JobSummary<K>
 }
 
 /** The error of a run, as it was recorded. */

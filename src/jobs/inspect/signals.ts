@@ -14,7 +14,7 @@ export interface JobSignal {
   readonly isRead: boolean
 }
 
-export function listOfSignals(
+export function listJobSignals(
   id: string,
   options: ListOptions,
   runner: () => Runner,

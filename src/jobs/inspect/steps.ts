@@ -54,7 +54,7 @@ interface StepsContext {
   readonly documents: Documents
 }
 
-export function listOfSteps(
+export function listJobSteps(
   id: string,
   options: StepListOptions,
   { runner, documents }: StepsContext,

@@ -31,12 +31,12 @@ export function suspendedReason({ open_steps, open_count, due_at }: ExplainRow):
   }
 }
 
-const MOST_NAMED = 3
+const MAX_NAMED_STEPS = 3
 
 /** The reason as it follows "because". */
 export function suspendedText({ steps, open }: SuspendedReason): string {
   if (open === 0) return 'it is suspended'
-  const named = steps.slice(-MOST_NAMED).map(({ name, type, until, signals = [name] }) => {
+  const named = steps.slice(-MAX_NAMED_STEPS).map(({ name, type, until, signals = [name] }) => {
     const end = until === null ? '' : ` until ${until.toISOString()}`
     return `${STEP_LABELS[type]} "${signals.join('" or "')}"${end}`
   })

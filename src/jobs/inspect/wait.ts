@@ -131,45 +131,45 @@ interface Waiter {
 }
 
 const POLL_FAILED = 'jobs.wait() could not check its jobs. Millrace tries again.'
-const FIRST_PAUSE = 20
-const LONGEST_PAUSE = 1_000
+const MIN_POLL_INTERVAL_MS = 20
+const MAX_POLL_INTERVAL_MS = 1_000
 // With this factor a result is late by about a tenth of the time that the caller has waited.
-const STEP_PAUSE_FACTOR = 1.1
-const MAX_STEP_PAUSE = 250
+const STEP_POLL_FACTOR = 1.1
+const MAX_STEP_POLL_INTERVAL_MS = 250
 
 export function createEndWatch(options: EndWatchOptions): EndWatch {
   const { clock, runner } = options
   const waiters = new Set<Waiter>()
   const sleeper = createSleeper(clock)
   let unsubscribe: (() => void) | undefined
-  let isLooking = false
+  let isPolling = false
   let isClosed = false
-  let pause = FIRST_PAUSE
-  let newcomers: string[] = []
+  let intervalMs = MIN_POLL_INTERVAL_MS
+  let unannounced: string[] = []
 
   /** Polls while there are jobs to wait for. */
-  async function look(): Promise<void> {
-    isLooking = true
+  async function poll(): Promise<void> {
+    isPolling = true
     while (waiters.size > 0) {
       try {
-        await lookOnce()
+        await pollOnce()
       } catch (error) {
-        if (passes(error)) options.warn(POLL_FAILED, { error: String(error) })
+        if (isTransient(error)) options.warn(POLL_FAILED, { error: String(error) })
         else rejectAll(error)
       }
-      if (waiters.size > 0) await sleeper.sleep(pause)
-      pause = [...waiters].some(({ step }) => step !== undefined)
-        ? Math.min(MAX_STEP_PAUSE, Math.round(pause * STEP_PAUSE_FACTOR))
-        : Math.min(LONGEST_PAUSE, pause * 2)
+      if (waiters.size > 0) await sleeper.sleep(intervalMs)
+      intervalMs = [...waiters].some(({ step }) => step !== undefined)
+        ? Math.min(MAX_STEP_POLL_INTERVAL_MS, Math.round(intervalMs * STEP_POLL_FACTOR))
+        : Math.min(MAX_POLL_INTERVAL_MS, intervalMs * 2)
     }
-    isLooking = false
+    isPolling = false
   }
 
   // Announce first, then check: so a job that ends after the check was announced before.
-  async function lookOnce(): Promise<void> {
-    if (newcomers.length > 0) {
-      const ids = newcomers
-      newcomers = []
+  async function pollOnce(): Promise<void> {
+    if (unannounced.length > 0) {
+      const ids = unannounced
+      unannounced = []
       await runner().run(announceWaits, { ids: arrayOf(ids), hint_until: options.hintUntil() })
     }
     await checkSteps()
@@ -213,13 +213,13 @@ export function createEndWatch(options: EndWatchOptions): EndWatch {
       if (isClosed) return Promise.reject(new ClosedError())
       if (signal.aborted) return Promise.resolve()
       subscribe()
-      const { promise, waiter: ofJob } = newWaiter(id, signal)
+      const { promise, waiter: ofJob } = createWaiter(id, signal)
       const waiter = { ...ofJob, step }
       waiters.add(waiter)
-      newcomers.push(id)
-      pause = FIRST_PAUSE
+      unannounced.push(id)
+      intervalMs = MIN_POLL_INTERVAL_MS
       sleeper.wake()
-      if (!isLooking) void runDetached(look)
+      if (!isPolling) void runDetached(poll)
       return promise.finally(() => {
         waiters.delete(waiter)
         if (waiters.size === 0) sleeper.wake()
@@ -234,7 +234,7 @@ export function createEndWatch(options: EndWatchOptions): EndWatch {
   }
 }
 
-function newWaiter(
+function createWaiter(
   id: string,
   signal: AbortSignal,
 ): { readonly promise: Promise<void>; readonly waiter: Waiter } {
@@ -259,7 +259,7 @@ function newWaiter(
 }
 
 // The next poll comes anyway. A permanent error rejects all waiting calls.
-function passes(error: unknown): boolean {
+function isTransient(error: unknown): boolean {
   return error instanceof DatabaseError && (isOutage(error) || error.sqlstate === null)
 }
 

@@ -50,9 +50,9 @@ export interface Failures {
   readonly groups: readonly FailureGroup[]
 }
 
-const LAST = 3_600_000
-const READ = 5_000
-const MOST_GROUPS = 100
+const DEFAULT_PERIOD_MS = 3_600_000
+const MAX_SCANNED_FAILURES = 5_000
+const MAX_GROUPS = 100
 
 export async function readFailures(
   options: FailuresOptions,
@@ -60,13 +60,13 @@ export async function readFailures(
   clock: Clock,
 ): Promise<Failures> {
   checkOptions('failures()', options, ['last', 'kind'])
-  const last = options.last === undefined ? LAST : milliseconds('last', options.last)
+  const last = options.last === undefined ? DEFAULT_PERIOD_MS : milliseconds('last', options.last)
   const from = clock.now() - last
   const rows = await runner.run(failureGroups, {
     after: instantText(from),
     kind: options.kind === undefined ? null : kindOption(options.kind),
-    bound: READ,
-    most: MOST_GROUPS,
+    bound: MAX_SCANNED_FAILURES,
+    most: MAX_GROUPS,
   })
   const readUntil = rows[0]?.read_until ?? null
   return {

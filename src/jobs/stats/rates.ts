@@ -54,19 +54,19 @@ export interface Rates {
 const MINUTE = 60_000
 const HOUR = 60 * MINUTE
 const DAY = 24 * HOUR
-const LONGEST = 90 * DAY
+const MAX_PERIOD_MS = 90 * DAY
 /** With a thousand queues and kinds, the minutes of a whole day take longer than a statement may. */
-const LONGEST_BY_MINUTE = 6 * HOUR
+const MAX_PERIOD_BY_MINUTE_MS = 6 * HOUR
 const STEPS = [MINUTE, 5 * MINUTE, HOUR, 6 * HOUR, DAY]
-const USUAL_STEPS = 100
-const MOST_STEPS = 1_440
+const MAX_DEFAULT_STEPS = 100
+const MAX_STEPS = 1_440
 
 export async function readRates(
   options: RatesOptions,
   runner: Runner,
   clock: Clock,
 ): Promise<Rates> {
-  const { lastMs, everyMs } = checkedRatesOptions(options)
+  const { lastMs, everyMs } = readRatesOptions(options)
   const to = clock.now()
   const steps = Math.ceil(lastMs / everyMs)
   const from = (Math.floor(to / everyMs) + 1 - steps) * everyMs
@@ -80,11 +80,11 @@ export async function readRates(
   const waits: number[] = []
   const kinds = rows.map((row) => {
     const own = emptySteps(steps)
-    for (const step of stepsIn(row)) {
+    for (const step of parseSteps(row)) {
       add(step, own)
       add(step, all)
     }
-    const [ofRuns, ofWaits] = [countsIn(row.run_times), countsIn(row.waits)]
+    const [ofRuns, ofWaits] = [parseHistogram(row.run_times), parseHistogram(row.waits)]
     for (const [bucket, count] of ofRuns.entries()) increase(runTimes, bucket, count)
     for (const [bucket, count] of ofWaits.entries()) increase(waits, bucket, count)
     const { queue, kind } = row
@@ -115,24 +115,26 @@ function sumOf(counts: readonly number[]): number {
   return counts.reduce((total, count) => total + count, 0)
 }
 
-function checkedRatesOptions(options: RatesOptions): { lastMs: number; everyMs: number } {
+function readRatesOptions(options: RatesOptions): { lastMs: number; everyMs: number } {
   checkOptions('rates', options, ['last', 'every'])
   const { last = HOUR, every } = options
-  const lastMs = milliseconds('last', last, { max: LONGEST })
-  const unit = lastMs > LONGEST_BY_MINUTE ? HOUR : MINUTE
-  const usual = STEPS.find((step) => step >= unit && lastMs / step <= USUAL_STEPS) ?? DAY
-  const everyMs = every === undefined ? usual : milliseconds('every', every, { max: LONGEST })
+  const lastMs = milliseconds('last', last, { max: MAX_PERIOD_MS })
+  const unit = lastMs > MAX_PERIOD_BY_MINUTE_MS ? HOUR : MINUTE
+  const defaultEveryMs =
+    STEPS.find((step) => step >= unit && lastMs / step <= MAX_DEFAULT_STEPS) ?? DAY
+  const everyMs =
+    every === undefined ? defaultEveryMs : milliseconds('every', every, { max: MAX_PERIOD_MS })
   if (everyMs % unit !== 0) {
     throw new InvalidOptionError('every', every, unit === HOUR ? WHOLE_HOURS : WHOLE_MINUTES)
   }
-  if (lastMs / everyMs > MOST_STEPS) throw new InvalidOptionError('every', every, TOO_MANY)
+  if (lastMs / everyMs > MAX_STEPS) throw new InvalidOptionError('every', every, TOO_MANY)
   return { lastMs, everyMs }
 }
 
 const WHOLE_MINUTES = "a step must be whole minutes. Write it like '1m' or '5m'."
 const WHOLE_HOURS =
   "a step must be whole hours if `last` is more than 6 hours. Write it like '1h' or '1d'."
-const TOO_MANY = `that results in more than ${MOST_STEPS} steps. Pass a longer step.`
+const TOO_MANY = `that results in more than ${MAX_STEPS} steps. Pass a longer step.`
 
 type Steps = {
   readonly [Name in 'enqueued' | 'completed' | 'failed' | 'dead' | 'lost']: number[]
@@ -155,12 +157,12 @@ function increase(counts: number[], index: number, by: number): void {
   counts[index] = (counts[index] ?? 0) + by
 }
 
-function stepsIn({ steps }: RateRow): readonly RateStep[] {
+function parseSteps({ steps }: RateRow): readonly RateStep[] {
   // oxlint-disable-next-line typescript/no-unsafe-type-assertion -- the statement builds this JSON
   return decodeJson(steps) as readonly RateStep[]
 }
 
 /** Reads the counts of a histogram, as the statements write them. */
-export function countsIn(histogram: string): readonly number[] {
+export function parseHistogram(histogram: string): readonly number[] {
   return histogram.split(',').map(Number)
 }

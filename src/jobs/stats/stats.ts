@@ -61,21 +61,21 @@ export interface Stats {
 
 /** A worker that has not reported for this long counts as dead. It reports twice as often. */
 export const ALIVE_FOR = 120_000
-const ROLLED_FOR = 60_000
+const THROUGHPUT_WINDOW_MS = 60_000
 
 export async function readStats(runner: Runner, clock: Clock): Promise<Stats> {
   const now = clock.now()
   const rows = await runner.run(jobStats, {
-    rolled_after: instantText(now - ROLLED_FOR),
+    rolled_after: instantText(now - THROUGHPUT_WINDOW_MS),
     alive_after: instantText(now - ALIVE_FOR),
     now: instantText(now),
   })
-  const queues = rows.flatMap(queueIn)
+  const queues = rows.flatMap(toQueueStats)
   const [{ alive, slots, busy } = { alive: 0, slots: 0, busy: 0 }] = rows
   return { at: dateFrom(now), total: totalOf(queues), queues, workers: { alive, slots, busy } }
 }
 
-function queueIn(row: StatsRow): readonly QueueStats[] {
+function toQueueStats(row: StatsRow): readonly QueueStats[] {
   const { queue, kind, running, completed, failed, enqueued } = row
   if (queue === null || kind === null) return []
   const later = (value: number): Count => ({ value, exact: !row.has_more_waiting })

@@ -1,5 +1,5 @@
 import type { Runner } from '../../database/connections/executor.ts'
-import { countsIn } from './rates.ts'
+import { parseHistogram } from './rates.ts'
 import { jobTotals } from './rates-statements.ts'
 
 /** A histogram of durations. */
@@ -37,15 +37,15 @@ export interface JobTotals {
   readonly waits: DurationCounts
 }
 
-const MOST = 1_000
+const MAX_SERIES = 1_000
 const OTHER = 'other'
 
 export async function readTotals(runner: Runner): Promise<readonly JobTotals[]> {
-  const rows = await runner.run(jobTotals, { most: MOST, other: OTHER })
+  const rows = await runner.run(jobTotals, { most: MAX_SERIES, other: OTHER })
   return rows.map(({ step_failures, run_ms, wait_ms, run_times, waits, ...counts }) => ({
     ...counts,
     stepFailures: step_failures,
-    runs: { buckets: countsIn(run_times), sumMs: run_ms },
-    waits: { buckets: countsIn(waits), sumMs: wait_ms },
+    runs: { buckets: parseHistogram(run_times), sumMs: run_ms },
+    waits: { buckets: parseHistogram(waits), sumMs: wait_ms },
   }))
 }

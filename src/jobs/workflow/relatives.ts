@@ -31,13 +31,13 @@ export interface RelativesOptions {
 }
 
 // One more than is promised, so that 10 000 need no second scan.
-const SCANNED = 10_001
-const BEGINNING: ScanPosition = { parent_id: '', name: '', position: 0 }
+const SCAN_SIZE = 10_001
+const START_POSITION: ScanPosition = { parent_id: '', name: '', position: 0 }
 const CANCEL = { most: 1_000, states: '{pending,running}', by: null, why: 'its parent has ended' }
 
 export function createRelatives(options: RelativesOptions): Relatives {
   const { runner, hintUntil, events, isStopped } = options
-  let scannedTo = BEGINNING
+  let scannedTo = START_POSITION
 
   async function notify(children: readonly string[]): Promise<void> {
     const params = { ids: idsText(children), hint_until: hintUntil() }
@@ -69,9 +69,9 @@ export function createRelatives(options: RelativesOptions): Relatives {
     notifyParents: notify,
     cancelChildren: cancel,
     async scan() {
-      const [row] = await runner.run(scanChildren, { ...scannedTo, most: SCANNED })
-      const hasMore = row?.looked_at === SCANNED
-      scannedTo = hasMore ? row : BEGINNING
+      const [row] = await runner.run(scanChildren, { ...scannedTo, most: SCAN_SIZE })
+      const hasMore = row?.looked_at === SCAN_SIZE
+      scannedTo = hasMore ? row : START_POSITION
       if (row === undefined) return { hasMore, hasFound: false }
       await follow(row)
       return { hasMore, hasFound: (row.children ?? row.parents) !== null }

@@ -11,8 +11,8 @@ import {
   idChunks,
   idsText,
   matchingChunks,
-  restricted,
-  startOf,
+  requireRestriction,
+  parseBulkCursor,
 } from '../change/bulk-chunks.ts'
 import type { Chunk } from '../change/bulk-chunks.ts'
 import { matchingReceivers } from '../change/bulk-statements.ts'
@@ -44,14 +44,14 @@ export interface SendSignalOptions {
 
 const RECEIVING = ['pending', 'running', 'dead'] as const
 // How long to retry while the database cannot be reached.
-const RETRY_FOR = 10_000
+const RETRY_TIMEOUT_MS = 10_000
 
 export function createSendSignal(options: SendSignalOptions): SendSignal {
   const { clock, maxPayload, hintUntil, inside, searcher } = options
   const isOwn = searcher !== null
 
   function chunksOf(kind: string, which: Ids | JobFilter): Iterable<Chunk> | AsyncIterable<Chunk> {
-    const start = startOf(null, clock)
+    const start = parseBulkCursor(null, clock)
     if (isIds(which)) return [...idChunks(which, RECEIVING, start)]
     if (searcher === null || typeof which !== 'object') {
       throw new InvalidOptionError('which', which, NO_IDS)
@@ -60,7 +60,7 @@ export function createSendSignal(options: SendSignalOptions): SendSignal {
     const [unset] = Object.entries(which ?? {}).find(([, value]) => value === undefined) ?? []
     if (unset !== undefined)
       throw new InvalidOptionError(unset, undefined, 'pass a value, or leave it out of the filter.')
-    if (restricted(which).kind !== undefined) {
+    if (requireRestriction(which).kind !== undefined) {
       throw new InvalidOptionError(
         'kind',
         which.kind,
@@ -70,7 +70,7 @@ export function createSendSignal(options: SendSignalOptions): SendSignal {
     return matchingChunks({ ...which, kind }, RECEIVING, {
       start,
       runner: searcher,
-      most: CHUNK,
+      chunkSize: CHUNK,
       byKey: matchingReceivers,
     })
   }
@@ -81,18 +81,18 @@ export function createSendSignal(options: SendSignalOptions): SendSignal {
     return isOwn ? makeId(clock.now()) : null
   }
 
-  function persisting<T>(send: () => Promise<T>): Promise<T> {
-    const end = clock.now() + RETRY_FOR
+  function retrying<T>(send: () => Promise<T>): Promise<T> {
+    const end = clock.now() + RETRY_TIMEOUT_MS
     return isOwn ? withRetries({ clock, until: () => end }, send) : send()
   }
 
   return async (kind, which, ...[name, data, callOptions = {}]) => {
     const schema = signalSchema(definitionOf(kind), name)
-    const about = signalLabel(kind.name, String(name))
-    const value = data === undefined ? null : encodeInput({ name: about }, data, maxPayload)
+    const label = signalLabel(kind.name, String(name))
+    const value = data === undefined ? null : encodeInput({ name: label }, data, maxPayload)
     const key = keyOf(String(name), callOptions)
     const chunks = chunksOf(kind.name, which)
-    const parsed = validate(schema, about, plainValue(data))
+    const parsed = validate(schema, label, plainValue(data))
     // Awaited only if it is a promise, so that calls on one transaction keep their order.
     if (parsed instanceof Promise) await parsed
     const signal = {
@@ -108,7 +108,7 @@ export function createSendSignal(options: SendSignalOptions): SendSignal {
       let stored = 0
       for await (const { ids } of chunks) {
         if (ids.length === 0) continue
-        const [row] = await persisting(() =>
+        const [row] = await retrying(() =>
           runner.run(sendSignals, { ...signal, ids: idsText(ids), hint_until: hintUntil() }),
         )
         total.matched += row?.matched ?? 0

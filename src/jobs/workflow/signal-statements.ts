@@ -142,7 +142,7 @@ select sent::int4 as sent from announced`,
 /** Whether the signal `s` is that of a call which still has open children. */
 export const IS_EARLY: string = `s.is_of_child and ${callHasOpenChild('s')}`
 
-export const MOST_SIGNALS = 500
+export const WAKE_BATCH_SIZE = 500
 
 export type WakeParams = {
   /** The id of the last signal of the previous statement. */
@@ -184,7 +184,7 @@ with arrived as materialized (
     from millrace.signals
     where is_new and id > $after::text::bigint
     order by id
-    limit ${MOST_SIGNALS}
+    limit ${WAKE_BATCH_SIZE}
   ) s
 ),
 suspended as materialized (

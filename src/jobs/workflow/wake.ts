@@ -1,6 +1,6 @@
 import { decodeJson } from '../../core/json.ts'
 import type { Runner } from '../../database/connections/executor.ts'
-import { MOST_SIGNALS, wakeJobs } from './signal-statements.ts'
+import { WAKE_BATCH_SIZE, wakeJobs } from './signal-statements.ts'
 
 /** A new signal for a job that is running. */
 export type RunSignal = readonly [job: string, name: string, id: string]
@@ -36,7 +36,7 @@ export async function wakeSuspended(options: WakeOptions): Promise<Woken> {
     total.hasChildren = row.has_children
     // oxlint-disable-next-line typescript/no-unsafe-type-assertion -- the statement builds this JSON
     forRuns.push(...(decodeJson(row.for_runs ?? '[]') as readonly RunSignal[]))
-    if (row.last === null || row.looked_at < MOST_SIGNALS) break
+    if (row.last === null || row.looked_at < WAKE_BATCH_SIZE) break
     after = row.last
   }
   return total

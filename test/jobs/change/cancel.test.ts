@@ -12,14 +12,14 @@ const request = { by: 'ada', why: 'it is not needed' }
 
 /** A job whose run has started. The test supplies the rest of the handler. */
 async function runningJob(bench: Setup, handle: (run: Run) => unknown): Promise<string> {
-  let hasBegun = false
+  let hasStarted = false
   const worker = bench.mill.worker().handle(visit, async (_input, run) => {
-    hasBegun = true
+    hasStarted = true
     await handle(run)
   })
   const { id } = await bench.mill.enqueue(visit, 'x')
   await worker.start()
-  await until(() => hasBegun)
+  await until(() => hasStarted)
   return id
 }
 
@@ -31,7 +31,7 @@ function aborted({ signal }: Run): Promise<unknown> {
   })
 }
 
-async function assertSound({ sql, schema }: Setup): Promise<void> {
+async function assertConsistent({ sql, schema }: Setup): Promise<void> {
   await assertOnePlace(sql, schema)
   await assertRunsRecordedOnce(sql, schema)
 }
@@ -51,7 +51,7 @@ describe('a pending job', () => {
     expect(await collect(mill.jobs.journal(id))).toMatchObject([
       { outcome: 'cancelled', ...request },
     ])
-    await assertSound(bench)
+    await assertConsistent(bench)
   })
 
   test('its record is kept as long as its options say: forever, a minute, or a week', async () => {
@@ -103,7 +103,7 @@ describe('a running job', () => {
     })
     expect(reason).toBeInstanceOf(CancelledError)
     expect(reason).toMatchObject({ code: 'CANCELLED', id, by: 'ada' })
-    await assertSound(bench)
+    await assertConsistent(bench)
   })
 
   test('until it ends it is running with a cancel request; the first request is recorded', async () => {
@@ -129,7 +129,7 @@ describe('a running job', () => {
     const id = await runningJob(bench, aborted)
     await bench.mill.jobs.cancel(id, request)
     expect(await bench.mill.jobs.wait(id)).toMatchObject({ state: 'completed' })
-    await assertSound(bench)
+    await assertConsistent(bench)
   })
 
   test.each<readonly [what: string, end: (run: Run) => unknown]>([
@@ -140,33 +140,33 @@ describe('a running job', () => {
   ])('a run that %s after the cancel request ends cancelled', async (_what, end) => {
     await using bench = await setup()
     const { mill } = bench
-    let hasBegun = false
+    let hasStarted = false
     const worker = mill.worker().handle(visit, async (_input, run) => {
-      hasBegun = true
+      hasStarted = true
       await aborted(run)
       await end(run)
     })
     const { id } = await mill.enqueue(visit, 'x')
     await worker.start()
-    await until(() => hasBegun)
+    await until(() => hasStarted)
 
     await mill.jobs.cancel(id, request)
 
     expect(await mill.jobs.wait(id)).toMatchObject({ state: 'cancelled', run: 1, ...request })
-    await assertSound(bench)
+    await assertConsistent(bench)
   })
 
   test('a run that its worker releases at shutdown ends cancelled, not pending again', async () => {
     await using bench = await setup()
     const { mill, sql, schema } = bench
-    let hasBegun = false
+    let hasStarted = false
     const worker = mill.worker().handle(visit, async () => {
-      hasBegun = true
+      hasStarted = true
       await new Promise(() => {})
     })
     const { id } = await mill.enqueue(visit, 'x')
     await worker.start()
-    await until(() => hasBegun)
+    await until(() => hasStarted)
     await mill.jobs.cancel(id, request)
     await worker.stop({ grace: 0 })
     expect(await mill.jobs.get(id)).toMatchObject({ state: 'cancelled', ...request })
@@ -183,7 +183,7 @@ describe('a running job', () => {
     const worker = mill.worker().handle(visit, () => undefined)
     await worker.start()
     expect(await mill.jobs.wait(id)).toMatchObject({ state: 'cancelled', failures: 0, ...request })
-    await assertSound(bench)
+    await assertConsistent(bench)
   })
 })
 
@@ -209,7 +209,7 @@ describe('force', () => {
     expect((await bench.sql.query('select state, recovered_by from finished')).rows).toEqual([
       { state: 'cancelled', recovered_by: 'forced' },
     ])
-    await assertSound(bench)
+    await assertConsistent(bench)
   })
 
   test('a job that waited for the run of its key is due once that run is cancelled by force', async () => {

@@ -71,7 +71,9 @@ test('the same id creates one copy, even from two sessions at once', async () =>
   const calls = Array.from({ length: 10 }, (_, call) =>
     (call % 2 === 0 ? t : other).mill.jobs.copy(id, { id: copy }),
   )
-  expect(new Set((await Promise.all(calls)).map((made) => made.id))).toEqual(new Set([copy]))
+  expect(new Set((await Promise.all(calls)).map((enqueued) => enqueued.id))).toEqual(
+    new Set([copy]),
+  )
   expect(await places(t.sql, t.schema)).toMatchObject({ jobs: 2, ready: 2 })
   expect(await collect(t.mill.jobs.journal(copy))).toHaveLength(1)
 })

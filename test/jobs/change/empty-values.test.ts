@@ -3,7 +3,7 @@ import { defineJob, InvalidOptionError, typed } from '../../../src/index.ts'
 import { manualSetup } from '../../support/mill.ts'
 
 const mail = defineJob('mail', { input: typed<string>(), signals: { go: typed<number>() } })
-const MEMBERS = [
+const FIELDS = [
   'kind',
   'queue',
   'state',
@@ -31,9 +31,9 @@ test('an empty value in the filter of a change is rejected or matches no job', a
   await t.mill.enqueue(mail, 'to ada')
   await jobs.cancel((await t.mill.enqueue(mail, 'to grace')).id)
   t.clock.advance(1_000)
-  for (const member of MEMBERS) {
+  for (const field of FIELDS) {
     for (const value of EMPTY) {
-      const filter = { [member]: value }
+      const filter = { [field]: value }
       const changes = [
         jobs.cancel(filter),
         jobs.cancel({ queue: 'default', ...filter }),

@@ -148,14 +148,16 @@ test('many ids are redriven in chunks, and an id passed twice counts once', asyn
 test('a redrive sends one notification for each queue', async () => {
   await using t = await manualSetup()
   const ids = [await insertFinished(t.sql), await insertFinished(t.sql)]
-  const heard: string[] = []
+  const received: string[] = []
   const listener = await t.session()
-  listener.on('notification', ({ payload = '' }) => heard.push(payload))
+  listener.on('notification', ({ payload = '' }) => received.push(payload))
   await listener.query(`listen ${createNamespace(t.schema).channel}`)
   await t.mill.jobs.retry(ids)
   await t.sql.query(`select pg_notify($1, 'the end')`, [createNamespace(t.schema).channel])
-  await until(() => heard.at(-1) === 'the end')
-  expect(heard.slice(0, -1).map(parseHint)).toEqual([{ type: 'due', queue: 'ended', dueAt: NOON }])
+  await until(() => received.at(-1) === 'the end')
+  expect(received.slice(0, -1).map(parseHint)).toEqual([
+    { type: 'due', queue: 'ended', dueAt: NOON },
+  ])
 })
 
 test('two clients that redrive one job at once move it once', async () => {

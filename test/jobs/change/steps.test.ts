@@ -99,20 +99,20 @@ test('two people who retry the same jobs at once retry each of them once', async
 test('an array of ids can be changed in steps, and jobs enqueued meanwhile are left out of a filter', async () => {
   await using t = await setup()
   const { mill } = t
-  const made = await mill.enqueueMany(
+  const enqueued = await mill.enqueueMany(
     visit,
     Array.from({ length: 1_200 }, () => undefined),
   )
-  const ids = made.map(({ id }) => id).toReversed()
+  const ids = enqueued.map(({ id }) => id).toReversed()
   const first = await mill.jobs.reschedule(ids, { delay: '1h' }, BRIEFLY)
   expect(first).toMatchObject({ matched: 500, applied: 500, next: expect.any(String) })
   const rest = await mill.jobs.reschedule(ids, { delay: '1h' }, { cursor: first.next })
   expect(rest).toEqual({ matched: 700, applied: 700, next: null })
 
-  const begun = await mill.jobs.cancel({ kind: 'visit' }, BRIEFLY)
+  const firstStep = await mill.jobs.cancel({ kind: 'visit' }, BRIEFLY)
   await t.sql.query(`select pg_sleep(0.005)`)
   const { id } = await mill.enqueue(visit)
-  expect(await mill.jobs.cancel({ kind: 'visit' }, { cursor: begun.next })).toMatchObject({
+  expect(await mill.jobs.cancel({ kind: 'visit' }, { cursor: firstStep.next })).toMatchObject({
     applied: 700,
   })
   expect(await mill.jobs.get(id)).toMatchObject({ state: 'pending' })

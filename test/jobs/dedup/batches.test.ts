@@ -13,7 +13,7 @@ import { watchStatements } from '../../support/statements.ts'
 import { added, waiting } from '../../support/sums.ts'
 
 const input = typed<{ key: string; n: number; seen?: number }>()
-const key = (given: { key: string }): string => given.key
+const key = (value: { key: string }): string => value.key
 const KINDS = {
   replace: defineJob('replace', { input, dedup: key }),
   keep: defineJob('keep', { input, dedup: key, merge: 'keep' }),
@@ -89,8 +89,8 @@ async function stateAfter(
 
 test('concurrent calls have the outcomes and leave the rows of serial calls', async () => {
   await using t = await manualSetup()
-  const enqueue = ({ kind, options, ...given }: Call) =>
-    t.mill.enqueue<(typeof KINDS)[typeof kind]>(KINDS[kind], given, options).catch(String)
+  const enqueue = ({ kind, options, ...value }: Call) =>
+    t.mill.enqueue<(typeof KINDS)[typeof kind]>(KINDS[kind], value, options).catch(String)
   await fc.assert(
     fc.asyncProperty(calls, async (all) => {
       const serial: (EnqueueResult | string)[] = []

@@ -83,7 +83,7 @@ test.each<{ inputs: readonly { key?: string; n: number }[] }>([
 
 test('a call whose merge function throws writes nothing', async () => {
   await using t = await setup()
-  const touchy = defineJob('item', {
+  const throwing = defineJob('item', {
     input,
     dedup,
     merge: (existing, incoming) => {
@@ -93,10 +93,10 @@ test('a call whose merge function throws writes nothing', async () => {
   })
   await t.mill.enqueue(item, { key: 'z', n: 1 })
   const items = [{ key: 'a', n: 1 }, { n: 2 }, { key: 'z', n: 2 }, { key: 'z', n: 13 }]
-  await expect(t.mill.enqueueMany(touchy, items)).rejects.toThrow('not 13')
+  await expect(t.mill.enqueueMany(throwing, items)).rejects.toThrow('not 13')
   expect(await waiting(t)).toEqual([{ key: 'z', n: 1 }])
   expect((await t.sql.query('select from journal')).rowCount).toBe(0)
-  const [, , third] = await t.mill.enqueueMany(touchy, items.slice(0, 3))
+  const [, , third] = await t.mill.enqueueMany(throwing, items.slice(0, 3))
   expect(third?.outcome).toBe('merged')
   expect(await waiting(t)).toContainEqual({ key: 'z', n: 3 })
 })
@@ -104,7 +104,7 @@ test('a call whose merge function throws writes nothing', async () => {
 test('a call that fails in the caller’s transaction is undone as a whole, and the transaction continues', async () => {
   await using t = await setup()
   const caller = await t.session()
-  const touchy = defineJob('item', {
+  const throwing = defineJob('item', {
     input,
     dedup,
     merge: () => {
@@ -115,7 +115,7 @@ test('a call that fails in the caller’s transaction is undone as a whole, and 
   await caller.query('begin')
   await t.mill.in(caller).enqueueMany(item, [{ key: 'y', n: 1 }])
   const items = [{ n: 8 }, { key: 'a', n: 1 }, { key: 'z', n: 2 }]
-  await expect(t.mill.in(caller).enqueueMany(touchy, items)).rejects.toThrow('never')
+  await expect(t.mill.in(caller).enqueueMany(throwing, items)).rejects.toThrow('never')
   expect(await t.mill.in(caller).enqueue(item, { key: 'y', n: 2 })).toMatchObject({
     outcome: 'replaced',
   })
@@ -134,11 +134,11 @@ test('two calls with the same keys in opposite orders do not deadlock', async ()
   const inserted: number[] = []
   for (let round = 0; round < 20; round += 1) {
     const named = keys.map((key) => ({ key: `${round % 4} ${key}`, n: round }))
-    const answers = await Promise.all([
+    const results = await Promise.all([
       t.mill.enqueueMany(item, named),
       other.mill.enqueueMany(item, named.toReversed()),
     ])
-    const outcomes = answers.flat().map(({ outcome }) => outcome)
+    const outcomes = results.flat().map(({ outcome }) => outcome)
     inserted.push(outcomes.filter((outcome) => outcome === 'inserted').length)
   }
   expect(inserted).toEqual([...Array(4).fill(keys.length), ...Array(16).fill(0)])
@@ -179,9 +179,9 @@ test('a call whose commit got no response is looked up, and takes effect once', 
   await t.mill.enqueue(item, { key: 'a', n: 0 })
   const only = async (items: readonly Item[]): Promise<string> => {
     const lost = proxy.loseAnswer('commit\0')
-    const answers = await other.mill.enqueueMany(item, items)
+    const results = await other.mill.enqueueMany(item, items)
     await lost
-    return answers.map(({ outcome }) => outcome).join(' ')
+    return results.map(({ outcome }) => outcome).join(' ')
   }
   expect(await only([{ key: 'a', n: 1 }])).toBe('replaced')
   const three = [{ key: 'a', n: 2 }, { key: 'b', n: 2 }, { n: 2 }]

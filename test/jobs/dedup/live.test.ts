@@ -122,25 +122,25 @@ test('with many sessions that enqueue one key, and jobs of 0 ms, no two jobs are
   await using t = await setup()
   const clients = await Promise.all([1, 2, 3].map(() => setup({ schema: t.schema })))
   let live = 0
-  let most = 0
+  let maxLive = 0
   await using worker = t.mill.worker().handle(sync, async () => {
     live += 1
-    most = Math.max(most, live)
+    maxLive = Math.max(maxLive, live)
     await new Promise((resolve) => {
       setImmediate(resolve)
     })
     live -= 1
   })
   await worker.start()
-  const answers = await Promise.all(
+  const results = await Promise.all(
     clients.map(async ({ mill }) => {
       const ids: string[] = []
       for (let n = 0; n < 60; n += 1) ids.push((await mill.enqueue(sync, { n })).id)
       return ids
     }),
   )
-  expect(answers.flat().filter((id) => id.length === 26)).toHaveLength(180)
-  expect(most).toBe(1)
+  expect(results.flat().filter((id) => id.length === 26)).toHaveLength(180)
+  expect(maxLive).toBe(1)
   await Promise.all(clients.map((client) => client.close()))
 })
 

@@ -76,8 +76,8 @@ test('jobs with keys have the same outcome in one call as one by one', async () 
       }
       const inputs = list.map(({ item }) => item)
       const optionsOf = (_item: Item, index: number) => list[index]?.options ?? {}
-      const answers = await together.mill.enqueueMany(kind, inputs, optionsOf)
-      expect(outcomes(answers)).toEqual(outcomes(results))
+      const bulkResults = await together.mill.enqueueMany(kind, inputs, optionsOf)
+      expect(outcomes(bulkResults)).toEqual(outcomes(results))
       expect(await waiting(together)).toEqual(await waiting(alone))
     }),
     { numRuns: 40 },

@@ -187,9 +187,9 @@ test('a rerun enqueued by a client without notifications is due within a minute,
     with gone as (delete from leases returning *)
     insert into finished (job_id, state, kind, queue, run, failures, finished_at)
     select job_id, 'completed', kind, queue, run, failures, started_at from gone`)
-  const looks = statements.count('release_reruns')
+  const polls = statements.count('release_reruns')
   t.clock.advance(60_000)
-  await until(() => statements.count('release_reruns') > looks)
+  await until(() => statements.count('release_reruns') > polls)
   // A rerun that becomes due starts at once, or with the next check a second later.
   await until(
     () => {

@@ -117,9 +117,9 @@ test('many sessions that enqueue a throttled key get one job; a rollback frees t
   const calls = clients.map(({ mill }, n) => mill.enqueue(digest, { to: 'ada', n }))
   await untilBlocked(t.sql, 3)
   await held.query('rollback')
-  const answers = await Promise.all(calls)
-  expect(new Set(answers.map(({ id }) => id)).size).toBe(1)
-  expect(answers.filter(({ outcome }) => outcome === 'inserted')).toHaveLength(1)
+  const results = await Promise.all(calls)
+  expect(new Set(results.map(({ id }) => id)).size).toBe(1)
+  expect(results.filter(({ outcome }) => outcome === 'inserted')).toHaveLength(1)
   await Promise.all(clients.map((client) => client.close()))
 })
 
@@ -166,9 +166,9 @@ test('an enqueue whose response was lost starts one window', async () => {
   await using proxy = await proxyTo(t.url)
   await using other = await setup({ schema: t.schema, database: proxy.url, wake: 'poll' })
   const lost = proxy.loseAnswer('set until = excluded.until')
-  const answer = await other.mill.enqueue(digest, { to: 'ada', n: 1 })
+  const result = await other.mill.enqueue(digest, { to: 'ada', n: 1 })
   await lost
-  expect(answer).toEqual({ id: answer.asked, outcome: 'inserted', asked: answer.asked })
+  expect(result).toEqual({ id: result.asked, outcome: 'inserted', asked: result.asked })
   expect(await places(t.sql, t.schema)).toMatchObject({ ready: 1 })
 })
 

@@ -123,12 +123,12 @@ test.each<readonly [what: string, text: string, outcome: string]>([
   await using other = await setup({ schema: t.schema, database: proxy.url, wake: 'poll' })
   if (what === 'merged') await t.mill.enqueue(page, { n: 1, key: 'a' })
   const lost = proxy.loseAnswer(text)
-  const answer = await other.mill.enqueue(page, { n: 2, key: 'a' })
+  const result = await other.mill.enqueue(page, { n: 2, key: 'a' })
   await lost
-  expect(answer.outcome).toBe(outcome)
+  expect(result.outcome).toBe(outcome)
   expect(await payloads(t)).toEqual([{ n: 2, key: 'a' }])
   const { rows } = await t.sql.query('select asked_id from journal')
-  expect(rows).toEqual(what === 'merged' ? [{ asked_id: answer.asked }] : [])
+  expect(rows).toEqual(what === 'merged' ? [{ asked_id: result.asked }] : [])
 })
 
 test('of many first enqueues of a key one inserts the job, though another is rolled back', async () => {
@@ -140,10 +140,10 @@ test('of many first enqueues of a key one inserts the job, though another is rol
   const calls = clients.map((client, n) => client.mill.enqueue(page, { n, key: 'a' }))
   await untilBlocked(t.sql, clients.length)
   await held.query('rollback')
-  const answers = await Promise.all(calls)
-  const [first] = answers
-  expect(answers.map(({ id }) => id)).toEqual(Array(5).fill(first?.id))
-  expect(answers.filter(({ outcome }) => outcome === 'inserted')).toHaveLength(1)
+  const results = await Promise.all(calls)
+  const [first] = results
+  expect(results.map(({ id }) => id)).toEqual(Array(5).fill(first?.id))
+  expect(results.filter(({ outcome }) => outcome === 'inserted')).toHaveLength(1)
   expect(await places(t.sql, t.schema)).toMatchObject({ jobs: 1, ready: 1 })
   await Promise.all(clients.map((client) => client.close()))
 })
@@ -191,19 +191,19 @@ test('a run that returns does not wait for an uncommitted job of its key, nor do
     failing,
   )
   const held = await t.session()
-  let isAsked: (() => void) | undefined
-  const asked = new Promise<void>((resolve) => {
-    isAsked = resolve
+  let release: (() => void) | undefined
+  const released = new Promise<void>((resolve) => {
+    release = resolve
   })
   await using worker = t.mill.worker({ concurrency: 30 }).handle(page, async () => {
-    await asked
+    await released
     throw new Error('not today')
   })
   await worker.start()
   await until(async () => (await places(t.sql, t.schema)).leases === 21)
   await held.query('begin')
   const uncommitted = await t.mill.in(held).enqueue(page, { n: 2, key: 'a' })
-  isAsked?.()
+  release?.()
   await until(async () => (await places(t.sql, t.schema)).ready === 21)
   await held.query('commit')
   expect(uncommitted.outcome).toBe('inserted')

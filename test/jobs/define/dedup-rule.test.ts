@@ -19,8 +19,8 @@ test.each<readonly [what: string, given: unknown, mode: object]>([
     { key, debounce: '1s', atMost: '1m' },
     { type: 'debounce', windowMs: 1_000, atMostMs: 60_000 },
   ],
-])('%s sets the dedup mode', (_what, given, mode) => {
-  expect(readDedup(given).mode).toEqual(mode)
+])('%s sets the dedup mode', (_what, value, mode) => {
+  expect(readDedup(value).mode).toEqual(mode)
 })
 
 test.each<readonly [what: string, given: unknown, option: string]>([
@@ -36,8 +36,8 @@ test.each<readonly [what: string, given: unknown, option: string]>([
   ['atMost without debounce', { key, atMost: '5s' }, 'dedup.atMost'],
   ['no window', { key, throttle: 0 }, 'dedup.throttle'],
   ['a negative window', { key, debounce: '-5s' }, 'dedup.debounce'],
-])('defineJob rejects %s', (_what, given, option) => {
-  const define = (): unknown => readDedup(given)
+])('defineJob rejects %s', (_what, value, option) => {
+  const define = (): unknown => readDedup(value)
   expect(define).toThrow(InvalidOptionError)
   expect(define).toThrow(expect.objectContaining({ option }))
 })
@@ -66,8 +66,8 @@ test.each<readonly [what: string, key: unknown]>([
   ['contains a lone surrogate', 'a\ud800'],
   ['is a number', 5],
   ['is null', null],
-])('a key that %s is rejected with a short message', (_what, given) => {
-  const rule = readDedup(() => given)
+])('a key that %s is rejected with a short message', (_what, value) => {
+  const rule = readDedup(() => value)
   const read = (): unknown => keyOf(rule, {}, undefined)
   expect(read).toThrow(InvalidNameError)
   expect(read).toThrow(/^.{20,500}$/s)

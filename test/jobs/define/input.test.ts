@@ -27,9 +27,9 @@ test.each<[string, Schema | undefined, unknown, unknown]>([
   ['no input, where nothing is checked', typed<string | undefined>(), undefined, undefined],
   ['null, where only null passes', z.string().nullable(), null, null],
   ['a value beside null', z.string().nullable(), 'a', 'a'],
-])('stored and read: %s', (_name, input, given, parsed) => {
+])('stored and read: %s', (_name, input, value, parsed) => {
   const kind = definitionOf(Reflect.apply(defineJob, undefined, ['k', { input }]))
-  expect(readInput(kind, encodeInput(kind, given, 100))).toEqual(parsed)
+  expect(readInput(kind, encodeInput(kind, value, 100))).toEqual(parsed)
 })
 
 test('an asynchronous schema, too, gets null when it rejects undefined', async () => {

@@ -37,15 +37,15 @@ const nonsense: readonly (readonly [what: string, answer: unknown, hasCarry: boo
   ['a thenable in disguise', Object.assign(new Thenable(), { input: 1 }), false],
 ]
 
-test.each(nonsense)('a merge function that returns %s is an error', (_what, answer, hasCarry) => {
-  const decide = (): unknown => decisionFrom(answer, hasCarry)
+test.each(nonsense)('a merge function that returns %s is an error', (_what, result, hasCarry) => {
+  const decide = (): unknown => decisionFrom(result, hasCarry)
   expect(decide).toThrow(InvalidOptionError)
   expect(decide).toThrow(hasCarry ? '{ input, carry }' : '{ input }')
 })
 
 test('an asynchronous merge function that rejects later does not crash the process', async () => {
-  const unheard: unknown[] = []
-  const listener = (reason: unknown): void => void unheard.push(reason)
+  const unhandled: unknown[] = []
+  const listener = (reason: unknown): void => void unhandled.push(reason)
   process.on('unhandledRejection', listener)
   const rejected = Promise.reject(new Error('too late'))
   expect(() => decisionFrom(rejected, false)).toThrow('not a promise')
@@ -53,5 +53,5 @@ test('an asynchronous merge function that rejects later does not crash the proce
     setImmediate(resolve)
   })
   process.off('unhandledRejection', listener)
-  expect(unheard).toEqual([])
+  expect(unhandled).toEqual([])
 })

@@ -101,7 +101,7 @@ test('a merge function sees the journal, and each decision is added to it', asyn
   await using t = await manualSetup()
   const id = await failedOnce(t)
   const seen: unknown[] = []
-  const looking = defineJob('sum', {
+  const inspecting = defineJob('sum', {
     input,
     carry: { runs: 0 },
     dedup: 'k',
@@ -115,7 +115,7 @@ test('a merge function sees the journal, and each decision is added to it', asyn
     },
   })
   const inputs = [
-    await t.mill.enqueue(looking, { n: 2 }),
+    await t.mill.enqueue(inspecting, { n: 2 }),
     await t.mill.enqueue(added, { n: 3 }),
     await t.mill.enqueue(replaced, { n: 4 }),
   ]
@@ -160,7 +160,7 @@ test('a job whose input no release can read does not block others of its key', a
   const strict = z.object({ n: z.number() })
   const function_ = defineJob('sum', { input: strict, dedup: 'k', merge: () => 'keep' })
   expect(await t.mill.enqueue(function_, { n: 2 })).toMatchObject({ outcome: 'inserted' })
-  const word = defineJob('sum', { input: strict, dedup: 'k' })
-  expect(await t.mill.enqueue(word, { n: 3 })).toMatchObject({ id, outcome: 'replaced' })
+  const replacing = defineJob('sum', { input: strict, dedup: 'k' })
+  expect(await t.mill.enqueue(replacing, { n: 3 })).toMatchObject({ id, outcome: 'replaced' })
   expect(await waiting(t)).toMatchObject([{ n: 3 }, { n: 2 }])
 })

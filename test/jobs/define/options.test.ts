@@ -130,13 +130,13 @@ describe('options that are functions of the input', () => {
   })
 
   test('throw their errors to the caller of enqueue', () => {
-    const fault = new Error('no tenant')
+    const error = new Error('no tenant')
     const broken = defineJob('broken', {
       queue: () => {
-        throw fault
+        throw error
       },
     })
-    expect(() => stampOptions(broken, undefined, {})).toThrow(fault)
+    expect(() => stampOptions(broken, undefined, {})).toThrow(error)
   })
 
   test('may not be asynchronous: a promise is not a name', () => {

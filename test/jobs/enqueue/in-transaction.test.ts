@@ -37,7 +37,7 @@ describe.each(CALLERS)('in %s', (_name, open) => {
   test('a commit makes the job and its notification visible, and neither is seen before', async () => {
     let id = ''
     let wasSeen = true
-    const heard = await hints(() =>
+    const received = await hints(() =>
       caller.transaction(async ({ producer }) => {
         id = (await producer.enqueue(greet, { n: 1 })).id
         wasSeen = caller.heard.some((payload) => payload.startsWith('due'))
@@ -45,12 +45,12 @@ describe.each(CALLERS)('in %s', (_name, open) => {
     )
     expect(await waiting(id)).toBe(1)
     expect(wasSeen).toBe(false)
-    expect(heard).toEqual([expect.stringMatching(/^due \d+ default$/)])
+    expect(received).toEqual([expect.stringMatching(/^due \d+ default$/)])
   })
 
   test('a rollback leaves neither job nor notification', async () => {
     let id = ''
-    const heard = await hints(() =>
+    const received = await hints(() =>
       caller
         .transaction(async ({ producer }) => {
           id = (await producer.enqueue(greet, { n: 1 })).id
@@ -60,7 +60,7 @@ describe.each(CALLERS)('in %s', (_name, open) => {
     )
     expect(id).not.toBe('')
     expect(await waiting(id)).toBe(0)
-    expect(heard).toEqual([])
+    expect(received).toEqual([])
   })
 
   test('the job commits together with the other writes of the application', async () => {
@@ -129,7 +129,7 @@ describe.each(CALLERS)('in %s', (_name, open) => {
   })
 
   test('an input generator may enqueue in the same transaction, as part of the call that reads it', async () => {
-    let made: readonly string[] = []
+    let ids: readonly string[] = []
     await caller.transaction(async ({ producer }) => {
       const extra: string[] = []
       async function* inputs(): AsyncGenerator<{ n: number }, void> {
@@ -139,9 +139,9 @@ describe.each(CALLERS)('in %s', (_name, open) => {
         }
       }
       const results = await producer.enqueueMany(greet, inputs())
-      made = [...extra, ...results.slice(-1).map(({ id }) => id)]
+      ids = [...extra, ...results.slice(-1).map(({ id }) => id)]
     })
-    expect(await waiting(...made)).toBe(2)
+    expect(await waiting(...ids)).toBe(2)
   })
 })
 

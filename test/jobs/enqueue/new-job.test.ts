@@ -49,9 +49,9 @@ test('the input is stored as passed; option functions get the parsed one', () =>
 
 test('the input is stored as it was at the call, whatever happens to the object while it is checked', async () => {
   const input = z.object({ n: z.number() }).refine(async () => true)
-  const given = { n: 1 }
-  const job = prepareJob(defineJob('async', { input }), given, context)
-  given.n = 2
+  const original = { n: 1 }
+  const job = prepareJob(defineJob('async', { input }), original, context)
+  original.n = 2
   expect((await job).payload).toBe('{"n":1}')
 })
 

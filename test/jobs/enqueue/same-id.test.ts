@@ -86,8 +86,8 @@ test('jobs with other ids do not wait for an open transaction, alone or in bulk,
   )
   expect(await places(sql, t.schema)).toMatchObject({ jobs: 8 })
   await sql.query('commit')
-  const answers = (await Promise.all(waiting)).flat()
-  expect(answers.map(({ outcome }) => outcome)).toEqual(answers.map(() => 'kept'))
+  const results = (await Promise.all(waiting)).flat()
+  expect(results.map(({ outcome }) => outcome)).toEqual(results.map(() => 'kept'))
 })
 
 test('an id whose transaction was rolled back can be used again', async () => {
@@ -128,8 +128,8 @@ test('an id that is not a canonical ULID is rejected before anything is written'
     '',
   ]
   const enqueued = wrong.map((id) => t.mill.enqueue(greet, { n: 1 }, { id }))
-  const answers = await Promise.allSettled(enqueued)
-  const reasons = answers.map((each) => (each.status === 'rejected' ? each.reason : each.value))
+  const results = await Promise.allSettled(enqueued)
+  const reasons = results.map((each) => (each.status === 'rejected' ? each.reason : each.value))
   expect(reasons).toEqual(wrong.map(() => expect.any(InvalidOptionError)))
   expect(await places(t.sql, t.schema)).toMatchObject({ jobs: 0 })
 })

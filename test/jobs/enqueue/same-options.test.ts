@@ -6,7 +6,7 @@ import { watchStatements } from '../../support/statements.ts'
 
 const greet = defineJob('greet', { input: typed<number>() })
 
-const EVERY_WAY: readonly (readonly [string, EnqueueOptions])[] = [
+const OPTION_CASES: readonly (readonly [string, EnqueueOptions])[] = [
   ['nothing', {}],
   ['a delay', { delay: '1m' }],
   ['a delay within the hint horizon', { delay: 10 }],
@@ -19,7 +19,7 @@ const EVERY_WAY: readonly (readonly [string, EnqueueOptions])[] = [
   ['a queue and a priority', { queue: 'a "queue"', priority: 9, lease: '10s' }],
 ]
 
-test.each(EVERY_WAY)(
+test.each(OPTION_CASES)(
   'jobs that differ only in their payload, and a single one, are written like others: %s',
   async (_name, options) => {
     await using t = await manualSetup()

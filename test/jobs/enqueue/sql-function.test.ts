@@ -108,9 +108,9 @@ test('a json text comes back exactly, with its duplicate keys and long numbers',
 })
 
 test('it takes part in the transaction, and sends its notification only at the commit', async () => {
-  const heard: string[] = []
+  const received: string[] = []
   const listener = await t.session()
-  listener.on('notification', ({ payload = '' }) => heard.push(payload))
+  listener.on('notification', ({ payload = '' }) => received.push(payload))
   await listener.query(`listen ${createNamespace(t.schema).channel}`)
 
   await t.sql.query('begin')
@@ -122,12 +122,12 @@ test('it takes part in the transaction, and sends its notification only at the c
     `'greet', queue => 'two words', due_at => now() + interval '20 seconds'`,
   )
   await t.sql.query('commit')
-  await until(() => heard.length > 0)
+  await until(() => received.length > 0)
 
   expect(await t.mill.jobs.get(gone)).toBeNull()
   const due = await t.mill.jobs.get(soon)
   if (due?.state !== 'pending') throw new Error('the job does not wait')
-  expect(heard).toEqual([`due ${due.dueAt.getTime()} two words`])
+  expect(received).toEqual([`due ${due.dueAt.getTime()} two words`])
 })
 
 test('called in a trigger, it creates a job for every row of the statement', async () => {

@@ -7,7 +7,7 @@ import { until } from '../../support/until.ts'
 
 const KEYS = 10
 const WRITERS = 8
-const LASTS = 3_000
+const DURATION_MS = 3_000
 
 interface Tick {
   readonly key: number
@@ -34,19 +34,19 @@ test('8 writers enqueue 10 keys while their jobs of 2 ms run: none is lost, none
     done += sum
   })
   await worker.start()
-  const end = performance.now() + LASTS
+  const end = performance.now() + DURATION_MS
   const doubled: unknown[] = []
   let enqueued = 0
 
   async function write(mill: (typeof clients)[number]['mill'], writer: number): Promise<void> {
     for (let n = writer; performance.now() < end; n += 1) {
-      const answer = await mill.enqueue(tick, { key: n % KEYS, sum: 1 })
-      expect(answer.id).toHaveLength(26)
+      const result = await mill.enqueue(tick, { key: n % KEYS, sum: 1 })
+      expect(result.id).toHaveLength(26)
       enqueued += 1
     }
   }
 
-  async function look(): Promise<void> {
+  async function poll(): Promise<void> {
     while (performance.now() < end) {
       const { rows } = await t.sql.query(
         'select dedup_key, count(*)::int from ready group by 1 having count(*) > 1',
@@ -56,7 +56,7 @@ test('8 writers enqueue 10 keys while their jobs of 2 ms run: none is lost, none
     }
   }
 
-  await Promise.all([look(), ...clients.map(({ mill }, writer) => write(mill, writer))])
+  await Promise.all([poll(), ...clients.map(({ mill }, writer) => write(mill, writer))])
   await until(async () => {
     const { ready, leases } = await places(t.sql, t.schema)
     return ready + leases === 0
@@ -73,7 +73,7 @@ test('10 writers enqueue 10 keys in bulk, each in its own order: no call fails, 
   await using t = await setup()
   const clients = await Promise.all(Array.from({ length: 10 }, () => setup({ schema: t.schema })))
   const rounds = 3
-  const answers = await Promise.all(
+  const results = await Promise.all(
     clients.map(async ({ mill }, writer) => {
       const ids: string[] = []
       for (let round = 0; round < rounds; round += 1) {
@@ -84,7 +84,7 @@ test('10 writers enqueue 10 keys in bulk, each in its own order: no call fails, 
       return ids
     }),
   )
-  expect(new Set(answers.flat()).size).toBe(KEYS)
+  expect(new Set(results.flat()).size).toBe(KEYS)
   const { rows } = await t.sql.query<{ sum: number }>(
     `select (payload ->> 'sum')::int as sum from jobs join ready on id = job_id`,
   )

@@ -126,16 +126,16 @@ test('rates and totals are the same before and after the counts are summed', asy
   await count(sql, NOON - 10 * MINUTE, 1)
   await count(sql, NOON - 20 * HOUR, 2)
   await count(sql, NOON - 20 * 24 * HOUR, 3)
-  const look = async () => {
+  const read = async () => {
     const series: RateSeries[] = []
     for (const last of ['1h', '24h', '30d'] as const) {
       series.push((await mill.jobs.rates({ last })).total)
     }
     return { series, totals: await mill.jobs.totals() }
   }
-  const before = await look()
+  const before = await read()
   expect(await sum(t, sql)).toBe(3)
-  expect(await look()).toEqual(before)
+  expect(await read()).toEqual(before)
   expect(before.series.map(({ enqueued }) => sumOf(enqueued))).toEqual([1, 3, 6])
 })
 

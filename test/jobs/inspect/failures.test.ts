@@ -63,10 +63,10 @@ async function insertError(t: Setup, id: string, error: object | null): Promise<
 
 test('lost runs and jobs that expired have their own error names', async () => {
   await using t = await manualSetup()
-  const made = []
-  for (const run of [1, 2, 3]) made.push(await insertFinished(t.sql, { state: 'dead', run }))
+  const created = []
+  for (const run of [1, 2, 3]) created.push(await insertFinished(t.sql, { state: 'dead', run }))
   await t.sql.query('delete from journal')
-  const [lost = '', expired = '', silent = ''] = made
+  const [lost = '', expired = '', silent = ''] = created
   const text = `run 3 of job ${lost} did not end: its worker was lost`
   await insertError(t, lost, { name: 'LeaseLostError', message: text })
   await insertError(t, expired, null)
@@ -116,10 +116,11 @@ test('failures are found behind any number of pauses, and the newest ones are re
 
 test('dead jobs are listed by the time of their death, also those of one moment, and by error', async () => {
   await using t = await manualSetup()
-  const made: string[] = []
-  for (let n = 0; n < 7; n += 1) made.push(await insertFinished(t.sql, { state: 'dead', run: 1 }))
+  const created: string[] = []
+  for (let n = 0; n < 7; n += 1)
+    created.push(await insertFinished(t.sql, { state: 'dead', run: 1 }))
   await insertFinished(t.sql, { state: 'cancelled', run: 1 })
-  const [oldest = '', newest = ''] = made
+  const [oldest = '', newest = ''] = created
   await t.sql.query(
     `update finished set finished_at = finished_at - interval '1 day' where job_id = $1`,
     [oldest],
@@ -128,7 +129,7 @@ test('dead jobs are listed by the time of their death, also those of one moment,
     `update finished set finished_at = finished_at + interval '1.000001 s' where job_id = $1`,
     [newest],
   )
-  const expected = [newest, ...made.slice(2).toReversed(), oldest]
+  const expected = [newest, ...created.slice(2).toReversed(), oldest]
   expect((await collect(t.mill.jobs.dead())).map(({ id }) => id)).toEqual(expected)
 
   const pages: string[] = []

@@ -31,8 +31,8 @@ async function end({ sql }: ManualSetup, id: string, state: 'completed' | 'dead'
 
 test('a list without bodies leaves out inputs, carries, results, attachments and stack traces', async () => {
   await using t = await manualSetup()
-  const made = await t.mill.enqueueMany(greet, [{ n: 1 }, { n: 2 }, { n: 3 }])
-  const [first = '', second = ''] = made.map(({ id }) => id)
+  const created = await t.mill.enqueueMany(greet, [{ n: 1 }, { n: 2 }, { n: 3 }])
+  const [first = '', second = ''] = created.map(({ id }) => id)
   await end(t, first, 'completed')
   await end(t, second, 'dead')
   await t.sql.query(`update finished set result = '"large"', attachment = '[1]', note = 'done'`)
@@ -98,17 +98,17 @@ const at = (minute: number): Date => new Date(NOON + minute * 60_000)
 
 test('a page says how many jobs it read, and until when; a list can begin at a time', async () => {
   await using t = await manualSetup()
-  const made: string[] = []
+  const created: string[] = []
   for (let minute = 0; minute < 6; minute += 1) {
     const id = idOf(NOON + minute * 60_000)
-    made.push(id)
+    created.push(id)
     await t.mill.enqueue(greet, { n: minute % 3 }, { id })
   }
-  await end(t, made[1] ?? '', 'completed')
-  await end(t, made[2] ?? '', 'dead')
+  await end(t, created[1] ?? '', 'completed')
+  await end(t, created[2] ?? '', 'dead')
   const page = async (filter: JobFilter, options: JobListOptions) => {
     const { items, looked } = await t.mill.jobs.list(filter, options).page()
-    return [items.map(({ id }) => made.indexOf(id)), looked]
+    return [items.map(({ id }) => created.indexOf(id)), looked]
   }
   expect(await page({}, { limit: 2 })).toEqual([[5, 4], { count: 2, until: at(4), ended: false }])
   expect(await page({}, {})).toEqual([[5, 4, 3, 2, 1, 0], { count: 6, until: at(0), ended: true }])

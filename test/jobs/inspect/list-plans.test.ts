@@ -74,16 +74,19 @@ test.each<[string, JobFilter, number]>([
   ['a minute long ago', { createdAfter: at(5_000), createdBefore: at(5_060) }, 12_000],
   ['what ended before an instant', { finishedBefore: at(5_000) }, 1_000],
   ['a common kind', { kind: 'greet' }, 300],
-])('the first page of %s is found without a scan over the others', async (_what, filter, most) => {
-  const params = filterParams(filter)
-  const page = { ...PAGE, ...listedIds(filter), bound: boundOf(params) }
-  const query = bind(listJobsNewest, { ...params, ...page }, createNamespace(t.schema))
-  for (const mode of ['force_custom_plan', 'force_generic_plan'] as const) {
-    const plan = await walkOf(t.sql, mode, query)
-    expect(faultsOf(plan)).toEqual([])
-    expect(buffersOf(plan)).toBeLessThan(most)
-  }
-})
+])(
+  'the first page of %s is found without a scan over the others',
+  async (_what, filter, maxBuffers) => {
+    const params = filterParams(filter)
+    const page = { ...PAGE, ...listedIds(filter), bound: boundOf(params) }
+    const query = bind(listJobsNewest, { ...params, ...page }, createNamespace(t.schema))
+    for (const mode of ['force_custom_plan', 'force_generic_plan'] as const) {
+      const plan = await walkOf(t.sql, mode, query)
+      expect(faultsOf(plan)).toEqual([])
+      expect(buffersOf(plan)).toBeLessThan(maxBuffers)
+    }
+  },
+)
 
 test('the jobs of a schedule are found by their own index', async () => {
   const params = filterParams({ schedule: 'nightly' })

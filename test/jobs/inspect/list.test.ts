@@ -139,7 +139,7 @@ test.each([
 
 describe('a filter', () => {
   let t: ManualSetup
-  const made: JobRecord[] = []
+  const created: JobRecord[] = []
   beforeAll(async () => {
     t = await manualSetup()
     for (let n = 0; n < 40; n += 1) {
@@ -155,7 +155,7 @@ describe('a filter', () => {
       `with r as (update ready r set dedup_key = j.dedup_key, sibling = id from jobs j where id = job_id)
        update leases l set dedup_key = j.dedup_key from jobs j where id = job_id`,
     )
-    for await (const job of t.mill.jobs.list({}, { order: 'oldest' })) made.push(job)
+    for await (const job of t.mill.jobs.list({}, { order: 'oldest' })) created.push(job)
   })
   afterAll(() => t.close())
 
@@ -199,12 +199,12 @@ describe('a filter', () => {
   ])(
     '%s returns exactly what matches, in either order and in small pages',
     async (_what, filter, matches) => {
-      expect(made).toHaveLength(40)
-      const wanted = made.filter(matches).map(({ id }) => id)
-      expect(await ids(t, filter, { order: 'oldest' })).toEqual(wanted)
-      expect(await ids(t, filter)).toEqual(wanted.toReversed())
-      expect(await paged(t, filter, { limit: 3, order: 'oldest' })).toEqual(wanted)
-      expect(await paged(t, filter, { limit: 1 })).toEqual(wanted.toReversed())
+      expect(created).toHaveLength(40)
+      const expected = created.filter(matches).map(({ id }) => id)
+      expect(await ids(t, filter, { order: 'oldest' })).toEqual(expected)
+      expect(await ids(t, filter)).toEqual(expected.toReversed())
+      expect(await paged(t, filter, { limit: 3, order: 'oldest' })).toEqual(expected)
+      expect(await paged(t, filter, { limit: 1 })).toEqual(expected.toReversed())
     },
   )
 })

@@ -153,7 +153,7 @@ test('all statistics are of one snapshot: while jobs move none is counted twice 
     const claimed = await mill.claim({ kinds: [visit], limit: 20 })
     await Promise.all(claimed.map((each) => each.release()))
   })
-  for (let look = 0; look < 100; look += 1) {
+  for (let read = 0; read < 100; read += 1) {
     const { total } = await mill.jobs.stats()
     seen.add(total.due.value + total.running)
   }
@@ -213,10 +213,10 @@ test('an idle client writes no counts, and a repeated enqueue counts once', asyn
   const idle = await setup({ schema: t.schema })
   await idle.mill.jobs.stats()
   await idle.close()
-  const asking = await setup({ schema: t.schema })
-  const { id } = await asking.mill.enqueue(visit)
-  await asking.mill.enqueue(visit, undefined, { id })
-  await asking.close()
+  const producer = await setup({ schema: t.schema })
+  const { id } = await producer.mill.enqueue(visit)
+  await producer.mill.enqueue(visit, undefined, { id })
+  await producer.close()
   const { rows } = await t.sql.query('select enqueued from rollups')
   expect(rows).toEqual([{ enqueued: 1 }])
 })

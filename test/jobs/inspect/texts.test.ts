@@ -36,9 +36,9 @@ test('`text: true` returns the documents exactly as they are stored', async () =
 
 test.each([null, [], { texts: true }, { text: 'yes' }])(
   'get rejects the options %j',
-  async (given) => {
+  async (options) => {
     await using t = await setup()
     // @ts-expect-error -- JavaScript callers may pass any value
-    await expect(t.mill.jobs.get('no id', given)).rejects.toThrow(InvalidOptionError)
+    await expect(t.mill.jobs.get('no id', options)).rejects.toThrow(InvalidOptionError)
   },
 )

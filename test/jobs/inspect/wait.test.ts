@@ -35,19 +35,19 @@ test('a wait for a job that has ended resolves at once, with its result', async 
 test('a notification ends the wait: no clock has to move', async () => {
   await using bench = await manualSetup()
   const { mill, schema } = bench
-  const door = gate()
+  const runs = gate()
   const worker = mill.worker().handle(add, async () => {
-    await door.enter('run')
+    await runs.enter('run')
     return 0
   })
   await worker.start()
   const ids = await mill.enqueueMany(add, [[1], [2]])
-  await until(() => door.now === 2)
+  await until(() => runs.now === 2)
   using statements = watchStatements(schema)
   const waits = ids.map(({ id }) => mill.jobs.wait(id))
   await until(() => statements.count('ended_jobs') > 0)
   await statements.quiet(500)
-  door.open()
+  runs.open()
   expect(await Promise.all(waits)).toMatchObject([{ state: 'completed' }, { state: 'completed' }])
 })
 
