@@ -1,6 +1,6 @@
 import { checkOptions } from '../../core/names.ts'
 import { idsText } from './bulk-chunks.ts'
-import { changeJobs, isIds, saidBy, STEP_OPTIONS } from './bulk.ts'
+import { changeJobs, isIds, decisionFromOptions, STEP_OPTIONS } from './bulk.ts'
 import type { BulkContext, ChangedStep, Ids, StepOptions } from './bulk.ts'
 import { cancelJobs, forceCancelJobs, hooksAmong } from './cancel-statements.ts'
 import type { CancelledRow } from './cancel-statements.ts'
@@ -9,12 +9,12 @@ import { releaseRerunsOf } from '../dedup/rerun-statements.ts'
 import { createRelatives, emitCancelled } from '../workflow/relatives.ts'
 
 export interface CancelOptions extends StepOptions {
-  /** Ends running jobs at once, without waiting for their handlers. What these return is not recorded. Default false. */
+  /** Ends running jobs at once, without waiting for their handlers. Their results are not recorded. Default false. */
   force?: boolean | undefined
 }
 
 /**
- * Pending jobs end at once. For running jobs the worker is told, by a notification or within a second by polling,
+ * Pending jobs end at once. For running jobs the worker is informed, by a notification or within a second by polling,
  * and aborts the signal of the handler. With `force` the lease is deleted, so that the run can write nothing more.
  */
 export function cancel(
@@ -24,10 +24,10 @@ export function cancel(
 ): Promise<ChangedStep> {
   checkOptions('cancel()', options, ['force', ...STEP_OPTIONS])
   const { force = false } = options
-  const said = saidBy(options)
+  const decision = decisionFromOptions(options)
 
   // The hooks of one cancel match the filter of the next, and their refunds must not get lost.
-  const sparesHooks = !isIds(which) && which?.kind === undefined && said.by !== BY_LABEL
+  const skipsHooks = !isIds(which) && which?.kind === undefined && decision.by !== BY_LABEL
 
   async function withoutHooks(ids: string, skip: (id: string) => void): Promise<string> {
     const hooks = new Set((await context.runner().run(hooksAmong, { ids })).map(({ id }) => id))
@@ -47,12 +47,12 @@ export function cancel(
     states: string,
     skip: (id: string) => void,
   ): Promise<readonly string[]> {
-    const ids = sparesHooks ? await withoutHooks(all, skip) : all
+    const ids = skipsHooks ? await withoutHooks(all, skip) : all
     const statement = force ? forceCancelJobs : cancelJobs
-    const rows = await context.runner().run(statement, { ids, states, ...said })
+    const rows = await context.runner().run(statement, { ids, states, ...decision })
     const ended = emitCancelled(context.events, rows)
     await freeKeys(rows)
-    if (said.by !== BY_LABEL) await tellRelatives(ended, context)
+    if (decision.by !== BY_LABEL) await notifyRelatives(ended, context)
     return rows.map(({ job_id }) => job_id)
   }
 
@@ -71,12 +71,12 @@ export function cancel(
 // children, which must not be cancelled through their parents first.
 const BY_LABEL = 'millrace migrate label'
 
-// In milliseconds. The caller does not wait until a million children are cancelled.
-const FOR_CHILDREN = 1_000
+// The caller does not wait until a million children are cancelled.
+const CANCEL_CHILDREN_TIMEOUT_MS = 1_000
 
-/** Workers scan for what is left, so a failure here is none of the cancel. */
-function tellRelatives(ids: readonly string[], context: BulkContext): Promise<void> {
-  const end = context.clock.elapsed() + FOR_CHILDREN
+/** Workers scan for what is left, so a failure here does not fail the cancel. */
+function notifyRelatives(ids: readonly string[], context: BulkContext): Promise<void> {
+  const end = context.clock.elapsed() + CANCEL_CHILDREN_TIMEOUT_MS
   const isStopped = (): boolean => context.clock.elapsed() > end
   const relatives = createRelatives({ ...context, runner: context.runner(), isStopped })
   return relatives.ended(ids).catch(() => undefined)

@@ -10,26 +10,26 @@ import type { BulkContext } from './bulk.ts'
 import { copyJob } from './copy-statements.ts'
 
 export interface CopyOptions {
-  /** Another input. No schema checks it until a worker runs the job. Default: that of the job. */
+  /** A different input. It is not validated until a worker runs the job. Default: the input of the original. */
   input?: unknown
   /** Who copies, for the journal of the new job: at most 1 000 bytes. */
   by?: string | undefined
   /** Why, for the same journal: at most 1 000 bytes. */
   why?: string | undefined
   /**
-   * The id of the new job, a ULID. Use it if you may have to repeat the call: the same id again
-   * changes nothing. Default: a new id.
+   * The id of the new job, a ULID. Use it if you may have to repeat the call: a second call with the same id changes
+   * nothing. Default: a new id.
    */
   id?: string | undefined
 }
 
 export interface CopyContext extends BulkContext {
-  /** The most bytes of an input. */
+  /** The maximum size of an input, in bytes. */
   readonly maxPayload: number
 }
 
 /**
- * Enqueues a job like another one. The server copies what is stored, so this client need not know the kind or be able to
+ * Enqueues a copy of a job. The server copies what is stored, so this client need not know the kind or be able to
  * read the input.
  */
 export async function copy(
@@ -40,7 +40,7 @@ export async function copy(
   checkOptions('copy()', options, ['input', 'by', 'why', 'id'])
   const { clock, runner, events, hintUntil, maxPayload } = context
   const { input } = options
-  const said = { by: saidText('by', options.by), why: saidText('why', options.why) }
+  const decision = { by: saidText('by', options.by), why: saidText('why', options.why) }
   const payload =
     input === undefined ? null : encodeInput({ name: `copy of ${id}` }, input, maxPayload)
   if (options.id !== undefined && !isId(options.id)) {
@@ -48,14 +48,14 @@ export async function copy(
   }
   if (!isId(id)) throw new UnknownJobError(id)
   const now = clock.now()
-  const made = options.id ?? makeId(now)
-  const params = { id, copy: made, payload, ...said, now: instantText(now) }
+  const copyId = options.id ?? makeId(now)
+  const params = { id, copy: copyId, payload, ...decision, now: instantText(now) }
   // After a lost response the same id is sent again, and nothing is written twice.
   const [copied] = await withRetries({ clock, until: retryUntil(clock) }, () =>
     runner().run(copyJob, { ...params, hint_until: hintUntil() }),
   )
   if (copied === undefined) throw new UnknownJobError(id)
   const { kind, queue, is_new: isNew } = copied
-  if (isNew) events?.emit('created', { id: made, kind, queue, inTransaction: false })
-  return { id: made }
+  if (isNew) events?.emit('created', { id: copyId, kind, queue, inTransaction: false })
+  return { id: copyId }
 }

@@ -29,7 +29,7 @@ export function isRetriable({ plan, blockedBy }: PlannedJob): boolean {
   return plan !== null && blockedBy === null
 }
 
-/** Reads those of the jobs that are dead or cancelled, and decides what a retry does to each. */
+/** Reads the dead and cancelled jobs among the ids, and decides what a retry does to each. */
 export async function planJobs(
   runner: Runner,
   which: { readonly ids: string; readonly states: string },
@@ -45,7 +45,7 @@ export async function planJobs(
     const forgotten = new Set(plan?.forget)
     const calls = steps.filter(({ name }) => forgotten.has(name))
     const states = new Set([row.hook_state, ...calls.map(({ child_hook }) => child_hook)])
-    return { row, steps, plan, blockedBy: blockOf(states, row.is_obsolete, force) }
+    return { row, steps, plan, blockedBy: blockReasonOf(states, row.is_obsolete, force) }
   })
   const obsolete = new Set(jobs.filter(isRetriable).map(({ row }) => row.hook_id))
   return jobs.map((job) =>
@@ -53,7 +53,7 @@ export async function planJobs(
   )
 }
 
-function blockOf(
+function blockReasonOf(
   states: ReadonlySet<HookState>,
   isObsolete: boolean,
   isForced: boolean,

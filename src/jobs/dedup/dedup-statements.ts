@@ -4,7 +4,7 @@ import { hintsOf } from '../enqueue/enqueue-statements.ts'
 import { begunWorkflow, hasSteps } from './begun-workflows.ts'
 
 /** What the database has for a new job whose key is taken. */
-export interface KeyLook {
+export interface KeyLookup {
   /** The id of the new job. */
   readonly asked: string
   /** The same id, if a job has it already; and when that was enqueued. */
@@ -14,7 +14,7 @@ export interface KeyLook {
   readonly merged_into: string | null
   readonly merged_as: string | null
   readonly merged_at: number | null
-  /** A running job with the same key that is not to be cancelled, or a workflow that has begun. */
+  /** A running job with the same key that is not to be cancelled, or a workflow that has started. */
   readonly running: string | null
   /** The waiting job to merge with. The version of its row guards the merge. */
   readonly job_id: string | null
@@ -24,7 +24,7 @@ export interface KeyLook {
   readonly failures: number | null
   readonly priority: number | null
   readonly is_rerun: boolean | null
-  /** In milliseconds since the epoch. Null also if it waits for something else than a time. */
+  /** In milliseconds since the epoch. Also null if it waits for something other than a time. */
   readonly due_at: number | null
   readonly expires_at: number | null
   readonly created_at: number | null
@@ -38,7 +38,7 @@ const milliseconds = (column: string): string =>
 // Reads all that the decision needs in one snapshot. The oldest job of a key is the one with an empty
 // `sibling`, or the one with the lowest `sibling`: so two index probes find it, however many there are.
 // For a job without `dedup_key` only the id is looked up. `offset 0` keeps `min` from walking the primary key.
-const look = (workflow: string, takesMerges: string): string => `
+const lookupSql = (workflow: string, takesMerges: string): string => `
 with x as materialized (
   select * from json_to_recordset($asks::text::json) as a(id text, kind text, dedup_key text)
 )
@@ -92,33 +92,33 @@ left join lateral (
 ) c on true
 left join lateral (select payload, created_at from millrace.jobs where id = c.job_id limit 1) b on true`
 
-export const lookAtKeys: Statement<{ asks: string }, KeyLook> = statement(
+export const lookAtKeys: Statement<{ asks: string }, KeyLookup> = statement(
   'look_at_keys',
-  look('null', 'true'),
+  lookupSql('null', 'true'),
 )
 
 // The same if a waiting job has run before, and so may be a workflow. It takes longer to plan.
-export const lookBesideWorkflows: Statement<{ asks: string }, KeyLook> = statement(
+export const lookBesideWorkflows: Statement<{ asks: string }, KeyLookup> = statement(
   'look_beside_workflows',
-  look(begunWorkflow('x'), `not ${hasSteps('r')}`),
+  lookupSql(begunWorkflow('x'), `not ${hasSteps('r')}`),
 )
 
-/** A waiting job after one or more merges (`merge-plan.ts`). Members that are left out do not change. */
+/** A waiting job after one or more merges (`merge-plan.ts`). Omitted fields do not change. */
 export interface MergeRow {
   readonly job_id: string
   readonly row_place: string
   readonly row_version: string
-  /** Left out if all decisions were `keep`, and so are the next five members. */
+  /** Omitted if all decisions were `keep`, and so are the next five fields. */
   readonly payload?: string
   readonly queue?: string
   readonly priority?: number
   readonly lease_ms?: number
-  /** With a payload, these two are null if they are left out. */
+  /** With a payload, these two are null if they are omitted. */
   readonly options?: string | undefined
   readonly expires_at?: string | undefined
   readonly due_at?: string | undefined
   readonly carry?: string | undefined
-  /** A `replace` makes it start anew: without failures, and without the stored carry. */
+  /** A `replace` makes it start over: without failures, and without the stored carry. */
   readonly is_replaced?: boolean
   readonly entries: readonly MergeEntry[]
 }

@@ -17,20 +17,19 @@ import { readOption, readOptions, STAMPED_OPTIONS } from './stamped-options.ts'
 import { joinOptions } from './trace-context.ts'
 
 /**
- * Options of one `enqueue`. They come before those of the kind. All of `StampedOptions` can be
- * given, as values. `delay` or `at` says when the job may run, at the earliest; default now. A time
- * in the past means now.
+ * Options of one `enqueue`. They override those of the kind. All of `StampedOptions` can be passed, as values. `delay`
+ * or `at` sets the earliest time at which the job may run; default now. A time in the past means now.
  *
  * @example
  * await mill.enqueue(welcome, { userId }, { delay: '5m', priority: 'high' })
  */
 export type EnqueueOptions = StampedOptions & {
   /**
-   * An id of your own, a ULID. Use it if you may have to repeat the call: while there is a record
-   * of the job, the same id again changes nothing. Default: a new id.
+   * A custom id, a ULID. Use it if you may have to repeat the call: while there is a record
+   * of the job, a second call with the same id changes nothing. Default: a new id.
    */
   id?: string | undefined
-  /** The dedup key of this job, in place of the one that the kind gives it. */
+  /** The dedup key of this job, instead of the one from the kind. */
   dedup?: string | undefined
 } & OneOf<{ delay?: Duration | undefined } | { at?: Date | undefined }>
 
@@ -40,7 +39,7 @@ export type InputArgs<K extends JobKind, Options> =
     ? [input?: InputOf<K>, options?: Options]
     : [input: InputOf<K>, options?: Options]
 
-/** All that is stored with a job besides its id and payload. Times are in milliseconds since the epoch. */
+/** Everything that is stored with a job besides its id and payload. Times are in milliseconds since the epoch. */
 export interface Stamp {
   readonly queue: string
   readonly priority: number
@@ -72,15 +71,15 @@ export function stampOptions(
 ): Stamp {
   const definition = definitionOf(kind)
   const defaultsOf = queues?.defaultsOf ?? NO_DEFAULTS
-  const given = checkOptions('enqueue()', options, ENQUEUE_OPTIONS)
-  const isPlain = definition.derived.length === 0 && Object.keys(given).length === 0
+  const raw = checkOptions('enqueue()', options, ENQUEUE_OPTIONS)
+  const isPlain = definition.derived.length === 0 && Object.keys(raw).length === 0
   return isPlain
     ? plainStamp(definition, defaultsOf)
     : stampFrom(
         definition,
-        { ...derivedFrom(definition, input), ...readOptions(given) },
+        { ...derivedFrom(definition, input), ...readOptions(raw) },
         {
-          given,
+          raw,
           defaultsOf,
         },
       )
@@ -88,7 +87,7 @@ export function stampOptions(
 
 export interface StampContext {
   readonly options: EnqueueOptions
-  /** The options that queues have for jobs that come without. Default none. */
+  /** The default options of queues. Default none. */
   readonly queues?: Pick<KnownDefaults, 'defaultsOf'> | undefined
 }
 
@@ -112,7 +111,7 @@ function plainStamp(definition: Definition, defaultsOf: DefaultsOf): Stamp {
     if (hooks === undefined || hooks.every((hook, index) => hook === known.hooks?.[index]))
       return known.stamp
   }
-  const stamp = stampFrom(definition, {}, { given: {}, defaultsOf })
+  const stamp = stampFrom(definition, {}, { raw: {}, defaultsOf })
   plainStamps.set(definition, { stamp, defaults, hooks })
   return stamp
 }
@@ -120,13 +119,13 @@ function plainStamp(definition: Definition, defaultsOf: DefaultsOf): Stamp {
 function stampFrom(
   definition: Definition,
   overrides: Settings,
-  { given, defaultsOf }: { readonly given: OptionsRead; readonly defaultsOf: DefaultsOf },
+  { raw, defaultsOf }: { readonly raw: OptionsRead; readonly defaultsOf: DefaultsOf },
 ): Stamp {
   const own = { ...definition.settings, ...overrides }
   const queue = own.queue ?? DEFAULT_QUEUE
   const settings = { ...defaultsOf(queue), ...own }
   const policy = policyFrom(settings)
-  const { delayMs, at } = timingFrom(given)
+  const { delayMs, at } = timingFrom(raw)
   return {
     queue,
     priority: settings.priority ?? DEFAULT_PRIORITY,
@@ -146,7 +145,7 @@ function withHooks(
   defaultsOf: DefaultsOf,
 ): string | null {
   if (hooks === undefined) return policyText
-  // A workflow may end during its first step, with nothing in its log. A retry must still know what it is.
+  // A workflow may end during its first step, with nothing in its step log. A retry must still know what it is.
   const isWorkflow = (signals?.size ?? 0) + Object.keys(steps ?? {}).length > 0
   let text = isWorkflow ? joinOptions(policyText, '{"isWorkflow":true}') : policyText
   for (const { option, definition } of hooks)
@@ -174,21 +173,21 @@ function policyFrom(settings: Settings): Policy {
     leaseMs: settings.leaseMs ?? DEFAULT_POLICY.leaseMs,
     timeoutMs: settings.timeoutMs ?? DEFAULT_POLICY.timeoutMs,
     keep: {
-      completed: givenOr(settings.keepCompleted, keep.completed),
-      cancelled: givenOr(settings.keepCancelled, keep.cancelled),
-      dead: givenOr(settings.keepDead, keep.dead),
+      completed: valueOr(settings.keepCompleted, keep.completed),
+      cancelled: valueOr(settings.keepCancelled, keep.cancelled),
+      dead: valueOr(settings.keepDead, keep.dead),
     },
   }
 }
 
 // Not `??`: null is a value here. It means forever.
-function givenOr(given: number | null | undefined, fallback: number | null): number | null {
-  return given === undefined ? fallback : given
+function valueOr(raw: number | null | undefined, fallback: number | null): number | null {
+  return raw === undefined ? fallback : raw
 }
 
 function timingFrom({ delay, at }: OptionsRead): Pick<Stamp, 'delayMs' | 'at'> {
   if (delay !== undefined && at !== undefined) {
-    throw new InvalidOptionError('delay', delay, 'there is an `at` too. Give one of them.')
+    throw new InvalidOptionError('delay', delay, '`at` is also set. Pass only one of them.')
   }
   return {
     delayMs: delay === undefined ? null : milliseconds('delay', delay, { zero: true }),

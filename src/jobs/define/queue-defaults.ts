@@ -5,7 +5,7 @@ import { readOption, STAMPED_OPTIONS } from './stamped-options.ts'
 import type { Settings, StampedOptions } from './stamped-options.ts'
 
 /**
- * Options for the jobs of a queue, where neither the call nor the kind sets them.
+ * Default options for the jobs of a queue. They apply where neither the call nor the kind sets them.
  *
  * @example
  * await mill.queues.set('mail', { retry: { failures: 3 }, timeout: '1m' })
@@ -24,54 +24,54 @@ export interface KnownDefaults {
 const OPTIONS = STAMPED_OPTIONS.filter((option) => option !== 'queue')
 
 /**
- * The text to store, as it was given, so that people can read it. Null if no option is set. Throws
+ * The JSON to store, with the options as passed, so that people can read it. Null if no option is set. Throws
  * `InvalidOptionError`.
  */
 export function encodeDefaults(defaults: QueueDefaults): string | null {
-  const given = checkOptions('queues.set()', defaults, OPTIONS)
-  const set = OPTIONS.filter((option) => given[option] !== undefined)
-  for (const option of set) readOption(option, given[option])
-  if (given['expires'] instanceof Date) {
+  const raw = checkOptions('queues.set()', defaults, OPTIONS)
+  const set = OPTIONS.filter((option) => raw[option] !== undefined)
+  for (const option of set) readOption(option, raw[option])
+  if (raw['expires'] instanceof Date) {
     throw new InvalidOptionError(
       'expires',
-      given['expires'],
-      'for a queue, give a duration from the enqueue. With a date, all later jobs would expire at once.',
+      raw['expires'],
+      'for a queue, pass a duration from the enqueue. With a date, all later jobs would expire at once.',
     )
   }
   if (set.length === 0) return null
-  return encodeJson(Object.fromEntries(set.map((option) => [option, given[option]])))
+  return encodeJson(Object.fromEntries(set.map((option) => [option, raw[option]])))
 }
 
 /** Reads what was stored. An option that cannot be read is left out: another release may have written it. */
 export function decodeDefaults(text: string): Settings {
-  const stored = membersOf(text)
+  const stored = parseObject(text)
   const settings: Settings = {}
   for (const option of OPTIONS) {
     const value = stored[option]
     if (value !== undefined)
       Object.assign(
         settings,
-        readable(() => readOption(option, value)),
+        tryRead(() => readOption(option, value)),
       )
   }
   return settings
 }
 
-/** What was stored, as it was given. */
+/** The stored defaults, as they were passed. */
 export function defaultsFrom(text: string): QueueDefaults {
-  return membersOf(text)
+  return parseObject(text)
 }
 
-function membersOf(text: string): Readonly<Record<string, unknown>> {
-  const value = readable((): unknown => decodeJson(text))
-  return isMembers(value) ? value : {}
+function parseObject(text: string): Readonly<Record<string, unknown>> {
+  const value = tryRead((): unknown => decodeJson(text))
+  return isObject(value) ? value : {}
 }
 
-function isMembers(value: unknown): value is Readonly<Record<string, unknown>> {
+function isObject(value: unknown): value is Readonly<Record<string, unknown>> {
   return typeof value === 'object' && value !== null
 }
 
-function readable<T>(read: () => T): T | undefined {
+function tryRead<T>(read: () => T): T | undefined {
   try {
     return read()
   } catch {

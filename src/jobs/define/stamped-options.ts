@@ -32,10 +32,10 @@ export interface Retry {
   backoff?: Backoff | undefined
 }
 
-/** How long the record of a job stays after the job has ended. 0: until the next cleanup. */
+/** How long the record of a job is kept after the job has ended. 0: until the next cleanup. */
 export type Keep = Duration | 'forever'
 
-/** How long records stay, by how the job ended. Default 7 days; 30 days for dead jobs. */
+/** How long records are kept, by final state. Default 7 days; 30 days for dead jobs. */
 export interface KeepOptions {
   completed?: Keep | undefined
   cancelled?: Keep | undefined
@@ -61,17 +61,17 @@ export interface StampedOptions {
   /** How long one run may take. A run that takes longer has failed. At most 24 days. Default: no limit. */
   timeout?: Duration | undefined
   /**
-   * A job that still waits then is dead, also if it waits for a retry or after a pause. A run that
-   * has begun goes on. A duration from the enqueue, or a `Date`. Default: never.
+   * A job that is still pending at this time is dead, even if it waits for a retry or after a pause. A run that has
+   * already started continues. A duration from the enqueue, or a `Date`. Default: never.
    */
   expires?: Duration | Date | undefined
-  /** How long the record stays after the end. Default 7 days; 30 days for dead jobs. */
+  /** How long the record is kept after the job has ended. Default 7 days; 30 days for dead jobs. */
   keep?: KeepOptions | undefined
 }
 
 /**
- * Stamped options, checked and flat. The call, the kind and the queue can each give some of them, and
- * the nearest wins member by member: a call with `retry: { failures: 3 }` keeps the backoff of the kind.
+ * Stamped options, validated and flattened. The call, the kind and the queue can each set some of them, and the most
+ * specific wins field by field: a call with `retry: { failures: 3 }` keeps the backoff of the kind.
  */
 export interface Settings {
   readonly queue?: string
@@ -84,7 +84,7 @@ export interface Settings {
   readonly crashes?: number
   readonly backoff?: Curve
   readonly timeoutMs?: number
-  /** How long the record stays, in milliseconds. Null: forever. */
+  /** How long the record is kept, in milliseconds. Null: forever. */
   readonly keepCompleted?: number | null
   readonly keepCancelled?: number | null
   readonly keepDead?: number | null
@@ -98,10 +98,10 @@ export function readOption(option: StampedOption, value: unknown): Settings {
 }
 
 /** Checks the options that are set. One that is undefined counts as not set. */
-export function readOptions(given: OptionsRead): Settings {
+export function readOptions(options: OptionsRead): Settings {
   const settings: Settings = {}
   for (const option of STAMPED_OPTIONS) {
-    const value = given[option]
+    const value = options[option]
     if (value !== undefined) Object.assign(settings, readOption(option, value))
   }
   return settings
@@ -111,8 +111,8 @@ const READERS: Readonly<Record<StampedOption, (value: unknown) => Settings>> = {
   queue: (value) => ({ queue: checkName('queue', value) }),
   priority: (value) => ({ priority: readPriority(value) }),
   retry: readRetry,
-  lease: (value) => ({ leaseMs: leaseMilliseconds('lease', value, { max: MAX_TIMER }) }),
-  timeout: (value) => ({ timeoutMs: milliseconds('timeout', value, { max: MAX_TIMER }) }),
+  lease: (value) => ({ leaseMs: leaseMilliseconds('lease', value, { max: MAX_TIMER_MS }) }),
+  timeout: (value) => ({ timeoutMs: milliseconds('timeout', value, { max: MAX_TIMER_MS }) }),
   expires: readExpires,
   keep: readKeep,
 }
@@ -127,8 +127,8 @@ export const STAMPED_OPTIONS: readonly StampedOption[] = [
   'keep',
 ]
 
-// A timer of Node holds at most 2³¹ ms, a little more than 24 days.
-const MAX_TIMER = 24 * 86_400_000
+// A Node.js timer can wait at most 2³¹ ms, a little more than 24 days.
+const MAX_TIMER_MS = 24 * 86_400_000
 
 const PRIORITIES: ReadonlyMap<unknown, number> = new Map([
   ['high', 2],
@@ -145,7 +145,7 @@ function readPriority(value: unknown): number {
   throw new InvalidOptionError(
     'priority',
     value,
-    "give 'high', 'normal' or 'low', or a whole number from 0 (first) to 9 (last).",
+    "pass 'high', 'normal' or 'low', or an integer from 0 (first) to 9 (last).",
   )
 }
 
@@ -189,12 +189,16 @@ function readKeep(value: unknown): Settings {
   const keep = checkOptions('keep', value, ['completed', 'cancelled', 'dead'])
   const { completed, cancelled, dead } = keep
   return {
-    ...(completed === undefined ? {} : { keepCompleted: readKept('keep.completed', completed) }),
-    ...(cancelled === undefined ? {} : { keepCancelled: readKept('keep.cancelled', cancelled) }),
-    ...(dead === undefined ? {} : { keepDead: readKept('keep.dead', dead) }),
+    ...(completed === undefined
+      ? {}
+      : { keepCompleted: readRetention('keep.completed', completed) }),
+    ...(cancelled === undefined
+      ? {}
+      : { keepCancelled: readRetention('keep.cancelled', cancelled) }),
+    ...(dead === undefined ? {} : { keepDead: readRetention('keep.dead', dead) }),
   }
 }
 
-function readKept(option: string, value: unknown): number | null {
+function readRetention(option: string, value: unknown): number | null {
   return value === 'forever' ? null : milliseconds(option, value, { zero: true })
 }

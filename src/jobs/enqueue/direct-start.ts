@@ -14,7 +14,7 @@ import type { Insert } from './insert.ts'
 export interface DirectStart {
   /** The worker that gets the lease. */
   readonly worker: string
-  /** The statement is being sent. The lease begins at this time, in milliseconds since the epoch. */
+  /** The statement is being sent. The lease starts at this time, in milliseconds since the epoch. */
   sent(now: number): void
   /** The insert has committed: the run can start. */
   begun(): void
@@ -115,9 +115,9 @@ function byPriority(a: NewJob, b: NewJob): number {
 }
 
 /** Only jobs that are due now and certainly new: other statements check whether an id exists. */
-function mayStart({ hasGivenId, stamp }: NewJob): boolean {
+function mayStart({ hasGivenId: hasCustomId, stamp }: NewJob): boolean {
   const { delayMs, at, expiresAfterMs, expiresAt } = stamp
-  return !hasGivenId && (delayMs ?? at ?? expiresAfterMs ?? expiresAt) === null
+  return !hasCustomId && (delayMs ?? at ?? expiresAfterMs ?? expiresAt) === null
 }
 
 function workerOf(start: DirectStart | undefined): { readonly worker?: string } {

@@ -13,9 +13,9 @@ import type { EnqueueOptions, Stamp } from '../define/options.ts'
 import { stampOptions } from '../define/options.ts'
 import type { KnownDefaults } from '../define/queue-defaults.ts'
 import type { NewJobRow } from './enqueue-statements.ts'
-import { warnOfOptions } from './option-warnings.ts'
+import { warnAboutOptions } from './option-warnings.ts'
 
-/** A job that is ready to be written: checked and encoded. Only the time of the insert is missing. */
+/** A job that is ready to be written: validated and encoded. Only the time of the insert is missing. */
 export interface NewJob {
   readonly id: string
   /** The caller chose the id, so a job may have it already, also one in a transaction that is still open. */
@@ -46,9 +46,9 @@ export interface NewJobContext {
   readonly now: number
   /** In bytes of UTF-8. */
   readonly maxPayload: number
-  /** The options that queues have for jobs that come without. Default none. */
+  /** The default options of queues. Default none. */
   readonly queues?: KnownDefaults | undefined
-  /** Gets warnings of options that have no effect. */
+  /** Receives warnings about options that have no effect. */
   readonly warn?: Warn | undefined
 }
 
@@ -92,7 +92,7 @@ async function stampParsed(
 
 /**
  * Checks the options at once, with the defaults of the queue as last read. If those are too old,
- * they are read again and the options are resolved anew.
+ * they are read again and the options are resolved again.
  */
 function stampJob(checked: CheckedInput, context: NewJobContext): NewJob | Promise<NewJob> {
   const stamp = stampOptions(checked.kind, checked.parsed, context)
@@ -108,18 +108,25 @@ function newJobFrom(checked: CheckedInput, stamp: Stamp, context: NewJobContext)
   const { options } = context
   const definition = definitionOf(kind)
   const keyed = dedupSettingsFrom(definition, checked, options.dedup)
-  const hasGivenId = options.id !== undefined
-  const job = { id: idFrom(context), hasGivenId, kind: definition.name, payload, keyed, stamp }
-  if (context.warn !== undefined) warnOfOptions(job, context.now, context.warn)
+  const hasCustomId = options.id !== undefined
+  const job: NewJob = {
+    id: idFrom(context),
+    hasGivenId: hasCustomId,
+    kind: definition.name,
+    payload,
+    keyed,
+    stamp,
+  }
+  if (context.warn !== undefined) warnAboutOptions(job, context.now, context.warn)
   return job
 }
 
 function dedupSettingsFrom(
   definition: Definition,
   { parsed, isAsync }: CheckedInput,
-  givenKey: unknown,
+  keyOption: unknown,
 ): DedupSettings | null {
-  const key = keyOf(definition.dedup, parsed, givenKey)
+  const key = keyOf(definition.dedup, parsed, keyOption)
   if (key === null) return null
   return { key, mode: definition.dedup?.mode ?? PENDING, definition, parsed, isAsync }
 }
@@ -135,7 +142,7 @@ function idFrom({ options, now }: NewJobContext): string {
   )
 }
 
-/** A new job as the statements take it. Members that are left out are NULL in SQL. */
+/** A new job as the statements take it. Omitted fields are NULL in SQL. */
 export function newJobRow({ id, kind, payload, stamp }: NewJob): NewJobRow {
   return {
     id,

@@ -9,13 +9,12 @@ import type { Cursor, Listing } from './list-options.ts'
 import { listing } from './listing.ts'
 
 /**
- * What people changed by hand: `mill.decisions`. Changes of jobs are in the journal of each job. Decisions are kept for
- * 90 days, and the pause of a queue as long as it lasts.
+ * The audit log of manual changes: `mill.decisions`. Changes to jobs are in the journal of each job. Decisions are kept
+ * for 90 days, and the pause of a queue as long as it lasts.
  */
 export interface Decisions {
   /**
-   * Lists decisions, newest first. A change that had no effect, such as a second pause, is no
-   * decision.
+   * Lists decisions, newest first. A change that had no effect, such as a second pause, is not recorded.
    *
    * @example
    * for await (const { at, what, by, why } of mill.decisions.list({ name: 'mail' })) …
@@ -28,9 +27,9 @@ export interface DecisionListOptions {
   what?: DecisionWhat | undefined
   /** The name of a queue, schedule, lock or outbox. Default: all. */
   name?: string | undefined
-  /** How many a page has, default 100. An iteration ends after so many too. */
+  /** The page size, default 100. If set, it also limits the total of an iteration. */
   limit?: number | undefined
-  /** Where to go on: `next` of the last page. */
+  /** Where to continue: `next` of the previous page. */
   cursor?: Cursor | string | undefined
 }
 
@@ -41,12 +40,12 @@ export interface DecisionRecord {
   readonly name: string
   /** The job that `run-schedule` enqueued, or the message that `skip-message` skipped. */
   readonly jobId: string | null
-  /** Null: the caller did not say. */
+  /** Null: the caller did not specify it. */
   readonly by: string | null
   readonly why: string | null
 }
 
-const ALL: readonly DecisionWhat[] = [
+const DECISION_TYPES: readonly DecisionWhat[] = [
   'pause-queue',
   'resume-queue',
   'set-queue',
@@ -64,24 +63,24 @@ export function createDecisions({ runner }: { readonly runner: () => Runner }): 
     list(options = {}) {
       checkOptions('decisions.list()', options, ['what', 'name', 'limit', 'cursor'])
       const { what = null, limit, cursor } = options
-      if (what !== null && !ALL.includes(what)) {
-        throw new InvalidOptionError('what', what, `give one of ${ALL.join(', ')}`)
+      if (what !== null && !DECISION_TYPES.includes(what)) {
+        throw new InvalidOptionError('what', what, `pass one of ${DECISION_TYPES.join(', ')}`)
       }
       const name = options.name === undefined ? null : textOption('name', options.name)
-      return listing({ limit, cursor, isKey }, async ({ after, limit: most }) => {
+      return listing({ limit, cursor, isKey }, async ({ after, limit: pageSize }) => {
         const before = after ?? AFTER_ALL
-        const rows = await runner().run(listDecisions, { before, what, name, most: most + 1 })
-        const taken = rows.slice(0, most)
-        const last = rows.length > most ? (taken.at(-1)?.entry ?? null) : null
-        return { items: taken.flatMap(decisionIn), last }
+        const rows = await runner().run(listDecisions, { before, what, name, most: pageSize + 1 })
+        const taken = rows.slice(0, pageSize)
+        const last = rows.length > pageSize ? (taken.at(-1)?.entry ?? null) : null
+        return { items: taken.flatMap(toDecisionRecords), last }
       })
     },
   }
 }
 
-/** Leaves out what only a later release knows. */
-function decisionIn(row: DecisionRow): readonly DecisionRecord[] {
-  const what = ALL.find((each) => each === row.what)
+/** Skips types of decisions that only a later release knows. */
+function toDecisionRecords(row: DecisionRow): readonly DecisionRecord[] {
+  const what = DECISION_TYPES.find((each) => each === row.what)
   if (what === undefined) return []
   const { name, job_id: jobId, decided_by: by, why } = row
   return [{ at: dateFrom(row.at), what, name, jobId, by, why }]

@@ -56,10 +56,10 @@ export function filterParams(filter: JobFilter): FilterParams {
   }
 }
 
-/** Warns of members of a valid filter that do not do what they seem to. */
-export function warnOfFilter(filter: JobFilter, warn: Warn): void {
+/** Warns about fields of a valid filter that do not do what they seem to. */
+export function warnAboutFilter(filter: JobFilter, warn: Warn): void {
   for (const option of ['kind', 'queue'] as const) {
-    const name = listOf<unknown>(filter[option])?.find(
+    const name = toArray<unknown>(filter[option])?.find(
       (each) => typeof each === 'string' && each.includes('*'),
     )
     if (name === undefined) continue
@@ -73,7 +73,7 @@ export function warnOfFilter(filter: JobFilter, warn: Warn): void {
   }
 }
 
-/** A member that is undefined does not restrict a change. Callers rely on that, but it may be a mistake. */
+/** A field that is undefined does not restrict a change. Callers rely on that, but it may be a mistake. */
 export function warnOfUndefined(filter: object, warn: Warn): void {
   for (const [option, value] of Object.entries(filter)) {
     if (value !== undefined) continue
@@ -83,7 +83,7 @@ export function warnOfUndefined(filter: object, warn: Warn): void {
   }
 }
 
-/** How many jobs of each table one statement reads, matching or not: that takes some 20 ms. */
+/** How many jobs of each table one statement reads, matching or not: that takes about 20 ms. */
 export function boundOf({ dedup_key, schedule, text, parent }: FilterParams): number {
   if (parent !== null) return 2_000
   return [dedup_key, schedule, text].every((each) => each === null) ? 20_000 : 5_000
@@ -94,7 +94,7 @@ export function isKeyed({ kinds, dedup_key }: FilterParams): boolean {
   return kinds !== null && dedup_key !== null
 }
 
-/** Ids between the two, without them. */
+/** A range of ids. Both bounds are exclusive. */
 export interface IdRange {
   readonly after: string
   readonly before: string
@@ -103,9 +103,10 @@ export interface IdRange {
 // Greater than every id: ids begin with a digit below 8.
 export const ALL_IDS: IdRange = { after: '', before: '8' }
 
-// An id is made when the job is enqueued, or earlier if the enqueue was repeated. It is later only by as much as clocks differ.
-const MADE_EARLIER = 600_000
-const MADE_LATER = 60_000
+// An id is generated when the job is enqueued, or earlier if the enqueue was repeated. It is later only by as much as
+// clocks differ.
+const MAX_ID_AGE_MS = 600_000
+const MAX_CLOCK_SKEW_MS = 60_000
 
 /**
  * Which ids can match a filter by time, for a list with `trustIds`. Ids are in the order of their time, so the
@@ -115,8 +116,8 @@ export function listedIds({ createdAfter, createdBefore, finishedBefore }: JobFi
   const until = [createdBefore, finishedBefore].flatMap((each) => each?.getTime() ?? [])
   return {
     after:
-      createdAfter === undefined ? ALL_IDS.after : idTime(createdAfter.getTime() - MADE_EARLIER),
-    before: until.length === 0 ? ALL_IDS.before : idTime(Math.min(...until) + MADE_LATER),
+      createdAfter === undefined ? ALL_IDS.after : idTime(createdAfter.getTime() - MAX_ID_AGE_MS),
+    before: until.length === 0 ? ALL_IDS.before : idTime(Math.min(...until) + MAX_CLOCK_SKEW_MS),
   }
 }
 
@@ -124,50 +125,52 @@ export function listedIds({ createdAfter, createdBefore, finishedBefore }: JobFi
  * The states of a filter. If it names none: pending if it says why they wait, otherwise all. If it names an error: dead
  * alone. Throws `InvalidOptionError`.
  */
-export function statesOf({ state: given, waiting, error }: JobFilter): readonly JobState[] {
-  const states = listOf(given) ?? (waiting === undefined ? STATES : ['pending'])
+export function statesOf({ state: value, waiting, error }: JobFilter): readonly JobState[] {
+  const states = toArray(value) ?? (waiting === undefined ? STATES : ['pending'])
   for (const state of states) {
     if (!STATES.includes(state)) {
-      throw new InvalidOptionError('state', state, `give one of ${STATES.join(', ')}`)
+      throw new InvalidOptionError('state', state, `pass one of ${STATES.join(', ')}`)
     }
   }
   return error === undefined ? states : states.filter((state) => state === 'dead')
 }
 
-function listOf<T>(value: T | readonly T[] | undefined): readonly T[] | undefined {
+function toArray<T>(value: T | readonly T[] | undefined): readonly T[] | undefined {
   if (value === undefined) return undefined
-  return isList(value) ? value : [value]
+  return isArray(value) ? value : [value]
 }
 
-function isList<T>(value: T | readonly T[]): value is readonly T[] {
+function isArray<T>(value: T | readonly T[]): value is readonly T[] {
   return Array.isArray(value)
 }
 
 const WAITING: readonly unknown[] = ['due', 'scheduled', 'retrying', 'paused', 'suspended']
 
 function waitingOrNull(filter: JobFilter): string | null {
-  const names = listOf(filter.waiting)
+  const names = toArray(filter.waiting)
   const prefix = AS_COUNTED in filter ? COUNTED_PREFIX : ''
-  const wrong = names?.find((name) => !WAITING.includes(name))
-  if (wrong === undefined)
+  const invalid = names?.find((name) => !WAITING.includes(name))
+  if (invalid === undefined)
     return names === undefined ? null : arrayText(names.map((name) => prefix + name))
-  throw new InvalidOptionError('waiting', wrong, `give one of ${WAITING.join(', ')}`)
+  throw new InvalidOptionError('waiting', invalid, `pass one of ${WAITING.join(', ')}`)
 }
 
-export function namesOrNull(option: 'kind' | 'queue', given: JobFilter['kind']): string | null {
-  const names = listOf(given)?.map((each: unknown) => nameOf(option, each, ', or a list of them'))
+export function namesOrNull(option: 'kind' | 'queue', value: JobFilter['kind']): string | null {
+  const names = toArray(value)?.map((each: unknown) =>
+    nameOf(option, each, ', or an array of them'),
+  )
   return names === undefined ? null : arrayText(names)
 }
 
 /** The name of one kind. Throws `InvalidOptionError`. */
-export function kindOption(given: unknown): string {
-  return textOption('kind', nameOf('kind', given, ''))
+export function kindOption(value: unknown): string {
+  return textOption('kind', nameOf('kind', value, ''))
 }
 
-function nameOf(option: 'kind' | 'queue', given: unknown, more: string): string {
-  const name = isNamed(given) ? given.name : given
+function nameOf(option: 'kind' | 'queue', value: unknown, more: string): string {
+  const name = isNamed(value) ? value.name : value
   if (typeof name === 'string') return name
-  throw new InvalidOptionError(option, given, `give the name of a ${option}${more}`)
+  throw new InvalidOptionError(option, value, `pass the name of a ${option}${more}`)
 }
 
 /** The names of kinds: a caller may pass the kind itself. */
@@ -189,10 +192,10 @@ function textOrNull(option: string, value: string | undefined): string | null {
   return value === undefined ? null : textOption(option, value)
 }
 
-/** A text that can be compared with stored ones. Throws `InvalidOptionError`. */
+/** A string that can be compared with stored ones. Throws `InvalidOptionError`. */
 export function textOption(option: string, value: unknown): string {
   if (typeof value !== 'string' || value.includes('\u0000')) {
-    throw new InvalidOptionError(option, value, 'pass text without U+0000')
+    throw new InvalidOptionError(option, value, 'pass a string without U+0000')
   }
   return value
 }

@@ -62,8 +62,8 @@ const JOBS = { oldest: listJobsOldest, newest: listJobsNewest }
 const KEYED = { oldest: listKeyedOldest, newest: listKeyedNewest }
 const CHILDREN = { oldest: listChildrenOldest, newest: listChildrenNewest }
 const FIRED = { oldest: listFiredOldest, newest: listFiredNewest }
-// Their rows lie all over the table, and nearly all of them match.
-const LOOK_AT_FIRED = 1_000
+// The jobs of a schedule are scattered across the table, and nearly all of them match.
+const FIRED_SCAN_SIZE = 1_000
 const FIRST_ENTRY = '-1'
 
 /** How a client reads records. */
@@ -79,13 +79,13 @@ export function createInspector(
   const toRecord = documents === 'text' ? textRecordOf : recordOf
   const toEntry = documents === 'text' ? textEntryOf : entryOf
 
-  /** Reads on until the page is full, nothing is left, or its time is over. */
+  /** Keeps reading until the page is full, nothing is left, or its time is over. */
   async function listPage<T>(
     { filter, options, itemOf }: JobWalk<T>,
     query: PageQuery,
   ): Promise<SearchedPage<T>> {
     const params = { ...filterParams(filter), bodies: hasBodies(options) }
-    const bound = filter.schedule === undefined ? boundOf(params) : LOOK_AT_FIRED
+    const bound = filter.schedule === undefined ? boundOf(params) : FIRED_SCAN_SIZE
     const isOldest = options.order === 'oldest'
     const list = statementsFor(params)
     const time = createStepTime(clock, withinOf(options))
@@ -96,21 +96,21 @@ export function createInspector(
     let seen: string | null = null
     for (;;) {
       options.signal?.throwIfAborted()
-      const left = query.limit - items.length
+      const remaining = query.limit - items.length
       const range = rangeFrom(last, isOldest, all)
       const rows = await runner().run(isOldest ? list.oldest : list.newest, {
         ...params,
         ...range,
         bound,
-        most: left + 1,
+        most: remaining + 1,
       })
       const found = rows.filter(isJobRow)
-      const taken = found.slice(0, left)
+      const taken = found.slice(0, remaining)
       items.push(...taken.map(itemOf))
-      const isFull = found.length > left
+      const isFull = found.length > remaining
       count += rows[0]?.looked_count ?? 0
       last = isFull ? (taken.at(-1)?.id ?? null) : (rows[0]?.looked_until ?? null)
-      if (isFull || last === null || left === taken.length || time.isOver()) {
+      if (isFull || last === null || remaining === taken.length || time.isOver()) {
         seen = last ?? rows[0]?.looked_last ?? seen
         const until = seen === null ? null : new Date(timeOfId(seen))
         return { items, last, looked: { count, until, ended: last === null } }
@@ -151,7 +151,7 @@ export function createInspector(
 
   return {
     async get(id, kind) {
-      // There is no record under such an id, and the database would refuse some of them.
+      // There is no record under such an id, and the database would reject some of them.
       if (!isId(id)) return null
       const [row] = await runner().run(getJob, { id })
       if (row === undefined) return null
@@ -176,13 +176,13 @@ export function createInspector(
 export async function readJournal(
   runner: Runner,
   id: string,
-  most: number = KEPT_ENTRIES,
+  limit: number = KEPT_ENTRIES,
 ): Promise<readonly JournalEntry[]> {
   const rows = await runner.run(jobJournalNewest, {
     job_id: id,
     after: FIRST_ENTRY,
     before: null,
-    most,
+    most: limit,
   })
   return rows
     .map(entryOf)
@@ -190,7 +190,7 @@ export async function readJournal(
     .toReversed()
 }
 
-/** Which jobs a list reads, and what it makes of a row. */
+/** Which jobs a list reads, and how it converts a row. */
 interface JobWalk<T> {
   readonly filter: JobFilter
   readonly options: JobListOptions | SummaryListOptions
@@ -229,12 +229,16 @@ function withinOf({ within }: Pick<JobListOptions, 'within'>): number {
 
 function hasBodies({ bodies = true }: { readonly bodies?: unknown }): boolean {
   if (typeof bodies === 'boolean') return bodies
-  throw new InvalidOptionError('bodies', bodies, 'give false to leave them out')
+  throw new InvalidOptionError('bodies', bodies, 'pass false to leave them out')
 }
 
 function trustsIds({ trustIds = false }: { readonly trustIds?: unknown }): boolean {
   if (typeof trustIds === 'boolean') return trustIds
-  throw new InvalidOptionError('trustIds', trustIds, 'give true to look for times by the ids')
+  throw new InvalidOptionError(
+    'trustIds',
+    trustIds,
+    'pass true to search by the timestamps in the ids',
+  )
 }
 
 const LIST_OPTIONS = ['order', 'limit', 'cursor', 'signal']
@@ -244,7 +248,7 @@ export function checkListOptions(options: ListOptions, more: readonly string[] =
   checkOptions('list options', options, [...LIST_OPTIONS, ...more])
   const { order } = options
   if (order !== undefined && order !== 'newest' && order !== 'oldest') {
-    throw new InvalidOptionError('order', order, "give 'newest' or 'oldest'")
+    throw new InvalidOptionError('order', order, "pass 'newest' or 'oldest'")
   }
   return options
 }

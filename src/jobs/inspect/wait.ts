@@ -24,9 +24,9 @@ import { announceWaits, endedJobs } from './wait-statements.ts'
 import type { FinishedJob, JobRecord } from '../define/kind.ts'
 
 export interface WaitOptions {
-  /** Rejects with `WaitTimeoutError` after this time. Default: waits for ever. */
+  /** Rejects with `WaitTimeoutError` after this time. Default: waits forever. */
   timeout?: Duration | undefined
-  /** Ends the waiting and rejects with its reason. The job goes on. */
+  /** Aborts the wait and rejects with its reason. The job continues. */
   signal?: AbortSignal | undefined
 }
 
@@ -37,7 +37,7 @@ export interface WaitContext {
   readonly get: (id: string) => Promise<JobRecord | null>
 }
 
-/** Waits until a job has ended, and answers its record. */
+/** Waits until a job has ended, and returns its record. */
 export async function waitForEnd(
   id: unknown,
   options: WaitOptions,
@@ -67,7 +67,7 @@ export async function waitUntil<T>(
   { clock, watch }: Omit<WaitContext, 'get'>,
 ): Promise<T> {
   if (options.signal?.aborted === true) await pauseBriefly()
-  if (!isId(id)) throw new InvalidOptionError('id', id, 'pass the id that enqueue() answered')
+  if (!isId(id)) throw new InvalidOptionError('id', id, 'pass the id that enqueue() returned')
   const timeoutMs = options.timeout === undefined ? null : milliseconds('timeout', options.timeout)
   const over = new AbortController()
   const stop = timeoutMs === null ? undefined : clock.after(timeoutMs, () => over.abort())
@@ -88,7 +88,7 @@ export async function waitUntil<T>(
 
 function timeoutError(id: string, ms: number, step: AwaitedStep | undefined): WaitTimeoutError {
   if (step === undefined) return new WaitTimeoutError(id, ms)
-  const text = `the step ${shown(step.name)} of job ${id} had no result after ${ms} ms; the job goes on. Wait again, pass a longer \`timeout\`, or see why with jobs.steps() and jobs.explain().`
+  const text = `the step ${shown(step.name)} of job ${id} had no result after ${ms} ms; the job continues. Wait again, pass a longer \`timeout\`, or see why with jobs.steps() and jobs.explain().`
   return new WaitTimeoutError(id, ms, text)
 }
 
@@ -101,13 +101,16 @@ function hasEnded(job: JobRecord): job is FinishedJob {
  * workers remember that (`worker/settle/end-notices.ts`) and send a notification when they have settled it. So a
  * job that no client waits for costs nothing. Without a notification (after a cancel, a recovery or an expiry, or
  * if the worker missed the announcement) the client finds the end by polling: after 20 ms, then less and less
- * often, at last once a second. One statement checks all jobs that the client waits for.
+ * often, finally once a second. One statement checks all jobs that the client waits for.
  *
  * Recording a step sends no notification, so that it costs nothing extra. While a caller waits for a step, the
  * client therefore polls more often, with one more statement for all such steps.
  */
 export interface EndWatch {
-  /** Resolves when the job or its `step` has ended, or `signal` aborts. Rejects when the client closes or the database refuses. */
+  /**
+   * Resolves when the job or its `step` has ended, or `signal` aborts. Rejects when the client closes or the query
+   * fails permanently.
+   */
   ended(id: string, signal: AbortSignal, step?: AwaitedStep): Promise<void>
   close(): void
 }
@@ -128,45 +131,45 @@ interface Waiter {
 }
 
 const POLL_FAILED = 'jobs.wait() could not check its jobs. Millrace tries again.'
-const FIRST_PAUSE = 20
-const LONGEST_PAUSE = 1_000
+const MIN_POLL_INTERVAL_MS = 20
+const MAX_POLL_INTERVAL_MS = 1_000
 // With this factor a result is late by about a tenth of the time that the caller has waited.
-const STEP_PAUSE_FACTOR = 1.1
-const MAX_STEP_PAUSE = 250
+const STEP_POLL_FACTOR = 1.1
+const MAX_STEP_POLL_INTERVAL_MS = 250
 
 export function createEndWatch(options: EndWatchOptions): EndWatch {
   const { clock, runner } = options
   const waiters = new Set<Waiter>()
   const sleeper = createSleeper(clock)
   let unsubscribe: (() => void) | undefined
-  let isLooking = false
+  let isPolling = false
   let isClosed = false
-  let pause = FIRST_PAUSE
-  let newcomers: string[] = []
+  let intervalMs = MIN_POLL_INTERVAL_MS
+  let unannounced: string[] = []
 
   /** Polls while there are jobs to wait for. */
-  async function look(): Promise<void> {
-    isLooking = true
+  async function poll(): Promise<void> {
+    isPolling = true
     while (waiters.size > 0) {
       try {
-        await lookOnce()
+        await pollOnce()
       } catch (error) {
-        if (passes(error)) options.warn(POLL_FAILED, { error: String(error) })
+        if (isTransient(error)) options.warn(POLL_FAILED, { error: String(error) })
         else rejectAll(error)
       }
-      if (waiters.size > 0) await sleeper.sleep(pause)
-      pause = [...waiters].some(({ step }) => step !== undefined)
-        ? Math.min(MAX_STEP_PAUSE, Math.round(pause * STEP_PAUSE_FACTOR))
-        : Math.min(LONGEST_PAUSE, pause * 2)
+      if (waiters.size > 0) await sleeper.sleep(intervalMs)
+      intervalMs = [...waiters].some(({ step }) => step !== undefined)
+        ? Math.min(MAX_STEP_POLL_INTERVAL_MS, Math.round(intervalMs * STEP_POLL_FACTOR))
+        : Math.min(MAX_POLL_INTERVAL_MS, intervalMs * 2)
     }
-    isLooking = false
+    isPolling = false
   }
 
   // Announce first, then check: so a job that ends after the check was announced before.
-  async function lookOnce(): Promise<void> {
-    if (newcomers.length > 0) {
-      const ids = newcomers
-      newcomers = []
+  async function pollOnce(): Promise<void> {
+    if (unannounced.length > 0) {
+      const ids = unannounced
+      unannounced = []
       await runner().run(announceWaits, { ids: arrayOf(ids), hint_until: options.hintUntil() })
     }
     await checkSteps()
@@ -210,13 +213,13 @@ export function createEndWatch(options: EndWatchOptions): EndWatch {
       if (isClosed) return Promise.reject(new ClosedError())
       if (signal.aborted) return Promise.resolve()
       subscribe()
-      const { promise, waiter: ofJob } = newWaiter(id, signal)
+      const { promise, waiter: ofJob } = createWaiter(id, signal)
       const waiter = { ...ofJob, step }
       waiters.add(waiter)
-      newcomers.push(id)
-      pause = FIRST_PAUSE
+      unannounced.push(id)
+      intervalMs = MIN_POLL_INTERVAL_MS
       sleeper.wake()
-      if (!isLooking) void runDetached(look)
+      if (!isPolling) void runDetached(poll)
       return promise.finally(() => {
         waiters.delete(waiter)
         if (waiters.size === 0) sleeper.wake()
@@ -231,7 +234,7 @@ export function createEndWatch(options: EndWatchOptions): EndWatch {
   }
 }
 
-function newWaiter(
+function createWaiter(
   id: string,
   signal: AbortSignal,
 ): { readonly promise: Promise<void>; readonly waiter: Waiter } {
@@ -255,8 +258,8 @@ function newWaiter(
   return { promise, waiter }
 }
 
-// The next poll comes anyway. An error that will not pass rejects all waiting calls.
-function passes(error: unknown): boolean {
+// The next poll comes anyway. A permanent error rejects all waiting calls.
+function isTransient(error: unknown): boolean {
   return error instanceof DatabaseError && (isOutage(error) || error.sqlstate === null)
 }
 

@@ -16,7 +16,7 @@ export interface Relatives {
   notifyParents(children: readonly string[]): Promise<void>
   /** Cancels the children of those parents that have ended, and their children too. */
   cancelChildren(parents: readonly string[]): Promise<void>
-  /** Checks the next open children. Answers whether there are more behind them, and whether any needed work. */
+  /** Checks the next open children. Returns whether there are more after them, and whether any needed work. */
   scan(): Promise<{ readonly hasMore: boolean; readonly hasFound: boolean }>
 }
 
@@ -24,20 +24,20 @@ export interface RelativesOptions {
   readonly runner: Runner
   readonly hintUntil: () => string
   readonly events?: JobEvents | undefined
-  /** Asked between two statements. What is left then is found by a scan. */
+  /** Checked between two statements. What is left then is found by a scan. */
   readonly isStopped: () => boolean
-  /** A parent has got a signal. */
+  /** A parent has received a signal. */
   readonly onNotified?: (() => void) | undefined
 }
 
 // One more than is promised, so that 10 000 need no second scan.
-const SCANNED = 10_001
-const BEGINNING: ScanPosition = { parent_id: '', name: '', position: 0 }
+const SCAN_SIZE = 10_001
+const START_POSITION: ScanPosition = { parent_id: '', name: '', position: 0 }
 const CANCEL = { most: 1_000, states: '{pending,running}', by: null, why: 'its parent has ended' }
 
 export function createRelatives(options: RelativesOptions): Relatives {
   const { runner, hintUntil, events, isStopped } = options
-  let scannedTo = BEGINNING
+  let scannedTo = START_POSITION
 
   async function notify(children: readonly string[]): Promise<void> {
     const params = { ids: idsText(children), hint_until: hintUntil() }
@@ -69,9 +69,9 @@ export function createRelatives(options: RelativesOptions): Relatives {
     notifyParents: notify,
     cancelChildren: cancel,
     async scan() {
-      const [row] = await runner.run(scanChildren, { ...scannedTo, most: SCANNED })
-      const hasMore = row?.looked_at === SCANNED
-      scannedTo = hasMore ? row : BEGINNING
+      const [row] = await runner.run(scanChildren, { ...scannedTo, most: SCAN_SIZE })
+      const hasMore = row?.looked_at === SCAN_SIZE
+      scannedTo = hasMore ? row : START_POSITION
       if (row === undefined) return { hasMore, hasFound: false }
       await follow(row)
       return { hasMore, hasFound: (row.children ?? row.parents) !== null }
@@ -79,7 +79,9 @@ export function createRelatives(options: RelativesOptions): Relatives {
   }
 }
 
-/** Emits an event for each job that a cancel has ended, and returns their ids. Running jobs were only asked to end. */
+/**
+ * Emits an event for each job that a cancel has ended, and returns their ids. Running jobs only got a cancel request.
+ */
 export function emitCancelled(
   events: JobEvents | undefined,
   rows: readonly CancelledRow[],

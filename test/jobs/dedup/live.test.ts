@@ -10,7 +10,7 @@ import { until } from '../../support/until.ts'
 const input = typed<{ n: number }>()
 const sync = defineJob('sync', { input, dedup: { key: 'k', scope: 'live' } })
 
-test('with live scope an enqueue during the run is answered kept, with the id of the running job', async () => {
+test('with live scope an enqueue during the run returns kept, with the id of the running job', async () => {
   await using t = await setup()
   const runs = gate()
   await using worker = t.mill.worker().handle(sync, ({ n }) => runs.enter(String(n)))
@@ -122,29 +122,29 @@ test('with many sessions that enqueue one key, and jobs of 0 ms, no two jobs are
   await using t = await setup()
   const clients = await Promise.all([1, 2, 3].map(() => setup({ schema: t.schema })))
   let live = 0
-  let most = 0
+  let maxLive = 0
   await using worker = t.mill.worker().handle(sync, async () => {
     live += 1
-    most = Math.max(most, live)
+    maxLive = Math.max(maxLive, live)
     await new Promise((resolve) => {
       setImmediate(resolve)
     })
     live -= 1
   })
   await worker.start()
-  const answers = await Promise.all(
+  const results = await Promise.all(
     clients.map(async ({ mill }) => {
       const ids: string[] = []
       for (let n = 0; n < 60; n += 1) ids.push((await mill.enqueue(sync, { n })).id)
       return ids
     }),
   )
-  expect(answers.flat().filter((id) => id.length === 26)).toHaveLength(180)
-  expect(most).toBe(1)
+  expect(results.flat().filter((id) => id.length === 26)).toHaveLength(180)
+  expect(maxLive).toBe(1)
   await Promise.all(clients.map((client) => client.close()))
 })
 
-test('a run that enqueues its own key is not answered with itself', async () => {
+test('a run that enqueues its own key does not get its own job back', async () => {
   await using t = await setup()
   const runs: number[] = []
   await using worker = t.mill.worker().handle(sync, async ({ n }, run) => {

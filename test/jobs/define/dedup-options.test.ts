@@ -61,7 +61,7 @@ test('a new job merges with the oldest pending job of its key', async () => {
   expect(await t.mill.enqueue(page, { n: 3, key: 'a' })).toMatchObject({ id: oldest.id })
 })
 
-test('a new job does not merge with an expired one, but moves it to its end', async () => {
+test('a new job does not merge with an expired one, but ends it', async () => {
   await using t = await manualSetup()
   const old = await t.mill.enqueue(page, { n: 1, key: 'a' }, { expires: '1s' })
   t.clock.advance(1_000)
@@ -88,7 +88,7 @@ test('a job that expires during the merge decision is not merged with, and stops
   expect(await t.mill.jobs.get(id)).toMatchObject({ state: 'pending', input: { n: 2 } })
 })
 
-test('an enqueue that inserted or merged is answered kept when it is repeated', async () => {
+test('an enqueue that inserted or merged returns kept when it is repeated', async () => {
   await using t = await setup()
   const first = await t.mill.enqueue(page, { n: 1, key: 'a' })
   const merged = await t.mill.enqueue(page, { n: 2, key: 'a' })
@@ -123,12 +123,12 @@ test.each<readonly [what: string, text: string, outcome: string]>([
   await using other = await setup({ schema: t.schema, database: proxy.url, wake: 'poll' })
   if (what === 'merged') await t.mill.enqueue(page, { n: 1, key: 'a' })
   const lost = proxy.loseAnswer(text)
-  const answer = await other.mill.enqueue(page, { n: 2, key: 'a' })
+  const result = await other.mill.enqueue(page, { n: 2, key: 'a' })
   await lost
-  expect(answer.outcome).toBe(outcome)
+  expect(result.outcome).toBe(outcome)
   expect(await payloads(t)).toEqual([{ n: 2, key: 'a' }])
   const { rows } = await t.sql.query('select asked_id from journal')
-  expect(rows).toEqual(what === 'merged' ? [{ asked_id: answer.asked }] : [])
+  expect(rows).toEqual(what === 'merged' ? [{ asked_id: result.asked }] : [])
 })
 
 test('of many first enqueues of a key one inserts the job, though another is rolled back', async () => {
@@ -140,10 +140,10 @@ test('of many first enqueues of a key one inserts the job, though another is rol
   const calls = clients.map((client, n) => client.mill.enqueue(page, { n, key: 'a' }))
   await untilBlocked(t.sql, clients.length)
   await held.query('rollback')
-  const answers = await Promise.all(calls)
-  const [first] = answers
-  expect(answers.map(({ id }) => id)).toEqual(Array(5).fill(first?.id))
-  expect(answers.filter(({ outcome }) => outcome === 'inserted')).toHaveLength(1)
+  const results = await Promise.all(calls)
+  const [first] = results
+  expect(results.map(({ id }) => id)).toEqual(Array(5).fill(first?.id))
+  expect(results.filter(({ outcome }) => outcome === 'inserted')).toHaveLength(1)
   expect(await places(t.sql, t.schema)).toMatchObject({ jobs: 1, ready: 1 })
   await Promise.all(clients.map((client) => client.close()))
 })
@@ -160,7 +160,7 @@ test('an enqueue that waits for another of its key delays no other key of its cl
   expect(await waiting).toMatchObject({ outcome: 'replaced' })
 })
 
-test('nor do more waiting enqueues than there are connections, however many run at once', async () => {
+test('waiting enqueues delay no other key, even if there are more of them than connections', async () => {
   await using t = await setup()
   const held = await t.session()
   const blocked = ['a', 'b', 'c', 'd', 'e', 'f']
@@ -191,26 +191,26 @@ test('a run that returns does not wait for an uncommitted job of its key, nor do
     failing,
   )
   const held = await t.session()
-  let isAsked: (() => void) | undefined
-  const asked = new Promise<void>((resolve) => {
-    isAsked = resolve
+  let release: (() => void) | undefined
+  const released = new Promise<void>((resolve) => {
+    release = resolve
   })
   await using worker = t.mill.worker({ concurrency: 30 }).handle(page, async () => {
-    await asked
+    await released
     throw new Error('not today')
   })
   await worker.start()
   await until(async () => (await places(t.sql, t.schema)).leases === 21)
   await held.query('begin')
   const uncommitted = await t.mill.in(held).enqueue(page, { n: 2, key: 'a' })
-  isAsked?.()
+  release?.()
   await until(async () => (await places(t.sql, t.schema)).ready === 21)
   await held.query('commit')
   expect(uncommitted.outcome).toBe('inserted')
   const ids = [first, ...rest].map(({ id }) => id)
   const { rows } = await t.sql.query('select job_id from ready where job_id = any ($1)', [ids])
   expect(rows).toHaveLength(21)
-  // Both of the key are there; the oldest takes what comes next.
+  // Both jobs of the key exist. The oldest takes the next merge.
   expect(await t.mill.enqueue(page, { n: 3, key: 'a' })).toMatchObject({ id: first.id })
 })
 

@@ -59,7 +59,7 @@ test('waits, run times and deaths are counted', async () => {
   expect(total.waitMs).toEqual({ p50: 3_750, p95: 4_875, p99: 4_975 })
 })
 
-test('the run of a worker is measured from its begin to the end of its handler', async () => {
+test('the run of a worker is measured from its start to the end of its handler', async () => {
   await using t = await manualSetup()
   const { mill, clock, sql } = t
   await mill.enqueue(visit)
@@ -126,20 +126,20 @@ test('rates and totals are the same before and after the counts are summed', asy
   await count(sql, NOON - 10 * MINUTE, 1)
   await count(sql, NOON - 20 * HOUR, 2)
   await count(sql, NOON - 20 * 24 * HOUR, 3)
-  const look = async () => {
+  const read = async () => {
     const series: RateSeries[] = []
     for (const last of ['1h', '24h', '30d'] as const) {
       series.push((await mill.jobs.rates({ last })).total)
     }
     return { series, totals: await mill.jobs.totals() }
   }
-  const before = await look()
+  const before = await read()
   expect(await sum(t, sql)).toBe(3)
-  expect(await look()).toEqual(before)
+  expect(await read()).toEqual(before)
   expect(before.series.map(({ enqueued }) => sumOf(enqueued))).toEqual([1, 3, 6])
 })
 
-test('totals never fall while counts are written, summed and forgotten', async () => {
+test('totals never fall while counts are written, summed and pruned', async () => {
   await using t = await manualSetup()
   await using executor = await executorOn(t, t.clock)
   const [writer, worker] = [await t.session(), await t.session()]

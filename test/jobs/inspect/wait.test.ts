@@ -35,19 +35,19 @@ test('a wait for a job that has ended resolves at once, with its result', async 
 test('a notification ends the wait: no clock has to move', async () => {
   await using bench = await manualSetup()
   const { mill, schema } = bench
-  const door = gate()
+  const runs = gate()
   const worker = mill.worker().handle(add, async () => {
-    await door.enter('run')
+    await runs.enter('run')
     return 0
   })
   await worker.start()
   const ids = await mill.enqueueMany(add, [[1], [2]])
-  await until(() => door.now === 2)
+  await until(() => runs.now === 2)
   using statements = watchStatements(schema)
   const waits = ids.map(({ id }) => mill.jobs.wait(id))
   await until(() => statements.count('ended_jobs') > 0)
   await statements.quiet(500)
-  door.open()
+  runs.open()
   expect(await Promise.all(waits)).toMatchObject([{ state: 'completed' }, { state: 'completed' }])
 })
 
@@ -102,7 +102,7 @@ test('all waits of one client are checked in one statement, less and less often'
   expect(await Promise.all(waits)).toHaveLength(100)
 })
 
-test('a wait rejects after its timeout, and the job goes on', async () => {
+test('a wait rejects after its timeout, and the job continues', async () => {
   await using bench = await manualSetup()
   const { mill, clock, schema } = bench
   const { id } = await mill.enqueue(add, [1])
@@ -151,7 +151,7 @@ test('closing a client rejects its waits, and leaves no timer', async () => {
   expect(clock.timers).toBe(0)
 })
 
-test('a wait refuses an invalid kind, an invalid id and an invalid option', async () => {
+test('a wait rejects an invalid kind, an invalid id and an invalid option', async () => {
   await using bench = await setup()
   const { mill } = bench
   await expect(mill.jobs.wait('x')).rejects.toThrow(InvalidOptionError)
