@@ -40,12 +40,13 @@ export function createEnqueuedChecks(client: () => Mill): EnqueuedChecks {
     async assertEnqueued(kind, part) {
       const jobs = await pending(kind)
       const [found] = matching(jobs, part)
-      if (found === undefined) throw failure(`a pending job "${kind.name}"`, part, jobs)
+      if (found === undefined)
+        throw createAssertionError(`a pending job "${kind.name}"`, part, jobs)
       return found
     },
     async assertNotEnqueued(kind, part) {
       const found = matching(await pending(kind), part)
-      if (found.length > 0) throw failure(`no pending job "${kind.name}"`, part, found)
+      if (found.length > 0) throw createAssertionError(`no pending job "${kind.name}"`, part, found)
     },
   }
 }
@@ -58,19 +59,24 @@ function hasPart(value: unknown, part: unknown): boolean {
   if (typeof part !== 'object' || part === null) return value === part
   if (typeof value !== 'object' || value === null || lengthOf(value) !== lengthOf(part))
     return false
-  return Object.entries(part).every(([key, member]) => hasPart(Reflect.get(value, key), member))
+  return Object.entries(part).every(([key, expected]) => hasPart(Reflect.get(value, key), expected))
 }
 
 function lengthOf(value: object): number | undefined {
   return Array.isArray(value) ? value.length : undefined
 }
 
-function failure(expected: string, part: unknown, jobs: readonly PendingJob[]): AssertionError {
-  const withPart = part === undefined ? '' : ` with ${shown(part)}`
-  const found = jobs.length === 0 ? 'none of this kind' : shown(jobs.map(({ input }) => input))
+function createAssertionError(
+  expected: string,
+  part: unknown,
+  jobs: readonly PendingJob[],
+): AssertionError {
+  const withPart = part === undefined ? '' : ` with ${formatValue(part)}`
+  const found =
+    jobs.length === 0 ? 'none of this kind' : formatValue(jobs.map(({ input }) => input))
   return new AssertionError({ message: `expected ${expected}${withPart}, but found ${found}` })
 }
 
-function shown(value: unknown): string {
+function formatValue(value: unknown): string {
   return inspect(value, { depth: 6, maxArrayLength: 10, maxStringLength: 200 })
 }

@@ -11,9 +11,9 @@ export function withForwarding<Own extends object, Target extends object>(
   for (const key of [...Reflect.ownKeys(first), ...Reflect.ownKeys(Object.getPrototypeOf(first))]) {
     if (key in own) continue
     const get = (): unknown => Reflect.get(current(), key)
-    const value = (...values: unknown[]): unknown => Reflect.apply(Object(get()), current(), values)
-    const member = typeof get() === 'function' ? { value, writable: true } : { get }
-    Object.defineProperty(own, key, { ...member, configurable: true, enumerable: true })
+    const value = (...args: unknown[]): unknown => Reflect.apply(Object(get()), current(), args)
+    const descriptor = typeof get() === 'function' ? { value, writable: true } : { get }
+    Object.defineProperty(own, key, { ...descriptor, configurable: true, enumerable: true })
   }
   // oxlint-disable-next-line typescript/no-unsafe-type-assertion -- the loop has added the members
   return own as Own & Target

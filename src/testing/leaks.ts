@@ -35,7 +35,7 @@ select 'consumer', consumer, stream, null from millrace.consumers where holder i
 order by 1, 2, 3`,
 )
 
-const MOST_SHOWN = 20
+const MAX_SHOWN = 20
 
 export async function findLeaks(test: TestClient, options: LeakOptions = {}): Promise<Leak[]> {
   checkOptions('leaks()', options, ['ignore'])
@@ -60,8 +60,8 @@ export async function findLeaks(test: TestClient, options: LeakOptions = {}): Pr
 export async function assertNoLeaks(test: TestClient, options?: LeakOptions): Promise<void> {
   const leaks = await findLeaks(test, options)
   if (leaks.length === 0) return
-  const lines = leaks.slice(0, MOST_SHOWN).map(({ message }) => message)
-  if (leaks.length > MOST_SHOWN) lines.push(`and ${leaks.length - MOST_SHOWN} more`)
+  const lines = leaks.slice(0, MAX_SHOWN).map(({ message }) => message)
+  if (leaks.length > MAX_SHOWN) lines.push(`and ${leaks.length - MAX_SHOWN} more`)
   throw new AssertionError({ message: ['the test has left behind:', ...lines].join('\n  ') })
 }
 

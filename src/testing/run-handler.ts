@@ -42,7 +42,7 @@ export interface RunHandlerOptions<K extends JobKind = JobKind> {
   maxPayload?: number | undefined
 }
 
-interface Surroundings extends Pick<RunHandlerOptions, 'signal'> {
+interface RunEnvironment extends Pick<RunHandlerOptions, 'signal'> {
   readonly now: number
   readonly maxPayload: number
   readonly history: readonly JournalEntry[]
@@ -89,12 +89,12 @@ export async function runHandler<K extends JobKind>(
   if (signal !== undefined && typeof signal?.addEventListener !== 'function') {
     throw new InvalidOptionError('signal', signal, 'pass an AbortSignal.')
   }
-  const failures = countFrom(0, 'failures', options.failures)
-  const run = countFrom(failures + 1, 'number', options.number)
+  const failures = checkInteger(0, 'failures', options.failures)
+  const run = checkInteger(failures + 1, 'number', options.number)
   const now = options.now === undefined ? machineTime() : instant('now', options.now)
   const { maxPayload } = openSettings({ maxPayload: options.maxPayload }, false)
-  const prepare: Surroundings['prepare'] = (ofKind, value, given) =>
-    prepareJob(ofKind, value, { options: given, now, maxPayload })
+  const prepare: RunEnvironment['prepare'] = (ofKind, value, enqueueOptions) =>
+    prepareJob(ofKind, value, { options: enqueueOptions, now, maxPayload })
   const row = rowOf(await prepare(kind, input, {}), now)
   if (carry !== null) row.carry = encodeCarry(definition, carry)
   return reportOf(
@@ -112,9 +112,9 @@ export async function runHandler<K extends JobKind>(
 function execute(
   row: ClaimedRow,
   handled: HandledKind,
-  surroundings: Surroundings,
+  environment: RunEnvironment,
 ): Promise<Written> {
-  const { now, history, signal } = surroundings
+  const { now, history, signal } = environment
   // Real timers, so that a `timeout` ends a handler that hangs.
   const timers = createDatabaseClock()
   const clock = { now: () => now, elapsed: timers.elapsed, after: timers.after }
@@ -137,15 +137,15 @@ function execute(
         return true
       },
       progress: (_run, reported) => void (progress = reported),
-      prepareJob: surroundings.prepare,
+      prepareJob: environment.prepare,
       transact: needsDatabase,
       clock,
-      maxPayload: surroundings.maxPayload,
+      maxPayload: environment.maxPayload,
       signalListeners: new Map(),
-      onMistake: nothing,
-      onDeferFailure: nothing,
+      onMistake: noop,
+      onDeferFailure: noop,
       isTestKit: true,
-      lateHandlers: { patienceFor: () => SUSPEND_AFTER, wentOn: nothing },
+      lateHandlers: { patienceFor: () => SUSPEND_AFTER, wentOn: noop },
       // The log is empty, and no later run reads it.
       steps: {
         read: async () => ({ rows: [], lostRuns: [] }),
@@ -158,7 +158,7 @@ function execute(
         retryChildren: needsDatabase,
       },
       refused: async (job, _kind, error) => afterRefusal(job, error, 0),
-      storedValues: createStoredValues(() => nothing),
+      storedValues: createStoredValues(() => noop),
     }
     const abort = (): void => run.abort(signal?.reason)
     const run = makeRun(row, handled, {
@@ -171,9 +171,9 @@ function execute(
         if (end.type === 'update') resolve({ ...end, carry, progress })
         else reject(new LeaseLostError(row.job_id, row.run))
       },
-      onAborted: nothing,
-      onWritten: nothing,
-      onRefused: nothing,
+      onAborted: noop,
+      onWritten: noop,
+      onRefused: noop,
     })
     signal?.addEventListener('abort', abort)
     run.begin(now)
@@ -181,9 +181,9 @@ function execute(
   }).finally(timers.close)
 }
 
-function countFrom(least: number, option: string, value: number = least): number {
-  if (Number.isInteger(value) && value >= least) return value
-  throw new InvalidOptionError(option, value, `pass a whole number from ${least} up.`)
+function checkInteger(min: number, option: string, value: number = min): number {
+  if (Number.isInteger(value) && value >= min) return value
+  throw new InvalidOptionError(option, value, `pass a whole number from ${min} up.`)
 }
 
-function nothing(): void {}
+function noop(): void {}

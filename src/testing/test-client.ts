@@ -35,7 +35,7 @@ export interface TestClientSetup {
 }
 
 // In real milliseconds: how long a closing client waits for a handler that does not end.
-const PATIENCE = 500
+const CLOSE_TIMEOUT_MS = 500
 
 // To check the tables again would take as long as a short test.
 const checked = new WeakSet<TestNamespace>()
@@ -78,7 +78,7 @@ export async function startTestClient(setup: TestClientSetup): Promise<TestClien
     async close() {
       closed.abort(new ClosedError())
       // Grace periods would never end on a clock that stands still.
-      const timer = setInterval(() => clock.leap(GRACE), PATIENCE)
+      const timer = setInterval(() => clock.leap(GRACE), CLOSE_TIMEOUT_MS)
       await drain?.catch(() => undefined)
       await client.close().finally(() => {
         clearInterval(timer)

@@ -12,8 +12,8 @@ import { drain } from './drain/drain.ts'
 import { createEnqueuedChecks } from './enqueued.ts'
 import { withForwarding } from './forwarding.ts'
 import { assertNoLeaks, findLeaks } from './leaks.ts'
-import { takeEmbedded } from './namespace/embedded.ts'
-import { takeSchema } from './namespace/schemas.ts'
+import { acquireEmbedded } from './namespace/embedded.ts'
+import { acquireSchema } from './namespace/schemas.ts'
 import { startTestClient } from './test-client.ts'
 
 const OPTIONS = ['now', 'database', 'onTime', 'logger', 'maxPayload', 'tracing', 'events']
@@ -35,17 +35,19 @@ export async function testMill(options: TestMillOptions = {}): Promise<TestMill>
     throw new InvalidOptionError('onTime', onTime, 'pass a function of the new time.')
   }
   const settings = openSettings({ ...others, logger, migrate: 'auto' }, false)
-  const namespace = await (database === 'memory:' ? takeEmbedded() : takeSchema(database))
+  const namespace = await (database === 'memory:' ? acquireEmbedded() : acquireSchema(database))
   const setup = { namespace, settings, start, onTime }
   let current = await startTestClient(setup).catch(async (error: unknown) => {
     await namespace.release()
     throw error
   })
-  const inTurn = createTurns()
+  const serialize = createTurns()
   let closing: Promise<void> | undefined
 
   function close(): Promise<void> {
-    closing ??= inTurn(() => closeInOrder([() => [current.close()], () => [namespace.release()]]))
+    closing ??= serialize(() =>
+      closeInOrder([() => [current.close()], () => [namespace.release()]]),
+    )
     return closing
   }
 
@@ -56,13 +58,13 @@ export async function testMill(options: TestMillOptions = {}): Promise<TestMill>
     },
     schema: namespace.schema,
     advance: (by) => current.moveTo(timeAfter(current.clock.now(), by)),
-    drain: (handlers, given) => drain(current, handlers, given),
-    leaks: (given) => findLeaks(current, given),
-    assertNoLeaks: (given) => assertNoLeaks(current, given),
+    drain: (handlers, callOptions) => drain(current, handlers, callOptions),
+    leaks: (callOptions) => findLeaks(current, callOptions),
+    assertNoLeaks: (callOptions) => assertNoLeaks(current, callOptions),
     async reset() {
       if (closing !== undefined) throw new ClosedError()
       // A new client, because a client remembers paused queues, offsets and more.
-      await inTurn(async () => {
+      await serialize(async () => {
         await current.close()
         await namespace.empty()
         current = await startTestClient(setup)

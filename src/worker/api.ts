@@ -88,9 +88,9 @@ class JobWorker implements Worker<string> {
   readonly #parts: WorkerParts
   readonly #options: CheckedWorkerOptions
   #kinds: ReadonlyMap<string, HandledKind> = new Map()
-  #working: RunningWorker | undefined
+  #runningWorker: RunningWorker | undefined
   #stopping: Promise<void> | undefined
-  #ended: () => void = () => undefined
+  #resolveEnd: () => void = () => undefined
   readonly #end: Promise<void>
 
   constructor(parts: WorkerParts) {
@@ -98,12 +98,12 @@ class JobWorker implements Worker<string> {
     this.#parts = parts
     this.#options = checkWorkerOptions(parts.options)
     this.#end = new Promise((resolve) => {
-      this.#ended = resolve
+      this.#resolveEnd = resolve
     })
   }
 
   get running(): readonly JobAtWork[] {
-    return this.#working?.running ?? []
+    return this.#runningWorker?.running ?? []
   }
 
   handle(kind: JobKind, handler: unknown, options?: HandlerOptions): this {
@@ -132,12 +132,17 @@ class JobWorker implements Worker<string> {
         'give the worker one with handle() or use() before start()',
       )
     }
-    if (this.#working !== undefined) return
+    if (this.#runningWorker !== undefined) return
     const context = this.#parts.context()
     const warn = createWarn(context.executor)
     for (const text of ineffectiveOptions(this.#options, this.#kinds))
       warn(text, { worker: this.id })
-    this.#working = runDetached(startWorker, this.id, setupOf(this.#options, this.#kinds), context)
+    this.#runningWorker = runDetached(
+      startWorker,
+      this.id,
+      setupOf(this.#options, this.#kinds),
+      context,
+    )
   }
 
   stop(options: { grace?: Duration | undefined } = {}): Promise<void> {
@@ -145,7 +150,7 @@ class JobWorker implements Worker<string> {
     const graceMs =
       grace === undefined ? this.#options.graceMs : milliseconds('grace', grace, { zero: true })
     if (this.#stopping === undefined) this.#stopping = stopping.track(this.#stop(graceMs))
-    else this.#working?.stopNow()
+    else this.#runningWorker?.stopNow()
     return this.#stopping
   }
 
@@ -175,15 +180,15 @@ class JobWorker implements Worker<string> {
 
   async #stop(graceMs: number): Promise<void> {
     try {
-      await this.#working?.stop(graceMs)
+      await this.#runningWorker?.stop(graceMs)
     } finally {
       this.#parts.onStopped()
-      this.#ended()
+      this.#resolveEnd()
     }
   }
 
   #add(handled: HandledKind): void {
-    if (this.#working !== undefined) {
+    if (this.#runningWorker !== undefined) {
       throw new InvalidOptionError(
         'handler',
         handled.kind.name,

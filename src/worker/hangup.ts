@@ -18,12 +18,12 @@ export function outlivesTerminal(): boolean {
 const SIGHUP = 1n
 
 function ignoredSignals(path: string): bigint {
-  const [, bits = '0'] = /^SigIgn:\s*([0-9a-f]+)$/m.exec(textOf(path)) ?? []
+  const [, bits = '0'] = /^SigIgn:\s*([0-9a-f]+)$/m.exec(readText(path)) ?? []
   return BigInt(`0x${bits}`)
 }
 
 function isInputWriteOnly(): boolean {
-  const [, flags = '0'] = /^flags:\s*([0-7]+)$/m.exec(textOf('/proc/self/fdinfo/0')) ?? []
+  const [, flags = '0'] = /^flags:\s*([0-7]+)$/m.exec(readText('/proc/self/fdinfo/0')) ?? []
   return (Number.parseInt(flags, 8) & ACCESS) === WRITE_ONLY
 }
 
@@ -31,7 +31,7 @@ const ACCESS = 3
 const WRITE_ONLY = 1
 
 /** Empty where the system has no such file. */
-function textOf(path: string): string {
+function readText(path: string): string {
   try {
     return readFileSync(path, 'utf8')
   } catch {

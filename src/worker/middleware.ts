@@ -36,12 +36,12 @@ export interface Chain {
 }
 
 /** Checks the option `middleware`, and copies the list. Throws `InvalidOptionError`. */
-export function checkMiddleware(given: unknown = []): readonly Middleware[] {
-  const list: readonly unknown[] | undefined = Array.isArray(given) ? [...given] : undefined
+export function checkMiddleware(value: unknown = []): readonly Middleware[] {
+  const list: readonly unknown[] | undefined = Array.isArray(value) ? [...value] : undefined
   if (list?.every(isMiddleware)) return list
   throw new InvalidOptionError(
     'middleware',
-    given,
+    value,
     'pass a list of functions, such as [({ input, run }, next) => next()]',
   )
 }
@@ -78,10 +78,10 @@ async function callMiddleware(
   inner: Layer,
 ): Promise<unknown> {
   let running: Promise<unknown> | undefined
-  let isOver = false
+  let hasReturned = false
   const next = (): Promise<unknown> => {
     const called =
-      running === undefined && !isOver
+      running === undefined && !hasReturned
         ? (running = inner(context))
         : Promise.reject(misuse(middleware, ONLY_ONCE))
     // A middleware that does not await the promise must not end the process.
@@ -92,12 +92,12 @@ async function callMiddleware(
   try {
     returned = await middleware(context, next)
   } catch (error) {
-    isOver = true
+    hasReturned = true
     // The job must not be retried while its handler is still running.
     await running?.catch(() => undefined)
     throw error
   }
-  isOver = true
+  hasReturned = true
   if (running !== undefined) return running
   if (returned === pausedValue()) return returned
   throw misuse(middleware, NOT_CALLED)

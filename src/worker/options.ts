@@ -75,7 +75,7 @@ export interface WorkerSetup {
   readonly abort: AbortMode
   readonly pollMs: number
   /** The poll interval while no notifications arrive. */
-  readonly blindPollMs: number
+  readonly fallbackPollMs: number
 }
 
 /** What can be checked before there are handlers, so that the faulty call itself throws. */
@@ -93,12 +93,12 @@ export interface CheckedWorkerOptions {
   readonly middleware: readonly Middleware[]
 }
 
-export const LISTENING_POLL = 30_000
-const BLIND_POLL = 1_000
-const CONCURRENCY = 10
-const AHEAD = 2_000
-const RATIO = 4
-const LARGEST_RATIO = 1_000
+export const LISTENING_POLL_MS = 30_000
+const FALLBACK_POLL_MS = 1_000
+const DEFAULT_CONCURRENCY = 10
+const DEFAULT_AHEAD = 2_000
+const DEFAULT_RATIO = 4
+const MAX_RATIO = 1_000
 const QUEUES_CURE =
   "pass 'all', a list as ['mail', 'tenant-*'], in which * stands for any text, or caps as { mail: 5 }"
 const OPTIONS = [
@@ -115,18 +115,29 @@ const OPTIONS = [
 
 export function checkWorkerOptions(options: WorkerOptions): CheckedWorkerOptions {
   checkOptions('worker()', options, OPTIONS)
-  const { queues, concurrency = CONCURRENCY, fairness, failures, ahead, grace, poll } = options
+  const {
+    queues,
+    concurrency = DEFAULT_CONCURRENCY,
+    fairness,
+    failures,
+    ahead,
+    grace,
+    poll,
+  } = options
   return {
-    queues: queues === undefined ? null : queueTextsOf(queues),
+    queues: queues === undefined ? null : queuePatternsOf(queues),
     queueCaps:
-      queues === undefined || queues === 'all' || isList(queues) ? new Map() : capsOf(queues),
-    concurrency: count('concurrency', concurrency),
+      queues === undefined || queues === 'all' || isArray(queues) ? new Map() : capsOf(queues),
+    concurrency: checkPositiveInteger('concurrency', concurrency),
     ratio: ratioOf(fairness),
-    failures: failures === undefined ? null : count('failures', failures),
-    ahead: ahead === undefined || ahead === 0 ? (ahead ?? AHEAD) : count('ahead', ahead),
+    failures: failures === undefined ? null : checkPositiveInteger('failures', failures),
+    ahead:
+      ahead === undefined || ahead === 0
+        ? (ahead ?? DEFAULT_AHEAD)
+        : checkPositiveInteger('ahead', ahead),
     graceMs: grace === undefined ? GRACE : milliseconds('grace', grace, { zero: true }),
     abort: checkAbortMode(options.abort) ?? 'at-stop',
-    pollMs: poll === undefined ? null : milliseconds('poll', poll, { max: LISTENING_POLL }),
+    pollMs: poll === undefined ? null : milliseconds('poll', poll, { max: LISTENING_POLL_MS }),
     middleware: checkMiddleware(options.middleware),
   }
 }
@@ -146,8 +157,8 @@ export function setupOf(
     failures: options.failures,
     ahead: options.ahead,
     abort: options.abort,
-    pollMs: options.pollMs ?? LISTENING_POLL,
-    blindPollMs: Math.min(options.pollMs ?? BLIND_POLL, BLIND_POLL),
+    pollMs: options.pollMs ?? LISTENING_POLL_MS,
+    fallbackPollMs: Math.min(options.pollMs ?? FALLBACK_POLL_MS, FALLBACK_POLL_MS),
   }
 }
 
@@ -158,12 +169,12 @@ export function queuesOf(kinds: Iterable<JobKind>): readonly string[] {
   return [...new Set(queues)].map(textFor)
 }
 
-function queueTextsOf(queues: NonNullable<WorkerOptions['queues']>): readonly string[] {
+function queuePatternsOf(queues: NonNullable<WorkerOptions['queues']>): readonly string[] {
   if (queues === 'all') return ['*']
   if (typeof queues !== 'object' || queues === null || queues instanceof RegExp) {
     throw new InvalidOptionError('queues', queues, QUEUES_CURE)
   }
-  return namesOf(isList(queues) ? queues : Object.keys(queues))
+  return namesOf(isArray(queues) ? queues : Object.keys(queues))
 }
 
 /** Checks the names and removes duplicates. Throws `InvalidOptionError` or `InvalidNameError`. */
@@ -176,30 +187,32 @@ export function namesOf(names: readonly string[]): readonly string[] {
 
 function capsOf(queues: Readonly<Record<string, number>>): ReadonlyMap<string, number> {
   const capped = Object.entries(queues).filter(([, cap]) => cap !== Number.POSITIVE_INFINITY)
-  return new Map(capped.map(([queue, cap]) => [queue, count(`queues.${queue}`, cap)]))
+  return new Map(
+    capped.map(([queue, cap]) => [queue, checkPositiveInteger(`queues.${queue}`, cap)]),
+  )
 }
 
 function ratioOf(fairness: WorkerOptions['fairness'] = 'rotate'): number | null {
   if (fairness === 'strict') return null
-  if (fairness === 'rotate') return RATIO
+  if (fairness === 'rotate') return DEFAULT_RATIO
   if (typeof fairness !== 'object') {
     throw new InvalidOptionError('fairness', fairness, "pass 'rotate', 'strict' or { rotate: 4 }")
   }
   const { rotate } = checkOptions('fairness', fairness, ['rotate'])
   const isRatio = typeof rotate === 'number' && Number.isInteger(rotate)
-  if (isRatio && rotate >= 2 && rotate <= LARGEST_RATIO) return rotate
+  if (isRatio && rotate >= 2 && rotate <= MAX_RATIO) return rotate
   throw new InvalidOptionError(
     'fairness.rotate',
     rotate,
-    `every so many slots one is for a lower priority. Pass a whole number from 2 to ${LARGEST_RATIO}.`,
+    `every so many slots one is for a lower priority. Pass a whole number from 2 to ${MAX_RATIO}.`,
   )
 }
 
-function count(option: string, value: unknown): number {
+function checkPositiveInteger(option: string, value: unknown): number {
   if (typeof value === 'number' && Number.isInteger(value) && value > 0) return value
   throw new InvalidOptionError(option, value, 'pass a whole number from 1 up')
 }
 
-function isList(queues: NonNullable<WorkerOptions['queues']>): queues is readonly string[] {
+function isArray(queues: NonNullable<WorkerOptions['queues']>): queues is readonly string[] {
   return Array.isArray(queues)
 }

@@ -17,18 +17,18 @@ import { outlivesTerminal } from './hangup.ts'
  */
 export function shutdownSignal(): AbortSignal {
   const controller = new AbortController()
-  const isKept = outlivesTerminal()
+  const ignoresHangup = outlivesTerminal()
 
   function stop(signal: NodeJS.Signals): void {
-    if (signal === 'SIGHUP' && isKept) return
+    if (signal === 'SIGHUP' && ignoresHangup) return
     if (isAmbiguous(signal) && process.listeners(signal).some((each) => !(OURS in each))) {
       stepAside(signal)
       return
     }
     if (controller.signal.aborted) return
     controller.abort(signal)
-    setTimeout(letGo, ONE_WISH).unref()
-    if (isAmbiguous(signal)) void endBy(signal, letGo)
+    setTimeout(removeListeners, REPEAT_WINDOW_MS).unref()
+    if (isAmbiguous(signal)) void exitWithSignal(signal, removeListeners)
   }
 
   /** Listens for one more turn of the event loop: some libraries end the process unless there is another listener. */
@@ -39,8 +39,8 @@ export function shutdownSignal(): AbortSignal {
     })
   }
 
-  function letGo(): void {
-    for (const each of SIGNALS) if (each !== 'SIGHUP' || !isKept) process.off(each, listener)
+  function removeListeners(): void {
+    for (const each of SIGNALS) if (each !== 'SIGHUP' || !ignoresHangup) process.off(each, listener)
   }
 
   const listener = Object.assign(stop, { [OURS]: true })
@@ -50,8 +50,8 @@ export function shutdownSignal(): AbortSignal {
 
 const SIGNALS: readonly NodeJS.Signals[] = ['SIGTERM', 'SIGINT', 'SIGHUP', 'SIGUSR2']
 // In milliseconds.
-const ONE_WISH = 1_000
-const LINGER = 5_000
+const REPEAT_WINDOW_MS = 1_000
+const LINGER_MS = 5_000
 // Shared with other copies of this package.
 const OURS = Symbol.for('millrace.shutdownSignal')
 
@@ -64,16 +64,16 @@ function isAmbiguous(signal: NodeJS.Signals): boolean {
  * Ends the process by the signal when it has nothing left to do, or soon after the stop: a web server, say,
  * would keep it alive, although this signal ended it before Millrace listened.
  */
-async function endBy(signal: NodeJS.Signals, letGo: () => void): Promise<void> {
+async function exitWithSignal(signal: NodeJS.Signals, removeListeners: () => void): Promise<void> {
   function end(): void {
-    letGo()
+    removeListeners()
     process.kill(process.pid, signal)
   }
   process.once('exit', (code) => {
     if (code === 0) end()
   })
   await stopping.idle()
-  await pause(LINGER, undefined, { ref: false })
+  await pause(LINGER_MS, undefined, { ref: false })
   await stopping.idle()
   end()
 }

@@ -18,11 +18,11 @@ export interface WarningsOptions {
   readonly clock: Clock
 }
 
-const QUIET = 10_000
+const DEFAULT_QUIET_MS = 10_000
 
 export function createWarnings({ worker, origin, clock }: WarningsOptions): Warnings {
   return {
-    of(message, quietMs = QUIET) {
+    of(message, quietMs = DEFAULT_QUIET_MS) {
       let quietUntil = Number.NEGATIVE_INFINITY
       let leftOut = 0
       return (error) => {
@@ -31,7 +31,7 @@ export function createWarnings({ worker, origin, clock }: WarningsOptions): Warn
           leftOut += 1
           return
         }
-        const facts = { worker, error: textOf(error), ...(leftOut === 0 ? {} : { leftOut }) }
+        const facts = { worker, error: messageOf(error), ...(leftOut === 0 ? {} : { leftOut }) }
         quietUntil = now + quietMs
         leftOut = 0
         notice({ origin, level: 'warn', message, facts })
@@ -42,16 +42,16 @@ export function createWarnings({ worker, origin, clock }: WarningsOptions): Warn
 
 /** A listener for each kind, made when it is first needed. */
 export function forEachKind(
-  make: (kind: string) => (error: unknown) => void,
+  create: (kind: string) => (error: unknown) => void,
 ): (kind: string, error: unknown) => void {
-  const made = new Map<string, (error: unknown) => void>()
+  const listeners = new Map<string, (error: unknown) => void>()
   return (kind, error) => {
-    let tell = made.get(kind)
-    if (tell === undefined) made.set(kind, (tell = make(kind)))
-    tell(error)
+    let listener = listeners.get(kind)
+    if (listener === undefined) listeners.set(kind, (listener = create(kind)))
+    listener(error)
   }
 }
 
-function textOf(error: unknown): string {
+function messageOf(error: unknown): string {
   return error instanceof Error ? error.message : String(error)
 }

@@ -49,7 +49,7 @@ export interface RunningWorker {
 }
 
 // How long the leases of a claim are looked for whose answer was lost.
-const SEEK_LOST_CLAIMS = 60_000
+const LOST_CLAIM_SEARCH_MS = 60_000
 
 /** Makes the parts of a worker and starts them. A part may call those made before it, never one made later. */
 export function startWorker(id: string, setup: WorkerSetup, context: WorkerContext): RunningWorker {
@@ -65,12 +65,12 @@ export function startWorker(id: string, setup: WorkerSetup, context: WorkerConte
 
   // State, which calls none of the parts.
   const prefetch = createPrefetch({ clock, concurrency: setup.concurrency, limit: setup.ahead })
-  const slots = createSlots({ ...setup, ahead: prefetch.most })
+  const slots = createSlots({ ...setup, ahead: prefetch.maxWaiting })
   const tracked = createTrackedRuns()
   const wakeup = createWakeup({ clock, slots })
 
   // What becomes of runs.
-  const lostClaims = createLostClaims({ ...shared, lane, seekMs: SEEK_LOST_CLAIMS })
+  const lostClaims = createLostClaims({ ...shared, lane, seekMs: LOST_CLAIM_SEARCH_MS })
   const successors = createSuccessors({ ...shared, notifier, kinds, pollMs, wakeup, warn: warn.of })
   const batchSettler = createBatchSettler({
     ...shared,

@@ -5,9 +5,9 @@ import { defineHandlers, defineJob, defineOutbox, typed } from '../../src/index.
 import { DrainError, testMill } from '../../src/testing/index.ts'
 import { databaseOfFile } from '../support/file-database.ts'
 import { gate } from '../support/gate.ts'
-import { afterMinutes, handlers, linesOf, now, PLACES, remind, welcome } from './shop.ts'
+import { afterMinutes, handlers, linesOf, now, ENVIRONMENTS, remind, welcome } from './shop.ts'
 
-describe.each(PLACES)('%s', (_place, open) => {
+describe.each(ENVIRONMENTS)('%s', (_environment, open) => {
   test('a drain runs what is due, reports it, and leaves the clock alone', async () => {
     await using mill = await open()
     const { id } = await mill.enqueue(welcome, 'ada')
@@ -85,9 +85,9 @@ describe.each(PLACES)('%s', (_place, open) => {
     const dedup = { key: () => 'one', scope: 'live', rerun: true } as const
     const sync = defineJob('sync', { input: typed<number>(), result: typed<number>(), dedup })
     await mill.enqueue(sync, 1)
-    const syncing = defineHandlers().handle(sync, async (nth, run) => {
-      if (nth === 1) await mill.enqueue(sync, 2)
-      return run.transaction(async () => nth * 10)
+    const syncing = defineHandlers().handle(sync, async (count, run) => {
+      if (count === 1) await mill.enqueue(sync, 2)
+      return run.transaction(async () => count * 10)
     })
     expect(await mill.drain(syncing)).toMatchObject([{ result: 10 }, { result: 20 }])
   })

@@ -97,14 +97,14 @@ test.each([
   ['node', 'mjs'],
 ] as const)(
   '%s runs a .%s file with fake and real timers, embedded and on a server',
-  async (runner, ending) => {
+  async (runner, extension) => {
     const text = HEADS[runner] + IMPORT + TESTS
     const required = text.replaceAll(
       /^import (?:\* as )?(.+) from (.+)$/gm,
       'const $1 = require($2)',
     )
-    const name = `${runner}.test.${ending}`
-    app.write(name, ending === 'cjs' ? required : text)
+    const name = `${runner}.test.${extension}`
+    app.write(name, extension === 'cjs' ? required : text)
     const env = { SERVER: await databaseOfFile() }
     const out = run('node', ['--liftoff-only', ...COMMANDS[runner], name], { cwd: app.folder, env })
     expect(out).toMatch(/"numPassedTests":5,|^# pass 5$/m)

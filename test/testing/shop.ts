@@ -34,7 +34,7 @@ export function afterMinutes(minutes: number): Date {
   return new Date(NOON + minutes * 60_000)
 }
 
-export const PLACES: readonly (readonly [string, () => Promise<TestMill>])[] = [
+export const ENVIRONMENTS: readonly (readonly [string, () => Promise<TestMill>])[] = [
   ['embedded', () => testMill({ now })],
   ['on a server', async () => testMill({ now, database: await databaseOfFile() })],
 ]

@@ -7,11 +7,11 @@ import { testMill } from '../../src/testing/index.ts'
 import { databaseOfFile } from '../support/file-database.ts'
 import { gate } from '../support/gate.ts'
 import { startPglite } from '../support/pglite.ts'
-import { afterMinutes, handlers, now, PLACES, remind, welcome } from './shop.ts'
+import { afterMinutes, handlers, now, ENVIRONMENTS, remind, welcome } from './shop.ts'
 
 const orders = defineStream('orders', { data: typed<number>() })
 
-describe.each(PLACES)('%s', (_place, open) => {
+describe.each(ENVIRONMENTS)('%s', (_environment, open) => {
   test.each(['reset', 'close'] as const)('nothing of a test is left after %s', async (end) => {
     await using first = await open()
     await first.enqueue(remind, 'old')
@@ -92,7 +92,7 @@ test('assertions match a part of the input, see only pending jobs, and say what 
 test('enqueued answers more than a page, in order, and a spy sees the call', async () => {
   await using mill = await testMill()
   const spy = vi.spyOn(mill, 'enqueueMany')
-  const names = Array.from({ length: 1_100 }, (_, nth) => String(nth))
+  const names = Array.from({ length: 1_100 }, (_, index) => String(index))
   await mill.enqueueMany(remind, names)
   expect(await mill.enqueued(remind)).toEqual(names)
   expect(spy).toHaveBeenCalledOnce()
@@ -101,10 +101,10 @@ test('enqueued answers more than a page, in order, and a spy sees the call', asy
 test.each([1, 2])('a table that a handler made is gone for the next test: %i', async () => {
   await using mill = await testMill()
   await mill.enqueue(remind, 'ada')
-  const making = defineHandlers().handle(remind, (_name, run) =>
+  const creating = defineHandlers().handle(remind, (_name, run) =>
     run.transaction((tx) => tx.query('create table mine ()')),
   )
-  expect(await mill.drain(making)).toMatchObject([{ outcome: 'completed' }])
+  expect(await mill.drain(creating)).toMatchObject([{ outcome: 'completed' }])
 })
 
 test("tests share the application's PGlite, its transactions and its tables", async () => {

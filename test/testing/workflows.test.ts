@@ -1,7 +1,7 @@
 import { describe, expect, test } from 'vitest'
 import { defineHandlers, defineJob, GiveUp, typed } from '../../src/index.ts'
 import { runHandler } from '../../src/testing/index.ts'
-import { afterMinutes, now, PLACES } from './shop.ts'
+import { afterMinutes, now, ENVIRONMENTS } from './shop.ts'
 
 const invoice = defineJob('invoice', { result: typed<string>() })
 const order = defineJob('order', {
@@ -30,7 +30,7 @@ const handlers = defineHandlers()
   })
 const stubs = defineHandlers().handle(invoice, () => 'a.pdf')
 
-describe.each(PLACES)('%s', (_place, open) => {
+describe.each(ENVIRONMENTS)('%s', (_environment, open) => {
   test('a child answers from a stub, a signal is sent, and time moves over a sleep', async () => {
     await using mill = await open()
     const { id } = await mill.enqueue(order)

@@ -51,8 +51,8 @@ test('a run that ends while the application holds the only connection is settled
   await instance.transaction(async (tx) => {
     runs.open()
     // Longer than a statement of ours waits for the connection.
-    const began = performance.now()
-    while (performance.now() - began < 6_500) {
+    const startedAt = performance.now()
+    while (performance.now() - startedAt < 6_500) {
       await tx.query('select 1')
       await new Promise((resolve) => setTimeout(resolve, 50))
     }

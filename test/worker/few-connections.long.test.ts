@@ -7,7 +7,7 @@ import { notices } from '../support/notices.ts'
 import { smallRole } from '../support/small-role.ts'
 import { until } from '../support/until.ts'
 
-const ASKED = 25
+const JOBS = 25
 
 const charge = defineJob('charge', {
   input: typed<number>(),
@@ -23,7 +23,7 @@ async function records({ sql }: Setup): Promise<unknown> {
   return rows[0]?.n
 }
 
-const numbers = Array.from({ length: ASKED }, (_, index) => index)
+const numbers = Array.from({ length: JOBS }, (_, index) => index)
 
 test.each([1, 2, 3, 4, 5, 6, 7, 8, 9, 10])(
   'a worker whose role may have %i connections runs each job once, and records it',
@@ -36,12 +36,12 @@ test.each([1, 2, 3, 4, 5, 6, 7, 8, 9, 10])(
       calls += 1
     })
     await worker.start()
-    const made = await bench.mill.enqueueMany(charge, numbers)
-    for (const { id } of made) await bench.mill.jobs.wait(charge, id, { timeout: '30s' })
-    expect({ asked: ASKED, calls, records: await records(bench) }).toEqual({
-      asked: ASKED,
-      calls: ASKED,
-      records: ASKED,
+    const enqueued = await bench.mill.enqueueMany(charge, numbers)
+    for (const { id } of enqueued) await bench.mill.jobs.wait(charge, id, { timeout: '30s' })
+    expect({ asked: JOBS, calls, records: await records(bench) }).toEqual({
+      asked: JOBS,
+      calls: JOBS,
+      records: JOBS,
     })
   },
 )
@@ -67,25 +67,25 @@ test.each([
     await runs.enter('run')
   })
   await worker.start()
-  const made = await bench.mill.enqueueMany(charge, numbers)
+  const enqueued = await bench.mill.enqueueMany(charge, numbers)
   await until(() => runs.now === 5)
   await role.fill()
   for (const purpose of lost) await role.takeOver(purpose)
   runs.open()
-  for (const { id } of made) await bench.mill.jobs.wait(charge, id, { timeout: '30s' })
-  expect({ calls, records: await records(bench) }).toEqual({ calls: ASKED, records: ASKED })
+  for (const { id } of enqueued) await bench.mill.jobs.wait(charge, id, { timeout: '30s' })
+  expect({ calls, records: await records(bench) }).toEqual({ calls: JOBS, records: JOBS })
 })
 
 test('a client that has to share its connections warns once, and says what helps', async () => {
   await using bench = await setup()
-  using told = notices(bench.schema)
+  using logged = notices(bench.schema)
   await using role = await smallRole(bench, 2)
   await using small = await setup({ database: role.url, schema: bench.schema, migrate: 'check' })
   const worker = small.mill.worker().handle(charge, () => undefined)
   await worker.start()
   const { id } = await bench.mill.enqueue(charge, 1)
   await bench.mill.jobs.wait(charge, id)
-  const about = told.messages.filter((each) => each.includes('fewer connections'))
+  const about = logged.messages.filter((each) => each.includes('fewer connections'))
   expect(about).toEqual([expect.stringContaining('Raise the connection limit of the role')])
 })
 
@@ -97,7 +97,7 @@ test('run.transaction gets one of two connections, and the rest of the worker sh
     await run.transaction(async (tx) => void (await tx.query('select 1')))
   })
   await worker.start()
-  const made = await bench.mill.enqueueMany(charge, numbers)
-  for (const { id } of made) await bench.mill.jobs.wait(charge, id, { timeout: '30s' })
-  expect(await records(bench)).toBe(ASKED)
+  const enqueued = await bench.mill.enqueueMany(charge, numbers)
+  for (const { id } of enqueued) await bench.mill.jobs.wait(charge, id, { timeout: '30s' })
+  expect(await records(bench)).toBe(JOBS)
 })

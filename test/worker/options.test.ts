@@ -2,7 +2,7 @@ import { expect, test } from 'vitest'
 import type { WorkerOptions } from '../../src/index.ts'
 import { checkWorkerOptions } from '../../src/worker/options.ts'
 
-const REFUSED: readonly (readonly [string, WorkerOptions])[] = [
+const INVALID: readonly (readonly [string, WorkerOptions])[] = [
   ['concurrency', { concurrency: 0 }],
   ['queues', { queues: [] }],
   ['queues.mail', { queues: { mail: 1.5 } }],
@@ -13,7 +13,7 @@ const REFUSED: readonly (readonly [string, WorkerOptions])[] = [
   ['poll', { poll: '31s' }],
 ]
 
-test.each(REFUSED)('a worker refuses %s: %o', (option, options) => {
+test.each(INVALID)('a worker refuses %s: %o', (option, options) => {
   expect(() => checkWorkerOptions(options)).toThrow(
     expect.objectContaining({ code: 'INVALID_OPTION', option }),
   )

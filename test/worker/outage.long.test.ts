@@ -64,49 +64,49 @@ test('when PostgreSQL is gone for ten seconds under load, the worker resumes at 
     ends += 1
   })
   await worker.start()
-  const answered: string[] = []
+  const acknowledged: string[] = []
   const producing = endlessly(async () => {
-    const enqueued = await mill.enqueue(visit, answered.length).catch(() => undefined)
-    if (enqueued !== undefined) answered.push(enqueued.id)
+    const enqueued = await mill.enqueue(visit, acknowledged.length).catch(() => undefined)
+    if (enqueued !== undefined) acknowledged.push(enqueued.id)
   })
   await until(() => ends > 100)
 
   await server.stop('immediate')
-  await pause(TEN_SECONDS)
+  await pause(OUTAGE_MS)
   const before = ends
   await server.start()
   const backAt = performance.now()
   await until(() => ends > before, { ms: 60_000 })
-  expect(performance.now() - backAt).toBeLessThan(RESUMED_WITHIN)
+  expect(performance.now() - backAt).toBeLessThan(MAX_RESUME_MS)
 
   await until(() => ends > before + 100, { ms: 60_000 })
   await producing.stop()
-  await using looker = await lookerOn(server.url(), schema)
+  await using observer = await connectObserver(server.url(), schema)
   await until(
     async () => {
-      const { ready, leases } = await places(looker.sql, schema)
+      const { ready, leases } = await places(observer.sql, schema)
       return ready + leases === 0
     },
     { ms: 60_000 },
   )
-  const { rows } = await looker.sql.query(
+  const { rows } = await observer.sql.query(
     `select count(*)::int as completed from finished where job_id = any ($1) and state = 'completed'`,
-    [answered],
+    [acknowledged],
   )
-  expect(rows).toEqual([{ completed: answered.length }])
-  await assertOnePlace(looker.sql, schema)
-  await assertRunsRecordedOnce(looker.sql, schema)
+  expect(rows).toEqual([{ completed: acknowledged.length }])
+  await assertOnePlace(observer.sql, schema)
+  await assertRunsRecordedOnce(observer.sql, schema)
 }, 180_000)
 
 test('connections that stop responding, also that of the listener, are replaced in time; polling finds the jobs meanwhile', async () => {
   await using bench = await setup()
   const { mill, url, sql, schema } = bench
   await using proxy = await proxyTo(url)
-  const engine = impatient(await createEngine(proxy.url))
+  const engine = withShortTimeout(await createEngine(proxy.url))
   const settings = openSettings({ logger: false, schema }, false)
-  await using behind = await connect(engine, settings)
+  await using proxied = await connect(engine, settings)
   const ended = new Set<number>()
-  const worker = behind.worker({ concurrency: 5, poll: '500ms' }).handle(visit, (number) => {
+  const worker = proxied.worker({ concurrency: 5, poll: '500ms' }).handle(visit, (number) => {
     ended.add(number)
   })
   await worker.start()
@@ -126,7 +126,7 @@ test('connections that stop responding, also that of the listener, are replaced 
 })
 
 /** Half a minute without a response is too long for a test: two seconds. */
-function impatient(engine: Engine): Engine {
+function withShortTimeout(engine: Engine): Engine {
   return {
     driver: engine.driver,
     isSingleConnection: engine.isSingleConnection,
@@ -138,12 +138,12 @@ function impatient(engine: Engine): Engine {
   }
 }
 
-const TEN_SECONDS = 10_000
+const OUTAGE_MS = 10_000
 // The line of the replay says two seconds; the rest is for a machine that has other things to do.
-const RESUMED_WITHIN = 2_000 + 3_000
+const MAX_RESUME_MS = 2_000 + 3_000
 
 /** A session that reads the tables of a server of its own. */
-async function lookerOn(
+async function connectObserver(
   url: string,
   schema: string,
 ): Promise<AsyncDisposable & { readonly sql: Client }> {

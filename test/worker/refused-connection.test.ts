@@ -21,8 +21,8 @@ test.each(['53300', 'XX000', '58000'])(
     const refuse = (startup: Buffer): Buffer | undefined =>
       startup.includes('millrace settle') && refusals-- > 0 ? refusal(FULL, code) : undefined
     await using proxy = await proxyTo(bench.url, { refuse })
-    await using behind = await setup({ database: proxy.url, schema: bench.schema })
-    const worker = behind.mill.worker().handle(pay, (paid) => ({ paid }))
+    await using proxied = await setup({ database: proxy.url, schema: bench.schema })
+    const worker = proxied.mill.worker().handle(pay, (paid) => ({ paid }))
     await worker.start()
     const { id } = await bench.mill.enqueue(pay, 5)
     expect(await bench.mill.jobs.wait(pay, id)).toMatchObject({
@@ -40,27 +40,27 @@ test.each(['53300', 'XX000', '58000'])(
     const refuse = (): Buffer | undefined => (refusals-- > 0 ? refusal(FULL, code) : undefined)
     await using bench = await setup()
     await using proxy = await proxyTo(bench.url, { refuse })
-    await using behind = await setup({ database: proxy.url, schema: bench.schema })
+    await using proxied = await setup({ database: proxy.url, schema: bench.schema })
     refusals = 2
     proxy.reset()
-    expect(await behind.mill.enqueue(pay, 5)).toMatchObject({ outcome: 'inserted' })
+    expect(await proxied.mill.enqueue(pay, 5)).toMatchObject({ outcome: 'inserted' })
   },
 )
 
 test('an enqueue whose password is refused fails at once', async () => {
   let isChanged = false
-  const words = 'password authentication failed for user "app"'
+  const message = 'password authentication failed for user "app"'
   await using bench = await setup()
   await using proxy = await proxyTo(bench.url, {
-    refuse: () => (isChanged ? refusal(words, '28P01') : undefined),
+    refuse: () => (isChanged ? refusal(message, '28P01') : undefined),
   })
-  await using behind = await setup({ database: proxy.url, schema: bench.schema })
+  await using proxied = await setup({ database: proxy.url, schema: bench.schema })
   isChanged = true
   proxy.reset()
-  const began = performance.now()
-  await expect(behind.mill.enqueue(pay, 5)).rejects.toMatchObject({
+  const startedAt = performance.now()
+  await expect(proxied.mill.enqueue(pay, 5)).rejects.toMatchObject({
     sqlstate: '28P01',
     retryable: false,
   })
-  expect(performance.now() - began).toBeLessThan(5_000)
+  expect(performance.now() - startedAt).toBeLessThan(5_000)
 })

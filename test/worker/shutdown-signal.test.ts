@@ -83,7 +83,7 @@ test.each<[when: string, stop: (worker: Worker, clock: ManualClock) => Promise<u
 ])('a long job is handed back %s', async (_when, stop) => {
   await using bench = await manualSetup()
   using runs = gate()
-  const { worker, id } = await atWork(bench, runs)
+  const { worker, id } = await startBusyWorker(bench, runs)
   await stop(worker, bench.clock)
   expect(await bench.mill.jobs.get(id)).toMatchObject({ state: 'pending', failures: 0 })
 })
@@ -115,36 +115,39 @@ test.each<[string, (run: Run) => unknown]>([
   ['the shutdown reason itself', (run) => run.signal.reason],
   ['an error that it caused', (run) => new Error('upload stopped', { cause: run.signal.reason })],
   ['an AbortError', () => new DOMException('This operation was aborted', 'AbortError')],
-])('a run that rejects with %s after the stop is released, not failed', async (_what, make) => {
-  await using bench = await setup()
-  const { mill } = bench
-  let begun = false
-  const worker = mill.worker().handle(visit, async (_name, run) => {
-    begun = true
-    await new Promise((resolve) => {
-      run.signal.addEventListener('abort', resolve)
+])(
+  'a run that rejects with %s after the stop is released, not failed',
+  async (_what, createError) => {
+    await using bench = await setup()
+    const { mill } = bench
+    let hasStarted = false
+    const worker = mill.worker().handle(visit, async (_name, run) => {
+      hasStarted = true
+      await new Promise((resolve) => {
+        run.signal.addEventListener('abort', resolve)
+      })
+      throw createError(run)
     })
-    throw make(run)
-  })
-  const { id } = await mill.enqueue(visit, 'x')
-  await worker.start()
-  await until(() => begun)
-  await worker.stop()
-  expect(await mill.jobs.get(id)).toMatchObject({ state: 'pending', failures: 0, run: 1 })
-})
+    const { id } = await mill.enqueue(visit, 'x')
+    await worker.start()
+    await until(() => hasStarted)
+    await worker.stop()
+    expect(await mill.jobs.get(id)).toMatchObject({ state: 'pending', failures: 0, run: 1 })
+  },
+)
 
 test('a library that is given the signal releases its run by itself', async () => {
   await using bench = await setup()
   const { mill } = bench
-  let begun = false
+  let hasStarted = false
   const worker = mill.worker().handle(visit, async (_name, run) => {
     const waiting = pause(600_000, 'x', { signal: run.signal })
-    begun = true
+    hasStarted = true
     return waiting
   })
   const { id } = await mill.enqueue(visit, 'x')
   await worker.start()
-  await until(() => begun)
+  await until(() => hasStarted)
   await worker.stop()
   expect(await mill.jobs.get(id)).toMatchObject({ state: 'pending', failures: 0 })
 })
@@ -196,7 +199,7 @@ test('closing the client during a stop does not cut the runs short', async () =>
   await using bench = await setup()
   const { mill, schema } = bench
   using runs = gate()
-  const { worker, id } = await atWork(bench, runs)
+  const { worker, id } = await startBusyWorker(bench, runs)
   const ended = [worker.stop(), mill.close(), worker[Symbol.asyncDispose]()]
   await using other = await setup({ schema })
   expect(await other.mill.jobs.get(id)).toMatchObject({ state: 'running' })
@@ -233,7 +236,7 @@ test('closing the client stops its workers first', async () => {
   const bench = await setup()
   const { mill } = bench
   using runs = gate()
-  const { id } = await atWork(bench, runs)
+  const { id } = await startBusyWorker(bench, runs)
   const closed = mill.close()
   runs.open()
   await closed
@@ -243,7 +246,7 @@ test('closing the client stops its workers first', async () => {
 })
 
 /** A worker with one run, which ends when the gate opens. */
-async function atWork(
+async function startBusyWorker(
   { mill }: Setup,
   runs: Gate,
 ): Promise<{ readonly worker: Worker; readonly id: string }> {

@@ -92,13 +92,13 @@ test.each([
   [undefined, undefined, 2, true],
 ] as const)(
   'worker %s, handler %s, crashes %s: aborted during the grace period is %s',
-  async (ofWorker, abort, crashes, expected) => {
+  async (workerAbort, abort, crashes, expected) => {
     await using bench = await manualSetup()
     const { mill, clock } = bench
     using runs = gate()
     const { id } = await mill.enqueue(post, undefined, { retry: { crashes } })
     let isAborted: boolean | undefined
-    const worker = mill.worker({ abort: ofWorker, grace: '5s' }).handle(
+    const worker = mill.worker({ abort: workerAbort, grace: '5s' }).handle(
       post,
       async (_, run) => {
         await runs.enter('')

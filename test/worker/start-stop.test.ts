@@ -17,18 +17,18 @@ const visit = defineJob('visit', { input: typed<number>() })
 test('a worker can be stopped right after its start, twice, or without a start', async () => {
   await using bench = await setup()
   const { mill } = bench
-  const make = () => mill.worker().handle(visit, () => undefined)
+  const createWorker = () => mill.worker().handle(visit, () => undefined)
 
-  const atOnce = make()
+  const atOnce = createWorker()
   const starting = atOnce.start()
   await Promise.all([starting, atOnce.stop()])
 
-  const twice = make()
+  const twice = createWorker()
   await twice.start()
   await Promise.all([twice.stop(), twice.stop()])
   await twice.stop()
 
-  const never = make()
+  const never = createWorker()
   await never.stop()
   await expect(never.start()).rejects.toThrow(ClosedError)
   await expect(twice.start()).rejects.toThrow(/this worker is closed/)
@@ -37,11 +37,11 @@ test('a worker can be stopped right after its start, twice, or without a start',
 test('a second start changes nothing', async () => {
   await using bench = await setup()
   const { mill, sql, schema } = bench
-  let most = 0
+  let max = 0
   let now = 0
   const worker = mill.worker({ concurrency: 2 }).handle(visit, async () => {
     now += 1
-    most = Math.max(most, now)
+    max = Math.max(max, now)
     await new Promise((resolve) => setImmediate(resolve))
     now -= 1
   })
@@ -49,7 +49,7 @@ test('a second start changes nothing', async () => {
   await Promise.all([worker.start(), worker.start()])
   await worker.start()
   await until(async () => (await places(sql, schema)).finished === 6)
-  expect(most).toBeLessThanOrEqual(2)
+  expect(max).toBeLessThanOrEqual(2)
 })
 
 test('ten rounds on ten workers lose nothing, double nothing, and leave nothing behind', async () => {

@@ -14,10 +14,10 @@ import type { DrainOptions } from '../api.ts'
 import type { RunReport } from '../reports.ts'
 import type { TestClient } from '../test-client.ts'
 import { DrainError } from './drain-error.ts'
-import { nextStep } from './next-step.ts'
-import type { Step } from './next-step.ts'
+import { nextAction } from './next-step.ts'
+import type { DrainAction } from './next-step.ts'
 import { readReport } from './run-report.ts'
-import { createSteps } from './steps.ts'
+import { createDrainActions } from './steps.ts'
 
 interface Plan {
   readonly setup: WorkerSetup
@@ -25,10 +25,10 @@ interface Plan {
   readonly limit: number
 }
 
-const LIMIT = 1_000
+const DEFAULT_LIMIT = 1_000
 // A step whose row is locked is tried so often, so many real milliseconds apart.
-const TRIES = 100
-const TRIES_APART = 20
+const MAX_ATTEMPTS = 100
+const RETRY_DELAY_MS = 20
 
 /**
  * Does what a worker's loops do side by side, but one step after another: see ADR 24. The runs
@@ -40,7 +40,7 @@ export async function drain(
   options: DrainOptions = {},
 ): Promise<RunReport[]> {
   checkOptions('drain()', options, ['for', 'limit', 'middleware', 'stubs'])
-  const { for: duration = 0, limit = LIMIT } = options
+  const { for: duration = 0, limit = DEFAULT_LIMIT } = options
   const until = test.clock.now() + milliseconds('for', duration, { zero: true })
   if (!Number.isInteger(limit) || limit < 1) {
     throw new InvalidOptionError('limit', limit, 'pass a whole number from 1 up.')
@@ -57,19 +57,19 @@ export async function drain(
     )
   }
   const setup = setupOf(checkWorkerOptions({ concurrency: 1, ahead: 0 }), kinds)
-  return test.draining((closed) => takeSteps(test, { setup, until, limit }, closed))
+  return test.draining((closed) => runActions(test, { setup, until, limit }, closed))
 }
 
-async function takeSteps(test: TestClient, plan: Plan, closed: AbortSignal): Promise<RunReport[]> {
+async function runActions(test: TestClient, plan: Plan, closed: AbortSignal): Promise<RunReport[]> {
   const { setup, until, limit } = plan
   const context = { ...test.context(), isStepped: true } as const
   const lane = context.executor.lane('claim')
   const id = workerId('drain')
-  const steps = createSteps({ worker: id, setup, context, run })
+  const actions = createDrainActions({ worker: id, setup, context, run })
   const worker = runDetached(startWorker, id, setup, context)
   const runs: RunReport[] = []
   let fires = 0
-  let tries = 0
+  let attempts = 0
 
   async function run(row: ClaimedRow): Promise<void> {
     closed.throwIfAborted()
@@ -79,24 +79,24 @@ async function takeSteps(test: TestClient, plan: Plan, closed: AbortSignal): Pro
     runs.push(report)
   }
 
-  async function take(step: Step): Promise<void> {
-    const isOver =
-      step.type === 'run' ? runs.length >= limit : step.type === 'fire' && fires >= limit
-    if (isOver) throw new DrainError(limitText(step, limit, runs), runs)
-    test.moveTo(step.at)
-    tries = (await steps[step.type](step)) ? 0 : tries + 1
-    if (tries >= TRIES) throw new DrainError(lockedText(step), runs)
-    if (tries > 0) await pause(TRIES_APART)
-    else if (step.type === 'fire') fires += 1
+  async function perform(action: DrainAction): Promise<void> {
+    const isOverLimit =
+      action.type === 'run' ? runs.length >= limit : action.type === 'fire' && fires >= limit
+    if (isOverLimit) throw new DrainError(limitText(action, limit, runs), runs)
+    test.moveTo(action.at)
+    attempts = (await actions[action.type](action)) ? 0 : attempts + 1
+    if (attempts >= MAX_ATTEMPTS) throw new DrainError(lockedText(action), runs)
+    if (attempts > 0) await pause(RETRY_DELAY_MS)
+    else if (action.type === 'fire') fires += 1
   }
 
   try {
     for (;;) {
-      const step = await nextStep(lane, setup.kinds.keys())
+      const action = await nextAction(lane, setup.kinds.keys())
       closed.throwIfAborted()
       // The test may have moved the clock past the end meanwhile.
-      if (step === undefined || step.at > Math.max(until, test.clock.now())) break
-      await take(step)
+      if (action === undefined || action.at > Math.max(until, test.clock.now())) break
+      await perform(action)
     }
   } finally {
     await worker.stop(0)
@@ -105,7 +105,11 @@ async function takeSteps(test: TestClient, plan: Plan, closed: AbortSignal): Pro
   return runs
 }
 
-function limitText({ type, subject }: Step, limit: number, runs: readonly RunReport[]): string {
+function limitText(
+  { type, subject }: DrainAction,
+  limit: number,
+  runs: readonly RunReport[],
+): string {
   const last =
     type === 'fire'
       ? `Schedule "${subject}" is due next`
@@ -113,7 +117,7 @@ function limitText({ type, subject }: Step, limit: number, runs: readonly RunRep
   return `drain() has reached its limit of ${limit}, and more is due. ${last}. If that is no endless loop, pass a higher limit.`
 }
 
-function lockedText({ type, subject }: Step): string {
+function lockedText({ type, subject }: DrainAction): string {
   const what = type === 'fire' ? `schedule "${subject}"` : `job ${subject}`
   return `drain() cannot go on with ${what}. Probably an open transaction has locked it: commit or roll back before drain().`
 }

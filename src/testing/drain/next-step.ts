@@ -1,14 +1,14 @@
 import type { Statement } from '../../database/statement.ts'
 import { unlistedStatement } from '../../database/statement.ts'
 import { HOLDS } from '../../outbox/turn-statements.ts'
-import { GRACE } from '../../worker/lease/lease-renewal.ts'
+import { LEASE_GRACE_MS } from '../../worker/lease/lease-renewal.ts'
 import { arrayText } from '../../core/array-text.ts'
 import type { Runner } from '../../database/connections/executor.ts'
 import { begunWorkflow } from '../../jobs/dedup/begun-workflows.ts'
 import { IS_EARLY, isLive } from '../../jobs/workflow/signal-statements.ts'
 
 /** One thing that a worker would do. */
-export interface Step {
+export interface DrainAction {
   readonly type: 'recover' | 'expire' | 'rerun' | 'turn' | 'fire' | 'relatives' | 'wake' | 'run'
   /** When it is due, in milliseconds since the epoch. Never before now. */
   readonly at: number
@@ -22,9 +22,12 @@ export interface Step {
  * The only place that decides whether a drain has anything left to do, and what comes first. Work
  * of a new type needs a branch in the statement, and an entry in `steps.ts`.
  */
-export async function nextStep(runner: Runner, kinds: Iterable<string>): Promise<Step | undefined> {
-  const [step] = await runner.run(soonestStep, { kinds: arrayText([...kinds]) })
-  return step
+export async function nextAction(
+  runner: Runner,
+  kinds: Iterable<string>,
+): Promise<DrainAction | undefined> {
+  const [action] = await runner.run(soonestStep, { kinds: arrayText([...kinds]) })
+  return action
 }
 
 const firstJob = (condition: string): string => `
@@ -36,7 +39,7 @@ const firstJob = (condition: string): string => `
 
 // `firsts` reads one job of each queue and priority from the index. At one instant runs come last,
 // since the other steps may make a job due that goes before them.
-const soonestStep: Statement<{ kinds: string }, Step> = unlistedStatement(
+const soonestStep: Statement<{ kinds: string }, DrainAction> = unlistedStatement(
   'soonest_step',
   `
 with recursive firsts as (
@@ -46,7 +49,7 @@ with recursive firsts as (
 ),
 steps (type, rank, due_at, subject, detail) as (
   (
-    select 'recover', 1, lease_ends_at + interval '${GRACE + 1} ms', job_id, ''
+    select 'recover', 1, lease_ends_at + interval '${LEASE_GRACE_MS + 1} ms', job_id, ''
     from millrace.leases order by lease_ends_at limit 1
   )
   union all (

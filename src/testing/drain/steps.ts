@@ -14,23 +14,30 @@ import { createLostClaims } from '../../worker/maintenance/lost-claims.ts'
 import { createRecovery } from '../../worker/maintenance/recovery.ts'
 import type { WorkerSetup } from '../../worker/options.ts'
 import type { WorkerContext } from '../../worker/worker-context.ts'
-import type { Step } from './next-step.ts'
+import type { DrainAction } from './next-step.ts'
 import { createRelatives } from '../../jobs/workflow/relatives.ts'
 import { wakeSuspended } from '../../jobs/workflow/wake.ts'
 
 /** Takes a step with the worker's own code. False: nothing changed, because a row is locked. */
-export type Steps = Readonly<Record<Step['type'], (step: Step) => Promise<boolean>>>
+export type DrainActions = Readonly<
+  Record<DrainAction['type'], (action: DrainAction) => Promise<boolean>>
+>
 
-export interface StepsOptions {
+export interface DrainActionsOptions {
   readonly worker: string
   readonly setup: WorkerSetup
   readonly context: WorkerContext
   readonly run: (row: ClaimedRow) => Promise<void>
 }
 
-const MOST_MESSAGES = 200
+const MAX_MESSAGES = 200
 
-export function createSteps({ worker, setup, context, run }: StepsOptions): Steps {
+export function createDrainActions({
+  worker,
+  setup,
+  context,
+  run,
+}: DrainActionsOptions): DrainActions {
   const { executor, hintUntil, clockJumps } = context
   const { clock, events, aheadMs } = executor
   const lane = executor.lane('claim')
@@ -39,27 +46,27 @@ export function createSteps({ worker, setup, context, run }: StepsOptions): Step
   const lostClaims = createLostClaims({ ...shared, seekMs: 0 })
   const kinds = new Map([...setup.kinds].map(([name, { kind }]) => [name, kind]))
   const workflows = { ...shared, runner: lane, isStopped: () => false }
-  let last: Step | undefined
+  let last: DrainAction | undefined
 
   /** A step that comes twice in a row has changed nothing. */
-  function isNew(step: Step): boolean {
+  function isNew(action: DrainAction): boolean {
     const before = last
-    last = step
-    return step.type !== before?.type || step.subject !== before.subject
+    last = action
+    return action.type !== before?.type || action.subject !== before.subject
   }
 
   return {
-    async recover(step) {
+    async recover(action) {
       await createRecovery({ ...shared, lostClaims, clockJumps, everyMs: () => 0 }).sweep()
-      return isNew(step)
+      return isNew(action)
     },
-    async relatives(step) {
-      await createRelatives(workflows).ended([step.subject])
-      return isNew(step)
+    async relatives(action) {
+      await createRelatives(workflows).ended([action.subject])
+      return isNew(action)
     },
-    async wake(step) {
+    async wake(action) {
       const { woken } = await wakeSuspended({ ...workflows, gatherMs: 0 })
-      return isNew(step) || woken > 0
+      return isNew(action) || woken > 0
     },
     expire: async () => (await createCleaner({ ...shared, everyMs: 0 }).expire()) > 0,
     async rerun() {
@@ -69,7 +76,7 @@ export function createSteps({ worker, setup, context, run }: StepsOptions): Step
     async turn({ detail: keys }) {
       const [row] = await lane.run(takeTurns, {
         keys,
-        most: MOST_MESSAGES,
+        most: MAX_MESSAGES,
         hint_until: hintUntil(),
       })
       return row !== undefined && (!row.is_more || row.given + row.cleared > 0)

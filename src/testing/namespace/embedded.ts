@@ -28,7 +28,7 @@ const idle: TestNamespace[] = []
  * An embedded database that an earlier test has released, or else a new one. Tests that run at
  * the same time each need their own, since a transaction holds the only connection.
  */
-export async function takeEmbedded(): Promise<TestNamespace> {
+export async function acquireEmbedded(): Promise<TestNamespace> {
   return idle.pop() ?? startEmbedded()
 }
 

@@ -5,7 +5,7 @@ import { emptyTables, openSession } from './test-namespace.ts'
 import type { TestNamespace } from './test-namespace.ts'
 
 // The first key of the advisory locks: "mill" in ASCII. The second is the number of the schema.
-const KEY = 0x6d_69_6c_6c
+const LOCK_KEY = 0x6d_69_6c_6c
 const COMMENT = 'Made by millrace/testing, which empties it for each test.'
 
 // A session may take its own lock again, and all tests on one PGlite are one session.
@@ -13,9 +13,9 @@ const LOCK = `
 select case
   when exists (
     select from pg_locks
-    where locktype = 'advisory' and pid = pg_backend_pid() and classid = ${KEY} and objid = $1::int::oid
+    where locktype = 'advisory' and pid = pg_backend_pid() and classid = ${LOCK_KEY} and objid = $1::int::oid
   ) then false
-  else pg_try_advisory_lock(${KEY}, $1::int)
+  else pg_try_advisory_lock(${LOCK_KEY}, $1::int)
 end as is_taken`
 
 const READ_COMMENT = `select obj_description(oid, 'pg_namespace') as comment from pg_namespace where nspname = $1::text`
@@ -25,7 +25,7 @@ const READ_COMMENT = `select obj_description(oid, 'pg_namespace') as comment fro
  * later tests, because migrations are slow. A lock of the session says that one is in use, so a
  * killed process frees its schema.
  */
-export async function takeSchema(database: Database): Promise<TestNamespace> {
+export async function acquireSchema(database: Database): Promise<TestNamespace> {
   const engine = await createEngine(database)
   let opened: Session | undefined
   async function close(): Promise<void> {
@@ -36,7 +36,7 @@ export async function takeSchema(database: Database): Promise<TestNamespace> {
     const session = await openSession(engine)
     opened = session
     let number = 1
-    while (!(await tryTake(session, number))) number += 1
+    while (!(await tryAcquire(session, number))) number += 1
     const schema = nameOf(number)
     return {
       engine,
@@ -50,7 +50,7 @@ export async function takeSchema(database: Database): Promise<TestNamespace> {
   }
 }
 
-async function tryTake(session: Session, number: number): Promise<boolean> {
+async function tryAcquire(session: Session, number: number): Promise<boolean> {
   const [lock] = await session.query({ name: 'lock_test_schema', text: LOCK, values: [number] })
   if (lock?.['is_taken'] !== true) return false
   let isReady = false
@@ -76,7 +76,7 @@ async function prepare(session: Session, schema: string): Promise<boolean> {
 
 async function unlock(session: Session, number: number): Promise<void> {
   // If the session is gone, so is its lock.
-  await session.execute(`select pg_advisory_unlock(${KEY}, ${number})`).catch(() => undefined)
+  await session.execute(`select pg_advisory_unlock(${LOCK_KEY}, ${number})`).catch(() => undefined)
 }
 
 function nameOf(number: number): string {

@@ -31,7 +31,7 @@ where d.refclassid = 'pg_namespace'::regclass
 export async function emptyTables(session: Session, schema: string): Promise<void> {
   const tables = await session.query({ name: 'used_tables', text: USED_TABLES, values: [schema] })
   const deletes = tables.map(
-    ({ name }, nth) => `t${nth} as (delete from ${quoted(schema)}.${quoted(String(name))})`,
+    ({ name }, index) => `t${index} as (delete from ${quoted(schema)}.${quoted(String(name))})`,
   )
   if (deletes.length > 0) await session.execute(`with ${deletes.join(', ')} select`)
 }

@@ -5,14 +5,14 @@
 export class Average {
   value = 0
   count = 0
-  readonly #remembered: number
+  readonly #windowSize: number
 
-  constructor(remembered: number) {
-    this.#remembered = remembered
+  constructor(windowSize: number) {
+    this.#windowSize = windowSize
   }
 
   add(next: number): void {
     this.count += 1
-    this.value += (next - this.value) / Math.min(this.count, this.#remembered)
+    this.value += (next - this.value) / Math.min(this.count, this.#windowSize)
   }
 }

@@ -43,16 +43,16 @@ export function createCaps({ kinds, queueCaps, ahead }: CapsOptions): Caps {
     if (concurrency !== null) byKind.set(name, createCap(concurrency))
   const byQueue = new Map<string, Cap>()
   const exist = byKind.size > 0 || queueCaps.size > 0
-  let forgetAt = MAX_QUEUES
+  let evictAt = MAX_QUEUES
   let full = NO_CAPS
 
   function ofQueue(queue: string): Cap | undefined {
     const known = byQueue.get(queue)
     const max = known === undefined && queueCaps.size > 0 ? queueCaps.get(queue) : undefined
     if (max === undefined) return known
-    if (byQueue.size >= forgetAt) {
+    if (byQueue.size >= evictAt) {
       for (const [name, { taken }] of byQueue) if (taken === 0) byQueue.delete(name)
-      forgetAt = MAX_QUEUES + 2 * byQueue.size
+      evictAt = MAX_QUEUES + 2 * byQueue.size
     }
     const cap = createCap(max)
     byQueue.set(queue, cap)

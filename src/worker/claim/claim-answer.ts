@@ -1,11 +1,11 @@
 import { decodeJson, SEPARATOR } from '../../core/json.ts'
 import { APART } from './claim-statements.ts'
 import type {
-  ClaimAnswer,
+  ClaimResponse,
   ClaimDefaultParams,
   ClaimedRow,
   Stamp,
-  Unusual,
+  UnusualJob,
 } from './claim-statements.ts'
 import type { ProbeSpace } from './probes.ts'
 
@@ -27,16 +27,16 @@ export interface ClaimDefaults {
   readonly options: string | null
 }
 
-const FIRST_PRIORITY = 5
-const FIRST_LEASE = 60_000
+const INITIAL_PRIORITY = 5
+const INITIAL_LEASE_MS = 60_000
 
 /** The defaults of a worker's first claim. */
-export function firstDefaults({ queues, lanes }: ProbeSpace): ClaimDefaults {
+export function initialDefaults({ queues, lanes }: ProbeSpace): ClaimDefaults {
   return {
     kind: lanes[0]?.kinds[0] ?? '',
     queue: queues[0] ?? '',
-    priority: FIRST_PRIORITY,
-    lease_ms: FIRST_LEASE,
+    priority: INITIAL_PRIORITY,
+    lease_ms: INITIAL_LEASE_MS,
     options: null,
   }
 }
@@ -61,23 +61,23 @@ export function defaultParams(defaults: ClaimDefaults): ClaimDefaultParams {
 
 /** The jobs of a claim, each complete, in any order. `now` is the time of the claim. */
 export function claimedRows(
-  answer: ClaimAnswer | undefined,
+  response: ClaimResponse | undefined,
   {
     defaults,
     now,
     claim,
   }: { readonly defaults: ClaimDefaults; readonly now: number; readonly claim: number },
 ): readonly ClaimedRow[] {
-  if (answer === undefined || answer.ids === null) return []
-  const due = listIn<number>(inBrackets(answer.due))
-  const payloads = payloadsIn(answer)
-  const ofClaim = { now, claim, meanLength: (answer.payloads?.length ?? 0) / due.length }
+  if (response === undefined || response.ids === null) return []
+  const due = parseArray<number>(inBrackets(response.due))
+  const payloads = parsePayloads(response)
+  const claimInfo = { now, claim, meanLength: (response.payloads?.length ?? 0) / due.length }
   const unusual = new Map(
-    listIn<Unusual>(answer.unusual).map((row) => [row[0], sharedFrom(row, ofClaim)]),
+    parseArray<UnusualJob>(response.unusual).map((row) => [row[0], sharedFrom(row, claimInfo)]),
   )
-  const stamps = new Map(listIn<Stamp>(answer.stamps))
-  const usual = sharedOf(defaults, ofClaim)
-  return split(answer.ids, ',').map((id, index) => {
+  const stamps = new Map(parseArray<Stamp>(response.stamps))
+  const usual = sharedOf(defaults, claimInfo)
+  return split(response.ids, ',').map((id, index) => {
     const options = stamps.get(id)
     const payload = payloads.indexOf(id, index)
     return new Claimed(unusual.get(id) ?? usual, {
@@ -156,9 +156,9 @@ export function isCutShort({ payload, carry }: ClaimedRow): boolean {
 
 type Shared = Omit<ClaimDefaults, 'options'> &
   Pick<ClaimedRow, 'run' | 'failures' | 'carry'> &
-  OfClaim
+  ClaimInfo
 
-interface OfClaim {
+interface ClaimInfo {
   readonly claim: number
   readonly now: number
   readonly meanLength: number
@@ -168,7 +168,7 @@ interface OfClaim {
 // shapes, and reading thousands of them would be slower.
 function sharedOf(
   { kind, queue, priority, lease_ms }: ClaimDefaults,
-  { now, claim, meanLength }: OfClaim,
+  { now, claim, meanLength }: ClaimInfo,
 ): Shared {
   return {
     kind,
@@ -185,8 +185,8 @@ function sharedOf(
 }
 
 function sharedFrom(
-  [, kind, queue, priority, leaseMs, run, failures, carry]: Unusual,
-  { now, claim, meanLength }: OfClaim,
+  [, kind, queue, priority, leaseMs, run, failures, carry]: UnusualJob,
+  { now, claim, meanLength }: ClaimInfo,
 ): Shared {
   return { kind, queue, priority, lease_ms: leaseMs, now, claim, meanLength, run, failures, carry }
 }
@@ -200,26 +200,26 @@ interface Payloads {
 }
 
 /** Payloads come in the order of their ids. Most of the time the jobs have the same order. */
-function payloadsIn({ ids, body_ids: payloadIds, payloads }: ClaimAnswer): Payloads {
-  const values = decodedTogether(payloads)
+function parsePayloads({ ids, body_ids: payloadIds, payloads }: ClaimResponse): Payloads {
+  const values = decodeBatch(payloads)
   const texts = values === null ? split(payloads, SEPARATOR) : []
   if (payloadIds === ids) return { texts, values: values ?? [], indexOf: (_id, index) => index }
-  const places = new Map(split(payloadIds, ',').map((id, index) => [id, index]))
-  return { texts, values: values ?? [], indexOf: (id) => places.get(id) ?? -1 }
+  const indexById = new Map(split(payloadIds, ',').map((id, index) => [id, index]))
+  return { texts, values: values ?? [], indexOf: (id) => indexById.get(id) ?? -1 }
 }
 
 // In characters. A decoded payload needs several times as much memory while it waits for its run.
-const SHORT = 250_000
+const MAX_BATCH_DECODE_LENGTH = 250_000
 
 /**
  * Decodes short payloads in one call, which takes a third of the time of one call for each. Returns null if
  * they are too long, or if one is no valid JSON. Then each run decodes its own, and only that one job
  * fails.
  */
-function decodedTogether(payloads: string | null): readonly unknown[] | null {
-  if (payloads === null || payloads.length > SHORT) return null
+function decodeBatch(payloads: string | null): readonly unknown[] | null {
+  if (payloads === null || payloads.length > MAX_BATCH_DECODE_LENGTH) return null
   try {
-    return listIn<unknown>(inBrackets(payloads.replaceAll(SEPARATOR, ',')))
+    return parseArray<unknown>(inBrackets(payloads.replaceAll(SEPARATOR, ',')))
   } catch {
     return null
   }
@@ -234,7 +234,7 @@ function inBrackets(items: string | null): string | null {
 }
 
 /** The only cast: here the JSON of our own statement comes in. */
-function listIn<Row>(text: string | null): readonly Row[] {
+function parseArray<Row>(text: string | null): readonly Row[] {
   // oxlint-disable-next-line typescript/no-unsafe-type-assertion -- made by our own statement
   return text === null ? [] : (decodeJson(text) as readonly Row[])
 }

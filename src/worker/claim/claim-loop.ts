@@ -50,25 +50,25 @@ export interface ClaimLoopOptions {
 
 // In milliseconds. If a job is due but another session has locked it, the worker tries again soon, and then
 // less and less often.
-const FIRST_RETRY = 5
-const LONGEST_RETRY = 1_000
-const FIRST_FAILURE_PAUSE = 100
+const MIN_RETRY_DELAY_MS = 5
+const MAX_RETRY_DELAY_MS = 1_000
+const INITIAL_FAILURE_DELAY_MS = 100
 // The loop sleeps longer than this only if a rescan began after the last claim.
-const LONGEST_UNSCANNED = 1_000
+const MAX_SLEEP_WITHOUT_RESCAN_MS = 1_000
 // For so long the time of the next job is not read again after a claim that took the jobs it was told of.
-const NEXT_DUE_TTL = 1_000
+const NEXT_DUE_TTL_MS = 1_000
 // Only a claim moves the scan positions of a queue past the jobs that other workers have taken.
-const CLAIM_ALL_EVERY = 10_000
+const CLAIM_ALL_INTERVAL_MS = 10_000
 // A job that is due within this time counts as due. The clocks of two clients differ a little.
-const DUE_WITHIN = 50
+const DUE_TOLERANCE_MS = 50
 const NONE: readonly ClaimedRow[] = []
 
 export function createClaimLoop(options: ClaimLoopOptions): ClaimLoop {
   const { clock, claimer, slots, wakeup, positions, replicas } = options
   let stopped = false
   let isQuiet = false
-  let retry = FIRST_RETRY
-  let failurePause = FIRST_FAILURE_PAUSE
+  let retryDelayMs = MIN_RETRY_DELAY_MS
+  let failureDelayMs = INITIAL_FAILURE_DELAY_MS
   let rescan: Promise<void> | undefined
   let notStarted: readonly ClaimedRow[] = NONE
   /** When the next job is due in any queue, as last read. Undefined: one may be due now. */
@@ -84,10 +84,11 @@ export function createClaimLoop(options: ClaimLoopOptions): ClaimLoop {
       wakeup.isIdle = false
       wakeup.isFull = slots.free() === 0
       const mustWait = wakeup.isFull || options.isBehind()
-      const pause = await (mustWait ? whileFull() : claimOnce().catch(pauseAfterFailure))
+      const pause = await (mustWait ? whileFull() : claimOnce().catch(delayAfterFailure))
       isQuiet = false
       if (pause === 0 || stopped || (await wakeup.sleep(pause))) continue
-      isQuiet = pause > LONGEST_UNSCANNED || (pause >= options.pollMs() && mayCheckFirst())
+      isQuiet =
+        pause > MAX_SLEEP_WITHOUT_RESCAN_MS || (pause >= options.pollMs() && mayCheckFirst())
     }
     startJobs()
     wakeup.close()
@@ -99,12 +100,12 @@ export function createClaimLoop(options: ClaimLoopOptions): ClaimLoop {
     next = undefined
     replicas.handled({ isFull: true })
     await claimer.returnLostClaims().catch(options.onFailure)
-    return LONGEST_RETRY
+    return MAX_RETRY_DELAY_MS
   }
 
   /** Whether no job is known to be due. A worker that searches for its queues knows too little for that. */
   function mayCheckFirst(): boolean {
-    const isRecent = clock.elapsed() - claimedAllAt < CLAIM_ALL_EVERY
+    const isRecent = clock.elapsed() - claimedAllAt < CLAIM_ALL_INTERVAL_MS
     return (
       isRecent && options.served.names !== null && next !== undefined && clock.now() < next.dueAt
     )
@@ -121,32 +122,32 @@ export function createClaimLoop(options: ClaimLoopOptions): ClaimLoop {
       if (untilDue > 0) return sleepTime(untilDue)
     }
     isRescanned = false
-    const isOfAll = only === undefined || !isAnnounced
-    const known = isOfAll ? undefined : next
+    const isAllQueues = only === undefined || !isAnnounced
+    const known = isAllQueues ? undefined : next
     next = undefined
-    const began = clock.elapsed()
-    const claim = await claimer.claim(isOfAll ? undefined : only)
-    options.onDuration?.(clock.elapsed() - began)
-    if (isOfAll) claimedAllAt = began
-    failurePause = FIRST_FAILURE_PAUSE
-    if (claim.jobs.length > 0) retry = FIRST_RETRY
+    const startedAt = clock.elapsed()
+    const claim = await claimer.claim(isAllQueues ? undefined : only)
+    options.onDuration?.(clock.elapsed() - startedAt)
+    if (isAllQueues) claimedAllAt = startedAt
+    failureDelayMs = INITIAL_FAILURE_DELAY_MS
+    if (claim.jobs.length > 0) retryDelayMs = MIN_RETRY_DELAY_MS
     take(claim)
     const isCapped = claim.isCapped === true
     replicas.handled({
       jobs: claim.jobs.length,
       isFull: claim.hasMore || isCapped,
-      isByCheck: isOfAll && only !== undefined,
+      isByCheck: isAllQueues && only !== undefined,
     })
     // A run may have ended during the claim, so that its limit has room again.
     if (claim.hasMore || (isCapped && claim.jobs.length > 0 && !slots.caps.watchFull())) {
-      rescanBeside()
+      rescanInBackground()
       return 0
     }
     if (stopped) return 0
     const ttl =
       known === undefined || known.isCapped || isCapped
         ? 0
-        : known.readAt + NEXT_DUE_TTL - clock.elapsed()
+        : known.readAt + NEXT_DUE_TTL_MS - clock.elapsed()
     if (known === undefined || ttl <= 0 || claim.jobs.length === 0)
       return sleepTime(await untilNextDue())
     next = known
@@ -154,12 +155,12 @@ export function createClaimLoop(options: ClaimLoopOptions): ClaimLoop {
     return sleepTime(Math.min(ttl, options.pollMs(), known.dueAt - clock.now()))
   }
 
-  function pauseAfterFailure(error: unknown): number {
+  function delayAfterFailure(error: unknown): number {
     next = undefined
     options.onFailure(error)
     replicas.handled({ isFull: true })
-    failurePause = Math.min(LONGEST_RETRY, failurePause * 2)
-    return failurePause
+    failureDelayMs = Math.min(MAX_RETRY_DELAY_MS, failureDelayMs * 2)
+    return failureDelayMs
   }
 
   /**
@@ -206,15 +207,17 @@ export function createClaimLoop(options: ClaimLoopOptions): ClaimLoop {
   }
 
   function sleepTime(untilDue: number): number {
-    const isRescanning = (isRescanned && !isQuiet) || rescanBeside()
-    if (untilDue <= 0) return nextRetry()
+    const isRescanning = (isRescanned && !isQuiet) || rescanInBackground()
+    if (untilDue <= 0) return nextRetryDelay()
     wakeup.isIdle = true
-    return isRescanning ? untilDue : Math.min(untilDue, claimer.untilRescan(), LONGEST_UNSCANNED)
+    return isRescanning
+      ? untilDue
+      : Math.min(untilDue, claimer.untilRescan(), MAX_SLEEP_WITHOUT_RESCAN_MS)
   }
 
-  function nextRetry(): number {
-    const pause = retry
-    retry = Math.min(LONGEST_RETRY, retry * 2)
+  function nextRetryDelay(): number {
+    const pause = retryDelayMs
+    retryDelayMs = Math.min(MAX_RETRY_DELAY_MS, retryDelayMs * 2)
     return pause
   }
 
@@ -223,7 +226,7 @@ export function createClaimLoop(options: ClaimLoopOptions): ClaimLoop {
    * because the scan may be long, and its connection busy or dead. If it finds jobs, the loop wakes. It
    * also wakes if the scan fails, so that it is tried again.
    */
-  function rescanBeside(): boolean {
+  function rescanInBackground(): boolean {
     if (!claimer.mayRescan()) return false
     isRescanned = true
     rescan = claimer.rescan().then(
@@ -252,7 +255,7 @@ export function createClaimLoop(options: ClaimLoopOptions): ClaimLoop {
       if (hint.type !== 'due' || !options.served.has(hint.queue)) return
       positions.lowerQueue(hint.queue, hint.dueAt)
       const untilDue = hint.dueAt - clock.now()
-      const isLater = untilDue > DUE_WITHIN
+      const isLater = untilDue > DUE_TOLERANCE_MS
       if (isLater && leaveToReplica(replicas.checkTimeFor(hint.dueAt))) return
       const delay = isLater ? null : replicas.delayFor(hint)
       if (delay !== null) wakeup.checkAfter(delay)

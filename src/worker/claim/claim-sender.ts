@@ -2,7 +2,7 @@ import { instantText } from '../../core/time/instant-text.ts'
 import type { Lane } from '../../database/connections/executor.ts'
 import { DatabaseError } from '../../errors.ts'
 import type { LostClaims } from '../maintenance/lost-claims.ts'
-import { claimedRows, defaultParams, defaultsFrom, firstDefaults } from './claim-answer.ts'
+import { claimedRows, defaultParams, defaultsFrom, initialDefaults } from './claim-answer.ts'
 import { claimJobs, claimJobsWithinCaps } from './claim-statements.ts'
 import type { ClaimedRow } from './claim-statements.ts'
 import { probeParams } from './probe-params.ts'
@@ -37,7 +37,7 @@ interface ClaimSenderOptions {
 
 export function createClaimSender(options: ClaimSenderOptions): ClaimSender {
   const { worker, lostClaims } = options
-  let defaults = firstDefaults(options.space)
+  let defaults = initialDefaults(options.space)
   return async (plan, { max, idle, now, dueBefore }) => {
     const statement = plan.mustCount ? claimJobsWithinCaps : claimJobs
     const sent = defaults

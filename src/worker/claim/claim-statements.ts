@@ -38,7 +38,7 @@ export interface ClaimedRow {
  * `ids` and `due` have one order, and `body_ids` and `payloads` another, so that the server need not join
  * them.
  */
-export interface ClaimAnswer {
+export interface ClaimResponse {
   /** Separated by commas. */
   readonly ids: string | null
   /** When each job was due, in microseconds since the epoch, separated by commas. */
@@ -56,7 +56,7 @@ export interface ClaimAnswer {
 }
 
 /** A long carry is `APART`. */
-export type Unusual = readonly [
+export type UnusualJob = readonly [
   id: string,
   kind: string,
   queue: string,
@@ -149,7 +149,7 @@ const unlessLong = (json: string): string => `
       end`
 
 // Payloads are read in the order of their ids and not joined. The client puts them together.
-const TOGETHER = `
+const AS_ONE_ROW = `
 bodies as materialized (
   select j.id, j.payload, j.options::text as options
   from millrace.jobs j
@@ -183,7 +183,7 @@ cross join (
   where not exists (select from cutoff) or j.id in (select job_id from leased)
 ) texts`
 
-const ALL = `
+const AS_ROWS = `
 select
   l.job_id, l.run, $claim::int as claim, l.kind, l.queue, l.priority::int4 as priority, l.failures,
   ${milliseconds('l.due_at')} as due_at,
@@ -192,14 +192,14 @@ select
   j.payload::text as payload,
   j.options::text as options,${carryOf('c.carry::text')} as carry${LEASED}`
 
-export const claimJobs: Statement<ClaimParams, ClaimAnswer> = statement(
+export const claimJobs: Statement<ClaimParams, ClaimResponse> = statement(
   'claim_jobs',
-  `with ${PROBES}, ${FIRST_DUE}, ${TOGETHER}`,
+  `with ${PROBES}, ${FIRST_DUE}, ${AS_ONE_ROW}`,
 )
 
-export const claimJobsWithinCaps: Statement<ClaimParams, ClaimAnswer> = statement(
+export const claimJobsWithinCaps: Statement<ClaimParams, ClaimResponse> = statement(
   'claim_jobs_within_caps',
-  `with ${PROBES}, ${WITHIN_CAPS}, ${TOGETHER}`,
+  `with ${PROBES}, ${WITHIN_CAPS}, ${AS_ONE_ROW}`,
 )
 
 /** The texts that were too long for the claim. */
@@ -221,5 +221,5 @@ export const claimHandles: Statement<
   Omit<ClaimedRow, 'decoded' | 'meanLength'>
 > = statement(
   'claim_handles',
-  `with ${PROBES}, ${FIRST_DUE}, ${take(`coalesce($lease_ms::float8, ${LEASE})`)}${ALL}`,
+  `with ${PROBES}, ${FIRST_DUE}, ${take(`coalesce($lease_ms::float8, ${LEASE})`)}${AS_ROWS}`,
 )

@@ -14,7 +14,7 @@ import { lookBeforeMarks, waitingLevels } from './peek-statements.ts'
 import { probeParams } from './probe-params.ts'
 import { idleUnderCaps, planClaim } from './probes.ts'
 import type { ClaimPlan, ProbeSpace, Room } from './probes.ts'
-import { alternating, isCut, queuesServed, shareOfFound, shareOfQueue } from './queue-turns.ts'
+import { interleave, isCut, queuesServed, shareOfFound, shareOfQueue } from './queue-turns.ts'
 import type { QueueFinder, ScanResult } from './queues/queue-finder.ts'
 import type { ScanPositions } from './scan-positions.ts'
 import { isCutByCaps, lowerPositions, recordPeek, recordScan } from './scan-progress.ts'
@@ -83,19 +83,19 @@ export interface ClaimerOptions {
 }
 
 // If the response is lost, all jobs of the claim have to be returned.
-export const LARGEST_CLAIM = 1_000
-const RESCAN_EVERY = 1_000
-const PEEK_EVERY = 1_000
+export const MAX_CLAIM_SIZE = 1_000
+const RESCAN_INTERVAL_MS = 1_000
+const PEEK_INTERVAL_MS = 1_000
 // The pause after a rescan, as a multiple of its duration. If notifications arrive, most jobs that were
 // committed late are known already, and a rescan finds only those without a notification.
-const RESCAN_PAUSE = { listening: 100, polling: 20 }
-const LONGEST_PAUSE = 20_000
+const RESCAN_DELAY_FACTOR = { listening: 100, polling: 20 }
+const MAX_RESCAN_DELAY_MS = 20_000
 // The shortest of the last few durations counts. A longer one may only mean that the machine was busy.
-const DURATIONS_KEPT = 3
+const MAX_DURATIONS = 3
 // In milliseconds. A rescan as fast as this has met few dead index entries.
-const FAST_RESCAN = 10
+const FAST_RESCAN_MS = 10
 // A rescan also finds jobs for which there is no free slot at the moment.
-const ROOM_FOR_ALL: Room = { freeOfKind: () => LARGEST_CLAIM, freeOfQueue: () => LARGEST_CLAIM }
+const ROOM_FOR_ALL: Room = { freeOfKind: () => MAX_CLAIM_SIZE, freeOfQueue: () => MAX_CLAIM_SIZE }
 
 export function createClaimer(options: ClaimerOptions): Claimer {
   const { clock, space, queueFinder = null, slots, positions, lostClaims, ratio } = options
@@ -114,7 +114,7 @@ export function createClaimer(options: ClaimerOptions): Claimer {
     await options.queues.ready(options.claimLane)
     await lostClaims.returnAll()
     if (queueFinder?.hasSearched === false) await rescan()
-    if (queueFinder !== null) await queueFinder.askSometimes()
+    if (queueFinder !== null) await queueFinder.refreshDueTimes()
     await findPriorities()
     // Corrects the clock if the machine was suspended. Otherwise the new leases would be over already.
     await options.claimLane.ready()
@@ -122,57 +122,61 @@ export function createClaimer(options: ClaimerOptions): Claimer {
     if (clock.now() < claimedAt) positions.forget()
     // There must be no `await` from here to the statement. Notifications that arrived before are part of
     // the plan. Those that arrive later lower the positions that this scan will set.
-    const most = Math.min(LARGEST_CLAIM, slots.free())
+    const limit = Math.min(MAX_CLAIM_SIZE, slots.free())
     const queues =
-      queueFinder?.next(most, open(slots)) ??
+      queueFinder?.next(limit, withoutPaused(slots)) ??
       space.queues.filter((queue) => only?.has(queue) !== false)
     const wasCapped = slots.caps.watchFull()
     // Queues share the jobs that will wait for slots, so that they still take turns.
     const share =
       queueFinder === null
-        ? shareOfQueue(most, { idle: slots.idle, queues: queues.length })
-        : shareOfFound(most, queues.length)
-    const plan = planOf(queues, most, share)
+        ? shareOfQueue(limit, { idle: slots.idle, queues: queues.length })
+        : shareOfFound(limit, queues.length)
+    const plan = planOf(queues, limit, share)
     if (plan.rows.length === 0) return { jobs: [], hasMore: false, isCapped: wasCapped }
-    positions.scanBegins()
-    queueFinder?.scanBegins()
+    positions.beginScan()
+    queueFinder?.beginScan()
     const now = clock.now()
     claimedAt = now
     const dueBefore = latestDueTime(now, options.aheadMs())
-    const idle = Math.min(most, slots.idle, idleUnderCaps(plan, slots.caps))
-    const { jobs, isTruncated } = await send(plan, { max: most, idle, now, dueBefore })
+    const idle = Math.min(limit, slots.idle, idleUnderCaps(plan, slots.caps))
+    const { jobs, isTruncated } = await send(plan, { max: limit, idle, now, dueBefore })
     // A truncated claim is like a smaller one that was full.
-    const size = isTruncated ? jobs.length : most
+    const size = isTruncated ? jobs.length : limit
     const left: ProbeRow[] | null = queueFinder === null ? null : []
-    recordScan(plan, jobs, { space, positions, now: dueBefore, most: size, left })
+    recordScan(plan, jobs, { space, positions, now: dueBefore, limit: size, left })
     if (left !== null) queueFinder?.scanned(plan, jobs, left)
     if (isTruncated) {
       priorities.count(jobs)
       // Queues that it did not reach keep their turn.
       turn += queuesServed(plan, jobs)
       hadMore = true
-      return { jobs: alternating(jobs), hasMore: true, truncatedAfter: Math.max(0, size - idle) }
+      return { jobs: interleave(jobs), hasMore: true, truncatedAfter: Math.max(0, size - idle) }
     }
-    record(plan, jobs, most)
-    hadMore ||= queueFinder?.hasNext(open(slots)) ?? false
+    record(plan, jobs, limit)
+    hadMore ||= queueFinder?.hasNext(withoutPaused(slots)) ?? false
     const isCapped = wasCapped || (slots.caps.exist && isCutByCaps(plan, jobs))
-    if (share === most) return { jobs, hasMore: hadMore, isCapped }
+    if (share === limit) return { jobs, hasMore: hadMore, isCapped }
     // A queue that gave its whole share may have more jobs, like a claim that was full.
     hadMore ||= isCut(plan, jobs)
-    return { jobs: alternating(jobs), hasMore: hadMore, isCapped }
+    return { jobs: interleave(jobs), hasMore: hadMore, isCapped }
   }
 
-  function planOf(queues: readonly string[], most: number, share: number): ClaimPlan {
+  function planOf(queues: readonly string[], limit: number, share: number): ClaimPlan {
     // Queues from the finder are in the order of their turns already.
     const found = queueFinder === null ? { turn } : { turn: 0, mayHave: queueFinder.mayHave }
-    const plan = planClaim(space, { slots: open(slots), positions, most, share, ...found }, queues)
+    const plan = planClaim(
+      space,
+      { slots: withoutPaused(slots), positions, most: limit, share, ...found },
+      queues,
+    )
     return ratio === null ? plan : withRotation(plan, { priorities, ratio })
   }
 
   /** Remembers what the claim tells about the priorities, and which queue is next. */
-  function record(plan: ClaimPlan, jobs: readonly ClaimedRow[], most: number): void {
+  function record(plan: ClaimPlan, jobs: readonly ClaimedRow[], limit: number): void {
     priorities.count(jobs)
-    const isFull = jobs.length >= most
+    const isFull = jobs.length >= limit
     // If a priority had fewer jobs than its reserved slots, the queue keeps its turn for the next claim.
     const hasTurn = !isFull && forgetEmpty(plan, jobs, priorities)
     if (!hasTurn) turn += 1
@@ -188,8 +192,8 @@ export function createClaimer(options: ClaimerOptions): Claimer {
     if (ratio === null || !hadMore || clock.elapsed() < nextPeek) return
     const plan = allProbes(slots)
     if (plan.rows.length === 0) return
-    nextPeek = clock.elapsed() + PEEK_EVERY
-    positions.scanBegins()
+    nextPeek = clock.elapsed() + PEEK_INTERVAL_MS
+    positions.beginScan()
     const now = latestDueTime(clock.now(), options.aheadMs())
     const found = await options.claimLane.run(waitingLevels, {
       ...probeParams(plan.rows),
@@ -200,23 +204,28 @@ export function createClaimer(options: ClaimerOptions): Claimer {
   }
 
   /** The same, but without room for paused queues. */
-  function open(room: Room): Room {
+  function withoutPaused(room: Room): Room {
     return {
       freeOfKind: room.freeOfKind,
       freeOfQueue: (queue) => (options.queues.isPaused(queue) ? 0 : room.freeOfQueue(queue)),
     }
   }
 
-  function pauseAfterRescan(): number {
+  function delayAfterRescan(): number {
     // A search through all queues is slow, so its first duration counts already.
-    if (durations.length < DURATIONS_KEPT && queueFinder === null) return RESCAN_EVERY
-    const factor = options.isListening() ? RESCAN_PAUSE.listening : RESCAN_PAUSE.polling
-    return Math.max(RESCAN_EVERY, Math.min(factor * Math.min(...durations), LONGEST_PAUSE))
+    if (durations.length < MAX_DURATIONS && queueFinder === null) return RESCAN_INTERVAL_MS
+    const factor = options.isListening()
+      ? RESCAN_DELAY_FACTOR.listening
+      : RESCAN_DELAY_FACTOR.polling
+    return Math.max(
+      RESCAN_INTERVAL_MS,
+      Math.min(factor * Math.min(...durations), MAX_RESCAN_DELAY_MS),
+    )
   }
 
   function allProbes(room: Room): ClaimPlan {
-    const state = { slots: open(room), positions, turn: 0, most: LARGEST_CLAIM }
-    return planClaim(space, state, queueFinder?.busy(open(room)))
+    const state = { slots: withoutPaused(room), positions, turn: 0, most: MAX_CLAIM_SIZE }
+    return planClaim(space, state, queueFinder?.busy(withoutPaused(room)))
   }
 
   async function scanBeforePositions(): Promise<ScanResult> {
@@ -229,20 +238,20 @@ export function createClaimer(options: ClaimerOptions): Claimer {
 
   async function rescan(): Promise<boolean> {
     if (queueFinder === null && !positions.areSet) return false
-    const began = clock.elapsed()
+    const startedAt = clock.elapsed()
     // No second rescan may begin meanwhile.
     nextRescan = Number.POSITIVE_INFINITY
     isRescanRequested = false
-    let pause = RESCAN_EVERY
+    let delayMs = RESCAN_INTERVAL_MS
     try {
       const { found, worked } = await (queueFinder?.search() ?? scanBeforePositions())
       // The server's number is wrong if its clock was set meanwhile.
-      const took = Math.min(clock.elapsed() - began, worked)
-      durations = [took, ...durations].slice(0, DURATIONS_KEPT)
-      pause = pauseAfterRescan()
+      const durationMs = Math.min(clock.elapsed() - startedAt, worked)
+      durations = [durationMs, ...durations].slice(0, MAX_DURATIONS)
+      delayMs = delayAfterRescan()
       return found
     } finally {
-      nextRescan = isRescanRequested ? Number.NEGATIVE_INFINITY : clock.elapsed() + pause
+      nextRescan = isRescanRequested ? Number.NEGATIVE_INFINITY : clock.elapsed() + delayMs
     }
   }
 
@@ -256,12 +265,12 @@ export function createClaimer(options: ClaimerOptions): Claimer {
     returnLostClaims: lostClaims.returnAll,
     async nextDue() {
       if (queueFinder?.needsSearch === true && slots.idle > 0) requestRescan()
-      if (queueFinder !== null) return queueFinder.nextDue(open(slots))
+      if (queueFinder !== null) return queueFinder.nextDue(withoutPaused(slots))
       const params = probeParams(allProbes(slots).rows)
       return options.nextDueReader?.(params) ?? readNextDue(options.claimLane, params)
     },
     scanFromStart() {
-      if (Math.min(...durations) <= FAST_RESCAN) positions.forget()
+      if (Math.min(...durations) <= FAST_RESCAN_MS) positions.forget()
     },
     rescan,
     requestRescan,

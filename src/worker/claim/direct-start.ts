@@ -42,7 +42,7 @@ export interface DirectStartsOptions {
 export function createDirectStarts(options: DirectStartsOptions): DirectStarts {
   const { worker, slots, wakeup, lostClaims } = options
   let isStopped = false
-  let underWay = 0
+  let inFlight = 0
   let whenIdle: (() => void) | undefined
 
   function offer(job: NewJob): DirectStart | null {
@@ -50,10 +50,10 @@ export function createDirectStarts(options: DirectStartsOptions): DirectStarts {
     const { kind } = job
     const { queue } = job.stamp
     slots.take(kind, queue)
-    underWay += 1
+    inFlight += 1
     let sentAt = 0
 
-    function begin(): void {
+    function start(): void {
       const rows = [rowOf(job, sentAt)]
       options.take(rows)
       lostClaims.answered(sentAt)
@@ -67,7 +67,7 @@ export function createDirectStarts(options: DirectStartsOptions): DirectStarts {
         lostClaims.begin(instant)
       },
       // In a later turn of the event loop, so that `enqueue` returns before the job starts.
-      begun: () => void setImmediate(begin),
+      begun: () => void setImmediate(start),
       failed(isUncertain) {
         slots.give(kind, queue)
         if (isUncertain) lostClaims.lost(sentAt, job.id)
@@ -103,8 +103,8 @@ export function createDirectStarts(options: DirectStartsOptions): DirectStarts {
   }
 
   function close(): void {
-    underWay -= 1
-    if (underWay === 0) whenIdle?.()
+    inFlight -= 1
+    if (inFlight === 0) whenIdle?.()
   }
 
   return {
@@ -115,7 +115,7 @@ export function createDirectStarts(options: DirectStartsOptions): DirectStarts {
     idle: () =>
       new Promise((resolve) => {
         whenIdle = resolve
-        if (underWay === 0) resolve()
+        if (inFlight === 0) resolve()
       }),
   }
 }

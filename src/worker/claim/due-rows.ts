@@ -40,7 +40,7 @@ export interface ProbeParams extends Readonly<Record<string, string | number | n
 }
 
 // Greater than any place in a claim.
-const LAST_PLACE = 1_000
+const LAST_POSITION = 1_000
 
 /**
  * Reads the parameters of `probe-params.ts`. `p` has a row for each probe, but only in the priorities that have
@@ -137,7 +137,7 @@ found as materialized (
   ${DUE_ROWS}
 ),
 in_turns as (
-  select f.*, case when f.places is null then 0 else coalesce(f.places[f.place_in_level], ${LAST_PLACE}) end as place
+  select f.*, case when f.places is null then 0 else coalesce(f.places[f.place_in_level], ${LAST_POSITION}) end as place
   from found f
 ),
 in_lanes as (

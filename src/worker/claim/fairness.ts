@@ -20,39 +20,46 @@ export function withRotation(
   state: { readonly priorities: Priorities; readonly ratio: number },
 ): ClaimPlan {
   for (const [queue, rows] of byQueue(plan.rows)) {
-    const places = placesIn(queue, rows, state)
-    if (places === null) continue
+    const reserved = reservedSlotsIn(queue, rows, state)
+    if (reserved === null) continue
     const turn = rows[0]?.turn ?? 0
     const before = plan.rows.filter((row) => row.turn < turn)
-    const own = rows.flatMap((row) => withPlaces(row, places))
-    return { rows: [...before, ...own], mustCount: true, rotated: { queue, places } }
+    const own = rows.flatMap((row) => withReservedSlots(row, reserved))
+    return {
+      rows: [...before, ...own],
+      mustCount: true,
+      rotated: { queue, reservedSlots: reserved },
+    }
   }
   return plan
 }
 
 /** The slots that are reserved for each priority with jobs; null if all are for the most urgent one. */
-function placesIn(
+function reservedSlotsIn(
   queue: string,
   rows: readonly ProbeRow[],
   { priorities, ratio }: { readonly priorities: Priorities; readonly ratio: number },
-): RotatedQueue['places'] | null {
+): RotatedQueue['reservedSlots'] | null {
   const waiting = priorities.waitingIn(queue)
   if (waiting.length < 2) return null
-  const ranks = placesByRank({
+  const ranks = reserveSlots({
     filled: priorities.filledBy(queue),
     free: rows[0]?.queue_most ?? 0,
     ratio,
     ranks: waiting.length,
   })
-  if (ranks.slice(1).every((places) => places.length === 0)) return null
+  if (ranks.slice(1).every((reserved) => reserved.length === 0)) return null
   return new Map(waiting.map((priority, rank) => [priority, ranks[rank] ?? []]))
 }
 
-function withPlaces(row: ProbeRow, placesOf: RotatedQueue['places']): readonly ProbeRow[] {
-  const places = placesOf.get(row.level)
-  if (places === undefined) return row.level < Math.min(...placesOf.keys()) ? [row] : []
-  if (places.length === 0) return []
-  return [{ ...row, most: Math.min(row.most, places.length), places }]
+function withReservedSlots(
+  row: ProbeRow,
+  slotsByPriority: RotatedQueue['reservedSlots'],
+): readonly ProbeRow[] {
+  const reserved = slotsByPriority.get(row.level)
+  if (reserved === undefined) return row.level < Math.min(...slotsByPriority.keys()) ? [row] : []
+  if (reserved.length === 0) return []
+  return [{ ...row, most: Math.min(row.most, reserved.length), places: reserved }]
 }
 
 function byQueue(rows: readonly ProbeRow[]): ReadonlyMap<string, readonly ProbeRow[]> {
@@ -80,12 +87,12 @@ export interface SlotsToFill {
  * Which of the free slots, counted from 1, are reserved for each priority; the most urgent comes first. With
  * ratio 4 three priorities get 12, 3 and 1 of sixteen slots.
  */
-export function placesByRank(slots: SlotsToFill): readonly (readonly number[])[] {
-  const places = Array.from({ length: slots.ranks }, (): number[] => [])
-  for (let place = 1; place <= slots.free; place += 1) {
-    places[rankOf(slots.filled + place, slots)]?.push(place)
+export function reserveSlots(slots: SlotsToFill): readonly (readonly number[])[] {
+  const reserved = Array.from({ length: slots.ranks }, (): number[] => [])
+  for (let slot = 1; slot <= slots.free; slot += 1) {
+    reserved[rankOf(slots.filled + slot, slots)]?.push(slot)
   }
-  return places
+  return reserved
 }
 
 /** Divides the slot again and again, because a large ratio to the power of ten is too large for a number. */
@@ -99,19 +106,19 @@ function rankOf(slot: number, { ratio, ranks }: SlotsToFill): number {
  * Puts each job of the rotated queue at a slot that is reserved for its priority. Jobs of other queues, and
  * those more urgent than all that were known to wait, stay in front.
  */
-export function inPlaces(
+export function orderByReservedSlots(
   rows: readonly ClaimedRow[],
-  { queue, places: placesOf }: RotatedQueue,
+  { queue, reservedSlots: slotsByPriority }: RotatedQueue,
 ): readonly ClaimedRow[] {
-  const given = new Map<number, number>()
-  const placed = rows.map((row) => {
-    const places = row.queue === queue ? placesOf.get(row.priority) : undefined
-    if (places === undefined) return { row, place: 0 }
-    const nth = given.get(row.priority) ?? 0
-    given.set(row.priority, nth + 1)
-    return { row, place: places[nth] ?? Number.POSITIVE_INFINITY }
+  const countByPriority = new Map<number, number>()
+  const ranked = rows.map((row) => {
+    const reserved = row.queue === queue ? slotsByPriority.get(row.priority) : undefined
+    if (reserved === undefined) return { row, place: 0 }
+    const index = countByPriority.get(row.priority) ?? 0
+    countByPriority.set(row.priority, index + 1)
+    return { row, place: reserved[index] ?? Number.POSITIVE_INFINITY }
   })
-  return placed.toSorted((a, b) => compare(a.place, b.place)).map(({ row }) => row)
+  return ranked.toSorted((a, b) => compare(a.place, b.place)).map(({ row }) => row)
 }
 
 /** Infinity minus Infinity is no number. */
@@ -129,15 +136,15 @@ export function forgetEmpty(
   priorities: Priorities,
 ): boolean {
   if (plan.rotated === null) return false
-  const { queue, places: placesOf } = plan.rotated
-  let areAny = false
-  for (const [priority, places] of placesOf) {
-    const given = claimed.filter((row) => row.queue === queue && row.priority === priority)
-    if (given.length >= places.length) continue
+  const { queue, reservedSlots: slotsByPriority } = plan.rotated
+  let hasEmpty = false
+  for (const [priority, reserved] of slotsByPriority) {
+    const returned = claimed.filter((row) => row.queue === queue && row.priority === priority)
+    if (returned.length >= reserved.length) continue
     priorities.forget(queue, priority)
-    areAny = true
+    hasEmpty = true
   }
-  return areAny
+  return hasEmpty
 }
 
 /**
@@ -160,7 +167,7 @@ export interface Priorities {
 
 const NONE: readonly number[] = []
 // An application may use ever new queues. A queue whose count is forgotten starts again with its first slot.
-const MOST_QUEUES = 1_000
+const MAX_QUEUES = 1_000
 
 export function createPriorities(): Priorities {
   const filled = new Map<string, number>()
@@ -189,7 +196,7 @@ export function createPriorities(): Priorities {
       )
     },
     count(claimed) {
-      if (filled.size > MOST_QUEUES) filled.clear()
+      if (filled.size > MAX_QUEUES) filled.clear()
       for (const { queue } of claimed) filled.set(queue, (filled.get(queue) ?? 0) + 1)
     },
   }

@@ -85,7 +85,7 @@ export function createJobSources(options: JobSourcesOptions): JobSources {
     }),
     onClaimed: prefetch.claimed,
     onDuration: prefetch.claimTook,
-    pollMs: () => (notifier.isListening && !lostClaims.areSought ? pollMs : setup.blindPollMs),
+    pollMs: () => (notifier.isListening && !lostClaims.areSought ? pollMs : setup.fallbackPollMs),
     isBehind: options.isBehind,
     take: options.take,
     onFailure: warn('jobs could not be claimed'),

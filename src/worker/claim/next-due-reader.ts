@@ -23,18 +23,18 @@ export interface NextDueReaderOptions {
 }
 
 // In milliseconds. A busy worker does not read the next due time. Queue settings and schedules then poll by themselves.
-const MIN_INTERVAL = 900
-const VALID_FOR = 1_100
+const MIN_INTERVAL_MS = 900
+const POLL_TTL_MS = 1_100
 
 export function createNextDueReader(options: NextDueReaderOptions): NextDueReader {
   const { clock, lane } = options
   const kinds = arrayText(options.kinds)
   let polledAt = Number.NEGATIVE_INFINITY
   return async (params) => {
-    if (options.isListening() || clock.elapsed() - polledAt < MIN_INTERVAL)
+    if (options.isListening() || clock.elapsed() - polledAt < MIN_INTERVAL_MS)
       return readNextDue(lane, params)
     polledAt = clock.elapsed()
-    const validUntil = polledAt + VALID_FOR
+    const validUntil = polledAt + POLL_TTL_MS
     let dueAt: number | null = null
     await options.queueSettings.readWith(async () => {
       const [row] = await lane.run(pollAll, { ...params, kinds })

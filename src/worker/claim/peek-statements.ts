@@ -40,7 +40,7 @@ ${FIRST_DUE_NOW}`,
 
 // A worker sleeps for half of this at most.
 const HORIZON = `interval '60 seconds'`
-const MAX_PASSED = 100
+const MAX_SKIPPED = 100
 
 /**
  * `soonest` has the times at which the queues should be asked again. A job may be due already, if another session
@@ -65,10 +65,10 @@ soonest as (
         where r.queue = g.queue and r.priority = level
           and r.due_at > $now::text::timestamptz and r.due_at <= $now::text::timestamptz + ${HORIZON}
         order by r.due_at
-        limit ${MAX_PASSED}
+        limit ${MAX_SKIPPED}
       ) later
     ) r
-    where r.place = ${MAX_PASSED}
+    where r.place = ${MAX_SKIPPED}
       or r.kind = any (array(select unnest(kinds) from lanes))
         and (r.expires_at is null or r.expires_at > $now::text::timestamptz)
     limit 1
@@ -108,7 +108,7 @@ from soonest`,
 )
 
 /** The first job of a probe that stands before the scan position. */
-export interface HiddenRow extends Worked {
+export interface HiddenRow extends ServerTime {
   readonly queue: string
   readonly level: number
   readonly lane: number
@@ -117,11 +117,11 @@ export interface HiddenRow extends Worked {
 }
 
 /** The only row if there are no such jobs. */
-export interface NothingHidden extends Worked {
+export interface NothingHidden extends ServerTime {
   readonly queue: null
 }
 
-interface Worked {
+interface ServerTime {
   /** How long the server worked on the statement, in milliseconds. */
   readonly worked: number
 }

@@ -17,7 +17,7 @@ export interface Prefetch {
    * How many jobs may wait for a slot at the moment. `isFull`: no slot is free. `rate`: of a kind or queue with a
    * limit; by default of the worker.
    */
-  most(isFull?: boolean, rate?: RunRate): number
+  maxWaiting(isFull?: boolean, rate?: RunRate): number
   /** These jobs were claimed. `truncatedAfter`: see `Claim`. */
   claimed(rows: readonly ClaimedRow[], truncatedAfter?: number): void
   /** A claim took this long. */
@@ -33,33 +33,38 @@ export interface PrefetchOptions {
 }
 
 // In milliseconds. More gains nothing on a near server, not even with handlers that do nothing.
-const HORIZON = 50
-const MAX_HORIZON = 250
+const MIN_HORIZON_MS = 50
+const MAX_HORIZON_MS = 250
 // The next claim is sent when half of the jobs are left, and short runs may use those up in a burst.
 const ROUND_TRIPS = 8
 // The payloads of waiting jobs need memory.
-const MOST_BYTES = 4 * 1024 * 1024
+const MAX_WAITING_BYTES = 4 * 1024 * 1024
 // The averages are over about so many of the last jobs.
-const ROWS_REMEMBERED = 200
+const AVERAGE_WINDOW = 200
 // A claim ends before a job that one crash would end. With a larger share of those, prefetching gains nothing.
-const LAST_CHANCES = 0.05
+const MAX_LAST_CHANCE_SHARE = 0.05
 
 export function createPrefetch({ clock, concurrency, limit }: PrefetchOptions): Prefetch {
-  const ofWorker = new RunRate(concurrency)
-  const bytes = new Average(ROWS_REMEMBERED)
-  const lastChances = new Average(ROWS_REMEMBERED)
+  const workerRate = new RunRate(concurrency)
+  const bytes = new Average(AVERAGE_WINDOW)
+  const lastChances = new Average(AVERAGE_WINDOW)
   // A truncated claim has locked rows for nothing. So the next one is smaller, and later ones double.
   let window = limit
   let nextNeedsSlot = false
   let roundTripMs = 0
 
   return {
-    rate: ofWorker,
-    most(isFull = false, rate = ofWorker) {
-      if ((isFull && nextNeedsSlot) || limit === 0 || lastChances.value > LAST_CHANCES) return 0
-      const horizon = Math.min(MAX_HORIZON, Math.max(HORIZON, ROUND_TRIPS * roundTripMs))
-      const begun = rate.endsWithin(horizon, clock.now())
-      return Math.min(window, begun, Math.floor(MOST_BYTES / Math.max(1, bytes.value)))
+    rate: workerRate,
+    maxWaiting(isFull = false, rate = workerRate) {
+      if ((isFull && nextNeedsSlot) || limit === 0 || lastChances.value > MAX_LAST_CHANCE_SHARE)
+        return 0
+      const horizon = Math.min(MAX_HORIZON_MS, Math.max(MIN_HORIZON_MS, ROUND_TRIPS * roundTripMs))
+      const expectedStarts = rate.endsWithin(horizon, clock.now())
+      return Math.min(
+        window,
+        expectedStarts,
+        Math.floor(MAX_WAITING_BYTES / Math.max(1, bytes.value)),
+      )
     },
     claimed(rows, truncatedAfter) {
       nextNeedsSlot = truncatedAfter !== undefined

@@ -40,7 +40,7 @@ export interface ClaimPlan {
 export interface RotatedQueue {
   readonly queue: string
   /** The slots, counted from 1, that are reserved for each priority. */
-  readonly places: ReadonlyMap<number, readonly number[]>
+  readonly reservedSlots: ReadonlyMap<number, readonly number[]>
 }
 
 // For lanes without a limit: far more than a claim can take. With the size of the claim as the limit, jobs
@@ -92,19 +92,19 @@ export function planClaim(
   },
   queues: readonly string[] = space.queues,
 ): ClaimPlan {
-  const { slots, most, share = most } = state
+  const { slots, most: limit, share = limit } = state
   const lanes = space.lanes.map((lane, index) => ({
     ...lane,
     index,
-    most: lane.capped ? Math.min(most, slots.freeOfKind(lane.kinds[0] ?? '')) : most,
+    limit: lane.capped ? Math.min(limit, slots.freeOfKind(lane.kinds[0] ?? '')) : limit,
   }))
-  const open = lanes.filter((lane) => lane.most > 0)
+  const open = lanes.filter((lane) => lane.limit > 0)
   const { mayHave } = state
   const lanesIn = (queue: string, priority: number): typeof open =>
     mayHave === undefined ? open : open.filter(({ index }) => mayHave(queue, priority, index))
-  const rows = inTurn(queues, state.turn).flatMap((queue, turn) => {
-    const queueMost = Math.min(share, slots.freeOfQueue(queue))
-    if (queueMost === 0) return []
+  const rows = rotate(queues, state.turn).flatMap((queue, turn) => {
+    const queueLimit = Math.min(share, slots.freeOfQueue(queue))
+    if (queueLimit === 0) return []
     return PRIORITIES.flatMap((level) =>
       lanesIn(queue, level).map((lane): ProbeRow => {
         const position = state.positions.of({ queue, level, lane: lane.key })
@@ -116,9 +116,9 @@ export function planClaim(
           kinds: lane.kinds,
           mark_due: positionText(position.due),
           mark_id: position.id,
-          most: Math.min(lane.most, queueMost),
-          lane_most: lane.capped ? lane.most : NO_CAP,
-          queue_most: queueMost,
+          most: Math.min(lane.limit, queueLimit),
+          lane_most: lane.capped ? lane.limit : NO_CAP,
+          queue_most: queueLimit,
         }
       }),
     )
@@ -130,18 +130,18 @@ export function planClaim(
 /** How many jobs of a claim are certain not to wait for the limit of their kind or queue. */
 export function idleUnderCaps({ rows }: ClaimPlan, caps: Caps): number {
   let idle = Number.POSITIVE_INFINITY
-  function limit(cap: Cap | undefined, claimed: number): void {
+  function applyCap(cap: Cap | undefined, claimed: number): void {
     if (cap !== undefined && cap.taken + claimed > cap.max)
       idle = Math.min(idle, Math.max(0, cap.max - cap.taken))
   }
   for (const row of caps.exist ? rows : []) {
-    limit(caps.ofKind(row.kinds[0] ?? ''), row.lane_most)
-    limit(caps.ofQueue(row.queue), row.queue_most)
+    applyCap(caps.ofKind(row.kinds[0] ?? ''), row.lane_most)
+    applyCap(caps.ofQueue(row.queue), row.queue_most)
   }
   return idle
 }
 
-function inTurn(queues: readonly string[], turn: number): readonly string[] {
+function rotate(queues: readonly string[], turn: number): readonly string[] {
   const first = queues.length === 0 ? 0 : turn % queues.length
   return [...queues.slice(first), ...queues.slice(0, first)]
 }

@@ -1,5 +1,5 @@
 import type { ClaimedRow } from './claim-statements.ts'
-import { inPlaces } from './fairness.ts'
+import { orderByReservedSlots } from './fairness.ts'
 import type { ClaimPlan } from './probes.ts'
 
 /**
@@ -8,18 +8,18 @@ import type { ClaimPlan } from './probes.ts'
  * same number from each queue, and starts them alternately.
  */
 export function shareOfQueue(
-  most: number,
+  limit: number,
   { idle, queues }: { readonly idle: number; readonly queues: number },
 ): number {
-  return most > idle && queues > 1 ? Math.max(idle, Math.ceil(most / queues)) : most
+  return limit > idle && queues > 1 ? Math.max(idle, Math.ceil(limit / queues)) : limit
 }
 
 /**
  * The same for queues that were found to have due jobs. It allows one job more, because a queue that returns
  * fewer jobs than that is known to be empty.
  */
-export function shareOfFound(most: number, queues: number): number {
-  return Math.min(most, Math.ceil(most / queues) + 1)
+export function shareOfFound(limit: number, queues: number): number {
+  return Math.min(limit, Math.ceil(limit / queues) + 1)
 }
 
 /**
@@ -36,19 +36,19 @@ export function inOrder(claimed: readonly ClaimedRow[], plan: ClaimPlan): readon
     if (a.due_at !== b.due_at) return a.due_at < b.due_at ? -1 : 1
     return a.job_id < b.job_id ? -1 : 1
   })
-  return plan.rotated === null ? sorted : inPlaces(sorted, plan.rotated)
+  return plan.rotated === null ? sorted : orderByReservedSlots(sorted, plan.rotated)
 }
 
 /** Takes one job from each queue in turn. The jobs of a queue keep their order. */
-export function alternating(jobs: readonly ClaimedRow[]): readonly ClaimedRow[] {
-  const places = new Map<string, number>()
-  const placed = jobs.map((job) => {
-    const place = places.get(job.queue) ?? 0
-    places.set(job.queue, place + 1)
-    return { job, place }
+export function interleave(jobs: readonly ClaimedRow[]): readonly ClaimedRow[] {
+  const countByQueue = new Map<string, number>()
+  const ranked = jobs.map((job) => {
+    const rank = countByQueue.get(job.queue) ?? 0
+    countByQueue.set(job.queue, rank + 1)
+    return { job, place: rank }
   })
-  if (places.size < 2) return jobs
-  return placed.toSorted((a, b) => a.place - b.place).map(({ job }) => job)
+  if (countByQueue.size < 2) return jobs
+  return ranked.toSorted((a, b) => a.place - b.place).map(({ job }) => job)
 }
 
 /**
@@ -64,8 +64,8 @@ export function isCut({ rows, mustCount }: ClaimPlan, claimed: readonly ClaimedR
     ofPriority.set(key, (ofPriority.get(key) ?? 0) + 1)
   }
   return rows.some(
-    ({ queue, level, most, queue_most }) =>
-      (ofPriority.get(`${level} ${queue}`) ?? 0) >= most ||
+    ({ queue, level, most: limit, queue_most }) =>
+      (ofPriority.get(`${level} ${queue}`) ?? 0) >= limit ||
       (mustCount && (ofQueue.get(queue) ?? 0) >= queue_most),
   )
 }

@@ -4,7 +4,7 @@ import { instantText } from '../../core/time/instant-text.ts'
 import { createPendingWork } from '../../core/async/pending-work.ts'
 import type { Runner } from '../../database/connections/executor.ts'
 import type { DueHint, WorkerHint } from '../../database/notifier/hint.ts'
-import { HEARTBEAT_EVERY } from '../maintenance/heartbeat.ts'
+import { HEARTBEAT_INTERVAL_MS } from '../maintenance/heartbeat.ts'
 import { announceWorker, workerReplicas } from './replica-statements.ts'
 import type { CheckDelay } from './wakeup.ts'
 
@@ -55,15 +55,15 @@ const BACKUPS = 2
 const FREQUENT = { count: 8, withinMs: 500 }
 const POSTPONE_FACTOR = 8
 // All in milliseconds.
-const CHECK_AFTER = { min: 500, max: 850 }
+const CHECK_DELAY_MS = { min: 500, max: 850 }
 // After lost races the list is read again, at first soon, because a whole fleet may be starting.
-const READ_AFTER = { min: 250, max: 30_000 }
-const EXCLUDED_FOR = { busy: 10_000, stopping: 3 * HEARTBEAT_EVERY }
+const READ_DELAY_MS = { min: 250, max: 30_000 }
+const EXCLUSION_MS = { busy: 10_000, stopping: 3 * HEARTBEAT_INTERVAL_MS }
 // A job that is still there so long after the last notification was left to a worker that did not claim it.
-const MISSED_AFTER = 100
-const EAGER_FOR = 30_000
+const MISSED_THRESHOLD_MS = 100
+const EAGER_DURATION_MS = 30_000
 // A timer may fire this much early.
-const TIMER_ERROR = 2
+const TIMER_TOLERANCE_MS = 2
 const NEVER = Number.POSITIVE_INFINITY
 
 interface Replica {
@@ -83,7 +83,7 @@ export function createReplicas({
   const sending = createPendingWork()
   let others: ReadonlyMap<string, Replica> = new Map()
   let readAt = Number.NEGATIVE_INFINITY
-  let readAfterMs = READ_AFTER.min
+  let readAfterMs = READ_DELAY_MS.min
   let eagerUntil = Number.NEGATIVE_INFINITY
   let announcedAt = Number.NEGATIVE_INFINITY
   let leftAt = Number.POSITIVE_INFINITY
@@ -99,10 +99,10 @@ export function createReplicas({
   async function read(): Promise<void> {
     const rows = await lane.run(workerReplicas, {
       worker,
-      alive_after: instantText(clock.now() - 2 * HEARTBEAT_EVERY),
+      alive_after: instantText(clock.now() - 2 * HEARTBEAT_INTERVAL_MS),
     })
     const hasNew = rows.some(({ worker: name }) => !others.has(name))
-    readAfterMs = hasNew ? 4 * READ_AFTER.min : Math.min(READ_AFTER.max, 4 * readAfterMs)
+    readAfterMs = hasNew ? 4 * READ_DELAY_MS.min : Math.min(READ_DELAY_MS.max, 4 * readAfterMs)
     others = new Map(
       rows.map(({ worker: name }) => [
         name,
@@ -126,7 +126,7 @@ export function createReplicas({
   /** How many replicas rank before this worker. */
   function positionFor(dueAt: number, now: number): number {
     if (others.size < MIN_OTHERS || now < eagerUntil) return 0
-    readIfOlder(READ_AFTER.max)
+    readIfOlder(READ_DELAY_MS.max)
     const available = [...others.values()].filter(({ excludedUntil }) => excludedUntil <= now)
     const own = rankOf(ownSeed, dueAt)
     return available.length < MIN_OTHERS
@@ -134,7 +134,8 @@ export function createReplicas({
       : available.filter(({ seed }) => rankOf(seed, dueAt) > own).length
   }
 
-  const checkDelay = (): number => CHECK_AFTER.min + random() * (CHECK_AFTER.max - CHECK_AFTER.min)
+  const checkDelay = (): number =>
+    CHECK_DELAY_MS.min + random() * (CHECK_DELAY_MS.max - CHECK_DELAY_MS.min)
 
   function checkTimeFor(dueAt: number): number | null {
     if (positionFor(dueAt, clock.elapsed()) > 0) return dueAt + checkDelay()
@@ -161,14 +162,14 @@ export function createReplicas({
     checkTimeForNext(dueAt) {
       const adopts = adoptsNext || dueAt === adoptedAt
       adoptsNext = false
-      if (dueAt === null || dueAt < clock.now() - MISSED_AFTER || !isListening()) return null
+      if (dueAt === null || dueAt < clock.now() - MISSED_THRESHOLD_MS || !isListening()) return null
       const time = checkTimeFor(dueAt)
       if (time !== null && adopts) adoptedAt = dueAt
       return adopts ? null : time
     },
     handled({ isFull, jobs, isByCheck }) {
       const now = clock.elapsed()
-      const reached = clock.now() + TIMER_ERROR
+      const reached = clock.now() + TIMER_TOLERANCE_MS
       isResponsible ||= firstAt <= reached
       // A worker that has just become full does not read the next due time, which the others leave to it.
       const isReliedOn = isResponsible || adoptedAt <= reached || (!wasFull && (jobs ?? 0) > 0)
@@ -177,19 +178,24 @@ export function createReplicas({
       if (adoptedAt <= reached) adoptedAt = NEVER
       // It stays set over further claims, until the next due time is read.
       adoptsNext ||= isResponsible || (jobs ?? 0) > 0
-      if (isReliedOn && isFull && now - announcedAt >= EXCLUDED_FOR.busy / 2) announce('busy')
+      if (isReliedOn && isFull && now - announcedAt >= EXCLUSION_MS.busy / 2) announce('busy')
       // Another worker may have been faster. A worker that wins every job never reads the list.
       if (isResponsible && jobs === 0) readIfOlder(readAfterMs)
       const waited = now - leftAt
-      if (isByCheck === true && jobs !== 0 && waited > MISSED_AFTER && waited < 2 * CHECK_AFTER.max)
-        eagerUntil = now + EAGER_FOR
+      if (
+        isByCheck === true &&
+        jobs !== 0 &&
+        waited > MISSED_THRESHOLD_MS &&
+        waited < 2 * CHECK_DELAY_MS.max
+      )
+        eagerUntil = now + EAGER_DURATION_MS
       isResponsible = false
     },
     exclude({ type, worker: name }) {
       const replica = others.get(name)
       if (replica === undefined) return false
       const wasAvailable = replica.excludedUntil <= clock.elapsed()
-      replica.excludedUntil = Math.max(replica.excludedUntil, clock.elapsed() + EXCLUDED_FOR[type])
+      replica.excludedUntil = Math.max(replica.excludedUntil, clock.elapsed() + EXCLUSION_MS[type])
       return wasAvailable
     },
     async stop() {

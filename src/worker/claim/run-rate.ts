@@ -1,9 +1,9 @@
 import { Average } from './average.ts'
 
 // The averages are over about so many of the last runs.
-const RUNS_REMEMBERED = 64
+const AVERAGE_WINDOW = 64
 // In milliseconds. The clock counts whole ones, so the duration of a short run is mostly 0.
-const SHORTEST_RUN = 0.02
+const MIN_RUN_MS = 0.02
 
 /**
  * How often runs end in a number of slots. It measures the time between two ends, not the duration of runs: a few
@@ -13,14 +13,14 @@ export class RunRate {
   readonly #slots: number
   readonly #interval: Average
   // How many handlers run at once. With handlers that block the event loop it is one, however many slots there are.
-  readonly #concurrent = new Average(RUNS_REMEMBERED)
+  readonly #concurrent = new Average(AVERAGE_WINDOW)
   #running = 0
   // The last end, or the start of a run when none was running.
   #since = 0
 
   constructor(slots: number) {
     this.#slots = slots
-    this.#interval = new Average(Math.max(RUNS_REMEMBERED, 4 * slots))
+    this.#interval = new Average(Math.max(AVERAGE_WINDOW, 4 * slots))
   }
 
   get running(): number {
@@ -44,7 +44,7 @@ export class RunRate {
     if (this.#interval.count < this.#slots) return 0
     // If no run has ended for a while, all current ones are longer than the earlier ones.
     const silence = this.#running === 0 ? 0 : now - this.#since
-    const interval = Math.max(silence, SHORTEST_RUN) / this.#concurrent.value
+    const interval = Math.max(silence, MIN_RUN_MS) / this.#concurrent.value
     return Math.floor(ms / Math.max(this.#interval.value, interval))
   }
 }

@@ -22,7 +22,7 @@ export interface ScanPositions {
    * A scan begins. Positions that are lowered until it returns stay low, because it may not have seen those
    * jobs.
    */
-  scanBegins(): void
+  beginScan(): void
   /**
    * A probe has returned: `last` is the last job it took; `exhausted` means that it left no job that was
    * due at `now`.
@@ -52,10 +52,10 @@ const START: ScanPosition = { due: Number.NEGATIVE_INFINITY, id: '' }
 
 // After an exhausted probe the next scan could begin at the present. It begins a little earlier, so that it
 // also finds jobs that were being committed meanwhile, without a notification.
-const COMMIT_MARGIN = 250
+const COMMIT_MARGIN_MS = 250
 
 // An application may use ever new queues. When there are too many, the next scans begin at the start again.
-const MOST_QUEUES = 1_000
+const MAX_QUEUES = 1_000
 
 export function createScanPositions(): ScanPositions {
   const byQueue = new Map<string, Map<string, ScanPosition>>()
@@ -69,7 +69,7 @@ export function createScanPositions(): ScanPositions {
   function set(probe: Probe, position: ScanPosition): void {
     let probes = byQueue.get(probe.queue)
     if (probes === undefined) {
-      if (byQueue.size >= MOST_QUEUES) byQueue.clear()
+      if (byQueue.size >= MAX_QUEUES) byQueue.clear()
       byQueue.set(probe.queue, (probes = new Map()))
     }
     probes.set(keyOf(probe), position)
@@ -86,13 +86,13 @@ export function createScanPositions(): ScanPositions {
 
   return {
     of,
-    scanBegins() {
+    beginScan() {
       floors = new Map()
     },
     scanned(probe, { last, exhausted, now }) {
       let position = of(probe)
       if (last !== undefined) position = later(position, last)
-      if (exhausted) position = later(position, { due: now - COMMIT_MARGIN, id: '' })
+      if (exhausted) position = later(position, { due: now - COMMIT_MARGIN_MS, id: '' })
       set(probe, floors.size === 0 ? position : downToFloors(probe, position))
     },
     lower(probe, to) {

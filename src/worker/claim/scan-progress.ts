@@ -20,7 +20,7 @@ export function recordScan(
     readonly space: ProbeSpace
     readonly positions: ScanPositions
     readonly now: number
-    readonly most: number
+    readonly limit: number
     /** Collects the probes that may have more due jobs, if the caller needs them. */
     readonly left?: ProbeRow[] | null
   },
@@ -39,8 +39,8 @@ export function recordScan(
     // Once a claim is full, the probes that follow are not made. In a claim that counts all probes are
     // made, but the lanes of a priority take turns, so being full tells nothing about any of them.
     const exhausted = plan.mustCount
-      ? rows.length < row.most && (isPassed(row) || (claimed.length < state.most && !isCut(row)))
-      : pulled < state.most && rows.length < row.most
+      ? rows.length < row.most && (isPassed(row) || (claimed.length < state.limit && !isCut(row)))
+      : pulled < state.limit && rows.length < row.most
     if (!exhausted) state.left?.push(row)
     state.positions.scanned(
       { queue: row.queue, level: row.level, lane: lane.key },

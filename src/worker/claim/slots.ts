@@ -35,10 +35,10 @@ export function createSlots(options: SlotOptions): Slots {
   const { concurrency, ahead } = options
   const caps = createCaps(options)
   let taken = 0
-  let mostWaiting = 0
+  let maxWaiting = 0
 
   function within(cap: Cap | undefined): number {
-    const room = Math.max(0, concurrency + mostWaiting - taken)
+    const room = Math.max(0, concurrency + maxWaiting - taken)
     return cap === undefined ? room : Math.min(room, caps.room(cap))
   }
 
@@ -50,8 +50,8 @@ export function createSlots(options: SlotOptions): Slots {
   return {
     caps,
     free() {
-      mostWaiting = ahead?.(taken >= concurrency) ?? 0
-      return roomOf(concurrency, taken, mostWaiting)
+      maxWaiting = ahead?.(taken >= concurrency) ?? 0
+      return roomOf(concurrency, taken, maxWaiting)
     },
     freeOfKind: (kind) => within(caps.ofKind(kind)),
     freeOfQueue: (queue) => within(caps.ofQueue(queue)),

@@ -40,46 +40,46 @@ export interface CheckedClaim {
 }
 
 const OPTIONS = ['kinds', 'queues', 'limit', 'lease', 'strict']
-const LARGEST_LIMIT = 500
-const LONGEST_LEASE = 24 * 86_400_000
+const MAX_LIMIT = 500
+const MAX_LEASE_MS = 24 * 86_400_000
 
 /** Throws `InvalidOptionError`, `InvalidNameError` or `UnknownKindError`. */
 export function checkClaim(options: ClaimOptions<readonly JobKind[]>): CheckedClaim {
-  const given = checkOptions('claim()', options, OPTIONS)
+  const raw = checkOptions('claim()', options, OPTIONS)
   const { queues, lease } = options
-  const kinds = kindsOf(given['kinds'])
+  const kinds = kindsOf(raw['kinds'])
   return {
     kinds,
-    served: servedQueues(queues === undefined ? queuesOf(kinds.values()) : textsOf(queues)),
-    limit: limitOf(given['limit']),
-    leaseMs: lease === undefined ? null : leaseMilliseconds('lease', lease, { max: LONGEST_LEASE }),
-    isStrict: strictOf(given['strict']),
+    served: servedQueues(queues === undefined ? queuesOf(kinds.values()) : queuePatternsOf(queues)),
+    limit: limitOf(raw['limit']),
+    leaseMs: lease === undefined ? null : leaseMilliseconds('lease', lease, { max: MAX_LEASE_MS }),
+    isStrict: strictOf(raw['strict']),
   }
 }
 
-function kindsOf(given: unknown): ReadonlyMap<string, JobKind> {
+function kindsOf(raw: unknown): ReadonlyMap<string, JobKind> {
   const kinds = new Map<string, JobKind>()
-  for (const kind of listOf<JobKind>('kinds', given)) {
+  for (const kind of checkArray<JobKind>('kinds', raw)) {
     const { name } = definitionOf(kind)
     if (kinds.has(name)) throw new UnknownKindError(name, 'is there twice. Name each kind once.')
     kinds.set(name, kind)
   }
-  if (kinds.size === 0) throw new InvalidOptionError('kinds', given, 'name at least one kind.')
+  if (kinds.size === 0) throw new InvalidOptionError('kinds', raw, 'name at least one kind.')
   return kinds
 }
 
-function textsOf(queues: unknown): readonly string[] {
-  return queues === 'all' ? ['*'] : namesOf(listOf<string>('queues', queues))
+function queuePatternsOf(queues: unknown): readonly string[] {
+  return queues === 'all' ? ['*'] : namesOf(checkArray<string>('queues', queues))
 }
 
-function listOf<T>(option: string, given: unknown): readonly T[] {
-  if (Array.isArray(given)) return given
-  throw new InvalidOptionError(option, given, 'pass a list.')
+function checkArray<T>(option: string, raw: unknown): readonly T[] {
+  if (Array.isArray(raw)) return raw
+  throw new InvalidOptionError(option, raw, 'pass a list.')
 }
 
 function limitOf(limit: unknown = 1): number {
-  if (typeof limit === 'number' && Number.isInteger(limit) && limit <= LARGEST_LIMIT) return limit
-  throw new InvalidOptionError('limit', limit, `pass a whole number up to ${LARGEST_LIMIT}.`)
+  if (typeof limit === 'number' && Number.isInteger(limit) && limit <= MAX_LIMIT) return limit
+  throw new InvalidOptionError('limit', limit, `pass a whole number up to ${MAX_LIMIT}.`)
 }
 
 function strictOf(strict: unknown = false): boolean {

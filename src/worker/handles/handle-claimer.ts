@@ -41,14 +41,14 @@ export interface HandleClaimerOptions {
 }
 
 /** In milliseconds. How long to repeat a statement while the database cannot be reached. */
-export const RETRY_FOR = 10_000
-const SEARCH_FOR = 60_000
-const SEARCH_EVERY = 1_000
+export const RETRY_TIMEOUT_MS = 10_000
+const SEARCH_TIMEOUT_MS = 60_000
+const SEARCH_INTERVAL_MS = 1_000
 // In milliseconds. A slow network makes the clock uncertain by a quarter of a second at most. If it
 // is more, the clock was set wrong, and waiting would not help.
-const LONGEST_DOUBT = 1_000
+const MAX_CLOCK_UNCERTAINTY_MS = 1_000
 
-const NOT_SEARCHED = 'a lost claim could not be looked for'
+const SEARCH_FAILED = 'a lost claim could not be looked for'
 
 interface Claimed {
   readonly rows: readonly ClaimedRow[]
@@ -63,7 +63,7 @@ export function createHandleClaimer(options: HandleClaimerOptions): HandleClaime
     worker,
     clock,
     lane: executor.lane('maintenance'),
-    seekMs: SEARCH_FOR,
+    seekMs: SEARCH_TIMEOUT_MS,
     hintUntil,
     events: executor.events,
   })
@@ -78,14 +78,14 @@ export function createHandleClaimer(options: HandleClaimerOptions): HandleClaime
    */
   async function claimDue(checked: CheckedClaim): Promise<readonly ClaimedRow[]> {
     const due = clock.now()
-    const end = due + RETRY_FOR
+    const end = due + RETRY_TIMEOUT_MS
     for (;;) {
       const { rows, dueBefore } = await withRetries({ clock, until: () => end, signal }, () =>
         claimRows(checked),
       )
       if (rows.length > 0 || dueBefore >= due) return rows
       const untilCertain = due - latestDueTime(clock.now(), executor.aheadMs())
-      if (untilCertain > LONGEST_DOUBT || clock.now() > end) return rows
+      if (untilCertain > MAX_CLOCK_UNCERTAINTY_MS || clock.now() > end) return rows
       await wait(clock, Math.max(0, untilCertain), signal)
     }
   }
@@ -142,8 +142,8 @@ export function createHandleClaimer(options: HandleClaimerOptions): HandleClaime
 
   async function searchLoop(): Promise<void> {
     while (lostClaims.areSought && !signal.aborted) {
-      await wait(clock, SEARCH_EVERY, signal)
-      await lostClaims.returnAll().catch(warn(NOT_SEARCHED))
+      await wait(clock, SEARCH_INTERVAL_MS, signal)
+      await lostClaims.returnAll().catch(warn(SEARCH_FAILED))
     }
   }
 
@@ -151,7 +151,7 @@ export function createHandleClaimer(options: HandleClaimerOptions): HandleClaime
     claim: claimDue,
     async close() {
       await searching
-      await lostClaims.returnAll().catch(warn(NOT_SEARCHED))
+      await lostClaims.returnAll().catch(warn(SEARCH_FAILED))
     },
   }
 }

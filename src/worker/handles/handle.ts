@@ -122,12 +122,12 @@ export function createHandle(parts: HandleParts, services: HandleServices): Hand
    */
   async function decide(updateOf: () => JobUpdate): Promise<boolean> {
     const earlier = decision
-    if (earlier !== undefined && (await isMade(earlier))) return false
+    if (earlier !== undefined && (await hasEnded(earlier))) return false
     // Another call may have ended the job meanwhile.
     if (decision !== earlier) return decide(updateOf)
-    const made = settle(updateOf())
-    decision = made
-    return made
+    const settling = settle(updateOf())
+    decision = settling
+    return settling
   }
 
   async function settle(update: JobUpdate): Promise<boolean> {
@@ -179,7 +179,7 @@ export function createHandle(parts: HandleParts, services: HandleServices): Hand
     release: () => decide(() => afterRelease(job)),
     async heartbeat(extend) {
       const extendMs = extend === undefined ? leaseMs : leaseMilliseconds('extend', extend)
-      if (decision !== undefined && (await isMade(decision))) return false
+      if (decision !== undefined && (await hasEnded(decision))) return false
       const ends = await services.extend(job, extendMs)
       if (ends === null) return false
       leaseEndsAt = Math.max(leaseEndsAt, ends)
@@ -193,7 +193,7 @@ export function createHandle(parts: HandleParts, services: HandleServices): Hand
 }
 
 /** Whether the method ended the job. One that threw did not. */
-function isMade(decision: Promise<boolean>): Promise<boolean> {
+function hasEnded(decision: Promise<boolean>): Promise<boolean> {
   return decision.then(
     () => true,
     () => false,

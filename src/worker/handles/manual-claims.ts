@@ -16,7 +16,7 @@ import { afterRefusedRecord, afterUndecodable } from '../settle/outcome.ts'
 import type { RunOfJob } from '../settle/outcome.ts'
 import { createFreedKeys } from '../maintenance/freed-keys.ts'
 import { extendLease } from './handle-statements.ts'
-import { createHandleClaimer, RETRY_FOR } from './handle-claimer.ts'
+import { createHandleClaimer, RETRY_TIMEOUT_MS } from './handle-claimer.ts'
 import { createHandle } from './handle.ts'
 import type { Handle, Settled } from './handle.ts'
 import { createStoredValues } from '../run/stored-values.ts'
@@ -47,7 +47,7 @@ export interface ManualClaimsOptions {
 }
 
 // In milliseconds.
-const PAUSES_KNOWN_FOR = 1_000
+const QUEUE_SETTINGS_TTL_MS = 1_000
 
 export function createManualClaims(options: ManualClaimsOptions): ManualClaims {
   const { worker, executor, queueSettings, hintUntil, tracing } = options
@@ -82,12 +82,12 @@ export function createManualClaims(options: ManualClaimsOptions): ManualClaims {
 
   async function claim(checked: CheckedClaim): Promise<readonly Handle<JobKind>[]> {
     if (checked.limit <= 0) return []
-    await queueSettings.fresh(PAUSES_KNOWN_FOR)
-    forgetLapsed()
-    const begunAt = clock.elapsed()
+    await queueSettings.fresh(QUEUE_SETTINGS_TTL_MS)
+    forgetExpired()
+    const startedAt = clock.elapsed()
     const rows = await claimer.claim(checked)
-    const made = await Promise.all(rows.map((row) => handleFor(row, checked)))
-    const handles = made.filter((each) => each !== null)
+    const created = await Promise.all(rows.map((row) => handleFor(row, checked)))
+    const handles = created.filter((each) => each !== null)
     if (handles.length > 0) {
       tracing?.receive(
         handles.map(({ id, kind, queue, run, trace }) => ({
@@ -98,7 +98,7 @@ export function createManualClaims(options: ManualClaimsOptions): ManualClaims {
           worker,
           context: trace,
         })),
-        begunAt,
+        startedAt,
       )
     }
     return handles
@@ -128,7 +128,8 @@ export function createManualClaims(options: ManualClaimsOptions): ManualClaims {
         { row, job, definition, input, state, leaseMs },
         {
           storedValues,
-          settle: (settled) => settleAnyway(job, settled, (each) => settle(row, each, checked)),
+          settle: (settled) =>
+            settleWithFallback(job, settled, (each) => settle(row, each, checked)),
           extend,
           onDecided: (decided) => undecided.delete(decided),
         },
@@ -154,7 +155,7 @@ export function createManualClaims(options: ManualClaimsOptions): ManualClaims {
   ): Promise<boolean> {
     const now = clock.now()
     // Even if the lease has ended, a failed statement is repeated for a while.
-    const end = now + RETRY_FOR
+    const end = now + RETRY_TIMEOUT_MS
     const claimedAt = row.lease_ends_at - (leaseMs ?? row.lease_ms)
     const settlement = {
       ...settlementOf(row, { update, worker }),
@@ -169,7 +170,7 @@ export function createManualClaims(options: ManualClaimsOptions): ManualClaims {
   }
 
   async function extend({ id, run }: RunOfJob, extendMs: number): Promise<number | null> {
-    const end = clock.now() + RETRY_FOR
+    const end = clock.now() + RETRY_TIMEOUT_MS
     const params = { id, run, worker, extend_ms: extendMs }
     const [row] = await withRetries(
       { clock, until: () => end, isTransient: isOutage, signal },
@@ -182,14 +183,14 @@ export function createManualClaims(options: ManualClaimsOptions): ManualClaims {
    * Forgets handles that were never ended. Recovery puts their jobs back when the
    * leases have ended.
    */
-  function forgetLapsed(): void {
+  function forgetExpired(): void {
     for (const handle of undecided) {
       if (handle.leaseEndsAt.getTime() < clock.now()) undecided.delete(handle)
     }
   }
 
   return {
-    claim: async (given) => claims.track(claim(checkClaim(given))),
+    claim: async (claimOptions) => claims.track(claim(checkClaim(claimOptions))),
     async close() {
       closing.abort()
       // A claim may still be running. Its jobs are put back too.
@@ -203,7 +204,7 @@ export function createManualClaims(options: ManualClaimsOptions): ManualClaims {
 }
 
 /** If the database refuses the record, writes a smaller one, as a worker does. */
-async function settleAnyway(
+async function settleWithFallback(
   job: RunOfJob,
   settled: Settled,
   settle: (settled: Settled) => Promise<boolean>,
@@ -214,6 +215,6 @@ async function settleAnyway(
     const update = isRecordRefused(error) ? afterRefusedRecord(job, settled.update, error) : null
     if (update === null) throw error
     if (update.outcome !== settled.update.outcome && needsRepair(error)) throw error
-    return settleAnyway(job, { ...settled, update }, settle)
+    return settleWithFallback(job, { ...settled, update }, settle)
   }
 }

@@ -12,12 +12,12 @@ import type { WorkerRecord } from './workers.ts'
 export function claimingWorkers(
   workers: readonly WorkerRecord[],
 ): (queue: string, kind: string) => number {
-  const living = workers
+  const alive = workers
     .filter(({ isAlive }) => isAlive)
     .map(({ queues, kinds }) => ({
       served: servedQueues(queues.map(({ name }) => name)),
       kinds: new Set(kinds.map(({ name }) => name)),
     }))
   return (queue, kind) =>
-    living.filter((worker) => worker.kinds.has(kind) && worker.served.has(queue)).length
+    alive.filter((worker) => worker.kinds.has(kind) && worker.served.has(queue)).length
 }

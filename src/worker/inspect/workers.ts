@@ -5,7 +5,7 @@ import type { JobRow } from '../../jobs/inspect/inspect-statements.ts'
 import type { JobSummary } from '../../jobs/inspect/list-options.ts'
 import { summaryOf } from '../../jobs/inspect/records.ts'
 import { ALIVE_FOR } from '../../jobs/stats/stats.ts'
-import { FORGET_AFTER } from '../maintenance/heartbeat.ts'
+import { WORKER_ROW_TTL_MS } from '../maintenance/heartbeat.ts'
 import { listWorkers } from './worker-statements.ts'
 import type { WorkerRow } from './worker-statements.ts'
 import type { StoredStall } from '../maintenance/stall-reports.ts'
@@ -81,7 +81,7 @@ export function createWorkers({ runner, clock }: WorkersOptions): Workers {
     async list() {
       const now = clock.now()
       const rows = await runner().run(listWorkers, {
-        seen_after: instantText(now - FORGET_AFTER),
+        seen_after: instantText(now - WORKER_ROW_TTL_MS),
         alive_after: instantText(now - ALIVE_FOR),
         now: instantText(now),
       })

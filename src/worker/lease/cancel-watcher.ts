@@ -36,13 +36,13 @@ export interface CancelWatcherOptions {
   readonly onFailure: (error: unknown) => void
 }
 
-const TICK = 1_000
-const POLL_WITHOUT_HINTS = 1_000
-const POLL_WITH_HINTS = 10_000
+const TICK_MS = 1_000
+const POLL_WITHOUT_HINTS_MS = 1_000
+const POLL_WITH_HINTS_MS = 10_000
 // The claim of the cancelled run may still be under way when the notification arrives.
-const SECOND_POLL_AFTER = 500
+const SECOND_POLL_DELAY_MS = 500
 // The longest time that a timer of Node can wait.
-const FOREVER = 2 ** 31 - 1
+const MAX_TIMER_MS = 2 ** 31 - 1
 
 export function createCancelWatcher(options: CancelWatcherOptions): CancelWatcher {
   const { worker, clock, lane, tracked } = options
@@ -57,25 +57,25 @@ export function createCancelWatcher(options: CancelWatcherOptions): CancelWatche
 
   async function run(): Promise<void> {
     while (!stopped) {
-      await sleeper.sleep(pause())
+      await sleeper.sleep(sleepTime())
       if (!stopped && isDue()) await poll().catch(options.onFailure)
     }
   }
 
   /** Short while there are runs, because `isListening` may change at any time. */
-  function pause(): number {
+  function sleepTime(): number {
     isIdle = tracked.size === 0 && secondPollAt === Number.POSITIVE_INFINITY
-    return isIdle ? FOREVER : Math.min(TICK, secondPollAt - clock.elapsed())
+    return isIdle ? MAX_TIMER_MS : Math.min(TICK_MS, secondPollAt - clock.elapsed())
   }
 
   function isDue(): boolean {
     if (isHinted || clock.elapsed() >= secondPollAt) return true
-    const every = options.isListening() ? POLL_WITH_HINTS : POLL_WITHOUT_HINTS
-    return tracked.size > 0 && clock.elapsed() - polledAt >= every
+    const intervalMs = options.isListening() ? POLL_WITH_HINTS_MS : POLL_WITHOUT_HINTS_MS
+    return tracked.size > 0 && clock.elapsed() - polledAt >= intervalMs
   }
 
   async function poll(): Promise<void> {
-    secondPollAt = isHinted ? clock.elapsed() + SECOND_POLL_AFTER : Number.POSITIVE_INFINITY
+    secondPollAt = isHinted ? clock.elapsed() + SECOND_POLL_DELAY_MS : Number.POSITIVE_INFINITY
     isHinted = false
     polledAt = clock.elapsed()
     const rows = await lane.run(cancelledRuns, { worker })

@@ -41,22 +41,22 @@ export interface LeaseRenewalOptions {
 }
 
 /** Other workers take a job only when its lease has been over for this long, in milliseconds. */
-export const GRACE = 1_000
+export const LEASE_GRACE_MS = 1_000
 
-const RETRY_AFTER = 1_000
+const RETRY_DELAY_MS = 1_000
 // Leases that are nearly due are renewed with those that are due, in one statement.
 const EARLY_SHARE = 0.05
 // A run is aborted this long before the end of its lease, and no more than a tenth of the lease.
-const MARGIN = 100
-const MARGIN_SHARE = 0.1
+const ABORT_MARGIN_MS = 100
+const ABORT_MARGIN_SHARE = 0.1
 // While there are runs, the timer fires this often, to notice whether the process was suspended.
-const CHECK_EVERY = 1_000
+const CHECK_INTERVAL_MS = 1_000
 // A busy event loop delays a timer by less than this.
-const SUSPENDED_AFTER = 1_000
+const SUSPEND_THRESHOLD_MS = 1_000
 // Time for the first renewal of a run whose lease ended while the process was suspended.
-const LEAST_EXTENSION = 500
+const MIN_EXTENSION_MS = 500
 // The longest time that a timer of Node can wait.
-const FOREVER = 2 ** 31 - 1
+const MAX_TIMER_MS = 2 ** 31 - 1
 
 export function createLeaseRenewal(options: LeaseRenewalOptions): LeaseRenewal {
   const { worker, clock, lane, tracked } = options
@@ -70,9 +70,9 @@ export function createLeaseRenewal(options: LeaseRenewalOptions): LeaseRenewal {
 
   async function run(): Promise<void> {
     while (!stopped) {
-      planCheck()
+      scheduleCheck()
       nextRenewal = earliest((each) => each.renewAt)
-      await sleeper.sleep(Math.min(nextRenewal - clock.now(), FOREVER))
+      await sleeper.sleep(Math.min(nextRenewal - clock.now(), MAX_TIMER_MS))
       extendAfterJump()
       if (!stopped) await renewDue()
     }
@@ -87,11 +87,11 @@ export function createLeaseRenewal(options: LeaseRenewalOptions): LeaseRenewal {
     if (due.length === 0) return
     if (options.isHeld()) {
       countAsRenewed(due)
-      planCheck()
+      scheduleCheck()
       return
     }
-    for (const each of due) each.renewAt = now + Math.min(RETRY_AFTER, each.leaseMs / 3)
-    planCheck()
+    for (const each of due) each.renewAt = now + Math.min(RETRY_DELAY_MS, each.leaseMs / 3)
+    scheduleCheck()
     try {
       const missing = applyRenewals(due, await lane.run(renewLeases, parametersOf(due)))
       if (missing.length > 0) abortLost(missing, await lane.run(heldLeases, parametersOf(missing)))
@@ -101,8 +101,8 @@ export function createLeaseRenewal(options: LeaseRenewalOptions): LeaseRenewal {
   }
 
   async function check(): Promise<void> {
-    const living = [...tracked.all()].filter((each) => !each.isEnded)
-    if (living.length > 0) abortLost(living, await lane.run(heldLeases, parametersOf(living)))
+    const active = [...tracked.all()].filter((each) => !each.isEnded)
+    if (active.length > 0) abortLost(active, await lane.run(heldLeases, parametersOf(active)))
   }
 
   /** No worker can take a job while the only connection is held. The real renewal follows soon. */
@@ -111,7 +111,7 @@ export function createLeaseRenewal(options: LeaseRenewalOptions): LeaseRenewal {
     for (const each of runs) {
       each.leaseEndsAt = now + each.leaseMs
       each.extendedUntil = undefined
-      each.renewAt = now + Math.min(RETRY_AFTER, each.leaseMs / 3)
+      each.renewAt = now + Math.min(RETRY_DELAY_MS, each.leaseMs / 3)
     }
   }
 
@@ -152,7 +152,7 @@ export function createLeaseRenewal(options: LeaseRenewalOptions): LeaseRenewal {
   }
 
   /** Sets the timer that aborts runs at the end of their leases, even while a renewal hangs. */
-  function planCheck(): void {
+  function scheduleCheck(): void {
     cancelCheck?.()
     nextAbort = earliest(abortTime)
     if (nextAbort === Number.POSITIVE_INFINITY) {
@@ -161,13 +161,13 @@ export function createLeaseRenewal(options: LeaseRenewalOptions): LeaseRenewal {
     }
     const now = clock.now()
     // If the check is very late, the process was suspended. Keep its time, so that the check notices.
-    if (now - nextCheck <= SUSPENDED_AFTER) {
-      nextCheck = Math.max(now, Math.min(nextAbort, now + CHECK_EVERY))
+    if (now - nextCheck <= SUSPEND_THRESHOLD_MS) {
+      nextCheck = Math.max(now, Math.min(nextAbort, now + CHECK_INTERVAL_MS))
     }
     cancelCheck = clock.after(Math.max(0, nextCheck - now), () => {
       if (extendAfterJump()) sleeper.wake()
       abortOverdue()
-      planCheck()
+      scheduleCheck()
     })
   }
 
@@ -185,7 +185,7 @@ export function createLeaseRenewal(options: LeaseRenewalOptions): LeaseRenewal {
    */
   function extendAfterJump(): boolean {
     const now = clock.now()
-    const wasSuspended = now - nextCheck > SUSPENDED_AFTER
+    const wasSuspended = now - nextCheck > SUSPEND_THRESHOLD_MS
     if (!wasSuspended && options.clockJumps() === jumpsSeen) return false
     jumpsSeen = options.clockJumps()
     const since = wasSuspended ? nextCheck : now
@@ -193,7 +193,7 @@ export function createLeaseRenewal(options: LeaseRenewalOptions): LeaseRenewal {
     for (const each of tracked.all()) {
       each.renewAt = now
       const left = Math.min(leaseEnd(each) - since, each.leaseMs)
-      each.extendedUntil ??= clock.elapsed() + Math.max(left, LEAST_EXTENSION)
+      each.extendedUntil ??= clock.elapsed() + Math.max(left, MIN_EXTENSION_MS)
     }
     return true
   }
@@ -210,8 +210,8 @@ export function createLeaseRenewal(options: LeaseRenewalOptions): LeaseRenewal {
    * be late by that much. Any more is subtracted.
    */
   function leaseEnd(run: TrackedRun): number {
-    const late = Math.max(0, options.errorMs() - GRACE)
-    return run.leaseEndsAt - Math.min(MARGIN, run.leaseMs * MARGIN_SHARE) - late
+    const late = Math.max(0, options.errorMs() - LEASE_GRACE_MS)
+    return run.leaseEndsAt - Math.min(ABORT_MARGIN_MS, run.leaseMs * ABORT_MARGIN_SHARE) - late
   }
 
   /** The earliest of these times, over all runs that still have their lease. */
@@ -225,7 +225,7 @@ export function createLeaseRenewal(options: LeaseRenewalOptions): LeaseRenewal {
     run,
     check,
     noticed(each) {
-      if (abortTime(each) < nextAbort) planCheck()
+      if (abortTime(each) < nextAbort) scheduleCheck()
       if (each.renewAt < nextRenewal) sleeper.wake()
     },
     stop() {

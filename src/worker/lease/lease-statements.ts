@@ -48,7 +48,7 @@ where l.job_id = any (array(select id from x))
 )
 
 /** A lease that is over or lost, with what the worker needs to decide what becomes of the job. */
-export interface LapsedRow {
+export interface ExpiredLeaseRow {
   readonly job_id: string
   readonly run: number
   readonly worker: string
@@ -79,10 +79,12 @@ const DECISION_COLUMNS = `
 
 // Leases that are over, and those that will be before the next call unless they are renewed. The scan begins
 // where the last one ended.
-export const lapsedLeases: Statement<{ mark: string; until: string; most: number }, LapsedRow> =
-  statement(
-    'lapsed_leases',
-    `
+export const lapsedLeases: Statement<
+  { mark: string; until: string; most: number },
+  ExpiredLeaseRow
+> = statement(
+  'lapsed_leases',
+  `
 select ${DECISION_COLUMNS}
 from (
   select *
@@ -94,7 +96,7 @@ from (
 ) l
 left join lateral (select options from millrace.jobs j where j.id = l.job_id limit 1) j on true
 order by l.lease_ends_at`,
-  )
+)
 
 /** A job whose lease belongs to a worker, or was recovered from it lately. */
 export interface LostRow {
@@ -156,15 +158,16 @@ cross join lateral (
 )
 
 // Leases made by claims whose responses were lost, found by the times of those claims.
-export const strayLeases: Statement<{ worker: string; instants: string }, LapsedRow> = statement(
-  'stray_leases',
-  `
+export const strayLeases: Statement<{ worker: string; instants: string }, ExpiredLeaseRow> =
+  statement(
+    'stray_leases',
+    `
 select ${DECISION_COLUMNS}
 from millrace.leases l
 left join lateral (select options from millrace.jobs j where j.id = l.job_id limit 1) j on true
 where l.worker = $worker::text
   and l.started_at = any ($instants::text::timestamptz[])`,
-)
+  )
 
 // Like every write of a run it checks job, run and worker. The lock keeps other workers from taking the job
 // meanwhile.

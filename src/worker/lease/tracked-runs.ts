@@ -42,7 +42,7 @@ export interface TrackedRuns {
 }
 
 // So rarely that a copy costs less than an addition for each run.
-const COPY_AFTER = 4_000
+const COPY_THRESHOLD = 4_000
 
 /**
  * Runs are found by the job's id alone. A key made of id and run number would be a new string to hash at
@@ -85,7 +85,7 @@ export function createTrackedRuns(): TrackedRuns {
       }
       latest.set(run.id, run)
       added += 1
-      if (added >= Math.max(COPY_AFTER, latest.size)) copyLatest()
+      if (added >= Math.max(COPY_THRESHOLD, latest.size)) copyLatest()
       if (run.leaseMs < shortestLease) {
         shortestLease = run.leaseMs
         tracked.onShorterLease?.()

@@ -38,40 +38,40 @@ export interface CleanerOptions {
   readonly onFailure: (error: unknown) => void
 }
 
-const BATCH = 1_000
-const FEWEST = 10
+const MAX_BATCH_SIZE = 1_000
+const MIN_BATCH_SIZE = 10
 
 /** Cleans up so many rows at most, and answers how many there were. */
-type Duty = (size: number) => Promise<number>
+type CleanupTask = (size: number) => Promise<number>
 
 // Old records do no harm. When there were none, the next check is five passes later, so that an idle
 // worker sends few statements. Throttle windows and locks are few: every tenth pass.
-const PASSES_TO_RECORDS = 5
-const PASSES_TO_WINDOWS = 10
+const RECORDS_PASS_INTERVAL = 5
+const WINDOWS_PASS_INTERVAL = 10
 
 export function createCleaner(options: CleanerOptions): Cleaner {
-  const { clock, everyMs } = options
+  const { clock, everyMs: intervalMs } = options
   // The clock may be ahead, by days if the worker started during a jump of the server's. So every
   // statement gets a time that has certainly come.
-  const certain = { now: (): number => clock.now() - Math.ceil(options.aheadMs()) }
+  const safeClock = { now: (): number => clock.now() - Math.ceil(options.aheadMs()) }
   const lane: Lane = {
     ...options.lane,
     run: (statement, params) =>
-      options.lane.run(statement, { now: instantText(certain.now()), ...params }),
+      options.lane.run(statement, { now: instantText(safeClock.now()), ...params }),
   }
   const loop = createBackgroundLoop(clock, async () => {
     await pass().catch(options.onFailure)
-    return everyMs
+    return intervalMs
   })
-  const trim = journalTrim(lane)
-  const pruneLocks: Duty = (size) => forgetLocks(lane, size)
-  const sumRollups: Duty = (size) => addUpRollups(lane, certain, size)
-  const pruneRollups: Duty = (size) => forgetRollups(lane, certain, size)
-  const pruneLeftovers: Duty = createLeftoverPruning(lane)
+  const trim = createJournalTrim(lane)
+  const pruneLocks: CleanupTask = (size) => forgetLocks(lane, size)
+  const sumRollups: CleanupTask = (size) => addUpRollups(lane, safeClock, size)
+  const pruneRollups: CleanupTask = (size) => forgetRollups(lane, safeClock, size)
+  const pruneLeftovers: CleanupTask = createLeftoverPruning(lane)
   let passes = 0
   let hadRecords = false
   // Smaller batches where a statement took too long.
-  const sizes = new Map<Duty, number>()
+  const sizes = new Map<CleanupTask, number>()
 
   async function sweep(): Promise<void> {
     hadRecords = true
@@ -81,38 +81,38 @@ export function createCleaner(options: CleanerOptions): Cleaner {
   async function pass(): Promise<void> {
     const number = passes
     passes += 1
-    await untilShort(expire)
-    await untilShort(sumRollups)
-    if (number % PASSES_TO_WINDOWS === 0) {
-      await untilShort(pruneWindows)
-      await untilShort(pruneLocks)
-      await untilShort(forgetDecisions)
-      await untilShort(pruneLeftovers)
+    await runInBatches(expire)
+    await runInBatches(sumRollups)
+    if (number % WINDOWS_PASS_INTERVAL === 0) {
+      await runInBatches(pruneWindows)
+      await runInBatches(pruneLocks)
+      await runInBatches(forgetDecisions)
+      await runInBatches(pruneLeftovers)
     }
-    if (hadRecords || number % PASSES_TO_RECORDS === 0) hadRecords = await removeRecords()
+    if (hadRecords || number % RECORDS_PASS_INTERVAL === 0) hadRecords = await removeRecords()
     if (!loop.isStopped)
       await options.sequenceStreams?.(() => loop.isStopped).catch(options.onFailure)
   }
 
   async function removeRecords(): Promise<boolean> {
-    const pruned = await untilShort(prune)
-    const trimmed = await untilShort(trim.batch)
-    const forgotten = await untilShort(pruneRollups)
+    const pruned = await runInBatches(prune)
+    const trimmed = await runInBatches(trim.batch)
+    const forgotten = await runInBatches(pruneRollups)
     return pruned + trimmed + forgotten > 0
   }
 
   /** Repeats a duty until a batch is not full; answers how many rows there were. A failure does not stop the other duties. */
-  async function untilShort(duty: Duty): Promise<number> {
+  async function runInBatches(task: CleanupTask): Promise<number> {
     let total = 0
     while (!loop.isStopped) {
-      const size = sizes.get(duty) ?? BATCH
+      const size = sizes.get(task) ?? MAX_BATCH_SIZE
       try {
-        const done = await duty(size)
-        sizes.set(duty, Math.min(BATCH, size * 2))
+        const done = await task(size)
+        sizes.set(task, Math.min(MAX_BATCH_SIZE, size * 2))
         total += done
         if (done < size) break
       } catch (error) {
-        sizes.set(duty, Math.max(FEWEST, Math.floor(size / 4)))
+        sizes.set(task, Math.max(MIN_BATCH_SIZE, Math.floor(size / 4)))
         options.onFailure(error)
         // At least one row is left, so the next pass tries again.
         return total + 1
@@ -122,7 +122,7 @@ export function createCleaner(options: CleanerOptions): Cleaner {
   }
 
   async function expire(size: number): Promise<number> {
-    const now = instantText(certain.now())
+    const now = instantText(safeClock.now())
     const expired = await lane.run(expiredJobs, { most: size, now })
     if (expired.length === 0) return 0
     const jobs = expired.map(({ job_id, options: stamped }) => ({
@@ -132,8 +132,8 @@ export function createCleaner(options: CleanerOptions): Cleaner {
     let ended = 0
     await bisectBatch(
       jobs,
-      async (some) => {
-        const rows = await lane.run(expireJobs, { jobs: JSON.stringify(some), now })
+      async (batch) => {
+        const rows = await lane.run(expireJobs, { jobs: JSON.stringify(batch), now })
         ended += rows.length
         for (const { job_id: id, ...job } of rows) options.events?.emit('dead', { id, ...job })
       },
@@ -161,12 +161,12 @@ export function createCleaner(options: CleanerOptions): Cleaner {
   return {
     run: loop.run,
     sweep,
-    expire: () => untilShort(expire),
+    expire: () => runInBatches(expire),
     stop: loop.stop,
   }
 }
 
-const CHECKED = 10_000
+const LEFTOVER_BATCH_SIZE = 10_000
 
 /**
  * Deletes rows of workflows whose jobs have no record. Each call checks the next rows, and answers of how
@@ -175,7 +175,7 @@ const CHECKED = 10_000
 export function createLeftoverPruning(runner: Runner): () => Promise<number> {
   let after = ''
   return async () => {
-    const [row] = await runner.run(pruneLeftovers, { after, most: CHECKED })
+    const [row] = await runner.run(pruneLeftovers, { after, most: LEFTOVER_BATCH_SIZE })
     after = row?.last ?? ''
     return row?.pruned ?? 0
   }
@@ -187,20 +187,20 @@ export function createLeftoverPruning(runner: Runner): () => Promise<number> {
  */
 export interface JournalTrim {
   /** One batch. Answers how many entries it deleted. */
-  batch(most: number): Promise<number>
+  batch(limit: number): Promise<number>
 }
 
-const KEPT_ENTRIES = 1_000
+const MAX_JOURNAL_ENTRIES = 1_000
 // The first pass begins as far back as one batch reaches.
-const BEGINNING = '0'
+const INITIAL_CURSOR = '0'
 
-export function journalTrim(lane: Lane): JournalTrim {
-  let after = BEGINNING
+export function createJournalTrim(lane: Lane): JournalTrim {
+  let after = INITIAL_CURSOR
   return {
-    async batch(most) {
-      const [row] = await lane.run(trimJournal, { after, keep: KEPT_ENTRIES, most })
+    async batch(limit) {
+      const [row] = await lane.run(trimJournal, { after, keep: MAX_JOURNAL_ENTRIES, most: limit })
       // After a full batch there may be more to delete among the same entries.
-      if (row !== undefined && row.trimmed < most) after = row.top
+      if (row !== undefined && row.trimmed < limit) after = row.top
       return row?.trimmed ?? 0
     },
   }

@@ -1,5 +1,5 @@
 import { retryDelay } from '../../core/backoff.ts'
-import type { LapsedRow, LostRow } from '../lease/lease-statements.ts'
+import type { ExpiredLeaseRow, LostRow } from '../lease/lease-statements.ts'
 
 /**
  * Whether an expired lease counts as a failure of its job. A process that dies loses all of its jobs, and
@@ -32,14 +32,14 @@ interface Loss {
   /** When the worker last claimed or renewed a lease. */
   readonly seenAt: number
   /** The highest number of earlier losses among its jobs, and how many jobs have it. */
-  readonly most: number
-  readonly withMost: number
+  readonly maxLapses: number
+  readonly jobsWithMax: number
 }
 
-const MOST_SPARED = 10
+const MAX_SPARED = 10
 // With fewer, long runs are lost together again (tried with many seeds in expired-leases.test.ts).
-const MOST_DOUBLINGS = 4
-const LONGEST_APART = 6 * 3_600_000
+const MAX_DOUBLINGS = 4
+const MAX_EXTRA_DELAY_MS = 6 * 3_600_000
 
 export function lossesOf(rows: readonly LostRow[]): Losses {
   const byWorker = new Map<string, LostRow[]>()
@@ -55,13 +55,13 @@ function lossOf(rows: readonly LostRow[]): Loss {
   const seenAt = rows.reduce((last, row) => (row.is_held ? Math.max(last, row.at) : last), 0)
   // A job that was recovered while the worker was alive was lost at another time.
   const together = rows.filter((row) => row.is_held || row.at > seenAt)
-  const most = together.reduce((found, { lapses }) => Math.max(found, lapses), 0)
-  const withMost = together.filter(({ lapses }) => lapses === most).length
-  return { jobs: new Map(together.map((row) => [row.job_id, row])), seenAt, most, withMost }
+  const maxLapses = together.reduce((found, { lapses }) => Math.max(found, lapses), 0)
+  const jobsWithMax = together.filter(({ lapses }) => lapses === maxLapses).length
+  return { jobs: new Map(together.map((row) => [row.job_id, row])), seenAt, maxLapses, jobsWithMax }
 }
 
 /** `limit`: the number of failures at which the job is dead. */
-export function judgeLapse(row: LapsedRow, limit: number, losses: Losses): Lapse {
+export function judgeLapse(row: ExpiredLeaseRow, limit: number, losses: Losses): Lapse {
   const loss = losses.get(row.worker)
   const own = loss?.jobs.get(row.job_id)
   if (loss === undefined || own === undefined) return ALONE
@@ -69,14 +69,14 @@ export function judgeLapse(row: LapsedRow, limit: number, losses: Losses): Lapse
   const crashes = lapses + 1
   // If another lease was claimed or renewed after this one ended, the worker lived on.
   if (loss.jobs.size === 1 || loss.seenAt > row.lease_ends_at) return { ...ALONE, crashes }
-  const isLostMostOften = lapses > 0 && lapses === loss.most && loss.withMost === 1
+  const isLostMostOften = lapses > 0 && lapses === loss.maxLapses && loss.jobsWithMax === 1
   return {
     // Whether its handler had begun is not known, and a job that may fail only once must not begin twice.
     isFailure:
-      limit === 1 || isLostMostOften || spared >= MOST_SPARED || isFirstOfTen(row, limit, own),
+      limit === 1 || isLostMostOften || spared >= MAX_SPARED || isFirstOfTen(row, limit, own),
     crashes,
     beside: loss.jobs.size - 1,
-    apartMs: lapses === 0 ? 0 : apart(row, lapses, loss.seenAt),
+    apartMs: lapses === 0 ? 0 : extraDelay(row, lapses, loss.seenAt),
   }
 }
 
@@ -86,7 +86,7 @@ export function judgeLapse(row: LapsedRow, limit: number, losses: Losses): Lapse
  * last failure, after which the job is dead, is never charged like this.
  */
 function isFirstOfTen(
-  { failures }: LapsedRow,
+  { failures }: ExpiredLeaseRow,
   limit: number,
   { lapses, spared }: Pick<LostRow, 'lapses' | 'spared'>,
 ): boolean {
@@ -94,15 +94,15 @@ function isFirstOfTen(
 }
 
 /** A random delay, in a window at least as long as a run and the recovery of its job. It doubles with each loss. */
-function apart(
-  { job_id: id, started_at, lease_ends_at }: LapsedRow,
+function extraDelay(
+  { job_id: id, started_at, lease_ends_at }: ExpiredLeaseRow,
   lapses: number,
   seenAt: number,
 ): number {
   const ranMs = Math.max(0, seenAt - started_at)
   const leaseMs = Math.max(0, lease_ends_at - seenAt)
-  const window = (ranMs + leaseMs) * 2 ** Math.min(MOST_DOUBLINGS, lapses - 1)
-  const baseMs = Math.min(LONGEST_APART, window)
+  const window = (ranMs + leaseMs) * 2 ** Math.min(MAX_DOUBLINGS, lapses - 1)
+  const baseMs = Math.min(MAX_EXTRA_DELAY_MS, window)
   const curve = { type: 'fixed', baseMs, factor: 1, capMs: baseMs, jitter: 1 } as const
   return Math.floor(retryDelay(curve, id, lapses))
 }

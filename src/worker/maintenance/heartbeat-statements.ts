@@ -1,7 +1,7 @@
 import { statement } from '../../database/statement.ts'
 import type { Statement } from '../../database/statement.ts'
 
-export type TellParams = {
+export type HeartbeatParams = {
   readonly worker: string
   readonly started_at: string
   readonly concurrency: number
@@ -17,7 +17,7 @@ export type TellParams = {
   readonly gone_before: string
 }
 
-export const tellWorker: Statement<TellParams, { worker: string }> = statement(
+export const tellWorker: Statement<HeartbeatParams, { worker: string }> = statement(
   'tell_worker',
   `
 with gone as materialized (

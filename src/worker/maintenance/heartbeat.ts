@@ -36,15 +36,15 @@ export interface HeartbeatOptions {
 }
 
 /** In milliseconds. A worker that has not reported for twice as long counts as dead. */
-export const HEARTBEAT_EVERY = 60_000
+export const HEARTBEAT_INTERVAL_MS = 60_000
 /** In milliseconds. The row of a worker that was not seen for so long is deleted. */
-export const FORGET_AFTER = 86_400_000
+export const WORKER_ROW_TTL_MS = 86_400_000
 
 export function createHeartbeat(options: HeartbeatOptions): Heartbeat {
   const { worker, clock, lane, setup, slots, stallReports } = options
   const loop = createBackgroundLoop(clock, async () => {
     await report().catch(options.onFailure)
-    return HEARTBEAT_EVERY
+    return HEARTBEAT_INTERVAL_MS
   })
   stallReports.onChange = loop.wake
   const startedAt = instantText(clock.now())
@@ -70,7 +70,7 @@ export function createHeartbeat(options: HeartbeatOptions): Heartbeat {
       connections: options.connections ?? null,
       schema_version: (await releasedMigrations()).length,
       stall: latest === null ? null : JSON.stringify(latest),
-      gone_before: instantText(clock.now() - Math.ceil(options.aheadMs()) - FORGET_AFTER),
+      gone_before: instantText(clock.now() - Math.ceil(options.aheadMs()) - WORKER_ROW_TTL_MS),
     })
   }
 

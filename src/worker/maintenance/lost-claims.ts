@@ -5,7 +5,7 @@ import type { Lane } from '../../database/connections/executor.ts'
 import { LARGEST_INTEGER } from '../../database/statement.ts'
 import { afterUnstarted } from '../settle/outcome.ts'
 import { strayLeases } from '../lease/lease-statements.ts'
-import type { LapsedRow } from '../lease/lease-statements.ts'
+import type { ExpiredLeaseRow } from '../lease/lease-statements.ts'
 import { recoverRuns } from '../settle/settle-statements.ts'
 import type { JobUpdateRow } from '../settle/settle-statements.ts'
 import { emitSettled } from '../settle/run-events.ts'
@@ -23,7 +23,7 @@ export interface LostClaims {
   /** No response came, and none will. `key`: the claim number, or the job id of a direct start. */
   lost(instant: number, key: number | string): void
   /** Whether a lost claim created this lease. The time alone does not tell: two claims may share it. */
-  has(lease: LapsedRow): boolean
+  has(lease: ExpiredLeaseRow): boolean
   /** Whether a claim of this time still waits for its response. */
   isUnderWay(startedAt: number): boolean
   /** Finds the leases of lost claims and puts their jobs back. */
@@ -45,7 +45,7 @@ export interface LostClaimsOptions {
 export function createLostClaims(options: LostClaimsOptions): LostClaims {
   const { worker, clock, lane } = options
   // How many claims were sent at a time: two may leave in the same millisecond.
-  const underWay = new Map<number, number>()
+  const inFlight = new Map<number, number>()
   const lost = new Map<number | string, { readonly instant: number; readonly until: number }>()
   let lastClaim = 0
 
@@ -68,35 +68,35 @@ export function createLostClaims(options: LostClaimsOptions): LostClaims {
     for (const [key, { until }] of lost) if (clock.elapsed() > until) lost.delete(key)
   }
 
-  async function leasesOfLost(): Promise<readonly LapsedRow[]> {
+  async function leasesOfLost(): Promise<readonly ExpiredLeaseRow[]> {
     const instants = [...lost.values()].map(({ instant }) => quoted(instant))
     const rows = await lane.run(strayLeases, { worker, instants: `{${instants.join(',')}}` })
     return rows.filter(has)
   }
 
-  function has({ claim, job_id: id, started_at }: LapsedRow): boolean {
+  function has({ claim, job_id: id, started_at }: ExpiredLeaseRow): boolean {
     return lost.get(claim === NO_CLAIM ? id : claim)?.instant === started_at
   }
 
-  function over(instant: number): void {
-    const left = (underWay.get(instant) ?? 0) - 1
-    if (left > 0) underWay.set(instant, left)
-    else underWay.delete(instant)
+  function removeInFlight(instant: number): void {
+    const left = (inFlight.get(instant) ?? 0) - 1
+    if (left > 0) inFlight.set(instant, left)
+    else inFlight.delete(instant)
   }
 
   return {
     begin(instant) {
-      underWay.set(instant, (underWay.get(instant) ?? 0) + 1)
+      inFlight.set(instant, (inFlight.get(instant) ?? 0) + 1)
       lastClaim = (lastClaim % LARGEST_INTEGER) + 1
       return lastClaim
     },
     has,
-    answered: over,
+    answered: removeInFlight,
     lost(instant, key) {
-      over(instant)
+      removeInFlight(instant)
       lost.set(key, { instant, until: clock.elapsed() + options.seekMs })
     },
-    isUnderWay: (startedAt) => underWay.has(startedAt),
+    isUnderWay: (startedAt) => inFlight.has(startedAt),
     returnAll,
     get areSought() {
       return lost.size > 0
@@ -108,7 +108,7 @@ function quoted(instant: number): string {
   return `"${instantText(instant)}"`
 }
 
-function released(lease: LapsedRow): JobUpdateRow {
+function released(lease: ExpiredLeaseRow): JobUpdateRow {
   const { job_id: id, run, worker } = lease
   return { id, run, worker, ...afterUnstarted(lease) }
 }

@@ -10,7 +10,12 @@ import type { WorkerContext } from '../worker-context.ts'
 import { createCleaner } from './cleaner.ts'
 import { createHeartbeat } from './heartbeat.ts'
 import type { LostClaims } from './lost-claims.ts'
-import { createRecovery, RECOVER_EVERY, recoverEvery, shortestLease } from './recovery.ts'
+import {
+  createRecovery,
+  RECOVERY_INTERVAL_MS,
+  recoveryInterval,
+  shortestLease,
+} from './recovery.ts'
 import type { StallReports } from './stall-reports.ts'
 
 /**
@@ -36,7 +41,7 @@ export interface MaintenanceOptions {
   readonly warn: (message: string) => (error: unknown) => void
 }
 
-const CLEAN_EVERY = 60_000
+const CLEANUP_INTERVAL_MS = 60_000
 
 export function createMaintenance(options: MaintenanceOptions): Maintenance {
   const { worker, executor, notifier, setup, context, tracked, lostClaims, slots, warn } = options
@@ -50,16 +55,16 @@ export function createMaintenance(options: MaintenanceOptions): Maintenance {
     ...shared,
     tracked,
     lostClaims,
-    everyMs: () => recoverEvery(tracked, shortest),
+    everyMs: () => recoveryInterval(tracked, shortest),
     clockJumps,
     onFailure: warn('jobs of expired leases could not be recovered'),
   })
   tracked.onShorterLease = () => {
-    if (tracked.shortestLease < RECOVER_EVERY) recovery.wake()
+    if (tracked.shortestLease < RECOVERY_INTERVAL_MS) recovery.wake()
   }
   const cleaner = createCleaner({
     ...shared,
-    everyMs: CLEAN_EVERY,
+    everyMs: CLEANUP_INTERVAL_MS,
     sequenceStreams: context.sequenceStreams,
     onFailure: warn('maintenance failed'),
   })

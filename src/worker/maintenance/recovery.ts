@@ -12,9 +12,9 @@ import { afterInterruption, afterLapse } from '../settle/interruptions.ts'
 import { afterUnstarted } from '../settle/outcome.ts'
 import { ALONE, judgeLapse, lossesOf } from './expired-leases.ts'
 import type { Losses } from './expired-leases.ts'
-import { GRACE } from '../lease/lease-renewal.ts'
+import { LEASE_GRACE_MS } from '../lease/lease-renewal.ts'
 import { lapsedLeases, lostTogether } from '../lease/lease-statements.ts'
-import type { LapsedRow } from '../lease/lease-statements.ts'
+import type { ExpiredLeaseRow } from '../lease/lease-statements.ts'
 import { positionText } from '../claim/scan-positions.ts'
 import type { TrackedRuns } from '../lease/tracked-runs.ts'
 import { recoverRuns } from '../settle/settle-statements.ts'
@@ -57,31 +57,31 @@ export interface RecoveryOptions {
   readonly onFailure: (error: unknown) => void
 }
 
-const MOST = 500
-const FAILED_PAUSE = 1_000
+const BATCH_SIZE = 500
+const FAILURE_DELAY_MS = 1_000
 const NO_LOSSES: Losses = new Map()
-const HOLD_APART = 3
+const HOLD_OFF_PERIODS = 3
 // Every statement has ended by then, so no lease can appear that expired before it.
-const COMMIT_LIMIT = 60_000
+const MAX_COMMIT_DELAY_MS = 60_000
 
 export function createRecovery(options: RecoveryOptions): Recovery {
   const { worker, clock, lane, tracked, lostClaims } = options
   const loop = createBackgroundLoop(clock, pass)
-  let doubtsSeen = options.clockJumps()
+  let jumpsSeen = options.clockJumps()
   let holdsAgainAt = Number.NEGATIVE_INFINITY
   let mark = Number.NEGATIVE_INFINITY
 
   /** One pass, and how long to wait after it. */
   async function pass(): Promise<number> {
-    const everyMs = options.everyMs()
-    if (mustHoldOff()) return everyMs
+    const intervalMs = options.everyMs()
+    if (mustHoldOff()) return intervalMs
     try {
-      const next = await sweep(everyMs)
-      if (next === null) return everyMs
-      return Math.max(0, Math.min(everyMs, next + 1 - lapsedBefore()))
+      const next = await sweep(intervalMs)
+      if (next === null) return intervalMs
+      return Math.max(0, Math.min(intervalMs, next + 1 - expiredBefore()))
     } catch (error) {
       options.onFailure(error)
-      return FAILED_PAUSE
+      return FAILURE_DELAY_MS
     }
   }
 
@@ -91,39 +91,39 @@ export function createRecovery(options: RecoveryOptions): Recovery {
    * for seconds finds its clock wrong all the time.
    */
   function mustHoldOff(): boolean {
-    if (options.clockJumps() === doubtsSeen) return false
-    doubtsSeen = options.clockJumps()
+    if (options.clockJumps() === jumpsSeen) return false
+    jumpsSeen = options.clockJumps()
     // After a failover another server's clock counts, and it may be behind.
     mark = Number.NEGATIVE_INFINITY
     if (clock.elapsed() < holdsAgainAt) return false
-    holdsAgainAt = clock.elapsed() + HOLD_APART * options.everyMs()
+    holdsAgainAt = clock.elapsed() + HOLD_OFF_PERIODS * options.everyMs()
     return true
   }
 
   /** A lease that ended before this time has expired by the database's clock, too, even if this clock is wrong. */
-  function lapsedBefore(): number {
-    return clock.now() - Math.ceil(options.aheadMs()) - GRACE
+  function expiredBefore(): number {
+    return clock.now() - Math.ceil(options.aheadMs()) - LEASE_GRACE_MS
   }
 
-  async function sweep(everyMs: number): Promise<number | null> {
+  async function sweep(intervalMs: number): Promise<number | null> {
     for (;;) {
       const now = clock.now()
-      const until = now + everyMs
-      const before = lapsedBefore()
+      const until = now + intervalMs
+      const before = expiredBefore()
       const rows = await lane.run(lapsedLeases, {
         mark: positionText(mark),
         until: instantText(until),
-        most: MOST,
+        most: BATCH_SIZE,
       })
       // This very statement may have set the clock.
       if (mustHoldOff()) return null
-      const lapsed = rows.filter((row) => row.lease_ends_at < before)
-      const losses = await lossesWith(lapsed)
-      const updates = lapsed.flatMap((row) => updateOf(row, losses))
+      const expired = rows.filter((row) => row.lease_ends_at < before)
+      const losses = await lossesWith(expired)
+      const updates = expired.flatMap((row) => updateOf(row, losses))
       const moved = updates.length === 0 ? 0 : await recover(updates, before)
-      if (rows.length === MOST && moved > 0 && !loop.isStopped) continue
+      if (rows.length === BATCH_SIZE && moved > 0 && !loop.isStopped) continue
       mark = nextMark(rows, before)
-      return soonest(rows.slice(lapsed.length))
+      return soonest(rows.slice(expired.length))
     }
   }
 
@@ -131,15 +131,15 @@ export function createRecovery(options: RecoveryOptions): Recovery {
     let moved = 0
     await bisectBatch(
       all,
-      async (some) => {
+      async (batch) => {
         const rows = await lane.run(recoverRuns, {
-          fates: JSON.stringify(some),
+          fates: JSON.stringify(batch),
           recovered_by: worker,
           lapsed_before: instantText(before),
           hint_until: options.hintUntil(),
         })
         moved += rows.length
-        const updates = new Map(some.map((each) => [each.id, each]))
+        const updates = new Map(batch.map((each) => [each.id, each]))
         emitSettled(
           options.events,
           rows.map((row) => {
@@ -155,8 +155,8 @@ export function createRecovery(options: RecoveryOptions): Recovery {
   }
 
   /** The other jobs that the dead workers had: they decide whose fault the crash was. */
-  async function lossesWith(lapsed: readonly LapsedRow[]): Promise<Losses> {
-    const lost = lapsed.filter(
+  async function lossesWith(expired: readonly ExpiredLeaseRow[]): Promise<Losses> {
+    const lost = expired.filter(
       (row) => row.worker !== worker || tracked.wasLeft(row.job_id, row.run),
     )
     if (lost.length === 0) return NO_LOSSES
@@ -164,7 +164,7 @@ export function createRecovery(options: RecoveryOptions): Recovery {
     return lossesOf(await lane.run(lostTogether, { workers }))
   }
 
-  function updateOf(row: LapsedRow, losses: Losses): readonly JobUpdateRow[] {
+  function updateOf(row: ExpiredLeaseRow, losses: Losses): readonly JobUpdateRow[] {
     const { job_id: id, run, failures } = row
     const lease = { id, run, worker: row.worker }
     const policy = decodePolicy(row.options)
@@ -195,24 +195,27 @@ export function createRecovery(options: RecoveryOptions): Recovery {
 }
 
 /** Where the next scan may begin: the leases that end before it are all known. */
-function nextMark(rows: readonly LapsedRow[], before: number): number {
-  return Math.min(before - COMMIT_LIMIT, rows[0]?.lease_ends_at ?? before)
+function nextMark(rows: readonly ExpiredLeaseRow[], before: number): number {
+  return Math.min(before - MAX_COMMIT_DELAY_MS, rows[0]?.lease_ends_at ?? before)
 }
 
-function soonest(rows: readonly LapsedRow[]): number | null {
+function soonest(rows: readonly ExpiredLeaseRow[]): number | null {
   return rows[0]?.lease_ends_at ?? null
 }
 
 /** How often to check for expired leases, in milliseconds. */
-export const RECOVER_EVERY = 10_000
-const RECOVER_IDLE = 30_000
-const RECOVER_APART = 500
+export const RECOVERY_INTERVAL_MS = 10_000
+const IDLE_RECOVERY_INTERVAL_MS = 30_000
+const MIN_RECOVERY_INTERVAL_MS = 500
 
 /** Often enough that no lease begins and expires between two checks. A worker without runs checks less often. */
-export function recoverEvery({ shortestLease: seen, size }: TrackedRuns, ofKinds: number): number {
+export function recoveryInterval(
+  { shortestLease: seen, size }: TrackedRuns,
+  ofKinds: number,
+): number {
   const shortest = Math.min(seen, ofKinds)
-  if (shortest < RECOVER_EVERY) return Math.max(RECOVER_APART, shortest)
-  return size === 0 ? Math.min(RECOVER_IDLE, shortest) : RECOVER_EVERY
+  if (shortest < RECOVERY_INTERVAL_MS) return Math.max(MIN_RECOVERY_INTERVAL_MS, shortest)
+  return size === 0 ? Math.min(IDLE_RECOVERY_INTERVAL_MS, shortest) : RECOVERY_INTERVAL_MS
 }
 
 /** The shortest lease of these kinds: other workers may hold such leases although none was seen here yet. */

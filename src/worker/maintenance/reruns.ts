@@ -34,16 +34,16 @@ export interface RerunsOptions {
   readonly onFailure: (error: unknown) => void
 }
 
-const WHILE_WAITING = 1_000
+const WAITING_INTERVAL_MS = 1_000
 // For jobs of clients that send no notifications, and runs whose worker died after the settlement.
-const WHERE_ONE_MAY_WAIT = 60_000
-const NOW_AND_THEN = 300_000
+const RERUN_KINDS_INTERVAL_MS = 60_000
+const IDLE_INTERVAL_MS = 300_000
 
 export function createReruns(options: RerunsOptions): Reruns {
   const { clock, lane, isListening, hintUntil } = options
   const loop = createBackgroundLoop(clock, async () => {
-    await look().catch(failed)
-    return pause()
+    await poll().catch(failed)
+    return pollInterval()
   })
   const kinds = new Set(options.kinds.filter(mayRerun).map(({ name }) => name))
   // The definition in the producer's release may differ, so a job that was seen to wait counts as well.
@@ -56,17 +56,17 @@ export function createReruns(options: RerunsOptions): Reruns {
     await freed.idle()
   }
 
-  async function look(): Promise<void> {
+  async function poll(): Promise<void> {
     const [row] = await lane.run(releaseReruns, { hint_until: hintUntil() })
     isWaiting = row?.waiting === true
     if ((row?.released ?? 0) >= MOST_RELEASED) loop.wake()
   }
 
   /** Without notifications the worker must check more often. */
-  function pause(): number {
-    const isBlind = kinds.size > 0 && !isListening()
-    if (isWaiting || isBlind) return WHILE_WAITING
-    return kinds.size > 0 ? WHERE_ONE_MAY_WAIT : NOW_AND_THEN
+  function pollInterval(): number {
+    const mustPoll = kinds.size > 0 && !isListening()
+    if (isWaiting || mustPoll) return WAITING_INTERVAL_MS
+    return kinds.size > 0 ? RERUN_KINDS_INTERVAL_MS : IDLE_INTERVAL_MS
   }
 
   function onWaiting(): void {

@@ -45,13 +45,13 @@ export interface WorkflowsOptions {
 }
 
 // In milliseconds.
-const WHILE_NEW = 1_000
-const WHILE_IN_USE = 5_000
+const SHORT_INTERVAL_MS = 1_000
+const ACTIVE_INTERVAL_MS = 5_000
 // Where there are no workflows, an idle worker sends few statements.
-const NOW_AND_THEN = 300_000
-const GATHER = 100
+const IDLE_INTERVAL_MS = 300_000
+const GATHER_DELAY_MS = 100
 
-const BATCH = 1_000
+const BATCH_SIZE = 1_000
 
 export function createWorkflows(options: WorkflowsOptions): Workflows {
   const { worker, executor, hintUntil, isListening, onFailure } = options
@@ -78,21 +78,22 @@ export function createWorkflows(options: WorkflowsOptions): Workflows {
   async function wake(): Promise<number> {
     mayHaveKept = true
     await checkSuspensions()
-    const found = await wakeSuspended({ ...shared, worker, gatherMs: GATHER })
+    const found = await wakeSuspended({ ...shared, worker, gatherMs: GATHER_DELAY_MS })
     mayHaveKept = found.forRuns.length > 0
     for (const [job, name, id] of found.forRuns) signalListeners.get(job)?.(name, id)
     if (found.woken > 0) options.onWoken()
     hasChildren = found.hasChildren
     if (hasChildren && !isScanning) scanner.wake()
     const isInUse = hasWorkflows || hasChildren || hasSuspensions
-    if (found.kept > 0 || (isInUse && !isListening())) return WHILE_NEW
-    return isInUse || !isListening() ? WHILE_IN_USE : NOW_AND_THEN
+    if (found.kept > 0 || (isInUse && !isListening())) return SHORT_INTERVAL_MS
+    return isInUse || !isListening() ? ACTIVE_INTERVAL_MS : IDLE_INTERVAL_MS
   }
 
   async function checkSuspensions(): Promise<void> {
     const now = clock.elapsed()
-    if (now - checkedAt < (hasWorkflows || hasSuspensions ? WHILE_IN_USE : NOW_AND_THEN)) return
-    const is_thorough = !hasWorkflows || now - checkedThoroughlyAt >= NOW_AND_THEN
+    if (now - checkedAt < (hasWorkflows || hasSuspensions ? ACTIVE_INTERVAL_MS : IDLE_INTERVAL_MS))
+      return
+    const is_thorough = !hasWorkflows || now - checkedThoroughlyAt >= IDLE_INTERVAL_MS
     const kinds = arrayText(options.kinds.map(({ name }) => name))
     hasSuspensions = await checkSuspensionsOf(shared.runner, { worker, kinds, is_thorough })
     checkedAt = now
@@ -101,14 +102,14 @@ export function createWorkflows(options: WorkflowsOptions): Workflows {
 
   async function scan(): Promise<number> {
     isScanning = hasChildren
-    if (!isScanning) return NOW_AND_THEN
+    if (!isScanning) return IDLE_INTERVAL_MS
     const { hasMore, hasFound } = await relatives.scan()
-    return hasMore && hasFound ? 0 : WHILE_IN_USE
+    return hasMore && hasFound ? 0 : ACTIVE_INTERVAL_MS
   }
 
   function failed(error: unknown): number {
     onFailure(error)
-    return WHILE_NEW
+    return SHORT_INTERVAL_MS
   }
 
   return {
@@ -119,8 +120,8 @@ export function createWorkflows(options: WorkflowsOptions): Workflows {
       if (hasRunWorkflows) await shared.runner.run(releaseSuspensions, { worker }).catch(onFailure)
     },
     onHint({ type }) {
-      const isNews = type === 'children' ? !hasWorkflows && !hasChildren : type === 'signals'
-      if (isNews || type === 'resync') waker.wake()
+      const isRelevant = type === 'children' ? !hasWorkflows && !hasChildren : type === 'signals'
+      if (isRelevant || type === 'resync') waker.wake()
     },
     settled({ id, options: stored, asWorkflow }) {
       // The statements check whether the job has ended: a cancel may have changed the outcome of the run.
@@ -142,7 +143,7 @@ function batcherOf(work: (ids: readonly string[]) => Promise<void>): Batcher<str
   return createBatcher<string, null>({
     flush: (ids) => work(ids).then(() => ids.map(() => null)),
     // Other maintenance waits for the same connection.
-    bytes: () => MOST_BYTES / BATCH,
+    bytes: () => MOST_BYTES / BATCH_SIZE,
   })
 }
 

@@ -7,7 +7,7 @@ import { readInput } from '../../jobs/define/input.ts'
 import type { WorkerSetup } from '../options.ts'
 import {
   freeRefused,
-  MOST_FREED,
+  MAX_FREED,
   NOT_CALLED,
   refusedInputs,
   waitingQueues,
@@ -35,12 +35,12 @@ export interface RereadOptions {
 }
 
 // Not at once: many workers are stopped right after their start.
-const FIRST_AFTER = 1_000
+const INITIAL_DELAY_MS = 1_000
 // During a deploy workers of the old release may claim the jobs again, and cannot read them.
-const EVERY = 600_000
-const AFTER_FAILURE = 10_000
+const CHECK_INTERVAL_MS = 600_000
+const FAILURE_DELAY_MS = 10_000
 // In one statement. If a worker serves more queues, the next statement goes on behind them.
-const MOST_QUEUES = 500
+const MAX_QUEUES = 500
 
 export function createReread({ clock, lane, setup, hintUntil, onFailure }: RereadOptions): Reread {
   const sleeper = createSleeper(clock)
@@ -48,51 +48,55 @@ export function createReread({ clock, lane, setup, hintUntil, onFailure }: Rerea
   const { signal } = stopping
 
   async function run(): Promise<void> {
-    await sleeper.sleep(FIRST_AFTER)
+    await sleeper.sleep(INITIAL_DELAY_MS)
     while (!signal.aborted) {
-      const pause = await check().then(
-        () => EVERY,
+      const delayMs = await check().then(
+        () => CHECK_INTERVAL_MS,
         (error: unknown) => {
           onFailure(error)
-          return AFTER_FAILURE
+          return FAILURE_DELAY_MS
         },
       )
-      await sleeper.sleep(pause)
+      await sleeper.sleep(delayMs)
     }
   }
 
   async function check(): Promise<void> {
-    const { names, beginnings } = setup.served
+    const { names, beginnings: prefixes } = setup.served
     if (names !== null) await checkQueues(names)
-    for (const beginning of beginnings) await checkQueuesFrom(beginning)
+    for (const prefix of prefixes) await checkQueuesWithPrefix(prefix)
   }
 
   /** Checks all queues whose names begin like this. */
-  async function checkQueuesFrom(beginning: string): Promise<void> {
-    let behind = ''
-    let found = MOST_QUEUES
-    while (found === MOST_QUEUES && !signal.aborted) {
-      const rows = await lane.run(waitingQueues, { beginning, behind, most: MOST_QUEUES })
+  async function checkQueuesWithPrefix(prefix: string): Promise<void> {
+    let cursor = ''
+    let found = MAX_QUEUES
+    while (found === MAX_QUEUES && !signal.aborted) {
+      const rows = await lane.run(waitingQueues, {
+        beginning: prefix,
+        behind: cursor,
+        most: MAX_QUEUES,
+      })
       const served = rows.map(({ queue }) => queue).filter((queue) => setup.served.has(queue))
       if (served.length > 0) await checkQueues(served)
-      behind = rows.at(-1)?.queue ?? behind
+      cursor = rows.at(-1)?.queue ?? cursor
       found = rows.length
     }
   }
 
   async function checkQueues(names: readonly string[]): Promise<void> {
-    const refused = { queues: arrayText(names), note: NOT_CALLED }
+    const params = { queues: arrayText(names), note: NOT_CALLED }
     const all = arrayText([...setup.kinds.keys()])
-    const samples = await lane.run(refusedInputs, { ...refused, kinds: all })
+    const samples = await lane.run(refusedInputs, { ...params, kinds: all })
     const readable = new Set(samples.map(({ kind }) => kind))
     for (const { kind, payload } of samples) {
       if (readable.has(kind) && !(await canRead(kind, payload))) readable.delete(kind)
     }
     if (readable.size === 0) return
     const kinds = arrayText([...readable])
-    let freed = MOST_FREED
-    while (freed === MOST_FREED && !signal.aborted) {
-      const [row] = await lane.run(freeRefused, { ...refused, kinds, hint_until: hintUntil() })
+    let freed = MAX_FREED
+    while (freed === MAX_FREED && !signal.aborted) {
+      const [row] = await lane.run(freeRefused, { ...params, kinds, hint_until: hintUntil() })
       freed = row?.freed ?? 0
     }
   }

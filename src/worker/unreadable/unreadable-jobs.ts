@@ -27,17 +27,17 @@ export interface UnreadableJobsOptions {
 }
 
 // Unreadable jobs come back again and again, so the warning is repeated only after ten minutes.
-const QUIET = 600_000
+const WARNING_INTERVAL_MS = 600_000
 
 export function createUnreadableJobs({ lane, warn }: UnreadableJobsOptions): UnreadableJobs {
   const warnOfKind = forEachKind((kind) =>
     warn(
       `jobs of kind "${kind}" cannot be read by this worker. They wait for up to a week for a worker that can: correct the kind's schema, or finish the deploy`,
-      QUIET,
+      WARNING_INTERVAL_MS,
     ),
   )
   // Thousands may be unreadable at once, so one statement asks for all that came while the last was running.
-  const earlierRefusals = createBatcher<string, number>({
+  const earlierRejections = createBatcher<string, number>({
     async flush(ids) {
       const rows = await lane.run(refusalsBefore, { ids: arrayText(ids), note: NOT_CALLED })
       const found = new Map(rows.map((row) => [row.job_id, row.refusals]))
@@ -50,7 +50,7 @@ export function createUnreadableJobs({ lane, warn }: UnreadableJobsOptions): Unr
     async refused(job, kind, error) {
       warnOfKind(kind, error)
       // If the count cannot be read, this counts as the first time. The job only comes back sooner.
-      const before = job.run === 1 ? 0 : await earlierRefusals.add(job.id).catch(() => 0)
+      const before = job.run === 1 ? 0 : await earlierRejections.add(job.id).catch(() => 0)
       return afterRefusal(job, error, before)
     },
   }

@@ -37,7 +37,7 @@ cross join lateral (
 ) r`,
 )
 
-type RefusedParams = {
+type UnreadableParams = {
   readonly queues: string
   readonly kinds: string
   readonly note: string
@@ -110,9 +110,10 @@ order by queue`,
 )
 
 /** The inputs of the first ten jobs of each kind. */
-export const refusedInputs: Statement<RefusedParams, { kind: string; payload: string }> = statement(
-  'refused_inputs',
-  `
+export const refusedInputs: Statement<UnreadableParams, { kind: string; payload: string }> =
+  statement(
+    'refused_inputs',
+    `
 with ${REFUSED}
 select s.kind, j.payload::text as payload
 from (
@@ -121,13 +122,13 @@ from (
 ) s
 cross join lateral (select payload from millrace.jobs j where j.id = s.job_id limit 1) j
 where s.place <= 10`,
-)
+  )
 
 /** The most that one statement makes due. If it made so many due, there may be more. */
-export const MOST_FREED = 500
+export const MAX_FREED = 500
 
 // Finds the rows by `ctid`, so it skips those that were claimed or changed since the subquery read them.
-export const freeRefused: Statement<RefusedParams & { hint_until: string }, { freed: number }> =
+export const freeRefused: Statement<UnreadableParams & { hint_until: string }, { freed: number }> =
   statement(
     'free_refused',
     `
@@ -135,7 +136,7 @@ with ${REFUSED},
 due as materialized (
   select r.ctid as tid
   from millrace.ready r
-  where r.ctid = any (array(select tid from refused limit ${MOST_FREED}))
+  where r.ctid = any (array(select tid from refused limit ${MAX_FREED}))
   order by r.job_id
   for update skip locked
 ),

@@ -16,7 +16,7 @@ test.each([
   ['a queue', { queues: { default: 2 } }, {}],
 ])(
   'short jobs of %s with a limit are prefetched, keep their order and never exceed it',
-  async (_what, ofWorker, ofKind) => {
+  async (_what, workerOptions, kindOptions) => {
     await using t = await manualSetup()
     await t.mill.enqueueMany(render, range(600))
     using sent = watchStatements(t.schema)
@@ -28,7 +28,7 @@ test.each([
       await nextTurn()
       running -= 1
     }
-    await t.mill.worker(ofWorker).handle(render, handler, ofKind).start()
+    await t.mill.worker(workerOptions).handle(render, handler, kindOptions).start()
     await until(() => order.length === 600)
     expect([max, order]).toEqual([2, range(600)])
     expect(sent.count('claim_jobs_within_caps')).toBeLessThan(30)

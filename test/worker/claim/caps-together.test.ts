@@ -12,7 +12,7 @@ import type { ManualSetup } from '../../support/mill.ts'
 import {
   claimedRows,
   defaultParams,
-  firstDefaults,
+  initialDefaults,
 } from '../../../src/worker/claim/claim-answer.ts'
 import { inOrder } from '../../../src/worker/claim/queue-turns.ts'
 import { recordScan } from '../../../src/worker/claim/scan-progress.ts'
@@ -27,7 +27,7 @@ const LATER = NOON + 10_000
 /** A worker's claims, one by one: `two` has room for one run, `heavy` for one in all. */
 async function claims(
   bench: ManualSetup,
-): Promise<AsyncDisposable & { claim(room: Room, most: number): Promise<readonly string[]> }> {
+): Promise<AsyncDisposable & { claim(room: Room, limit: number): Promise<readonly string[]> }> {
   const here = await executorOn(bench)
   const known = createScanPositions()
   const space: ProbeSpace = {
@@ -38,12 +38,12 @@ async function claims(
       { name: 'heavy', concurrency: 1 },
     ]),
   }
-  async function claim(slots: Room, most: number): Promise<readonly string[]> {
-    const plan = planClaim(space, { slots, positions: known, turn: 0, most })
-    const defaults = firstDefaults(space)
-    const [answer] = await here.lane('claim').run(claimJobsWithinCaps, {
+  async function claim(slots: Room, limit: number): Promise<readonly string[]> {
+    const plan = planClaim(space, { slots, positions: known, turn: 0, most: limit })
+    const defaults = initialDefaults(space)
+    const [response] = await here.lane('claim').run(claimJobsWithinCaps, {
       ...probeParams(plan.rows),
-      most,
+      most: limit,
       worker: 'me',
       now: instantText(LATER),
       claim: 1,
@@ -51,8 +51,8 @@ async function claims(
       due_before: instantText(LATER),
       ...defaultParams(defaults),
     })
-    const jobs = inOrder(claimedRows(answer, { claim: 1, defaults, now: LATER }), plan)
-    recordScan(plan, jobs, { space, positions: known, now: LATER, most })
+    const jobs = inOrder(claimedRows(response, { claim: 1, defaults, now: LATER }), plan)
+    recordScan(plan, jobs, { space, positions: known, now: LATER, limit })
     return jobs.map(({ decoded }) => String(decoded))
   }
   return { claim, [Symbol.asyncDispose]: here.close }

@@ -7,7 +7,7 @@ import {
   claimedRows,
   defaultParams,
   defaultsFrom,
-  firstDefaults,
+  initialDefaults,
 } from '../../../src/worker/claim/claim-answer.ts'
 import { executorOn } from '../../support/executor.ts'
 import { NOON, setup } from '../../support/mill.ts'
@@ -29,7 +29,7 @@ const DEFAULTS = {
 }
 
 test('a claimed job is complete, whatever columns the response left out', () => {
-  const answer = {
+  const response = {
     ids: 'A,C,B',
     due: [NOON * 1_000, NOON * 1_000, NOON * 1_000 + 1].join(','),
     unusual: JSON.stringify([['B', 'call', 'calls', 0, 5_000, 2, 1, '{"page":2}']]),
@@ -38,7 +38,9 @@ test('a claimed job is complete, whatever columns the response left out', () => 
     is_truncated: false,
     stamps: JSON.stringify([['B', null]]),
   }
-  expect(claimedRows(answer, { claim: 1, defaults: DEFAULTS, now: NOON }).map(factsOf)).toEqual([
+  expect(
+    claimedRows(response, { claim: 1, defaults: DEFAULTS, now: NOON }).map(toPlainRow),
+  ).toEqual([
     row({ job_id: 'A', decoded: 1 }),
     row({ job_id: 'C' }),
     row({
@@ -62,7 +64,7 @@ test.each([
   ['long ones', [`"${'x'.repeat(300_000)}"`, '1']],
   ['those of a claim with one that is not JSON', ['1', '{']],
 ])('bodies are decoded together, but for %s', (_, payloads) => {
-  const answer = {
+  const response = {
     ids: 'A,B',
     due: '0,0',
     unusual: null,
@@ -71,14 +73,14 @@ test.each([
     is_truncated: false,
     stamps: null,
   }
-  const rows = claimedRows(answer, { claim: 1, defaults: DEFAULTS, now: NOON })
+  const rows = claimedRows(response, { claim: 1, defaults: DEFAULTS, now: NOON })
   expect(rows.map(({ payload, decoded }) => [payload, decoded])).toEqual(
     payloads.map((text) => [text, undefined]),
   )
 })
 
 test('the next claim takes its defaults from the last job, and an empty claim changes nothing', () => {
-  const first = firstDefaults(space)
+  const first = initialDefaults(space)
   expect(first).toEqual({ ...DEFAULTS, options: null })
   const last = row({ kind: 'call', queue: 'calls', priority: 0, lease_ms: 5_000 })
   expect(defaultsFrom([row({}), last], first)).toEqual({
@@ -113,7 +115,7 @@ test('the response of a claim leaves out values that equal the defaults, and has
   const claim = async (queue: string, level: number): Promise<readonly unknown[][]> => {
     const probe = { turn: 0, queue, level, lane: 0, kinds: ['visit', 'call'], most: 9 }
     const more = { mark_due: '-infinity', mark_id: '', lane_most: 9, queue_most: 9 }
-    const [answer] = await executor.lane('claim').run(claimJobs, {
+    const [response] = await executor.lane('claim').run(claimJobs, {
       ...probeParams([{ ...probe, ...more }]),
       most: 9,
       worker: 'w',
@@ -121,9 +123,9 @@ test('the response of a claim leaves out values that equal the defaults, and has
       claim: 1,
       idle: 0,
       due_before: '2100-01-01T00:00:00Z',
-      ...defaultParams(firstDefaults(space)),
+      ...defaultParams(initialDefaults(space)),
     })
-    return [listIn(answer?.unusual), listIn(answer?.stamps)]
+    return [parseArray(response?.unusual), parseArray(response?.stamps)]
   }
   expect(await claim('default', 5)).toEqual([
     [[again.id, 'visit', 'default', 5, 60_000, 4, 2, null]],
@@ -136,18 +138,18 @@ test('the response of a claim leaves out values that equal the defaults, and has
   expect(await claim('default', 5)).toEqual([[], []])
 })
 
-function listIn(text: string | null | undefined): unknown[] {
+function parseArray(text: string | null | undefined): unknown[] {
   const list: unknown = JSON.parse(text ?? '[]')
   if (!Array.isArray(list)) throw new TypeError('a list was expected')
   return list
 }
 
 /** A claimed row reads what it shares with others through getters. */
-function factsOf(claimed: ClaimedRow): ClaimedRow {
+function toPlainRow(claimed: ClaimedRow): ClaimedRow {
   const { job_id, run, kind, queue, priority, failures, due_at, lease_ms, lease_ends_at } = claimed
   const { payload, decoded, options, carry, claim } = claimed
-  const place = { run, kind, queue, priority, failures, due_at, lease_ms, lease_ends_at }
-  return { job_id, ...place, payload, decoded, options, carry, claim }
+  const fields = { run, kind, queue, priority, failures, due_at, lease_ms, lease_ends_at }
+  return { job_id, ...fields, payload, decoded, options, carry, claim }
 }
 
 function row(own: Partial<ClaimedRow>): ClaimedRow {

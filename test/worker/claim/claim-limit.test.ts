@@ -16,7 +16,7 @@ import { seed, SEEDED_AT } from '../../support/seed.ts'
 
 // A choice with a limit that is the inner side of a nested loop is made once for each outer row, and
 // locks other rows each time. Without what is turned off here the planner has hardly another way.
-const OTHER_WAYS = [
+const OTHER_PLAN_TYPES = [
   'enable_hashjoin',
   'enable_mergejoin',
   'enable_material',
@@ -26,7 +26,7 @@ const OTHER_WAYS = [
   'enable_tidscan',
 ]
 const MODES: readonly PlanMode[] = ['force_custom_plan', 'force_generic_plan']
-const MOST = 5
+const LIMIT = 5
 
 const probes = probeParams(
   Array.from({ length: 10 }, (_, level) => ({
@@ -37,12 +37,12 @@ const probes = probeParams(
     kinds: ['greet'],
     mark_due: '-infinity',
     mark_id: '',
-    most: MOST,
-    lane_most: MOST,
-    queue_most: MOST,
+    most: LIMIT,
+    lane_most: LIMIT,
+    queue_most: LIMIT,
   })),
 )
-const usual = {
+const defaults = {
   usual_kind: 'greet',
   usual_queue: 'default',
   usual_priority: 5,
@@ -51,13 +51,13 @@ const usual = {
 }
 const params = {
   ...probes,
-  most: MOST,
+  most: LIMIT,
   worker: 'worker 1',
   now: SEEDED_AT,
   claim: 1,
   idle: 0,
   due_before: SEEDED_AT,
-  ...usual,
+  ...defaults,
 }
 
 function claims({ schema }: Setup): readonly Query[] {
@@ -76,7 +76,7 @@ test.each(MODES)(
     // What is known of the tables is that they are empty: joins in a loop cost nothing then.
     await t.sql.query('analyze jobs, ready, leases, carries')
     await seed(t.sql, { ready: 2_000, leases: 0, finished: 0 })
-    for (const setting of OTHER_WAYS) await t.sql.query(`set ${setting} = off`)
+    for (const setting of OTHER_PLAN_TYPES) await t.sql.query(`set ${setting} = off`)
 
     let taken = 0
     for (const claim of [...claims(t), ...claims(t)]) {
@@ -84,7 +84,7 @@ test.each(MODES)(
       expect(types).toContain('Nested Loop')
       await t.sql.query(`set plan_cache_mode = ${mode}`)
       await t.sql.query({ ...claim, values: [...claim.values] })
-      taken += MOST
+      taken += LIMIT
       expect(await places(t.sql, t.schema)).toMatchObject({ ready: 2_000 - taken, leases: taken })
     }
   },

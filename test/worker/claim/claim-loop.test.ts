@@ -14,39 +14,39 @@ import { until } from '../../support/until.ts'
 
 test('the next claim is sent before the runs of the last are created, and counts their slots and sizes', async () => {
   const free = createSlots({ concurrency: 3, kinds: new Map(), queueCaps: new Map() })
-  const told: string[] = []
-  const answers: readonly Claim[] = [
+  const log: string[] = []
+  const responses: readonly Claim[] = [
     { jobs: [CLAIMED, CLAIMED], hasMore: true },
     { jobs: [CLAIMED], hasMore: false },
   ]
   let claims = 0
   const claim = (): Promise<Claim> => {
-    told.push(`claim of ${free.free()}`)
-    const answer = answers[claims] ?? NOTHING
+    log.push(`claim of ${free.free()}`)
+    const response = responses[claims] ?? NOTHING
     claims += 1
-    return Promise.resolve(answer)
+    return Promise.resolve(response)
   }
   const loop = createClaimLoop({
-    ...usual(claim, free),
-    onClaimed: (rows) => told.push(`counted ${rows.length}`),
+    ...createOptions(claim, free),
+    onClaimed: (rows) => log.push(`counted ${rows.length}`),
     take(rows) {
-      told.push(`took ${rows.length}`)
+      log.push(`took ${rows.length}`)
       if (claims === 2) loop.stop()
     },
   })
   await loop.run()
-  expect(told).toEqual(['claim of 3', 'counted 2', 'claim of 1', 'took 2', 'counted 1', 'took 1'])
+  expect(log).toEqual(['claim of 3', 'counted 2', 'claim of 1', 'took 2', 'counted 1', 'took 1'])
 })
 
 test('a freed slot wakes a worker that found all its slots taken when it was about to claim', async () => {
-  let beyond = 10
-  const free = createSlots({ ...ONE_SLOT, ahead: () => beyond })
+  let maxWaiting = 10
+  const free = createSlots({ ...ONE_SLOT, ahead: () => maxWaiting })
   free.take('visit', 'default')
   let claims = 0
-  const options = usual(() => {
+  const options = createOptions(() => {
     claims += 1
     // The run takes longer than expected: the worker claims nothing ahead any more.
-    beyond = 0
+    maxWaiting = 0
     return Promise.resolve(NOTHING)
   }, free)
   const loop = createClaimLoop(options)
@@ -61,21 +61,21 @@ test('a freed slot wakes a worker that found all its slots taken when it was abo
 })
 
 test('when notifications may have been missed, the worker looks for their jobs at once', () => {
-  const options = usual(() => Promise.resolve(NOTHING), createSlots(ONE_SLOT))
-  let owed = 0
-  const claimer = { ...options.claimer, requestRescan: () => void (owed += 1) }
+  const options = createOptions(() => Promise.resolve(NOTHING), createSlots(ONE_SLOT))
+  let rescans = 0
+  const claimer = { ...options.claimer, requestRescan: () => void (rescans += 1) }
   const loop = createClaimLoop({ ...options, claimer })
   loop.onHint({ type: 'due', queue: 'default', dueAt: NOON })
-  expect(owed).toBe(0)
+  expect(rescans).toBe(0)
   loop.onHint({ type: 'resync' })
-  expect(owed).toBe(1)
+  expect(rescans).toBe(1)
 })
 
 const ONE_SLOT = { concurrency: 1, kinds: new Map(), queueCaps: new Map() }
 const NOTHING: Claim = { jobs: [], hasMore: false }
 
 /** A loop on a clock that stands still. */
-function usual(claim: Claimer['claim'], slots: Slots): ClaimLoopOptions {
+function createOptions(claim: Claimer['claim'], slots: Slots): ClaimLoopOptions {
   const claimer: Claimer = {
     claim,
     returnLostClaims: () => Promise.resolve(),

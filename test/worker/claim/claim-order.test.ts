@@ -8,26 +8,26 @@ const visit = defineJob('visit', { input: typed<string>() })
 test('within a queue the better priority runs first, then the earlier due time, then the earlier id', async () => {
   await using bench = await manualSetup()
   const { mill, clock } = bench
-  const places = shuffled(
+  const positions = shuffled(
     [0, 2, 5, 9].flatMap((priority) => [0, 1, 2].map((seconds) => ({ priority, seconds }))),
   )
-  const names = ({ priority, seconds }: (typeof places)[number]) => `${priority} ${seconds}`
-  for (const place of [...places, ...places]) {
-    await mill.enqueue(visit, names(place), {
-      priority: isPriority(place.priority) ? place.priority : undefined,
-      delay: place.seconds * 1_000,
+  const names = ({ priority, seconds }: (typeof positions)[number]) => `${priority} ${seconds}`
+  for (const position of [...positions, ...positions]) {
+    await mill.enqueue(visit, names(position), {
+      priority: isPriority(position.priority) ? position.priority : undefined,
+      delay: position.seconds * 1_000,
     })
   }
   clock.advance(5_000)
   const started: string[] = []
   const options = { concurrency: 1, fairness: 'strict' } as const
-  const worker = mill.worker(options).handle(visit, (place) => {
-    started.push(place)
+  const worker = mill.worker(options).handle(visit, (position) => {
+    started.push(position)
   })
   await worker.start()
   await until(() => started.length === 24)
-  const sorted = places.map(names).toSorted()
-  expect(started).toEqual(sorted.flatMap((place) => [place, place]))
+  const sorted = positions.map(names).toSorted()
+  expect(started).toEqual(sorted.flatMap((position) => [position, position]))
 })
 
 test('jobs of one claim start in the same order', async () => {

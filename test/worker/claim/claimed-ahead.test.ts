@@ -17,7 +17,7 @@ const QUICK = 4
 const JOBS = 20
 
 /** Two runs at the gate, and jobs that were claimed ahead and wait behind them. */
-async function inLine(bench: ManualSetup, runs: Gate, options: WorkerOptions = {}) {
+async function startWithBacklog(bench: ManualSetup, runs: Gate, options: WorkerOptions = {}) {
   const { mill, sql, schema } = bench
   const jobs = await mill.enqueueMany(visit, numbers(JOBS))
   const worker = mill
@@ -33,7 +33,7 @@ test('while runs are short a worker claims more jobs than it has slots, and runs
   await using bench = await manualSetup()
   const { sql, schema } = bench
   using runs = gate()
-  await inLine(bench, runs)
+  await startWithBacklog(bench, runs)
   expect(await places(sql, schema)).toEqual({ jobs: JOBS, ready: 0, leases: 16, finished: QUICK })
   expect(runs.names).toEqual(['4', '5'])
   runs.open()
@@ -60,7 +60,7 @@ test('short runs that were claimed together are settled together', async () => {
 test('with ahead: 0 a worker claims only as many jobs as it has free slots', async () => {
   await using bench = await manualSetup()
   using runs = gate()
-  await inLine(bench, runs, { ahead: 0 })
+  await startWithBacklog(bench, runs, { ahead: 0 })
   const { leases, ready } = await places(bench.sql, bench.schema)
   expect({ leases, ready }).toEqual({ leases: SLOTS, ready: JOBS - QUICK - SLOTS })
 })
@@ -69,7 +69,7 @@ test('jobs claimed ahead go back to their place without a run when the worker st
   await using bench = await manualSetup()
   const { sql, schema } = bench
   using runs = gate()
-  const { worker } = await inLine(bench, runs)
+  const { worker } = await startWithBacklog(bench, runs)
   const stopped = worker.stop()
   await until(async () => (await places(sql, schema)).ready === 14)
   runs.open()
@@ -86,7 +86,7 @@ test('a job that was claimed ahead and is cancelled before it starts never runs'
   await using bench = await manualSetup()
   const { mill } = bench
   using runs = gate()
-  const { ids } = await inLine(bench, runs)
+  const { ids } = await startWithBacklog(bench, runs)
   const id = ids.at(-1) ?? ''
   await mill.jobs.cancel(id, { by: 'ops' })
   await until(async () => (await mill.jobs.get(id))?.state === 'cancelled')
@@ -99,7 +99,7 @@ test('jobs claimed ahead from a queue that is paused go back, and run once it is
   await using bench = await manualSetup()
   const { mill, sql, schema } = bench
   using runs = gate()
-  await inLine(bench, runs)
+  await startWithBacklog(bench, runs)
   await mill.queues.pause('default')
   await until(async () => (await places(sql, schema)).ready === 14)
   runs.open()
@@ -115,7 +115,7 @@ test('jobs claimed ahead that wait far longer than expected go back, so that ano
   const { mill, clock, sql, schema } = bench
   using runs = gate()
   using elsewhere = gate()
-  await inLine(bench, runs)
+  await startWithBacklog(bench, runs)
   const other = mill.worker({ concurrency: 3 }).handle(visit, (n) => elsewhere.enter(String(n)))
   await other.start()
   clock.advance(1_000)

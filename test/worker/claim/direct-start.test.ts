@@ -18,7 +18,7 @@ test('an idle worker starts a job that its own client enqueues, in the same stat
   const { mill, sql, schema } = t
   await using worker = mill.worker().handle(visit, (name) => name)
   await worker.start()
-  await resting(t)
+  await untilIdle(t)
   using statements = watchStatements(schema)
   const { id, outcome } = await mill.enqueue(visit, 'a')
   expect(outcome).toBe('inserted')
@@ -43,7 +43,7 @@ test('jobs that are due later, may exist already or belong to other workers are 
   await using worker = mill.worker({ queues: ['default', 'paused'] }).handle(visit, (name) => name)
   await worker.start()
   await mill.queues.pause('paused')
-  await resting(t)
+  await untilIdle(t)
   using statements = watchStatements(schema)
   await mill.enqueue(visit, 'later', { delay: '1m' })
   await mill.enqueue(visit, 'keyed', { dedup: 'k' })
@@ -69,7 +69,7 @@ test('of jobs enqueued together those with the best priority start directly, as 
   }
   await using worker = mill.worker({ concurrency: 3 }).handle(visit, seen, { concurrency: 2 })
   await worker.start()
-  await resting(t)
+  await untilIdle(t)
   const levels = ['low', 'normal', 'high', 'normal'] as const
   await Promise.all(
     levels.map((priority, n) => mill.enqueue(visit, `${priority} ${n}`, { priority })),
@@ -94,7 +94,7 @@ test('without notifications, too, jobs that found no free slot run before those 
     return name
   })
   await worker.start()
-  await resting(t, 'poll')
+  await untilIdle(t, 'poll')
   await mill.enqueue(visit, 'a')
   await until(() => runs.now === 1)
   await mill.enqueue(visit, 'b')
@@ -111,7 +111,7 @@ test('a job whose direct start got no response goes back to its place, and runs 
   const { mill, sql, schema } = t
   await using worker = mill.worker({ poll: '1s' }).handle(visit, (name) => name)
   await worker.start()
-  await resting(t)
+  await untilIdle(t)
   const lost = proxy.loseAnswer('enqueue_starting_job')
   const enqueued = mill.enqueue(visit, 'a')
   await lost
@@ -129,7 +129,7 @@ test('a job whose direct start failed is enqueued without it, and its slot is fr
   const { mill, sql, schema } = t
   await using worker = mill.worker({ concurrency: 1 }).handle(visit, (name) => name)
   await worker.start()
-  await resting(t)
+  await untilIdle(t)
   // Only a lease that is as old as its job is refused: that of a start, not that of a claim.
   await sql.query(
     `create function refuse() returns trigger language plpgsql as $$
@@ -151,10 +151,10 @@ test('a direct start whose response arrives after its lease is over runs nothing
   await using direct = await setup({ schema: t.schema })
   const { sql } = direct
   const short = defineJob('short', { lease: '1s' })
-  const began: number[] = []
-  await using worker = t.mill.worker().handle(short, (_input, run) => void began.push(run.number))
+  const started: number[] = []
+  await using worker = t.mill.worker().handle(short, (_input, run) => void started.push(run.number))
   await worker.start()
-  await resting(t)
+  await untilIdle(t)
   await sql.query('begin; lock table leases in share mode')
   const enqueued = t.mill.enqueue(short)
   const blocked = `select 1 from pg_stat_activity
@@ -168,7 +168,7 @@ test('a direct start whose response arrives after its lease is over runs nothing
   const { id } = await enqueued
   await until(async () => (await places(sql, t.schema)).finished === 1)
   expect(await direct.mill.jobs.get(id)).toMatchObject({ state: 'completed', run: 1 })
-  expect(began).toEqual([1])
+  expect(started).toEqual([1])
   const claimedLater = `select from all_jobs where started_at > created_at + interval '0.9 seconds'`
   expect((await sql.query(claimedLater)).rows).toHaveLength(1)
 })
@@ -176,13 +176,13 @@ test('a direct start whose response arrives after its lease is over runs nothing
 test('a direct start whose response arrives after the stop puts the job back without a run', async () => {
   await using t = await setup()
   const { mill, sql, schema } = t
-  const began: string[] = []
+  const started: string[] = []
   const worker = mill.worker().handle(visit, (name) => {
-    began.push(name)
+    started.push(name)
     return name
   })
   await worker.start()
-  await resting(t)
+  await untilIdle(t)
   const holder = await t.session()
   await holder.query('begin; lock table leases in share mode')
   const enqueued = mill.enqueue(visit, 'a')
@@ -193,7 +193,7 @@ test('a direct start whose response arrives after the stop puts the job back wit
   await holder.query('rollback')
   const { id } = await enqueued
   await stopped
-  expect(began).toEqual([])
+  expect(started).toEqual([])
   expect(await places(sql, schema)).toMatchObject({ ready: 1, leases: 0 })
   expect(await mill.jobs.get(id)).toMatchObject({ state: 'pending', failures: 0 })
   await assertRunsRecordedOnce(sql, schema)
@@ -209,7 +209,7 @@ test('a run that was started directly sees nothing of the async context of the e
     return name
   })
   await worker.start()
-  await resting(t)
+  await untilIdle(t)
   using statements = watchStatements(t.schema)
   await context.run('of the caller', () => mill.enqueue(visit, 'a'))
   await until(() => found.length === 1)
@@ -218,7 +218,7 @@ test('a run that was started directly sees nothing of the async context of the e
 })
 
 /** The worker has looked for work, also when it began to listen, found none, and sleeps. */
-async function resting(t: Setup, wake: 'listen' | 'poll' = 'listen'): Promise<void> {
+async function untilIdle(t: Setup, wake: 'listen' | 'poll' = 'listen'): Promise<void> {
   if (wake === 'listen') await until(() => isListening(t))
   using statements = watchStatements(t.schema)
   await statements.quiet(300)

@@ -16,42 +16,42 @@ test('a lower priority gets its turn also where queues have caps and share the j
   const { mill } = bench
   await mill.enqueueMany(visit, inputs(JOBS, 0), { queue: 'long', priority: 0 })
   let started = 0
-  let lowCameAs = 0
+  let lowPosition = 0
   const worker = mill
     .worker({ queues: { long: 5_000, short: 5_000 } })
     .handle(visit, async (level) => {
       started += 1
-      if (level === 9) lowCameAs = started
+      if (level === 9) lowPosition = started
       if (started === EARLY) await mill.enqueue(visit, 9, { queue: 'long', priority: 9 })
-      if (started > EARLY && lowCameAs === 0) await sleep(RUN_MS)
+      if (started > EARLY && lowPosition === 0) await sleep(RUN_MS)
     })
   await worker.start()
   await until(() => started === JOBS + 1, { ms: 60_000 })
   await worker.stop()
-  expect(lowCameAs).toBeLessThan(JOBS)
+  expect(lowPosition).toBeLessThan(JOBS)
 })
 
 test('a queue gets its turn beside one whose priorities take turns', async () => {
   await using bench = await setup()
   const { mill } = bench
-  const [most, few] = [6_000, 300]
-  await mill.enqueueMany(visit, inputs(most, 0), { queue: 'long', priority: 0 })
-  await mill.enqueueMany(visit, inputs(most, 0), { queue: 'long', priority: 9 })
+  const [many, few] = [6_000, 300]
+  await mill.enqueueMany(visit, inputs(many, 0), { queue: 'long', priority: 0 })
+  await mill.enqueueMany(visit, inputs(many, 0), { queue: 'long', priority: 9 })
   await mill.enqueueMany(visit, inputs(few, 1), { queue: 'short' })
   let started = 0
   let short = 0
-  let lastShortCameAs = 0
+  let lastShortPosition = 0
   const worker = mill.worker({ queues: ['long', 'short'] }).handle(visit, async (value) => {
     started += 1
     short += value
-    if (value === 1) lastShortCameAs = started
+    if (value === 1) lastShortPosition = started
     await sleep(1)
   })
   await worker.start()
-  await until(() => short === few || started > most)
+  await until(() => short === few || started > many)
   await worker.stop()
   expect(short).toBe(few)
-  expect(lastShortCameAs).toBeLessThan(most / 2)
+  expect(lastShortPosition).toBeLessThan(many / 2)
 })
 
 function inputs(count: number, value: number): number[] {

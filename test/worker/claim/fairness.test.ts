@@ -125,10 +125,10 @@ test('caps of kind, queue and worker hold while priorities take turns', async ()
       await mill.enqueueMany(guest, numbers(40), { queue, priority })
     }
   }
-  let most = 0
+  let max = 0
   let now = 0
   const inA = async (queue: string, runs: Promise<void>): Promise<void> => {
-    if (queue === 'a') most = Math.max(most, (now += 1))
+    if (queue === 'a') max = Math.max(max, (now += 1))
     await runs
     if (queue === 'a') now -= 1
   }
@@ -142,7 +142,7 @@ test('caps of kind, queue and worker hold while priorities take turns', async ()
   guests.open()
   await until(() => visits.names.length === 240 && guests.names.length === 240)
   expect(visits.most).toBe(3)
-  expect(most).toBeLessThanOrEqual(5)
+  expect(max).toBeLessThanOrEqual(5)
   expect(guests.most).toBeLessThanOrEqual(12)
 })
 
@@ -197,14 +197,14 @@ async function fill(mill: Mill, priorities: readonly Priority[], count: number):
 async function startedOf(
   mill: Mill,
   options: WorkerOptions,
-  least: number,
+  min: number,
 ): Promise<readonly number[]> {
   const started: number[] = []
   const worker = mill.worker(options).handle(visit, (priority) => {
     started.push(priority)
   })
   await worker.start()
-  await until(() => started.length >= least)
+  await until(() => started.length >= min)
   return started
 }
 

@@ -43,7 +43,7 @@ test('with a clock that may be 60 ms ahead a claim waits until jobs are certainl
     later?.id,
   ])
   await using executor = await executorOn(t, clock)
-  const desk = createManualClaims({
+  const manualClaims = createManualClaims({
     worker: 'w',
     executor: { ...executor, aheadMs: () => 60 },
     queueSettings: createQueueSettings({
@@ -53,7 +53,7 @@ test('with a clock that may be 60 ms ahead a claim waits until jobs are certainl
     }),
     hintUntil: String,
   })
-  const claimed = desk.claim({ kinds: [visit], limit: 2 })
+  const claimed = manualClaims.claim({ kinds: [visit], limit: 2 })
   await until(() => clock.timers > 0)
   clock.advance(59)
   expect(clock.timers).toBeGreaterThan(0)

@@ -10,11 +10,11 @@ import { NOON } from '../../support/mill.ts'
 import { isLastChance } from '../../../src/worker/claim/last-chance.ts'
 
 test('a worker claims nothing ahead until as many runs have ended as it has slots', () => {
-  const { prefetch, clock } = make(10)
+  const { prefetch, clock } = createFixture(10)
   runs(prefetch, clock, 9, 1)
-  expect(prefetch.most()).toBe(0)
+  expect(prefetch.maxWaiting()).toBe(0)
   runs(prefetch, clock, 1, 1)
-  expect(prefetch.most()).toBeGreaterThan(0)
+  expect(prefetch.maxWaiting()).toBeGreaterThan(0)
 })
 
 test.each([
@@ -25,92 +25,92 @@ test.each([
   { ms: 600, most: 0 },
 ])(
   'with runs of $ms ms a worker with ten slots claims $most jobs ahead: those that begin within 50 ms',
-  (given) => {
-    const { prefetch, clock } = make(10)
-    runs(prefetch, clock, 200, given.ms)
+  (scenario) => {
+    const { prefetch, clock } = createFixture(10)
+    runs(prefetch, clock, 200, scenario.ms)
     // The average swings a little, because ten runs end at once.
-    expect(prefetch.most()).toBeGreaterThanOrEqual(given.most)
-    expect(prefetch.most()).toBeLessThanOrEqual(given.most * 1.1)
+    expect(prefetch.maxWaiting()).toBeGreaterThanOrEqual(scenario.most)
+    expect(prefetch.maxWaiting()).toBeLessThanOrEqual(scenario.most * 1.1)
   },
 )
 
 test('runs that block the event loop begin one after another, so fewer of them begin within 50 ms', () => {
-  const { prefetch, clock } = make(10)
+  const { prefetch, clock } = createFixture(10)
   for (let run = 0; run < 200; run += 1) {
     const at = clock.now()
     prefetch.rate.began(at)
     clock.advance(5)
     prefetch.rate.ended(clock.now())
   }
-  expect(prefetch.most()).toBe(10)
+  expect(prefetch.maxWaiting()).toBe(10)
 })
 
 test('a worker claims no more jobs ahead than its limit, and none where that is 0', () => {
   for (const limit of [0, 7]) {
-    const { prefetch, clock } = make(10, limit)
+    const { prefetch, clock } = createFixture(10, limit)
     runs(prefetch, clock, 50, 0)
-    expect(prefetch.most()).toBe(limit)
+    expect(prefetch.maxWaiting()).toBe(limit)
   }
 })
 
 test('long runs stop claims ahead before any of them ends', () => {
-  const { prefetch, clock } = make(10)
+  const { prefetch, clock } = createFixture(10)
   runs(prefetch, clock, 200, 1)
-  expect(prefetch.most()).toBeGreaterThanOrEqual(500)
+  expect(prefetch.maxWaiting()).toBeGreaterThanOrEqual(500)
   clock.advance(1_000)
-  expect(prefetch.most()).toBe(0)
+  expect(prefetch.maxWaiting()).toBe(0)
 })
 
 test('a few long runs do not stop the prefetching for the short ones beside them', () => {
-  const { prefetch, clock } = make(12)
+  const { prefetch, clock } = createFixture(12)
   prefetch.rate.began(clock.now())
   prefetch.rate.began(clock.now())
   runs(prefetch, clock, 5_000, 5)
-  expect(prefetch.most()).toBeGreaterThanOrEqual(100)
+  expect(prefetch.maxWaiting()).toBeGreaterThanOrEqual(100)
 })
 
 test('a worker that is far from the server prefetches for several round trips', () => {
-  const { prefetch, clock } = make(10)
+  const { prefetch, clock } = createFixture(10)
   runs(prefetch, clock, 200, 5)
-  const near = prefetch.most()
+  const near = prefetch.maxWaiting()
   prefetch.claimTook(20)
-  expect(prefetch.most()).toBe(near)
+  expect(prefetch.maxWaiting()).toBe(near)
   for (let claim = 0; claim < 10; claim += 1) prefetch.claimTook(20)
-  expect(prefetch.most()).toBeGreaterThan(3 * near)
+  expect(prefetch.maxWaiting()).toBeGreaterThan(3 * near)
 })
 
 test('large payloads wait in the database rather than in memory', () => {
-  const { prefetch, clock } = make(10)
+  const { prefetch, clock } = createFixture(10)
   runs(prefetch, clock, 50, 0)
   prefetch.claimed(
     Array.from({ length: 300 }, () => ({ ...CLAIMED, payload: 'x'.repeat(256 * 1024) })),
   )
-  expect(prefetch.most()).toBe(16)
+  expect(prefetch.maxWaiting()).toBe(16)
 })
 
 test('large payloads that were decoded with their claim count by the length of their texts', () => {
-  const { prefetch, clock } = make(10)
+  const { prefetch, clock } = createFixture(10)
   runs(prefetch, clock, 50, 0)
   const ids = Array.from({ length: 10 }, (_, index) => `${index}`).join(',')
   const payloads = ids.replaceAll(/\d/g, `"${'x'.repeat(20_000)}"`).replaceAll(',', SEPARATOR)
   const nothingElse = { unusual: null, is_truncated: false, stamps: null }
-  const answer = { ids, due: ids, body_ids: ids, payloads, ...nothingElse }
+  const response = { ids, due: ids, body_ids: ids, payloads, ...nothingElse }
   const { kind, queue, priority, lease_ms } = CLAIMED
-  const usual = { kind, queue, priority, lease_ms, options: null }
-  const rows = claimedRows(answer, { claim: 1, defaults: usual, now: NOON })
+  const defaults = { kind, queue, priority, lease_ms, options: null }
+  const rows = claimedRows(response, { claim: 1, defaults, now: NOON })
   expect(rows[0]?.payload).toBeNull()
   prefetch.claimed(rows)
-  expect(prefetch.most()).toBe(209)
+  expect(prefetch.maxWaiting()).toBe(209)
 })
 
 test('jobs whose next failure would be the last are not claimed ahead, unless they are few', () => {
   const last = { ...CLAIMED, options: '{"failures":1}' }
-  const { prefetch, clock } = make(10)
+  const { prefetch, clock } = createFixture(10)
   runs(prefetch, clock, 50, 0)
   prefetch.claimed([...Array.from({ length: 199 }, () => CLAIMED), last])
-  expect(prefetch.most()).toBe(1_000)
+  expect(prefetch.maxWaiting()).toBe(1_000)
   prefetch.claimed(Array.from({ length: 20 }, () => last))
-  expect(prefetch.most()).toBe(0)
+  expect(prefetch.maxWaiting()).toBe(0)
 })
 
 test('a last chance is the failure before the limit of the job', () => {
@@ -119,7 +119,10 @@ test('a last chance is the failure before the limit of the job', () => {
   expect(isLastChance({ ...CLAIMED, options: '{"failures":2}', failures: 1 })).toBe(true)
 })
 
-function make(concurrency: number, limit = 1_000): { prefetch: Prefetch; clock: ManualClock } {
+function createFixture(
+  concurrency: number,
+  limit = 1_000,
+): { prefetch: Prefetch; clock: ManualClock } {
   const clock = createManualClock(NOON)
   return { prefetch: createPrefetch({ clock, concurrency, limit }), clock }
 }

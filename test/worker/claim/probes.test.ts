@@ -31,16 +31,16 @@ const capped: ProbeSpace = {
 
 function plan(
   space: ProbeSpace,
-  change: { room?: Room; turn?: number; most?: number } = {},
+  change: { room?: Room; turn?: number; limit?: number } = {},
 ): ClaimPlan {
-  const { room = AMPLE, turn = 0, most = 10 } = change
-  return planClaim(space, { slots: room, positions: createScanPositions(), turn, most })
+  const { room = AMPLE, turn = 0, limit = 10 } = change
+  return planClaim(space, { slots: room, positions: createScanPositions(), turn, most: limit })
 }
 
 function waiting(...known: readonly number[]): Priorities {
-  const made = createPriorities()
-  made.learn(known.map((level) => ({ queue: 'a', level, lane: 0 })))
-  return made
+  const claimPlan = createPriorities()
+  claimPlan.learn(known.map((level) => ({ queue: 'a', level, lane: 0 })))
+  return claimPlan
 }
 
 let rows = 0
@@ -93,7 +93,7 @@ test('a claim does not probe a lane or a queue without a free slot', () => {
 
 test('a probe takes no more jobs than the claim, the lane and the queue have room for', () => {
   const room: Room = { freeOfKind: () => 3, freeOfQueue: () => 7 }
-  const { rows: probes, mustCount } = plan(capped, { room, most: 5 })
+  const { rows: probes, mustCount } = plan(capped, { room, limit: 5 })
   expect(mustCount).toBe(true)
   expect(probes.find(({ kinds }) => kinds[0] === 'h')).toMatchObject({
     most: 3,
@@ -120,12 +120,12 @@ test('the rows of a claim come in the order of turn, priority, due time and id',
 
 test('when a claim found fewer jobs than its limit, every probe has scanned to the end', () => {
   const positions = createScanPositions()
-  const made = plan(plain)
-  recordScan(made, [row({ due_at: NOW - 100, job_id: 'Z' })], {
+  const claimPlan = plan(plain)
+  recordScan(claimPlan, [row({ due_at: NOW - 100, job_id: 'Z' })], {
     space: plain,
     positions,
     now: NOW,
-    most: 10,
+    limit: 10,
   })
   const lane = plain.lanes[0]?.key ?? ''
   expect(positions.of({ queue: 'a', level: 5, lane })).toEqual({ due: NOW - 100, id: 'Z' })
@@ -134,9 +134,9 @@ test('when a claim found fewer jobs than its limit, every probe has scanned to t
 
 test('when a claim reaches its limit, it says nothing about the probes that come after', () => {
   const positions = createScanPositions()
-  const made = plan(plain, { most: 2 })
+  const claimPlan = plan(plain, { limit: 2 })
   const claimed = [row({ due_at: 7, job_id: 'A' }), row({ due_at: 8, job_id: 'B' })]
-  recordScan(made, claimed, { space: plain, positions, now: NOW, most: 2 })
+  recordScan(claimPlan, claimed, { space: plain, positions, now: NOW, limit: 2 })
   const lane = plain.lanes[0]?.key ?? ''
   const dueOf = (queue: string, level: number): number => positions.of({ queue, level, lane }).due
   expect(dueOf('a', 4)).toBe(NOW - 250)
@@ -147,10 +147,10 @@ test('when a claim reaches its limit, it says nothing about the probes that come
 
 test('when priorities take turns and a claim reaches its limit, the probes of better priorities are known to be empty', () => {
   const positions = createScanPositions()
-  const made = withRotation(plan(plain, { most: 4 }), { priorities: waiting(5, 8), ratio: 2 })
-  expect(made.rotated?.queue).toBe('a')
+  const claimPlan = withRotation(plan(plain, { limit: 4 }), { priorities: waiting(5, 8), ratio: 2 })
+  expect(claimPlan.rotated?.queue).toBe('a')
   const claimed = [5, 8, 5, 8].map((priority, index) => row({ priority, due_at: index }))
-  recordScan(made, claimed, { space: plain, positions, now: NOW, most: 4 })
+  recordScan(claimPlan, claimed, { space: plain, positions, now: NOW, limit: 4 })
   const lane = plain.lanes[0]?.key ?? ''
   const dueOf = (level: number): number => positions.of({ queue: 'a', level, lane }).due
   // Better priorities than those that take turns are probed first, without a share.
@@ -162,8 +162,8 @@ test('when priorities take turns and a claim reaches its limit, the probes of be
 
 test('a scan that found no job in a probe has reached the end of it', () => {
   const positions = createScanPositions()
-  const made = plan(plain)
-  recordPeek(made, [{ queue: 'a', level: 5, lane: 0 }], { space: plain, positions, now: NOW })
+  const claimPlan = plan(plain)
+  recordPeek(claimPlan, [{ queue: 'a', level: 5, lane: 0 }], { space: plain, positions, now: NOW })
   const lane = plain.lanes[0]?.key ?? ''
   expect(positions.of({ queue: 'a', level: 5, lane }).due).toBe(Number.NEGATIVE_INFINITY)
   expect(positions.of({ queue: 'a', level: 8, lane })).toEqual({ due: NOW - 250, id: '' })
@@ -172,12 +172,12 @@ test('a scan that found no job in a probe has reached the end of it', () => {
 
 test('a lane that took as many jobs as it may keeps its position at the last one, whatever the others found', () => {
   const positions = createScanPositions()
-  const made = plan(capped, { room: { ...AMPLE, freeOfKind: () => 2 } })
+  const claimPlan = plan(capped, { room: { ...AMPLE, freeOfKind: () => 2 } })
   const claimed = [
     row({ kind: 'h', due_at: 7, job_id: 'A' }),
     row({ kind: 'h', due_at: 8, job_id: 'B' }),
   ]
-  recordScan(made, claimed, { space: capped, positions, now: NOW, most: 10 })
+  recordScan(claimPlan, claimed, { space: capped, positions, now: NOW, limit: 10 })
   expect(positions.of({ queue: 'a', level: 5, lane: 'h' }).due).toBe(8)
   expect(positions.of({ queue: 'a', level: 6, lane: 'h' }).due).toBe(Number.NEGATIVE_INFINITY)
   expect(positions.of({ queue: 'a', level: 5, lane: '' }).due).toBe(NOW - 250)
@@ -185,7 +185,7 @@ test('a lane that took as many jobs as it may keeps its position at the last one
 
 test('a row that a scan missed lowers the position of its probe alone', () => {
   const positions = createScanPositions()
-  recordScan(plan(plain), [], { space: plain, positions, now: NOW, most: 10 })
+  recordScan(plan(plain), [], { space: plain, positions, now: NOW, limit: 10 })
   const lane = plain.lanes[0]?.key ?? ''
   const hidden = { queue: 'a', level: 3, lane: 0, due_at: 11, job_id: 'Q', worked: 1 }
   expect(lowerPositions([hidden], plain, positions)).toBe(true)
@@ -210,13 +210,13 @@ test('no scan position ever passes a due job that could have been claimed and wa
       jobs,
       fc.integer({ min: 1, max: 8 }),
       fc.integer({ min: 1, max: 3 }),
-      (given, most, cap) => {
-        const waiting = given.map((each) => row(each))
+      (inputs, limit, cap) => {
+        const waiting = inputs.map((each) => row(each))
         const positions = createScanPositions()
         const room: Room = { ...AMPLE, freeOfKind: () => cap }
-        const made = planClaim(space, { slots: room, positions, turn: 0, most })
-        const claimed = inOrder(claimBy(made, waiting, most), made)
-        recordScan(made, claimed, { space, positions, now: NOW, most })
+        const claimPlan = planClaim(space, { slots: room, positions, turn: 0, most: limit })
+        const claimed = inOrder(claimBy(claimPlan, waiting, limit), claimPlan)
+        recordScan(claimPlan, claimed, { space, positions, now: NOW, limit })
         for (const left of waiting.filter((each) => !claimed.includes(each))) {
           const lane = space.lanes.find(({ kinds }) => kinds.includes(left.kind))?.key ?? ''
           const mark = positions.of({ queue: left.queue, level: left.priority, lane })
@@ -231,12 +231,12 @@ test('no scan position ever passes a due job that could have been claimed and wa
 
 /** What the statement within caps does, in a few lines. */
 function claimBy(
-  made: ClaimPlan,
+  claimPlan: ClaimPlan,
   waiting: readonly ClaimedRow[],
-  most: number,
+  limit: number,
 ): readonly ClaimedRow[] {
   const taken: ClaimedRow[] = []
-  for (const probe of made.rows) {
+  for (const probe of claimPlan.rows) {
     const due = inOrder(
       waiting.filter(
         (each) =>
@@ -244,12 +244,12 @@ function claimBy(
           each.priority === probe.level &&
           probe.kinds.includes(each.kind),
       ),
-      made,
+      claimPlan,
     ).slice(0, probe.most)
     for (const each of due) {
       const inLane = taken.filter((other) => probe.kinds.includes(other.kind)).length
       if (inLane < probe.lane_most) taken.push(each)
     }
   }
-  return inOrder(taken, made).slice(0, most)
+  return inOrder(taken, claimPlan).slice(0, limit)
 }

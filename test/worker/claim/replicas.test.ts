@@ -44,7 +44,10 @@ async function fleet(
 }
 
 /** Enqueues in a transaction, so that no worker of the client starts the job directly. */
-async function enqueueApart({ mill, sql: tx, clock }: ManualSetup, count = 1): Promise<void> {
+async function enqueueInTransaction(
+  { mill, sql: tx, clock }: ManualSetup,
+  count = 1,
+): Promise<void> {
   clock.advance(1)
   await tx.query('begin')
   await mill.in(tx).enqueueMany(
@@ -60,7 +63,7 @@ test('one worker of a fleet claims a new job', async () => {
   await fleet(t, () => void (ran += 1), { concurrency: 5 })
   using sent = watchStatements(t.schema)
   for (let job = 1; job <= 3; job += 1) {
-    await enqueueApart(t)
+    await enqueueInTransaction(t)
     await until(() => ran === job)
   }
   await sent.quiet()
@@ -71,7 +74,7 @@ test('a worker that cannot take all jobs wakes the others at once', async () => 
   await using t = await manualSetup()
   using runs = gate()
   await fleet(t, (n) => runs.enter(String(n)))
-  await enqueueApart(t, WORKERS)
+  await enqueueInTransaction(t, WORKERS)
   await until(() => runs.now === WORKERS)
   expect(runs.names).toHaveLength(WORKERS)
 })
@@ -81,7 +84,7 @@ test('a job that was left to a dead worker starts within a second', async () => 
   using sent = watchStatements(t.schema)
   let ran = 0
   await fleet(t, () => void (ran += 1), { dead: 5_000 })
-  await enqueueApart(t)
+  await enqueueInTransaction(t)
   await sent.quiet()
   t.clock.advance(900)
   await until(() => ran === 1)
@@ -122,7 +125,7 @@ test('occasional notifications do not postpone the check for a job of a dead wor
     await sent.quiet()
   }
   for (let job = 0; job < 3; job += 1) {
-    await enqueueApart(t)
+    await enqueueInTransaction(t)
     await sent.quiet(50)
     t.clock.advance(300)
   }

@@ -19,7 +19,7 @@ test.each([
       lookLane: beforeEach(lane, () => Promise.resolve(clock.advance(100))),
     })
     await claims.claim()
-    for (let look = 0; look < 3; look += 1) await claims.rescan()
+    for (let scan = 0; scan < 3; scan += 1) await claims.rescan()
     expect(claims.untilRescan()).toBe(pause)
     // Hints may have been missed.
     claims.requestRescan()
@@ -35,7 +35,7 @@ test('scans that waited long for a connection delay the next one by no more than
     lookLane: beforeEach(executor.lane('maintenance'), () => Promise.resolve(clock.advance(900))),
   })
   await claims.claim()
-  for (let look = 0; look < 4; look += 1) {
+  for (let scan = 0; scan < 4; scan += 1) {
     await claims.rescan()
     expect(claims.untilRescan()).toBe(1_000)
   }

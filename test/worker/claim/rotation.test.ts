@@ -1,9 +1,9 @@
 import { array, assert, integer, property, record } from 'fast-check'
 import { expect, test } from 'vitest'
-import { placesByRank } from '../../../src/worker/claim/fairness.ts'
+import { reserveSlots } from '../../../src/worker/claim/fairness.ts'
 
 test('three priorities that always have jobs share sixteen slots 12 : 3 : 1', () => {
-  expect(placesByRank({ filled: 0, free: 16, ratio: 4, ranks: 3 })).toEqual([
+  expect(reserveSlots({ filled: 0, free: 16, ratio: 4, ranks: 3 })).toEqual([
     [1, 2, 3, 5, 6, 7, 9, 10, 11, 13, 14, 15],
     [4, 8, 12],
     [16],
@@ -11,9 +11,9 @@ test('three priorities that always have jobs share sixteen slots 12 : 3 : 1', ()
 })
 
 test('where only one priority has jobs, or there is one slot before the first turn, the best priority gets all', () => {
-  expect(placesByRank({ filled: 3, free: 3, ratio: 4, ranks: 1 })).toEqual([[1, 2, 3]])
-  expect(placesByRank({ filled: 0, free: 1, ratio: 4, ranks: 3 })).toEqual([[1], [], []])
-  expect(placesByRank({ filled: 0, free: 0, ratio: 4, ranks: 2 })).toEqual([[], []])
+  expect(reserveSlots({ filled: 3, free: 3, ratio: 4, ranks: 1 })).toEqual([[1, 2, 3]])
+  expect(reserveSlots({ filled: 0, free: 1, ratio: 4, ranks: 3 })).toEqual([[1], [], []])
+  expect(reserveSlots({ filled: 0, free: 0, ratio: 4, ranks: 2 })).toEqual([[], []])
 })
 
 test('however many slots are free at a time, each turn is given once, and shares are exact over every period', () => {
@@ -27,9 +27,10 @@ test('however many slots are free at a time, each turn is given once, and shares
       const shares = Array.from({ length: ranks }, () => 0)
       let filled = 0
       for (const free of windows) {
-        const places = placesByRank({ filled, free, ratio, ranks })
-        expect(places.flat().toSorted((a, b) => a - b)).toEqual(upTo(free))
-        for (const [rank, own] of places.entries()) shares[rank] = (shares[rank] ?? 0) + own.length
+        const reserved = reserveSlots({ filled, free, ratio, ranks })
+        expect(reserved.flat().toSorted((a, b) => a - b)).toEqual(upTo(free))
+        for (const [rank, own] of reserved.entries())
+          shares[rank] = (shares[rank] ?? 0) + own.length
         filled += free
       }
       // The k-th rank has every r^k-th slot but those of the ranks behind it: exact, not about.
@@ -44,9 +45,9 @@ test('the shares of k priorities converge to those of the ratio', () => {
   assert(
     property(integer({ min: 2, max: 5 }), integer({ min: 2, max: 4 }), (ratio, ranks) => {
       const free = ratio ** (ranks - 1) * 50
-      const places = placesByRank({ filled: 0, free, ratio, ranks })
+      const reserved = reserveSlots({ filled: 0, free, ratio, ranks })
       const last = ranks - 1
-      for (const [rank, own] of places.entries()) {
+      for (const [rank, own] of reserved.entries()) {
         const share = rank === last ? 1 / ratio ** last : (ratio - 1) / ratio ** (rank + 1)
         expect(own.length / free).toBeCloseTo(share, 10)
       }
@@ -57,9 +58,9 @@ test('the shares of k priorities converge to those of the ratio', () => {
 test('the lowest of ten priorities gets its turn, also at a ratio whose powers are too large for a number', () => {
   const ranks = 10
   const turn = 4 ** 9
-  expect(placesByRank({ filled: turn - 1, free: 1, ratio: 4, ranks }).at(-1)).toEqual([1])
-  expect(placesByRank({ filled: turn * 3 - 1, free: 2, ratio: 4, ranks }).at(-1)).toEqual([1])
-  const large = placesByRank({ filled: 0, free: 1_000, ratio: 1_000, ranks })
+  expect(reserveSlots({ filled: turn - 1, free: 1, ratio: 4, ranks }).at(-1)).toEqual([1])
+  expect(reserveSlots({ filled: turn * 3 - 1, free: 2, ratio: 4, ranks }).at(-1)).toEqual([1])
+  const large = reserveSlots({ filled: 0, free: 1_000, ratio: 1_000, ranks })
   expect(large.map((own) => own.length)).toEqual([999, 1, 0, 0, 0, 0, 0, 0, 0, 0])
 })
 

@@ -10,7 +10,7 @@ import type {
 const probe: Probe = { queue: 'mail', level: 5, lane: 'a' }
 const START: ScanPosition = { due: Number.NEGATIVE_INFINITY, id: '' }
 
-function walkedTo(now: number): ScanPositions {
+function scannedTo(now: number): ScanPositions {
   const positions = createScanPositions()
   positions.scanned(probe, { last: undefined, exhausted: true, now })
   return positions
@@ -38,14 +38,14 @@ test('a scan moves the position of its own probe to the last row it took', () =>
 })
 
 test('after a scan that reached the end the next one begins at the present, minus a margin for rows that are being committed', () => {
-  const positions = walkedTo(9_000)
+  const positions = scannedTo(9_000)
   expect(positions.of(probe)).toEqual({ due: 8_750, id: '' })
   positions.scanned(probe, { last: { due: 8_900, id: 'c' }, exhausted: true, now: 9_000 })
   expect(positions.of(probe)).toEqual({ due: 8_900, id: 'c' })
 })
 
 test('a notification lowers the positions of its queue in every priority and lane, and never raises one', () => {
-  const positions = walkedTo(9_000)
+  const positions = scannedTo(9_000)
   const other = { ...probe, level: 2 }
   positions.scanned(other, { last: { due: 3, id: 'a' }, exhausted: false, now: 9_000 })
   positions.lowerQueue('mail', 4_000)
@@ -55,26 +55,26 @@ test('a notification lowers the positions of its queue in every priority and lan
 })
 
 test('a position that is lowered during a scan stays low after it', () => {
-  const positions = walkedTo(9_000)
-  positions.scanBegins()
+  const positions = scannedTo(9_000)
+  positions.beginScan()
   positions.lowerQueue('mail', 4_000)
   positions.scanned(probe, { last: { due: 8_990, id: 'z' }, exhausted: true, now: 9_500 })
   expect(positions.of(probe)).toEqual({ due: 4_000, id: '' })
 
-  positions.scanBegins()
+  positions.beginScan()
   positions.lower(probe, { due: 3_000, id: 'q' })
   positions.scanned(probe, { last: undefined, exhausted: true, now: 9_700 })
   expect(positions.of(probe)).toEqual({ due: 3_000, id: 'q' })
 
-  positions.scanBegins()
+  positions.beginScan()
   positions.scanned(probe, { last: undefined, exhausted: true, now: 9_900 })
   expect(positions.of(probe)).toEqual({ due: 9_650, id: '' })
 })
 
 test('the positions of one queue are never taken for those of another, whatever its name', () => {
-  const positions = walkedTo(9_000)
+  const positions = scannedTo(9_000)
   const tricky = { queue: 'mail 5', level: 5, lane: 'a' }
-  positions.scanBegins()
+  positions.beginScan()
   positions.lowerQueue('mail', 1)
   positions.scanned(tricky, { last: undefined, exhausted: true, now: 9_000 })
   expect(positions.of(tricky)).toEqual({ due: 8_750, id: '' })
@@ -103,7 +103,7 @@ test('a row that was announced since the last scan is never hidden', () => {
           announced = Math.min(announced, step.due)
           positions.lowerQueue('mail', step.due)
         } else {
-          positions.scanBegins()
+          positions.beginScan()
           for (const due of step.during) positions.lowerQueue('mail', due)
           const last = step.last === null ? undefined : { due: step.last, id: 'x' }
           positions.scanned(probe, { last, exhausted: step.exhausted, now: step.now })

@@ -4,7 +4,7 @@ import { setup } from '../../support/mill.ts'
 import { until } from '../../support/until.ts'
 
 const visit = defineJob('visit', { input: typed<number>(), lease: '5s' })
-const LAST = 2_147_483_647
+const MAX_INT4 = 2_147_483_647
 
 test('a job at the highest possible run number goes on from 2 with its carry, and holds up no other', async () => {
   await using bench = await setup()
@@ -12,7 +12,7 @@ test('a job at the highest possible run number goes on from 2 with its carry, an
   const poll = defineJob('poll', { carry: 0 })
   const { id } = await mill.enqueue(poll)
   await sql.query(`insert into carries (job_id, carry) values ($1, '7')`, [id])
-  await sql.query('update ready set run = $2, failures = 3 where job_id = $1', [id, LAST])
+  await sql.query('update ready set run = $2, failures = 3 where job_id = $1', [id, MAX_INT4])
   const others = await mill.enqueueMany(visit, [1, 2, 3])
   const runs: unknown[] = []
   const ran: number[] = []
@@ -32,13 +32,13 @@ test('stored options and counts that no release writes end their own job as usua
   await using bench = await setup()
   const { mill, sql } = bench
   const ids = (await mill.enqueueMany(visit, [0, 1, 2, 3, 4, 5])).map((each) => each.id)
-  const [lease, keep, failures, cancelled, word] = ids
+  const [lease, keep, failures, cancelled, notNumber] = ids
   await sql.query(`update ready set lease_ms = 9e18 where job_id = $1`, [lease])
   await sql.query(options('{"keep":{"completed":1e300,"dead":1e300}}'), [keep])
-  await sql.query(`update ready set failures = $2 where job_id = $1`, [failures, LAST])
+  await sql.query(`update ready set failures = $2 where job_id = $1`, [failures, MAX_INT4])
   await sql.query(options('{"keep":{"cancelled":1e300}}'), [cancelled])
-  await sql.query(options('{"keep":{"cancelled":"long"},"leaseMs":"long"}'), [word])
-  const some = [cancelled, word].map(String)
+  await sql.query(options('{"keep":{"cancelled":"long"},"leaseMs":"long"}'), [notNumber])
+  const some = [cancelled, notNumber].map(String)
   expect((await mill.jobs.cancel(some)).applied).toBe(2)
   expect((await mill.jobs.retry(some)).applied).toBe(2)
 
@@ -48,9 +48,9 @@ test('stored options and counts that no release writes end their own job as usua
   await worker.start()
   await until(async () => (await sql.query('select from finished')).rowCount === ids.length)
   const { rows } = await sql.query(`select job_id, failures from finished where state = 'dead'`)
-  expect(rows).toEqual([{ job_id: failures, failures: LAST }])
-  const { rows: told } = await sql.query('select concurrency from workers')
-  expect(told).toEqual([{ concurrency: LAST }])
+  expect(rows).toEqual([{ job_id: failures, failures: MAX_INT4 }])
+  const { rows: reported } = await sql.query('select concurrency from workers')
+  expect(reported).toEqual([{ concurrency: MAX_INT4 }])
 })
 
 function options(text: string): string {

@@ -8,7 +8,7 @@ import type { Slots } from '../../../src/worker/claim/slots.ts'
 const heavy = defineJob('heavy')
 const light = defineJob('light')
 
-function make(concurrency: number, heavyCap: number, mailCap: number): Slots {
+function createTestSlots(concurrency: number, heavyCap: number, mailCap: number): Slots {
   return createSlots({
     concurrency,
     kinds: new Map([
@@ -20,7 +20,7 @@ function make(concurrency: number, heavyCap: number, mailCap: number): Slots {
 }
 
 test('the free slots of a kind in a queue are limited by both caps and by the worker', () => {
-  const slots = make(4, 2, 3)
+  const slots = createTestSlots(4, 2, 3)
   expect([slots.free(), slots.freeOfKind('heavy'), slots.freeOfQueue('mail')]).toEqual([4, 2, 3])
   slots.take('heavy', 'mail')
   expect([slots.free(), slots.freeOfKind('heavy'), slots.freeOfQueue('mail')]).toEqual([3, 1, 2])
@@ -34,7 +34,7 @@ test('the free slots of a kind in a queue are limited by both caps and by the wo
 })
 
 test('a kind or a queue without a cap has as many slots as the worker', () => {
-  const slots = make(4, 2, 3)
+  const slots = createTestSlots(4, 2, 3)
   expect([slots.freeOfKind('light'), slots.freeOfQueue('other')]).toEqual([4, 4])
 })
 
@@ -49,7 +49,7 @@ test('after any sequence of taken and freed slots no count is negative, above it
   )
   fc.assert(
     fc.property(runs, (steps) => {
-      const slots = make(5, 2, 3)
+      const slots = createTestSlots(5, 2, 3)
       const inside: { kind: string; queue: string }[] = []
       for (const { kind, queue, leaves } of steps) {
         const first = inside[0]

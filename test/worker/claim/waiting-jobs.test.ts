@@ -20,17 +20,17 @@ test('a worker drains 20 000 jobs that waited before its start at full speed at 
     visit,
     Array.from({ length: JOBS }, (_, number) => number),
   )
-  const began = performance.now()
+  const startedAt = performance.now()
   await worker.start()
   await until(() => done === JOBS, { ms: 120_000 })
 
   // Full speed: claims bring as much as there are slots for, and more, and none waits for a poll.
   expect(statements.count('claim_jobs')).toBeLessThan(JOBS / SLOTS)
-  expect(performance.now() - began).toBeLessThan(UNHURRIED)
+  expect(performance.now() - startedAt).toBeLessThan(MAX_DURATION_MS)
   await worker.stop()
   expect(await places(t.sql, schema)).toMatchObject({ ready: 0, leases: 0, finished: JOBS })
   await assertOnePlace(t.sql, schema)
 }, 300_000)
 
 // It takes two seconds; at one claim a poll it would take a hundred minutes.
-const UNHURRIED = 60_000
+const MAX_DURATION_MS = 60_000

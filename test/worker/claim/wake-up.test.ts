@@ -155,15 +155,15 @@ test('an idle worker queries once per poll interval, and still finds a job that 
   await statements.quiet()
   clock.advance(30_000)
   await statements.quiet()
-  const looks = (): readonly number[] =>
+  const queryCounts = (): readonly number[] =>
     ['next_due', 'look_before_marks', 'claim_jobs'].map((name) => statements.count(name))
-  const [due = 0, back, claims] = looks()
+  const [due = 0, rescans, claims] = queryCounts()
   clock.advance(30_000)
   await statements.quiet()
   clock.advance(30_000)
   await statements.quiet()
-  expect(looks()).toEqual([due + 2, back, claims])
-  await putInLineUnheard(sql)
+  expect(queryCounts()).toEqual([due + 2, rescans, claims])
+  await insertUnannouncedJob(sql)
   clock.advance(30_000)
   await until(() => started.includes('old'))
 })
@@ -173,7 +173,7 @@ test.each(LISTENER_OR_NOT)(
   async ({ wake }) => {
     await using bench = await idleWorker({ wake })
     const { mill, sql, started } = bench
-    await putInLineUnheard(sql)
+    await insertUnannouncedJob(sql)
     // With a listener it would be found by the poll, after 30 s; other jobs that are claimed bring it forward.
     if (wake === 'listen') await mill.enqueue(visit, 'another', { delay: 100 })
     await until(() => started.includes('old'), { ms: 15_000 })
@@ -181,7 +181,7 @@ test.each(LISTENER_OR_NOT)(
 )
 
 /** A job called `old`, due long ago, without a notification. */
-async function putInLineUnheard(sql: Setup['sql']): Promise<void> {
+async function insertUnannouncedJob(sql: Setup['sql']): Promise<void> {
   const id = makeId(1)
   await sql.query(
     `insert into jobs (id, kind, queue, payload, priority, created_at)

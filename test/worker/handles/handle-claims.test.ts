@@ -137,7 +137,7 @@ test('a claim with a limit of 0 returns nothing, and options out of range are er
   await mill.enqueue(ping)
   expect(await mill.claim({ kinds: [ping], limit: 0 })).toEqual([])
   expect(await mill.claim({ kinds: [ping], limit: -3 })).toEqual([])
-  const refused: readonly (readonly [object, string])[] = [
+  const invalid: readonly (readonly [object, string])[] = [
     [{ kinds: [ping], limit: 501 }, '"limit" got 501'],
     [{ kinds: [ping], limit: 1.5 }, '"limit" got 1.5'],
     [{ kinds: [] }, 'name at least one kind'],
@@ -150,7 +150,7 @@ test('a claim with a limit of 0 returns nothing, and options out of range are er
     [{ kinds: [ping], strict: 1 }, '"strict" got 1'],
     [{ kinds: [ping], limits: 1 }, 'Did you mean limit?'],
   ]
-  for (const [options, message] of refused) {
+  for (const [options, message] of invalid) {
     // @ts-expect-error -- from JavaScript anything may come
     await expect(mill.claim(options)).rejects.toThrow(message)
   }

@@ -49,8 +49,8 @@ test('the first settling method decides; later ones return false and write nothi
   const { mill, sql, schema } = t
   const { id } = await mill.enqueue(ping)
   const [handle] = await mill.claim({ kinds: [ping] })
-  const answers = await Promise.all([handle?.complete(), handle?.release(), handle?.fail('no')])
-  expect(answers).toEqual([true, false, false])
+  const results = await Promise.all([handle?.complete(), handle?.release(), handle?.fail('no')])
+  expect(results).toEqual([true, false, false])
   expect(await handle?.heartbeat()).toBe(false)
   expect(await mill.jobs.get(id)).toMatchObject({ state: 'completed', failures: 0 })
   await assertRunsRecordedOnce(sql, schema)
@@ -148,14 +148,14 @@ test('a heartbeat extends the lease, but not after its end, even if no other wor
   const { mill, clock } = t
   await mill.enqueue(ping)
   const [handle] = await mill.claim({ kinds: [ping], lease: '10s' })
-  const begun = clock.now()
-  expect(handle?.leaseEndsAt).toEqual(new Date(begun + 10_000))
+  const startedAt = clock.now()
+  expect(handle?.leaseEndsAt).toEqual(new Date(startedAt + 10_000))
   clock.advance(9_000)
   expect(await handle?.heartbeat()).toBe(true)
-  expect(handle?.leaseEndsAt).toEqual(new Date(begun + 19_000))
+  expect(handle?.leaseEndsAt).toEqual(new Date(startedAt + 19_000))
   // A shorter one never brings the end nearer.
   expect(await handle?.heartbeat('1s')).toBe(true)
-  expect(handle?.leaseEndsAt).toEqual(new Date(begun + 19_000))
+  expect(handle?.leaseEndsAt).toEqual(new Date(startedAt + 19_000))
   clock.advance(10_000)
   expect(await handle?.heartbeat()).toBe(false)
 })
@@ -179,7 +179,7 @@ test('with strict every method refuses after the end of the lease', async () => 
   clock.advance(9_999)
   expect(await a?.complete()).toBe(true)
   clock.advance(1)
-  const answers = [
+  const results = [
     await b?.complete(),
     await c?.retry(),
     await d?.fail('no'),
@@ -187,7 +187,7 @@ test('with strict every method refuses after the end of the lease', async () => 
     await f?.release(),
     await f?.heartbeat(),
   ]
-  expect(answers).toEqual([false, false, false, false, false, false])
+  expect(results).toEqual([false, false, false, false, false, false])
   expect(await places(sql, schema)).toEqual({ jobs: 6, ready: 0, leases: 5, finished: 1 })
 })
 

@@ -15,10 +15,10 @@ import { until } from '../../support/until.ts'
 const worker = 'here:1:worker'
 
 interface Bench {
-  readonly watch: CancelWatcher
+  readonly watcher: CancelWatcher
   readonly tracked: TrackedRuns
   readonly clock: ReturnType<typeof createManualClock>
-  readonly counts: { looks: number; checks: number }
+  readonly counts: { polls: number; checks: number }
 }
 
 /** A watch on a clock that stands still, with what it did counted. */
@@ -28,14 +28,14 @@ async function watching(
 ): Promise<Bench & AsyncDisposable> {
   const clock = createManualClock(NOON)
   const tracked = createTrackedRuns()
-  const counts = { looks: 0, checks: 0 }
-  const watch = createCancelWatcher({
+  const counts = { polls: 0, checks: 0 }
+  const watcher = createCancelWatcher({
     worker,
     clock,
     tracked,
     isListening: options.isListening,
     lane: beforeEach(options.lane, async () => {
-      counts.looks += 1
+      counts.polls += 1
     }),
     checkLeases: async () => {
       counts.checks += 1
@@ -44,14 +44,14 @@ async function watching(
       throw error
     },
   })
-  const loop = watch.run()
+  const loop = watcher.run()
   return {
-    watch,
+    watcher,
     tracked,
     clock,
     counts,
     async [Symbol.asyncDispose]() {
-      watch.stop()
+      watcher.stop()
       await loop
       expect(clock.timers).toBe(0)
     },
@@ -80,13 +80,13 @@ test('a cancel that arrives before its run began reaches the run when it begins'
   const id = await insertLease(t.sql, { kind: 'visit', worker })
   await t.mill.jobs.cancel(id, { by: 'ada' })
 
-  bench.watch.onHint({ type: 'cancel', worker })
+  bench.watcher.onHint({ type: 'cancel', worker })
   // When it sleeps until the second check, it has done the first.
-  await until(() => bench.counts.looks === 1 && bench.clock.timers === 1)
+  await until(() => bench.counts.polls === 1 && bench.clock.timers === 1)
   const reasons: Error[] = []
   const run = liveRun(id, reasons)
   bench.tracked.add(run)
-  bench.watch.noticed(run)
+  bench.watcher.noticed(run)
   expect(reasons[0]).toMatchObject({ code: 'CANCELLED', id, by: 'ada' })
 })
 
@@ -94,39 +94,39 @@ test('the worker checks for cancels again half a second after a notification, an
   await using t = await manualSetup()
   await using statements = await executorOn(t)
   await using bench = await watching(t, { lane: statements.lane('renew'), isListening: () => true })
-  const { watch, clock, counts } = bench
-  watch.onHint({ type: 'cancel', worker: 'somebody else' })
-  watch.onHint({ type: 'due', queue: 'default', dueAt: NOON })
-  watch.onHint({ type: 'cancel', worker })
-  await until(() => counts.looks === 1 && clock.timers === 1)
+  const { watcher, clock, counts } = bench
+  watcher.onHint({ type: 'cancel', worker: 'somebody else' })
+  watcher.onHint({ type: 'due', queue: 'default', dueAt: NOON })
+  watcher.onHint({ type: 'cancel', worker })
+  await until(() => counts.polls === 1 && clock.timers === 1)
   clock.advance(499)
-  expect(counts.looks).toBe(1)
+  expect(counts.polls).toBe(1)
   clock.advance(1)
-  await until(() => counts.looks === 2)
+  await until(() => counts.polls === 2)
   clock.advance(60_000)
-  expect(counts.looks).toBe(2)
+  expect(counts.polls).toBe(2)
 })
 
 test.each([
   ['each second without a listener', false, 1_000],
   ['each ten seconds with one', true, 10_000],
-])('while jobs run, the worker checks for cancels %s', async (_how, isListening, every) => {
+])('while jobs run, the worker checks for cancels %s', async (_how, isListening, intervalMs) => {
   await using t = await manualSetup()
   await using statements = await executorOn(t)
   const lane = statements.lane('renew')
   await using bench = await watching(t, { lane, isListening: () => isListening })
-  const { watch, tracked, clock, counts } = bench
+  const { watcher, tracked, clock, counts } = bench
   const run = liveRun('01ARZ3NDEKTSV4RRFFQ69G5FAV')
   tracked.add(run)
   await until(() => clock.timers === 1)
-  watch.noticed(run)
-  for (let looks = 1; looks <= 3; looks += 1) {
-    for (let passed = 0; passed < every; passed += 1_000) {
-      expect(counts.looks).toBe(looks - 1)
+  watcher.noticed(run)
+  for (let polls = 1; polls <= 3; polls += 1) {
+    for (let passed = 0; passed < intervalMs; passed += 1_000) {
+      expect(counts.polls).toBe(polls - 1)
       await until(() => clock.timers === 1)
       clock.advance(1_000)
     }
-    await until(() => counts.checks === looks)
+    await until(() => counts.checks === polls)
   }
   tracked.remove(run)
 })

@@ -10,31 +10,31 @@ import { until } from '../../support/until.ts'
 const visit = defineJob('visit', { input: typed<string>() })
 const LISTENER_OR_NOT = [{ wake: 'listen' }, { wake: 'poll' }] as const
 
-interface Begun {
+interface StartedRun {
   readonly id: string
   /** When its signal aborted, and why. */
-  readonly heard: Promise<{ readonly at: number; readonly reason: unknown }>
+  readonly aborted: Promise<{ readonly at: number; readonly reason: unknown }>
 }
 
 /** A run that goes on until its signal aborts. */
-async function begin({ mill }: Setup): Promise<Begun> {
-  let hear: ((heard: { at: number; reason: unknown }) => void) | undefined
-  let hasBegun = false
-  const heard = new Promise<{ at: number; reason: unknown }>((resolve) => {
-    hear = resolve
+async function startRun({ mill }: Setup): Promise<StartedRun> {
+  let onAborted: ((aborted: { at: number; reason: unknown }) => void) | undefined
+  let hasStarted = false
+  const aborted = new Promise<{ at: number; reason: unknown }>((resolve) => {
+    onAborted = resolve
   })
   const worker = mill.worker().handle(visit, async (_input, run: Run) => {
-    hasBegun = true
+    hasStarted = true
     await new Promise<void>((resolve) => {
       run.signal.addEventListener('abort', () => resolve(), { once: true })
     })
-    hear?.({ at: performance.now(), reason: run.signal.reason })
+    onAborted?.({ at: performance.now(), reason: run.signal.reason })
     run.signal.throwIfAborted()
   })
   await worker.start()
   const { id } = await mill.enqueue(visit, 'x')
-  await until(() => hasBegun)
-  return { id, heard }
+  await until(() => hasStarted)
+  return { id, aborted }
 }
 
 async function isListening({ sql }: Setup): Promise<boolean> {
@@ -50,12 +50,12 @@ test.each(LISTENER_OR_NOT)(
   async (options) => {
     await using bench = await setup(options)
     await using other = await setup({ schema: bench.schema })
-    const { id, heard } = await begin(bench)
+    const { id, aborted } = await startRun(bench)
     if (options.wake === 'listen') await until(() => isListening(bench))
 
     const cancelledAt = performance.now()
     await other.mill.jobs.cancel(id, { by: 'ada' })
-    const { at, reason } = await heard
+    const { at, reason } = await aborted
 
     expect(reason).toBeInstanceOf(CancelledError)
     expect(reason).toMatchObject({ id, by: 'ada' })
@@ -69,12 +69,12 @@ test.each(LISTENER_OR_NOT)(
   async (options) => {
     await using bench = await setup(options)
     await using other = await setup({ schema: bench.schema })
-    const { id, heard } = await begin(bench)
+    const { id, aborted } = await startRun(bench)
     if (options.wake === 'listen') await until(() => isListening(bench))
 
     const cancelledAt = performance.now()
     await other.mill.jobs.cancel(id, { force: true })
-    const { at, reason } = await heard
+    const { at, reason } = await aborted
 
     expect(reason).toBeInstanceOf(LeaseLostError)
     expect(at - cancelledAt).toBeLessThan(5_000)
@@ -84,19 +84,19 @@ test.each(LISTENER_OR_NOT)(
 
 test('when a job is cancelled by force, the log of the worker says who did it', async () => {
   await using bench = await setup()
-  using told = notices(bench.schema)
-  const { id, heard } = await begin(bench)
+  using logged = notices(bench.schema)
+  const { id, aborted } = await startRun(bench)
   await bench.mill.jobs.cancel(id, { force: true, by: 'ada', why: 'it hangs' })
-  await heard
-  await until(() => told.messages.length > 0)
-  expect(told.messages).toEqual(['a run was cancelled by force; what it did is not recorded'])
-  expect(told.facts).toMatchObject([{ job: id, run: 1, by: 'ada', why: 'it hangs' }])
+  await aborted
+  await until(() => logged.messages.length > 0)
+  expect(logged.messages).toEqual(['a run was cancelled by force; what it did is not recorded'])
+  expect(logged.facts).toMatchObject([{ job: id, run: 1, by: 'ada', why: 'it hangs' }])
 })
 
 test('a cancel whose notification was missed or never sent is found while the job runs', async () => {
   await using bench = await manualSetup()
   using statements = watchStatements(bench.schema)
-  const { id, heard } = await begin(bench)
+  const { id, aborted } = await startRun(bench)
   await until(() => isListening(bench))
   await statements.quiet()
   await bench.sql.query(
@@ -108,7 +108,7 @@ test('a cancel whose notification was missed or never sent is found while the jo
     bench.clock.advance(1_000)
     return statements.count('cancelled_runs') > 0
   })
-  expect((await heard).reason).toMatchObject({ code: 'CANCELLED', by: 'sql' })
+  expect((await aborted).reason).toMatchObject({ code: 'CANCELLED', by: 'sql' })
 })
 
 test('runs that are not cancelled cost no queries while the worker listens for notifications', async () => {

@@ -10,8 +10,8 @@ import type { TrackedRun, TrackedRuns } from '../../../src/worker/lease/tracked-
 import { until } from '../../support/until.ts'
 
 const START = 1_000_000
-const LEASE = 30_000
-const PLANNED = new Error('the connection died')
+const LEASE_MS = 30_000
+const INJECTED_ERROR = new Error('the connection died')
 
 interface Bench extends AsyncDisposable {
   readonly clock: ManualClock
@@ -46,11 +46,11 @@ function setup(): Bench {
       if (bench.fails) {
         // The connection is replaced, which counts as a clock jump.
         bench.jumps += 1
-        throw PLANNED
+        throw INJECTED_ERROR
       }
       const left = runs.filter((id) => held.has(id))
       return rowsOf<Result>(
-        left.map((id) => ({ job_id: id, run: 1, lease_ends_at: clock.now() + LEASE })),
+        left.map((id) => ({ job_id: id, run: 1, lease_ends_at: clock.now() + LEASE_MS })),
       )
     },
     transaction: () => Promise.reject(new Error('not used')),
@@ -65,7 +65,7 @@ function setup(): Bench {
     isHeld: () => false,
     clockJumps: () => bench.jumps,
     onFailure(error) {
-      if (error !== PLANNED) failures.push(error)
+      if (error !== INJECTED_ERROR) failures.push(error)
     },
   })
   const end = leases.run()
@@ -80,9 +80,9 @@ function setup(): Bench {
       const run: TrackedRun = {
         id,
         run: 1,
-        leaseMs: LEASE,
-        leaseEndsAt: clock.now() + LEASE,
-        renewAt: clock.now() + LEASE / 3,
+        leaseMs: LEASE_MS,
+        leaseEndsAt: clock.now() + LEASE_MS,
+        renewAt: clock.now() + LEASE_MS / 3,
         isEnded: false,
         isLeaseLost: false,
         abandon: () => undefined,
@@ -128,7 +128,7 @@ test('after the process was suspended the worker renews all leases before it abo
   await until(() => taken.reasons.length === 1)
   expect(bench.renewals[0]).toEqual(['kept', 'taken'])
   expect(kept.reasons).toEqual([])
-  expect(kept.leaseEndsAt).toBe(bench.clock.now() + LEASE)
+  expect(kept.leaseEndsAt).toBe(bench.clock.now() + LEASE_MS)
 })
 
 test('when the machine slept and no timer is late, the clock jump is noticed within a second', async () => {
@@ -220,7 +220,7 @@ test('after a process was suspended past all leases, runs go on when a later ren
   const { clock, renewals } = bench
   const run = bench.add('a')
   bench.fails = true
-  clock.leap(10 * LEASE)
+  clock.leap(10 * LEASE_MS)
   await until(() => renewals.length > 0)
   const failed = renewals.length
   await until(() => {
@@ -241,7 +241,7 @@ test('after a process was suspended, a run that cannot be renewed is aborted onc
   const run = bench.add('a')
   bench.fails = true
   await settled()
-  bench.clock.leap(10 * LEASE)
+  bench.clock.leap(10 * LEASE_MS)
   // The check that came late was planned for one second after the run began.
   for (let passed = 0; passed < 28_500; passed += 500) {
     bench.clock.advance(500)
@@ -287,7 +287,7 @@ test('a suspension past all leases is noticed also when a renewal was due before
   const run = bench.add('a', { renewAt: START + 400 })
   await settled()
   bench.fails = true
-  bench.clock.leap(10 * LEASE)
+  bench.clock.leap(10 * LEASE_MS)
   await until(() => bench.renewals.length > 0)
   bench.clock.advance(20_000)
   expect(run.reasons).toEqual([])

@@ -27,7 +27,7 @@ test('a run whose lease expired and whose job another worker took is not settled
   await using _first = first
   await using _second = second
   using stalled = gate()
-  using told = notices(first.schema)
+  using logged = notices(first.schema)
   const { id } = await first.mill.enqueue(visit, 'x')
   const slow = first.mill.worker().handle(visit, async () => {
     await stalled.enter('slow')
@@ -44,7 +44,7 @@ test('a run whose lease expired and whose job another worker took is not settled
   })
 
   stalled.open()
-  await until(() => told.messages.some((message) => message.startsWith('a run lost its lease')))
+  await until(() => logged.messages.some((message) => message.startsWith('a run lost its lease')))
   expect(await second.mill.jobs.get(id)).toMatchObject({
     state: 'completed',
     run: 2,
@@ -118,7 +118,7 @@ test('after a failover that forgot the claim, the old worker settles nothing of 
   await using bench = await manualSetup()
   const { mill, sql, schema } = bench
   using runs = gate()
-  using told = notices(schema)
+  using logged = notices(schema)
   const worker = mill.worker().handle(visit, async (input) => {
     await runs.enter(input)
     return 'old'
@@ -129,7 +129,7 @@ test('after a failover that forgot the claim, the old worker settles nothing of 
   // As the new primary has it: never claimed by the first, claimed by another.
   await sql.query(`update leases set worker = 'another:1:worker'`)
   runs.open()
-  await until(() => told.messages.some((message) => message.startsWith('a run lost its lease')))
+  await until(() => logged.messages.some((message) => message.startsWith('a run lost its lease')))
   expect(await mill.jobs.get(id)).toMatchObject({
     state: 'running',
     run: 1,

@@ -33,9 +33,9 @@ test('a job far longer than its lease never gets a second run while its worker l
   const { mill, sql, clock, schema } = bench
   using runs = gate()
   const here = mill.worker().handle(visit, runs.enter)
-  const beside = mill.worker().handle(visit, runs.enter)
+  const other = mill.worker().handle(visit, runs.enter)
   const { id } = await mill.enqueue(visit, 'long')
-  await Promise.all([here.start(), beside.start()])
+  await Promise.all([here.start(), other.start()])
   await until(() => runs.now === 1)
   for (let passed = 0; passed < 300_000; passed += 8_000) {
     clock.advance(8_000)
@@ -61,7 +61,9 @@ test('a lease that another session has locked delays no renewal of the others', 
   await other.query('select from leases where job_id = $1 for update', [locked])
 
   clock.advance(10_000)
-  await until(async () => (await endsBut(sql, locked)).every((end) => end === NOON + 40_000))
+  await until(async () =>
+    (await leaseEndsExcept(sql, locked)).every((end) => end === NOON + 40_000),
+  )
   expect(await leaseEnd(sql, locked)).toBe(NOON + 30_000)
   // The skipped one comes again within a second.
   await other.query('rollback')
@@ -188,7 +190,7 @@ async function leaseEnd(sql: Client, id?: string): Promise<number> {
   return rows[0]?.ends ?? Number.NaN
 }
 
-async function endsBut(sql: Client, id: string): Promise<readonly number[]> {
+async function leaseEndsExcept(sql: Client, id: string): Promise<readonly number[]> {
   const { rows } = await sql.query<{ ends: number }>(
     `select (extract(epoch from lease_ends_at) * 1000)::float8 as ends
      from leases where job_id <> $1`,

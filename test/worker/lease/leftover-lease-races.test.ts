@@ -8,7 +8,7 @@ import { recovery } from '../../support/recovery.ts'
 import { until } from '../../support/until.ts'
 
 const visit = defineJob('visit', { input: typed<string>() })
-const BEGUN = 987_654_321
+const LOCK_KEY = 987_654_321
 
 test('a run of a job that has already ended changes nothing, and the job is not run again', async () => {
   await using bench = await setup()
@@ -58,11 +58,11 @@ test('when a claim meets a leftover lease that recovery removes, the job stays i
   // The claim stops between its choice and its move.
   await sql.query(
     `create function halt() returns trigger language plpgsql as $$
-     begin perform pg_advisory_xact_lock(${BEGUN}); return old; end $$`,
+     begin perform pg_advisory_xact_lock(${LOCK_KEY}); return old; end $$`,
   )
   await sql.query(`create trigger halt before delete on ready for each row execute function halt()`)
   const gatekeeper = await session()
-  await gatekeeper.query(`select pg_advisory_lock(${BEGUN})`)
+  await gatekeeper.query(`select pg_advisory_lock(${LOCK_KEY})`)
   const worker = mill.worker().handle(visit, () => undefined)
   await worker.start()
   await untilBlocked(sql)
@@ -72,7 +72,7 @@ test('when a claim meets a leftover lease that recovery removes, the job stays i
   const swept = here.sweep()
   // With or without waiting for the claim.
   await Promise.race([swept, untilBlocked(sql, 2)])
-  await gatekeeper.query(`select pg_advisory_unlock(${BEGUN})`)
+  await gatekeeper.query(`select pg_advisory_unlock(${LOCK_KEY})`)
   await swept
   await worker.stop()
   await assertOnePlace(sql, schema)

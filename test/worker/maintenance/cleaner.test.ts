@@ -13,9 +13,9 @@ test('a cleaning step that fails stops no other, and is tried again with fewer r
   const maintenance = executor.lane('maintenance')
   const statements: string[] = []
   const sizes: unknown[] = []
-  const refused = new Error('it took too long')
+  const timeout = new Error('it took too long')
   const failures: unknown[] = []
-  const keeper = createCleaner({
+  const cleaner = createCleaner({
     clock: t.clock,
     aheadMs: () => 0,
     lane: {
@@ -24,16 +24,16 @@ test('a cleaning step that fails stops no other, and is tried again with fewer r
         statements.push(statement.name)
         if (statement.name !== 'prune_jobs') return maintenance.run(statement, params)
         sizes.push(params['most'])
-        throw refused
+        throw timeout
       },
     },
     everyMs: 60_000,
     onFailure: (error) => failures.push(error),
   })
-  await keeper.sweep()
-  await keeper.sweep()
+  await cleaner.sweep()
+  await cleaner.sweep()
   expect(sizes).toEqual([1_000, 250])
-  expect(failures).toEqual([refused, refused])
+  expect(failures).toEqual([timeout, timeout])
   expect(statements.filter((name) => name === 'prune_rollup_hours')).toHaveLength(2)
 })
 

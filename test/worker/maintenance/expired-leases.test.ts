@@ -1,10 +1,10 @@
 import { expect, test } from 'vitest'
 import { ALONE, judgeLapse, lossesOf } from '../../../src/worker/maintenance/expired-leases.ts'
-import type { LapsedRow, LostRow } from '../../../src/worker/lease/lease-statements.ts'
+import type { ExpiredLeaseRow, LostRow } from '../../../src/worker/lease/lease-statements.ts'
 import { simulateCrashes } from '../../support/crashing-worker.ts'
 
 const SEEDS = 200
-const MOST_SPARED = 10
+const MAX_SPARED = 10
 
 const usual = {
   innocents: 9,
@@ -32,7 +32,7 @@ test.each([
         poisonsDead: scene.poisons,
         innocentsDead: 0,
       })
-      expect(crashes).toBeLessThanOrEqual(scene.poisons * (scene.limit + MOST_SPARED))
+      expect(crashes).toBeLessThanOrEqual(scene.poisons * (scene.limit + MAX_SPARED))
     }
   },
 )
@@ -42,7 +42,7 @@ test('a job that kills its process, and ran alone, is dead at its limit', () => 
   expect({ crashes, poisonsDead }).toEqual({ crashes: 3, poisonsDead: 1 })
 })
 
-const row: LapsedRow = {
+const row: ExpiredLeaseRow = {
   job_id: '01JZZZZZZZZZZZZZZZZZZZZZZZ',
   run: 2,
   worker: 'gone',
@@ -139,12 +139,12 @@ test('when nothing is known of a lost worker, the job counts as the only one tha
 
 test('jobs that were lost together come back after their backoff, and those lost together again come back at different times', () => {
   const ids = Array.from({ length: 10 }, (_, index) => `${row.job_id.slice(0, -1)}${index}`)
-  const apart = (lapses: number): number[] =>
+  const extraDelays = (lapses: number): number[] =>
     ids.map((id) => {
       const lost = ids.map((each) => ({ ...own, job_id: each, lapses }))
       return judgeLapse({ ...row, job_id: id }, 10, lossesOf(lost)).apartMs
     })
-  expect(new Set(apart(0))).toEqual(new Set([0]))
-  expect(new Set(apart(1)).size).toBeGreaterThan(5)
-  expect(Math.max(...apart(1))).toBeLessThan(60_000)
+  expect(new Set(extraDelays(0))).toEqual(new Set([0]))
+  expect(new Set(extraDelays(1)).size).toBeGreaterThan(5)
+  expect(Math.max(...extraDelays(1))).toBeLessThan(60_000)
 })

@@ -12,22 +12,22 @@ test('a worker sends a heartbeat at its start and every minute, and none after i
   await using t = await manualSetup()
   const { mill, sql, clock } = t
   const runs = gate()
-  const told = async () => (await sql.query('select * from workers')).rows
+  const readWorkers = async () => (await sql.query('select * from workers')).rows
   const worker = mill
     .worker({ queues: { mail: 3, rest: 9 }, concurrency: 12 })
     .handle(visit, (_, run) => runs.enter(run.id), { concurrency: 2 })
     .handle(guest, () => undefined)
   await worker.start()
-  await until(async () => (await told()).length === 1)
-  const begun = new Date(clock.now())
-  expect(await told()).toEqual([
+  await until(async () => (await readWorkers()).length === 1)
+  const startedAt = new Date(clock.now())
+  expect(await readWorkers()).toEqual([
     {
       worker: worker.id,
       schema_version: expect.any(Number),
       stall: null,
       connections: null,
-      started_at: begun,
-      seen_at: begun,
+      started_at: startedAt,
+      seen_at: startedAt,
       concurrency: 12,
       busy: 0,
       queues: { mail: 3, rest: 9 },
@@ -37,11 +37,13 @@ test('a worker sends a heartbeat at its start and every minute, and none after i
   await mill.enqueue(visit, undefined, { queue: 'mail' })
   await until(() => runs.now === 1)
   clock.advance(60_000)
-  await until(async () => (await told())[0].busy === 1)
-  expect(await told()).toMatchObject([{ started_at: begun, seen_at: new Date(clock.now()) }])
+  await until(async () => (await readWorkers())[0].busy === 1)
+  expect(await readWorkers()).toMatchObject([
+    { started_at: startedAt, seen_at: new Date(clock.now()) },
+  ])
   runs.open()
   await worker.stop()
-  expect(await told()).toEqual([])
+  expect(await readWorkers()).toEqual([])
 })
 
 test('the row of a worker that died stays for a day', async () => {

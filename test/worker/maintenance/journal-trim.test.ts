@@ -1,18 +1,18 @@
 import { expect, test } from 'vitest'
 import { makeId } from '../../../src/core/id.ts'
-import { journalTrim } from '../../../src/worker/maintenance/cleaner.ts'
+import { createJournalTrim } from '../../../src/worker/maintenance/cleaner.ts'
 import { executorOn } from '../../support/executor.ts'
 import { manualSetup, NOON } from '../../support/mill.ts'
 import type { Setup } from '../../support/mill.ts'
 
 /** Entries of runs 1 to `most`, of several jobs in turn. */
-async function write({ sql }: Setup, ids: readonly string[], most: number): Promise<void> {
+async function write({ sql }: Setup, ids: readonly string[], lastRun: number): Promise<void> {
   await sql.query(
     `insert into journal (job_id, at, started_at, run, failures, outcome)
      select id, now(), now(), run, 0, 'paused'
      from generate_series(1, $2::int) run, unnest($1::text[]) id
      order by run, id`,
-    [ids, most],
+    [ids, lastRun],
   )
 }
 
@@ -31,7 +31,7 @@ test('a job keeps its newest 1 000 journal entries, and jobs with fewer keep all
   await write(t, [long], 1_300)
   await write(t, [longer, short], 900)
   await write(t, [longer], 3_000)
-  const trim = journalTrim(statements.lane('maintenance'))
+  const trim = createJournalTrim(statements.lane('maintenance'))
 
   const gone: number[] = []
   for (let left = 500; left === 500;) {
@@ -52,7 +52,7 @@ test('entries that were checked are not checked again, later ones are', async ()
   await using t = await manualSetup()
   await using statements = await executorOn(t)
   const [first, second] = [makeId(NOON), makeId(NOON)]
-  const trim = journalTrim(statements.lane('maintenance'))
+  const trim = createJournalTrim(statements.lane('maintenance'))
   await write(t, [first], 1_000)
   expect(await trim.batch(500)).toBe(0)
   await write(t, [second], 1_200)
@@ -65,7 +65,7 @@ test('two workers at once trim the same entries once', async () => {
   await using statements = await executorOn(t)
   const id = makeId(NOON)
   await write(t, [id], 1_400)
-  const lanes = ['one', 'two'].map((purpose) => journalTrim(statements.lane(purpose)))
+  const lanes = ['one', 'two'].map((purpose) => createJournalTrim(statements.lane(purpose)))
   const gone = await Promise.all(lanes.map((each) => each.batch(1_000)))
   expect(gone.reduce((sum, each) => sum + each)).toBe(400)
   expect(await runsOf(t)).toMatchObject([{ entries: 1_000, first: 401 }])

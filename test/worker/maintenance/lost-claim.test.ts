@@ -97,7 +97,7 @@ test('a job that runs is not put back, though a lost claim was made in the same 
   await using bench = await manualSetup()
   await using here = await executorOn(bench)
   const { mill, sql } = bench
-  const living = await insertLease(sql, { kind: 'visit', worker: 'me' })
+  const running = await insertLease(sql, { kind: 'visit', worker: 'me' })
   const leftover = await insertLease(sql, { kind: 'visit', worker: 'me' })
   const lostClaims = createLostClaims({
     worker: 'me',
@@ -108,7 +108,7 @@ test('a job that runs is not put back, though a lost claim was made in the same 
   })
   lostClaims.lost(NOON - 60_000, leftover)
   await lostClaims.returnAll()
-  expect(await mill.jobs.get(living)).toMatchObject({ state: 'running' })
+  expect(await mill.jobs.get(running)).toMatchObject({ state: 'running' })
   expect(await mill.jobs.get(leftover)).toMatchObject({ state: 'pending', failures: 0 })
 })
 

@@ -179,11 +179,11 @@ test('one pass of recovery moves any number of jobs, in batches', async () => {
 test('a worker does not recover its own running jobs, and puts back other expired leases of its own without a failure', async () => {
   await using bench = await setup()
   const { mill, sql } = bench
-  const living = await insertLease(sql, { kind: 'visit', worker: 'me' })
+  const running = await insertLease(sql, { kind: 'visit', worker: 'me' })
   const stray = await insertLease(sql, { kind: 'visit', worker: 'me' })
   const tracked = createTrackedRuns()
   tracked.add({
-    id: living,
+    id: running,
     run: 1,
     leaseMs: 60_000,
     leaseEndsAt: NOON,
@@ -195,7 +195,7 @@ test('a worker does not recover its own running jobs, and puts back other expire
   })
   await using recovering = await recovery(bench, () => ({ tracked }))
   await recovering.sweep()
-  expect(await mill.jobs.get(living)).toMatchObject({ state: 'running' })
+  expect(await mill.jobs.get(running)).toMatchObject({ state: 'running' })
   expect(await mill.jobs.get(stray)).toMatchObject({ state: 'pending', failures: 0, run: 1 })
   expect(await collect(mill.jobs.journal(stray))).toMatchObject([{ outcome: 'released', run: 1 }])
 })

@@ -14,7 +14,7 @@ const loose = defineJob('mail', { input: typed<{ to: string; cc?: string }>(), r
 const strict = defineJob('mail', { input: z.strictObject({ to: z.string() }), retry })
 
 /** A worker of a release that refuses what there is; it is stopped once all of that came back. */
-async function refuseAll(
+async function rejectAll(
   { mill, clock, sql }: ManualSetup,
   kind: JobKind,
   queues?: 'all',
@@ -37,7 +37,7 @@ test('a job that a worker of another release cannot read waits for one that can,
   await using bench = await manualSetup()
   const { mill, clock, sql, schema } = bench
   const { id } = await mill.enqueue(loose, { to: 'ada', cc: 'bob' })
-  await refuseAll(bench, strict)
+  await rejectAll(bench, strict)
   expect(await mill.jobs.get(id)).toMatchObject({ state: 'pending', run: 1, failures: 0 })
   const seen: unknown[] = []
   const worker = mill.worker().handle(loose, (input, run) => {
@@ -63,27 +63,27 @@ test('a new required field kills none of the jobs that wait, and is reported onc
   await using bench = await manualSetup()
   const { mill, clock, sql, schema } = bench
   const next = defineJob('mail', { input: z.object({ to: z.string(), locale: z.string() }), retry })
-  using told = notices(schema)
+  using logged = notices(schema)
   await mill.enqueueMany(
     loose,
     Array.from({ length: 300 }, () => ({ to: 'ada' })),
   )
   for (const ms of [0, 1_000, 2_000]) {
     clock.advance(ms)
-    await refuseAll(bench, next)
+    await rejectAll(bench, next)
   }
   const { rows } = await sql.query('select run, failures, count(*)::int from ready group by 1, 2')
   expect(rows).toEqual([{ run: 3, failures: 0, count: 300 }])
-  const loud = told.messages.filter((message) => message.includes('"mail"'))
+  const warnings = logged.messages.filter((message) => message.includes('"mail"'))
   // One of each worker.
-  expect(loud).toHaveLength(3)
-  expect(loud[0]).toContain('cannot be read by this worker')
+  expect(warnings).toHaveLength(3)
+  expect(warnings[0]).toContain('cannot be read by this worker')
   await assertOnePlace(sql, schema)
   // Mended: the field has a default.
-  const mended = defineJob('mail', {
+  const fixed = defineJob('mail', {
     input: z.object({ to: z.string(), locale: z.string().default('en') }),
   })
-  const worker = mill.worker({ concurrency: 50 }).handle(mended, () => undefined)
+  const worker = mill.worker({ concurrency: 50 }).handle(fixed, () => undefined)
   await worker.start()
   clock.advance(4_000)
   await until(
@@ -104,11 +104,11 @@ test('a worker of a fixed release runs at its start the jobs that were refused f
   await until(async () => (await mill.jobs.get(failed.id))?.failures === 1)
   await failing.stop()
   await mill.enqueue(loose, { to: 'ian' }, { delay: '1h' })
-  const refused = await mill.enqueueMany(loose, [
+  const rejected = await mill.enqueueMany(loose, [
     { to: 'ada', cc: 'bob' },
     { to: 'bob', cc: 'ada' },
   ])
-  await refuseAll(bench, strict)
+  await rejectAll(bench, strict)
   const late = new Date(clock.now() + 3_600_000)
   await sql.query('update ready set due_at = $1', [late])
 
@@ -131,7 +131,7 @@ test('a worker of a fixed release runs at its start the jobs that were refused f
     .start()
   await until(() => {
     clock.advance(100)
-    return seen.length === refused.length
+    return seen.length === rejected.length
   })
   expect(seen.toSorted()).toEqual(['ada', 'bob'])
   expect(clock.now()).toBeLessThan(late.getTime() - 1_800_000)
@@ -142,7 +142,7 @@ test('so does a worker on a pattern, in queues that none of its own names lead t
   const { mill, clock, sql } = bench
   await mill.enqueue(loose, { to: 'ada', cc: 'bob' }, { queue: 'tenant-7' })
   await mill.enqueue(loose, { to: 'eve', cc: 'bob' }, { queue: 'other' })
-  await refuseAll(bench, strict, 'all')
+  await rejectAll(bench, strict, 'all')
   const late = new Date(clock.now() + 3_600_000)
   await sql.query('update ready set due_at = $1', [late])
   const seen: string[] = []
@@ -162,14 +162,14 @@ test('so does a worker on a pattern, in queues that none of its own names lead t
 test('a schema whose own database is down delays its jobs, and fails none', async () => {
   await using bench = await manualSetup()
   const { mill, clock } = bench
-  let isAway = true
-  const looking = defineJob('mail', {
+  let isDown = true
+  const querying = defineJob('mail', {
     input: {
       '~standard': {
         version: 1,
         vendor: 'test',
         validate: async (value: unknown) => {
-          if (isAway) throw new Error('connection refused')
+          if (isDown) throw new Error('connection refused')
           return { value }
         },
       },
@@ -177,7 +177,7 @@ test('a schema whose own database is down delays its jobs, and fails none', asyn
     retry,
   })
   const { id } = await mill.enqueue(loose, { to: 'ada' })
-  await refuseAll(bench, looking)
+  await rejectAll(bench, querying)
   const { reasons, summary } = await mill.jobs.explain(id)
   expect(reasons[0]).toMatchObject({
     code: 'not-due',
@@ -185,10 +185,10 @@ test('a schema whose own database is down delays its jobs, and fails none', asyn
     error: expect.stringContaining('connection refused'),
   })
   expect(summary).toContain('connection refused')
-  isAway = false
+  isDown = false
   await mill
     .worker()
-    .handle(looking, () => undefined)
+    .handle(querying, () => undefined)
     .start()
   clock.advance(1_000)
   expect(await mill.jobs.wait(id)).toMatchObject({ state: 'completed', failures: 0 })
@@ -197,14 +197,14 @@ test('a schema whose own database is down delays its jobs, and fails none', asyn
 test('a schema that does not respond within the timeout of the job fails nothing either', async () => {
   await using bench = await manualSetup()
   const { mill, clock } = bench
-  let isAsked = false
+  let isCalled = false
   const hanging = defineJob('mail', {
     input: {
       '~standard': {
         version: 1,
         vendor: 'test',
         validate: () => {
-          isAsked = true
+          isCalled = true
           return new Promise<never>(() => {})
         },
       },
@@ -215,7 +215,7 @@ test('a schema that does not respond within the timeout of the job fails nothing
     .worker()
     .handle(hanging, () => undefined)
     .start()
-  await until(() => isAsked)
+  await until(() => isCalled)
   clock.advance(5_000)
   await until(async () => (await collect(mill.jobs.journal(id))).length === 1)
   expect(await mill.jobs.get(id)).toMatchObject({ state: 'pending', run: 1, failures: 0 })
@@ -225,7 +225,7 @@ test('a job that no worker can read comes back after growing delays, and ends af
   await using bench = await manualSetup()
   const { mill, clock, sql } = bench
   const { id } = await mill.enqueue(loose, { to: 'ada', cc: 'bob' })
-  await refuseAll(bench, strict)
+  await rejectAll(bench, strict)
   // As after 98 of them.
   await sql.query(
     `insert into journal (job_id, at, started_at, due_at, run, failures, outcome, worker, note, error)
@@ -239,14 +239,14 @@ test('a job that no worker can read comes back after growing delays, and ends af
   )
   await sql.query('update ready set run = 99')
   clock.advance(1_000)
-  await refuseAll(bench, strict)
+  await rejectAll(bench, strict)
   const waiting = await mill.jobs.get(id)
   if (waiting?.state !== 'pending') throw new Error('it does not wait')
   const hours = (waiting.dueAt.getTime() - clock.now()) / 3_600_000
   expect(hours).toBeGreaterThan(1.5)
   expect(hours).toBeLessThanOrEqual(2)
   clock.advance(7_200_000)
-  await refuseAll(bench, strict)
+  await rejectAll(bench, strict)
   expect(await mill.jobs.get(id)).toMatchObject({
     state: 'dead',
     reason: 'undecodable',
@@ -254,7 +254,7 @@ test('a job that no worker can read comes back after growing delays, and ends af
     error: { code: 'INVALID_INPUT' },
   })
   await mill.jobs.retry(id)
-  await refuseAll(bench, strict)
+  await rejectAll(bench, strict)
   const again = await mill.jobs.get(id)
   if (again?.state !== 'pending') throw new Error('it does not wait')
   expect(again.dueAt.getTime() - clock.now()).toBeLessThanOrEqual(1_000)

@@ -18,13 +18,13 @@ export interface DueQueues {
    */
   add(queue: string, due: number, probes?: readonly number[]): boolean
   /** The first queues that may be asked now, at most so many, and at most so many probes of them together. */
-  next(most: Most, mayAsk: MayAsk): readonly string[]
+  next(budget: ClaimBudget, mayProbe: MayProbe): readonly string[]
   /** The probes in which the queue may have due jobs. */
   probesOf(queue: string): readonly number[]
   /**
    * A claim begins. What is added until it returns is kept, because the claim may not have seen those jobs.
    */
-  scanBegins(): void
+  beginScan(): void
   /** A claim has returned, with this result for each queue that it asked. */
   scanned(results: ReadonlyMap<string, QueueResult>): void
   /** The queues that gave all their due jobs. When their next jobs are due is not known. */
@@ -32,9 +32,9 @@ export interface DueQueues {
   /**
    * Removes and returns the first of them, at most so many, to ask the server when their next jobs are due.
    */
-  takeEmptied(most: number): readonly string[]
+  takeEmptied(limit: number): readonly string[]
   /** The server could not be asked. */
-  giveBack(emptied: readonly string[]): void
+  restoreEmptied(emptied: readonly string[]): void
   /** The queues that gave jobs and may have more. */
   readonly busy: ReadonlySet<string>
   /** The few queues that gave jobs last, the latest at the end. */
@@ -43,20 +43,20 @@ export interface DueQueues {
   readonly nextDue: number | null
 }
 
-export type MayAsk = (queue: string, probes: readonly number[]) => boolean
+export type MayProbe = (queue: string, probes: readonly number[]) => boolean
 
-export interface Most {
+export interface ClaimBudget {
   readonly queues: number
   readonly probes: number
 }
 
 export interface QueueResult {
-  readonly gaveJobs: boolean
+  readonly returnedJobs: boolean
   /** The probes that were made and have no more due jobs. */
   readonly empty: ReadonlySet<number>
 }
 
-const MOST_RECENT = 10
+const MAX_RECENT = 10
 
 export function createDueQueues(clock: Pick<Clock, 'now'>, probes: number): DueQueues {
   const all = Array.from({ length: probes }, (_, probe) => probe)
@@ -92,7 +92,7 @@ export function createDueQueues(clock: Pick<Clock, 'now'>, probes: number): DueQ
   }
 
   /** Queues whose next job has become due since the last call. */
-  function addThoseDueNow(): void {
+  function promoteDue(): void {
     const now = clock.now()
     for (const queue of byTime.until(now)) {
       // `byTime` may have a queue several times. Only the time in `dueLater` counts.
@@ -106,7 +106,7 @@ export function createDueQueues(clock: Pick<Clock, 'now'>, probes: number): DueQ
     recent.delete(queue)
     recent.add(queue)
     const [first = queue] = recent
-    if (recent.size > MOST_RECENT) recent.delete(first)
+    if (recent.size > MAX_RECENT) recent.delete(first)
   }
 
   function removeEmpty(queue: string): void {
@@ -118,25 +118,25 @@ export function createDueQueues(clock: Pick<Clock, 'now'>, probes: number): DueQ
   return {
     add: (queue, due, where = all) =>
       due <= clock.now() ? addDue(queue, where) : addLater(queue, due),
-    next(most, mayAsk) {
-      addThoseDueNow()
+    next(budget, mayProbe) {
+      promoteDue()
       const found: string[] = []
-      let asked = 0
+      let probeCount = 0
       for (const [queue, where] of dueNow) {
-        if (found.length >= most.queues || asked >= most.probes) break
-        if (!mayAsk(queue, where)) continue
+        if (found.length >= budget.queues || probeCount >= budget.probes) break
+        if (!mayProbe(queue, where)) continue
         found.push(queue)
-        asked += where.length
+        probeCount += where.length
       }
       return found
     },
     probesOf: (queue) => dueNow.get(queue) ?? all,
-    scanBegins() {
+    beginScan() {
       addedSinceScan = new Set()
     },
     scanned(results) {
-      for (const [queue, { gaveJobs, empty }] of results) {
-        if (gaveJobs) remember(queue)
+      for (const [queue, { returnedJobs, empty }] of results) {
+        if (returnedJobs) remember(queue)
         const known = dueNow.get(queue) ?? all
         const left = addedSinceScan.has(queue) ? known : known.filter((probe) => !empty.has(probe))
         if (left.length === 0) {
@@ -144,7 +144,7 @@ export function createDueQueues(clock: Pick<Clock, 'now'>, probes: number): DueQ
           continue
         }
         // It goes to the end only if it gave jobs. Otherwise it keeps its turn.
-        if (gaveJobs) {
+        if (returnedJobs) {
           dueNow.delete(queue)
           busy.add(queue)
         }
@@ -152,12 +152,12 @@ export function createDueQueues(clock: Pick<Clock, 'now'>, probes: number): DueQ
       }
     },
     emptied,
-    takeEmptied(most) {
-      const taken = [...emptied].slice(0, most)
+    takeEmptied(limit) {
+      const taken = [...emptied].slice(0, limit)
       for (const queue of taken) emptied.delete(queue)
       return taken
     },
-    giveBack(taken) {
+    restoreEmptied(taken) {
       for (const queue of taken) emptied.add(queue)
     },
     busy,

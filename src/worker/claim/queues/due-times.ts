@@ -29,16 +29,16 @@ export function createDueTimes(): DueTimes {
     if (a !== undefined && b !== undefined) [entries[one], entries[other]] = [b, a]
   }
 
-  function take(): string {
+  function pop(): string {
     const name = entries[0]?.name ?? ''
     const last = entries.pop()
     if (last !== undefined && entries.length > 0) entries[0] = last
     for (let at = 0; ;) {
       const left = at * 2 + 1
-      const least = isBefore(left + 1, left) ? left + 1 : left
-      if (!isBefore(least, at)) return name
-      swap(at, least)
-      at = least
+      const smallest = isBefore(left + 1, left) ? left + 1 : left
+      if (!isBefore(smallest, at)) return name
+      swap(at, smallest)
+      at = smallest
     }
   }
 
@@ -46,10 +46,10 @@ export function createDueTimes(): DueTimes {
     add(due, name) {
       let at = entries.push({ due, name }) - 1
       while (at > 0) {
-        const above = (at - 1) >> 1
-        if (!isBefore(at, above)) return
-        swap(at, above)
-        at = above
+        const parent = (at - 1) >> 1
+        if (!isBefore(at, parent)) return
+        swap(at, parent)
+        at = parent
       }
     },
     get first() {
@@ -57,7 +57,7 @@ export function createDueTimes(): DueTimes {
     },
     until(now) {
       const names: string[] = []
-      while (dueAt(0) <= now) names.push(take())
+      while (dueAt(0) <= now) names.push(pop())
       return names
     },
   }

@@ -8,7 +8,7 @@ import { planClaim, PRIORITIES } from '../probes.ts'
 import type { ClaimPlan, ProbeSpace, Room } from '../probes.ts'
 import type { ScanPositions } from '../scan-positions.ts'
 import { createDueQueues } from './due-queues.ts'
-import type { MayAsk, QueueResult } from './due-queues.ts'
+import type { MayProbe, QueueResult } from './due-queues.ts'
 import { nextDueByQueue, seekQueues } from './queue-statements.ts'
 import type { FoundJob } from './queue-statements.ts'
 import type { ServedQueues } from './served-queues.ts'
@@ -27,9 +27,9 @@ export interface QueueFinder {
    * Asks when the next jobs are due in queues that gave all they had, at most once a second. A worker calls
    * it before each claim, because it may never have time to sleep.
    */
-  askSometimes(): Promise<void>
+  refreshDueTimes(): Promise<void>
   /** The queues to ask in a claim of so many jobs, in the order of their turns. */
-  next(most: number, room: Room): readonly string[]
+  next(limit: number, room: Room): readonly string[]
   /** Whether there may be due jobs. */
   mayHave(queue: string, priority: number, lane: number): boolean
   /**
@@ -39,7 +39,7 @@ export interface QueueFinder {
   busy(room: Room): readonly string[]
   /** Whether any queue may have due jobs that the worker can run now. */
   hasNext(room: Room): boolean
-  scanBegins(): void
+  beginScan(): void
   /** A claim has returned; `left` are the probes that may have more due jobs. */
   scanned(plan: ClaimPlan, claimed: readonly ClaimedRow[], left: readonly ProbeRow[]): void
   /** When the next job is due that the worker can run; null if none is known. */
@@ -72,12 +72,12 @@ export interface QueueFinderOptions {
 }
 
 // In one claim. Each takes the server some microseconds.
-const MOST_PROBES = 2_000
-const LEAST_QUEUES = 10
-const MOST_ASKED = 1_000
-const ASK_EVERY = 1_000
+const MAX_PROBES = 2_000
+const MIN_QUEUES = 10
+const MAX_QUERIED_QUEUES = 1_000
+const REFRESH_INTERVAL_MS = 1_000
 // In milliseconds: a search finds jobs that are due by then. A worker sleeps for half of that at most.
-const HORIZON = 60_000
+const HORIZON_MS = 60_000
 const PRIORITIES_PER_SEARCH = 20_000
 const ROOM_FOR_ALL: Room = {
   freeOfKind: () => Number.POSITIVE_INFINITY,
@@ -91,14 +91,14 @@ export function createQueueFinder(options: QueueFinderOptions): QueueFinder | nu
   const due = createDueQueues(clock, PRIORITIES.length * space.lanes.length)
   const lanes = JSON.stringify(space.lanes.map(({ kinds }, lane) => ({ lane, kinds })))
   /** How many queues can be asked for all priorities and lanes. */
-  const most = Math.ceil(MOST_PROBES / PRIORITIES.length / space.lanes.length)
+  const maxQueues = Math.ceil(MAX_PROBES / PRIORITIES.length / space.lanes.length)
   let hasSearched = false
-  let nextAsk = 0
+  let nextRefreshAt = 0
 
   /** Asks when the next jobs are due in queues that gave all they had. */
-  async function askEmptied(): Promise<void> {
-    nextAsk = clock.elapsed() + ASK_EVERY
-    const queues = due.takeEmptied(most)
+  async function queryEmptied(): Promise<void> {
+    nextRefreshAt = clock.elapsed() + REFRESH_INTERVAL_MS
+    const queues = due.takeEmptied(maxQueues)
     if (queues.length === 0) return
     const plan = planClaim(
       { ...space, queues },
@@ -108,7 +108,7 @@ export function createQueueFinder(options: QueueFinderOptions): QueueFinder | nu
       const rows = await options.claimLane.run(nextDueByQueue, probeParams(plan.rows))
       for (const row of rows) if (row.due_at !== null) due.add(row.queue, row.due_at)
     } catch (error) {
-      due.giveBack(queues)
+      due.restoreEmptied(queues)
       throw error
     }
   }
@@ -121,13 +121,13 @@ export function createQueueFinder(options: QueueFinderOptions): QueueFinder | nu
       hasSearched = true
       return result
     } catch (error) {
-      due.giveBack(emptied)
+      due.restoreEmptied(emptied)
       throw error
     }
   }
 
   async function searchAll(): Promise<ScanResult> {
-    const until = instantText(clock.now() + HORIZON)
+    const until = instantText(clock.now() + HORIZON_MS)
     let starts = served.beginnings.map((text) => ({ beginning: text, queue: text, level: -1 }))
     let found = false
     let worked = 0
@@ -161,7 +161,7 @@ export function createQueueFinder(options: QueueFinderOptions): QueueFinder | nu
     return priority * space.lanes.length + lane
   }
 
-  function mayAsk(room: Room): MayAsk {
+  function createProbeFilter(room: Room): MayProbe {
     const open = space.lanes.map(
       ({ capped, kinds }) => !capped || room.freeOfKind(kinds[0] ?? '') > 0,
     )
@@ -170,7 +170,7 @@ export function createQueueFinder(options: QueueFinderOptions): QueueFinder | nu
   }
 
   function hasNext(room: Room): boolean {
-    return due.next({ queues: 1, probes: 1 }, mayAsk(room)).length > 0
+    return due.next({ queues: 1, probes: 1 }, createProbeFilter(room)).length > 0
   }
 
   return {
@@ -181,33 +181,33 @@ export function createQueueFinder(options: QueueFinderOptions): QueueFinder | nu
     get hasSearched() {
       return hasSearched
     },
-    async askSometimes() {
-      if (clock.elapsed() >= nextAsk && due.emptied.size <= most) await askEmptied()
+    async refreshDueTimes() {
+      if (clock.elapsed() >= nextRefreshAt && due.emptied.size <= maxQueues) await queryEmptied()
     },
-    next(ofClaim, room) {
-      const isOpen = mayAsk(room)
-      const queues = Math.max(LEAST_QUEUES, ofClaim)
-      const found = due.next({ queues, probes: MOST_PROBES }, isOpen)
+    next(limit, room) {
+      const isOpen = createProbeFilter(room)
+      const queues = Math.max(MIN_QUEUES, limit)
+      const found = due.next({ queues, probes: MAX_PROBES }, isOpen)
       if (found.length > 0 || options.isListening?.() !== false) return found
       // Without notifications the worker asks the queues that had jobs lately.
       return [...due.recent].filter((queue) => isOpen(queue, due.probesOf(queue)))
     },
     mayHave: (queue, priority, lane) => due.probesOf(queue).includes(probeOf(priority, lane)),
     busy(room) {
-      const next = due.next({ queues: LEAST_QUEUES, probes: MOST_PROBES }, mayAsk(room))
-      return [...new Set([...next, ...due.busy])].slice(0, most)
+      const next = due.next({ queues: MIN_QUEUES, probes: MAX_PROBES }, createProbeFilter(room))
+      return [...new Set([...next, ...due.busy])].slice(0, maxQueues)
     },
     hasNext,
-    scanBegins: due.scanBegins,
+    beginScan: due.beginScan,
     scanned(plan, claimed, left) {
       due.scanned(resultsOf(plan, { claimed, left, probeOf }))
     },
     async nextDue(room) {
-      while (due.emptied.size > 0 && due.emptied.size <= MOST_ASKED) await askEmptied()
+      while (due.emptied.size > 0 && due.emptied.size <= MAX_QUERIED_QUEUES) await queryEmptied()
       return hasNext(room) ? clock.now() : due.nextDue
     },
     get needsSearch() {
-      return due.emptied.size > MOST_ASKED
+      return due.emptied.size > MAX_QUERIED_QUEUES
     },
     search,
   }
@@ -223,10 +223,10 @@ function resultsOf(
   { rows, rotated }: ClaimPlan,
   { claimed, left, probeOf }: Scan,
 ): ReadonlyMap<string, QueueResult> {
-  const gave = new Set(claimed.map(({ queue }) => queue))
+  const withJobs = new Set(claimed.map(({ queue }) => queue))
   const results = new Map<string, QueueResult & { readonly empty: Set<number> }>()
   for (const { queue, level, lane } of rows) {
-    const result = results.get(queue) ?? { gaveJobs: gave.has(queue), empty: new Set() }
+    const result = results.get(queue) ?? { returnedJobs: withJobs.has(queue), empty: new Set() }
     results.set(queue, result)
     result.empty.add(probeOf(level, lane))
   }

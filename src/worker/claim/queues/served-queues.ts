@@ -16,17 +16,17 @@ export interface ServedQueues {
 export type QueueCaps = Pick<ReadonlyMap<string, number>, 'get' | 'size'>
 
 // A claim reads each priority of each queue. With more queues it is faster to find those with due jobs first.
-const MOST_NAMED = 32
-const MOST_BEGINNINGS = 32
+const MAX_NAMED_QUEUES = 32
+const MAX_PREFIXES = 32
 
 /** Reads the names and patterns of the option `queues`. */
-export function servedQueues(texts: readonly string[]): ServedQueues {
-  const patterns = texts.filter(isPattern).map(testOf)
-  const names = new Set(texts.filter((text) => !isPattern(text)).map(queueNamed))
-  const areFew = patterns.length === 0 && names.size <= MOST_NAMED
+export function servedQueues(entries: readonly string[]): ServedQueues {
+  const patterns = entries.filter(isPattern).map(testOf)
+  const names = new Set(entries.filter((entry) => !isPattern(entry)).map(queueNamed))
+  const areFew = patterns.length === 0 && names.size <= MAX_NAMED_QUEUES
   return {
     names: areFew ? [...names] : null,
-    beginnings: areFew ? [] : beginningsOf(texts),
+    beginnings: areFew ? [] : prefixesOf(entries),
     has: (queue) => names.has(queue) || patterns.some((matches) => matches(queue)),
   }
 }
@@ -35,34 +35,34 @@ export function servedQueues(texts: readonly string[]): ServedQueues {
  * The limit given for a queue's name goes before that of a pattern, and the first pattern before later
  * ones.
  */
-export function queueCapsOf(given: ReadonlyMap<string, number>): QueueCaps {
-  const patterns = [...given].flatMap(([text, cap]) =>
-    isPattern(text) ? [{ matches: testOf(text), cap }] : [],
+export function queueCapsOf(limits: ReadonlyMap<string, number>): QueueCaps {
+  const patterns = [...limits].flatMap(([entry, cap]) =>
+    isPattern(entry) ? [{ matches: testOf(entry), cap }] : [],
   )
-  const named = [...given].flatMap(([text, cap]) =>
-    isPattern(text) ? [] : [[queueNamed(text), cap] as const],
+  const named = [...limits].flatMap(([entry, cap]) =>
+    isPattern(entry) ? [] : [[queueNamed(entry), cap] as const],
   )
   const caps = new Map(named)
   if (patterns.length === 0) return caps
   return {
-    size: given.size,
+    size: limits.size,
     get: (queue) => caps.get(queue) ?? patterns.find(({ matches }) => matches(queue))?.cap,
   }
 }
 
 /** Leaves out texts that begin with another one. If there are still too many, what all of them begin with. */
-function beginningsOf(texts: readonly string[]): readonly string[] {
-  const sorted = [...new Set(texts.map(beginningOf))].toSorted()
-  const apart: string[] = []
+function prefixesOf(entries: readonly string[]): readonly string[] {
+  const sorted = [...new Set(entries.map(beginningOf))].toSorted()
+  const disjoint: string[] = []
   for (const each of sorted) {
-    const last = apart.at(-1)
-    if (last === undefined || !each.startsWith(last)) apart.push(each)
+    const last = disjoint.at(-1)
+    if (last === undefined || !each.startsWith(last)) disjoint.push(each)
   }
-  if (apart.length <= MOST_BEGINNINGS) return apart
-  return [commonBeginning(apart[0] ?? '', apart.at(-1) ?? '')]
+  if (disjoint.length <= MAX_PREFIXES) return disjoint
+  return [commonPrefix(disjoint[0] ?? '', disjoint.at(-1) ?? '')]
 }
 
-function commonBeginning(first: string, last: string): string {
+function commonPrefix(first: string, last: string): string {
   let length = 0
   while (length < first.length && first[length] === last[length]) length += 1
   // Do not cut a surrogate pair in half.

@@ -6,13 +6,13 @@ import type { DueQueues, QueueResult } from '../../../../src/worker/claim/queues
 import { createDueTimes } from '../../../../src/worker/claim/queues/due-times.ts'
 import { NOON } from '../../../support/mill.ts'
 
-const MOST = { queues: 99, probes: 99 }
+const BUDGET = { queues: 99, probes: 99 }
 const ANY = (): boolean => true
-const EMPTY: QueueResult = { gaveJobs: false, empty: new Set([0]) }
-const MORE: QueueResult = { gaveJobs: true, empty: new Set() }
+const EMPTY: QueueResult = { returnedJobs: false, empty: new Set([0]) }
+const MORE: QueueResult = { returnedJobs: true, empty: new Set() }
 
-function inLine(due: DueQueues): string {
-  return due.next(MOST, ANY).join(' ')
+function queueOrder(due: DueQueues): string {
+  return due.next(BUDGET, ANY).join(' ')
 }
 
 test('queues come in the order of their due times, those of one time together', () => {
@@ -33,17 +33,17 @@ test('queues come in the order of their due times, those of one time together', 
 test('a queue whose jobs were claimed goes behind the others, one that was not reached keeps its place', () => {
   const due = createDueQueues(createManualClock(NOON), 1)
   for (const queue of ['a', 'b', 'c']) due.add(queue, NOON)
-  due.scanBegins()
+  due.beginScan()
   due.scanned(
     new Map([
       ['a', MORE],
-      ['b', { gaveJobs: false, empty: new Set() }],
+      ['b', { returnedJobs: false, empty: new Set() }],
     ]),
   )
-  expect(inLine(due)).toBe('b c a')
+  expect(queueOrder(due)).toBe('b c a')
   expect([...due.busy]).toEqual(['a'])
   due.scanned(new Map([['a', EMPTY]]))
-  expect(inLine(due)).toBe('b c')
+  expect(queueOrder(due)).toBe('b c')
   expect([...due.busy]).toEqual([])
   expect(due.takeEmptied(9)).toEqual(['a'])
 })
@@ -52,7 +52,7 @@ test('a notification that arrives during a claim still counts after the response
   const due = createDueQueues(createManualClock(NOON), 1)
   due.add('a', NOON)
   due.add('b', NOON)
-  due.scanBegins()
+  due.beginScan()
   due.add('a', NOON)
   due.scanned(
     new Map([
@@ -60,7 +60,7 @@ test('a notification that arrives during a claim still counts after the response
       ['b', EMPTY],
     ]),
   )
-  expect(inLine(due)).toBe('a')
+  expect(queueOrder(due)).toBe('a')
 })
 
 test('a queue joins the others when its first job is due', () => {
@@ -73,17 +73,17 @@ test('a queue joins the others when its first job is due', () => {
   ])
   expect(due.add('never', Number.POSITIVE_INFINITY)).toBe(false)
   expect(due.nextDue).toBe(NOON + 10)
-  expect(inLine(due)).toBe('')
+  expect(queueOrder(due)).toBe('')
   clock.advance(10)
-  expect(inLine(due)).toBe('a')
+  expect(queueOrder(due)).toBe('a')
 })
 
 test('a queue whose kinds are at their caps keeps its place until they have room', () => {
   const due = createDueQueues(createManualClock(NOON), 2)
   due.add('a', NOON)
-  due.scanBegins()
+  due.beginScan()
   // The second lane had no free slot, and was not probed.
   due.scanned(new Map([['a', EMPTY]]))
-  expect(due.next(MOST, (_queue, probes) => probes.includes(0))).toEqual([])
-  expect(due.next(MOST, (_queue, probes) => probes.includes(1))).toEqual(['a'])
+  expect(due.next(BUDGET, (_queue, probes) => probes.includes(0))).toEqual([])
+  expect(due.next(BUDGET, (_queue, probes) => probes.includes(1))).toEqual(['a'])
 })
