@@ -16,7 +16,7 @@ import type { MessageIn } from '../core/contracts/message-producer.ts'
 import type { Leak, LeakType, RunReport } from './reports.ts'
 
 export interface TestMillOptions extends Pick<OpenOptions, 'maxPayload' | 'tracing' | 'events'> {
-  /** Where the clock starts. Default: the present. */
+  /** Where the clock starts. Default: now. */
   now?: Date | undefined
   /**
    * Anything that `open()` takes. The test gets a schema `millrace_test_<n>` there, which no other
@@ -37,7 +37,9 @@ export interface DrainOptions {
   for?: Duration | undefined
   /** Throws `DrainError` if more runs than this are due, or schedules fire more often. Default 1 000. */
   limit?: number | undefined
-  /** Handlers that take the place of those of the same kinds, for example to answer for the children of a workflow. */
+  /**
+   * Handlers that replace those of the same kinds, for example to stub the children of a workflow.
+   */
   stubs?: Handlers<string> | readonly Handlers<string>[] | undefined
   /** What you pass to `mill.worker()`. The middleware of lists and handlers runs without this. */
   middleware?: readonly Middleware[] | undefined
@@ -48,10 +50,10 @@ export interface LeakOptions {
   ignore?: readonly LeakType[] | undefined
 }
 
-/** A value whose objects may lack members, at any depth. Lists keep their length. */
+/** A value whose objects may lack properties, at any depth. Arrays keep their length. */
 export type PartOf<T> = T extends object ? { readonly [Key in keyof T]?: PartOf<T[Key]> } : T
 
-/** A client with empty tables, whose clock stands still until the test moves it. */
+/** A client with empty tables, whose clock is frozen until the test moves it. */
 export interface TestMill extends Mill {
   /** The time of the client's clock. */
   readonly now: Date
@@ -60,13 +62,14 @@ export interface TestMill extends Mill {
   /** Moves the clock by a duration or to a time, in one jump. It runs no jobs. */
   advance(by: Duration | Date): void
   /**
-   * Runs the due jobs that the handlers can run, one at a time, until none is left. Answers the
-   * runs in their order. A handler that throws is reported, and does not make this call reject.
+   * Runs the due jobs that the handlers can run, one at a time, until none is left. Returns the
+   * runs in order. A handler that throws is reported, and does not make this call reject.
    *
    * Throws `DrainError` if the work does not end.
    *
    * @example
    * const runs = await mill.drain(handlers, { for: '3d' }) // with retries, delays and schedules
+   *
    */
   drain(
     handlers: Handlers<string> | readonly Handlers<string>[],
@@ -78,9 +81,12 @@ export interface TestMill extends Mill {
   sent<O extends OutboxDefinition>(outbox: O): Promise<MessageIn<O>[]>
   /** The data of all events of a stream, oldest first. */
   published<S extends StreamDefinition>(stream: S): Promise<DataOf<S>[]>
-  /** Answers the oldest pending job whose input has these members. Throws `AssertionError` if there is none. */
+  /**
+   * Returns the oldest pending job whose input has these properties. Throws `AssertionError` if
+   * there is none.
+   */
   assertEnqueued<K extends JobKind>(kind: K, input?: PartOf<InputOf<K>>): Promise<PendingJob<K>>
-  /** Throws `AssertionError` if the input of a pending job has these members. */
+  /** Throws `AssertionError` if the input of a pending job has these properties. */
   assertNotEnqueued<K extends JobKind>(kind: K, input?: PartOf<InputOf<K>>): Promise<void>
   /** What the test has left behind: unfinished and dead jobs, workers, locks and consumers. */
   leaks(options?: LeakOptions): Promise<Leak[]>

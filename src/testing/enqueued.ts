@@ -13,7 +13,7 @@ type EnqueuedChecks = Pick<
 /** Reads what the code under test has written. Jobs count only while they are pending. */
 export function createEnqueuedChecks(client: () => Mill): EnqueuedChecks {
   async function pending<K extends JobKind>(kind: K): Promise<PendingJob<K>[]> {
-    // `list` would take a name too, and find nothing for a mistyped one.
+    // `list` would accept a name too, and find nothing for a mistyped one.
     definitionOf(kind)
     const jobs: PendingJob<K>[] = []
     for await (const job of client().jobs.list<K>(

@@ -1,5 +1,5 @@
 /**
- * Gives `own` the members that it lacks of whichever object `current` returns at the time of use.
+ * Forwards each property that `own` lacks to whichever object `current` returns at the time of use.
  * So an application keeps one client while `reset()` replaces the client behind it. Methods are
  * plain properties, which the spies of test runners can replace.
  */
@@ -15,6 +15,6 @@ export function withForwarding<Own extends object, Target extends object>(
     const descriptor = typeof get() === 'function' ? { value, writable: true } : { get }
     Object.defineProperty(own, key, { ...descriptor, configurable: true, enumerable: true })
   }
-  // oxlint-disable-next-line typescript/no-unsafe-type-assertion -- the loop has added the members
+  // oxlint-disable-next-line typescript/no-unsafe-type-assertion -- the loop has added the properties
   return own as Own & Target
 }

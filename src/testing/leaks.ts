@@ -44,7 +44,7 @@ export async function findLeaks(test: TestClient, options: LeakOptions = {}): Pr
     throw new InvalidOptionError(
       'ignore',
       ignore,
-      `pass a list of: ${Object.keys(MESSAGES).join(', ')}.`,
+      `pass an array of: ${Object.keys(MESSAGES).join(', ')}.`,
     )
   }
   const rows = await test.context().executor.lane('read').run(leftBehind, {})

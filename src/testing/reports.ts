@@ -2,7 +2,7 @@ import type { CarryOf, JobKind, Progress, RecordedError, ResultOf } from '../ind
 
 /** One run, as the database has recorded it. */
 export interface RunReport {
-  /** Of the job. */
+  /** The id of the job. */
   readonly id: string
   readonly kind: string
   readonly queue: string
@@ -40,7 +40,7 @@ export interface HandlerReport<K extends JobKind = JobKind> {
   readonly carry: CarryOf<K> | null
   readonly note: string | null
   readonly attachment: unknown
-  /** The last that the handler reported. */
+  /** The last progress that the handler reported. */
   readonly progress: Progress | null
   /** Only after `run.restart`, with the outcome `paused`. */
   readonly restart?: { readonly input: unknown }

@@ -28,11 +28,11 @@ export interface RunHandlerOptions<K extends JobKind = JobKind> {
   failures?: number | undefined
   /** `run.number`. Default: one more than `failures`. */
   number?: number | undefined
-  /** What an earlier run left. Default, and for null: the first carry of the kind. */
+  /** What an earlier run left. Default, and for null: the initial carry of the kind. */
   carry?: CarryOf<K> | null | undefined
-  /** What `run.history()` answers, oldest first. Default none. */
+  /** What `run.history()` returns, oldest first. Default none. */
   history?: readonly JournalEntry[] | undefined
-  /** The time from which delays count. Default: the present. */
+  /** The time from which delays count. Default: now. */
   now?: Date | undefined
   /** Aborts `run.signal` with its reason, such as a `ShutdownError`. */
   signal?: AbortSignal | undefined
@@ -84,7 +84,7 @@ export async function runHandler<K extends JobKind>(
   }
   const { carry = null, history = [], signal } = options
   if (!Array.isArray(history)) {
-    throw new InvalidOptionError('history', history, 'pass a list of journal entries.')
+    throw new InvalidOptionError('history', history, 'pass an array of journal entries.')
   }
   if (signal !== undefined && typeof signal?.addEventListener !== 'function') {
     throw new InvalidOptionError('signal', signal, 'pass an AbortSignal.')
@@ -125,7 +125,7 @@ function execute(
       const rule =
         'a child job or run.transaction() needs a database. Use testMill(), enqueue the job and drain().'
       const error = new InvalidOptionError('kind', row.kind, rule)
-      // As a mere failure of the run it could pass for the failure that the test expects.
+      // If this only failed the run, it could be mistaken for the failure that the test expects.
       reject(error)
       throw error
     }
@@ -183,7 +183,7 @@ function execute(
 
 function checkInteger(min: number, option: string, value: number = min): number {
   if (Number.isInteger(value) && value >= min) return value
-  throw new InvalidOptionError(option, value, `pass a whole number from ${min} up.`)
+  throw new InvalidOptionError(option, value, `pass an integer of at least ${min}.`)
 }
 
 function noop(): void {}

@@ -17,7 +17,7 @@ import type { TestNamespace } from './namespace/test-namespace.ts'
 export interface TestClient {
   readonly client: Mill
   readonly clock: Clock
-  /** The workers that the test has made and not stopped. */
+  /** The workers that the test has created and not stopped. */
   readonly workers: ReadonlySet<Worker>
   context(): WorkerContext
   /** Does nothing if the clock is there already. */
@@ -37,10 +37,10 @@ export interface TestClientSetup {
 // In real milliseconds: how long a closing client waits for a handler that does not end.
 const CLOSE_TIMEOUT_MS = 500
 
-// To check the tables again would take as long as a short test.
+// Checking the tables again would take as long as a short test.
 const checked = new WeakSet<TestNamespace>()
 
-// The ids of a process only grow, and lists search by the time in them. They may start anew only
+// The ids of a process only grow, and lists search by the time in them. They may be reset only
 // between tests, since they also decide the order of jobs.
 const openClients = new Set<Mill>()
 
@@ -77,7 +77,7 @@ export async function startTestClient(setup: TestClientSetup): Promise<TestClien
     },
     async close() {
       closed.abort(new ClosedError())
-      // Grace periods would never end on a clock that stands still.
+      // Grace periods would never end on a frozen clock.
       const timer = setInterval(() => clock.leap(GRACE), CLOSE_TIMEOUT_MS)
       await drain?.catch(() => undefined)
       await client.close().finally(() => {

@@ -19,8 +19,8 @@ import { startTestClient } from './test-client.ts'
 const OPTIONS = ['now', 'database', 'onTime', 'logger', 'maxPayload', 'tracing', 'events']
 
 /**
- * Opens a client for one test: its tables are empty, and its clock stands still. Close it at the
- * end of the test, so that the next one can use its database.
+ * Opens a client for one test: its tables are empty, and its clock is frozen. Close it at the end
+ * of the test, so that the next one can use its database.
  *
  * @example
  * await using mill = await testMill()

@@ -49,8 +49,8 @@ export interface Worker<Names extends string = never> extends AsyncDisposable {
    * @example
    * worker.deliver(webhooks, async (message, { id, signal }) => {
    *   const headers = { 'content-type': 'application/json', 'idempotency-key': id }
-   *   const answer = await fetch(url, { method: 'POST', headers, body: JSON.stringify(message), signal })
-   *   if (!answer.ok) throw new Error(`the receiver answered ${answer.status}`)
+   *   const response = await fetch(url, { method: 'POST', headers, body: JSON.stringify(message), signal })
+   *   if (!response.ok) throw new Error(`the receiver responded with ${response.status}`)
    * })
    */
   deliver<O extends OutboxDefinition>(
@@ -60,12 +60,13 @@ export interface Worker<Names extends string = never> extends AsyncDisposable {
   ): Worker<Names | O['name']>
   /** Adds the handlers of `defineHandlers()`. Only before `start`. */
   use(...handlers: readonly Handlers<string>[]): this
-  /** Starts to take jobs. A second call changes nothing. */
+  /** Starts claiming jobs. A second call changes nothing. */
   start(): Promise<void>
   /**
-   * Takes no more jobs, and waits up to `grace` (25 s) for running handlers. Their signals abort with
+   * Stops claiming jobs, and waits up to `grace` (25 s) for running handlers. Their signals abort with
    * `ShutdownError`, at once or as the option `abort` says. What still runs then goes to other workers,
    * without a failure. A second call ends the grace period.
+   *
    */
   stop(options?: { grace?: Duration | undefined }): Promise<void>
   /** Calls `start`, and `stop` when the signal aborts. Resolves when all jobs have ended. */
@@ -129,7 +130,7 @@ class JobWorker implements Worker<string> {
       throw new InvalidOptionError(
         'handlers',
         'none',
-        'give the worker one with handle() or use() before start()',
+        'add one with handle() or use() before start()',
       )
     }
     if (this.#runningWorker !== undefined) return
@@ -173,7 +174,10 @@ class JobWorker implements Worker<string> {
     }
   }
 
-  /** Waits for a `stop` under way and does not end its grace period: a process that ends often does both. */
+  /**
+   * Waits for a `stop` in progress and does not end its grace period: a process that ends often
+   * does both.
+   */
   [Symbol.asyncDispose](): Promise<void> {
     return this.#stopping ?? this.stop()
   }

@@ -19,9 +19,9 @@ export interface Delivery {
   readonly failures: number
   /** Aborts at a shutdown, a cancel, a timeout, or when another worker has taken over the message. */
   readonly signal: AbortSignal
-  /** When the `timeout` of this attempt is over; null without one. */
+  /** When the `timeout` of this attempt expires; null without one. */
   readonly deadline: Date | null
-  /** Stores a text of at most 8 kB in the record of this attempt. */
+  /** Stores a string of at most 8 kB in the record of this attempt. */
   note(text: string): void
 }
 

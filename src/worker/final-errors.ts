@@ -25,7 +25,7 @@ export function isFinal(error: unknown): boolean {
 
 /**
  * The error of `run.enqueue`. It is final if the call itself is wrong. An error of the schema or of
- * the database may pass.
+ * the database may be transient.
  */
 export function enqueueError(error: unknown): unknown {
   const isWrong =

@@ -74,14 +74,17 @@ export interface HandledKind {
   readonly kind: JobKind
   /** What the worker calls. It includes the middleware. */
   readonly handler: Handler<JobKind>
-  /** What `handler` was made of, if there is middleware. */
+  /** What `handler` was composed from, if there is middleware. */
   readonly chain?: Chain
   readonly concurrency: number | null
   /** Undefined: that of the worker. */
   readonly abort?: AbortMode | undefined
 }
 
-/** Begins a list of handlers. `handle` and `deliver` return a new list and leave the old one as it is. */
+/**
+ * Creates a list of handlers. `handle` and `deliver` return a new list and leave the old one as it
+ * is.
+ */
 export function defineHandlers(options: HandlersOptions = {}): Handlers {
   checkOptions('defineHandlers()', options, ['middleware'])
   return handlersOf(new Map(), checkMiddleware(options.middleware))
@@ -115,7 +118,7 @@ export function handledKindsOf(handlers: unknown): ReadonlyMap<string, HandledKi
   return handled
 }
 
-/** True for values that `defineHandlers()` made. */
+/** True for values that `defineHandlers()` returned. */
 export function isHandlers(value: unknown): value is Handlers<string> {
   return isObject(value) && contents.has(value)
 }
@@ -132,7 +135,7 @@ export function handledKind(
   checkOptions('handle()', options, ['concurrency', 'middleware', 'abort'])
   const { concurrency } = options
   if (concurrency !== undefined && !(Number.isInteger(concurrency) && concurrency > 0)) {
-    throw new InvalidOptionError('concurrency', concurrency, 'pass a whole number from 1 up')
+    throw new InvalidOptionError('concurrency', concurrency, 'pass an integer of at least 1')
   }
   const handled = {
     kind,

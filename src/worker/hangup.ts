@@ -2,11 +2,11 @@ import { readFileSync } from 'node:fs'
 import { basename } from 'node:path'
 
 /**
- * Whether this process was started to outlive its terminal, as `nohup` does by starting it with SIGHUP
- * ignored. Node restores the default of the signal before any code runs, so the signal itself does not say.
- * These signs do: the name of the command that a shell leaves in `_`; on Linux also a parent that ignores the
- * signal, since children inherit that, and an input that can only be written to, which `nohup` puts in place
- * of the terminal.
+ * Whether this process was started to outlive its terminal, as `nohup` does by starting it with
+ * SIGHUP ignored. Node restores the default of the signal before any code runs, so the signal
+ * itself does not show it. These signs do: the name of the command that a shell leaves in `_`; on
+ * Linux also a parent that ignores the signal, since children inherit that, and a write-only stdin,
+ * which `nohup` puts in place of the terminal.
  */
 export function outlivesTerminal(): boolean {
   if (basename(process.env['_'] ?? '') === 'nohup') return true

@@ -1,5 +1,5 @@
 /**
- * Like `AbortController`, but makes the signal only when a handler reads it: most never do. Only
+ * Like `AbortController`, but creates the signal only when a handler reads it: most never do. Only
  * the first reason counts.
  */
 export class LazyAbortController {

@@ -35,14 +35,14 @@ export interface Chain {
   readonly middleware: readonly Middleware[]
 }
 
-/** Checks the option `middleware`, and copies the list. Throws `InvalidOptionError`. */
+/** Checks the option `middleware`, and copies the array. Throws `InvalidOptionError`. */
 export function checkMiddleware(value: unknown = []): readonly Middleware[] {
   const list: readonly unknown[] | undefined = Array.isArray(value) ? [...value] : undefined
   if (list?.every(isMiddleware)) return list
   throw new InvalidOptionError(
     'middleware',
     value,
-    'pass a list of functions, such as [({ input, run }, next) => next()]',
+    'pass an array of functions, such as [({ input, run }, next) => next()]',
   )
 }
 
@@ -52,7 +52,7 @@ function isMiddleware(value: unknown): value is Middleware {
 
 type Layer = (context: MiddlewareContext) => Promise<unknown>
 
-/** Makes one handler of a chain, so the worker needs to know nothing of middleware. */
+/** Composes a chain into one handler, so the worker needs to know nothing of middleware. */
 export function compose({ handler, middleware }: Chain): AnyHandler {
   const outermost = middleware.reduceRight<Layer>(
     (inner, each) => (context) => callMiddleware(each, context, inner),
@@ -109,9 +109,5 @@ const NOT_CALLED =
   'it returned without calling next(), so the handler did not run. Call next(), throw, or return run.pause().'
 
 function misuse({ name }: Middleware, rule: string): InvalidOptionError {
-  return new InvalidOptionError(
-    'middleware',
-    name === '' ? 'a function without a name' : name,
-    rule,
-  )
+  return new InvalidOptionError('middleware', name === '' ? 'an anonymous function' : name, rule)
 }

@@ -4,7 +4,7 @@ import { DEFAULT_POLICY } from '../jobs/define/policy.ts'
 import { isPattern, testOf } from '../core/queue-patterns.ts'
 import type { CheckedWorkerOptions, WorkerSetup } from './options.ts'
 
-/** Says which options of a worker have no effect, for a warning at its start. */
+/** Lists the options of a worker that have no effect, for a warning at its start. */
 export function ineffectiveOptions(
   options: CheckedWorkerOptions,
   kinds: WorkerSetup['kinds'],

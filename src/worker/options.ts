@@ -18,7 +18,7 @@ export interface WorkerOptions {
   /**
    * The queues to take jobs from. Default: the queues of the kinds that have a handler here.
    *
-   * - `['mail', 'tenant-*']`: names and patterns, in which `*` stands for any text (`[*]` for a star).
+   * - `['mail', 'tenant-*']`: names and patterns, in which `*` matches any string (`[*]` for a star).
    *   Queues that appear later count, too.
    * - `'all'`: every queue.
    * - `{ mail: 5, 'tenant-*': 1 }`: with the number of jobs that may run at once, of each queue in this worker.
@@ -27,14 +27,16 @@ export interface WorkerOptions {
   /** How many jobs run at once. Default 10. */
   concurrency?: number | undefined
   /**
-   * How low priorities get their share while better ones keep coming. `'rotate'` (default, the same as
-   * `{ rotate: 4 }`) keeps every fourth slot of a queue for a lower priority than the best that waits,
-   * every sixteenth for the next lower, and so on. `'strict'` always takes the best priority.
+   * How low priorities get their share while higher ones keep coming. `'rotate'` (default, the same as
+   * `{ rotate: 4 }`) keeps every fourth slot of a queue for a lower priority than the highest that waits,
+   * every sixteenth for the next lower, and so on. `'strict'` always takes the highest priority.
+   *
    */
   fairness?: 'rotate' | 'strict' | { rotate: number } | undefined
   /**
-   * Jobs are dead after so many failures in this worker, even if their own limit (`retry.failures`) is
+   * Jobs are dead after this many failures in this worker, even if their own limit (`retry.failures`) is
    * higher. Default: the limit of each job.
+   *
    */
   failures?: number | undefined
   /** How long `stop` waits for handlers before their jobs go to other workers. Default 25 s; 0: not at all. */
@@ -67,7 +69,7 @@ export interface WorkerSetup {
   readonly served: ServedQueues
   readonly queueCaps: QueueCaps
   readonly concurrency: number
-  /** Every so many slots one is for a lower priority; null: never. */
+  /** One slot in this many is for a lower priority; null: never. */
   readonly ratio: number | null
   /** Null: the limit of each job. */
   readonly failures: number | null
@@ -78,7 +80,7 @@ export interface WorkerSetup {
   readonly fallbackPollMs: number
 }
 
-/** What can be checked before there are handlers, so that the faulty call itself throws. */
+/** What can be checked before there are handlers, so that the invalid call itself throws. */
 export interface CheckedWorkerOptions {
   readonly queues: readonly string[] | null
   /** By name or pattern, as the caller wrote it. */
@@ -100,7 +102,7 @@ const DEFAULT_AHEAD = 2_000
 const DEFAULT_RATIO = 4
 const MAX_RATIO = 1_000
 const QUEUES_CURE =
-  "pass 'all', a list as ['mail', 'tenant-*'], in which * stands for any text, or caps as { mail: 5 }"
+  "pass 'all', an array such as ['mail', 'tenant-*'], in which * matches any string, or caps such as { mail: 5 }"
 const OPTIONS = [
   'queues',
   'concurrency',
@@ -204,13 +206,13 @@ function ratioOf(fairness: WorkerOptions['fairness'] = 'rotate'): number | null 
   throw new InvalidOptionError(
     'fairness.rotate',
     rotate,
-    `every so many slots one is for a lower priority. Pass a whole number from 2 to ${MAX_RATIO}.`,
+    `one slot in this many is for a lower priority. Pass an integer from 2 to ${MAX_RATIO}.`,
   )
 }
 
 function checkPositiveInteger(option: string, value: unknown): number {
   if (typeof value === 'number' && Number.isInteger(value) && value > 0) return value
-  throw new InvalidOptionError(option, value, 'pass a whole number from 1 up')
+  throw new InvalidOptionError(option, value, 'pass an integer of at least 1')
 }
 
 function isArray(queues: NonNullable<WorkerOptions['queues']>): queues is readonly string[] {

@@ -4,10 +4,11 @@ import { stopping } from '../core/async/closing.ts'
 import { outlivesTerminal } from './hangup.ts'
 
 /**
- * A signal that aborts when the process is asked to end: by SIGTERM or SIGINT, by SIGHUP when its terminal
- * is closed (not under `nohup`), by SIGUSR2 when nodemon restarts it. Pass it to `worker.run`, which then
- * stops in order. A second signal after more than a second ends the process at once. Within that second it
- * counts as the same request: a terminal and npm both send one.
+ * A signal that aborts when the process is asked to end: by SIGTERM or SIGINT, by SIGHUP when its
+ * terminal is closed (not under `nohup`), by SIGUSR2 when nodemon restarts it. Pass it to
+ * `worker.run`, which then stops gracefully. A second signal after more than a second ends the
+ * process at once. Within that second it counts as the same request: a terminal and npm both send
+ * one.
  *
  * If the program itself listens for SIGHUP or SIGUSR2, these are left to it. After either of them the
  * process ends by that signal, as it would without Millrace.
@@ -49,7 +50,6 @@ export function shutdownSignal(): AbortSignal {
 }
 
 const SIGNALS: readonly NodeJS.Signals[] = ['SIGTERM', 'SIGINT', 'SIGHUP', 'SIGUSR2']
-// In milliseconds.
 const REPEAT_WINDOW_MS = 1_000
 const LINGER_MS = 5_000
 // Shared with other copies of this package.

@@ -3,9 +3,9 @@ import { notice } from '../core/contracts/telemetry.ts'
 import type { Origin } from '../core/contracts/telemetry.ts'
 
 /**
- * Reports failures that repeat without flooding the log: while a database is away, four loops of every
- * worker fail each second. The first failure is reported at once, then one every ten seconds, with the number
- * of those left out.
+ * Reports failures that repeat without flooding the log: while a database is down, four loops of
+ * every worker fail each second. The first failure is reported at once, then one every ten seconds,
+ * with the number of those left out.
  */
 export interface Warnings {
   /** A listener that reports failures with this message, again after `quietMs` at the earliest. */
@@ -40,7 +40,7 @@ export function createWarnings({ worker, origin, clock }: WarningsOptions): Warn
   }
 }
 
-/** A listener for each kind, made when it is first needed. */
+/** A listener for each kind, created when it is first needed. */
 export function forEachKind(
   create: (kind: string) => (error: unknown) => void,
 ): (kind: string, error: unknown) => void {

@@ -10,7 +10,7 @@ import type { Producer } from '../jobs/enqueue/producer.ts'
 import type { EnqueueResult } from '../jobs/job.ts'
 import type { QueueSettings } from '../queues/queue-settings.ts'
 
-/** What a worker needs of the client that it belongs to. */
+/** What a worker needs from the client that it belongs to. */
 export interface WorkerContext {
   readonly executor: Executor
   readonly notifier: Notifier
@@ -30,7 +30,7 @@ export interface WorkerContext {
   /** Inserts jobs in a transaction. */
   readonly writeJobs: (runner: Runner, jobs: readonly NewJob[]) => Promise<readonly EnqueueResult[]>
   readonly writeJob: (runner: Runner, job: NewJob) => Promise<EnqueueResult>
-  /** Gives offsets to events in streams that have no reader. */
+  /** Assigns offsets to events in streams that have no reader. */
   readonly sequenceStreams: (isStopped: () => boolean) => Promise<void>
   /** A producer that writes in a transaction. */
   readonly producerOn: (transaction: Queryable) => Producer
@@ -38,7 +38,7 @@ export interface WorkerContext {
   readonly isStepped?: true
 }
 
-/** The name of a worker: people can read it, and no two workers have the same. */
+/** The name of a worker: human-readable and unique. */
 export function workerId(random: string): string {
   return `${hostname()}:${process.pid}:${random}`
 }

@@ -34,24 +34,27 @@ import { createStepStore } from './steps/step-store.ts'
  *   run/     calls the handler of each
  *   settle/  writes what became of it
  *
- * Beside them lease/ renews the leases of the jobs that are here and watches for cancels, and
+ * Alongside them, lease/ renews the leases of the jobs that are here and watches for cancels, and
  * maintenance/ does what any worker does for all. Each of them has a connection of its own, so that
  * none waits for another.
  */
 export interface RunningWorker {
   /** Claims no more jobs, gives the handlers `graceMs` to end, and hands the other jobs back. */
   stop(graceMs: number): Promise<void>
-  /** Ends the grace period of a `stop` under way. */
+  /** Ends the grace period of a `stop` in progress. */
   stopNow(): void
   /** For a stepped worker: runs a job that was claimed in its name. Resolves when the run is recorded. */
   runClaimed(row: ClaimedRow): Promise<void>
   readonly running: readonly JobAtWork[]
 }
 
-// How long the leases of a claim are looked for whose answer was lost.
+// How long to search for the leases of a claim whose response was lost.
 const LOST_CLAIM_SEARCH_MS = 60_000
 
-/** Makes the parts of a worker and starts them. A part may call those made before it, never one made later. */
+/**
+ * Creates the parts of a worker and starts them. A part may call those created before it, never one
+ * created later.
+ */
 export function startWorker(id: string, setup: WorkerSetup, context: WorkerContext): RunningWorker {
   const { executor, notifier, queueSettings, hintUntil, clockJumps } = context
   const { clock, events } = executor
@@ -127,7 +130,7 @@ export function startWorker(id: string, setup: WorkerSetup, context: WorkerConte
     tracked,
     isListening: () => notifier.isListening,
     checkLeases: leases.check,
-    onFailure: warn.of('cancels could not be looked for'),
+    onFailure: warn.of('the check for cancels failed'),
   })
   const stallReports = createStallReports({
     ...shared,
@@ -193,7 +196,7 @@ export function startWorker(id: string, setup: WorkerSetup, context: WorkerConte
 
   // What comes from outside.
   const unwatch = queueSettings.watch({
-    // Claims wait for this answer, and it must not wait for maintenance.
+    // Claims wait for this result, and it must not wait for maintenance.
     runner: executor.lane('claim'),
     notifier,
     onChange() {
@@ -217,14 +220,14 @@ export function startWorker(id: string, setup: WorkerSetup, context: WorkerConte
 
   async function allEnded(): Promise<void> {
     await Promise.all([claiming, directStarts.idle()])
-    // The next claim would look for them, and there is none.
-    await lostClaims.returnAll().catch(warn.of('a lost claim could not be looked for'))
+    // The next claim would search for them, and there is none.
+    await lostClaims.returnAll().catch(warn.of('the search for a lost claim failed'))
     await runs.ended()
   }
 
   return {
     async stop(graceMs) {
-      // Take nothing new. Jobs that wait for a slot go back, and running handlers are told.
+      // Take nothing new. Jobs that wait for a slot go back, and running handlers are notified.
       stopClaimHints()
       withdrawOffer()
       claimLoop.stop()
@@ -240,7 +243,7 @@ export function startWorker(id: string, setup: WorkerSetup, context: WorkerConte
       runs.releaseAll()
       force.abort()
       await ended
-      // Until here leases were renewed, cancels heard and outcomes written.
+      // Until here leases were renewed, cancels received and outcomes written.
       stopHints()
       for (const part of [leases, maintenance, progress, ...background]) part.stop()
       await unwatch()

@@ -23,7 +23,7 @@ describe.each(ENVIRONMENTS)('%s', (_environment, open) => {
     expect(linesOf(await mill.drain(handlers))).toEqual(['10 busy completed'])
   })
 
-  test('over a time it follows retries and delays, each at its instant', async () => {
+  test('over a duration it follows retries and delays, each at its due time', async () => {
     await using mill = await open()
     await mill.enqueueMany(welcome, ['busy', 'broken'])
     expect(linesOf(await mill.drain(handlers, { for: '2d' }))).toEqual([
@@ -111,7 +111,7 @@ describe.each(ENVIRONMENTS)('%s', (_environment, open) => {
     expect(await ended).toMatchObject({ state: 'completed' })
   })
 
-  test('a running handler times out when the clock moves, and hears of a cancel', async () => {
+  test('a running handler times out when the clock moves, and is notified of a cancel', async () => {
     await using mill = await open()
     await mill.enqueue(remind, 'slow', { timeout: '1h' })
     await mill.enqueue(remind, 'unwanted')
@@ -140,7 +140,7 @@ describe.each(ENVIRONMENTS)('%s', (_environment, open) => {
     await expect(mill.drain(handlers, { for: '1w', limit: 3 })).rejects.toThrow('Schedule "tick"')
   })
 
-  test('a second drain is refused, and a reset ends one that hangs in a transaction', async () => {
+  test('a second drain is rejected, and a reset ends one that hangs in a transaction', async () => {
     await using mill = await open()
     using held = gate()
     await mill.enqueue(remind, 'ada')
@@ -164,7 +164,7 @@ test('a job that another session has locked is named, and runs once it is free',
   await other.connect()
   onTestFinished(() => other.end())
   await other.query(`begin; select from ${mill.schema}.ready for update`)
-  await expect(mill.drain(handlers)).rejects.toThrow(`cannot go on with job ${id}`)
+  await expect(mill.drain(handlers)).rejects.toThrow(`cannot continue with job ${id}`)
   await other.query('rollback')
   expect(await mill.drain(handlers)).toMatchObject([{ id, run: 1 }])
 })

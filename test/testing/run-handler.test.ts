@@ -78,7 +78,7 @@ test('a transaction, a missing handler and a bad count fail the test, not the ru
   const writing = defineHandlers().handle(remind, (_name, run) => run.transaction(async () => {}))
   await expect(runHandler(writing, remind, 'ada')).rejects.toThrow('needs a database')
   await expect(runHandler(writing, welcome, 'ada')).rejects.toThrow(UnknownKindError)
-  await expect(runHandler(handlers, welcome, 'ada', { failures: -1 })).rejects.toThrow('from 0 up')
+  await expect(runHandler(handlers, welcome, 'ada', { failures: -1 })).rejects.toThrow('at least 0')
 })
 
 test('middleware runs as in a worker, with and without a database', async () => {

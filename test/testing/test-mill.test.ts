@@ -89,7 +89,7 @@ test('assertions match a part of the input, see only pending jobs, and say what 
   await expect(mill.assertEnqueued(ship)).rejects.toThrow('none of this kind')
 })
 
-test('enqueued answers more than a page, in order, and a spy sees the call', async () => {
+test('enqueued returns more than a page, in order, and a spy sees the call', async () => {
   await using mill = await testMill()
   const spy = vi.spyOn(mill, 'enqueueMany')
   const names = Array.from({ length: 1_100 }, (_, index) => String(index))
@@ -98,7 +98,7 @@ test('enqueued answers more than a page, in order, and a spy sees the call', asy
   expect(spy).toHaveBeenCalledOnce()
 })
 
-test.each([1, 2])('a table that a handler made is gone for the next test: %i', async () => {
+test.each([1, 2])('a table that a handler created is gone for the next test: %i', async () => {
   await using mill = await testMill()
   await mill.enqueue(remind, 'ada')
   const creating = defineHandlers().handle(remind, (_name, run) =>
@@ -161,15 +161,15 @@ test('ids have the time of the test, and none of its future stays behind', async
   expect(timeOfId(makeId(Date.now()))).toBeLessThanOrEqual(Date.now())
 })
 
-test('bad arguments are refused with their cure', async () => {
+test('invalid arguments are rejected, and the error says how to fix them', async () => {
   // @ts-expect-error -- each test gets a schema
   await expect(testMill({ schema: 'millrace' })).rejects.toThrow('no such option')
   await expect(testMill({ now: new Date('never') })).rejects.toThrow('the Date is invalid')
   await using mill = await testMill({ now })
   expect(() => mill.advance(afterMinutes(-1))).toThrow('cannot go back')
   await expect(mill.drain([])).rejects.toThrow('defineHandlers()')
-  await expect(mill.drain(handlers, { limit: 0 })).rejects.toThrow('from 1 up')
-  // @ts-expect-error -- a name is no kind
+  await expect(mill.drain(handlers, { limit: 0 })).rejects.toThrow('at least 1')
+  // @ts-expect-error -- a name is not a kind
   await expect(mill.assertNotEnqueued('welcom')).rejects.toThrow('defineJob()')
   // @ts-expect-error -- no such type
   await expect(mill.leaks({ ignore: ['jobs'] })).rejects.toThrow('pending, running')

@@ -31,7 +31,7 @@ const handlers = defineHandlers()
 const stubs = defineHandlers().handle(invoice, () => 'a.pdf')
 
 describe.each(ENVIRONMENTS)('%s', (_environment, open) => {
-  test('a child answers from a stub, a signal is sent, and time moves over a sleep', async () => {
+  test('a stub returns the result of a child, a signal is sent, and time moves over a sleep', async () => {
     await using mill = await open()
     const { id } = await mill.enqueue(order)
     expect(await mill.drain(handlers, { stubs })).toMatchObject([
@@ -69,7 +69,7 @@ describe.each(ENVIRONMENTS)('%s', (_environment, open) => {
   })
 })
 
-test('runHandler runs the steps up to the first wait, and refuses children', async () => {
+test('runHandler runs the steps up to the first wait, and rejects children', async () => {
   const sleeping = defineHandlers().handle(invoice, async (_input, run) => {
     run.note(await run.step('print', () => 'printed'))
     await run.sleep('dry', '1m')

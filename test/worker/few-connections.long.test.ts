@@ -38,8 +38,8 @@ test.each([1, 2, 3, 4, 5, 6, 7, 8, 9, 10])(
     await worker.start()
     const enqueued = await bench.mill.enqueueMany(charge, numbers)
     for (const { id } of enqueued) await bench.mill.jobs.wait(charge, id, { timeout: '30s' })
-    expect({ asked: JOBS, calls, records: await records(bench) }).toEqual({
-      asked: JOBS,
+    expect({ enqueued: JOBS, calls, records: await records(bench) }).toEqual({
+      enqueued: JOBS,
       calls: JOBS,
       records: JOBS,
     })
@@ -53,7 +53,7 @@ test.each([
     ['claim', 'maintenance'],
   ],
   [
-    'and all are lost to others but that of enqueues',
+    'and all are lost to others except that of enqueues',
     ['claim', 'maintenance', 'renew', 'settle', 'listen'],
   ],
 ])('when the server runs out of connections, no run loses its record: %s', async (_, lost) => {

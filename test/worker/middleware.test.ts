@@ -65,7 +65,7 @@ test('middleware of the worker, the list and the handler nest in this order, aro
   expect(seen.join(' ')).toBe('list own eve /own /list')
 })
 
-test('without middleware the worker gets the very function of the application', () => {
+test('without middleware the worker gets the handler function itself', () => {
   const handler = vi.fn<() => string>()
   const list = defineHandlers({ middleware: [] }).handle(greet, handler)
   expect(handledKindsOf(list).get('greet')?.handler).toBe(handler)
@@ -188,14 +188,14 @@ test('messages of an outbox keep their order when middleware pauses them', async
 })
 
 test.each([[pauseOnce], [[undefined]], [null], ['sentry']])(
-  'middleware %o is refused at once',
+  'middleware %o is rejected at once',
   async (middleware) => {
     await using bench = await setup()
     const options = Object({ middleware })
-    expect(() => bench.mill.worker(options)).toThrow('pass a list of functions')
-    expect(() => defineHandlers(options)).toThrow('pass a list of functions')
+    expect(() => bench.mill.worker(options)).toThrow('pass an array of functions')
+    expect(() => defineHandlers(options)).toThrow('pass an array of functions')
     expect(() => defineHandlers().handle(greet, String, options)).toThrow(
-      'pass a list of functions',
+      'pass an array of functions',
     )
   },
 )

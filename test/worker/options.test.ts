@@ -13,13 +13,13 @@ const INVALID: readonly (readonly [string, WorkerOptions])[] = [
   ['poll', { poll: '31s' }],
 ]
 
-test.each(INVALID)('a worker refuses %s: %o', (option, options) => {
+test.each(INVALID)('a worker rejects %s: %o', (option, options) => {
   expect(() => checkWorkerOptions(options)).toThrow(
     expect.objectContaining({ code: 'INVALID_OPTION', option }),
   )
 })
 
-test('queues with a cap and queues without one can be given together', () => {
+test('queues with a cap and queues without one can be passed together', () => {
   const { queues, queueCaps } = checkWorkerOptions({
     queues: { mail: 5, default: Number.POSITIVE_INFINITY },
   })

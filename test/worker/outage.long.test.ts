@@ -17,7 +17,7 @@ const visit = defineJob('visit', {
   retry: { failures: 3, backoff: { type: 'fixed', base: 50 } },
 })
 
-test('when all server processes are ended under load again and again, the worker goes on and every job runs once', async () => {
+test('when all server processes are ended under load again and again, the worker continues and every job runs once', async () => {
   await using bench = await setup()
   const { mill, sql, schema } = bench
   const ran = new Map<number, number>()
@@ -139,7 +139,7 @@ function withShortTimeout(engine: Engine): Engine {
 }
 
 const OUTAGE_MS = 10_000
-// The line of the replay says two seconds; the rest is for a machine that has other things to do.
+// The target is two seconds; the rest allows for a busy machine.
 const MAX_RESUME_MS = 2_000 + 3_000
 
 /** A session that reads the tables of a server of its own. */

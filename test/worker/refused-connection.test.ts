@@ -34,7 +34,7 @@ test.each(['53300', 'XX000', '58000'])(
 )
 
 test.each(['53300', 'XX000', '58000'])(
-  'an enqueue whose connection is refused with %s is repeated',
+  'an enqueue whose connection is refused with %s is retried',
   async (code) => {
     let refusals = 0
     const refuse = (): Buffer | undefined => (refusals-- > 0 ? refusal(FULL, code) : undefined)

@@ -24,7 +24,7 @@ const visit = defineJob('visit', {
   retry: { failures: 1 },
 })
 
-test('a job that runs longer than the grace is released then, without a failure, and keeps its place', async () => {
+test('a job that runs longer than the grace is released then, without a failure, and keeps its position', async () => {
   await using bench = await manualSetup()
   const { mill, sql, clock, schema } = bench
   using runs = gate()
@@ -57,7 +57,7 @@ test('a job that runs longer than the grace is released then, without a failure,
   expect(await collect(mill.jobs.journal(id))).toMatchObject([
     { outcome: 'released', run: 1, worker: worker.id, note: 'reached page 7' },
   ])
-  // Its return is void.
+  // Its result is ignored.
   runs.open()
   const next = mill.worker().handle(visit, () => 'of the next')
   await next.start()
@@ -68,7 +68,7 @@ test('a job that runs longer than the grace is released then, without a failure,
 
 test.each<[when: string, stop: (worker: Worker, clock: ManualClock) => Promise<unknown>]>([
   [
-    'before a platform kills its process, 30 seconds after it asked',
+    'before a platform kills its process, 30 seconds after the signal',
     async (worker, clock) => {
       const stopped = worker.stop()
       clock.advance(25_000)
@@ -136,7 +136,7 @@ test.each<[string, (run: Run) => unknown]>([
   },
 )
 
-test('a library that is given the signal releases its run by itself', async () => {
+test('a library that receives the signal releases its run by itself', async () => {
   await using bench = await setup()
   const { mill } = bench
   let hasStarted = false
@@ -178,7 +178,7 @@ test('a worker claims nothing after its stop, and jobs of a claim in progress go
   const blocker = await bench.session()
   await blocker.query('begin')
   await blocker.query('lock table leases in share row exclusive mode')
-  // In bulk, since a resting worker would start a single one as it is written.
+  // In bulk, since an idle worker would start a single one as it is written.
   const [enqueued] = await mill.enqueueMany(visit, ['x'])
   const id = enqueued?.id ?? ''
   const claiming = `select from pg_stat_activity

@@ -145,7 +145,7 @@ test('at the end of the grace period signals abort; an at-most-once job is dead,
 
 test.each([
   ['stops after its current step', undefined, 'pending', ['pay']],
-  ['goes on if it must not be repeated', 1, 'completed', ['pay', 'ship']],
+  ['continues if it must not be repeated', 1, 'completed', ['pay', 'ship']],
 ])("with 'after-grace' a workflow %s", async (_title, crashes, state, steps) => {
   await using bench = await manualSetup()
   const { mill, sql } = bench
@@ -167,7 +167,7 @@ test.each([
   expect(await mill.jobs.get(id)).toMatchObject({ state, failures: 0 })
 })
 
-test('closing the client ends an at-most-once job that was claimed by hand; release() does not', async () => {
+test('closing the client ends an at-most-once job that was claimed manually; release() does not', async () => {
   await using bench = await manualSetup()
   const { mill, sql } = bench
   await mill.enqueueMany(charge, [undefined, undefined])
@@ -178,7 +178,7 @@ test('closing the client ends an at-most-once job that was claimed by hand; rele
   expect(rows).toEqual([{ state: 'pending' }, { state: 'dead' }])
 })
 
-test('an unknown abort mode is refused, with the valid ones', async () => {
+test('an unknown abort mode is rejected, with the valid ones', async () => {
   await using bench = await manualSetup()
   const message = /later.*'at-stop' or 'after-grace'/
   // @ts-expect-error -- as from JavaScript

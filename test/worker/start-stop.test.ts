@@ -52,7 +52,7 @@ test('a second start changes nothing', async () => {
   expect(max).toBeLessThanOrEqual(2)
 })
 
-test('ten rounds on ten workers lose nothing, double nothing, and leave nothing behind', async () => {
+test('ten rounds on ten workers lose nothing, duplicate nothing, and leave nothing behind', async () => {
   const database = await databaseOfFile()
   await endKeptClients()
   const before = resources()
@@ -175,7 +175,9 @@ test('a client with a worker that fails to stop still ends all its connections, 
   await expect(bench.close()).rejects.toThrow('it does not stop')
 })
 
-/** What keeps this process busy, by kind, but for the timers and pipes of the test runner itself. */
+/**
+ * What keeps this process busy, by kind, except for the timers and pipes of the test runner itself.
+ */
 function resources(): Readonly<Record<string, number>> {
   const counts: Record<string, number> = {}
   for (const kind of process.getActiveResourcesInfo()) {

@@ -1,7 +1,7 @@
 import { MillraceError } from '../../errors.ts'
 import type { RunReport } from '../reports.ts'
 
-/** `drain()` cannot finish: jobs go on for ever, or another session keeps it from its next step. */
+/** `drain()` cannot finish: the jobs never end, or another session blocks its next action. */
 export class DrainError extends MillraceError {
   readonly code = 'DRAIN_FAILED'
   /** The runs until then. */

@@ -26,12 +26,12 @@ interface Plan {
 }
 
 const DEFAULT_LIMIT = 1_000
-// A step whose row is locked is tried so often, so many real milliseconds apart.
+// An action whose row is locked is retried. The delay is in real time.
 const MAX_ATTEMPTS = 100
 const RETRY_DELAY_MS = 20
 
 /**
- * Does what a worker's loops do side by side, but one step after another: see ADR 24. The runs
+ * Does what a worker's loops do concurrently, but one action at a time: see ADR 24. The runs
  * themselves are those of an ordinary worker.
  */
 export async function drain(
@@ -43,7 +43,7 @@ export async function drain(
   const { for: duration = 0, limit = DEFAULT_LIMIT } = options
   const until = test.clock.now() + milliseconds('for', duration, { zero: true })
   if (!Number.isInteger(limit) || limit < 1) {
-    throw new InvalidOptionError('limit', limit, 'pass a whole number from 1 up.')
+    throw new InvalidOptionError('limit', limit, 'pass an integer of at least 1.')
   }
   const kinds = new Map([
     ...handledKindsIn(handlers, options.middleware),
@@ -114,12 +114,12 @@ function limitText(
     type === 'fire'
       ? `Schedule "${subject}" is due next`
       : `The last run was of kind "${runs.at(-1)?.kind}"`
-  return `drain() has reached its limit of ${limit}, and more is due. ${last}. If that is no endless loop, pass a higher limit.`
+  return `drain() has reached its limit of ${limit}, and more is due. ${last}. If this is not an infinite loop, pass a higher limit.`
 }
 
 function lockedText({ type, subject }: DrainAction): string {
   const what = type === 'fire' ? `schedule "${subject}"` : `job ${subject}`
-  return `drain() cannot go on with ${what}. Probably an open transaction has locked it: commit or roll back before drain().`
+  return `drain() cannot continue with ${what}. Probably an open transaction has locked it: commit or roll back before drain().`
 }
 
 function unrecordedText({ run, job_id: id, kind }: ClaimedRow): string {

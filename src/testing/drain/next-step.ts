@@ -20,7 +20,7 @@ export interface DrainAction {
 
 /**
  * The only place that decides whether a drain has anything left to do, and what comes first. Work
- * of a new type needs a branch in the statement, and an entry in `steps.ts`.
+ * of a new type needs a branch in the statement, and an entry in `actions.ts`.
  */
 export async function nextAction(
   runner: Runner,
@@ -38,7 +38,7 @@ const firstJob = (condition: string): string => `
     limit 1`
 
 // `firsts` reads one job of each queue and priority from the index. At one instant runs come last,
-// since the other steps may make a job due that goes before them.
+// since the other actions may make a job due that goes before them.
 const soonestStep: Statement<{ kinds: string }, DrainAction> = unlistedStatement(
   'soonest_step',
   `

@@ -16,8 +16,8 @@ interface RecordRow extends Pick<RunReport, 'outcome' | 'note'> {
   readonly attachment: string | null
 }
 
-// The notification is for a `jobs.wait` from before the drain. The worker has not heard of it, and
-// it does not poll while the clock stands still.
+// The notification is for a `jobs.wait` from before the drain. The worker does not know of that
+// wait, and it does not poll while the clock is frozen.
 const recordOfRun: Statement<{ id: string; run: number }, RecordRow> = unlistedStatement(
   'record_of_run',
   `

@@ -18,7 +18,9 @@ import type { DrainAction } from './next-step.ts'
 import { createRelatives } from '../../jobs/workflow/relatives.ts'
 import { wakeSuspended } from '../../jobs/workflow/wake.ts'
 
-/** Takes a step with the worker's own code. False: nothing changed, because a row is locked. */
+/**
+ * Performs an action with the worker's own code. False: nothing changed, because a row is locked.
+ */
 export type DrainActions = Readonly<
   Record<DrainAction['type'], (action: DrainAction) => Promise<boolean>>
 >
@@ -48,7 +50,7 @@ export function createDrainActions({
   const workflows = { ...shared, runner: lane, isStopped: () => false }
   let last: DrainAction | undefined
 
-  /** A step that comes twice in a row has changed nothing. */
+  /** An action that comes twice in a row has changed nothing. */
   function isNew(action: DrainAction): boolean {
     const before = last
     last = action
@@ -92,7 +94,7 @@ export function createDrainActions({
       return (await firePlain([fire], lane, firing)).length > 0
     },
     async run({ detail: queue }) {
-      // A new claimer has no scan positions, so it passes over no job.
+      // A new claimer has no scan positions, so it skips no job.
       const { jobs } = await createClaimer({
         ...shared,
         lostClaims,

@@ -4,7 +4,7 @@ import type { TestNamespace } from './test-namespace.ts'
 
 const SCHEMA = 'millrace'
 
-// Handlers may have made tables with `run.transaction`.
+// Handlers may have created tables with `run.transaction`.
 const DROP_OTHER_SCHEMAS = `
 do $$
 declare other name;
@@ -19,7 +19,7 @@ end $$`
 
 // An idle session reports its statistics after 10 s, and that timer would keep the process alive.
 // PostgreSQL has one timer, which it never clears, but moves for an earlier timeout. This timeout
-// cannot strike: timers do not fire while the embedded database works.
+// never triggers: timers do not fire while the embedded database is busy.
 const END_TIMER = 'set local statement_timeout = 1; select pg_stat_force_next_flush()'
 
 const idle: TestNamespace[] = []

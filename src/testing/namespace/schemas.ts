@@ -21,9 +21,9 @@ end as is_taken`
 const READ_COMMENT = `select obj_description(oid, 'pg_namespace') as comment from pg_namespace where nspname = $1::text`
 
 /**
- * Takes the first schema `millrace_test_<n>` that no test uses, in any process. Schemas stay for
- * later tests, because migrations are slow. A lock of the session says that one is in use, so a
- * killed process frees its schema.
+ * Acquires the first schema `millrace_test_<n>` that no test uses, in any process. Schemas stay for
+ * later tests, because migrations are slow. A session-level lock marks one as in use, so a killed
+ * process frees its schema.
  */
 export async function acquireSchema(database: Database): Promise<TestNamespace> {
   const engine = await createEngine(database)
@@ -62,7 +62,10 @@ async function tryAcquire(session: Session, number: number): Promise<boolean> {
   }
 }
 
-/** Creates or empties the schema. False: the application has made one of this name, which stays as it is. */
+/**
+ * Creates or empties the schema. False: the application has created one of this name, which stays
+ * as it is.
+ */
 async function prepare(session: Session, schema: string): Promise<boolean> {
   const [found] = await session.query({ name: 'test_schema', text: READ_COMMENT, values: [schema] })
   if (found === undefined) {

@@ -7,7 +7,7 @@ export interface TestNamespace {
   readonly engine: Engine
   readonly schema: string
   empty(): Promise<void>
-  /** Leaves it to the next test. */
+  /** Frees it for the next test. */
   release(): Promise<void>
 }
 

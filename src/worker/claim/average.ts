@@ -1,6 +1,6 @@
 /**
- * The mean of the first values, then a moving average. The numbers are members and not variables of a
- * closure, because V8 allocates a new object each time such a variable changes.
+ * The mean of the first values, then a moving average. The numbers are fields and not variables of
+ * a closure, because V8 allocates a new object each time such a variable changes.
  */
 export class Average {
   value = 0

@@ -34,7 +34,8 @@ export interface CapsOptions {
 }
 
 const NO_CAPS: readonly Cap[] = []
-// A pattern with a limit may match ever new queues. Beyond this number those without jobs are forgotten.
+// A pattern with a limit may match an unbounded number of queues. Beyond this number those without
+// jobs are evicted.
 const MAX_QUEUES = 200
 
 export function createCaps({ kinds, queueCaps, ahead }: CapsOptions): Caps {
@@ -81,7 +82,10 @@ export function createCaps({ kinds, queueCaps, ahead }: CapsOptions): Caps {
   }
 }
 
-/** How many more jobs to claim. The worker claims again when half of the waiting jobs have begun, not after each. */
+/**
+ * How many more jobs to claim. The worker claims again when half of the waiting jobs have started,
+ * not after each.
+ */
 export function roomOf(slots: number, taken: number, maxWaiting: number): number {
   const waiting = taken - slots
   return waiting > 0 && waiting * 2 > maxWaiting ? 0 : Math.max(0, maxWaiting - waiting)

@@ -149,7 +149,7 @@ class Claimed implements ClaimedRow {
 
 type OwnValues = Pick<ClaimedRow, 'job_id' | 'due_at' | 'payload' | 'decoded' | 'options'>
 
-/** Whether the payload or the carry was too long for the claim. It is read when the run begins. */
+/** Whether the payload or the carry was too long for the claim. It is read when the run starts. */
 export function isCutShort({ payload, carry }: ClaimedRow): boolean {
   return payload === APART || carry === APART
 }
@@ -164,8 +164,8 @@ interface ClaimInfo {
   readonly meanLength: number
 }
 
-// Both functions list the members in the same order. With a spread V8 would give the objects different
-// shapes, and reading thousands of them would be slower.
+// Both functions list the fields in the same order. With a spread V8 would give the objects
+// different shapes, and reading thousands of them would be slower.
 function sharedOf(
   { kind, queue, priority, lease_ms }: ClaimDefaults,
   { now, claim, meanLength }: ClaimInfo,
@@ -191,7 +191,7 @@ function sharedFrom(
   return { kind, queue, priority, lease_ms: leaseMs, now, claim, meanLength, run, failures, carry }
 }
 
-/** Either the texts of the payloads, or all of them decoded. */
+/** Either the payloads as JSON strings, or all of them decoded. */
 interface Payloads {
   readonly texts: readonly string[]
   readonly values: readonly unknown[]
@@ -212,9 +212,9 @@ function parsePayloads({ ids, body_ids: payloadIds, payloads }: ClaimResponse): 
 const MAX_BATCH_DECODE_LENGTH = 250_000
 
 /**
- * Decodes short payloads in one call, which takes a third of the time of one call for each. Returns null if
- * they are too long, or if one is no valid JSON. Then each run decodes its own, and only that one job
- * fails.
+ * Decodes short payloads in one call, which takes a third of the time of one call for each. Returns
+ * null if they are too long, or if one is not valid JSON. Then each run decodes its own, and only
+ * that one job fails.
  */
 function decodeBatch(payloads: string | null): readonly unknown[] | null {
   if (payloads === null || payloads.length > MAX_BATCH_DECODE_LENGTH) return null
@@ -235,6 +235,6 @@ function inBrackets(items: string | null): string | null {
 
 /** The only cast: here the JSON of our own statement comes in. */
 function parseArray<Row>(text: string | null): readonly Row[] {
-  // oxlint-disable-next-line typescript/no-unsafe-type-assertion -- made by our own statement
+  // oxlint-disable-next-line typescript/no-unsafe-type-assertion -- produced by our own statement
   return text === null ? [] : (decodeJson(text) as readonly Row[])
 }

@@ -31,7 +31,7 @@ export interface ClaimLoopOptions {
   readonly claimer: Claimer
   readonly slots: Slots
   readonly wakeup: Wakeup
-  /** Gets the queues of notifications: the next scan begins before the new job. */
+  /** Receives the queues of notifications: the next scan starts before the new job. */
   readonly positions: Pick<ScanPositions, 'lowerQueue'>
   readonly served: Pick<ServedQueues, 'has' | 'names'>
   readonly replicas: Replicas
@@ -41,21 +41,21 @@ export interface ClaimLoopOptions {
   readonly isBehind: () => boolean
   /** Called before the next claim, whose size depends on these jobs. */
   readonly onClaimed: (rows: readonly ClaimedRow[], truncatedAfter?: number) => void
-  /** Gets the duration of each claim, in milliseconds. */
+  /** Receives the duration of each claim, in milliseconds. */
   readonly onDuration?: (ms: number) => void
   /** Runs the jobs, whose slots are taken already. After `stop` it returns them to their queues. */
   readonly take: (rows: readonly ClaimedRow[]) => void
   readonly onFailure: (error: unknown) => void
 }
 
-// In milliseconds. If a job is due but another session has locked it, the worker tries again soon, and then
-// less and less often.
+// If a job is due but another session has locked it, the worker tries again soon, and then less and
+// less often.
 const MIN_RETRY_DELAY_MS = 5
 const MAX_RETRY_DELAY_MS = 1_000
 const INITIAL_FAILURE_DELAY_MS = 100
-// The loop sleeps longer than this only if a rescan began after the last claim.
+// The loop sleeps longer than this only if a rescan started after the last claim.
 const MAX_SLEEP_WITHOUT_RESCAN_MS = 1_000
-// For so long the time of the next job is not read again after a claim that took the jobs it was told of.
+// How long the next due time stays cached after a claim that took the announced jobs.
 const NEXT_DUE_TTL_MS = 1_000
 // Only a claim moves the scan positions of a queue past the jobs that other workers have taken.
 const CLAIM_ALL_INTERVAL_MS = 10_000
@@ -76,7 +76,7 @@ export function createClaimLoop(options: ClaimLoopOptions): ClaimLoop {
     | { readonly dueAt: number; readonly readAt: number; readonly isCapped: boolean }
     | undefined
   let claimedAllAt = Number.NEGATIVE_INFINITY
-  // A rescan began after the last claim. Only a claim moves the scan positions past a job.
+  // A rescan started after the last claim. Only a claim moves the scan positions past a job.
   let isRescanned = false
 
   async function run(): Promise<void> {
@@ -165,7 +165,8 @@ export function createClaimLoop(options: ClaimLoopOptions): ClaimLoop {
 
   /**
    * Takes the slots of the jobs and starts them. If another claim follows at once, the jobs start only after
-   * it was sent, in a `setImmediate`. So the server is working while the runs are made.
+   * it was sent, in a `setImmediate`. So the server is working while the runs are created.
+   *
    */
   function take({ jobs, hasMore, truncatedAfter }: Claim): void {
     startJobs()
@@ -188,8 +189,8 @@ export function createClaimLoop(options: ClaimLoopOptions): ClaimLoop {
   }
 
   async function untilNextDue(): Promise<number> {
-    // Checked again, because the room for jobs that wait for a slot may be gone since the claim. Without
-    // room no queue is asked, and the loop must wake when a slot is freed.
+    // Checked again, because the room for jobs that wait for a slot may be gone since the claim.
+    // Without room no queue is queried, and the loop must wake when a slot is freed.
     wakeup.isFull = slots.free() === 0
     const isCapped = slots.caps.watchFull() || wakeup.isFull
     const readAt = clock.elapsed()

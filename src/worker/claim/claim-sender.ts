@@ -9,7 +9,10 @@ import { probeParams } from './probe-params.ts'
 import type { ClaimPlan, ProbeSpace } from './probes.ts'
 import { inOrder } from './queue-turns.ts'
 
-/** Sends the statement of a planned claim. If the response is lost, `LostClaims` looks for the leases. */
+/**
+ * Sends the statement of a planned claim. If the response is lost, `LostClaims` searches for the
+ * leases.
+ */
 export type ClaimSender = (plan: ClaimPlan, limits: ClaimLimits) => Promise<ClaimResult>
 
 interface ClaimLimits {

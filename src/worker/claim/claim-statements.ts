@@ -31,9 +31,9 @@ export interface ClaimedRow {
 }
 
 /**
- * All jobs of a claim in one row, as a few long texts that the client splits. With a row of eleven columns
- * for each job, most of them always the same, the client needs twice as long (docs/adr/0013). Each text is
- * null if no job was due.
+ * All jobs of a claim in one row, as a few long strings that the client splits. With a row of
+ * eleven columns for each job, most of them always the same, the client needs twice as long
+ * (docs/adr/0013). Each string is null if no job was due.
  *
  * `ids` and `due` have one order, and `body_ids` and `payloads` another, so that the server need not join
  * them.
@@ -43,19 +43,19 @@ export interface ClaimResponse {
   readonly ids: string | null
   /** When each job was due, in microseconds since the epoch, separated by commas. */
   readonly due: string | null
-  /** A JSON list of `Unusual`: the jobs that differ from the defaults. */
+  /** A JSON array of `UnusualJob`: the jobs that differ from the defaults. */
   readonly unusual: string | null
   /** The jobs that have a payload, separated by commas. */
   readonly body_ids: string | null
-  /** Separated by `SEPARATOR`. A long payload is `APART`. */
+  /** Separated by `SEPARATOR`. A long payload is `OMITTED`. */
   readonly payloads: string | null
-  /** A JSON list of `Stamp`: the jobs whose options differ from the defaults. */
+  /** A JSON array of `Stamp`: the jobs whose options differ from the defaults. */
   readonly stamps: string | null
   /** The claim ended before a job that must not be prefetched. */
   readonly is_truncated: boolean
 }
 
-/** A long carry is `APART`. */
+/** A long carry is `OMITTED`. */
 export type UnusualJob = readonly [
   id: string,
   kind: string,
@@ -69,7 +69,7 @@ export type UnusualJob = readonly [
 
 export type Stamp = readonly [id: string, options: string | null]
 
-/** Stands for a text that is read later by itself, with `claimed_texts`. It is no valid JSON. */
+/** Placeholder for a value that is read later, with `claimed_texts`. It is not valid JSON. */
 export const APART = '*'
 
 export type ClaimDefaultParams = {
@@ -97,14 +97,15 @@ const LEASE = 'greatest(lease_ms, 500)'
 
 // Deletes the chosen rows, which are locked, by ctid. All other parts read only what the DELETE returned.
 //
-// A lease that is there already, left by a claim whose response was lost, does not fail the claim. The
-// statement looks for such leases itself, because `on conflict` writes a record to the WAL for each row.
+// A lease that is there already, left by a claim whose response was lost, does not fail the claim.
+// The statement checks for such leases itself, because `on conflict` writes a record to the WAL for
+// each row.
 //
 // A job without a payload, which should not exist, is returned with null.
 //
-// No value of one row can fail the claim of the others. The length of a lease that was written by hand is
-// limited, and after the largest number of a run the next one is 2. No write of the earlier run 2 can still
-// be under way then.
+// No value of one row can fail the claim of the others. The length of a lease that was written
+// manually is limited, and after the largest number of a run the next one is 2. No write of the
+// earlier run 2 can still be in flight then.
 const take = (leaseMs: string, limit = 'all'): string => `
 gone as (
   delete from millrace.ready
@@ -133,15 +134,16 @@ const LEASED = `
 from leased l
 left join lateral (select payload, options from millrace.jobs j where j.id = l.job_id limit 1) j on true`
 
-// Only runs and merges leave a carry, so for most first runs the statement need not look.
+// Only runs and merges leave a carry, so for most first runs the statement skips the lookup.
 const carryOf = (text: string): string => `
     case
       when l.run > 1 or l.dedup_key is not null
       then (select ${text} from millrace.carries c where c.job_id = l.job_id)
     end`
 
-// The texts of 1 000 jobs must fit into the longest text that the server and JavaScript allow. A value that
-// takes up to 2 000 bytes in the table has at most half a megabyte, even if it is compressed.
+// The values of 1 000 jobs must fit into the longest string that the server and JavaScript allow. A
+// value that takes up to 2 000 bytes in the table has at most half a megabyte, even if it is
+// compressed.
 const unlessLong = (json: string): string => `
       case
         when pg_column_size(${json}) > 2000 and octet_length(${json}::text) > 100000 then '${APART}'
@@ -202,7 +204,7 @@ export const claimJobsWithinCaps: Statement<ClaimParams, ClaimResponse> = statem
   `with ${PROBES}, ${WITHIN_CAPS}, ${AS_ONE_ROW}`,
 )
 
-/** The texts that were too long for the claim. */
+/** The payload and carry that were too long for the claim. */
 export const claimedTexts: Statement<{ id: string }, { payload: string; carry: string | null }> =
   statement(
     'claimed_texts',
@@ -214,8 +216,8 @@ from millrace.jobs j
 where j.id = $id::text`,
   )
 
-// For `mill.claim`. The caller may choose the length of the lease. If the job is claimed again later, its
-// own counts.
+// For `mill.claim`. The caller may choose the length of the lease. If the job is claimed again
+// later, its own lease applies.
 export const claimHandles: Statement<
   ProbeParams & { lease_ms: number | null },
   Omit<ClaimedRow, 'decoded' | 'meanLength'>

@@ -21,8 +21,9 @@ import { isCutByCaps, lowerPositions, recordPeek, recordScan } from './scan-prog
 import type { Slots } from './slots.ts'
 
 /**
- * Claims due jobs, as many as there are free slots, with one statement. Between claims it remembers where
- * the next scan begins, which queue and which priorities have their turn, and which claims got no response.
+ * Claims due jobs, as many as there are free slots, with one statement. Between claims it remembers
+ * where the next scan starts, which queue and which priorities have their turn, and which claims
+ * got no response.
  */
 export interface Claimer {
   /** `only`: the other queues are known to have no due jobs. */
@@ -31,7 +32,10 @@ export interface Claimer {
   returnLostClaims(): Promise<void>
   /** When the next job is due, in milliseconds since the epoch; null if there is none. */
   nextDue(): Promise<number | null>
-  /** Makes the next scan begin at the start, if that is fast. Then no separate rescan is needed. */
+  /**
+   * Makes the next scan start from the beginning, if that is fast. Then no separate rescan is
+   * needed.
+   */
   scanFromStart(): void
   /**
    * Searches for due jobs before the scan positions, on another connection, and moves the positions back to
@@ -51,7 +55,7 @@ export interface Claimer {
 
 export interface Claim {
   readonly jobs: readonly ClaimedRow[]
-  /** There may be more due jobs: the claim was full, or did not ask for all of them. */
+  /** There may be more due jobs: the claim was full, or did not request all of them. */
   readonly hasMore: boolean
   /** The limit of a kind or a queue may have kept it from taking more. */
   readonly isCapped?: boolean
@@ -65,7 +69,7 @@ export interface ClaimerOptions {
   /** How far the clock may be ahead, in milliseconds. */
   readonly aheadMs: () => number
   readonly space: ProbeSpace
-  /** Finds the queues that have due jobs; null if each claim asks all queues. */
+  /** Finds the queues that have due jobs; null if each claim probes all queues. */
   readonly queueFinder?: QueueFinder | null
   readonly slots: Slots
   readonly positions: ScanPositions
@@ -86,13 +90,13 @@ export interface ClaimerOptions {
 export const MAX_CLAIM_SIZE = 1_000
 const RESCAN_INTERVAL_MS = 1_000
 const PEEK_INTERVAL_MS = 1_000
-// The pause after a rescan, as a multiple of its duration. If notifications arrive, most jobs that were
-// committed late are known already, and a rescan finds only those without a notification.
+// The delay after a rescan, as a multiple of its duration. If notifications arrive, most jobs that
+// were committed late are known already, and a rescan finds only those without a notification.
 const RESCAN_DELAY_FACTOR = { listening: 100, polling: 20 }
 const MAX_RESCAN_DELAY_MS = 20_000
 // The shortest of the last few durations counts. A longer one may only mean that the machine was busy.
 const MAX_DURATIONS = 3
-// In milliseconds. A rescan as fast as this has met few dead index entries.
+// A rescan as fast as this has met few dead index entries.
 const FAST_RESCAN_MS = 10
 // A rescan also finds jobs for which there is no free slot at the moment.
 const ROOM_FOR_ALL: Room = { freeOfKind: () => MAX_CLAIM_SIZE, freeOfQueue: () => MAX_CLAIM_SIZE }
@@ -157,7 +161,7 @@ export function createClaimer(options: ClaimerOptions): Claimer {
     hadMore ||= queueFinder?.hasNext(withoutPaused(slots)) ?? false
     const isCapped = wasCapped || (slots.caps.exist && isCutByCaps(plan, jobs))
     if (share === limit) return { jobs, hasMore: hadMore, isCapped }
-    // A queue that gave its whole share may have more jobs, like a claim that was full.
+    // A queue that returned its whole share may have more jobs, like a claim that was full.
     hadMore ||= isCut(plan, jobs)
     return { jobs: interleave(jobs), hasMore: hadMore, isCapped }
   }
@@ -173,14 +177,14 @@ export function createClaimer(options: ClaimerOptions): Claimer {
     return ratio === null ? plan : withRotation(plan, { priorities, ratio })
   }
 
-  /** Remembers what the claim tells about the priorities, and which queue is next. */
+  /** Records what the claim revealed about the priorities, and which queue is next. */
   function record(plan: ClaimPlan, jobs: readonly ClaimedRow[], limit: number): void {
     priorities.count(jobs)
     const isFull = jobs.length >= limit
     // If a priority had fewer jobs than its reserved slots, the queue keeps its turn for the next claim.
     const hasTurn = !isFull && forgetEmpty(plan, jobs, priorities)
     if (!hasTurn) turn += 1
-    // A claim with rotation did not ask for all jobs.
+    // A claim with rotation did not request all jobs.
     hadMore = isFull || plan.rotated !== null
   }
 
@@ -239,13 +243,13 @@ export function createClaimer(options: ClaimerOptions): Claimer {
   async function rescan(): Promise<boolean> {
     if (queueFinder === null && !positions.areSet) return false
     const startedAt = clock.elapsed()
-    // No second rescan may begin meanwhile.
+    // No second rescan may start meanwhile.
     nextRescan = Number.POSITIVE_INFINITY
     isRescanRequested = false
     let delayMs = RESCAN_INTERVAL_MS
     try {
       const { found, worked } = await (queueFinder?.search() ?? scanBeforePositions())
-      // The server's number is wrong if its clock was set meanwhile.
+      // The server's measurement is wrong if its clock was set meanwhile.
       const durationMs = Math.min(clock.elapsed() - startedAt, worked)
       durations = [durationMs, ...durations].slice(0, MAX_DURATIONS)
       delayMs = delayAfterRescan()

@@ -13,8 +13,8 @@ import type { LostClaims } from '../maintenance/lost-claims.ts'
  * enqueues a job in the same process. The client then writes the job with a lease of this worker, and the
  * worker runs it after the commit.
  *
- * If the response to that statement is lost, the worker treats it like a lost claim: it looks for the
- * lease, and returns the job to its queue.
+ * If the response to that statement is lost, the worker treats it like a lost claim: it searches
+ * for the lease, and returns the job to its queue.
  */
 export interface DirectStarts {
   readonly offer: OfferDirectStart

@@ -4,14 +4,14 @@
  * concurrency limit together, or one kind that has a limit.
  */
 export interface ProbeRow {
-  /** The place of the queue in this claim. */
+  /** The position of the queue in this claim. */
   readonly turn: number
   readonly queue: string
   /** The priority. */
   readonly level: number
   readonly lane: number
   readonly kinds: readonly string[]
-  /** Where the scan begins: at this due time and job. */
+  /** Where the scan starts: at this due time and job. */
   readonly mark_due: string
   readonly mark_id: string
   /** At most this many jobs of this probe. */
@@ -39,7 +39,7 @@ export interface ProbeParams extends Readonly<Record<string, string | number | n
   readonly now: string
 }
 
-// Greater than any place in a claim.
+// Greater than any position in a claim.
 const LAST_POSITION = 1_000
 
 /**
@@ -82,10 +82,10 @@ export const probesDueBy = (time: string): string =>
 
 export const PROBES: string = probesDueBy('$due_before')
 
-// Skips rows that another claim is taking, as their xmax tells: to try the lock of such a row costs as much
-// as to lock a free one (docs/adr/0019). A wrong guess does no harm, because of "skip locked". Both
-// comparisons are bounded, because an xmax may also be the number of a multixact, and that must not hide
-// its row for long.
+// Skips rows that another claim is taking, as their xmax shows: trying to lock such a row costs as
+// much as locking a free one (docs/adr/0019). A wrong guess does no harm, because of "skip locked".
+// Both comparisons are bounded, because an xmax may also be the number of a multixact, and that
+// must not hide its row for long.
 const UNTOUCHED = `
       and (r.xmax = '0'::xid or (
         r.xmax <> all (array(
@@ -125,10 +125,10 @@ chosen as materialized (
   limit $most::int
 )`
 
-// With concurrency limits a lane or a queue may find more jobs than it may run. Their rows are unlocked
-// when the statement ends. The limit of a lane counts over all queues, that of a queue over all lanes. With
-// rotation a job stands at a slot that is reserved for its priority. A priority without reserved slots
-// comes first: it is more urgent than all that were known to have jobs.
+// With concurrency limits a lane or a queue may find more jobs than it may run. Their rows are
+// unlocked when the statement ends. The limit of a lane counts over all queues, that of a queue
+// over all lanes. With rotation a job takes a slot that is reserved for its priority. A priority
+// without reserved slots comes first: it is more urgent than all that were known to have jobs.
 export const WITHIN_CAPS: string = `
 found as materialized (
   select

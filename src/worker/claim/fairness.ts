@@ -4,13 +4,14 @@ import type { WaitingRow } from './peek-statements.ts'
 import type { ClaimPlan, RotatedQueue } from './probes.ts'
 
 /**
- * Keeps less urgent jobs from waiting for ever (`fairness: 'rotate'`). Urgent jobs come first. But of the
- * slots that a queue fills, every fourth is reserved for the second most urgent priority that has jobs, every
- * sixteenth for the third, and so on.
+ * Keeps less urgent jobs from starving (`fairness: 'rotate'`). Urgent jobs come first. But of the
+ * slots that a queue fills, every fourth is reserved for the second most urgent priority that has
+ * jobs, every sixteenth for the third, and so on.
  *
- * A claim asks each priority for its reserved slots only, so that few rows are locked for nothing. If a
- * priority has fewer jobs, the next claim follows at once and leaves it out. A priority more urgent than all
- * that were known to have jobs is asked without a limit, and comes first.
+ * A claim probes each priority for its reserved slots only, so that few rows are locked for
+ * nothing. If a priority has fewer jobs, the next claim follows at once and leaves it out. A
+ * priority more urgent than all that were known to have jobs is probed without a limit, and comes
+ * first.
  *
  * Only one queue rotates in a claim: the first one that has to. The queues before it are claimed as usual,
  * and those after it wait for the next claim.
@@ -121,14 +122,14 @@ export function orderByReservedSlots(
   return ranked.toSorted((a, b) => compare(a.place, b.place)).map(({ row }) => row)
 }
 
-/** Infinity minus Infinity is no number. */
+/** Infinity minus Infinity is NaN. */
 function compare(a: number, b: number): number {
   return a === b ? 0 : a - b
 }
 
 /**
- * Call it after a claim that was not filled. A priority that had fewer jobs than its reserved slots is empty,
- * and gets no slots until the worker looks again. Returns whether there was one.
+ * Call it after a claim that was not filled. A priority that had fewer jobs than its reserved slots
+ * is empty, and gets no slots until the worker checks again. Returns whether there was one.
  */
 export function forgetEmpty(
   plan: ClaimPlan,
@@ -148,9 +149,9 @@ export function forgetEmpty(
 }
 
 /**
- * Which priorities of a queue have due jobs, and how many slots the queue has filled. A claim that was filled
- * by one priority does not tell whether the others have jobs. So while there are more jobs than slots, the
- * worker looks once a second.
+ * Which priorities of a queue have due jobs, and how many slots the queue has filled. A claim that
+ * was filled by one priority does not tell whether the others have jobs. So while there are more
+ * jobs than slots, the worker checks once a second.
  */
 export interface Priorities {
   /** Priorities of the queue that have due jobs, the most urgent first. */
@@ -166,7 +167,8 @@ export interface Priorities {
 }
 
 const NONE: readonly number[] = []
-// An application may use ever new queues. A queue whose count is forgotten starts again with its first slot.
+// An application may use an unbounded number of queues. A queue whose count is forgotten starts
+// again with its first slot.
 const MAX_QUEUES = 1_000
 
 export function createPriorities(): Priorities {

@@ -2,8 +2,8 @@ import { DEFAULT_POLICY, decodePolicy } from '../../jobs/define/policy.ts'
 
 /**
  * Whether one crash could make the job dead. Recovery cannot tell whether a handler had started, so
- * such a job is claimed only for a free slot. A claim does not read the journal, and takes each earlier
- * run for a possible crash.
+ * such a job is claimed only for a free slot. A claim does not read the journal, and treats each
+ * earlier run as a possible crash.
  */
 export function isLastChance(row: {
   readonly run: number

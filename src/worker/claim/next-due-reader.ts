@@ -22,7 +22,8 @@ export interface NextDueReaderOptions {
   readonly onPolled: (fire: PolledFire) => void
 }
 
-// In milliseconds. A busy worker does not read the next due time. Queue settings and schedules then poll by themselves.
+// A busy worker does not read the next due time. Queue settings and schedules then poll by
+// themselves.
 const MIN_INTERVAL_MS = 900
 const POLL_TTL_MS = 1_100
 

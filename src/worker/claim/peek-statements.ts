@@ -43,9 +43,9 @@ const HORIZON = `interval '60 seconds'`
 const MAX_SKIPPED = 100
 
 /**
- * `soonest` has the times at which the queues should be asked again. A job may be due already, if another session
- * has locked it. Of later jobs only the first few of each priority are read: if all of them are of other kinds,
- * the time of the last one counts.
+ * `soonest` has the times at which the queues should be probed again. A job may be due already, if
+ * another session has locked it. Of later jobs only the first few of each priority are read: if all
+ * of them are of other kinds, the time of the last one counts.
  */
 export const SOONEST: string = `${probesDueBy('$now')},
 soonest as (
@@ -107,7 +107,7 @@ select
 from soonest`,
 )
 
-/** The first job of a probe that stands before the scan position. */
+/** The first job of a probe that lies before the scan position. */
 export interface HiddenRow extends ServerTime {
   readonly queue: string
   readonly level: number
@@ -126,9 +126,10 @@ interface ServerTime {
   readonly worked: number
 }
 
-// Finds jobs that were committed late and stand before the scan positions. It reads all dead index entries
-// there, so it may be slow, and is never sent on the connection that claims. The count is needed to measure
-// the time: it makes the server finish all probes before it returns the first row.
+// Finds jobs that were committed late and lie before the scan positions. It reads all dead index
+// entries there, so it may be slow, and is never sent on the connection that claims. The count is
+// needed to measure the time: it makes the server finish all probes before it returns the first
+// row.
 export const lookBeforeMarks: Statement<PeekParams, HiddenRow | NothingHidden> = statement(
   'look_before_marks',
   `

@@ -9,8 +9,9 @@ import { RunRate } from './run-rate.ts'
  * about as long for one job as for a hundred. If handlers are fast and each claim only fills the free
  * slots, a worker mostly waits for claims.
  *
- * But other workers cannot run a job that waits here. So the worker claims only as many as will begin
- * within 50 ms, or within a few round trips if the server is far away. If handlers are slow, it claims none.
+ * But other workers cannot run a job that waits here. So the worker claims only as many as will
+ * start within 50 ms, or within a few round trips if the server is far away. If handlers are slow,
+ * it claims none.
  */
 export interface Prefetch {
   /**
@@ -28,18 +29,18 @@ export interface Prefetch {
 export interface PrefetchOptions {
   readonly clock: Clock
   readonly concurrency: number
-  /** The most that may wait. 0: claim only for free slots. */
+  /** The maximum number of waiting jobs. 0: claim only for free slots. */
   readonly limit: number
 }
 
-// In milliseconds. More gains nothing on a near server, not even with handlers that do nothing.
+// A longer horizon gains nothing on a nearby server, not even with handlers that do nothing.
 const MIN_HORIZON_MS = 50
 const MAX_HORIZON_MS = 250
 // The next claim is sent when half of the jobs are left, and short runs may use those up in a burst.
 const ROUND_TRIPS = 8
 // The payloads of waiting jobs need memory.
 const MAX_WAITING_BYTES = 4 * 1024 * 1024
-// The averages are over about so many of the last jobs.
+// The averages cover roughly this many recent jobs.
 const AVERAGE_WINDOW = 200
 // A claim ends before a job that one crash would end. With a larger share of those, prefetching gains nothing.
 const MAX_LAST_CHANCE_SHARE = 0.05

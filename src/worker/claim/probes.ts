@@ -20,7 +20,10 @@ export interface KindLane {
 
 /** What a worker may claim at all. */
 export interface ProbeSpace {
-  /** The queues that each claim asks. Empty if the worker first finds out which queues have due jobs. */
+  /**
+   * The queues that each claim probes. Empty if the worker first finds out which queues have due
+   * jobs.
+   */
   readonly queues: readonly string[]
   readonly lanes: readonly KindLane[]
   readonly queueCaps: Pick<QueueCaps, 'size'>
@@ -74,8 +77,8 @@ export function spaceOf({ served, queueCaps, kinds }: WorkerSetup): ProbeSpace {
 }
 
 /**
- * Plans a claim of at most `most` jobs: one probe for each priority of each queue and each lane, without
- * those that have no free slots. Computes only; nothing is sent.
+ * Plans a claim of at most `limit` jobs: one probe for each priority of each queue and each lane,
+ * without those that have no free slots. Computes only; nothing is sent.
  */
 export function planClaim(
   space: ProbeSpace,

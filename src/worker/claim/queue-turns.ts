@@ -3,9 +3,9 @@ import { orderByReservedSlots } from './fairness.ts'
 import type { ClaimPlan } from './probes.ts'
 
 /**
- * The queues of a worker take turns, so that a queue with many jobs does not keep the others waiting. Each
- * claim begins with another queue. A claim that brings more jobs than there are free slots takes about the
- * same number from each queue, and starts them alternately.
+ * The queues of a worker take turns, so that a queue with many jobs does not keep the others
+ * waiting. Each claim starts with another queue. A claim that brings more jobs than there are free
+ * slots takes about the same number from each queue, and interleaves them.
  */
 export function shareOfQueue(
   limit: number,
@@ -23,9 +23,9 @@ export function shareOfFound(limit: number, queues: number): number {
 }
 
 /**
- * Sorts claimed jobs in the order in which they were chosen: by queue, priority and due time, and for a
- * rotated queue by the slots of each priority. The claim returns them in the order of their places in the
- * table.
+ * Sorts claimed jobs in the order in which they were chosen: by queue, priority and due time, and
+ * for a rotated queue by the slots of each priority. The claim returns them in their physical order
+ * in the table.
  */
 export function inOrder(claimed: readonly ClaimedRow[], plan: ClaimPlan): readonly ClaimedRow[] {
   const turns = new Map(plan.rows.map((row) => [row.queue, row.turn]))

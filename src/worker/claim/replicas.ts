@@ -13,7 +13,8 @@ import type { CheckDelay } from './wakeup.ts'
  * queues and kinds. Each of them ranks all by a hash of the notification. The first one claims at once, and the
  * others only check within a second whether a job is left.
  *
- * Nothing has to be agreed: if two workers differ about who is there, a job gets two claims, or waits for a check.
+ * No consensus is needed: if two workers disagree about the membership, a job gets two claims, or
+ * waits for a check.
  */
 export interface Replicas {
   /** When to check for the job of a notification. Null: claim it at once. */
@@ -23,8 +24,9 @@ export interface Replicas {
   /** The same for the next job in the database, if there is one. The first replica may not know of it. */
   checkTimeForNext(dueAt: number | null): number | null
   /**
-   * The loop has claimed so many jobs, or cannot claim. `isFull`: it may have left jobs that others could run.
+   * The loop has claimed this many jobs, or cannot claim. `isFull`: it may have left jobs that others could run.
    * `isByCheck`: only a check has found them.
+   *
    */
   handled(result: {
     readonly isFull: boolean
@@ -33,7 +35,7 @@ export interface Replicas {
   }): void
   /** Leaves no jobs to that worker for a while. Returns whether any may have been left to it. */
   exclude(hint: WorkerHint): boolean
-  /** Tells the others that this worker takes no more jobs. Never rejects. */
+  /** Notifies the others that this worker takes no more jobs. Never rejects. */
   stop(): Promise<void>
 }
 
@@ -49,17 +51,17 @@ export interface ReplicasOptions {
 
 // With fewer others their claims cost little, and few would check in time for one that has died.
 const MIN_OTHERS = 3
-// So many check in time. The others wait while notifications are frequent, since each of those brings a claim
-// unless its first replica is dead too.
+// This many replicas check in time. The others wait while notifications are frequent, since each of
+// those brings a claim unless its first replica is dead too.
 const BACKUPS = 2
 const FREQUENT = { count: 8, withinMs: 500 }
 const POSTPONE_FACTOR = 8
-// All in milliseconds.
 const CHECK_DELAY_MS = { min: 500, max: 850 }
 // After lost races the list is read again, at first soon, because a whole fleet may be starting.
 const READ_DELAY_MS = { min: 250, max: 30_000 }
 const EXCLUSION_MS = { busy: 10_000, stopping: 3 * HEARTBEAT_INTERVAL_MS }
-// A job that is still there so long after the last notification was left to a worker that did not claim it.
+// A job that is still there this long after the last notification was left to a worker that did not
+// claim it.
 const MISSED_THRESHOLD_MS = 100
 const EAGER_DURATION_MS = 30_000
 // A timer may fire this much early.

@@ -1,13 +1,13 @@
 import { Average } from './average.ts'
 
-// The averages are over about so many of the last runs.
+// The averages cover roughly this many recent runs.
 const AVERAGE_WINDOW = 64
-// In milliseconds. The clock counts whole ones, so the duration of a short run is mostly 0.
+// The clock counts whole milliseconds, so the duration of a short run is mostly 0.
 const MIN_RUN_MS = 0.02
 
 /**
- * How often runs end in a number of slots. It measures the time between two ends, not the duration of runs: a few
- * long runs then say nothing about the short ones that pass beside them.
+ * How often runs end in a number of slots. It measures the time between two ends, not the duration
+ * of runs: a few long runs then say nothing about the short ones that run concurrently.
  */
 export class RunRate {
   readonly #slots: number

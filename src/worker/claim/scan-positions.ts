@@ -1,6 +1,6 @@
 import { instantText } from '../../core/time/instant-text.ts'
 
-/** A place in the index that claims read, which is ordered by due time and id. */
+/** A position in the index that claims read, which is ordered by due time and id. */
 export interface ScanPosition {
   /** Milliseconds since the Unix epoch; -Infinity at the start. */
   readonly due: number
@@ -8,19 +8,20 @@ export interface ScanPosition {
 }
 
 /**
- * Where the next scan for due jobs begins. Claimed jobs leave dead entries at the front of the index, and
- * PostgreSQL cannot remove them while any transaction is open that began earlier. So each scan begins where
- * the last one ended, not at the dead entries.
+ * Where the next scan for due jobs starts. Claimed jobs leave dead entries at the front of the
+ * index, and PostgreSQL cannot remove them while any transaction is open that began earlier. So
+ * each scan starts where the last one ended, not at the dead entries.
  *
- * A job that is committed late may stand before that position. The notification of its enqueue moves the
- * position back. If the notification is lost, a scan from the start finds the job; the worker makes one
- * from time to time.
+ * A job that is committed late may lie before that position. The notification of its enqueue moves
+ * the position back. If the notification is lost, a scan from the beginning finds the job; the
+ * worker runs one from time to time.
  */
 export interface ScanPositions {
   of(probe: Probe): ScanPosition
   /**
-   * A scan begins. Positions that are lowered until it returns stay low, because it may not have seen those
+   * A scan starts. Positions that are lowered until it returns stay low, because it may not have seen those
    * jobs.
+   *
    */
   beginScan(): void
   /**
@@ -35,9 +36,9 @@ export interface ScanPositions {
   lower(probe: Probe, to: ScanPosition): void
   /** The queue has a job that is due then. Its priority and kind are not known. */
   lowerQueue(queue: string, due: number): void
-  /** The next scans begin at the start. */
+  /** The next scans start from the beginning. */
   forget(): void
-  /** Whether any scan would begin behind the start. */
+  /** Whether any scan would start past the beginning. */
   readonly areSet: boolean
 }
 
@@ -50,11 +51,12 @@ export interface Probe {
 
 const START: ScanPosition = { due: Number.NEGATIVE_INFINITY, id: '' }
 
-// After an exhausted probe the next scan could begin at the present. It begins a little earlier, so that it
-// also finds jobs that were being committed meanwhile, without a notification.
+// After an exhausted probe the next scan could start at the current time. It starts a little
+// earlier, so that it also finds jobs that were being committed meanwhile, without a notification.
 const COMMIT_MARGIN_MS = 250
 
-// An application may use ever new queues. When there are too many, the next scans begin at the start again.
+// An application may use an unbounded number of queues. When there are too many, the next scans
+// start from the beginning again.
 const MAX_QUEUES = 1_000
 
 export function createScanPositions(): ScanPositions {
@@ -116,9 +118,9 @@ export function createScanPositions(): ScanPositions {
 }
 
 /**
- * The due time of a position as a statement takes it, rounded down to the millisecond. Times of the
- * database have fractions, and if a position was rounded up, scans would never find the job that it was
- * lowered to.
+ * The due time of a position as a statement takes it, rounded down to the millisecond. Database
+ * timestamps have fractions, and if a position was rounded up, scans would never find the job that
+ * it was lowered to.
  */
 export function positionText(due: number): string {
   if (due === Number.NEGATIVE_INFINITY) return '-infinity'

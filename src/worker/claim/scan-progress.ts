@@ -6,12 +6,12 @@ import type { ClaimPlan, KindLane, ProbeSpace } from './probes.ts'
 import type { ScanPositions } from './scan-positions.ts'
 
 /**
- * Moves the scan positions to where a claim has come. `claimed` must be in order. `now` is the time by
- * which its jobs had to be due, and `most` how many it could take.
+ * Moves the scan positions as far as a claim has read. `claimed` must be in order. `now` is the
+ * time by which its jobs had to be due, and `limit` how many it could take.
  *
- * A probe that returned fewer jobs than it could is exhausted: the next scan begins at the present. But if
- * another limit stopped the claim, there may be more jobs, and the next scan begins behind the last one
- * taken.
+ * A probe that returned fewer jobs than it could is exhausted: the next scan starts at the current
+ * time. But if another limit stopped the claim, there may be more jobs, and the next scan starts
+ * after the last one taken.
  */
 export function recordScan(
   plan: ClaimPlan,
@@ -116,8 +116,9 @@ function cutByCaps(plan: ClaimPlan, claimed: readonly ClaimedRow[]): (row: Probe
 }
 
 /**
- * Tells which probes are known to be exhausted although the claim was full. Within a queue and a lane jobs
- * are taken in order. So if a later probe gave a job, the earlier ones gave all they had found.
+ * Tells which probes are known to be exhausted although the claim was full. Within a queue and a
+ * lane jobs are taken in order. So if a later probe returned a job, the earlier ones returned all
+ * they had found.
  */
 function passedBy(
   plan: ClaimPlan,

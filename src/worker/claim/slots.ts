@@ -2,10 +2,10 @@ import { createCaps, roomOf } from './caps.ts'
 import type { Cap, Caps, CapsOptions } from './caps.ts'
 
 /**
- * How many more jobs a worker can take. It has a number of slots (`concurrency`), and queues and kinds may
- * have limits of their own. A claimed job that waits for a slot counts as if it was running. If a queue or
- * a kind is at its limit, the worker claims only those of its jobs that will begin soon, so that other
- * workers can run the rest.
+ * How many more jobs a worker can take. It has a number of slots (`concurrency`), and queues and
+ * kinds may have limits of their own. A claimed job that waits for a slot counts as if it was
+ * running. If a queue or a kind is at its limit, the worker claims only those of its jobs that will
+ * start soon, so that other workers can run the rest.
  */
 export interface Slots {
   /** How many more jobs to claim now. 0 while enough jobs wait for a slot. */
@@ -18,11 +18,14 @@ export interface Slots {
   freeOfQueue(queue: string): number
   take(kind: string, queue: string): void
   give(kind: string, queue: string): void
-  /** So many more jobs wait for the limit of their kind or queue. They leave the worker's slots to others. */
+  /**
+   * This many more jobs wait for the limit of their kind or queue. They leave the worker's slots to
+   * others.
+   */
   park(count: number): void
   /** How many jobs are running. Those that wait for a slot are not counted. */
   readonly busy: number
-  /** How many more jobs could begin at once. */
+  /** How many more jobs could start at once. */
   readonly idle: number
   readonly caps: Caps
 }

@@ -9,7 +9,7 @@ import type { Slots } from './slots.ts'
 export interface Wakeup {
   /** The loop sleeps and knows of no due job, so that a new one may start at once. */
   isIdle: boolean
-  /** The loop found no free slot when it last looked. */
+  /** The loop found no free slot when it last checked. */
   isFull: boolean
   wake(): void
   /** A job is due in this queue. */
@@ -22,7 +22,7 @@ export interface Wakeup {
   slotFreed(): void
   /** The queues that `wakeFor` named since the last call; `'all'` if there was another reason. */
   takeReasons(): ReadonlySet<string> | 'all'
-  /** True when woken, false when the time is over. */
+  /** True when woken, false when the time has elapsed. */
   sleep(ms: number): Promise<boolean>
   /** Cancels the timers, which would keep the process alive. */
   close(): void

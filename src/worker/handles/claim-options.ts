@@ -61,7 +61,7 @@ function kindsOf(raw: unknown): ReadonlyMap<string, JobKind> {
   const kinds = new Map<string, JobKind>()
   for (const kind of checkArray<JobKind>('kinds', raw)) {
     const { name } = definitionOf(kind)
-    if (kinds.has(name)) throw new UnknownKindError(name, 'is there twice. Name each kind once.')
+    if (kinds.has(name)) throw new UnknownKindError(name, 'is listed twice. Name each kind once.')
     kinds.set(name, kind)
   }
   if (kinds.size === 0) throw new InvalidOptionError('kinds', raw, 'name at least one kind.')
@@ -74,12 +74,12 @@ function queuePatternsOf(queues: unknown): readonly string[] {
 
 function checkArray<T>(option: string, raw: unknown): readonly T[] {
   if (Array.isArray(raw)) return raw
-  throw new InvalidOptionError(option, raw, 'pass a list.')
+  throw new InvalidOptionError(option, raw, 'pass an array.')
 }
 
 function limitOf(limit: unknown = 1): number {
   if (typeof limit === 'number' && Number.isInteger(limit) && limit <= MAX_LIMIT) return limit
-  throw new InvalidOptionError('limit', limit, `pass a whole number up to ${MAX_LIMIT}.`)
+  throw new InvalidOptionError('limit', limit, `pass an integer of at most ${MAX_LIMIT}.`)
 }
 
 function strictOf(strict: unknown = false): boolean {

@@ -20,13 +20,16 @@ import type { Warnings } from '../warnings.ts'
 import type { CheckedClaim } from './claim-options.ts'
 
 /**
- * Claims the jobs for handles. If the response of a claim is lost, the leases that it may have made
- * are searched for before the next claim and once a second, and their jobs are put back without a
- * failure. Priorities are strict here: callers that take a few jobs now and then get no fairness.
+ * Claims the jobs for handles. If the response of a claim is lost, the leases that it may have
+ * created are searched for before the next claim and once a second, and their jobs are put back
+ * without a failure. Priorities are strict here: callers that take a few jobs now and then get no
+ * fairness.
  */
 export interface HandleClaimer {
   claim(checked: CheckedClaim): Promise<readonly ClaimedRow[]>
-  /** Ends the search for lost claims, with a last look. To be called when `signal` has aborted. */
+  /**
+   * Ends the search for lost claims, with a final check. To be called when `signal` has aborted.
+   */
   close(): Promise<void>
 }
 
@@ -40,19 +43,19 @@ export interface HandleClaimerOptions {
   readonly warn: Warnings['of']
 }
 
-/** In milliseconds. How long to repeat a statement while the database cannot be reached. */
+/** How long to retry a statement while the database is unreachable. */
 export const RETRY_TIMEOUT_MS = 10_000
 const SEARCH_TIMEOUT_MS = 60_000
 const SEARCH_INTERVAL_MS = 1_000
-// In milliseconds. A slow network makes the clock uncertain by a quarter of a second at most. If it
-// is more, the clock was set wrong, and waiting would not help.
+// A slow network makes the clock uncertain by a quarter of a second at most. If it is more, the
+// clock was set wrong, and waiting would not help.
 const MAX_CLOCK_UNCERTAINTY_MS = 1_000
 
-const SEARCH_FAILED = 'a lost claim could not be looked for'
+const SEARCH_FAILED = 'the search for a lost claim failed'
 
 interface Claimed {
   readonly rows: readonly ClaimedRow[]
-  /** The claim looked for jobs that were due by this time. */
+  /** The claim selected jobs that were due by this time. */
   readonly dueBefore: number
 }
 
@@ -107,7 +110,7 @@ export function createHandleClaimer(options: HandleClaimerOptions): HandleClaime
     const plan = planClaim(space, state, queueFinder?.next(limit, room))
     if (plan.rows.length === 0) return { rows: [], dueBefore: Number.POSITIVE_INFINITY }
     turn += 1
-    // Connecting may set the clock, so read the time after it: leases begin then.
+    // Connecting may set the clock, so read the time after it: leases start then.
     await executor.lane('claim').ready()
     const instant = Math.max(clock.now(), lastInstant + 1)
     lastInstant = instant

@@ -23,7 +23,7 @@ import { afterInterruption } from '../settle/interruptions.ts'
 
 /**
  * A job that you claimed with `mill.claim`, to run it yourself. End it with one of the methods. The
- * rules are those of a worker, but nothing happens by itself: the lease is not renewed, and the
+ * rules are those of a worker, but nothing happens automatically: the lease is not renewed, and the
  * job's `timeout` has no effect.
  *
  * Each method returns whether it had an effect. False: the handle has lost the job or has ended
@@ -70,8 +70,9 @@ export interface Handle<K extends JobKind> extends AsyncDisposable {
   /** The job runs again later. That is not a failure. */
   pause(until: PauseUntil): Promise<boolean>
   /**
-   * Puts the job back to its place in line. That is not a failure. The end of an `await using`
+   * Puts the job back at its position in the queue. That is not a failure. The end of an `await using`
    * block does this too, except with `retry.crashes: 1`: that job is dead.
+   *
    */
   release(): Promise<boolean>
   /**

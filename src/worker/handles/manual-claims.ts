@@ -28,9 +28,9 @@ import { settleStrictly } from './strict-settlement.ts'
 import { createWarnings } from '../warnings.ts'
 
 /**
- * `mill.claim`: the caller runs the job and ends it through a handle. Same rules as in a
- * worker, but nothing happens by itself: no renewal, no timeout. All handles of a client share
- * one worker name.
+ * `mill.claim`: the caller runs the job and ends it through a handle. Same rules as in a worker,
+ * but nothing happens automatically: no renewal, no timeout. All handles of a client share one
+ * worker name.
  */
 export interface ManualClaims {
   claim(options: ClaimOptions<readonly JobKind[]>): Promise<readonly Handle<JobKind>[]>
@@ -46,7 +46,6 @@ export interface ManualClaimsOptions {
   readonly tracing?: JobTracing | undefined
 }
 
-// In milliseconds.
 const QUEUE_SETTINGS_TTL_MS = 1_000
 
 export function createManualClaims(options: ManualClaimsOptions): ManualClaims {
@@ -154,7 +153,7 @@ export function createManualClaims(options: ManualClaimsOptions): ManualClaims {
     { isStrict, leaseMs }: CheckedClaim,
   ): Promise<boolean> {
     const now = clock.now()
-    // Even if the lease has ended, a failed statement is repeated for a while.
+    // Even if the lease has ended, a failed statement is retried for a while.
     const end = now + RETRY_TIMEOUT_MS
     const claimedAt = row.lease_ends_at - (leaseMs ?? row.lease_ms)
     const settlement = {
@@ -203,7 +202,7 @@ export function createManualClaims(options: ManualClaimsOptions): ManualClaims {
   }
 }
 
-/** If the database refuses the record, writes a smaller one, as a worker does. */
+/** If the database rejects the record, writes a smaller one, as a worker does. */
 async function settleWithFallback(
   job: RunOfJob,
   settled: Settled,

@@ -54,8 +54,8 @@ export function settleStrictly(
     { clock: executor.clock, until: () => settlement.leaseEndsAt, signal },
     async (isUncertain) => {
       if (isUncertain && (await isRecorded())) return true
-      // An earlier try may still have been running at the first look. This one waited for its
-      // locks, so it has ended by now: look again.
+      // An earlier attempt may still have been running at the first check. This one waited for its
+      // locks, so it has ended by now: check again.
       return (await settle()) || (isUncertain && isRecorded())
     },
   )

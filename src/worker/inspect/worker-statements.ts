@@ -25,9 +25,9 @@ export type WorkersParams = {
   readonly now: string
 }
 
-// One snapshot of reports and leases. It reads 1 000 workers and 100 000 leases at most, and the records of 1 000
-// jobs: first the oldest of each worker. A lease without a report belongs to a client that claims by hand, or to a
-// worker that stopped before its handler returned.
+// One snapshot of reports and leases. It reads 1 000 workers and 100 000 leases at most, and the
+// records of 1 000 jobs: first the oldest of each worker. A lease without a report belongs to a
+// client that claims manually, or to a worker that stopped before its handler returned.
 export const listWorkers: Statement<WorkersParams, WorkerRow> = statement(
   'list_workers',
   `

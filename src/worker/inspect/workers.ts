@@ -11,19 +11,20 @@ import type { WorkerRow } from './worker-statements.ts'
 import type { StoredStall } from '../maintenance/stall-reports.ts'
 import type { JobAtWork } from '../run/active-run.ts'
 
-/** Looks at workers, in whatever process they run: `mill.workers`. */
+/** Inspects workers, in whatever process they run: `mill.workers`. */
 export interface Workers {
   /**
    * Lists the workers that reported within a day, each with the jobs that it runs: live workers by
    * name, then those that are gone, the last seen first. It takes a few milliseconds.
    *
-   * A client that claims by hand (`mill.claim`) does not report. It is listed while it has jobs,
+   * A client that claims manually (`mill.claim`) does not report. It is listed while it has jobs,
    * with `concurrency` 0 and without queues and kinds.
    *
    * @example
    * for (const { id, isAlive, running } of await mill.workers.list()) {
    *   if (!isAlive && running.length > 0) alert(`${id} is gone, with ${running.length} jobs`)
    * }
+   *
    */
   list(): Promise<readonly WorkerRecord[]>
 }
@@ -44,10 +45,10 @@ export interface WorkerRecord {
    * be more than `concurrency`.
    */
   readonly busy: number
-  /** Its queues as it was given them; `*` is all. */
+  /** Its queues as passed in its options; `*` is all. */
   readonly queues: readonly WorkerLimit[]
   readonly kinds: readonly WorkerLimit[]
-  /** Its jobs, the oldest run first: at most 100 a worker, and 1 000 in all. */
+  /** Its jobs, the oldest run first: at most 100 per worker, and 1 000 in total. */
   readonly running: readonly WorkerJob[]
   /** The last time its event loop was blocked for a third of a lease or longer. Absent: never. */
   readonly lastStall?: WorkerStall

@@ -27,7 +27,7 @@ export interface ForcedCancelRow {
   readonly why: string | null
 }
 
-// Finds the runs that a forced cancel has ended or is ending, and who asked for it.
+// Finds the runs that a forced cancel has ended or is ending, and who requested it.
 export const forcedCancels: Statement<{ ids: string; worker: string }, ForcedCancelRow> = statement(
   'forced_cancels',
   `

@@ -19,7 +19,7 @@ export interface CancelWatcher {
   /** Watches until `stop`. */
   run(): Promise<void>
   onHint(hint: WakeHint): void
-  /** A run began. The worker may have read its cancel request already. */
+  /** A run started. The worker may have read its cancel request already. */
   noticed(run: TrackedRun): void
   stop(): void
 }
@@ -32,14 +32,14 @@ export interface CancelWatcherOptions {
   readonly isListening: () => boolean
   /** Checks which leases still exist, and aborts the runs of the others. */
   readonly checkLeases: () => Promise<void>
-  /** Gets errors of polls. The next poll comes anyway. */
+  /** Receives poll errors. The next poll comes anyway. */
   readonly onFailure: (error: unknown) => void
 }
 
 const TICK_MS = 1_000
 const POLL_WITHOUT_HINTS_MS = 1_000
 const POLL_WITH_HINTS_MS = 10_000
-// The claim of the cancelled run may still be under way when the notification arrives.
+// The claim of the cancelled run may still be in flight when the notification arrives.
 const SECOND_POLL_DELAY_MS = 500
 // The longest time that a timer of Node can wait.
 const MAX_TIMER_MS = 2 ** 31 - 1
@@ -96,8 +96,9 @@ export function createCancelWatcher(options: CancelWatcherOptions): CancelWatche
   }
 
   /**
-   * A handler that ignores its signal would keep its slot for ever, and without a lease nothing shows it.
+   * A handler that ignores its signal would keep its slot forever, and without a lease nothing shows it.
    * A forced cancel frees the slot at once. After any other loss the handler gets one more lease to end.
+   *
    */
   async function freeSlots(): Promise<void> {
     const orphans = [...tracked.all()].filter(
@@ -117,7 +118,8 @@ export function createCancelWatcher(options: CancelWatcherOptions): CancelWatche
   }
 
   function abortIfCancelled(each: TrackedRun): void {
-    // Called for each run that begins. Nearly always there are no cancels, and no key has to be made.
+    // Called for each run that starts. Nearly always there are no cancels, and no key has to be
+    // built.
     if (cancelled.size === 0) return
     const reason = cancelled.get(keyOf(each.id, each.run))
     if (reason !== undefined && !each.isEnded) each.abort(reason)

@@ -11,9 +11,10 @@ import type { TrackedRun, TrackedRuns } from './tracked-runs.ts'
  * renewed each time a third of it has passed. If another worker has taken the job, or the lease could
  * not be renewed in time, the run is aborted through its signal.
  *
- * Renewal has its own connection, so that it waits neither for a long settlement nor for transactions
- * of the application. If the process was suspended, its leases may look as if they were over. It renews
- * them before it aborts any run, because a job that no other worker took still belongs to this one.
+ * Renewal has its own connection, so that it waits neither for a long settlement nor for
+ * transactions of the application. If the process was suspended, its leases may look as if they had
+ * expired. It renews them before it aborts any run, because a job that no other worker took still
+ * belongs to this one.
  */
 export interface LeaseRenewal {
   /** Renews until `stop`. */
@@ -34,13 +35,16 @@ export interface LeaseRenewalOptions {
   readonly tracked: TrackedRuns
   /** Grows when the clock jumped. Then all leases are renewed before any run is aborted. */
   readonly clockJumps: () => number
-  /** True while the transaction of a run holds the only connection. Then renewals count as made. */
+  /**
+   * True while the transaction of a run holds the only connection. Then renewals count as
+   * successful.
+   */
   readonly isHeld: () => boolean
-  /** Gets errors of renewals, which are tried again. */
+  /** Receives renewal errors. Failed renewals are retried. */
   readonly onFailure: (error: unknown) => void
 }
 
-/** Other workers take a job only when its lease has been over for this long, in milliseconds. */
+/** Other workers take a job only when its lease has been expired for this long. */
 export const LEASE_GRACE_MS = 1_000
 
 const RETRY_DELAY_MS = 1_000
@@ -206,8 +210,9 @@ export function createLeaseRenewal(options: LeaseRenewalOptions): LeaseRenewal {
   }
 
   /**
-   * Slightly before the lease ends. Other workers wait `GRACE` before they take the job, so our clock may
+   * Slightly before the lease ends. Other workers wait `LEASE_GRACE_MS` before they take the job, so our clock may
    * be late by that much. Any more is subtracted.
+   *
    */
   function leaseEnd(run: TrackedRun): number {
     const late = Math.max(0, options.errorMs() - LEASE_GRACE_MS)

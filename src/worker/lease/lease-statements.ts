@@ -47,14 +47,17 @@ where l.job_id = any (array(select id from x))
   and l.worker = $worker::text`,
 )
 
-/** A lease that is over or lost, with what the worker needs to decide what becomes of the job. */
+/**
+ * A lease that has expired or is lost, with what the worker needs to decide what becomes of the
+ * job.
+ */
 export interface ExpiredLeaseRow {
   readonly job_id: string
   readonly run: number
   readonly worker: string
   readonly claim: number
   readonly kind: string
-  /** 0 if the run has recorded a step: the failures before that count no more. */
+  /** 0 if the run has recorded a step: the failures before that no longer count. */
   readonly failures: number
   /** A step of the run was at its last attempt. */
   readonly has_last_attempt: boolean
@@ -77,8 +80,8 @@ const DECISION_COLUMNS = `
   (extract(epoch from l.lease_ends_at) * 1000)::float8 as lease_ends_at,
   j.options::text as options`
 
-// Leases that are over, and those that will be before the next call unless they are renewed. The scan begins
-// where the last one ended.
+// Leases that have expired, and those that will before the next call unless they are renewed. The
+// scan starts where the last one ended.
 export const lapsedLeases: Statement<
   { mark: string; until: string; most: number },
   ExpiredLeaseRow
@@ -98,7 +101,7 @@ left join lateral (select options from millrace.jobs j where j.id = l.job_id lim
 order by l.lease_ends_at`,
 )
 
-/** A job whose lease belongs to a worker, or was recovered from it lately. */
+/** A job whose lease belongs to a worker, or was recovered from it recently. */
 export interface LostRow {
   readonly worker: string
   readonly job_id: string
@@ -112,10 +115,10 @@ export interface LostRow {
   readonly spared: number
 }
 
-// All jobs that were lost with a worker. Its leases end at different times, and other workers may have
-// recovered some of them. The journal has no index by worker, so those are searched among its newest
-// entries. Which entry of a job came first is told by the ids of the entries, because run numbers may start
-// again. The limit is a subquery for the same reason as `OPAQUE_LIMIT`.
+// All jobs that were lost with a worker. Its leases end at different times, and other workers may
+// have recovered some of them. The journal has no index by worker, so those are searched among its
+// newest entries. Which entry of a job came first is determined by the ids of the entries, because
+// run numbers may start again. The limit is a subquery for the same reason as `OPAQUE_LIMIT`.
 export const lostTogether: Statement<{ workers: string }, LostRow> = statement(
   'lost_together',
   `

@@ -14,14 +14,15 @@ import { pruneDecisions } from '../../journal/decisions.ts'
 import { addUpRollups, forgetRollups } from '../../jobs/events/old-rollups.ts'
 
 /**
- * Expires jobs whose time to start is over, and deletes records, throttle windows, locks and long journals
- * when their time has come. Any worker does this, in batches, so that no statement holds locks for long.
+ * Expires jobs whose start deadline has passed, and deletes records, throttle windows, locks and
+ * long journals when their time has come. Any worker does this, in batches, so that no statement
+ * holds locks for long.
  */
 export interface Cleaner {
   run(): Promise<void>
   /** One whole pass now. */
   sweep(): Promise<void>
-  /** Only expires jobs. Answers how many there were. */
+  /** Only expires jobs. Returns how many there were. */
   expire(): Promise<number>
   stop(): void
 }
@@ -33,7 +34,7 @@ export interface CleanerOptions {
   readonly lane: Lane
   readonly events?: JobEvents | undefined
   readonly everyMs: number
-  /** Gives offsets to events in streams without a reader. */
+  /** Assigns offsets to events in streams without a reader. */
   readonly sequenceStreams?: ((isStopped: () => boolean) => Promise<void>) | undefined
   readonly onFailure: (error: unknown) => void
 }
@@ -41,7 +42,7 @@ export interface CleanerOptions {
 const MAX_BATCH_SIZE = 1_000
 const MIN_BATCH_SIZE = 10
 
-/** Cleans up so many rows at most, and answers how many there were. */
+/** Cleans up at most `size` rows, and returns how many there were. */
 type CleanupTask = (size: number) => Promise<number>
 
 // Old records do no harm. When there were none, the next check is five passes later, so that an idle
@@ -52,7 +53,7 @@ const WINDOWS_PASS_INTERVAL = 10
 export function createCleaner(options: CleanerOptions): Cleaner {
   const { clock, everyMs: intervalMs } = options
   // The clock may be ahead, by days if the worker started during a jump of the server's. So every
-  // statement gets a time that has certainly come.
+  // statement gets a time that has certainly passed.
   const safeClock = { now: (): number => clock.now() - Math.ceil(options.aheadMs()) }
   const lane: Lane = {
     ...options.lane,
@@ -101,7 +102,10 @@ export function createCleaner(options: CleanerOptions): Cleaner {
     return pruned + trimmed + forgotten > 0
   }
 
-  /** Repeats a duty until a batch is not full; answers how many rows there were. A failure does not stop the other duties. */
+  /**
+   * Repeats a task until a batch is not full; returns how many rows there were. A failure does not
+   * stop the other tasks.
+   */
   async function runInBatches(task: CleanupTask): Promise<number> {
     let total = 0
     while (!loop.isStopped) {
@@ -169,8 +173,8 @@ export function createCleaner(options: CleanerOptions): Cleaner {
 const LEFTOVER_BATCH_SIZE = 10_000
 
 /**
- * Deletes rows of workflows whose jobs have no record. Each call checks the next rows, and answers of how
- * many jobs it deleted any.
+ * Deletes rows of workflows whose jobs have no record. Each call checks the next rows, and returns
+ * for how many jobs it deleted any.
  */
 export function createLeftoverPruning(runner: Runner): () => Promise<number> {
   let after = ''
@@ -182,16 +186,16 @@ export function createLeftoverPruning(runner: Runner): () => Promise<number> {
 }
 
 /**
- * Keeps the newest 1 000 journal entries of each job that has not ended: the journal of a job that pauses
- * every second would grow for ever. Each pass checks the entries written since the last one.
+ * Keeps the newest 1 000 journal entries of each job that has not ended: the journal of a job that
+ * pauses every second would grow forever. Each pass checks the entries written since the last one.
  */
 export interface JournalTrim {
-  /** One batch. Answers how many entries it deleted. */
+  /** One batch. Returns how many entries it deleted. */
   batch(limit: number): Promise<number>
 }
 
 const MAX_JOURNAL_ENTRIES = 1_000
-// The first pass begins as far back as one batch reaches.
+// The first pass starts as far back as one batch reaches.
 const INITIAL_CURSOR = '0'
 
 export function createJournalTrim(lane: Lane): JournalTrim {

@@ -9,7 +9,7 @@ import type { ExpiredLeaseRow, LostRow } from '../lease/lease-statements.ts'
  * - Of several only the one is charged that was lost more often than each of the others.
  * - The others are spared. They come back at different times, so the guilty one meets other jobs in the next
  *   crash, and is soon the one that was lost most often.
- * - A job that was spared ten times is charged all the same, so that no job can crash workers for ever.
+ * - A job that was spared ten times is charged anyway, so that no job can crash workers forever.
  */
 export interface Lapse {
   readonly isFailure: boolean
@@ -71,7 +71,8 @@ export function judgeLapse(row: ExpiredLeaseRow, limit: number, losses: Losses):
   if (loss.jobs.size === 1 || loss.seenAt > row.lease_ends_at) return { ...ALONE, crashes }
   const isLostMostOften = lapses > 0 && lapses === loss.maxLapses && loss.jobsWithMax === 1
   return {
-    // Whether its handler had begun is not known, and a job that may fail only once must not begin twice.
+    // Whether its handler had started is not known, and a job that may fail only once must not
+    // start twice.
     isFailure:
       limit === 1 || isLostMostOften || spared >= MAX_SPARED || isFirstOfTen(row, limit, own),
     crashes,

@@ -48,7 +48,7 @@ where worker = $worker::text
 returning worker`,
 )
 
-/** How the note of `note_stall` begins. */
+/** The prefix of the note that `note_stall` writes. */
 export const STALL_NOTE = 'the event loop of its worker was blocked'
 
 const addNote = (table: string): string => `

@@ -35,9 +35,9 @@ export interface HeartbeatOptions {
   readonly onFailure: (error: unknown) => void
 }
 
-/** In milliseconds. A worker that has not reported for twice as long counts as dead. */
+/** A worker that has not reported for twice as long counts as dead. */
 export const HEARTBEAT_INTERVAL_MS = 60_000
-/** In milliseconds. The row of a worker that was not seen for so long is deleted. */
+/** The row of a worker that was not seen for this long is deleted. */
 export const WORKER_ROW_TTL_MS = 86_400_000
 
 export function createHeartbeat(options: HeartbeatOptions): Heartbeat {

@@ -28,7 +28,7 @@ export interface LostClaims {
   isUnderWay(startedAt: number): boolean
   /** Finds the leases of lost claims and puts their jobs back. */
   returnAll(): Promise<void>
-  /** Whether there are lost claims to look for. */
+  /** Whether there are lost claims to search for. */
   readonly areSought: boolean
 }
 
@@ -36,7 +36,7 @@ export interface LostClaimsOptions {
   readonly worker: string
   readonly clock: Clock
   readonly lane: Lane
-  /** For how long to look for a lost claim: one lease. */
+  /** How long to search for a lost claim: one lease. */
   readonly seekMs: number
   readonly hintUntil: () => string
   readonly events?: JobEvents | undefined

@@ -19,8 +19,9 @@ import {
 import type { StallReports } from './stall-reports.ts'
 
 /**
- * Work that any worker does for all of them: it recovers the jobs of dead workers, expires and deletes
- * jobs, and fires schedules. No worker leads; each step is safe when two workers do it at once.
+ * Work that any worker does for all of them: it recovers the jobs of dead workers, expires and
+ * deletes jobs, and fires schedules. There is no leader; each step is safe when two workers do it
+ * at once.
  */
 export interface Maintenance {
   run(): Promise<void>
@@ -81,7 +82,7 @@ export function createMaintenance(options: MaintenanceOptions): Maintenance {
   const reread = createReread({
     ...shared,
     setup,
-    onFailure: warn('jobs that other workers cannot read could not be looked for'),
+    onFailure: warn('the search for jobs that other workers cannot read failed'),
   })
   const heartbeat = createHeartbeat({
     ...shared,

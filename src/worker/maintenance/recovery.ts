@@ -33,9 +33,9 @@ import { emitSettled } from '../settle/run-events.ts'
  */
 export interface Recovery {
   run(): Promise<void>
-  /** One pass now. Answers when the next lease that it saw will expire, or null. */
+  /** One pass now. Returns when the next lease that it saw will expire, or null. */
   sweep(): Promise<number | null>
-  /** Ends the pause: there are shorter leases now, which must be checked more often. */
+  /** Ends the sleep: there are shorter leases now, which must be checked more often. */
   wake(): void
   stop(): void
 }
@@ -48,7 +48,10 @@ export interface RecoveryOptions {
   readonly lane: Lane
   readonly tracked: TrackedRuns
   readonly lostClaims: LostClaims
-  /** The longest pause, in milliseconds: shorter than the leases, so that none begins and expires unseen. */
+  /**
+   * The maximum interval, in milliseconds: shorter than the leases, so that none starts and expires
+   * unseen.
+   */
   readonly everyMs: () => number
   /** Grows when the clock was found wrong. Then nothing is recovered for one renewal period. */
   readonly clockJumps: () => number
@@ -144,7 +147,7 @@ export function createRecovery(options: RecoveryOptions): Recovery {
           options.events,
           rows.map((row) => {
             const update = updates.get(row.id)
-            // A claim whose response was lost began no run.
+            // A claim whose response was lost started no run.
             return { ...row, update, isLost: update?.outcome !== 'released' }
           }),
         )
@@ -154,7 +157,7 @@ export function createRecovery(options: RecoveryOptions): Recovery {
     return moved
   }
 
-  /** The other jobs that the dead workers had: they decide whose fault the crash was. */
+  /** The other jobs that the dead workers had: they decide which job is blamed for the crash. */
   async function lossesWith(expired: readonly ExpiredLeaseRow[]): Promise<Losses> {
     const lost = expired.filter(
       (row) => row.worker !== worker || tracked.wasLeft(row.job_id, row.run),
@@ -194,7 +197,7 @@ export function createRecovery(options: RecoveryOptions): Recovery {
   }
 }
 
-/** Where the next scan may begin: the leases that end before it are all known. */
+/** Where the next scan may start: the leases that end before it are all known. */
 function nextMark(rows: readonly ExpiredLeaseRow[], before: number): number {
   return Math.min(before - MAX_COMMIT_DELAY_MS, rows[0]?.lease_ends_at ?? before)
 }
@@ -203,12 +206,15 @@ function soonest(rows: readonly ExpiredLeaseRow[]): number | null {
   return rows[0]?.lease_ends_at ?? null
 }
 
-/** How often to check for expired leases, in milliseconds. */
+/** How often to check for expired leases. */
 export const RECOVERY_INTERVAL_MS = 10_000
 const IDLE_RECOVERY_INTERVAL_MS = 30_000
 const MIN_RECOVERY_INTERVAL_MS = 500
 
-/** Often enough that no lease begins and expires between two checks. A worker without runs checks less often. */
+/**
+ * Often enough that no lease starts and expires between two checks. A worker without runs checks
+ * less often.
+ */
 export function recoveryInterval(
   { shortestLease: seen, size }: TrackedRuns,
   ofKinds: number,

@@ -9,10 +9,11 @@ import { createFreedKeys } from './freed-keys.ts'
 import type { SettledRow } from '../settle/settle-statements.ts'
 
 /**
- * Makes a job due that waits for the running one of its dedup key (`rerun`), when that run has ended. The
- * worker that settles the run does so at once. But a run may also end by a cancel or a recovery, its worker
- * may die before it has done so, and a job may be committed after the run has ended. So workers check each
- * second while any such job waits. They learn of one from a notification, or from a check now and then.
+ * Makes a job due that waits for the running one of its dedup key (`rerun`), when that run has
+ * ended. The worker that settles the run does so at once. But a run may also end by a cancel or a
+ * recovery, its worker may die before it has done so, and a job may be committed after the run has
+ * ended. So workers check each second while any such job waits. They learn of one from a
+ * notification, or from an occasional check.
  */
 export interface Reruns {
   run(): Promise<void>

@@ -13,7 +13,7 @@ import { createReruns } from './reruns.ts'
  * of an outbox key. The worker that settles a run makes them due.
  */
 export interface Successors {
-  /** Looks for them until `stop`, since a worker may die between a settlement and its successor. */
+  /** Polls for them until `stop`, since a worker may die between a settlement and its successor. */
   run(): Promise<void>
   onHint(hint: WakeHint): void
   settled(rows: readonly SettledRow[]): void
@@ -28,7 +28,7 @@ export interface SuccessorsOptions {
   /** The kinds that this worker has handlers for. */
   readonly kinds: readonly JobKind[]
   readonly hintUntil: () => string
-  /** How often to look for messages whose notification was lost. */
+  /** How often to poll for messages whose notification was lost. */
   readonly pollMs: number
   readonly wakeup: Pick<Wakeup, 'wake'>
   readonly warn: (message: string) => (error: unknown) => void

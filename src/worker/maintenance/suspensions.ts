@@ -2,10 +2,10 @@ import type { Runner } from '../../database/connections/executor.ts'
 import { firstRows, NOW, statement } from '../../database/statement.ts'
 import type { Statement } from '../../database/statement.ts'
 
-// A handler may be suspended while it runs slow code outside of steps. Its process notices that when the handler goes
-// on (late-handlers.ts), unless the process ends first. So each suspension is recorded, and its worker deletes the record
-// a minute later. If the worker has stopped or died by then, another one wakes the job. No job of a healthy worker runs
-// an extra time.
+// A handler may be suspended while it runs slow code outside of steps. Its process notices that
+// when the handler resumes (late-handlers.ts), unless the process ends first. So each suspension is
+// recorded, and its worker deletes the record a minute later. If the worker has stopped or died by
+// then, another one wakes the job. No job of a healthy worker runs an extra time.
 
 const BATCH_SIZE = 5_000
 // A live worker checks every five seconds.

@@ -44,7 +44,6 @@ export interface WorkflowsOptions {
   readonly onFailure: (error: unknown) => void
 }
 
-// In milliseconds.
 const SHORT_INTERVAL_MS = 1_000
 const ACTIVE_INTERVAL_MS = 5_000
 // Where there are no workflows, an idle worker sends few statements.

@@ -39,7 +39,7 @@ const INITIAL_DELAY_MS = 1_000
 // During a deploy workers of the old release may claim the jobs again, and cannot read them.
 const CHECK_INTERVAL_MS = 600_000
 const FAILURE_DELAY_MS = 10_000
-// In one statement. If a worker serves more queues, the next statement goes on behind them.
+// In one statement. If a worker serves more queues, the next statement continues after them.
 const MAX_QUEUES = 500
 
 export function createReread({ clock, lane, setup, hintUntil, onFailure }: RereadOptions): Reread {
@@ -67,7 +67,7 @@ export function createReread({ clock, lane, setup, hintUntil, onFailure }: Rerea
     for (const prefix of prefixes) await checkQueuesWithPrefix(prefix)
   }
 
-  /** Checks all queues whose names begin like this. */
+  /** Checks all queues whose names have this prefix. */
   async function checkQueuesWithPrefix(prefix: string): Promise<void> {
     let cursor = ''
     let found = MAX_QUEUES

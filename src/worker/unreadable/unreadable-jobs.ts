@@ -9,12 +9,13 @@ import { forEachKind } from '../warnings.ts'
 import type { Warnings } from '../warnings.ts'
 
 /**
- * Jobs that a worker has claimed but cannot read: the schema of its release rejects the input, or throws, or
- * the kind's first carry cannot be made. The handler was not called, so this is not a failure of the job.
+ * Jobs that a worker has claimed but cannot read: the schema of its release rejects the input, or
+ * throws, or the kind's initial carry cannot be created. The handler was not called, so this is not
+ * a failure of the job.
  *
- * During a deploy a worker of the other release can read the job; after a mistake in the schema, a corrected
- * one can. So the job goes back to its queue, each time for longer. If no worker could read it for a week, it
- * is dead.
+ * During a deploy a worker of the other release can read the job; after a bug in the schema, a
+ * corrected one can. So the job goes back to its queue, each time for longer. If no worker could
+ * read it for a week, it is dead.
  */
 export interface UnreadableJobs {
   /** Decides what becomes of the job. Never rejects. */
@@ -36,7 +37,8 @@ export function createUnreadableJobs({ lane, warn }: UnreadableJobsOptions): Unr
       WARNING_INTERVAL_MS,
     ),
   )
-  // Thousands may be unreadable at once, so one statement asks for all that came while the last was running.
+  // Thousands may be unreadable at once, so one statement queries all that arrived while the last
+  // was running.
   const earlierRejections = createBatcher<string, number>({
     async flush(ids) {
       const rows = await lane.run(refusalsBefore, { ids: arrayText(ids), note: NOT_CALLED })

@@ -8,7 +8,7 @@ import type { Statement } from '../../database/statement.ts'
  */
 export const NOT_CALLED = 'the handler was not called: this worker cannot read the job'
 
-/** After so many in a row a job is dead. That takes about a week. */
+/** After this many unreadable runs in a row a job is dead. That takes about a week. */
 export const MOST_REFUSALS = 100
 
 // Counts them back to the last run that was something else: a pause, a failure or a redrive. Runs that were
@@ -124,7 +124,7 @@ cross join lateral (select payload from millrace.jobs j where j.id = s.job_id li
 where s.place <= 10`,
   )
 
-/** The most that one statement makes due. If it made so many due, there may be more. */
+/** The maximum number of jobs that one statement makes due. If it is reached, there may be more. */
 export const MAX_FREED = 500
 
 // Finds the rows by `ctid`, so it skips those that were claimed or changed since the subquery read them.

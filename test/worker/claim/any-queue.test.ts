@@ -107,7 +107,7 @@ test('priorities take turns in a queue that a pattern found', async () => {
   expect(started.slice(0, 100).filter((name) => name === 'low').length).toBeGreaterThan(10)
 })
 
-test('a cap for a pattern holds for each queue by itself', async () => {
+test('a cap for a pattern holds for each queue separately', async () => {
   await using t = await setup()
   using runs = gate()
   const inputs = ['a', 'b', 'c', 'a', 'b', 'c', 'a', 'a', 'a']
@@ -236,7 +236,7 @@ test('explain knows workers on patterns, and the list of queues contains no patt
   expect(listed.map(({ queue }) => queue)).toEqual(['1000a', 'odd*', 'odd1', 'tenant', 'tenant-1'])
 })
 
-test('a claim by hand takes patterns, too', async () => {
+test('a manual claim accepts patterns, too', async () => {
   await using t = await setup()
   await t.mill.enqueueMany(visit, ['tenant 1', 'mail', 'tenant 2'], (queue) => ({ queue }))
   const handles = await t.mill.claim({ kinds: [visit], queues: ['tenant*'], limit: 9 })

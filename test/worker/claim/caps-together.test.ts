@@ -21,10 +21,11 @@ import { probeParams } from '../../../src/worker/claim/probe-params.ts'
 const light = defineJob('light', { input: typed<string>() })
 const heavy = defineJob('heavy', { input: typed<string>() })
 
-// Jobs that have been due for so long are no longer near the position of a scan that found nothing.
+// Jobs that have been due for this long are no longer near the position of a scan that found
+// nothing.
 const LATER = NOON + 10_000
 
-/** A worker's claims, one by one: `two` has room for one run, `heavy` for one in all. */
+/** A worker's claims, one by one: `two` has room for one run, `heavy` for one in total. */
 async function claims(
   bench: ManualSetup,
 ): Promise<AsyncDisposable & { claim(room: Room, limit: number): Promise<readonly string[]> }> {

@@ -63,7 +63,7 @@ test('a claimed job is complete, whatever columns the response left out', () => 
 test.each([
   ['long ones', [`"${'x'.repeat(300_000)}"`, '1']],
   ['those of a claim with one that is not JSON', ['1', '{']],
-])('bodies are decoded together, but for %s', (_, payloads) => {
+])('payloads are decoded together, except for %s', (_, payloads) => {
   const response = {
     ids: 'A,B',
     due: '0,0',
@@ -140,7 +140,7 @@ test('the response of a claim leaves out values that equal the defaults, and has
 
 function parseArray(text: string | null | undefined): unknown[] {
   const list: unknown = JSON.parse(text ?? '[]')
-  if (!Array.isArray(list)) throw new TypeError('a list was expected')
+  if (!Array.isArray(list)) throw new TypeError('expected an array')
   return list
 }
 

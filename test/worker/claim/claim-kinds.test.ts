@@ -66,7 +66,7 @@ test('handling a kind twice is an error that names it, in a worker as in handler
     expect(call).toThrow(UnknownKindError)
     expect(call).toThrow('kind "known" already has a handler here')
   }
-  // @ts-expect-error: in a chain the compiler says so, too
+  // @ts-expect-error: in a chain it is also a compile error
   expect(() => handlers.handle(known, () => undefined)).toThrow(UnknownKindError)
 })
 
@@ -77,7 +77,7 @@ test('handlers are values: adding one does not change a set that is shared', () 
   expect(one).not.toBe(other)
 })
 
-test('a handler must be a function, and its concurrency a whole number from 1 up', () => {
+test('a handler must be a function, and its concurrency a positive integer', () => {
   expect(() => handledKind(known, 'send')).toThrow(/option "handler" got "send"/)
   for (const concurrency of [0, -1, 1.5, Number.NaN]) {
     expect(() => handledKind(known, () => undefined, { concurrency })).toThrow(
@@ -86,7 +86,7 @@ test('a handler must be a function, and its concurrency a whole number from 1 up
   }
 })
 
-test('a worker refuses handlers after its start, and does not start without any', async () => {
+test('a worker rejects handlers after its start, and does not start without any', async () => {
   await using bench = await setup()
   await expect(bench.mill.worker().start()).rejects.toThrow(
     /handle\(\) or use\(\) before start\(\)/,

@@ -14,8 +14,8 @@ import type { PlanMode } from '../../support/plan.ts'
 import { probeParams } from '../../../src/worker/claim/probe-params.ts'
 import { seed, SEEDED_AT } from '../../support/seed.ts'
 
-// A choice with a limit that is the inner side of a nested loop is made once for each outer row, and
-// locks other rows each time. Without what is turned off here the planner has hardly another way.
+// A selection with a limit on the inner side of a nested loop runs once for each outer row, and
+// locks other rows each time. With these settings off, the planner has hardly any other plan.
 const OTHER_PLAN_TYPES = [
   'enable_hashjoin',
   'enable_mergejoin',
@@ -73,7 +73,7 @@ test.each(MODES)(
   'a claim never takes more jobs than its limit, though statistics favour nested loops (%s)',
   async (mode) => {
     await using t = await setup()
-    // What is known of the tables is that they are empty: joins in a loop cost nothing then.
+    // The statistics say that the tables are empty, so nested loops seem to cost nothing.
     await t.sql.query('analyze jobs, ready, leases, carries')
     await seed(t.sql, { ready: 2_000, leases: 0, finished: 0 })
     for (const setting of OTHER_PLAN_TYPES) await t.sql.query(`set ${setting} = off`)

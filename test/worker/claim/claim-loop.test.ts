@@ -60,7 +60,7 @@ test('a freed slot wakes a worker that found all its slots taken when it was abo
   await running
 })
 
-test('when notifications may have been missed, the worker looks for their jobs at once', () => {
+test('when notifications may have been missed, the worker searches for their jobs at once', () => {
   const options = createOptions(() => Promise.resolve(NOTHING), createSlots(ONE_SLOT))
   let rescans = 0
   const claimer = { ...options.claimer, requestRescan: () => void (rescans += 1) }
@@ -74,7 +74,7 @@ test('when notifications may have been missed, the worker looks for their jobs a
 const ONE_SLOT = { concurrency: 1, kinds: new Map(), queueCaps: new Map() }
 const NOTHING: Claim = { jobs: [], hasMore: false }
 
-/** A loop on a clock that stands still. */
+/** A loop on a frozen clock. */
 function createOptions(claim: Claimer['claim'], slots: Slots): ClaimLoopOptions {
   const claimer: Claimer = {
     claim,

@@ -5,7 +5,7 @@ import { until } from '../../support/until.ts'
 
 const visit = defineJob('visit', { input: typed<string>() })
 
-test('within a queue the better priority runs first, then the earlier due time, then the earlier id', async () => {
+test('within a queue the higher priority runs first, then the earlier due time, then the earlier id', async () => {
   await using bench = await manualSetup()
   const { mill, clock } = bench
   const positions = shuffled(

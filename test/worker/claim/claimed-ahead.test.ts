@@ -65,7 +65,7 @@ test('with ahead: 0 a worker claims only as many jobs as it has free slots', asy
   expect({ leases, ready }).toEqual({ leases: SLOTS, ready: JOBS - QUICK - SLOTS })
 })
 
-test('jobs claimed ahead go back to their place without a run when the worker stops', async () => {
+test('jobs claimed ahead go back to their position without a run when the worker stops', async () => {
   await using bench = await manualSetup()
   const { sql, schema } = bench
   using runs = gate()

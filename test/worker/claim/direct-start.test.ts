@@ -59,7 +59,7 @@ test('jobs that are due later, may exist already or belong to other workers are 
   expect(statements.names.filter((name) => name.startsWith('enqueue_starting'))).toEqual([])
 })
 
-test('of jobs enqueued together those with the best priority start directly, as many as fit; the rest wait', async () => {
+test('of jobs enqueued together those with the highest priority start directly, as many as fit; the rest wait', async () => {
   await using t = await setup()
   const { mill, sql, schema } = t
   using runs = gate()
@@ -105,7 +105,7 @@ test('without notifications, too, jobs that found no free slot run before those 
   expect(names).toEqual(['a', 'b', 'c'])
 })
 
-test('a job whose direct start got no response goes back to its place, and runs like any other', async () => {
+test('a job whose direct start got no response goes back to its position, and runs like any other', async () => {
   await using proxy = await proxyTo(await databaseOfFile())
   await using t = await setup({ database: proxy.url })
   const { mill, sql, schema } = t
@@ -130,7 +130,8 @@ test('a job whose direct start failed is enqueued without it, and its slot is fr
   await using worker = mill.worker({ concurrency: 1 }).handle(visit, (name) => name)
   await worker.start()
   await untilIdle(t)
-  // Only a lease that is as old as its job is refused: that of a start, not that of a claim.
+  // The trigger rejects only a lease that is as old as its job: that of a direct start, not that of
+  // a claim.
   await sql.query(
     `create function refuse() returns trigger language plpgsql as $$
        begin raise exception 'not now' using errcode = '40001'; end $$;
@@ -217,7 +218,7 @@ test('a run that was started directly sees nothing of the async context of the e
   expect(found).toEqual([undefined])
 })
 
-/** The worker has looked for work, also when it began to listen, found none, and sleeps. */
+/** The worker has polled for jobs, also after it started listening, found none, and sleeps. */
 async function untilIdle(t: Setup, wake: 'listen' | 'poll' = 'listen'): Promise<void> {
   if (wake === 'listen') await until(() => isListening(t))
   using statements = watchStatements(t.schema)

@@ -8,7 +8,7 @@ const visit = defineJob('visit', { input: typed<number>() })
 
 const JOBS = 20_000
 const EARLY = 2_000
-// Levels are looked at each second: what is left takes longer than that on any machine.
+// Priorities are checked every second: the remaining jobs take longer than that on any machine.
 const RUN_MS = 2
 
 test('a lower priority gets its turn also where queues have caps and share the jobs claimed ahead', async () => {

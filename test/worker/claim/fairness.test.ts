@@ -20,7 +20,7 @@ test.each([1, 7, 16, 50])(
   },
 )
 
-test("'strict' always takes the best priority first", async () => {
+test("'strict' always takes the highest priority first", async () => {
   await using bench = await setup()
   const { mill, schema } = bench
   using statements = watchStatements(schema)
@@ -73,7 +73,7 @@ test('when the priority whose turn it is has no jobs, another one takes the slot
   await until(() => runs.names.length === 61)
 })
 
-test('the next claim takes a job of a better priority than all that were known to wait', async () => {
+test('the next claim takes a job of a higher priority than all that were known to wait', async () => {
   await using bench = await setup()
   const { mill } = bench
   const started: number[] = []
@@ -89,7 +89,7 @@ test('the next claim takes a job of a better priority than all that were known t
   expect(urgent.at(-1)).toBeLessThan(60)
 })
 
-test('each queue rotates its priorities by itself, and the queues still take turns', async () => {
+test('each queue rotates its priorities separately, and the queues still take turns', async () => {
   await using bench = await setup()
   const { mill } = bench
   const started: string[] = []
@@ -180,9 +180,9 @@ test.each([
   [{ rotate: 2.5 }, '"fairness.rotate" got 2.5'],
   [{ turn: 4 }, 'fairness has no such option'],
   [null, '"fairness" got null'],
-])('fairness %j is an error that says what it takes', async (fairness, message) => {
+])('fairness %j is an error that names the valid values', async (fairness, message) => {
   await using bench = await setup()
-  // @ts-expect-error -- from JavaScript anything may come
+  // @ts-expect-error -- JavaScript callers can pass anything
   expect(() => bench.mill.worker({ fairness })).toThrow(message)
 })
 
@@ -193,7 +193,7 @@ async function fill(mill: Mill, priorities: readonly Priority[], count: number):
   }
 }
 
-/** The priorities of the started jobs in order, at least as many as given. */
+/** The priorities of the started jobs in order, at least `min` of them. */
 async function startedOf(
   mill: Mill,
   options: WorkerOptions,

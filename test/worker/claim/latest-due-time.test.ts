@@ -28,7 +28,8 @@ test.each([
     const claims = claimerOn(executor, 'visit', { aheadMs: () => aheadMs })
     const { jobs } = await claims.claim()
     expect(jobs).toHaveLength(count)
-    // Else a clock that stands far ahead would hand back each job that it claims, and claim it again.
+    // Otherwise a clock that is far ahead would hand back each job that it claims, and claim it
+    // again.
     for (const job of jobs) expect(job.lease_ends_at).toBe(clock.now() + job.lease_ms)
   },
 )

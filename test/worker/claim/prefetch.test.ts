@@ -18,23 +18,23 @@ test('a worker claims nothing ahead until as many runs have ended as it has slot
 })
 
 test.each([
-  { ms: 1, most: 500 },
-  { ms: 5, most: 100 },
-  { ms: 50, most: 10 },
-  { ms: 500, most: 1 },
-  { ms: 600, most: 0 },
+  { ms: 1, expected: 500 },
+  { ms: 5, expected: 100 },
+  { ms: 50, expected: 10 },
+  { ms: 500, expected: 1 },
+  { ms: 600, expected: 0 },
 ])(
-  'with runs of $ms ms a worker with ten slots claims $most jobs ahead: those that begin within 50 ms',
+  'with runs of $ms ms a worker with ten slots claims $expected jobs ahead: those that start within 50 ms',
   (scenario) => {
     const { prefetch, clock } = createFixture(10)
     runs(prefetch, clock, 200, scenario.ms)
     // The average swings a little, because ten runs end at once.
-    expect(prefetch.maxWaiting()).toBeGreaterThanOrEqual(scenario.most)
-    expect(prefetch.maxWaiting()).toBeLessThanOrEqual(scenario.most * 1.1)
+    expect(prefetch.maxWaiting()).toBeGreaterThanOrEqual(scenario.expected)
+    expect(prefetch.maxWaiting()).toBeLessThanOrEqual(scenario.expected * 1.1)
   },
 )
 
-test('runs that block the event loop begin one after another, so fewer of them begin within 50 ms', () => {
+test('runs that block the event loop start one after another, so fewer of them start within 50 ms', () => {
   const { prefetch, clock } = createFixture(10)
   for (let run = 0; run < 200; run += 1) {
     const at = clock.now()
@@ -88,7 +88,7 @@ test('large payloads wait in the database rather than in memory', () => {
   expect(prefetch.maxWaiting()).toBe(16)
 })
 
-test('large payloads that were decoded with their claim count by the length of their texts', () => {
+test('large payloads that were decoded with their claim count by the length of their JSON', () => {
   const { prefetch, clock } = createFixture(10)
   runs(prefetch, clock, 50, 0)
   const ids = Array.from({ length: 10 }, (_, index) => `${index}`).join(',')
@@ -127,7 +127,7 @@ function createFixture(
   return { prefetch: createPrefetch({ clock, concurrency, limit }), clock }
 }
 
-/** Ten at the same time, of which the last ten go on. */
+/** Ten at the same time, of which the last ten keep running. */
 function runs(prefetch: Prefetch, clock: ManualClock, count: number, ms: number): void {
   for (let run = 0; run < 10; run += 1) prefetch.rate.began(clock.now())
   for (let ended = 0; ended < count; ended += 1) {

@@ -76,7 +76,7 @@ test('kinds without a cap share a lane, each capped kind has one of its own', ()
   ])
 })
 
-test('a claim probes every priority of every queue, beginning with the queue whose turn it is', () => {
+test('a claim probes every priority of every queue, starting with the queue whose turn it is', () => {
   const probes = plan(plain, { turn: 3 }).rows.map(({ turn, queue, level }) => [turn, queue, level])
   expect(probes).toEqual([
     ...PRIORITIES.map((level) => [0, 'b', level]),
@@ -145,7 +145,7 @@ test('when a claim reaches its limit, it says nothing about the probes that come
   expect(dueOf('b', 0)).toBe(Number.NEGATIVE_INFINITY)
 })
 
-test('when priorities take turns and a claim reaches its limit, the probes of better priorities are known to be empty', () => {
+test('when priorities take turns and a claim reaches its limit, the probes of higher priorities are known to be empty', () => {
   const positions = createScanPositions()
   const claimPlan = withRotation(plan(plain, { limit: 4 }), { priorities: waiting(5, 8), ratio: 2 })
   expect(claimPlan.rotated?.queue).toBe('a')
@@ -153,10 +153,10 @@ test('when priorities take turns and a claim reaches its limit, the probes of be
   recordScan(claimPlan, claimed, { space: plain, positions, now: NOW, limit: 4 })
   const lane = plain.lanes[0]?.key ?? ''
   const dueOf = (level: number): number => positions.of({ queue: 'a', level, lane }).due
-  // Better priorities than those that take turns are probed first, without a share.
+  // Higher priorities than those that take turns are probed first, without a share.
   expect([0, 4].map(dueOf)).toEqual([NOW - 250, NOW - 250])
   expect([5, 8].map(dueOf)).toEqual([2, 3])
-  // Worse ones were not probed.
+  // Lower ones were not probed.
   expect(dueOf(9)).toBe(Number.NEGATIVE_INFINITY)
 })
 

@@ -247,7 +247,7 @@ test('a worker that has claimed a job wakes for the next one, also after an empt
   expect(replicas.checkTimeForNext(NOON + 2_000)).toBe(NOON + 2_500)
 })
 
-test('a worker that becomes full tells the others, even if it was not responsible', async () => {
+test('a worker that becomes full notifies the others, even if it was not responsible', async () => {
   await using t = await manualSetup()
   await using executor = await executorOn(t, t.clock)
   const replicas = await lastOfMany(t, executor.lane('maintenance'))

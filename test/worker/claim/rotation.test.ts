@@ -10,7 +10,7 @@ test('three priorities that always have jobs share sixteen slots 12 : 3 : 1', ()
   ])
 })
 
-test('where only one priority has jobs, or there is one slot before the first turn, the best priority gets all', () => {
+test('where only one priority has jobs, or there is one slot before the first turn, the highest priority gets all', () => {
   expect(reserveSlots({ filled: 3, free: 3, ratio: 4, ranks: 1 })).toEqual([[1, 2, 3]])
   expect(reserveSlots({ filled: 0, free: 1, ratio: 4, ranks: 3 })).toEqual([[1], [], []])
   expect(reserveSlots({ filled: 0, free: 0, ratio: 4, ranks: 2 })).toEqual([[], []])
@@ -33,7 +33,8 @@ test('however many slots are free at a time, each turn is given once, and shares
           shares[rank] = (shares[rank] ?? 0) + own.length
         filled += free
       }
-      // The k-th rank has every r^k-th slot but those of the ranks behind it: exact, not about.
+      // The k-th rank has every r^k-th slot except those of later ranks: exactly, not
+      // approximately.
       const reserved = (rank: number): number =>
         rank < ranks ? Math.floor(filled / ratio ** rank) : 0
       expect(shares).toEqual(shares.map((_, rank) => reserved(rank) - reserved(rank + 1)))

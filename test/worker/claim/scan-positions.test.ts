@@ -16,7 +16,7 @@ function scannedTo(now: number): ScanPositions {
   return positions
 }
 
-test('a probe that was never scanned begins at the start', () => {
+test('a probe that was never scanned starts from the beginning', () => {
   expect(createScanPositions().of(probe)).toEqual(START)
   expect(createScanPositions().areSet).toBe(false)
 })
@@ -37,7 +37,7 @@ test('a scan moves the position of its own probe to the last row it took', () =>
   expect(positions.areSet).toBe(true)
 })
 
-test('after a scan that reached the end the next one begins at the present, minus a margin for rows that are being committed', () => {
+test('after a scan that reached the end the next one starts at the current time, minus a margin for rows that are being committed', () => {
   const positions = scannedTo(9_000)
   expect(positions.of(probe)).toEqual({ due: 8_750, id: '' })
   positions.scanned(probe, { last: { due: 8_900, id: 'c' }, exhausted: true, now: 9_000 })
@@ -71,7 +71,7 @@ test('a position that is lowered during a scan stays low after it', () => {
   expect(positions.of(probe)).toEqual({ due: 9_650, id: '' })
 })
 
-test('the positions of one queue are never taken for those of another, whatever its name', () => {
+test('the positions of one queue are never mistaken for those of another, whatever its name', () => {
   const positions = scannedTo(9_000)
   const tricky = { queue: 'mail 5', level: 5, lane: 'a' }
   positions.beginScan()

@@ -6,7 +6,7 @@ import { until } from '../../support/until.ts'
 const visit = defineJob('visit', { input: typed<number>(), lease: '5s' })
 const MAX_INT4 = 2_147_483_647
 
-test('a job at the highest possible run number goes on from 2 with its carry, and holds up no other', async () => {
+test('a job at the highest possible run number continues from 2 with its carry, and holds up no other', async () => {
   await using bench = await setup()
   const { mill, sql } = bench
   const poll = defineJob('poll', { carry: 0 })

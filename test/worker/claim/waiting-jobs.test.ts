@@ -24,7 +24,8 @@ test('a worker drains 20 000 jobs that waited before its start at full speed at 
   await worker.start()
   await until(() => done === JOBS, { ms: 120_000 })
 
-  // Full speed: claims bring as much as there are slots for, and more, and none waits for a poll.
+  // Full speed: claims return as many jobs as there are slots for, and more, and none waits for a
+  // poll.
   expect(statements.count('claim_jobs')).toBeLessThan(JOBS / SLOTS)
   expect(performance.now() - startedAt).toBeLessThan(MAX_DURATION_MS)
   await worker.stop()
@@ -32,5 +33,5 @@ test('a worker drains 20 000 jobs that waited before its start at full speed at 
   await assertOnePlace(t.sql, schema)
 }, 300_000)
 
-// It takes two seconds; at one claim a poll it would take a hundred minutes.
+// It takes two seconds; at one claim per poll it would take a hundred minutes.
 const MAX_DURATION_MS = 60_000

@@ -74,7 +74,7 @@ test('a job that is due later than a timer can wait does not make the worker spi
   await statements.quiet(500)
 })
 
-// They wait for the most part: beside each other.
+// These tests mostly wait, so they run concurrently.
 test.concurrent.each(LISTENER_OR_NOT)(
   'due rows that an open transaction locked start soon after it rolls back, with $wake',
   async (options) => {
@@ -84,7 +84,7 @@ test.concurrent.each(LISTENER_OR_NOT)(
     await mill.enqueue(visit, 'locked', { delay: 1_000 })
     await sql.query('begin')
     await sql.query('select from ready for update')
-    // Looked for in vain for so long that the pauses have grown to their full length.
+    // Enough empty claims that the retry delay has reached its maximum.
     await until(() => statements.count('claim_jobs') > 12, { ms: 30_000 })
     expect(started).toEqual(['first'])
     await sql.query('rollback')

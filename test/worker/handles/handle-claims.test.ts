@@ -16,7 +16,7 @@ import { until } from '../../support/until.ts'
 const charge = defineJob('charge', { input: typed<{ cents: number }>() })
 const ping = defineJob('ping')
 
-test('the lease duration of a claim by hand does not become that of the job', async () => {
+test('the lease duration of a manual claim does not become that of the job', async () => {
   await using t = await manualSetup()
   const { mill, clock } = t
   await mill.enqueue(ping, undefined, { lease: '30s' })
@@ -40,7 +40,7 @@ test('two clients that claim at once never get the same job', async () => {
   expect((await places(t.sql, t.schema)).finished).toBe(ids.length)
 })
 
-test('jobs of a claim by hand whose response was lost go back without a failure', async () => {
+test('jobs of a manual claim whose response was lost go back without a failure', async () => {
   await using proxy = await proxyTo(await databaseOfFile())
   await using t = await setup({ database: proxy.url })
   const { mill, sql, schema } = t
@@ -72,7 +72,7 @@ test('a settlement whose response was lost takes effect once, with strict or wit
   }
 })
 
-test('a claim by hand takes jobs by priority and due time, and the queues take turns', async () => {
+test('a manual claim takes jobs by priority and due time, and the queues take turns', async () => {
   await using t = await setup()
   const { mill } = t
   await mill.enqueue(charge, { cents: 1 }, { priority: 'low', queue: 'a' })
@@ -86,7 +86,7 @@ test('a claim by hand takes jobs by priority and due time, and the queues take t
   expect(taken).toEqual([2, 3, 1])
 })
 
-test('a claim by hand takes nothing from a paused queue', async () => {
+test('a manual claim takes nothing from a paused queue', async () => {
   await using t = await setup()
   const { mill } = t
   await mill.enqueue(ping)
@@ -141,7 +141,7 @@ test('a claim with a limit of 0 returns nothing, and options out of range are er
     [{ kinds: [ping], limit: 501 }, '"limit" got 501'],
     [{ kinds: [ping], limit: 1.5 }, '"limit" got 1.5'],
     [{ kinds: [] }, 'name at least one kind'],
-    [{ kinds: [ping, ping] }, 'kind "ping" is there twice'],
+    [{ kinds: [ping, ping] }, 'kind "ping" is listed twice'],
     [{ kinds: ['ping'] }, 'it is not a kind of job'],
     [{ kinds: [ping], queues: [] }, 'name at least one queue'],
     [{ kinds: [ping], queues: 'default' }, '"queues" got "default"'],
@@ -151,12 +151,12 @@ test('a claim with a limit of 0 returns nothing, and options out of range are er
     [{ kinds: [ping], limits: 1 }, 'Did you mean limit?'],
   ]
   for (const [options, message] of invalid) {
-    // @ts-expect-error -- from JavaScript anything may come
+    // @ts-expect-error -- JavaScript callers can pass anything
     await expect(mill.claim(options)).rejects.toThrow(message)
   }
   const [handle] = await mill.claim({ kinds: [ping] })
   await expect(handle?.pause({ for: '-1s' })).rejects.toThrow('"for" got "-1s"')
-  // @ts-expect-error -- a word of elsewhere
+  // @ts-expect-error -- not an option of retry()
   await expect(handle?.retry({ after: '1s' })).rejects.toThrow('retry() has no such option')
   expect(await handle?.release()).toBe(true)
 })

@@ -98,7 +98,7 @@ test('fail leaves the job dead at once, with the given reason', async () => {
   })
 })
 
-test('pause and release count no failure; a pause keeps the carry, a release the place', async () => {
+test('pause and release count no failure; a pause keeps the carry, a release the position in the queue', async () => {
   await using t = await manualSetup()
   const { mill, clock } = t
   const { id } = await mill.enqueue(charge, { cents: 1 })
@@ -170,7 +170,7 @@ test('a settlement after the end of the lease is accepted unless another worker 
   expect(await mill.jobs.get(id)).toMatchObject({ state: 'completed' })
 })
 
-test('with strict every method refuses after the end of the lease', async () => {
+test('with strict every method returns false after the end of the lease', async () => {
   await using t = await manualSetup()
   const { mill, clock, sql, schema } = t
   for (let count = 0; count < 6; count += 1) await mill.enqueue(ping)

@@ -59,7 +59,7 @@ test('a worker that stopped reporting is not alive, and leaves the list after a 
   ])
 })
 
-test('a client that claims by hand is listed while it has jobs', async () => {
+test('a client that claims manually is listed while it has jobs', async () => {
   await using t = await setup()
   await t.mill.enqueueMany(digest, ['one', 'two'])
   const jobs = await t.mill.claim({ kinds: [digest], limit: 2 })

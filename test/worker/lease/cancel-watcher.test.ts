@@ -21,7 +21,7 @@ interface Bench {
   readonly counts: { polls: number; checks: number }
 }
 
-/** A watch on a clock that stands still, with what it did counted. */
+/** A watcher on a frozen clock, with counts of what it did. */
 async function watching(
   t: Setup,
   options: { lane: Lane; isListening: () => boolean },
@@ -72,7 +72,7 @@ function liveRun(id: string, reasons: Error[] = []): TrackedRun {
   }
 }
 
-test('a cancel that arrives before its run began reaches the run when it begins', async () => {
+test('a cancel that arrives before its run started reaches the run when it starts', async () => {
   await using t = await manualSetup()
   await using statements = await executorOn(t)
   const lane = statements.lane('renew')

@@ -16,7 +16,7 @@ interface StartedRun {
   readonly aborted: Promise<{ readonly at: number; readonly reason: unknown }>
 }
 
-/** A run that goes on until its signal aborts. */
+/** A run that continues until its signal aborts. */
 async function startRun({ mill }: Setup): Promise<StartedRun> {
   let onAborted: ((aborted: { at: number; reason: unknown }) => void) | undefined
   let hasStarted = false

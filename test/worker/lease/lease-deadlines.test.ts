@@ -21,7 +21,7 @@ interface Bench extends AsyncDisposable {
   readonly renewals: readonly (readonly string[])[]
   /** What the database has; others may take leases out of it. */
   readonly held: Set<string>
-  /** While true, renewals do not come back. */
+  /** While true, renewals never return. */
   hangs: boolean
   /** While true, they fail. */
   fails: boolean
@@ -140,7 +140,7 @@ test('when the machine slept and no timer is late, the clock jump is noticed wit
   await until(() => bench.renewals.length === 1)
 })
 
-test('a run that begins while a renewal hangs is aborted at the end of its own lease', async () => {
+test('a run that starts while a renewal hangs is aborted at the end of its own lease', async () => {
   await using bench = setup()
   bench.add('old')
   await settled()
@@ -181,7 +181,7 @@ test('a run whose outcome is decided is not aborted any more', async () => {
   expect(ended.reasons).toEqual([])
 })
 
-/** The keeper has taken notice of what was added. */
+/** The renewal loop has seen the added runs. */
 function settled(): Promise<void> {
   return new Promise((resolve) => setImmediate(resolve))
 }
@@ -192,7 +192,7 @@ function runsIn(params: unknown): string[] {
   return named.map(({ id }) => id)
 }
 
-/** The door for rows that a test makes up. */
+/** Casts the fake rows of a test to the row type. */
 function rowsOf<Result>(rows: readonly object[]): readonly Result[] {
   return JSON.parse(JSON.stringify(rows))
 }
@@ -215,7 +215,7 @@ test.each([
   },
 )
 
-test('after a process was suspended past all leases, runs go on when a later renewal finds them still held', async () => {
+test('after a process was suspended past all leases, runs continue when a later renewal finds them still held', async () => {
   await using bench = setup()
   const { clock, renewals } = bench
   const run = bench.add('a')
@@ -242,7 +242,7 @@ test('after a process was suspended, a run that cannot be renewed is aborted onc
   bench.fails = true
   await settled()
   bench.clock.leap(10 * LEASE_MS)
-  // The check that came late was planned for one second after the run began.
+  // The check that came late was scheduled for one second after the run started.
   for (let passed = 0; passed < 28_500; passed += 500) {
     bench.clock.advance(500)
     await settled()

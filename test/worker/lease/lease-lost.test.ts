@@ -99,7 +99,7 @@ test('a worker that cannot renew aborts its runs before their leases end', async
   const other = await bench.session()
   await other.query('begin')
   await other.query('lock table leases in access exclusive mode')
-  // The renewal hangs; the run is aborted all the same, and in time.
+  // The renewal hangs; the run is aborted anyway, and in time.
   clock.advance(10_000)
   await until(async () => (await waiters(bench)) > 0)
   clock.advance(19_800)
@@ -138,7 +138,7 @@ test('after a failover that forgot the claim, the old worker settles nothing of 
   expect(await places(sql, schema)).toMatchObject({ leases: 1, finished: 0 })
 })
 
-test('a run that lost its lease keeps its slot while its handler goes on, and stop does not wait for it', async () => {
+test('a run that lost its lease keeps its slot while its handler continues, and stop does not wait for it', async () => {
   await using bench = await manualSetup()
   const { mill, sql, clock } = bench
   using runs = gate()

@@ -65,7 +65,7 @@ test('a lease that another session has locked delays no renewal of the others', 
     (await leaseEndsExcept(sql, locked)).every((end) => end === NOON + 40_000),
   )
   expect(await leaseEnd(sql, locked)).toBe(NOON + 30_000)
-  // The skipped one comes again within a second.
+  // The skipped one is retried within a second.
   await other.query('rollback')
   clock.advance(1_000)
   await until(async () => (await leaseEnd(sql, locked)) === NOON + 41_000)

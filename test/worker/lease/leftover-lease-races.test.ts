@@ -44,7 +44,7 @@ test('recovery removes a leftover lease of a job that has ended, and the job sta
   await assertOnePlace(sql, schema)
 })
 
-test('when a claim meets a leftover lease that recovery removes, the job stays in one place', async () => {
+test('when a claim meets a leftover lease that recovery removes, the job stays in exactly one table', async () => {
   await using bench = await setup()
   const { mill, sql, schema, session } = bench
   // Only the recovery below considers it expired, not that of the worker.
@@ -55,7 +55,7 @@ test('when a claim meets a leftover lease that recovery removes, the job stays i
      select job_id, queue, kind, now(), lease_ms, run, failures, priority from leases where job_id = $1`,
     [id],
   )
-  // The claim stops between its choice and its move.
+  // The claim stops between selecting the job and moving it.
   await sql.query(
     `create function halt() returns trigger language plpgsql as $$
      begin perform pg_advisory_xact_lock(${LOCK_KEY}); return old; end $$`,

@@ -7,7 +7,7 @@ import { until } from '../../support/until.ts'
 const visit = defineJob('visit', { input: typed<string>() })
 const visits = defineStream('visits', { data: typed<string>() })
 
-test.each<[where: string, say: (mill: Mill, lease: number) => unknown]>([
+test.each<[where: string, useLease: (mill: Mill, lease: number) => unknown]>([
   ['a kind', (_mill, lease) => defineJob('brief', { lease })],
   ['an enqueue', (mill, lease) => mill.enqueue(visit, 'a', { lease })],
   ['a queue', (mill, lease) => mill.queues.set('default', { lease })],
@@ -18,7 +18,7 @@ test.each<[where: string, say: (mill: Mill, lease: number) => unknown]>([
     (mill, lease) => mill.subscribe(visits, { as: 'x', lease })[Symbol.asyncIterator]().next(),
   ],
 ])(
-  'a lease that would end before the claim returns is refused: of %s',
+  'a lease that would end before the claim returns is rejected: of %s',
   async (_where, useLease) => {
     await using t = await setup()
     const attempt = async (): Promise<unknown> => useLease(t.mill, 1)
@@ -27,7 +27,7 @@ test.each<[where: string, say: (mill: Mill, lease: number) => unknown]>([
   },
 )
 
-test('a stored job runs even if its lease is shorter than the way to its worker', async () => {
+test('a stored job runs even if its lease is shorter than the time it takes to reach its worker', async () => {
   await using t = await setup()
   const { id } = await t.mill.enqueue(visit, 'a')
   await t.sql.query('update ready set lease_ms = 1')

@@ -16,7 +16,7 @@ function run(id: string, number = 1): TrackedRun {
   }
 }
 
-test('every run that is still alive is tracked, however many began and ended meanwhile', () => {
+test('every run that is still alive is tracked, however many started and ended meanwhile', () => {
   const tracked = createTrackedRuns()
   const stays = Array.from({ length: 50 }, (_, index) => run(`stays ${index}`))
   for (const each of stays) tracked.add(each)

@@ -38,7 +38,7 @@ test('a cleaning step that fails stops no other, and is tried again with fewer r
 })
 
 test('a worker claims while its cleaner waits for a lock of another session', async () => {
-  // The clock stands still, so that no timeout ends the wait of the cleaner.
+  // The clock is frozen, so that no timeout ends the wait of the cleaner.
   await using t = await manualSetup()
   const { mill, sql, schema, session } = t
   const other = await session()

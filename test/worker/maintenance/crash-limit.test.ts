@@ -49,7 +49,7 @@ test.each([
   },
 )
 
-test('a retry by hand resets the count of crashes', async () => {
+test('a manual retry resets the count of crashes', async () => {
   await using bench = await manualSetup()
   const { mill } = bench
   const { id } = await mill.enqueue(defineJob('visit', { retry: { crashes: 2 } }))
@@ -89,7 +89,7 @@ test('the crash limit of a queue combines with the failure limit of a kind', asy
   expect(await mill.jobs.get(id)).toMatchObject({ failureLimit: 3, crashLimit: 1_000 })
 })
 
-test.each([0, 1.5, 1_001, Number.NaN])('crashes: %d is refused', (crashes) => {
+test.each([0, 1.5, 1_001, Number.NaN])('crashes: %d is rejected', (crashes) => {
   expect(() => defineJob('visit', { retry: { crashes } })).toThrow(
     /retry\.crashes.*from 1 .* to 1000/,
   )

@@ -20,7 +20,7 @@ test('an idle worker takes over a job as soon as the lease of its kind has expir
     // A check that is due this second returns before this query, or after the next.
     await places(sql, schema)
   }
-  // A little more each time: what was about to wait from the last second on still does.
+  // Keep advancing a little, so that a timer that was set just after the last second still fires.
   await until(async () => {
     clock.advance(20)
     return (await places(sql, schema)).leases === 0

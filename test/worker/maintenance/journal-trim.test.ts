@@ -5,7 +5,7 @@ import { executorOn } from '../../support/executor.ts'
 import { manualSetup, NOON } from '../../support/mill.ts'
 import type { Setup } from '../../support/mill.ts'
 
-/** Entries of runs 1 to `most`, of several jobs in turn. */
+/** Entries of runs 1 to `lastRun`, of several jobs in turn. */
 async function write({ sql }: Setup, ids: readonly string[], lastRun: number): Promise<void> {
   await sql.query(
     `insert into journal (job_id, at, started_at, run, failures, outcome)

@@ -93,7 +93,7 @@ test('jobs of a lost claim that commits after the first search for it go back so
   await assertRunsRecordedOnce(sql, schema)
 })
 
-test('a job that runs is not put back, though a lost claim was made in the same millisecond', async () => {
+test('a job that runs is not put back, though a lost claim was sent in the same millisecond', async () => {
   await using bench = await manualSetup()
   await using here = await executorOn(bench)
   const { mill, sql } = bench
@@ -112,7 +112,7 @@ test('a job that runs is not put back, though a lost claim was made in the same 
   expect(await mill.jobs.get(leftover)).toMatchObject({ state: 'pending', failures: 0 })
 })
 
-test('a leftover lease of a pending job fails no claim, and the queue goes on', async () => {
+test('a leftover lease of a pending job fails no claim, and the queue continues', async () => {
   await using bench = await setup()
   const { mill, sql, schema } = bench
   const started: string[] = []
@@ -130,12 +130,12 @@ test('a leftover lease of a pending job fails no claim, and the queue goes on', 
   await worker.start()
   await until(async () => (await places(sql, schema)).finished === 1)
   expect(started).toEqual(['behind it'])
-  // The lease stays as the one place of the job: its worker settles it, or it expires.
+  // The lease stays the job's only state row: its worker settles it, or it expires.
   expect(await mill.jobs.get(id)).toMatchObject({ state: 'running', worker: 'nobody', run: 7 })
   await assertOnePlace(sql, schema)
 })
 
-test('a job without a body ends dead, undecodable, and the queue goes on', async () => {
+test('a job without a payload ends dead, undecodable, and the queue continues', async () => {
   await using bench = await setup()
   const { mill, sql, schema } = bench
   const started: string[] = []

@@ -11,7 +11,7 @@ const clock = createManualClock(1_000_000)
 const nothingFound: Lane = {
   ready: async () => {},
   run: async () => [],
-  transaction: () => Promise.reject(new Error('strays make no transactions')),
+  transaction: () => Promise.reject(new Error('the search for lost claims uses no transaction')),
   close: async () => {},
 }
 

@@ -70,7 +70,7 @@ test('jobs that only ran beside a crash count no failure, and their records say 
       { outcome: 'stale-recovered', note },
     ])
   }
-  // Whether a job that is to run once has begun cannot be known.
+  // Whether a job that is to run once has started cannot be known.
   expect(await mill.jobs.get(single)).toMatchObject({ state: 'dead', reason: 'failed' })
   const { rows } = await sql.query('select job_id from errors')
   expect(rows).toEqual([{ job_id: single }])
@@ -95,7 +95,7 @@ test('of jobs that were lost together the one that was lost most often before co
   expect(await mill.jobs.get(innocent)).toMatchObject({ state: 'pending', failures: 0 })
 })
 
-test('earlier losses count also when the run numbers of the job began again', async () => {
+test('earlier losses count also when the run numbers of the job started again', async () => {
   await using bench = await setup()
   await using recovering = await recovery(bench)
   const { mill, sql } = bench
@@ -248,7 +248,7 @@ test('where leases are short, one that expired is found soon after its end', asy
   }
 })
 
-test('after a clock jump a worker recovers nothing for one period, and then goes on', async () => {
+test('after a clock jump a worker recovers nothing for one period, and then continues', async () => {
   await using bench = await setup()
   let jumps = 0
   await using recovering = await recovery(bench, ({ lane }) => ({
@@ -280,7 +280,7 @@ test('a process whose clock jumps all the time still recovers jobs', async () =>
   expect(await bench.mill.jobs.get(id)).toMatchObject({ state: 'pending' })
 })
 
-test('a job whose lease expired and whose body is gone goes back by the default options', async () => {
+test('a job whose lease expired and whose payload is gone goes back by the default options', async () => {
   await using bench = await setup()
   await using recovering = await recovery(bench)
   const id = await insertLease(bench.sql, { kind: 'visit' })

@@ -13,7 +13,10 @@ const retry = { failures: 1 }
 const loose = defineJob('mail', { input: typed<{ to: string; cc?: string }>(), retry })
 const strict = defineJob('mail', { input: z.strictObject({ to: z.string() }), retry })
 
-/** A worker of a release that refuses what there is; it is stopped once all of that came back. */
+/**
+ * A worker of a release that cannot read the pending jobs. It is stopped once all of them are back
+ * in their queues.
+ */
 async function rejectAll(
   { mill, clock, sql }: ManualSetup,
   kind: JobKind,
@@ -79,7 +82,7 @@ test('a new required field kills none of the jobs that wait, and is reported onc
   expect(warnings).toHaveLength(3)
   expect(warnings[0]).toContain('cannot be read by this worker')
   await assertOnePlace(sql, schema)
-  // Mended: the field has a default.
+  // Fixed: the field has a default.
   const fixed = defineJob('mail', {
     input: z.object({ to: z.string(), locale: z.string().default('en') }),
   })
@@ -92,7 +95,7 @@ test('a new required field kills none of the jobs that wait, and is reported onc
   )
 })
 
-test('a worker of a fixed release runs at its start the jobs that were refused for hours, and no others early', async () => {
+test('a worker of a fixed release runs at its start the jobs that were unreadable for hours, and no others early', async () => {
   await using bench = await manualSetup()
   const { mill, clock, sql } = bench
   // A failure of a run waits as it should, and so does a job that is due later.
@@ -260,7 +263,7 @@ test('a job that no worker can read comes back after growing delays, and ends af
   expect(again.dueAt.getTime() - clock.now()).toBeLessThanOrEqual(1_000)
 })
 
-test('a message that a worker cannot read keeps its place before the others of its key', async () => {
+test('a message that a worker cannot read keeps its position before the others of its key', async () => {
   await using bench = await manualSetup()
   const { mill, clock } = bench
   const message = z.strictObject({ to: z.string() })

@@ -2,12 +2,12 @@ import type { Clock } from '../../../core/time/clock.ts'
 import { createDueTimes } from './due-times.ts'
 
 /**
- * Remembers which queues may have due jobs, for a worker that serves more queues than a claim can ask. It
- * knows this from notifications, from searches and from its own claims. What is missing here is found by
- * the next search.
+ * Remembers which queues may have due jobs, for a worker that serves more queues than a claim can
+ * probe. It knows this from notifications, from searches and from its own claims. What is missing
+ * here is found by the next search.
  *
- * The queues take turns. One that gave jobs and may have more goes to the end, so that a busy queue does
- * not keep the others waiting. One that has no more jobs is removed.
+ * The queues take turns. One that returned jobs and may have more goes to the end, so that a busy
+ * queue does not keep the others waiting. One that has no more jobs is removed.
  *
  * Here a probe, which is a lane of kinds in a priority of a queue, is a number.
  */
@@ -17,27 +17,28 @@ export interface DueQueues {
    * yet.
    */
   add(queue: string, due: number, probes?: readonly number[]): boolean
-  /** The first queues that may be asked now, at most so many, and at most so many probes of them together. */
+  /**
+   * The first queues that may be probed now, within the limits on queues and on their total probes.
+   */
   next(budget: ClaimBudget, mayProbe: MayProbe): readonly string[]
   /** The probes in which the queue may have due jobs. */
   probesOf(queue: string): readonly number[]
   /**
-   * A claim begins. What is added until it returns is kept, because the claim may not have seen those jobs.
+   * A claim starts. What is added until it returns is kept, because the claim may not have seen those jobs.
+   *
    */
   beginScan(): void
-  /** A claim has returned, with this result for each queue that it asked. */
+  /** A claim has returned, with this result for each queue that it probed. */
   scanned(results: ReadonlyMap<string, QueueResult>): void
-  /** The queues that gave all their due jobs. When their next jobs are due is not known. */
+  /** The queues that returned all their due jobs. When their next jobs are due is not known. */
   readonly emptied: ReadonlySet<string>
-  /**
-   * Removes and returns the first of them, at most so many, to ask the server when their next jobs are due.
-   */
+  /** Removes and returns up to `limit` of them, to query when their next jobs are due. */
   takeEmptied(limit: number): readonly string[]
-  /** The server could not be asked. */
+  /** Puts them back after that query failed. */
   restoreEmptied(emptied: readonly string[]): void
-  /** The queues that gave jobs and may have more. */
+  /** The queues that returned jobs and may have more. */
   readonly busy: ReadonlySet<string>
-  /** The few queues that gave jobs last, the latest at the end. */
+  /** The few queues that returned jobs last, the latest at the end. */
   readonly recent: ReadonlySet<string>
   /** When the next job is due in a queue that has no due jobs now; null if none is known. */
   readonly nextDue: number | null
@@ -143,7 +144,7 @@ export function createDueQueues(clock: Pick<Clock, 'now'>, probes: number): DueQ
           removeEmpty(queue)
           continue
         }
-        // It goes to the end only if it gave jobs. Otherwise it keeps its turn.
+        // It goes to the end only if it returned jobs. Otherwise it keeps its turn.
         if (returnedJobs) {
           dueNow.delete(queue)
           busy.add(queue)

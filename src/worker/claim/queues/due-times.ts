@@ -19,7 +19,7 @@ export function createDueTimes(): DueTimes {
     return dueAt(one) < dueAt(other)
   }
 
-  /** Infinity behind the end. */
+  /** Infinity past the end. */
   function dueAt(index: number): number {
     return entries[index]?.due ?? Number.POSITIVE_INFINITY
   }

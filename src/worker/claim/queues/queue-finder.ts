@@ -14,9 +14,10 @@ import type { FoundJob } from './queue-statements.ts'
 import type { ServedQueues } from './served-queues.ts'
 
 /**
- * Finds the queues that have due jobs, so that claims ask only those. It is used by workers that serve all
- * queues, those of a pattern, or very many. Mostly notifications name the queues. Those without a
- * notification are found by a search through all queues, which runs beside the claims.
+ * Finds the queues that have due jobs, so that claims probe only those. It is used by workers that
+ * serve all queues, those of a pattern, or very many. Mostly notifications name the queues. Those
+ * without a notification are found by a search through all queues, which runs concurrently with the
+ * claims.
  */
 export interface QueueFinder {
   /** The queue has a job that is due then. Lowers its scan positions, too. */
@@ -24,17 +25,19 @@ export interface QueueFinder {
   /** Whether it has searched at all. Before that it knows nothing. */
   readonly hasSearched: boolean
   /**
-   * Asks when the next jobs are due in queues that gave all they had, at most once a second. A worker calls
+   * Queries when the next jobs are due in queues that were emptied, at most once a second. A worker calls
    * it before each claim, because it may never have time to sleep.
+   *
    */
   refreshDueTimes(): Promise<void>
-  /** The queues to ask in a claim of so many jobs, in the order of their turns. */
+  /** The queues to probe in a claim of `limit` jobs, in the order of their turns. */
   next(limit: number, room: Room): readonly string[]
   /** Whether there may be due jobs. */
   mayHave(queue: string, priority: number, lane: number): boolean
   /**
    * The queues whose priorities may have to take turns: the next few, and all that may have more than they
-   * gave.
+   * returned.
+   *
    */
   busy(room: Room): readonly string[]
   /** Whether any queue may have due jobs that the worker can run now. */
@@ -45,7 +48,7 @@ export interface QueueFinder {
   /** When the next job is due that the worker can run; null if none is known. */
   nextDue(room: Room): Promise<number | null>
   /**
-   * So many queues gave all they had that a search is faster than to ask when the next job of each is due.
+   * So many queues were emptied that a search is faster than querying the next due time of each.
    */
   readonly needsSearch: boolean
   /** Searches all queues. */
@@ -76,7 +79,7 @@ const MAX_PROBES = 2_000
 const MIN_QUEUES = 10
 const MAX_QUERIED_QUEUES = 1_000
 const REFRESH_INTERVAL_MS = 1_000
-// In milliseconds: a search finds jobs that are due by then. A worker sleeps for half of that at most.
+// A search finds jobs that are due within this time. A worker sleeps for half of that at most.
 const HORIZON_MS = 60_000
 const PRIORITIES_PER_SEARCH = 20_000
 const ROOM_FOR_ALL: Room = {
@@ -84,18 +87,18 @@ const ROOM_FOR_ALL: Room = {
   freeOfQueue: () => Number.POSITIVE_INFINITY,
 }
 
-/** Null if each claim asks all queues of the worker. */
+/** Null if each claim probes all queues of the worker. */
 export function createQueueFinder(options: QueueFinderOptions): QueueFinder | null {
   const { clock, served, space, positions } = options
   if (served.names !== null) return null
   const due = createDueQueues(clock, PRIORITIES.length * space.lanes.length)
   const lanes = JSON.stringify(space.lanes.map(({ kinds }, lane) => ({ lane, kinds })))
-  /** How many queues can be asked for all priorities and lanes. */
+  /** How many queues can be probed for all priorities and lanes. */
   const maxQueues = Math.ceil(MAX_PROBES / PRIORITIES.length / space.lanes.length)
   let hasSearched = false
   let nextRefreshAt = 0
 
-  /** Asks when the next jobs are due in queues that gave all they had. */
+  /** Queries when the next jobs are due in the emptied queues. */
   async function queryEmptied(): Promise<void> {
     nextRefreshAt = clock.elapsed() + REFRESH_INTERVAL_MS
     const queues = due.takeEmptied(maxQueues)
@@ -152,7 +155,7 @@ export function createQueueFinder(options: QueueFinderOptions): QueueFinder | nu
   function addJob({ queue, level, lane, due_at: dueAt, job_id: id }: FoundJob): boolean {
     const key = space.lanes[lane ?? -1]?.key
     if (key === undefined || lane === null || dueAt === null || !served.has(queue)) return false
-    // A job that was committed late stands before the scan position.
+    // A job that was committed late lies before the scan position.
     positions.lower({ queue, level, lane: key }, { due: dueAt, id: id ?? '' })
     return due.add(queue, dueAt, [probeOf(level, lane)])
   }
@@ -189,7 +192,7 @@ export function createQueueFinder(options: QueueFinderOptions): QueueFinder | nu
       const queues = Math.max(MIN_QUEUES, limit)
       const found = due.next({ queues, probes: MAX_PROBES }, isOpen)
       if (found.length > 0 || options.isListening?.() !== false) return found
-      // Without notifications the worker asks the queues that had jobs lately.
+      // Without notifications the worker probes the queues that had jobs recently.
       return [...due.recent].filter((queue) => isOpen(queue, due.probesOf(queue)))
     },
     mayHave: (queue, priority, lane) => due.probesOf(queue).includes(probeOf(priority, lane)),
@@ -231,7 +234,7 @@ function resultsOf(
     result.empty.add(probeOf(level, lane))
   }
   for (const { queue, level, lane } of left) results.get(queue)?.empty.delete(probeOf(level, lane))
-  // A queue that rotates was not asked for all its priorities.
+  // A queue that rotates was not probed for all its priorities.
   if (rotated !== null) results.get(rotated.queue)?.empty.clear()
   return results
 }

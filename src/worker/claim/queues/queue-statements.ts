@@ -3,18 +3,18 @@ import type { Statement } from '../../../database/statement.ts'
 import { SOONEST } from '../peek-statements.ts'
 import type { PeekParams } from '../peek-statements.ts'
 
-/** Where a search for queues begins: behind this priority of this queue. */
+/** Where a search for queues starts: after this priority of this queue. */
 export interface SearchStart {
-  /** Only queues whose names begin with this text are searched. */
+  /** Only queues whose names have this prefix are searched. */
   readonly beginning: string
   readonly queue: string
   readonly level: number
 }
 
 export type SeekParams = {
-  /** A JSON list of `SearchStart`. */
+  /** A JSON array of `SearchStart`. */
   readonly starts: string
-  /** A JSON list of the lanes of kinds, each with its number. */
+  /** A JSON array of the lanes of kinds, each with its number. */
   readonly lanes: string
   /** Finds jobs that are due by this time. */
   readonly until: string
@@ -38,7 +38,7 @@ interface NothingFound extends Stopped {
 }
 
 interface Stopped {
-  /** The search has to go on behind this priority. */
+  /** The search has to continue after this priority. */
   readonly is_last: boolean | null
   /** How long the server worked on the statement, in milliseconds. */
   readonly worked: number

@@ -1,13 +1,13 @@
 import { beginningOf, isPattern, queueNamed, testOf } from '../../../core/queue-patterns.ts'
 
 /**
- * The queues that a worker claims from. If they are few names, each claim asks all of them. Otherwise the
- * worker first finds out which of them have due jobs (`queue-finder.ts`).
+ * The queues that a worker claims from. If they are few names, each claim probes all of them.
+ * Otherwise the worker first finds out which of them have due jobs (`queue-finder.ts`).
  */
 export interface ServedQueues {
-  /** The queues that each claim asks; null if the worker first finds those with due jobs. */
+  /** The queues that each claim probes; null if the worker first finds those with due jobs. */
   readonly names: readonly string[] | null
-  /** It searches the queues whose names begin with one of these texts. */
+  /** The worker searches the queues whose names have one of these prefixes. */
   readonly beginnings: readonly string[]
   has(queue: string): boolean
 }
@@ -32,8 +32,8 @@ export function servedQueues(entries: readonly string[]): ServedQueues {
 }
 
 /**
- * The limit given for a queue's name goes before that of a pattern, and the first pattern before later
- * ones.
+ * A limit for a queue's name takes precedence over that of a pattern, and the first pattern over
+ * later ones.
  */
 export function queueCapsOf(limits: ReadonlyMap<string, number>): QueueCaps {
   const patterns = [...limits].flatMap(([entry, cap]) =>
@@ -50,7 +50,10 @@ export function queueCapsOf(limits: ReadonlyMap<string, number>): QueueCaps {
   }
 }
 
-/** Leaves out texts that begin with another one. If there are still too many, what all of them begin with. */
+/**
+ * Omits prefixes that start with another one. If there are still too many, returns their common
+ * prefix.
+ */
 function prefixesOf(entries: readonly string[]): readonly string[] {
   const sorted = [...new Set(entries.map(beginningOf))].toSorted()
   const disjoint: string[] = []

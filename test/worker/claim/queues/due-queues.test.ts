@@ -30,7 +30,7 @@ test('queues come in the order of their due times, those of one time together', 
   )
 })
 
-test('a queue whose jobs were claimed goes behind the others, one that was not reached keeps its place', () => {
+test('a queue whose jobs were claimed goes behind the others, one that was not reached keeps its position', () => {
   const due = createDueQueues(createManualClock(NOON), 1)
   for (const queue of ['a', 'b', 'c']) due.add(queue, NOON)
   due.beginScan()
@@ -78,7 +78,7 @@ test('a queue joins the others when its first job is due', () => {
   expect(queueOrder(due)).toBe('a')
 })
 
-test('a queue whose kinds are at their caps keeps its place until they have room', () => {
+test('a queue whose kinds are at their caps keeps its position until they have room', () => {
   const due = createDueQueues(createManualClock(NOON), 2)
   due.add('a', NOON)
   due.beginScan()
