@@ -49,8 +49,8 @@ export interface Worker<Names extends string = never> extends AsyncDisposable {
    * @example
    * worker.deliver(webhooks, async (message, { id, signal }) => {
    *   const headers = { 'content-type': 'application/json', 'idempotency-key': id }
-   *   const answer = await fetch(url, { method: 'POST', headers, body: JSON.stringify(message), signal })
-   *   if (!answer.ok) throw new Error(`the receiver answered ${answer.status}`)
+   *   const response = await fetch(url, { method: 'POST', headers, body: JSON.stringify(message), signal })
+   *   if (!response.ok) throw new Error(`the receiver responded with ${response.status}`)
    * })
    */
   deliver<O extends OutboxDefinition>(
@@ -60,12 +60,13 @@ export interface Worker<Names extends string = never> extends AsyncDisposable {
   ): Worker<Names | O['name']>
   /** Adds the handlers of `defineHandlers()`. Only before `start`. */
   use(...handlers: readonly Handlers<string>[]): this
-  /** Starts to take jobs. A second call changes nothing. */
+  /** Starts claiming jobs. A second call changes nothing. */
   start(): Promise<void>
   /**
-   * Takes no more jobs, and waits up to `grace` (25 s) for running handlers. Their signals abort with
+   * Stops claiming jobs, and waits up to `grace` (25 s) for running handlers. Their signals abort with
    * `ShutdownError`, at once or as the option `abort` says. What still runs then goes to other workers,
    * without a failure. A second call ends the grace period.
+   *
    */
   stop(options?: { grace?: Duration | undefined }): Promise<void>
   /** Calls `start`, and `stop` when the signal aborts. Resolves when all jobs have ended. */
@@ -88,9 +89,9 @@ class JobWorker implements Worker<string> {
   readonly #parts: WorkerParts
   readonly #options: CheckedWorkerOptions
   #kinds: ReadonlyMap<string, HandledKind> = new Map()
-  #working: RunningWorker | undefined
+  #runningWorker: RunningWorker | undefined
   #stopping: Promise<void> | undefined
-  #ended: () => void = () => undefined
+  #resolveEnd: () => void = () => undefined
   readonly #end: Promise<void>
 
   constructor(parts: WorkerParts) {
@@ -98,12 +99,12 @@ class JobWorker implements Worker<string> {
     this.#parts = parts
     this.#options = checkWorkerOptions(parts.options)
     this.#end = new Promise((resolve) => {
-      this.#ended = resolve
+      this.#resolveEnd = resolve
     })
   }
 
   get running(): readonly JobAtWork[] {
-    return this.#working?.running ?? []
+    return this.#runningWorker?.running ?? []
   }
 
   handle(kind: JobKind, handler: unknown, options?: HandlerOptions): this {
@@ -129,15 +130,20 @@ class JobWorker implements Worker<string> {
       throw new InvalidOptionError(
         'handlers',
         'none',
-        'give the worker one with handle() or use() before start()',
+        'add one with handle() or use() before start()',
       )
     }
-    if (this.#working !== undefined) return
+    if (this.#runningWorker !== undefined) return
     const context = this.#parts.context()
     const warn = createWarn(context.executor)
     for (const text of ineffectiveOptions(this.#options, this.#kinds))
       warn(text, { worker: this.id })
-    this.#working = runDetached(startWorker, this.id, setupOf(this.#options, this.#kinds), context)
+    this.#runningWorker = runDetached(
+      startWorker,
+      this.id,
+      setupOf(this.#options, this.#kinds),
+      context,
+    )
   }
 
   stop(options: { grace?: Duration | undefined } = {}): Promise<void> {
@@ -145,7 +151,7 @@ class JobWorker implements Worker<string> {
     const graceMs =
       grace === undefined ? this.#options.graceMs : milliseconds('grace', grace, { zero: true })
     if (this.#stopping === undefined) this.#stopping = stopping.track(this.#stop(graceMs))
-    else this.#working?.stopNow()
+    else this.#runningWorker?.stopNow()
     return this.#stopping
   }
 
@@ -168,22 +174,25 @@ class JobWorker implements Worker<string> {
     }
   }
 
-  /** Waits for a `stop` under way and does not end its grace period: a process that ends often does both. */
+  /**
+   * Waits for a `stop` in progress and does not end its grace period: a process that ends often
+   * does both.
+   */
   [Symbol.asyncDispose](): Promise<void> {
     return this.#stopping ?? this.stop()
   }
 
   async #stop(graceMs: number): Promise<void> {
     try {
-      await this.#working?.stop(graceMs)
+      await this.#runningWorker?.stop(graceMs)
     } finally {
       this.#parts.onStopped()
-      this.#ended()
+      this.#resolveEnd()
     }
   }
 
   #add(handled: HandledKind): void {
-    if (this.#working !== undefined) {
+    if (this.#runningWorker !== undefined) {
       throw new InvalidOptionError(
         'handler',
         handled.kind.name,

@@ -35,14 +35,14 @@ export interface Chain {
   readonly middleware: readonly Middleware[]
 }
 
-/** Checks the option `middleware`, and copies the list. Throws `InvalidOptionError`. */
-export function checkMiddleware(given: unknown = []): readonly Middleware[] {
-  const list: readonly unknown[] | undefined = Array.isArray(given) ? [...given] : undefined
+/** Checks the option `middleware`, and copies the array. Throws `InvalidOptionError`. */
+export function checkMiddleware(value: unknown = []): readonly Middleware[] {
+  const list: readonly unknown[] | undefined = Array.isArray(value) ? [...value] : undefined
   if (list?.every(isMiddleware)) return list
   throw new InvalidOptionError(
     'middleware',
-    given,
-    'pass a list of functions, such as [({ input, run }, next) => next()]',
+    value,
+    'pass an array of functions, such as [({ input, run }, next) => next()]',
   )
 }
 
@@ -52,7 +52,7 @@ function isMiddleware(value: unknown): value is Middleware {
 
 type Layer = (context: MiddlewareContext) => Promise<unknown>
 
-/** Makes one handler of a chain, so the worker needs to know nothing of middleware. */
+/** Composes a chain into one handler, so the worker needs to know nothing of middleware. */
 export function compose({ handler, middleware }: Chain): AnyHandler {
   const outermost = middleware.reduceRight<Layer>(
     (inner, each) => (context) => callMiddleware(each, context, inner),
@@ -78,10 +78,10 @@ async function callMiddleware(
   inner: Layer,
 ): Promise<unknown> {
   let running: Promise<unknown> | undefined
-  let isOver = false
+  let hasReturned = false
   const next = (): Promise<unknown> => {
     const called =
-      running === undefined && !isOver
+      running === undefined && !hasReturned
         ? (running = inner(context))
         : Promise.reject(misuse(middleware, ONLY_ONCE))
     // A middleware that does not await the promise must not end the process.
@@ -92,12 +92,12 @@ async function callMiddleware(
   try {
     returned = await middleware(context, next)
   } catch (error) {
-    isOver = true
+    hasReturned = true
     // The job must not be retried while its handler is still running.
     await running?.catch(() => undefined)
     throw error
   }
-  isOver = true
+  hasReturned = true
   if (running !== undefined) return running
   if (returned === pausedValue()) return returned
   throw misuse(middleware, NOT_CALLED)
@@ -109,9 +109,5 @@ const NOT_CALLED =
   'it returned without calling next(), so the handler did not run. Call next(), throw, or return run.pause().'
 
 function misuse({ name }: Middleware, rule: string): InvalidOptionError {
-  return new InvalidOptionError(
-    'middleware',
-    name === '' ? 'a function without a name' : name,
-    rule,
-  )
+  return new InvalidOptionError('middleware', name === '' ? 'an anonymous function' : name, rule)
 }

@@ -18,7 +18,7 @@ export interface WorkerOptions {
   /**
    * The queues to take jobs from. Default: the queues of the kinds that have a handler here.
    *
-   * - `['mail', 'tenant-*']`: names and patterns, in which `*` stands for any text (`[*]` for a star).
+   * - `['mail', 'tenant-*']`: names and patterns, in which `*` matches any string (`[*]` for a star).
    *   Queues that appear later count, too.
    * - `'all'`: every queue.
    * - `{ mail: 5, 'tenant-*': 1 }`: with the number of jobs that may run at once, of each queue in this worker.
@@ -27,14 +27,16 @@ export interface WorkerOptions {
   /** How many jobs run at once. Default 10. */
   concurrency?: number | undefined
   /**
-   * How low priorities get their share while better ones keep coming. `'rotate'` (default, the same as
-   * `{ rotate: 4 }`) keeps every fourth slot of a queue for a lower priority than the best that waits,
-   * every sixteenth for the next lower, and so on. `'strict'` always takes the best priority.
+   * How low priorities get their share while higher ones keep coming. `'rotate'` (default, the same as
+   * `{ rotate: 4 }`) keeps every fourth slot of a queue for a lower priority than the highest that waits,
+   * every sixteenth for the next lower, and so on. `'strict'` always takes the highest priority.
+   *
    */
   fairness?: 'rotate' | 'strict' | { rotate: number } | undefined
   /**
-   * Jobs are dead after so many failures in this worker, even if their own limit (`retry.failures`) is
+   * Jobs are dead after this many failures in this worker, even if their own limit (`retry.failures`) is
    * higher. Default: the limit of each job.
+   *
    */
   failures?: number | undefined
   /** How long `stop` waits for handlers before their jobs go to other workers. Default 25 s; 0: not at all. */
@@ -67,7 +69,7 @@ export interface WorkerSetup {
   readonly served: ServedQueues
   readonly queueCaps: QueueCaps
   readonly concurrency: number
-  /** Every so many slots one is for a lower priority; null: never. */
+  /** One slot in this many is for a lower priority; null: never. */
   readonly ratio: number | null
   /** Null: the limit of each job. */
   readonly failures: number | null
@@ -75,10 +77,10 @@ export interface WorkerSetup {
   readonly abort: AbortMode
   readonly pollMs: number
   /** The poll interval while no notifications arrive. */
-  readonly blindPollMs: number
+  readonly fallbackPollMs: number
 }
 
-/** What can be checked before there are handlers, so that the faulty call itself throws. */
+/** What can be checked before there are handlers, so that the invalid call itself throws. */
 export interface CheckedWorkerOptions {
   readonly queues: readonly string[] | null
   /** By name or pattern, as the caller wrote it. */
@@ -93,14 +95,14 @@ export interface CheckedWorkerOptions {
   readonly middleware: readonly Middleware[]
 }
 
-export const LISTENING_POLL = 30_000
-const BLIND_POLL = 1_000
-const CONCURRENCY = 10
-const AHEAD = 2_000
-const RATIO = 4
-const LARGEST_RATIO = 1_000
+export const LISTENING_POLL_MS = 30_000
+const FALLBACK_POLL_MS = 1_000
+const DEFAULT_CONCURRENCY = 10
+const DEFAULT_AHEAD = 2_000
+const DEFAULT_RATIO = 4
+const MAX_RATIO = 1_000
 const QUEUES_CURE =
-  "pass 'all', a list as ['mail', 'tenant-*'], in which * stands for any text, or caps as { mail: 5 }"
+  "pass 'all', an array such as ['mail', 'tenant-*'], in which * matches any string, or caps such as { mail: 5 }"
 const OPTIONS = [
   'queues',
   'concurrency',
@@ -115,18 +117,29 @@ const OPTIONS = [
 
 export function checkWorkerOptions(options: WorkerOptions): CheckedWorkerOptions {
   checkOptions('worker()', options, OPTIONS)
-  const { queues, concurrency = CONCURRENCY, fairness, failures, ahead, grace, poll } = options
+  const {
+    queues,
+    concurrency = DEFAULT_CONCURRENCY,
+    fairness,
+    failures,
+    ahead,
+    grace,
+    poll,
+  } = options
   return {
-    queues: queues === undefined ? null : queueTextsOf(queues),
+    queues: queues === undefined ? null : queuePatternsOf(queues),
     queueCaps:
-      queues === undefined || queues === 'all' || isList(queues) ? new Map() : capsOf(queues),
-    concurrency: count('concurrency', concurrency),
+      queues === undefined || queues === 'all' || isArray(queues) ? new Map() : capsOf(queues),
+    concurrency: checkPositiveInteger('concurrency', concurrency),
     ratio: ratioOf(fairness),
-    failures: failures === undefined ? null : count('failures', failures),
-    ahead: ahead === undefined || ahead === 0 ? (ahead ?? AHEAD) : count('ahead', ahead),
+    failures: failures === undefined ? null : checkPositiveInteger('failures', failures),
+    ahead:
+      ahead === undefined || ahead === 0
+        ? (ahead ?? DEFAULT_AHEAD)
+        : checkPositiveInteger('ahead', ahead),
     graceMs: grace === undefined ? GRACE : milliseconds('grace', grace, { zero: true }),
     abort: checkAbortMode(options.abort) ?? 'at-stop',
-    pollMs: poll === undefined ? null : milliseconds('poll', poll, { max: LISTENING_POLL }),
+    pollMs: poll === undefined ? null : milliseconds('poll', poll, { max: LISTENING_POLL_MS }),
     middleware: checkMiddleware(options.middleware),
   }
 }
@@ -146,8 +159,8 @@ export function setupOf(
     failures: options.failures,
     ahead: options.ahead,
     abort: options.abort,
-    pollMs: options.pollMs ?? LISTENING_POLL,
-    blindPollMs: Math.min(options.pollMs ?? BLIND_POLL, BLIND_POLL),
+    pollMs: options.pollMs ?? LISTENING_POLL_MS,
+    fallbackPollMs: Math.min(options.pollMs ?? FALLBACK_POLL_MS, FALLBACK_POLL_MS),
   }
 }
 
@@ -158,12 +171,12 @@ export function queuesOf(kinds: Iterable<JobKind>): readonly string[] {
   return [...new Set(queues)].map(textFor)
 }
 
-function queueTextsOf(queues: NonNullable<WorkerOptions['queues']>): readonly string[] {
+function queuePatternsOf(queues: NonNullable<WorkerOptions['queues']>): readonly string[] {
   if (queues === 'all') return ['*']
   if (typeof queues !== 'object' || queues === null || queues instanceof RegExp) {
     throw new InvalidOptionError('queues', queues, QUEUES_CURE)
   }
-  return namesOf(isList(queues) ? queues : Object.keys(queues))
+  return namesOf(isArray(queues) ? queues : Object.keys(queues))
 }
 
 /** Checks the names and removes duplicates. Throws `InvalidOptionError` or `InvalidNameError`. */
@@ -176,30 +189,32 @@ export function namesOf(names: readonly string[]): readonly string[] {
 
 function capsOf(queues: Readonly<Record<string, number>>): ReadonlyMap<string, number> {
   const capped = Object.entries(queues).filter(([, cap]) => cap !== Number.POSITIVE_INFINITY)
-  return new Map(capped.map(([queue, cap]) => [queue, count(`queues.${queue}`, cap)]))
+  return new Map(
+    capped.map(([queue, cap]) => [queue, checkPositiveInteger(`queues.${queue}`, cap)]),
+  )
 }
 
 function ratioOf(fairness: WorkerOptions['fairness'] = 'rotate'): number | null {
   if (fairness === 'strict') return null
-  if (fairness === 'rotate') return RATIO
+  if (fairness === 'rotate') return DEFAULT_RATIO
   if (typeof fairness !== 'object') {
     throw new InvalidOptionError('fairness', fairness, "pass 'rotate', 'strict' or { rotate: 4 }")
   }
   const { rotate } = checkOptions('fairness', fairness, ['rotate'])
   const isRatio = typeof rotate === 'number' && Number.isInteger(rotate)
-  if (isRatio && rotate >= 2 && rotate <= LARGEST_RATIO) return rotate
+  if (isRatio && rotate >= 2 && rotate <= MAX_RATIO) return rotate
   throw new InvalidOptionError(
     'fairness.rotate',
     rotate,
-    `every so many slots one is for a lower priority. Pass a whole number from 2 to ${LARGEST_RATIO}.`,
+    `one slot in this many is for a lower priority. Pass an integer from 2 to ${MAX_RATIO}.`,
   )
 }
 
-function count(option: string, value: unknown): number {
+function checkPositiveInteger(option: string, value: unknown): number {
   if (typeof value === 'number' && Number.isInteger(value) && value > 0) return value
-  throw new InvalidOptionError(option, value, 'pass a whole number from 1 up')
+  throw new InvalidOptionError(option, value, 'pass an integer of at least 1')
 }
 
-function isList(queues: NonNullable<WorkerOptions['queues']>): queues is readonly string[] {
+function isArray(queues: NonNullable<WorkerOptions['queues']>): queues is readonly string[] {
   return Array.isArray(queues)
 }

@@ -7,11 +7,11 @@ import { testMill } from '../../src/testing/index.ts'
 import { databaseOfFile } from '../support/file-database.ts'
 import { gate } from '../support/gate.ts'
 import { startPglite } from '../support/pglite.ts'
-import { afterMinutes, handlers, now, PLACES, remind, welcome } from './shop.ts'
+import { afterMinutes, handlers, now, ENVIRONMENTS, remind, welcome } from './shop.ts'
 
 const orders = defineStream('orders', { data: typed<number>() })
 
-describe.each(PLACES)('%s', (_place, open) => {
+describe.each(ENVIRONMENTS)('%s', (_environment, open) => {
   test.each(['reset', 'close'] as const)('nothing of a test is left after %s', async (end) => {
     await using first = await open()
     await first.enqueue(remind, 'old')
@@ -89,22 +89,22 @@ test('assertions match a part of the input, see only pending jobs, and say what 
   await expect(mill.assertEnqueued(ship)).rejects.toThrow('none of this kind')
 })
 
-test('enqueued answers more than a page, in order, and a spy sees the call', async () => {
+test('enqueued returns more than a page, in order, and a spy sees the call', async () => {
   await using mill = await testMill()
   const spy = vi.spyOn(mill, 'enqueueMany')
-  const names = Array.from({ length: 1_100 }, (_, nth) => String(nth))
+  const names = Array.from({ length: 1_100 }, (_, index) => String(index))
   await mill.enqueueMany(remind, names)
   expect(await mill.enqueued(remind)).toEqual(names)
   expect(spy).toHaveBeenCalledOnce()
 })
 
-test.each([1, 2])('a table that a handler made is gone for the next test: %i', async () => {
+test.each([1, 2])('a table that a handler created is gone for the next test: %i', async () => {
   await using mill = await testMill()
   await mill.enqueue(remind, 'ada')
-  const making = defineHandlers().handle(remind, (_name, run) =>
+  const creating = defineHandlers().handle(remind, (_name, run) =>
     run.transaction((tx) => tx.query('create table mine ()')),
   )
-  expect(await mill.drain(making)).toMatchObject([{ outcome: 'completed' }])
+  expect(await mill.drain(creating)).toMatchObject([{ outcome: 'completed' }])
 })
 
 test("tests share the application's PGlite, its transactions and its tables", async () => {
@@ -161,15 +161,15 @@ test('ids have the time of the test, and none of its future stays behind', async
   expect(timeOfId(makeId(Date.now()))).toBeLessThanOrEqual(Date.now())
 })
 
-test('bad arguments are refused with their cure', async () => {
+test('invalid arguments are rejected, and the error says how to fix them', async () => {
   // @ts-expect-error -- each test gets a schema
   await expect(testMill({ schema: 'millrace' })).rejects.toThrow('no such option')
   await expect(testMill({ now: new Date('never') })).rejects.toThrow('the Date is invalid')
   await using mill = await testMill({ now })
   expect(() => mill.advance(afterMinutes(-1))).toThrow('cannot go back')
   await expect(mill.drain([])).rejects.toThrow('defineHandlers()')
-  await expect(mill.drain(handlers, { limit: 0 })).rejects.toThrow('from 1 up')
-  // @ts-expect-error -- a name is no kind
+  await expect(mill.drain(handlers, { limit: 0 })).rejects.toThrow('at least 1')
+  // @ts-expect-error -- a name is not a kind
   await expect(mill.assertNotEnqueued('welcom')).rejects.toThrow('defineJob()')
   // @ts-expect-error -- no such type
   await expect(mill.leaks({ ignore: ['jobs'] })).rejects.toThrow('pending, running')

@@ -1,18 +1,18 @@
 /**
- * The mean of the first values, then a moving average. The numbers are members and not variables of a
- * closure, because V8 allocates a new object each time such a variable changes.
+ * The mean of the first values, then a moving average. The numbers are fields and not variables of
+ * a closure, because V8 allocates a new object each time such a variable changes.
  */
 export class Average {
   value = 0
   count = 0
-  readonly #remembered: number
+  readonly #windowSize: number
 
-  constructor(remembered: number) {
-    this.#remembered = remembered
+  constructor(windowSize: number) {
+    this.#windowSize = windowSize
   }
 
   add(next: number): void {
     this.count += 1
-    this.value += (next - this.value) / Math.min(this.count, this.#remembered)
+    this.value += (next - this.value) / Math.min(this.count, this.#windowSize)
   }
 }

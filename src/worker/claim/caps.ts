@@ -34,7 +34,8 @@ export interface CapsOptions {
 }
 
 const NO_CAPS: readonly Cap[] = []
-// A pattern with a limit may match ever new queues. Beyond this number those without jobs are forgotten.
+// A pattern with a limit may match an unbounded number of queues. Beyond this number those without
+// jobs are evicted.
 const MAX_QUEUES = 200
 
 export function createCaps({ kinds, queueCaps, ahead }: CapsOptions): Caps {
@@ -43,16 +44,16 @@ export function createCaps({ kinds, queueCaps, ahead }: CapsOptions): Caps {
     if (concurrency !== null) byKind.set(name, createCap(concurrency))
   const byQueue = new Map<string, Cap>()
   const exist = byKind.size > 0 || queueCaps.size > 0
-  let forgetAt = MAX_QUEUES
+  let evictAt = MAX_QUEUES
   let full = NO_CAPS
 
   function ofQueue(queue: string): Cap | undefined {
     const known = byQueue.get(queue)
     const max = known === undefined && queueCaps.size > 0 ? queueCaps.get(queue) : undefined
     if (max === undefined) return known
-    if (byQueue.size >= forgetAt) {
+    if (byQueue.size >= evictAt) {
       for (const [name, { taken }] of byQueue) if (taken === 0) byQueue.delete(name)
-      forgetAt = MAX_QUEUES + 2 * byQueue.size
+      evictAt = MAX_QUEUES + 2 * byQueue.size
     }
     const cap = createCap(max)
     byQueue.set(queue, cap)
@@ -81,7 +82,10 @@ export function createCaps({ kinds, queueCaps, ahead }: CapsOptions): Caps {
   }
 }
 
-/** How many more jobs to claim. The worker claims again when half of the waiting jobs have begun, not after each. */
+/**
+ * How many more jobs to claim. The worker claims again when half of the waiting jobs have started,
+ * not after each.
+ */
 export function roomOf(slots: number, taken: number, maxWaiting: number): number {
   const waiting = taken - slots
   return waiting > 0 && waiting * 2 > maxWaiting ? 0 : Math.max(0, maxWaiting - waiting)

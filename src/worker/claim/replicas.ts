@@ -4,7 +4,7 @@ import { instantText } from '../../core/time/instant-text.ts'
 import { createPendingWork } from '../../core/async/pending-work.ts'
 import type { Runner } from '../../database/connections/executor.ts'
 import type { DueHint, WorkerHint } from '../../database/notifier/hint.ts'
-import { HEARTBEAT_EVERY } from '../maintenance/heartbeat.ts'
+import { HEARTBEAT_INTERVAL_MS } from '../maintenance/heartbeat.ts'
 import { announceWorker, workerReplicas } from './replica-statements.ts'
 import type { CheckDelay } from './wakeup.ts'
 
@@ -13,7 +13,8 @@ import type { CheckDelay } from './wakeup.ts'
  * queues and kinds. Each of them ranks all by a hash of the notification. The first one claims at once, and the
  * others only check within a second whether a job is left.
  *
- * Nothing has to be agreed: if two workers differ about who is there, a job gets two claims, or waits for a check.
+ * No consensus is needed: if two workers disagree about the membership, a job gets two claims, or
+ * waits for a check.
  */
 export interface Replicas {
   /** When to check for the job of a notification. Null: claim it at once. */
@@ -23,8 +24,9 @@ export interface Replicas {
   /** The same for the next job in the database, if there is one. The first replica may not know of it. */
   checkTimeForNext(dueAt: number | null): number | null
   /**
-   * The loop has claimed so many jobs, or cannot claim. `isFull`: it may have left jobs that others could run.
+   * The loop has claimed this many jobs, or cannot claim. `isFull`: it may have left jobs that others could run.
    * `isByCheck`: only a check has found them.
+   *
    */
   handled(result: {
     readonly isFull: boolean
@@ -33,7 +35,7 @@ export interface Replicas {
   }): void
   /** Leaves no jobs to that worker for a while. Returns whether any may have been left to it. */
   exclude(hint: WorkerHint): boolean
-  /** Tells the others that this worker takes no more jobs. Never rejects. */
+  /** Notifies the others that this worker takes no more jobs. Never rejects. */
   stop(): Promise<void>
 }
 
@@ -49,21 +51,21 @@ export interface ReplicasOptions {
 
 // With fewer others their claims cost little, and few would check in time for one that has died.
 const MIN_OTHERS = 3
-// So many check in time. The others wait while notifications are frequent, since each of those brings a claim
-// unless its first replica is dead too.
+// This many replicas check in time. The others wait while notifications are frequent, since each of
+// those brings a claim unless its first replica is dead too.
 const BACKUPS = 2
 const FREQUENT = { count: 8, withinMs: 500 }
 const POSTPONE_FACTOR = 8
-// All in milliseconds.
-const CHECK_AFTER = { min: 500, max: 850 }
+const CHECK_DELAY_MS = { min: 500, max: 850 }
 // After lost races the list is read again, at first soon, because a whole fleet may be starting.
-const READ_AFTER = { min: 250, max: 30_000 }
-const EXCLUDED_FOR = { busy: 10_000, stopping: 3 * HEARTBEAT_EVERY }
-// A job that is still there so long after the last notification was left to a worker that did not claim it.
-const MISSED_AFTER = 100
-const EAGER_FOR = 30_000
+const READ_DELAY_MS = { min: 250, max: 30_000 }
+const EXCLUSION_MS = { busy: 10_000, stopping: 3 * HEARTBEAT_INTERVAL_MS }
+// A job that is still there this long after the last notification was left to a worker that did not
+// claim it.
+const MISSED_THRESHOLD_MS = 100
+const EAGER_DURATION_MS = 30_000
 // A timer may fire this much early.
-const TIMER_ERROR = 2
+const TIMER_TOLERANCE_MS = 2
 const NEVER = Number.POSITIVE_INFINITY
 
 interface Replica {
@@ -83,7 +85,7 @@ export function createReplicas({
   const sending = createPendingWork()
   let others: ReadonlyMap<string, Replica> = new Map()
   let readAt = Number.NEGATIVE_INFINITY
-  let readAfterMs = READ_AFTER.min
+  let readAfterMs = READ_DELAY_MS.min
   let eagerUntil = Number.NEGATIVE_INFINITY
   let announcedAt = Number.NEGATIVE_INFINITY
   let leftAt = Number.POSITIVE_INFINITY
@@ -99,10 +101,10 @@ export function createReplicas({
   async function read(): Promise<void> {
     const rows = await lane.run(workerReplicas, {
       worker,
-      alive_after: instantText(clock.now() - 2 * HEARTBEAT_EVERY),
+      alive_after: instantText(clock.now() - 2 * HEARTBEAT_INTERVAL_MS),
     })
     const hasNew = rows.some(({ worker: name }) => !others.has(name))
-    readAfterMs = hasNew ? 4 * READ_AFTER.min : Math.min(READ_AFTER.max, 4 * readAfterMs)
+    readAfterMs = hasNew ? 4 * READ_DELAY_MS.min : Math.min(READ_DELAY_MS.max, 4 * readAfterMs)
     others = new Map(
       rows.map(({ worker: name }) => [
         name,
@@ -126,7 +128,7 @@ export function createReplicas({
   /** How many replicas rank before this worker. */
   function positionFor(dueAt: number, now: number): number {
     if (others.size < MIN_OTHERS || now < eagerUntil) return 0
-    readIfOlder(READ_AFTER.max)
+    readIfOlder(READ_DELAY_MS.max)
     const available = [...others.values()].filter(({ excludedUntil }) => excludedUntil <= now)
     const own = rankOf(ownSeed, dueAt)
     return available.length < MIN_OTHERS
@@ -134,7 +136,8 @@ export function createReplicas({
       : available.filter(({ seed }) => rankOf(seed, dueAt) > own).length
   }
 
-  const checkDelay = (): number => CHECK_AFTER.min + random() * (CHECK_AFTER.max - CHECK_AFTER.min)
+  const checkDelay = (): number =>
+    CHECK_DELAY_MS.min + random() * (CHECK_DELAY_MS.max - CHECK_DELAY_MS.min)
 
   function checkTimeFor(dueAt: number): number | null {
     if (positionFor(dueAt, clock.elapsed()) > 0) return dueAt + checkDelay()
@@ -161,14 +164,14 @@ export function createReplicas({
     checkTimeForNext(dueAt) {
       const adopts = adoptsNext || dueAt === adoptedAt
       adoptsNext = false
-      if (dueAt === null || dueAt < clock.now() - MISSED_AFTER || !isListening()) return null
+      if (dueAt === null || dueAt < clock.now() - MISSED_THRESHOLD_MS || !isListening()) return null
       const time = checkTimeFor(dueAt)
       if (time !== null && adopts) adoptedAt = dueAt
       return adopts ? null : time
     },
     handled({ isFull, jobs, isByCheck }) {
       const now = clock.elapsed()
-      const reached = clock.now() + TIMER_ERROR
+      const reached = clock.now() + TIMER_TOLERANCE_MS
       isResponsible ||= firstAt <= reached
       // A worker that has just become full does not read the next due time, which the others leave to it.
       const isReliedOn = isResponsible || adoptedAt <= reached || (!wasFull && (jobs ?? 0) > 0)
@@ -177,19 +180,24 @@ export function createReplicas({
       if (adoptedAt <= reached) adoptedAt = NEVER
       // It stays set over further claims, until the next due time is read.
       adoptsNext ||= isResponsible || (jobs ?? 0) > 0
-      if (isReliedOn && isFull && now - announcedAt >= EXCLUDED_FOR.busy / 2) announce('busy')
+      if (isReliedOn && isFull && now - announcedAt >= EXCLUSION_MS.busy / 2) announce('busy')
       // Another worker may have been faster. A worker that wins every job never reads the list.
       if (isResponsible && jobs === 0) readIfOlder(readAfterMs)
       const waited = now - leftAt
-      if (isByCheck === true && jobs !== 0 && waited > MISSED_AFTER && waited < 2 * CHECK_AFTER.max)
-        eagerUntil = now + EAGER_FOR
+      if (
+        isByCheck === true &&
+        jobs !== 0 &&
+        waited > MISSED_THRESHOLD_MS &&
+        waited < 2 * CHECK_DELAY_MS.max
+      )
+        eagerUntil = now + EAGER_DURATION_MS
       isResponsible = false
     },
     exclude({ type, worker: name }) {
       const replica = others.get(name)
       if (replica === undefined) return false
       const wasAvailable = replica.excludedUntil <= clock.elapsed()
-      replica.excludedUntil = Math.max(replica.excludedUntil, clock.elapsed() + EXCLUDED_FOR[type])
+      replica.excludedUntil = Math.max(replica.excludedUntil, clock.elapsed() + EXCLUSION_MS[type])
       return wasAvailable
     },
     async stop() {

@@ -20,13 +20,16 @@ import type { Warnings } from '../warnings.ts'
 import type { CheckedClaim } from './claim-options.ts'
 
 /**
- * Claims the jobs for handles. If the response of a claim is lost, the leases that it may have made
- * are searched for before the next claim and once a second, and their jobs are put back without a
- * failure. Priorities are strict here: callers that take a few jobs now and then get no fairness.
+ * Claims the jobs for handles. If the response of a claim is lost, the leases that it may have
+ * created are searched for before the next claim and once a second, and their jobs are put back
+ * without a failure. Priorities are strict here: callers that take a few jobs now and then get no
+ * fairness.
  */
 export interface HandleClaimer {
   claim(checked: CheckedClaim): Promise<readonly ClaimedRow[]>
-  /** Ends the search for lost claims, with a last look. To be called when `signal` has aborted. */
+  /**
+   * Ends the search for lost claims, with a final check. To be called when `signal` has aborted.
+   */
   close(): Promise<void>
 }
 
@@ -40,19 +43,19 @@ export interface HandleClaimerOptions {
   readonly warn: Warnings['of']
 }
 
-/** In milliseconds. How long to repeat a statement while the database cannot be reached. */
-export const RETRY_FOR = 10_000
-const SEARCH_FOR = 60_000
-const SEARCH_EVERY = 1_000
-// In milliseconds. A slow network makes the clock uncertain by a quarter of a second at most. If it
-// is more, the clock was set wrong, and waiting would not help.
-const LONGEST_DOUBT = 1_000
+/** How long to retry a statement while the database is unreachable. */
+export const RETRY_TIMEOUT_MS = 10_000
+const SEARCH_TIMEOUT_MS = 60_000
+const SEARCH_INTERVAL_MS = 1_000
+// A slow network makes the clock uncertain by a quarter of a second at most. If it is more, the
+// clock was set wrong, and waiting would not help.
+const MAX_CLOCK_UNCERTAINTY_MS = 1_000
 
-const NOT_SEARCHED = 'a lost claim could not be looked for'
+const SEARCH_FAILED = 'the search for a lost claim failed'
 
 interface Claimed {
   readonly rows: readonly ClaimedRow[]
-  /** The claim looked for jobs that were due by this time. */
+  /** The claim selected jobs that were due by this time. */
   readonly dueBefore: number
 }
 
@@ -63,7 +66,7 @@ export function createHandleClaimer(options: HandleClaimerOptions): HandleClaime
     worker,
     clock,
     lane: executor.lane('maintenance'),
-    seekMs: SEARCH_FOR,
+    seekMs: SEARCH_TIMEOUT_MS,
     hintUntil,
     events: executor.events,
   })
@@ -78,14 +81,14 @@ export function createHandleClaimer(options: HandleClaimerOptions): HandleClaime
    */
   async function claimDue(checked: CheckedClaim): Promise<readonly ClaimedRow[]> {
     const due = clock.now()
-    const end = due + RETRY_FOR
+    const end = due + RETRY_TIMEOUT_MS
     for (;;) {
       const { rows, dueBefore } = await withRetries({ clock, until: () => end, signal }, () =>
         claimRows(checked),
       )
       if (rows.length > 0 || dueBefore >= due) return rows
       const untilCertain = due - latestDueTime(clock.now(), executor.aheadMs())
-      if (untilCertain > LONGEST_DOUBT || clock.now() > end) return rows
+      if (untilCertain > MAX_CLOCK_UNCERTAINTY_MS || clock.now() > end) return rows
       await wait(clock, Math.max(0, untilCertain), signal)
     }
   }
@@ -107,7 +110,7 @@ export function createHandleClaimer(options: HandleClaimerOptions): HandleClaime
     const plan = planClaim(space, state, queueFinder?.next(limit, room))
     if (plan.rows.length === 0) return { rows: [], dueBefore: Number.POSITIVE_INFINITY }
     turn += 1
-    // Connecting may set the clock, so read the time after it: leases begin then.
+    // Connecting may set the clock, so read the time after it: leases start then.
     await executor.lane('claim').ready()
     const instant = Math.max(clock.now(), lastInstant + 1)
     lastInstant = instant
@@ -142,8 +145,8 @@ export function createHandleClaimer(options: HandleClaimerOptions): HandleClaime
 
   async function searchLoop(): Promise<void> {
     while (lostClaims.areSought && !signal.aborted) {
-      await wait(clock, SEARCH_EVERY, signal)
-      await lostClaims.returnAll().catch(warn(NOT_SEARCHED))
+      await wait(clock, SEARCH_INTERVAL_MS, signal)
+      await lostClaims.returnAll().catch(warn(SEARCH_FAILED))
     }
   }
 
@@ -151,7 +154,7 @@ export function createHandleClaimer(options: HandleClaimerOptions): HandleClaime
     claim: claimDue,
     async close() {
       await searching
-      await lostClaims.returnAll().catch(warn(NOT_SEARCHED))
+      await lostClaims.returnAll().catch(warn(SEARCH_FAILED))
     },
   }
 }

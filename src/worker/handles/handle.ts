@@ -23,7 +23,7 @@ import { afterInterruption } from '../settle/interruptions.ts'
 
 /**
  * A job that you claimed with `mill.claim`, to run it yourself. End it with one of the methods. The
- * rules are those of a worker, but nothing happens by itself: the lease is not renewed, and the
+ * rules are those of a worker, but nothing happens automatically: the lease is not renewed, and the
  * job's `timeout` has no effect.
  *
  * Each method returns whether it had an effect. False: the handle has lost the job or has ended
@@ -70,8 +70,9 @@ export interface Handle<K extends JobKind> extends AsyncDisposable {
   /** The job runs again later. That is not a failure. */
   pause(until: PauseUntil): Promise<boolean>
   /**
-   * Puts the job back to its place in line. That is not a failure. The end of an `await using`
+   * Puts the job back at its position in the queue. That is not a failure. The end of an `await using`
    * block does this too, except with `retry.crashes: 1`: that job is dead.
+   *
    */
   release(): Promise<boolean>
   /**
@@ -122,12 +123,12 @@ export function createHandle(parts: HandleParts, services: HandleServices): Hand
    */
   async function decide(updateOf: () => JobUpdate): Promise<boolean> {
     const earlier = decision
-    if (earlier !== undefined && (await isMade(earlier))) return false
+    if (earlier !== undefined && (await hasEnded(earlier))) return false
     // Another call may have ended the job meanwhile.
     if (decision !== earlier) return decide(updateOf)
-    const made = settle(updateOf())
-    decision = made
-    return made
+    const settling = settle(updateOf())
+    decision = settling
+    return settling
   }
 
   async function settle(update: JobUpdate): Promise<boolean> {
@@ -179,7 +180,7 @@ export function createHandle(parts: HandleParts, services: HandleServices): Hand
     release: () => decide(() => afterRelease(job)),
     async heartbeat(extend) {
       const extendMs = extend === undefined ? leaseMs : leaseMilliseconds('extend', extend)
-      if (decision !== undefined && (await isMade(decision))) return false
+      if (decision !== undefined && (await hasEnded(decision))) return false
       const ends = await services.extend(job, extendMs)
       if (ends === null) return false
       leaseEndsAt = Math.max(leaseEndsAt, ends)
@@ -193,7 +194,7 @@ export function createHandle(parts: HandleParts, services: HandleServices): Hand
 }
 
 /** Whether the method ended the job. One that threw did not. */
-function isMade(decision: Promise<boolean>): Promise<boolean> {
+function hasEnded(decision: Promise<boolean>): Promise<boolean> {
   return decision.then(
     () => true,
     () => false,

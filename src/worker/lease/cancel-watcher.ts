@@ -19,7 +19,7 @@ export interface CancelWatcher {
   /** Watches until `stop`. */
   run(): Promise<void>
   onHint(hint: WakeHint): void
-  /** A run began. The worker may have read its cancel request already. */
+  /** A run started. The worker may have read its cancel request already. */
   noticed(run: TrackedRun): void
   stop(): void
 }
@@ -32,17 +32,17 @@ export interface CancelWatcherOptions {
   readonly isListening: () => boolean
   /** Checks which leases still exist, and aborts the runs of the others. */
   readonly checkLeases: () => Promise<void>
-  /** Gets errors of polls. The next poll comes anyway. */
+  /** Receives poll errors. The next poll comes anyway. */
   readonly onFailure: (error: unknown) => void
 }
 
-const TICK = 1_000
-const POLL_WITHOUT_HINTS = 1_000
-const POLL_WITH_HINTS = 10_000
-// The claim of the cancelled run may still be under way when the notification arrives.
-const SECOND_POLL_AFTER = 500
+const TICK_MS = 1_000
+const POLL_WITHOUT_HINTS_MS = 1_000
+const POLL_WITH_HINTS_MS = 10_000
+// The claim of the cancelled run may still be in flight when the notification arrives.
+const SECOND_POLL_DELAY_MS = 500
 // The longest time that a timer of Node can wait.
-const FOREVER = 2 ** 31 - 1
+const MAX_TIMER_MS = 2 ** 31 - 1
 
 export function createCancelWatcher(options: CancelWatcherOptions): CancelWatcher {
   const { worker, clock, lane, tracked } = options
@@ -57,25 +57,25 @@ export function createCancelWatcher(options: CancelWatcherOptions): CancelWatche
 
   async function run(): Promise<void> {
     while (!stopped) {
-      await sleeper.sleep(pause())
+      await sleeper.sleep(sleepTime())
       if (!stopped && isDue()) await poll().catch(options.onFailure)
     }
   }
 
   /** Short while there are runs, because `isListening` may change at any time. */
-  function pause(): number {
+  function sleepTime(): number {
     isIdle = tracked.size === 0 && secondPollAt === Number.POSITIVE_INFINITY
-    return isIdle ? FOREVER : Math.min(TICK, secondPollAt - clock.elapsed())
+    return isIdle ? MAX_TIMER_MS : Math.min(TICK_MS, secondPollAt - clock.elapsed())
   }
 
   function isDue(): boolean {
     if (isHinted || clock.elapsed() >= secondPollAt) return true
-    const every = options.isListening() ? POLL_WITH_HINTS : POLL_WITHOUT_HINTS
-    return tracked.size > 0 && clock.elapsed() - polledAt >= every
+    const intervalMs = options.isListening() ? POLL_WITH_HINTS_MS : POLL_WITHOUT_HINTS_MS
+    return tracked.size > 0 && clock.elapsed() - polledAt >= intervalMs
   }
 
   async function poll(): Promise<void> {
-    secondPollAt = isHinted ? clock.elapsed() + SECOND_POLL_AFTER : Number.POSITIVE_INFINITY
+    secondPollAt = isHinted ? clock.elapsed() + SECOND_POLL_DELAY_MS : Number.POSITIVE_INFINITY
     isHinted = false
     polledAt = clock.elapsed()
     const rows = await lane.run(cancelledRuns, { worker })
@@ -96,8 +96,9 @@ export function createCancelWatcher(options: CancelWatcherOptions): CancelWatche
   }
 
   /**
-   * A handler that ignores its signal would keep its slot for ever, and without a lease nothing shows it.
+   * A handler that ignores its signal would keep its slot forever, and without a lease nothing shows it.
    * A forced cancel frees the slot at once. After any other loss the handler gets one more lease to end.
+   *
    */
   async function freeSlots(): Promise<void> {
     const orphans = [...tracked.all()].filter(
@@ -117,7 +118,8 @@ export function createCancelWatcher(options: CancelWatcherOptions): CancelWatche
   }
 
   function abortIfCancelled(each: TrackedRun): void {
-    // Called for each run that begins. Nearly always there are no cancels, and no key has to be made.
+    // Called for each run that starts. Nearly always there are no cancels, and no key has to be
+    // built.
     if (cancelled.size === 0) return
     const reason = cancelled.get(keyOf(each.id, each.run))
     if (reason !== undefined && !each.isEnded) each.abort(reason)

@@ -11,9 +11,10 @@ import type { TrackedRun, TrackedRuns } from './tracked-runs.ts'
  * renewed each time a third of it has passed. If another worker has taken the job, or the lease could
  * not be renewed in time, the run is aborted through its signal.
  *
- * Renewal has its own connection, so that it waits neither for a long settlement nor for transactions
- * of the application. If the process was suspended, its leases may look as if they were over. It renews
- * them before it aborts any run, because a job that no other worker took still belongs to this one.
+ * Renewal has its own connection, so that it waits neither for a long settlement nor for
+ * transactions of the application. If the process was suspended, its leases may look as if they had
+ * expired. It renews them before it aborts any run, because a job that no other worker took still
+ * belongs to this one.
  */
 export interface LeaseRenewal {
   /** Renews until `stop`. */
@@ -34,29 +35,32 @@ export interface LeaseRenewalOptions {
   readonly tracked: TrackedRuns
   /** Grows when the clock jumped. Then all leases are renewed before any run is aborted. */
   readonly clockJumps: () => number
-  /** True while the transaction of a run holds the only connection. Then renewals count as made. */
+  /**
+   * True while the transaction of a run holds the only connection. Then renewals count as
+   * successful.
+   */
   readonly isHeld: () => boolean
-  /** Gets errors of renewals, which are tried again. */
+  /** Receives renewal errors. Failed renewals are retried. */
   readonly onFailure: (error: unknown) => void
 }
 
-/** Other workers take a job only when its lease has been over for this long, in milliseconds. */
-export const GRACE = 1_000
+/** Other workers take a job only when its lease has been expired for this long. */
+export const LEASE_GRACE_MS = 1_000
 
-const RETRY_AFTER = 1_000
+const RETRY_DELAY_MS = 1_000
 // Leases that are nearly due are renewed with those that are due, in one statement.
 const EARLY_SHARE = 0.05
 // A run is aborted this long before the end of its lease, and no more than a tenth of the lease.
-const MARGIN = 100
-const MARGIN_SHARE = 0.1
+const ABORT_MARGIN_MS = 100
+const ABORT_MARGIN_SHARE = 0.1
 // While there are runs, the timer fires this often, to notice whether the process was suspended.
-const CHECK_EVERY = 1_000
+const CHECK_INTERVAL_MS = 1_000
 // A busy event loop delays a timer by less than this.
-const SUSPENDED_AFTER = 1_000
+const SUSPEND_THRESHOLD_MS = 1_000
 // Time for the first renewal of a run whose lease ended while the process was suspended.
-const LEAST_EXTENSION = 500
+const MIN_EXTENSION_MS = 500
 // The longest time that a timer of Node can wait.
-const FOREVER = 2 ** 31 - 1
+const MAX_TIMER_MS = 2 ** 31 - 1
 
 export function createLeaseRenewal(options: LeaseRenewalOptions): LeaseRenewal {
   const { worker, clock, lane, tracked } = options
@@ -70,9 +74,9 @@ export function createLeaseRenewal(options: LeaseRenewalOptions): LeaseRenewal {
 
   async function run(): Promise<void> {
     while (!stopped) {
-      planCheck()
+      scheduleCheck()
       nextRenewal = earliest((each) => each.renewAt)
-      await sleeper.sleep(Math.min(nextRenewal - clock.now(), FOREVER))
+      await sleeper.sleep(Math.min(nextRenewal - clock.now(), MAX_TIMER_MS))
       extendAfterJump()
       if (!stopped) await renewDue()
     }
@@ -87,11 +91,11 @@ export function createLeaseRenewal(options: LeaseRenewalOptions): LeaseRenewal {
     if (due.length === 0) return
     if (options.isHeld()) {
       countAsRenewed(due)
-      planCheck()
+      scheduleCheck()
       return
     }
-    for (const each of due) each.renewAt = now + Math.min(RETRY_AFTER, each.leaseMs / 3)
-    planCheck()
+    for (const each of due) each.renewAt = now + Math.min(RETRY_DELAY_MS, each.leaseMs / 3)
+    scheduleCheck()
     try {
       const missing = applyRenewals(due, await lane.run(renewLeases, parametersOf(due)))
       if (missing.length > 0) abortLost(missing, await lane.run(heldLeases, parametersOf(missing)))
@@ -101,8 +105,8 @@ export function createLeaseRenewal(options: LeaseRenewalOptions): LeaseRenewal {
   }
 
   async function check(): Promise<void> {
-    const living = [...tracked.all()].filter((each) => !each.isEnded)
-    if (living.length > 0) abortLost(living, await lane.run(heldLeases, parametersOf(living)))
+    const active = [...tracked.all()].filter((each) => !each.isEnded)
+    if (active.length > 0) abortLost(active, await lane.run(heldLeases, parametersOf(active)))
   }
 
   /** No worker can take a job while the only connection is held. The real renewal follows soon. */
@@ -111,7 +115,7 @@ export function createLeaseRenewal(options: LeaseRenewalOptions): LeaseRenewal {
     for (const each of runs) {
       each.leaseEndsAt = now + each.leaseMs
       each.extendedUntil = undefined
-      each.renewAt = now + Math.min(RETRY_AFTER, each.leaseMs / 3)
+      each.renewAt = now + Math.min(RETRY_DELAY_MS, each.leaseMs / 3)
     }
   }
 
@@ -152,7 +156,7 @@ export function createLeaseRenewal(options: LeaseRenewalOptions): LeaseRenewal {
   }
 
   /** Sets the timer that aborts runs at the end of their leases, even while a renewal hangs. */
-  function planCheck(): void {
+  function scheduleCheck(): void {
     cancelCheck?.()
     nextAbort = earliest(abortTime)
     if (nextAbort === Number.POSITIVE_INFINITY) {
@@ -161,13 +165,13 @@ export function createLeaseRenewal(options: LeaseRenewalOptions): LeaseRenewal {
     }
     const now = clock.now()
     // If the check is very late, the process was suspended. Keep its time, so that the check notices.
-    if (now - nextCheck <= SUSPENDED_AFTER) {
-      nextCheck = Math.max(now, Math.min(nextAbort, now + CHECK_EVERY))
+    if (now - nextCheck <= SUSPEND_THRESHOLD_MS) {
+      nextCheck = Math.max(now, Math.min(nextAbort, now + CHECK_INTERVAL_MS))
     }
     cancelCheck = clock.after(Math.max(0, nextCheck - now), () => {
       if (extendAfterJump()) sleeper.wake()
       abortOverdue()
-      planCheck()
+      scheduleCheck()
     })
   }
 
@@ -185,7 +189,7 @@ export function createLeaseRenewal(options: LeaseRenewalOptions): LeaseRenewal {
    */
   function extendAfterJump(): boolean {
     const now = clock.now()
-    const wasSuspended = now - nextCheck > SUSPENDED_AFTER
+    const wasSuspended = now - nextCheck > SUSPEND_THRESHOLD_MS
     if (!wasSuspended && options.clockJumps() === jumpsSeen) return false
     jumpsSeen = options.clockJumps()
     const since = wasSuspended ? nextCheck : now
@@ -193,7 +197,7 @@ export function createLeaseRenewal(options: LeaseRenewalOptions): LeaseRenewal {
     for (const each of tracked.all()) {
       each.renewAt = now
       const left = Math.min(leaseEnd(each) - since, each.leaseMs)
-      each.extendedUntil ??= clock.elapsed() + Math.max(left, LEAST_EXTENSION)
+      each.extendedUntil ??= clock.elapsed() + Math.max(left, MIN_EXTENSION_MS)
     }
     return true
   }
@@ -206,12 +210,13 @@ export function createLeaseRenewal(options: LeaseRenewalOptions): LeaseRenewal {
   }
 
   /**
-   * Slightly before the lease ends. Other workers wait `GRACE` before they take the job, so our clock may
+   * Slightly before the lease ends. Other workers wait `LEASE_GRACE_MS` before they take the job, so our clock may
    * be late by that much. Any more is subtracted.
+   *
    */
   function leaseEnd(run: TrackedRun): number {
-    const late = Math.max(0, options.errorMs() - GRACE)
-    return run.leaseEndsAt - Math.min(MARGIN, run.leaseMs * MARGIN_SHARE) - late
+    const late = Math.max(0, options.errorMs() - LEASE_GRACE_MS)
+    return run.leaseEndsAt - Math.min(ABORT_MARGIN_MS, run.leaseMs * ABORT_MARGIN_SHARE) - late
   }
 
   /** The earliest of these times, over all runs that still have their lease. */
@@ -225,7 +230,7 @@ export function createLeaseRenewal(options: LeaseRenewalOptions): LeaseRenewal {
     run,
     check,
     noticed(each) {
-      if (abortTime(each) < nextAbort) planCheck()
+      if (abortTime(each) < nextAbort) scheduleCheck()
       if (each.renewAt < nextRenewal) sleeper.wake()
     },
     stop() {

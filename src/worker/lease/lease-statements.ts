@@ -47,14 +47,17 @@ where l.job_id = any (array(select id from x))
   and l.worker = $worker::text`,
 )
 
-/** A lease that is over or lost, with what the worker needs to decide what becomes of the job. */
-export interface LapsedRow {
+/**
+ * A lease that has expired or is lost, with what the worker needs to decide what becomes of the
+ * job.
+ */
+export interface ExpiredLeaseRow {
   readonly job_id: string
   readonly run: number
   readonly worker: string
   readonly claim: number
   readonly kind: string
-  /** 0 if the run has recorded a step: the failures before that count no more. */
+  /** 0 if the run has recorded a step: the failures before that no longer count. */
   readonly failures: number
   /** A step of the run was at its last attempt. */
   readonly has_last_attempt: boolean
@@ -77,12 +80,14 @@ const DECISION_COLUMNS = `
   (extract(epoch from l.lease_ends_at) * 1000)::float8 as lease_ends_at,
   j.options::text as options`
 
-// Leases that are over, and those that will be before the next call unless they are renewed. The scan begins
-// where the last one ended.
-export const lapsedLeases: Statement<{ mark: string; until: string; most: number }, LapsedRow> =
-  statement(
-    'lapsed_leases',
-    `
+// Leases that have expired, and those that will before the next call unless they are renewed. The
+// scan starts where the last one ended.
+export const lapsedLeases: Statement<
+  { mark: string; until: string; most: number },
+  ExpiredLeaseRow
+> = statement(
+  'lapsed_leases',
+  `
 select ${DECISION_COLUMNS}
 from (
   select *
@@ -94,9 +99,9 @@ from (
 ) l
 left join lateral (select options from millrace.jobs j where j.id = l.job_id limit 1) j on true
 order by l.lease_ends_at`,
-  )
+)
 
-/** A job whose lease belongs to a worker, or was recovered from it lately. */
+/** A job whose lease belongs to a worker, or was recovered from it recently. */
 export interface LostRow {
   readonly worker: string
   readonly job_id: string
@@ -110,10 +115,10 @@ export interface LostRow {
   readonly spared: number
 }
 
-// All jobs that were lost with a worker. Its leases end at different times, and other workers may have
-// recovered some of them. The journal has no index by worker, so those are searched among its newest
-// entries. Which entry of a job came first is told by the ids of the entries, because run numbers may start
-// again. The limit is a subquery for the same reason as `OPAQUE_LIMIT`.
+// All jobs that were lost with a worker. Its leases end at different times, and other workers may
+// have recovered some of them. The journal has no index by worker, so those are searched among its
+// newest entries. Which entry of a job came first is determined by the ids of the entries, because
+// run numbers may start again. The limit is a subquery for the same reason as `OPAQUE_LIMIT`.
 export const lostTogether: Statement<{ workers: string }, LostRow> = statement(
   'lost_together',
   `
@@ -156,15 +161,16 @@ cross join lateral (
 )
 
 // Leases made by claims whose responses were lost, found by the times of those claims.
-export const strayLeases: Statement<{ worker: string; instants: string }, LapsedRow> = statement(
-  'stray_leases',
-  `
+export const strayLeases: Statement<{ worker: string; instants: string }, ExpiredLeaseRow> =
+  statement(
+    'stray_leases',
+    `
 select ${DECISION_COLUMNS}
 from millrace.leases l
 left join lateral (select options from millrace.jobs j where j.id = l.job_id limit 1) j on true
 where l.worker = $worker::text
   and l.started_at = any ($instants::text::timestamptz[])`,
-)
+  )
 
 // Like every write of a run it checks job, run and worker. The lock keeps other workers from taking the job
 // meanwhile.

@@ -10,12 +10,18 @@ import type { WorkerContext } from '../worker-context.ts'
 import { createCleaner } from './cleaner.ts'
 import { createHeartbeat } from './heartbeat.ts'
 import type { LostClaims } from './lost-claims.ts'
-import { createRecovery, RECOVER_EVERY, recoverEvery, shortestLease } from './recovery.ts'
+import {
+  createRecovery,
+  RECOVERY_INTERVAL_MS,
+  recoveryInterval,
+  shortestLease,
+} from './recovery.ts'
 import type { StallReports } from './stall-reports.ts'
 
 /**
- * Work that any worker does for all of them: it recovers the jobs of dead workers, expires and deletes
- * jobs, and fires schedules. No worker leads; each step is safe when two workers do it at once.
+ * Work that any worker does for all of them: it recovers the jobs of dead workers, expires and
+ * deletes jobs, and fires schedules. There is no leader; each step is safe when two workers do it
+ * at once.
  */
 export interface Maintenance {
   run(): Promise<void>
@@ -36,7 +42,7 @@ export interface MaintenanceOptions {
   readonly warn: (message: string) => (error: unknown) => void
 }
 
-const CLEAN_EVERY = 60_000
+const CLEANUP_INTERVAL_MS = 60_000
 
 export function createMaintenance(options: MaintenanceOptions): Maintenance {
   const { worker, executor, notifier, setup, context, tracked, lostClaims, slots, warn } = options
@@ -50,16 +56,16 @@ export function createMaintenance(options: MaintenanceOptions): Maintenance {
     ...shared,
     tracked,
     lostClaims,
-    everyMs: () => recoverEvery(tracked, shortest),
+    everyMs: () => recoveryInterval(tracked, shortest),
     clockJumps,
     onFailure: warn('jobs of expired leases could not be recovered'),
   })
   tracked.onShorterLease = () => {
-    if (tracked.shortestLease < RECOVER_EVERY) recovery.wake()
+    if (tracked.shortestLease < RECOVERY_INTERVAL_MS) recovery.wake()
   }
   const cleaner = createCleaner({
     ...shared,
-    everyMs: CLEAN_EVERY,
+    everyMs: CLEANUP_INTERVAL_MS,
     sequenceStreams: context.sequenceStreams,
     onFailure: warn('maintenance failed'),
   })
@@ -76,7 +82,7 @@ export function createMaintenance(options: MaintenanceOptions): Maintenance {
   const reread = createReread({
     ...shared,
     setup,
-    onFailure: warn('jobs that other workers cannot read could not be looked for'),
+    onFailure: warn('the search for jobs that other workers cannot read failed'),
   })
   const heartbeat = createHeartbeat({
     ...shared,

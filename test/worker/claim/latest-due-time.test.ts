@@ -28,7 +28,8 @@ test.each([
     const claims = claimerOn(executor, 'visit', { aheadMs: () => aheadMs })
     const { jobs } = await claims.claim()
     expect(jobs).toHaveLength(count)
-    // Else a clock that stands far ahead would hand back each job that it claims, and claim it again.
+    // Otherwise a clock that is far ahead would hand back each job that it claims, and claim it
+    // again.
     for (const job of jobs) expect(job.lease_ends_at).toBe(clock.now() + job.lease_ms)
   },
 )
@@ -43,7 +44,7 @@ test('with a clock that may be 60 ms ahead a claim waits until jobs are certainl
     later?.id,
   ])
   await using executor = await executorOn(t, clock)
-  const desk = createManualClaims({
+  const manualClaims = createManualClaims({
     worker: 'w',
     executor: { ...executor, aheadMs: () => 60 },
     queueSettings: createQueueSettings({
@@ -53,7 +54,7 @@ test('with a clock that may be 60 ms ahead a claim waits until jobs are certainl
     }),
     hintUntil: String,
   })
-  const claimed = desk.claim({ kinds: [visit], limit: 2 })
+  const claimed = manualClaims.claim({ kinds: [visit], limit: 2 })
   await until(() => clock.timers > 0)
   clock.advance(59)
   expect(clock.timers).toBeGreaterThan(0)

@@ -7,7 +7,7 @@ import { until } from '../../support/until.ts'
 const visit = defineJob('visit', { input: typed<string>() })
 const visits = defineStream('visits', { data: typed<string>() })
 
-test.each<[where: string, say: (mill: Mill, lease: number) => unknown]>([
+test.each<[where: string, useLease: (mill: Mill, lease: number) => unknown]>([
   ['a kind', (_mill, lease) => defineJob('brief', { lease })],
   ['an enqueue', (mill, lease) => mill.enqueue(visit, 'a', { lease })],
   ['a queue', (mill, lease) => mill.queues.set('default', { lease })],
@@ -17,14 +17,17 @@ test.each<[where: string, say: (mill: Mill, lease: number) => unknown]>([
     'a consumer',
     (mill, lease) => mill.subscribe(visits, { as: 'x', lease })[Symbol.asyncIterator]().next(),
   ],
-])('a lease that would end before the claim returns is refused: of %s', async (_where, say) => {
-  await using t = await setup()
-  const said = async (): Promise<unknown> => say(t.mill, 1)
-  await expect(said()).rejects.toThrow(InvalidOptionError)
-  await expect(said()).rejects.toThrow(/got 1: .* Give at least 10 ms/)
-})
+])(
+  'a lease that would end before the claim returns is rejected: of %s',
+  async (_where, useLease) => {
+    await using t = await setup()
+    const attempt = async (): Promise<unknown> => useLease(t.mill, 1)
+    await expect(attempt()).rejects.toThrow(InvalidOptionError)
+    await expect(attempt()).rejects.toThrow(/got 1: .* Give at least 10 ms/)
+  },
+)
 
-test('a stored job runs even if its lease is shorter than the way to its worker', async () => {
+test('a stored job runs even if its lease is shorter than the time it takes to reach its worker', async () => {
   await using t = await setup()
   const { id } = await t.mill.enqueue(visit, 'a')
   await t.sql.query('update ready set lease_ms = 1')

@@ -70,7 +70,7 @@ test('jobs that only ran beside a crash count no failure, and their records say 
       { outcome: 'stale-recovered', note },
     ])
   }
-  // Whether a job that is to run once has begun cannot be known.
+  // Whether a job that is to run once has started cannot be known.
   expect(await mill.jobs.get(single)).toMatchObject({ state: 'dead', reason: 'failed' })
   const { rows } = await sql.query('select job_id from errors')
   expect(rows).toEqual([{ job_id: single }])
@@ -95,7 +95,7 @@ test('of jobs that were lost together the one that was lost most often before co
   expect(await mill.jobs.get(innocent)).toMatchObject({ state: 'pending', failures: 0 })
 })
 
-test('earlier losses count also when the run numbers of the job began again', async () => {
+test('earlier losses count also when the run numbers of the job started again', async () => {
   await using bench = await setup()
   await using recovering = await recovery(bench)
   const { mill, sql } = bench
@@ -179,11 +179,11 @@ test('one pass of recovery moves any number of jobs, in batches', async () => {
 test('a worker does not recover its own running jobs, and puts back other expired leases of its own without a failure', async () => {
   await using bench = await setup()
   const { mill, sql } = bench
-  const living = await insertLease(sql, { kind: 'visit', worker: 'me' })
+  const running = await insertLease(sql, { kind: 'visit', worker: 'me' })
   const stray = await insertLease(sql, { kind: 'visit', worker: 'me' })
   const tracked = createTrackedRuns()
   tracked.add({
-    id: living,
+    id: running,
     run: 1,
     leaseMs: 60_000,
     leaseEndsAt: NOON,
@@ -195,7 +195,7 @@ test('a worker does not recover its own running jobs, and puts back other expire
   })
   await using recovering = await recovery(bench, () => ({ tracked }))
   await recovering.sweep()
-  expect(await mill.jobs.get(living)).toMatchObject({ state: 'running' })
+  expect(await mill.jobs.get(running)).toMatchObject({ state: 'running' })
   expect(await mill.jobs.get(stray)).toMatchObject({ state: 'pending', failures: 0, run: 1 })
   expect(await collect(mill.jobs.journal(stray))).toMatchObject([{ outcome: 'released', run: 1 }])
 })
@@ -248,7 +248,7 @@ test('where leases are short, one that expired is found soon after its end', asy
   }
 })
 
-test('after a clock jump a worker recovers nothing for one period, and then goes on', async () => {
+test('after a clock jump a worker recovers nothing for one period, and then continues', async () => {
   await using bench = await setup()
   let jumps = 0
   await using recovering = await recovery(bench, ({ lane }) => ({
@@ -280,7 +280,7 @@ test('a process whose clock jumps all the time still recovers jobs', async () =>
   expect(await bench.mill.jobs.get(id)).toMatchObject({ state: 'pending' })
 })
 
-test('a job whose lease expired and whose body is gone goes back by the default options', async () => {
+test('a job whose lease expired and whose payload is gone goes back by the default options', async () => {
   await using bench = await setup()
   await using recovering = await recovery(bench)
   const id = await insertLease(bench.sql, { kind: 'visit' })

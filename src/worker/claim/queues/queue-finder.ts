@@ -8,15 +8,16 @@ import { planClaim, PRIORITIES } from '../probes.ts'
 import type { ClaimPlan, ProbeSpace, Room } from '../probes.ts'
 import type { ScanPositions } from '../scan-positions.ts'
 import { createDueQueues } from './due-queues.ts'
-import type { MayAsk, QueueResult } from './due-queues.ts'
+import type { MayProbe, QueueResult } from './due-queues.ts'
 import { nextDueByQueue, seekQueues } from './queue-statements.ts'
 import type { FoundJob } from './queue-statements.ts'
 import type { ServedQueues } from './served-queues.ts'
 
 /**
- * Finds the queues that have due jobs, so that claims ask only those. It is used by workers that serve all
- * queues, those of a pattern, or very many. Mostly notifications name the queues. Those without a
- * notification are found by a search through all queues, which runs beside the claims.
+ * Finds the queues that have due jobs, so that claims probe only those. It is used by workers that
+ * serve all queues, those of a pattern, or very many. Mostly notifications name the queues. Those
+ * without a notification are found by a search through all queues, which runs concurrently with the
+ * claims.
  */
 export interface QueueFinder {
   /** The queue has a job that is due then. Lowers its scan positions, too. */
@@ -24,28 +25,30 @@ export interface QueueFinder {
   /** Whether it has searched at all. Before that it knows nothing. */
   readonly hasSearched: boolean
   /**
-   * Asks when the next jobs are due in queues that gave all they had, at most once a second. A worker calls
+   * Queries when the next jobs are due in queues that were emptied, at most once a second. A worker calls
    * it before each claim, because it may never have time to sleep.
+   *
    */
-  askSometimes(): Promise<void>
-  /** The queues to ask in a claim of so many jobs, in the order of their turns. */
-  next(most: number, room: Room): readonly string[]
+  refreshDueTimes(): Promise<void>
+  /** The queues to probe in a claim of `limit` jobs, in the order of their turns. */
+  next(limit: number, room: Room): readonly string[]
   /** Whether there may be due jobs. */
   mayHave(queue: string, priority: number, lane: number): boolean
   /**
    * The queues whose priorities may have to take turns: the next few, and all that may have more than they
-   * gave.
+   * returned.
+   *
    */
   busy(room: Room): readonly string[]
   /** Whether any queue may have due jobs that the worker can run now. */
   hasNext(room: Room): boolean
-  scanBegins(): void
+  beginScan(): void
   /** A claim has returned; `left` are the probes that may have more due jobs. */
   scanned(plan: ClaimPlan, claimed: readonly ClaimedRow[], left: readonly ProbeRow[]): void
   /** When the next job is due that the worker can run; null if none is known. */
   nextDue(room: Room): Promise<number | null>
   /**
-   * So many queues gave all they had that a search is faster than to ask when the next job of each is due.
+   * So many queues were emptied that a search is faster than querying the next due time of each.
    */
   readonly needsSearch: boolean
   /** Searches all queues. */
@@ -72,33 +75,33 @@ export interface QueueFinderOptions {
 }
 
 // In one claim. Each takes the server some microseconds.
-const MOST_PROBES = 2_000
-const LEAST_QUEUES = 10
-const MOST_ASKED = 1_000
-const ASK_EVERY = 1_000
-// In milliseconds: a search finds jobs that are due by then. A worker sleeps for half of that at most.
-const HORIZON = 60_000
+const MAX_PROBES = 2_000
+const MIN_QUEUES = 10
+const MAX_QUERIED_QUEUES = 1_000
+const REFRESH_INTERVAL_MS = 1_000
+// A search finds jobs that are due within this time. A worker sleeps for half of that at most.
+const HORIZON_MS = 60_000
 const PRIORITIES_PER_SEARCH = 20_000
 const ROOM_FOR_ALL: Room = {
   freeOfKind: () => Number.POSITIVE_INFINITY,
   freeOfQueue: () => Number.POSITIVE_INFINITY,
 }
 
-/** Null if each claim asks all queues of the worker. */
+/** Null if each claim probes all queues of the worker. */
 export function createQueueFinder(options: QueueFinderOptions): QueueFinder | null {
   const { clock, served, space, positions } = options
   if (served.names !== null) return null
   const due = createDueQueues(clock, PRIORITIES.length * space.lanes.length)
   const lanes = JSON.stringify(space.lanes.map(({ kinds }, lane) => ({ lane, kinds })))
-  /** How many queues can be asked for all priorities and lanes. */
-  const most = Math.ceil(MOST_PROBES / PRIORITIES.length / space.lanes.length)
+  /** How many queues can be probed for all priorities and lanes. */
+  const maxQueues = Math.ceil(MAX_PROBES / PRIORITIES.length / space.lanes.length)
   let hasSearched = false
-  let nextAsk = 0
+  let nextRefreshAt = 0
 
-  /** Asks when the next jobs are due in queues that gave all they had. */
-  async function askEmptied(): Promise<void> {
-    nextAsk = clock.elapsed() + ASK_EVERY
-    const queues = due.takeEmptied(most)
+  /** Queries when the next jobs are due in the emptied queues. */
+  async function queryEmptied(): Promise<void> {
+    nextRefreshAt = clock.elapsed() + REFRESH_INTERVAL_MS
+    const queues = due.takeEmptied(maxQueues)
     if (queues.length === 0) return
     const plan = planClaim(
       { ...space, queues },
@@ -108,7 +111,7 @@ export function createQueueFinder(options: QueueFinderOptions): QueueFinder | nu
       const rows = await options.claimLane.run(nextDueByQueue, probeParams(plan.rows))
       for (const row of rows) if (row.due_at !== null) due.add(row.queue, row.due_at)
     } catch (error) {
-      due.giveBack(queues)
+      due.restoreEmptied(queues)
       throw error
     }
   }
@@ -121,13 +124,13 @@ export function createQueueFinder(options: QueueFinderOptions): QueueFinder | nu
       hasSearched = true
       return result
     } catch (error) {
-      due.giveBack(emptied)
+      due.restoreEmptied(emptied)
       throw error
     }
   }
 
   async function searchAll(): Promise<ScanResult> {
-    const until = instantText(clock.now() + HORIZON)
+    const until = instantText(clock.now() + HORIZON_MS)
     let starts = served.beginnings.map((text) => ({ beginning: text, queue: text, level: -1 }))
     let found = false
     let worked = 0
@@ -152,7 +155,7 @@ export function createQueueFinder(options: QueueFinderOptions): QueueFinder | nu
   function addJob({ queue, level, lane, due_at: dueAt, job_id: id }: FoundJob): boolean {
     const key = space.lanes[lane ?? -1]?.key
     if (key === undefined || lane === null || dueAt === null || !served.has(queue)) return false
-    // A job that was committed late stands before the scan position.
+    // A job that was committed late lies before the scan position.
     positions.lower({ queue, level, lane: key }, { due: dueAt, id: id ?? '' })
     return due.add(queue, dueAt, [probeOf(level, lane)])
   }
@@ -161,7 +164,7 @@ export function createQueueFinder(options: QueueFinderOptions): QueueFinder | nu
     return priority * space.lanes.length + lane
   }
 
-  function mayAsk(room: Room): MayAsk {
+  function createProbeFilter(room: Room): MayProbe {
     const open = space.lanes.map(
       ({ capped, kinds }) => !capped || room.freeOfKind(kinds[0] ?? '') > 0,
     )
@@ -170,7 +173,7 @@ export function createQueueFinder(options: QueueFinderOptions): QueueFinder | nu
   }
 
   function hasNext(room: Room): boolean {
-    return due.next({ queues: 1, probes: 1 }, mayAsk(room)).length > 0
+    return due.next({ queues: 1, probes: 1 }, createProbeFilter(room)).length > 0
   }
 
   return {
@@ -181,33 +184,33 @@ export function createQueueFinder(options: QueueFinderOptions): QueueFinder | nu
     get hasSearched() {
       return hasSearched
     },
-    async askSometimes() {
-      if (clock.elapsed() >= nextAsk && due.emptied.size <= most) await askEmptied()
+    async refreshDueTimes() {
+      if (clock.elapsed() >= nextRefreshAt && due.emptied.size <= maxQueues) await queryEmptied()
     },
-    next(ofClaim, room) {
-      const isOpen = mayAsk(room)
-      const queues = Math.max(LEAST_QUEUES, ofClaim)
-      const found = due.next({ queues, probes: MOST_PROBES }, isOpen)
+    next(limit, room) {
+      const isOpen = createProbeFilter(room)
+      const queues = Math.max(MIN_QUEUES, limit)
+      const found = due.next({ queues, probes: MAX_PROBES }, isOpen)
       if (found.length > 0 || options.isListening?.() !== false) return found
-      // Without notifications the worker asks the queues that had jobs lately.
+      // Without notifications the worker probes the queues that had jobs recently.
       return [...due.recent].filter((queue) => isOpen(queue, due.probesOf(queue)))
     },
     mayHave: (queue, priority, lane) => due.probesOf(queue).includes(probeOf(priority, lane)),
     busy(room) {
-      const next = due.next({ queues: LEAST_QUEUES, probes: MOST_PROBES }, mayAsk(room))
-      return [...new Set([...next, ...due.busy])].slice(0, most)
+      const next = due.next({ queues: MIN_QUEUES, probes: MAX_PROBES }, createProbeFilter(room))
+      return [...new Set([...next, ...due.busy])].slice(0, maxQueues)
     },
     hasNext,
-    scanBegins: due.scanBegins,
+    beginScan: due.beginScan,
     scanned(plan, claimed, left) {
       due.scanned(resultsOf(plan, { claimed, left, probeOf }))
     },
     async nextDue(room) {
-      while (due.emptied.size > 0 && due.emptied.size <= MOST_ASKED) await askEmptied()
+      while (due.emptied.size > 0 && due.emptied.size <= MAX_QUERIED_QUEUES) await queryEmptied()
       return hasNext(room) ? clock.now() : due.nextDue
     },
     get needsSearch() {
-      return due.emptied.size > MOST_ASKED
+      return due.emptied.size > MAX_QUERIED_QUEUES
     },
     search,
   }
@@ -223,15 +226,15 @@ function resultsOf(
   { rows, rotated }: ClaimPlan,
   { claimed, left, probeOf }: Scan,
 ): ReadonlyMap<string, QueueResult> {
-  const gave = new Set(claimed.map(({ queue }) => queue))
+  const withJobs = new Set(claimed.map(({ queue }) => queue))
   const results = new Map<string, QueueResult & { readonly empty: Set<number> }>()
   for (const { queue, level, lane } of rows) {
-    const result = results.get(queue) ?? { gaveJobs: gave.has(queue), empty: new Set() }
+    const result = results.get(queue) ?? { returnedJobs: withJobs.has(queue), empty: new Set() }
     results.set(queue, result)
     result.empty.add(probeOf(level, lane))
   }
   for (const { queue, level, lane } of left) results.get(queue)?.empty.delete(probeOf(level, lane))
-  // A queue that rotates was not asked for all its priorities.
+  // A queue that rotates was not probed for all its priorities.
   if (rotated !== null) results.get(rotated.queue)?.empty.clear()
   return results
 }
