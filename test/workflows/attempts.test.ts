@@ -28,10 +28,10 @@ const untilFailed = ({ sql }: Setup, failures: number) =>
 const inDoubt = (error: unknown) => error instanceof StepFailedError && { inDoubt: error.inDoubt }
 
 test('other branches go on during the backoff of a step, and do not reset its count', async () => {
-  await using at = await manualSetup()
+  await using t = await manualSetup()
   const calls: number[] = []
   const id = await begin(
-    at.mill,
+    t.mill,
     (run) => {
       const items = Array.from({ length: 8 }).keys()
       async function lane(): Promise<void> {
@@ -44,18 +44,18 @@ test('other branches go on during the backoff of a step, and do not reset its co
     },
     { retry: fixed(HOUR, 2) },
   )
-  await untilRetrying(at)
+  await untilRetrying(t)
   expect(calls).toEqual([0, 1, 2, 3, 4, 5, 6, 7])
-  expect((await at.mill.jobs.steps(id).page()).items[0]).toMatchObject({
+  expect((await t.mill.jobs.steps(id).page()).items[0]).toMatchObject({
     outcome: 'waiting',
     failures: 1,
     until: new Date(NOON + HOUR),
     error: { message: 'busy' },
   })
-  await at.mill.jobs.reschedule(id, { delay: 0 })
-  await endOf(at, id)
+  await t.mill.jobs.reschedule(id, { delay: 0 })
+  await endOf(t, id)
   expect(calls.slice(8)).toEqual([0])
-  expect(await outcomesOf(at.sql, id)).toEqual(['retried 1', 'rescheduled 1', 'completed 1'])
+  expect(await outcomesOf(t.sql, id)).toEqual(['retried 1', 'rescheduled 1', 'completed 1'])
 })
 
 test.each([
@@ -66,11 +66,11 @@ test.each([
 ])(
   'a step that would be retried %s %o loses to %s, and is not called again',
   async (_how, retry, winner) => {
-    await using at = await manualSetup()
+    await using t = await manualSetup()
     using refund = gate()
     const ship = vi.fn<() => never>(() => fail())
     const id = await begin(
-      at.mill,
+      t.mill,
       async (run) => {
         await Promise.race([
           run.waitFor('go'),
@@ -81,44 +81,44 @@ test.each([
       },
       { retry: fixed(30_000) },
     )
-    await (retry === undefined ? untilRetrying(at) : untilFailed(at, 1))
-    if (winner === 'a signal') await at.mill.signal(flow, id, 'go')
-    else at.clock.advance(20_000)
+    await (retry === undefined ? untilRetrying(t) : untilFailed(t, 1))
+    if (winner === 'a signal') await t.mill.signal(flow, id, 'go')
+    else t.clock.advance(20_000)
     await until(() => refund.now)
-    at.clock.advance(31_000)
+    t.clock.advance(31_000)
     refund.open()
 
-    expect(await endOf(at, id)).toBe('refunded')
+    expect(await endOf(t, id)).toBe('refunded')
     expect(ship).toHaveBeenCalledOnce()
   },
 )
 
 test('a signal that wakes the job does not shorten the backoff of a step', async () => {
-  await using at = await manualSetup()
+  await using t = await manualSetup()
   let calls = 0
-  const id = await begin(at.mill, (run) =>
+  const id = await begin(t.mill, (run) =>
     Promise.all([
       run.waitFor('go'),
       run.step('ship', () => ++calls > 1 || fail(new RetryIn('2h'))),
     ]),
   )
-  await untilRetrying(at)
-  await at.mill.signal(flow, id, 'go', 7)
-  await untilRetrying(at, 2)
+  await untilRetrying(t)
+  await t.mill.signal(flow, id, 'go', 7)
+  await untilRetrying(t, 2)
   expect(calls).toBe(1)
-  expect(await at.mill.jobs.get(id)).toMatchObject({
+  expect(await t.mill.jobs.get(id)).toMatchObject({
     waiting: 'retrying',
     failures: 1,
     dueAt: new Date(NOON + 2 * HOUR),
   })
-  at.clock.leap(2 * HOUR)
-  expect(await endOf(at, id)).toEqual([7, true])
+  t.clock.leap(2 * HOUR)
+  expect(await endOf(t, id)).toEqual([7, true])
 })
 
 test('a step with retry is attempted in place, beyond the limit of the job, and finally runs', async () => {
-  await using at = await setup()
+  await using t = await setup()
   const seen: unknown[] = []
-  const id = await begin(at.mill, async (run) => {
+  const id = await begin(t.mill, async (run) => {
     await run.step('plain', (...args: unknown[]) => seen.push(args.length))
     await run
       .step('ship', (_key, { attempt }) => seen.push(attempt) && (attempt === 5 || fail()), {
@@ -127,9 +127,9 @@ test('a step with retry is attempted in place, beyond the limit of the job, and 
       .finally(() => seen.push('finally'))
     return run.number
   })
-  expect(await endOf(at, id)).toBe(1)
+  expect(await endOf(t, id)).toBe(1)
   expect(seen).toEqual([1, 1, 2, 3, 4, 5, 'finally'])
-  expect((await at.mill.jobs.steps(id).page()).items[1]).toMatchObject({
+  expect((await t.mill.jobs.steps(id).page()).items[1]).toMatchObject({
     outcome: 'completed',
     failures: 4,
     until: null,
@@ -138,7 +138,7 @@ test('a step with retry is attempted in place, beyond the limit of the job, and 
 })
 
 test('a backoff over a minute frees the slot, and a shutdown uses up no attempt', async () => {
-  await using at = await manualSetup()
+  await using t = await manualSetup()
   const attempts: string[] = []
   const handler = (run: Run<Flow>) =>
     run.step(
@@ -149,23 +149,23 @@ test('a backoff over a minute frees the slot, and a shutdown uses up no attempt'
       },
       { retry: {} },
     )
-  const worker = await workOn(at.mill, handler)
-  const { id } = await at.mill.enqueue(flow)
-  await untilFailed(at, 1)
+  const worker = await workOn(t.mill, handler)
+  const { id } = await t.mill.enqueue(flow)
+  await untilFailed(t, 1)
   await worker.stop({ grace: '1h' })
-  at.clock.leap(50_000)
-  await workOn(at.mill, handler)
-  await untilRetrying(at, 2)
-  at.clock.leap(HOUR)
+  t.clock.leap(50_000)
+  await workOn(t.mill, handler)
+  await untilRetrying(t, 2)
+  t.clock.leap(HOUR)
 
-  expect(await endOf(at, id)).toBe(true)
+  expect(await endOf(t, id)).toBe(true)
   expect(attempts).toEqual(['1 in run 1', '2 in run 2', '3 in run 3'])
 })
 
 test('the timeout of a step aborts its signal, and the step stays in doubt', async () => {
-  await using at = await setup()
+  await using t = await setup()
   const signals: AbortSignal[] = []
-  const id = await begin(at.mill, (run) =>
+  const id = await begin(t.mill, (run) =>
     run
       .step(
         'ship',
@@ -174,13 +174,13 @@ test('the timeout of a step aborts its signal, and the step stays in doubt', asy
       )
       .catch(inDoubt),
   )
-  expect(await endOf(at, id)).toEqual({ inDoubt: true })
+  expect(await endOf(t, id)).toEqual({ inDoubt: true })
   expect(signals.map(({ reason }) => reason?.name)).toEqual(['TimeoutError', undefined])
 })
 
 test('the timeout of a transaction rolls it back, so it is not in doubt', async () => {
-  await using at = await setup()
-  const id = await begin(at.mill, (run) =>
+  await using t = await setup()
+  const id = await begin(t.mill, (run) =>
     run
       .transaction('book', (tx) => tx.query('select pg_sleep(600)').then(() => 1), {
         timeout: 200,
@@ -188,55 +188,55 @@ test('the timeout of a transaction rolls it back, so it is not in doubt', async 
       })
       .catch(inDoubt),
   )
-  expect(await endOf(at, id)).toEqual({ inDoubt: false })
+  expect(await endOf(t, id)).toEqual({ inDoubt: false })
 })
 
 test.each(['times out', 'is lost'])(
   'a run that %s at each attempt of a step ends with StepFailedError',
   async (how) => {
-    await using at = await manualSetup()
+    await using t = await manualSetup()
     let calls = 0
     const handler = (run: Run<Flow>) => run.step('ship', () => ++calls && hang()).catch(inDoubt)
-    const id = await begin(at.mill, handler, {
+    const id = await begin(t.mill, handler, {
       retry: fixed(1, 2),
       timeout: how === 'times out' ? '5s' : undefined,
     })
     for (const attempt of [1, 2]) {
-      await until(() => (at.clock.advance(10), calls === attempt))
-      if (how === 'times out') at.clock.advance(5_000)
+      await until(() => (t.clock.advance(10), calls === attempt))
+      if (how === 'times out') t.clock.advance(5_000)
       else {
-        await at.sql.query(
+        await t.sql.query(
           `update leases set worker = 'gone', lease_ends_at = lease_ends_at - interval '90s'`,
         )
-        await workOn(at.mill, handler)
+        await workOn(t.mill, handler)
       }
     }
-    expect(await endOf(at, id)).toEqual({ inDoubt: true })
+    expect(await endOf(t, id)).toEqual({ inDoubt: true })
     expect(calls).toBe(2)
   },
 )
 
 test('a handler that hangs outside of steps is dead at its limit', async () => {
-  await using at = await setup()
-  const id = await begin(at.mill, (run) => run.step('a', () => 1).then(hang), {
+  await using t = await setup()
+  const id = await begin(t.mill, (run) => run.step('a', () => 1).then(hang), {
     retry: fixed(1, 1),
     timeout: 500,
   })
-  expect(await endOf(at, id)).toContain('dead: RunTimeoutError')
+  expect(await endOf(t, id)).toContain('dead: RunTimeoutError')
 })
 
 test('run.defer runs at a wait, a failure and the end, the last one first', async () => {
-  await using at = await setup()
+  await using t = await setup()
   const calls: string[] = []
-  const id = await begin(at.mill, async (run) => {
+  const id = await begin(t.mill, async (run) => {
     run.defer(() => calls.push(`first ${run.number}`))
     run.defer(() => Promise.resolve(calls.push(`second ${run.number}`)).then(() => fail()))
     await run.step('ship', () => run.number > 1 || fail())
     return run.waitFor('go')
   })
   await until(() => calls.length === 4)
-  await at.mill.signal(flow, id, 'go', 7)
-  expect(await endOf(at, id)).toBe(7)
+  await t.mill.signal(flow, id, 'go', 7)
+  expect(await endOf(t, id)).toBe(7)
   expect(calls).toEqual([1, 2, 3].flatMap((run) => [`second ${run}`, `first ${run}`]))
 })
 
@@ -264,21 +264,21 @@ test.each([
 })
 
 test('a function with a default for its second parameter still compiles, and gets that default', async () => {
-  await using at = await setup()
-  const id = await begin(at.mill, (run) =>
+  await using t = await setup()
+  const id = await begin(t.mill, (run) =>
     run.step('charge', (_key: string, cents: number = 500) => cents),
   )
-  expect(await endOf(at, id)).toBe(500)
+  expect(await endOf(t, id)).toBe(500)
 })
 
 test('a handler can compensate although its results have reached the limit', async () => {
-  await using at = await setup()
-  const id = await begin(at.mill, async (run) => {
+  await using t = await setup()
+  const id = await begin(t.mill, async (run) => {
     try {
       for (let page = 0; ; page += 1) await run.step(`page ${page}`, () => 'x'.repeat(250_000))
     } catch {
       return run.step('refund', () => 'refunded')
     }
   })
-  expect(await endOf(at, id)).toBe('refunded')
+  expect(await endOf(t, id)).toBe('refunded')
 })

@@ -152,18 +152,18 @@ test.each<[string, (run: Run<Flow>, mill: Mill) => unknown, RegExp]>([
     /"32".*Move a part/,
   ],
 ])('%s ends the job at once, with the cure', async (_what, handler, error) => {
-  await using at = await setup()
-  const id = await begin(at.mill, (run) => handler(run, at.mill))
-  expect(await endOf(at, id)).toMatch(error)
-  expect(await outcomesOf(at.sql, id)).toEqual(['dead 1'])
+  await using t = await setup()
+  const id = await begin(t.mill, (run) => handler(run, t.mill))
+  expect(await endOf(t, id)).toMatch(error)
+  expect(await outcomesOf(t.sql, id)).toEqual(['dead 1'])
 })
 
 test('the worker warns of a sleep that the handler has not awaited', async () => {
   const warn = vi.fn<(...values: unknown[]) => void>()
-  await using at = await setup({ logger: { ...console, warn } })
+  await using t = await setup({ logger: { ...console, warn } })
   await endOf(
-    at,
-    await begin(at.mill, (run) => (void run.sleep('a day', '1d'), run.step('remind', one))),
+    t,
+    await begin(t.mill, (run) => (void run.sleep('a day', '1d'), run.step('remind', one))),
   )
   expect(JSON.stringify(warn.mock.calls)).toMatch(/without awaiting ..a day/)
 })
@@ -174,15 +174,15 @@ async function send(run: Run<Flow>, name: string): Promise<void> {
 
 test('a handler that starts its steps with forEach gets a warning', async () => {
   const warn = vi.fn<(...values: unknown[]) => void>()
-  await using at = await setup({ logger: { ...console, warn } })
-  await endOf(at, await begin(at.mill, (run) => ['a', 'b'].forEach((name) => void send(run, name))))
+  await using t = await setup({ logger: { ...console, warn } })
+  await endOf(t, await begin(t.mill, (run) => ['a', 'b'].forEach((name) => void send(run, name))))
   expect(JSON.stringify(warn.mock.calls)).toMatch(/before ..b.. had ended/)
 })
 
 test('a workflow method after the handler has returned is refused', async () => {
-  await using at = await setup()
+  await using t = await setup()
   let kept: Run<Flow> | undefined
-  await endOf(at, await begin(at.mill, (run) => (kept = run).step('a', one)))
+  await endOf(t, await begin(t.mill, (run) => (kept = run).step('a', one)))
   await expect(kept?.step('b', one)).rejects.toThrow('Await run.step() before the run ends')
 })
 

@@ -27,107 +27,107 @@ async function owners({ sql }: Setup) {
 }
 
 test('jobs.retry continues where the workflow stopped: a timeout that was handled stays', async () => {
-  await using at = await setup()
+  await using t = await setup()
   const calls: string[] = []
-  let isMended = false
-  const id = await begin(at.mill, async (run) => {
+  let isFixed = false
+  const id = await begin(t.mill, async (run) => {
     await run.step('charge', () => calls.push('charge'))
-    const got = await run.waitFor('go', { timeout: isMended ? '1h' : 0 }).catch(() => 'timed out')
-    await run.step('ship', () => calls.push('ship') && (isMended || giveUp()))
+    const got = await run.waitFor('go', { timeout: isFixed ? '1h' : 0 }).catch(() => 'timed out')
+    await run.step('ship', () => calls.push('ship') && (isFixed || giveUp()))
     return got
   })
-  expect(await endOf(at, id)).toContain('dead: StepFailedError')
-  isMended = true
-  await at.mill.jobs.retry(id)
-  await at.mill.signal(flow, id, 'go', 'sent')
+  expect(await endOf(t, id)).toContain('dead: StepFailedError')
+  isFixed = true
+  await t.mill.jobs.retry(id)
+  await t.mill.signal(flow, id, 'go', 'sent')
 
-  expect(await endOf(at, id)).toBe('timed out')
+  expect(await endOf(t, id)).toBe('timed out')
   expect(calls).toEqual(['charge', 'ship', 'ship'])
 })
 
 test.each(['is dead', 'was retried by hand', 'was deleted'])(
   'jobs.retry of a parent whose child %s',
   async (how) => {
-    await using at = await setup()
+    await using t = await setup()
     const charges: string[] = []
-    let isMended = false
-    await workOnChildren(at.mill, async (_number, run) => {
+    let isFixed = false
+    await workOnChildren(t.mill, async (_number, run) => {
       await run.step('charge', (key) => charges.push(key))
-      return run.step('ship', () => isMended || giveUp())
+      return run.step('ship', () => isFixed || giveUp())
     })
-    const id = await begin(at.mill, (run) => run.call(child, 1))
-    expect(await endOf(at, id)).toContain('dead: CallFailedError')
-    const [childId = ''] = await childrenOf(at.sql, id)
-    isMended = true
+    const id = await begin(t.mill, (run) => run.call(child, 1))
+    expect(await endOf(t, id)).toContain('dead: CallFailedError')
+    const [childId = ''] = await childrenOf(t.sql, id)
+    isFixed = true
     if (how === 'was retried by hand')
-      await at.mill.jobs.retry(childId).then(() => endOf(at, childId))
-    if (how === 'was deleted') await deleteChildren(at)
-    await at.mill.jobs.retry(id)
+      await t.mill.jobs.retry(childId).then(() => endOf(t, childId))
+    if (how === 'was deleted') await deleteChildren(t)
+    await t.mill.jobs.retry(id)
 
-    expect(await endOf(at, id)).toBe(true)
+    expect(await endOf(t, id)).toBe(true)
     expect(charges).toHaveLength(how === 'was deleted' ? 2 : 1)
     expect(new Set(charges).size).toBe(1)
   },
 )
 
 test('jobs.retry runs only those children of a callMany again that did not complete', async () => {
-  await using at = await setup()
+  await using t = await setup()
   let runs = 0
   await workOnChildren(
-    at.mill,
+    t.mill,
     (number, run) => ++runs && (number % 2 === 0 || run.number > 1 || giveUp()),
   )
-  const id = await begin(at.mill, async (run) => {
+  const id = await begin(t.mill, async (run) => {
     const counts = await run.callMany(child, Array.from({ length: 1_200 }).keys())
     return counts.dead === 0 ? counts : giveUp()
   })
-  await endOf(at, id)
-  await at.mill.jobs.retry(id)
+  await endOf(t, id)
+  await t.mill.jobs.retry(id)
 
-  expect(await endOf(at, id)).toEqual({ completed: 1_200, dead: 0, cancelled: 0 })
+  expect(await endOf(t, id)).toEqual({ completed: 1_200, dead: 0, cancelled: 0 })
   expect(runs).toBe(1_800)
 })
 
 test('a parent is retried while its cancelled child still runs: the child is retried when it has ended', async () => {
-  await using at = await setup()
+  await using t = await setup()
   using slow = gate()
   await workOnChildren(
-    at.mill,
+    t.mill,
     (_number, run) => run.number > 1 || slow.enter('').then(() => fail()),
   )
-  const id = await begin(at.mill, (run) => run.call(child, 1))
-  await untilSuspended(at.sql, id)
+  const id = await begin(t.mill, (run) => run.call(child, 1))
+  await untilSuspended(t.sql, id)
   await until(() => slow.now)
-  await at.mill.jobs.cancel(id)
-  await at.mill.jobs.retry(id)
-  await until(async () => (await at.mill.jobs.get(id))?.state === 'running')
+  await t.mill.jobs.cancel(id)
+  await t.mill.jobs.retry(id)
+  await until(async () => (await t.mill.jobs.get(id))?.state === 'running')
   slow.open()
-  expect(await endOf(at, id)).toBe(true)
+  expect(await endOf(t, id)).toBe(true)
 })
 
 test('a child that is retried by hand while its siblings run counts by its new end', async () => {
-  await using at = await setup()
+  await using t = await setup()
   using slow = gate()
-  await workOnChildren(at.mill, (number, run) =>
+  await workOnChildren(t.mill, (number, run) =>
     number === 1 && run.number === 1 ? giveUp() : slow.enter(''),
   )
-  const id = await begin(at.mill, (run) => run.callMany(child, [1, 2]))
+  const id = await begin(t.mill, (run) => run.callMany(child, [1, 2]))
   await until(
-    async () => (await at.sql.query(`select from children where outcome = 'dead'`)).rowCount,
+    async () => (await t.sql.query(`select from children where outcome = 'dead'`)).rowCount,
   )
-  await at.mill.jobs.retry({ state: 'dead' })
+  await t.mill.jobs.retry({ state: 'dead' })
   slow.open()
-  expect(await endOf(at, id)).toMatchObject({ completed: 2 })
+  expect(await endOf(t, id)).toMatchObject({ completed: 2 })
 })
 
 test('a suspended job: reschedule changes its priority but not its time, and cancel ends it at once', async () => {
-  await using at = await manualSetup()
-  const id = await begin(at.mill, (run) => run.sleep('a second', '1s'))
-  await untilSuspended(at.sql, id)
-  await at.mill.jobs.reschedule(id, { delay: '1d', priority: 0 })
-  expect(await at.mill.jobs.get(id)).toMatchObject({ priority: 0, dueAt: new Date(NOON + 1_000) })
-  await at.mill.jobs.cancel(id)
-  expect(await at.mill.jobs.get(id)).toMatchObject({ state: 'cancelled' })
+  await using t = await manualSetup()
+  const id = await begin(t.mill, (run) => run.sleep('a second', '1s'))
+  await untilSuspended(t.sql, id)
+  await t.mill.jobs.reschedule(id, { delay: '1d', priority: 0 })
+  expect(await t.mill.jobs.get(id)).toMatchObject({ priority: 0, dueAt: new Date(NOON + 1_000) })
+  await t.mill.jobs.cancel(id)
+  expect(await t.mill.jobs.get(id)).toMatchObject({ state: 'cancelled' })
 })
 
 test.each([
@@ -137,10 +137,10 @@ test.each([
 ] as const)(
   'the dedup key of a workflow that waits in its third step is enqueued again: %o',
   async (mode, outcomes, order) => {
-    await using at = await manualSetup()
+    await using t = await manualSetup()
     const keyed = defineJob('keyed', { input: typed<string>(), dedup: { key: 'one', ...mode } })
     const seen: string[] = []
-    await at.mill
+    await t.mill
       .worker()
       .handle(keyed, async (input, run) => {
         await run.step('first', () => seen.push(input))
@@ -150,63 +150,63 @@ test.each([
         seen.push(`${input} ends`)
       })
       .start()
-    const { id } = await at.mill.enqueue(keyed, 'old')
-    await untilSuspended(at.sql, id)
+    const { id } = await t.mill.enqueue(keyed, 'old')
+    await untilSuspended(t.sql, id)
     const again = [
-      await at.mill.enqueue(keyed, 'new', { delay: 1 }),
-      await at.mill.enqueue(keyed, 'newest', { delay: 1 }),
+      await t.mill.enqueue(keyed, 'new', { delay: 1 }),
+      await t.mill.enqueue(keyed, 'newest', { delay: 1 }),
     ]
     expect(again.map(({ outcome }) => outcome)).toEqual(outcomes)
 
     // Workers check for reruns each second.
-    const later = await at.mill.enqueue(keyed, 'a timer', { dedup: 'other', delay: '3s' })
-    await endOf(at, later.id)
-    at.clock.leap(3_600_000)
-    for (const job of [{ id }, ...again]) await endOf(at, job.id)
+    const later = await t.mill.enqueue(keyed, 'a timer', { dedup: 'other', delay: '3s' })
+    await endOf(t, later.id)
+    t.clock.leap(3_600_000)
+    for (const job of [{ id }, ...again]) await endOf(t, job.id)
     expect(seen.filter((each) => each !== 'a timer')).toEqual(order)
   },
 )
 
 test('jobs.retry and retention at once: no deadlock, and the rows of a workflow stay or go with its record', async () => {
-  await using at = await setup()
-  await using other = await setup({ schema: at.schema })
+  await using t = await setup()
+  await using other = await setup({ schema: t.schema })
   const workers = [
-    await workOnChildren(at.mill, giveUp),
-    await workOn(at.mill, (run) => run.waitFor('go').then(() => run.call(child, 1))),
+    await workOnChildren(t.mill, giveUp),
+    await workOn(t.mill, (run) => run.waitFor('go').then(() => run.call(child, 1))),
   ]
   const ids = (
-    await at.mill.enqueueMany(
+    await t.mill.enqueueMany(
       flow,
       Array.from({ length: 60 }, () => undefined),
     )
   ).map(({ id }) => id)
-  await at.mill.signal(flow, ids, 'go')
-  for (const id of ids) await endOf(at, id)
+  await t.mill.signal(flow, ids, 'go')
+  for (const id of ids) await endOf(t, id)
   await Promise.all(workers.map((worker) => worker.stop()))
 
-  await at.mill.jobs.retry(ids.slice(0, 5))
+  await t.mill.jobs.retry(ids.slice(0, 5))
   await Promise.all([
     other.mill.jobs.cleanup({ finishedBefore: new Date() }),
-    ...ids.slice(5, 55).map((id) => at.mill.jobs.retry(id)),
+    ...ids.slice(5, 55).map((id) => t.mill.jobs.retry(id)),
   ])
 
-  const { rows } = await at.sql.query('select job_id from ready order by 1')
-  expect(await owners(at)).toEqual(rows.map(({ job_id }) => job_id))
-  await assertOnePlace(at.sql, at.schema)
+  const { rows } = await t.sql.query('select job_id from ready order by 1')
+  expect(await owners(t)).toEqual(rows.map(({ job_id }) => job_id))
+  await assertOnePlace(t.sql, t.schema)
 })
 
 test('a worker deletes the rows that the retention of an earlier release has left, and cancels the children', async () => {
-  await using at = await manualSetup()
-  const gone = await begin(at.mill, (run) => run.call(child, 1))
-  const { id: kept } = await at.mill.enqueue(flow)
-  for (const id of [gone, kept]) await untilSuspended(at.sql, id)
-  const [orphan = ''] = await childrenOf(at.sql, gone)
-  await at.sql.query(
+  await using t = await manualSetup()
+  const gone = await begin(t.mill, (run) => run.call(child, 1))
+  const { id: kept } = await t.mill.enqueue(flow)
+  for (const id of [gone, kept]) await untilSuspended(t.sql, id)
+  const [orphan = ''] = await childrenOf(t.sql, gone)
+  await t.sql.query(
     'with a as (delete from ready where job_id = $1) delete from jobs where id = $1',
     [gone],
   )
 
-  expect(await endOf(at, orphan)).toBe('cancelled')
-  await workOn(at.mill, () => null)
-  await expect.poll(() => owners(at)).toEqual([kept])
+  expect(await endOf(t, orphan)).toBe('cancelled')
+  await workOn(t.mill, () => null)
+  await expect.poll(() => owners(t)).toEqual([kept])
 })

@@ -20,9 +20,9 @@ import type { FlowHandler } from './flows.ts'
 const numbers = (length: number) => Array.from({ length }, (_none, index) => index)
 
 test('a parent gets the result of its child, and holds no slot meanwhile', async () => {
-  await using at = await setup()
+  await using t = await setup()
   const silent = defineJob('silent', { dedup: 'one' })
-  await at.mill
+  await t.mill
     .worker({ concurrency: 1 })
     .handle(child, (number) => number * 2)
     .handle(silent, () => 'not stored')
@@ -31,26 +31,26 @@ test('a parent gets the result of its child, and holds no slot meanwhile', async
       return [await run.call(child, 21), ...both.map((each) => typeof each)]
     })
     .start()
-  const { id } = await at.mill.enqueue(flow)
+  const { id } = await t.mill.enqueue(flow)
 
-  expect(await endOf(at, id)).toEqual([42, 'undefined', 'undefined'])
-  expect((await at.sql.query('select from jobs')).rowCount).toBe(4)
+  expect(await endOf(t, id)).toEqual([42, 'undefined', 'undefined'])
+  expect((await t.sql.query('select from jobs')).rowCount).toBe(4)
 })
 
 test('callMany counts how its children ended, over several chunks, and reads its inputs once', async () => {
-  await using at = await setup()
+  await using t = await setup()
   let reads = 0
   async function* inputs() {
     reads += 1
     yield* numbers(4_500)
   }
-  await workOnChildren(at.mill, (number) => number % 1_000 > 0 || fail(new GiveUp('no')))
-  const id = await begin(at.mill, async (run) => [
+  await workOnChildren(t.mill, (number) => number % 1_000 > 0 || fail(new GiveUp('no')))
+  const id = await begin(t.mill, async (run) => [
     await run.callMany(child, [], { name: 'none' }),
     await run.callMany(child, inputs()),
   ])
 
-  expect(await endOf(at, id)).toEqual([
+  expect(await endOf(t, id)).toEqual([
     { completed: 0, dead: 0, cancelled: 0 },
     { completed: 4_495, dead: 5, cancelled: 0 },
   ])
@@ -58,10 +58,10 @@ test('callMany counts how its children ended, over several chunks, and reads its
 })
 
 test('callMany goes on where it stopped when the source of its inputs failed', async () => {
-  await using at = await setup()
+  await using t = await setup()
   const ran: number[] = []
-  await workOnChildren(at.mill, (number) => ran.push(number))
-  const id = await begin(at.mill, (run) =>
+  await workOnChildren(t.mill, (number) => ran.push(number))
+  const id = await begin(t.mill, (run) =>
     run.callMany(
       child,
       (function* () {
@@ -70,34 +70,34 @@ test('callMany goes on where it stopped when the source of its inputs failed', a
       })(),
     ),
   )
-  expect(await endOf(at, id)).toMatchObject({ completed: 2_500 })
+  expect(await endOf(t, id)).toMatchObject({ completed: 2_500 })
   expect(ran.toSorted((a, b) => a - b)).toEqual(numbers(2_500))
 })
 
 test('the last two children end at once, settled by two workers: the parent continues, once', async () => {
-  await using at = await setup()
-  await using other = await setup({ schema: at.schema })
+  await using t = await setup()
+  await using other = await setup({ schema: t.schema })
   let together = gate()
   const continued: string[] = []
-  for (const { mill } of [at, other]) {
+  for (const { mill } of [t, other]) {
     await mill
       .worker({ concurrency: 1, ahead: 0 })
       .handle(child, () => together.enter(''))
       .start()
   }
-  await workOn(at.mill, async (run) => {
+  await workOn(t.mill, async (run) => {
     await run.callMany(child, [1, 2])
     continued.push(run.id)
   })
   const ids: string[] = []
   while (ids.length < 15) {
     together = gate()
-    const { id } = await at.mill.enqueue(flow)
+    const { id } = await t.mill.enqueue(flow)
     ids.push(id)
-    await untilSuspended(at.sql, id)
+    await untilSuspended(t.sql, id)
     await until(() => together.now === 2)
     together.open()
-    await endOf(at, id)
+    await endOf(t, id)
   }
   expect(continued).toEqual(ids)
 })
@@ -113,7 +113,7 @@ const hang = async ({ mill }: ManualSetup) => {
   await until(() => worker.running.length)
 }
 
-test.each<[string, (at: ManualSetup, id: string) => unknown, unknown]>([
+test.each<[string, (t: ManualSetup, id: string) => unknown, unknown]>([
   ['returned', ({ mill }) => workOnChildren(mill, () => 7), 7],
   [
     'completed in its transaction',
@@ -131,17 +131,17 @@ test.each<[string, (at: ManualSetup, id: string) => unknown, unknown]>([
   ['was cancelled while pending', ({ mill }, id) => mill.jobs.cancel(id), 'cancelled undefined'],
   [
     'was cancelled while running',
-    (at, id) => hang(at).then(() => at.mill.jobs.cancel(id)),
+    (t, id) => hang(t).then(() => t.mill.jobs.cancel(id)),
     'cancelled undefined',
   ],
   [
     'was cancelled by force',
-    (at, id) => hang(at).then(() => at.mill.jobs.cancel(id, { force: true })),
+    (t, id) => hang(t).then(() => t.mill.jobs.cancel(id, { force: true })),
     'cancelled undefined',
   ],
   [
     'was recovered at its limit',
-    (at) => at.mill.claim({ kinds: [child] }).then(() => at.clock.leap(90_000)),
+    (t) => t.mill.claim({ kinds: [child] }).then(() => t.clock.leap(90_000)),
     'dead LeaseLostError',
   ],
   [
@@ -151,44 +151,44 @@ test.each<[string, (at: ManualSetup, id: string) => unknown, unknown]>([
     'cancelled undefined',
   ],
 ])('the parent learns of a child that %s', async (_how, end, expected) => {
-  await using at = await manualSetup()
-  const id = await begin(at.mill, (run) =>
+  await using t = await manualSetup()
+  const id = await begin(t.mill, (run) =>
     run
       .call(child, 1, { expires: '1h', retry: { failures: 1 } })
       .catch((error) => error instanceof CallFailedError && `${error.state} ${error.cause?.name}`),
   )
-  await untilSuspended(at.sql, id)
-  const [childId = ''] = await childrenOf(at.sql, id)
-  await end(at, childId)
-  expect(await endOf(at, id)).toBe(expected)
+  await untilSuspended(t.sql, id)
+  const [childId = ''] = await childrenOf(t.sql, id)
+  await end(t, childId)
+  expect(await endOf(t, id)).toBe(expected)
 })
 
 const callBriefly: FlowHandler = (run) => run.call(child, 1, { keep: { completed: 0 } })
 
 test("a child's record is deleted before its parent's worker is back, but not before its end is reported", async () => {
-  await using at = await manualSetup()
-  const worker = await workOn(at.mill, callBriefly)
-  const { id } = await at.mill.enqueue(flow)
-  await untilSuspended(at.sql, id)
+  await using t = await manualSetup()
+  const worker = await workOn(t.mill, callBriefly)
+  const { id } = await t.mill.enqueue(flow)
+  await untilSuspended(t.sql, id)
   await worker.stop()
-  const [handle] = await at.mill.claim({ kinds: [child] })
+  const [handle] = await t.mill.claim({ kinds: [child] })
   await handle?.complete('a result')
-  at.clock.leap(120_000)
-  expect(await at.mill.jobs.cleanup({ finishedBefore: '1s' })).toMatchObject({ applied: 0 })
+  t.clock.leap(120_000)
+  expect(await t.mill.jobs.cleanup({ finishedBefore: '1s' })).toMatchObject({ applied: 0 })
 
-  await workOnChildren(at.mill, () => null)
+  await workOnChildren(t.mill, () => null)
   await until(async () => {
-    at.clock.leap(60_000)
-    return (await at.sql.query('select from jobs')).rowCount === 1
+    t.clock.leap(60_000)
+    return (await t.sql.query('select from jobs')).rowCount === 1
   })
-  await workOn(at.mill, callBriefly)
-  expect(await endOf(at, id)).toBe('a result')
+  await workOn(t.mill, callBriefly)
+  expect(await endOf(t, id)).toBe('a result')
 })
 
 test('a parent is cancelled while it starts children, and while one is being claimed: none survives', async () => {
-  await using at = await manualSetup()
+  await using t = await manualSetup()
   using reading = gate()
-  const id = await begin(at.mill, (run) =>
+  const id = await begin(t.mill, (run) =>
     run.callMany(
       child,
       (async function* () {
@@ -198,51 +198,51 @@ test('a parent is cancelled while it starts children, and while one is being cla
       })(),
     ),
   )
-  const [first] = await childrenOf(at.sql, id, 2_000)
-  const claim = await at.session()
+  const [first] = await childrenOf(t.sql, id, 2_000)
+  const claim = await t.session()
   await claim.query('begin')
   await claim.query('select from ready where job_id = $1 for update', [first])
-  await at.mill.jobs.cancel(id)
+  await t.mill.jobs.cancel(id)
   reading.open()
-  expect(await endOf(at, id)).toBe('cancelled')
-  await until(async () => (await at.sql.query('select from ready')).rowCount === 1)
+  expect(await endOf(t, id)).toBe('cancelled')
+  await until(async () => (await t.sql.query('select from ready')).rowCount === 1)
   await claim.query('rollback')
 
-  expect(await endOf(at, first ?? '')).toBe('cancelled')
-  await assertOnePlace(at.sql, at.schema)
+  expect(await endOf(t, first ?? '')).toBe('cancelled')
+  await assertOnePlace(t.sql, t.schema)
 })
 
 test.each(['completes', 'dies', 'is cancelled', 'expires'])(
   'when a job %s, its children and theirs are cancelled',
   async (how) => {
-    await using at = await manualSetup()
+    await using t = await manualSetup()
     const leaf = defineJob('leaf')
-    await workOnChildren(at.mill, (_number, run) => run.call(leaf))
+    await workOnChildren(t.mill, (_number, run) => run.call(leaf))
     const handler: FlowHandler = async (run) => {
       await Promise.race([run.call(child, 1), run.waitFor('go')])
       if (how === 'dies') throw new GiveUp('no')
     }
-    const id = await begin(at.mill, handler, { expires: '1h' })
-    const [childId = ''] = await childrenOf(at.sql, id)
-    const [leafId = ''] = await childrenOf(at.sql, childId)
-    await Promise.all([untilSuspended(at.sql, id), untilSuspended(await at.session(), childId)])
+    const id = await begin(t.mill, handler, { expires: '1h' })
+    const [childId = ''] = await childrenOf(t.sql, id)
+    const [leafId = ''] = await childrenOf(t.sql, childId)
+    await Promise.all([untilSuspended(t.sql, id), untilSuspended(await t.session(), childId)])
 
-    if (how === 'expires') at.clock.leap(7_200_000)
-    else await (how === 'is cancelled' ? at.mill.jobs.cancel(id) : at.mill.signal(flow, id, 'go'))
+    if (how === 'expires') t.clock.leap(7_200_000)
+    else await (how === 'is cancelled' ? t.mill.jobs.cancel(id) : t.mill.signal(flow, id, 'go'))
 
-    expect([await endOf(at, childId), await endOf(at, leafId)]).toEqual(['cancelled', 'cancelled'])
-    expect(await at.mill.jobs.get(leafId)).toMatchObject({ why: 'its parent has ended' })
+    expect([await endOf(t, childId), await endOf(t, leafId)]).toEqual(['cancelled', 'cancelled'])
+    expect(await t.mill.jobs.get(leafId)).toMatchObject({ why: 'its parent has ended' })
   },
 )
 
 test('a hundred parallel calls end within a second: the parent is woken a few times', async () => {
-  await using at = await manualSetup()
+  await using t = await manualSetup()
   const ends: (() => void)[] = []
   await workOnChildren(
-    at.mill,
+    t.mill,
     (number) => new Promise((resolve) => ends.push(() => resolve(number))),
   )
-  const id = await begin(at.mill, (run) =>
+  const id = await begin(t.mill, (run) =>
     Promise.all(numbers(100).map((number) => run.call(child, number, { name: `call ${number}` }))),
   )
   await until(() => ends.length === 100)
@@ -250,20 +250,20 @@ test('a hundred parallel calls end within a second: the parent is woken a few ti
     end()
     await until(
       async () =>
-        (await at.sql.query('select from children where outcome is null')).rowCount === 99 - index,
+        (await t.sql.query('select from children where outcome is null')).rowCount === 99 - index,
       { every: 1 },
     )
-    at.clock.advance(10)
+    t.clock.advance(10)
   }
-  expect(await endOf(at, id)).toEqual(numbers(100))
-  expect((await at.mill.jobs.get(id))?.run).toBeLessThanOrEqual(13)
+  expect(await endOf(t, id)).toEqual(numbers(100))
+  expect((await t.mill.jobs.get(id))?.run).toBeLessThanOrEqual(13)
 })
 
 test('calls end at 20 levels', async () => {
-  await using at = await setup()
-  await workOnChildren(at.mill, (depth, run) =>
+  await using t = await setup()
+  await workOnChildren(t.mill, (depth, run) =>
     run.call(child, depth + 1).catch((error) => `${depth}: ${error.message}`),
   )
-  const { id } = await at.mill.enqueue(child, 0)
-  expect(await endOf(at, id)).toMatch(/^20: .*nested 20 levels deep.*run\.enqueue/)
+  const { id } = await t.mill.enqueue(child, 0)
+  expect(await endOf(t, id)).toMatch(/^20: .*nested 20 levels deep.*run\.enqueue/)
 })

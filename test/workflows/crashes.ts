@@ -12,13 +12,13 @@ import { createHandler } from '../torture/workflows/handler.ts'
 import { randomPlan } from '../torture/workflows/plan.ts'
 import { send } from '../torture/workflows/sender.ts'
 
-export interface Crashes {
+export interface CrashOptions {
   readonly seed: number
   /** Each worker gets two new workflows, and those that the workers before it have left. */
   readonly workers: number
 }
 
-export interface Compared {
+export interface Comparison {
   readonly crashes: number
   readonly violations: readonly string[]
 }
@@ -34,7 +34,7 @@ where job_id in (select job_id from millrace.leases for no key update skip locke
  * last loses all connections for good, before or after a random write. The database cannot tell that from
  * a killed process, and no process has to start.
  */
-export async function compareWithModel({ seed, workers }: Crashes): Promise<Compared> {
+export async function compareWithModel({ seed, workers }: CrashOptions): Promise<Comparison> {
   await using database = await freshDatabase()
   await using pool = createPool(database.url)
   await using mill = await open(database.url, { migrate: 'auto', logger: false })

@@ -75,11 +75,11 @@ export async function untilSuspended(sql: Client, id: string, run = 1): Promise<
 }
 
 /** Waits for the end of a job. Returns its result, or its state and error. A manual clock moves a little meanwhile. */
-export async function endOf(at: Setup | ManualSetup, id: string): Promise<unknown> {
-  let looks = 0
+export async function endOf(t: Setup | ManualSetup, id: string): Promise<unknown> {
+  let polls = 0
   const job = await until(async () => {
-    if ('clock' in at) at.clock.advance(Math.min(250, 10 * ++looks))
-    const found = await at.mill.jobs.get(id)
+    if ('clock' in t) t.clock.advance(Math.min(250, 10 * ++polls))
+    const found = await t.mill.jobs.get(id)
     return found?.state !== 'pending' && found?.state !== 'running' && found
   })
   if (job.state === 'dead') return `dead: ${job.error?.name}: ${job.error?.message}`

@@ -11,21 +11,21 @@ const fixed = (base: number, failures: number) =>
 const hang = () => new Promise<never>(() => undefined)
 const inDoubt = (error: unknown) => error instanceof StepFailedError && { inDoubt: error.inDoubt }
 
-async function loseWorker(at: ManualSetup, handler: FlowHandler): Promise<void> {
-  await at.sql.query(
+async function loseWorker(t: ManualSetup, handler: FlowHandler): Promise<void> {
+  await t.sql.query(
     `update leases set worker = 'gone', lease_ends_at = lease_ends_at - interval '90s'`,
   )
-  await workOn(at.mill, handler)
+  await workOn(t.mill, handler)
 }
 
 /** Moves the clock only between runs, so that none times out. */
-async function endBetweenRuns(at: ManualSetup, id: string): Promise<unknown> {
+async function endBetweenRuns(t: ManualSetup, id: string): Promise<unknown> {
   await until(async () => {
-    const job = await at.mill.jobs.get(id)
-    if (job?.state === 'pending') at.clock.leap(Math.max(0, job.dueAt.getTime() - at.clock.now()))
+    const job = await t.mill.jobs.get(id)
+    if (job?.state === 'pending') t.clock.leap(Math.max(0, job.dueAt.getTime() - t.clock.now()))
     return job !== null && 'finishedAt' in job
   })
-  return endOf(at, id)
+  return endOf(t, id)
 }
 
 /** A step whose first attempt hangs, and whose later ones throw. */
@@ -51,14 +51,14 @@ test.each([
 ])(
   'after a crash that is not charged to the job, a step with %i failures is in doubt',
   async (failures, expected) => {
-    await using at = await manualSetup()
+    await using t = await manualSetup()
     const { attempts, handler } = hangsOnce(failures)
-    const ids = [await begin(at.mill, handler), (await at.mill.enqueue(flow)).id]
-    await until(() => (at.clock.advance(10), attempts.size === 2))
-    await loseWorker(at, handler)
+    const ids = [await begin(t.mill, handler), (await t.mill.enqueue(flow)).id]
+    await until(() => (t.clock.advance(10), attempts.size === 2))
+    await loseWorker(t, handler)
 
     for (const id of ids) {
-      expect(await endOf(at, id)).toEqual({ inDoubt: true })
+      expect(await endOf(t, id)).toEqual({ inDoubt: true })
       expect(attempts.get(id)).toEqual(expected)
     }
   },
@@ -74,37 +74,37 @@ test.each([
       ),
   ],
 ])('an attempt that %s a shutdown is in doubt, and is not counted', async (_how, first) => {
-  await using at = await setup()
+  await using t = await setup()
   const { attempts, handler } = hangsOnce(2, first)
-  const worker = await workOn(at.mill, handler)
-  const { id } = await at.mill.enqueue(flow)
+  const worker = await workOn(t.mill, handler)
+  const { id } = await t.mill.enqueue(flow)
   await until(() => attempts.size)
   await worker.stop()
-  await workOn(at.mill, handler)
+  await workOn(t.mill, handler)
 
-  expect(await endOf(at, id)).toEqual({ inDoubt: true })
+  expect(await endOf(t, id)).toEqual({ inDoubt: true })
   expect(attempts.get(id)).toEqual([1, 1, 2])
 })
 
 test('a step stays in doubt after a retry by hand', async () => {
-  await using at = await setup()
+  await using t = await setup()
   let isRetried = false
-  const id = await begin(at.mill, (run) =>
+  const id = await begin(t.mill, (run) =>
     run
       .step('ship', () => (isRetried ? fail() : hang()), { timeout: 20, retry: fixed(1, 1) })
       .catch((error: unknown) => (isRetried ? inDoubt(error) : Promise.reject(error))),
   )
-  expect(await endOf(at, id)).toMatch(/^dead/)
+  expect(await endOf(t, id)).toMatch(/^dead/)
   isRetried = true
-  await at.mill.jobs.retry(id)
-  expect(await endOf(at, id)).toEqual({ inDoubt: true })
+  await t.mill.jobs.retry(id)
+  expect(await endOf(t, id)).toEqual({ inDoubt: true })
 })
 
 test('the timeout of a run counts only for the step that it cuts off', async () => {
-  await using at = await manualSetup()
+  await using t = await manualSetup()
   const attempts: number[] = []
   const id = await begin(
-    at.mill,
+    t.mill,
     (run) =>
       Promise.all([
         run.step('hangs', hang, { retry: { failures: 1 } }).catch(inDoubt),
@@ -114,18 +114,18 @@ test('the timeout of a run counts only for the step that it cuts off', async () 
       ]),
     { timeout: '2s' },
   )
-  await until(async () => (await at.sql.query('select from steps')).rowCount === 2)
-  at.clock.advance(2_000)
+  await until(async () => (await t.sql.query('select from steps')).rowCount === 2)
+  t.clock.advance(2_000)
 
-  expect(await endBetweenRuns(at, id)).toEqual([{ inDoubt: true }, true])
+  expect(await endBetweenRuns(t, id)).toEqual([{ inDoubt: true }, true])
   expect(attempts).toEqual([1, 2, 3])
 })
 
 test('backoffs in place do not make the run time out, so the step reaches its own limit', async () => {
-  await using at = await manualSetup()
+  await using t = await manualSetup()
   const attempts: number[] = []
   const id = await begin(
-    at.mill,
+    t.mill,
     (run) =>
       run
         .step('ship', (_key, { attempt }) => attempts.push(attempt) && fail(), {
@@ -134,14 +134,14 @@ test('backoffs in place do not make the run time out, so the step reaches its ow
         .catch(() => 'refunded'),
     { timeout: '4s', retry: fixed(1, 2) },
   )
-  expect(await endBetweenRuns(at, id)).toBe('refunded')
+  expect(await endBetweenRuns(t, id)).toBe('refunded')
   expect(attempts).toEqual([1, 2, 3, 4, 5])
 })
 
 test('errors outside of steps and failures of a step are counted apart', async () => {
-  await using at = await manualSetup()
+  await using t = await manualSetup()
   const attempts: number[] = []
-  const id = await begin(at.mill, (run) => {
+  const id = await begin(t.mill, (run) => {
     if (run.number === 1 || run.number === 4) fail()
     return run
       .step('poll', (_key, { attempt }) => attempts.push(attempt) && fail(), {
@@ -149,12 +149,12 @@ test('errors outside of steps and failures of a step are counted apart', async (
       })
       .catch(inDoubt)
   })
-  expect(await endBetweenRuns(at, id)).toEqual({ inDoubt: false })
+  expect(await endBetweenRuns(t, id)).toEqual({ inDoubt: false })
   expect(attempts).toEqual([1, 2, 3, 4])
 })
 
 test('a step that had lost a race when its worker crashed is not called again', async () => {
-  await using at = await manualSetup()
+  await using t = await manualSetup()
   const calls: string[] = []
   const handler: FlowHandler = async (run) => {
     await Promise.race([
@@ -163,29 +163,29 @@ test('a step that had lost a race when its worker crashed is not called again', 
     ])
     return run.step('debit', () => calls.push('debit') > 2 || hang())
   }
-  const id = await begin(at.mill, handler)
+  const id = await begin(t.mill, handler)
   await until(() => calls.length === 2)
-  await loseWorker(at, handler)
+  await loseWorker(t, handler)
 
-  expect(await endOf(at, id)).toBe(true)
+  expect(await endOf(t, id)).toBe(true)
   expect(calls).toEqual(['card', 'debit', 'debit'])
 })
 
 test('a new input replaces the backoff and the failures of a step', async () => {
-  await using at = await setup()
+  await using t = await setup()
   const sync = defineJob('sync', {
     input: typed<number>(),
     dedup: 'key',
     retry: fixed(3_600_000, 3),
   })
-  await at.mill
+  await t.mill
     .worker()
     .handle(sync, (input, run) => run.step('push', () => input === 2 || fail()))
     .start()
-  const { id } = await at.mill.enqueue(sync, 1)
-  await until(async () => (await at.sql.query(`select from ready where reason = 'retry'`)).rowCount)
-  await at.mill.enqueue(sync, 2)
+  const { id } = await t.mill.enqueue(sync, 1)
+  await until(async () => (await t.sql.query(`select from ready where reason = 'retry'`)).rowCount)
+  await t.mill.enqueue(sync, 2)
 
-  expect(await at.mill.jobs.wait(id)).toMatchObject({ state: 'completed' })
-  expect((await at.mill.jobs.steps(id).page()).items[0]?.failures).toBeUndefined()
+  expect(await t.mill.jobs.wait(id)).toMatchObject({ state: 'completed' })
+  expect((await t.mill.jobs.steps(id).page()).items[0]?.failures).toBeUndefined()
 })

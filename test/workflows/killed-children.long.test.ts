@@ -12,48 +12,48 @@ const unhandled = defineJob('unhandled')
 test.each([1, 10_000])(
   'the worker that settled a child dies before it notifies the parent: with %i open children another does so within five seconds',
   async (open) => {
-    await using at = await manualSetup()
+    await using t = await manualSetup()
     const others = Array.from({ length: open - 1 }, () => undefined)
     const handler: FlowHandler = (run) => {
       void run.callMany(unhandled, others)
       return run.call(child, 21)
     }
-    const first = await workOn(at.mill, handler)
-    const { id } = await at.mill.enqueue(flow)
-    await untilSuspended(at.sql, id)
+    const first = await workOn(t.mill, handler)
+    const { id } = await t.mill.enqueue(flow)
+    await untilSuspended(t.sql, id)
     await first.stop()
     // The worst moment: the worker that survives has just scanned the children.
     const statements = watchStatements()
-    await workOn(at.mill, handler)
+    await workOn(t.mill, handler)
     await until(() => statements.ended.has('scan_children') && statements.running.size === 0)
-    await runProcess(at, { handler: 'child', killAt: 'before notify_parents' })
+    await runProcess(t, { handler: 'child', killAt: 'before notify_parents' })
     const isReported = async () =>
-      (await at.sql.query(`select from children where outcome = 'completed'`)).rowCount === 1
+      (await t.sql.query(`select from children where outcome = 'completed'`)).rowCount === 1
     expect(await isReported()).toBe(false)
 
-    at.clock.advance(5_000)
+    t.clock.advance(5_000)
     await until(isReported)
-    expect(await endOf(at, id)).toBe(42)
+    expect(await endOf(t, id)).toBe(42)
   },
 )
 
 test('killed twice in the middle of callMany over 100 000 inputs: no child is started twice, and none is missing', async () => {
-  await using at = await setup()
-  const count = async () => (await at.sql.query('select count(*)::int from children')).rows[0].count
-  const { id } = await at.mill.enqueue(flow)
-  await runProcess(at, { handler: 'many', killAt: 'after call_jobs', times: 10 })
+  await using t = await setup()
+  const count = async () => (await t.sql.query('select count(*)::int from children')).rows[0].count
+  const { id } = await t.mill.enqueue(flow)
+  await runProcess(t, { handler: 'many', killAt: 'after call_jobs', times: 10 })
   const first = await count()
-  await runProcess(at, { handler: 'many', killAt: 'before call_jobs', times: 10 })
+  await runProcess(t, { handler: 'many', killAt: 'before call_jobs', times: 10 })
   expect(first).toBeGreaterThan(0)
   expect(await count()).toBeGreaterThan(first)
   expect(await count()).toBeLessThan(100_000)
 
   const inputs = new Set<number>()
-  await workOnChildren(at.mill, (input) => void inputs.add(input))
-  await runProcess(at, { handler: 'many' }, () => at.mill.jobs.wait(id, { timeout: '4m' }))
-  const { rows } = await at.sql.query(`select count(*)::int from jobs where kind = 'child'`)
+  await workOnChildren(t.mill, (input) => void inputs.add(input))
+  await runProcess(t, { handler: 'many' }, () => t.mill.jobs.wait(id, { timeout: '4m' }))
+  const { rows } = await t.sql.query(`select count(*)::int from jobs where kind = 'child'`)
   expect([rows[0].count, inputs.size]).toEqual([100_000, 100_000])
-  expect(await endOf(at, id)).toEqual({ completed: 100_000, dead: 0, cancelled: 0 })
+  expect(await endOf(t, id)).toEqual({ completed: 100_000, dead: 0, cancelled: 0 })
 })
 
 /** The statements of this process from now on, until the end of the test. */

@@ -7,13 +7,13 @@ test.each([
   ['after the effect and before its record, a step is called again with the same key', 'charge', 2],
   ['after its record, a step is not called again', 'after save_step', 1],
 ])('killed %s', async (_title, killAt, calls) => {
-  await using at = await setup()
-  const { id } = await at.mill.enqueue(flow)
-  const before = await runProcess(at, { handler: 'step', killAt })
-  const after = await runProcess(at, { handler: 'step' }, () => endOf(at, id))
+  await using t = await setup()
+  const { id } = await t.mill.enqueue(flow)
+  const before = await runProcess(t, { handler: 'step', killAt })
+  const after = await runProcess(t, { handler: 'step' }, () => endOf(t, id))
 
   expect([...before, ...after]).toEqual(Array(calls).fill(`charge ${id}/charge`))
-  expect(await endOf(at, id)).toBe(calls)
+  expect(await endOf(t, id)).toBe(calls)
 })
 
 test.each([
@@ -21,14 +21,14 @@ test.each([
   ['between its record and the commit', 'after save_step', 2],
   ['after the commit', 'committed', 1],
 ])('killed in a named transaction %s: the effect exists once', async (_title, killAt, run) => {
-  await using at = await setup()
-  await at.sql.query('create table bookings (run int)')
-  const { id } = await at.mill.enqueue(flow)
-  await runProcess(at, { handler: 'transaction', killAt })
-  await runProcess(at, { handler: 'transaction' }, () => endOf(at, id))
+  await using t = await setup()
+  await t.sql.query('create table bookings (run int)')
+  const { id } = await t.mill.enqueue(flow)
+  await runProcess(t, { handler: 'transaction', killAt })
+  await runProcess(t, { handler: 'transaction' }, () => endOf(t, id))
 
-  expect((await at.sql.query('select run from bookings')).rows).toEqual([{ run }])
-  expect(await endOf(at, id)).toBe(run)
+  expect((await t.sql.query('select run from bookings')).rows).toEqual([{ run }])
+  expect(await endOf(t, id)).toBe(run)
 })
 
 test.each([
@@ -38,34 +38,34 @@ test.each([
 ])(
   'a step fails at its limit and is caught; killed %s the next step, the job takes the same path again',
   async (_title, killAt, refunds) => {
-    await using at = await setup()
-    const { id } = await at.mill.enqueue(flow)
+    await using t = await setup()
+    const { id } = await t.mill.enqueue(flow)
     // Before its outcome the step writes two failed attempts, and the start of the last one.
     const times = killAt === 'after save_step' ? 4 : 1
-    const before = await runProcess(at, { handler: 'compensation', killAt, times })
-    const after = await runProcess(at, { handler: 'compensation' }, () => endOf(at, id))
+    const before = await runProcess(t, { handler: 'compensation', killAt, times })
+    const after = await runProcess(t, { handler: 'compensation' }, () => endOf(t, id))
 
     expect([...before, ...after]).toEqual(['ship', 'ship', 'ship', ...refunds])
-    expect(await endOf(at, id)).toBe('StepFailedError: no carrier')
-    expect(await stepsOf(at.sql, id)).toEqual(['ship failed', 'refund completed'])
+    expect(await endOf(t, id)).toBe('StepFailedError: no carrier')
+    expect(await stepsOf(t.sql, id)).toEqual(['ship failed', 'refund completed'])
   },
 )
 
 test("a worker whose clock is five minutes ahead begins and ends sleeps and timeouts by the database's clock", async () => {
-  await using at = await setup()
+  await using t = await setup()
   const ahead = { handler: 'waits', shiftMs: 300_000 } as const
-  const began = Date.now()
-  const { id } = await at.mill.enqueue(flow)
-  const [itsTime] = await runProcess(at, ahead, () => untilSuspended(at.sql, id))
-  const { rows } = await at.sql.query(
+  const startedAt = Date.now()
+  const { id } = await t.mill.enqueue(flow)
+  const [itsTime] = await runProcess(t, ahead, () => untilSuspended(t.sql, id))
+  const { rows } = await t.sql.query(
     `select until - now() between '30 seconds' and '150 seconds' as is_right
      from (select until from job_steps union all select due_at from ready) ends`,
   )
-  expect(Number(itsTime)).toBeGreaterThan(began + ahead.shiftMs)
+  expect(Number(itsTime)).toBeGreaterThan(startedAt + ahead.shiftMs)
   expect(rows.map((row) => row.is_right)).toEqual([true, true, true])
 
   // By the clock of its machine the sleep is over in the next run.
-  await at.mill.signal(flow, id, 'go')
-  await runProcess(at, ahead, () => untilSuspended(at.sql, id, 2))
-  expect(await stepsOf(at.sql, id)).toEqual(['sleep waiting', 'go completed'])
+  await t.mill.signal(flow, id, 'go')
+  await runProcess(t, ahead, () => untilSuspended(t.sql, id, 2))
+  expect(await stepsOf(t.sql, id)).toEqual(['sleep waiting', 'go completed'])
 })

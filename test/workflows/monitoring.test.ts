@@ -23,13 +23,13 @@ async function all<T>(items: AsyncIterable<T>): Promise<T[]> {
 }
 
 test('a workflow is suspended until its timer ends, and due from then on', async () => {
-  await using at = await manualSetup()
-  const { jobs } = at.mill
-  const { id } = await at.mill.enqueue(flow)
-  const worker = await workOn(at.mill, (run) =>
+  await using t = await manualSetup()
+  const { jobs } = t.mill
+  const { id } = await t.mill.enqueue(flow)
+  const worker = await workOn(t.mill, (run) =>
     Promise.race([run.waitFor('go'), run.sleep('nap', '1h')]),
   )
-  await untilSuspended(at.sql, id)
+  await untilSuspended(t.sql, id)
   const dueAt = new Date(NOON + HOUR)
 
   expect(await jobs.get(id)).toMatchObject({
@@ -46,9 +46,7 @@ test('a workflow is suspended until its timer ends, and due from then on', async
     nextScheduledAt: null,
     oldestDueAt: null,
   })
-  expect((await at.sql.query('select detail from all_jobs')).rows).toEqual([
-    { detail: 'suspended' },
-  ])
+  expect((await t.sql.query('select detail from all_jobs')).rows).toEqual([{ detail: 'suspended' }])
   const { reasons, summary } = await jobs.explain(id)
   expect(reasons[0]).toEqual({
     code: 'not-due',
@@ -68,42 +66,42 @@ test('a workflow is suspended until its timer ends, and due from then on', async
   )
 
   await worker.stop()
-  at.clock.advance(HOUR)
+  t.clock.advance(HOUR)
   expect(await all(jobs.list({ waiting: 'due' }))).toMatchObject([{ id, waiting: 'due' }])
   expect((await jobs.stats()).total).toMatchObject({ suspended: { value: 0 }, due: { value: 1 } })
   expect((await jobs.explain(id)).reasons).toMatchObject([{ code: 'no-worker' }])
 })
 
 test('a workflow that has waited for signals for a day needs no attention', async () => {
-  await using at = await manualSetup()
-  const { id } = await at.mill.enqueue(flow)
-  const worker = await workOn(at.mill, (run) =>
+  await using t = await manualSetup()
+  const { id } = await t.mill.enqueue(flow)
+  const worker = await workOn(t.mill, (run) =>
     Promise.all(numbers(30).map((each) => run.waitFor(`go:${each}`))),
   )
-  await untilSuspended(at.sql, id)
+  await untilSuspended(t.sql, id)
   await worker.stop()
-  at.clock.advance(24 * HOUR)
+  t.clock.advance(24 * HOUR)
 
-  expect(await at.mill.health.attention()).toEqual([])
-  const { reasons, summary } = await at.mill.jobs.explain(id)
+  expect(await t.mill.health.attention()).toEqual([])
+  const { reasons, summary } = await t.mill.jobs.explain(id)
   expect(reasons[0]).toMatchObject({ suspended: { open: 30, dueAt: null } })
   expect(reasons[0]).toHaveProperty('suspended.steps.length', 20)
   expect(summary).toContain('the signal "go:29" and 27 more')
 })
 
 test('steps are listed in order, with values, errors and children, and in pages', async () => {
-  await using at = await setup()
-  const { jobs } = at.mill
-  await workOnChildren(at.mill, (number) => number || fail(new GiveUp('zero')))
-  const id = await begin(at.mill, async (run) => {
+  await using t = await setup()
+  const { jobs } = t.mill
+  await workOnChildren(t.mill, (number) => number || fail(new GiveUp('zero')))
+  const id = await begin(t.mill, async (run) => {
     await run.step('charge', () => ({ receipt: 7 }))
     await run.step('ship', () => fail(new GiveUp('no van'))).catch(() => null)
     await run.waitFor('go', { timeout: 0 }).catch(() => null)
     await run.call(child, 0).catch(() => null)
     await run.callMany(child, [0, 1], { name: 'many' })
   })
-  await endOf(at, id)
-  const [called] = await childrenOf(at.sql, id)
+  await endOf(t, id)
+  const [called] = await childrenOf(t.sql, id)
 
   const steps = await all(jobs.steps(id))
   expect(steps).toMatchObject([
@@ -126,14 +124,14 @@ test('steps are listed in order, with values, errors and children, and in pages'
 })
 
 test('the filter parent lists, cancels and retries the children of one workflow', async () => {
-  await using at = await setup()
-  const { jobs } = at.mill
-  const parent = await begin(at.mill, (run) =>
+  await using t = await setup()
+  const { jobs } = t.mill
+  const parent = await begin(t.mill, (run) =>
     Promise.all([run.callMany(child, numbers(2_100)), run.waitFor('go')]),
   )
-  const other = await at.mill.enqueue(flow)
-  const ids = (await childrenOf(at.sql, parent, 2_100)).toSorted()
-  await childrenOf(at.sql, other.id, 2_100)
+  const other = await t.mill.enqueue(flow)
+  const ids = (await childrenOf(t.sql, parent, 2_100)).toSorted()
+  await childrenOf(t.sql, other.id, 2_100)
 
   const listed = await all(jobs.list({ parent }))
   expect(listed.map(({ id }) => id)).toEqual(ids.toReversed())
@@ -153,8 +151,8 @@ test('the filter parent lists, cancels and retries the children of one workflow'
 })
 
 test('runs that end at a wait count in the share of failed runs', async () => {
-  await using at = await setup()
-  await using other = await setup({ schema: at.schema })
+  await using t = await setup()
+  await using other = await setup({ schema: t.schema })
   await workOn(other.mill, async (run) => {
     if (run.number === 1) fail()
     await run.waitFor('go')
@@ -163,10 +161,10 @@ test('runs that end at a wait count in the share of failed runs', async () => {
     flow,
     numbers(50).map(() => undefined),
   )
-  for (const { id } of jobs) await untilSuspended(at.sql, id)
+  for (const { id } of jobs) await untilSuspended(t.sql, id)
   await other.mill.close()
 
-  expect((await at.mill.jobs.rates()).total.runs).toBe(100)
-  const finding = (await at.mill.health.attention()).find(({ code }) => code === 'runs-fail')
+  expect((await t.mill.jobs.rates()).total.runs).toBe(100)
+  const finding = (await t.mill.health.attention()).find(({ code }) => code === 'runs-fail')
   expect(finding?.message).toContain('50 % of all 100')
 })

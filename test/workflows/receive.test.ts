@@ -30,106 +30,106 @@ const collect: FlowHandler = async (run) => {
 test.each(['before the first run', 'while it is suspended', 'while it runs'])(
   'equal signals are each received once, in the order of sending: %s',
   async (when) => {
-    await using at = await setup()
-    const { id } = await at.mill.enqueue(flow)
-    if (when !== 'before the first run') await workOn(at.mill, collect)
+    await using t = await setup()
+    const { id } = await t.mill.enqueue(flow)
+    if (when !== 'before the first run') await workOn(t.mill, collect)
     for (const [index, item] of ['tea', 'tea', null, 'rice'].entries()) {
-      if (when === 'while it is suspended') await untilSuspended(at.sql, id, index + 1)
-      await at.mill.signal(flow, id, 'go', item)
+      if (when === 'while it is suspended') await untilSuspended(t.sql, id, index + 1)
+      await t.mill.signal(flow, id, 'go', item)
     }
-    await at.mill.signal(flow, id, 'other')
-    await at.mill.signal(flow, id, 'go', 'too late')
-    if (when === 'before the first run') await workOn(at.mill, collect)
+    await t.mill.signal(flow, id, 'other')
+    await t.mill.signal(flow, id, 'go', 'too late')
+    if (when === 'before the first run') await workOn(t.mill, collect)
 
-    expect(await endOf(at, id)).toEqual(['tea', 'tea', null, 'rice'])
+    expect(await endOf(t, id)).toEqual(['tea', 'tea', null, 'rice'])
   },
 )
 
 test('a signal whose transaction commits after a later one is not lost', async () => {
-  await using at = await setup()
-  const id = await begin(at.mill, collect)
-  await at.sql.query('begin')
-  await at.mill.in(at.sql).signal(flow, id, 'go', 'slow')
-  await at.mill.signal(flow, id, 'go', 'fast')
-  await until(async () => (await stepsOf(at.sql, id)).includes('event 0 completed'))
-  await at.sql.query('commit')
-  await at.mill.signal(flow, id, 'other')
+  await using t = await setup()
+  const id = await begin(t.mill, collect)
+  await t.sql.query('begin')
+  await t.mill.in(t.sql).signal(flow, id, 'go', 'slow')
+  await t.mill.signal(flow, id, 'go', 'fast')
+  await until(async () => (await stepsOf(t.sql, id)).includes('event 0 completed'))
+  await t.sql.query('commit')
+  await t.mill.signal(flow, id, 'other')
 
-  expect(await endOf(at, id)).toEqual(['fast', 'slow'])
+  expect(await endOf(t, id)).toEqual(['fast', 'slow'])
 })
 
 test('a job stores one signal per name and id, also from calls at the same time', async () => {
-  await using at = await setup()
-  const { id } = await at.mill.enqueue(flow)
-  await at.sql.query('begin')
-  await at.mill.in(at.sql).signal(flow, id, 'go', 1, { id: 'a' })
-  const again = at.mill.signal(flow, id, 'go', 2, { id: 'a' })
-  await at.sql.query('commit')
+  await using t = await setup()
+  const { id } = await t.mill.enqueue(flow)
+  await t.sql.query('begin')
+  await t.mill.in(t.sql).signal(flow, id, 'go', 1, { id: 'a' })
+  const again = t.mill.signal(flow, id, 'go', 2, { id: 'a' })
+  await t.sql.query('commit')
   expect(await again).toEqual({ matched: 1, applied: 1 })
-  await at.mill.signal(flow, id, 'go', 3, { id: 'b' })
-  await at.mill.signal(flow, id, 'go', 4, { id: 'a' })
-  await at.mill.signal(flow, id, 'other', undefined, { id: 'a' })
-  await workOn(at.mill, collect)
+  await t.mill.signal(flow, id, 'go', 3, { id: 'b' })
+  await t.mill.signal(flow, id, 'go', 4, { id: 'a' })
+  await t.mill.signal(flow, id, 'other', undefined, { id: 'a' })
+  await workOn(t.mill, collect)
 
-  expect(await endOf(at, id)).toEqual([1, 3])
+  expect(await endOf(t, id)).toEqual([1, 3])
 })
 
 test('receives that wait at the same time get different signals', async () => {
-  await using at = await setup()
-  const id = await begin(at.mill, async (run) => {
+  await using t = await setup()
+  const id = await begin(t.mill, async (run) => {
     const events = await Promise.all(['a', 'b', 'c'].map((name) => run.receive(name, ['go'])))
     return events.map(({ data }) => data)
   })
-  await untilSuspended(at.sql, id)
-  await at.sql.query('begin')
-  for (const item of [1, 2, 3, 4]) await at.mill.in(at.sql).signal(flow, id, 'go', item)
-  await at.sql.query('commit')
+  await untilSuspended(t.sql, id)
+  await t.sql.query('begin')
+  for (const item of [1, 2, 3, 4]) await t.mill.in(t.sql).signal(flow, id, 'go', item)
+  await t.sql.query('commit')
 
-  expect(await endOf(at, id)).toEqual([1, 2, 3])
+  expect(await endOf(t, id)).toEqual([1, 2, 3])
 })
 
 test('a receive that has lost a race leaves the signal for the next one', async () => {
-  await using at = await manualSetup()
-  const id = await begin(at.mill, async (run) => {
+  await using t = await manualSetup()
+  const id = await begin(t.mill, async (run) => {
     const loser = run.receive('loser', ['go'], { timeout: '1s' }).then((event) => event?.data)
     await Promise.race([loser, run.step('winner', () => 1)])
-    await run.step('send', async () => void (await at.mill.signal(flow, id, 'go', 'kept')))
+    await run.step('send', async () => void (await t.mill.signal(flow, id, 'go', 'kept')))
     await run.sleep('past the timeout', '2s')
     return run.receive('next', ['go'], { timeout: 0 })
   })
 
-  expect(await endOf(at, id)).toEqual({ signal: 'go', data: 'kept' })
+  expect(await endOf(t, id)).toEqual({ signal: 'go', data: 'kept' })
 })
 
 test('a receive returns null at its timeout, and a retry keeps that', async () => {
-  await using at = await manualSetup()
+  await using t = await manualSetup()
   let isDown = true
-  const id = await begin(at.mill, async (run) => {
+  const id = await begin(t.mill, async (run) => {
     const event = await run.receive('event', ['go'], { timeout: '1s' })
     return isDown ? fail() : { event }
   })
-  expect(await endOf(at, id)).toBe('dead: Error: busy')
+  expect(await endOf(t, id)).toBe('dead: Error: busy')
   isDown = false
-  await at.mill.signal(flow, id, 'go', 1)
-  await at.mill.jobs.retry(id)
-  expect(await endOf(at, id)).toEqual({ event: null })
+  await t.mill.signal(flow, id, 'go', 1)
+  await t.mill.jobs.retry(id)
+  expect(await endOf(t, id)).toEqual({ event: null })
 })
 
 test('a signal wakes a receive, also if a step or a waitFor of its name has ended', async () => {
-  await using at = await setup()
-  const id = await begin(at.mill, async (run) => {
+  await using t = await setup()
+  const id = await begin(t.mill, async (run) => {
     await run.step('other', () => 1)
     const first = await run.waitFor('go')
     return [first, await run.receive('a', ['go']), await run.receive('b', ['other'])]
   })
   for (const [index, name] of (['go', 'go', 'other'] as const).entries()) {
-    await untilSuspended(at.sql, id, index + 1)
-    await at.sql.query('begin')
-    await at.mill.in(at.sql).signal(flow, id, name, index)
-    await at.sql.query('commit')
+    await untilSuspended(t.sql, id, index + 1)
+    await t.sql.query('begin')
+    await t.mill.in(t.sql).signal(flow, id, name, index)
+    await t.sql.query('commit')
   }
 
-  expect(await endOf(at, id)).toEqual([0, { signal: 'go', data: 1 }, { signal: 'other', data: 2 }])
+  expect(await endOf(t, id)).toEqual([0, { signal: 'go', data: 1 }, { signal: 'other', data: 2 }])
 })
 
 test('data that the schema refuses fails the run, and at the last failure reaches the handler', async () => {
@@ -153,15 +153,15 @@ test('data that the schema refuses fails the run, and at the last failure reache
 })
 
 test('an open receive takes the names of a later release', async () => {
-  await using at = await setup()
-  const before = await workOn(at.mill, (run) => run.receive('event', ['go']))
-  const { id } = await at.mill.enqueue(flow)
-  await untilSuspended(at.sql, id)
+  await using t = await setup()
+  const before = await workOn(t.mill, (run) => run.receive('event', ['go']))
+  const { id } = await t.mill.enqueue(flow)
+  await untilSuspended(t.sql, id)
   await before.stop()
-  await workOn(at.mill, (run) => run.receive('event', ['go', 'other']))
-  await at.mill.signal(flow, id, 'other', 1)
+  await workOn(t.mill, (run) => run.receive('event', ['go', 'other']))
+  await t.mill.signal(flow, id, 'other', 1)
 
-  expect(await endOf(at, id)).toEqual({ signal: 'other', data: 1 })
+  expect(await endOf(t, id)).toEqual({ signal: 'other', data: 1 })
 })
 
 test.each([
@@ -169,9 +169,9 @@ test.each([
   [[], /pass an array/],
   [['typo'], /only these signals: go, other/],
 ])('receive refuses the signals %j', async (signals, message) => {
-  await using at = await manualSetup()
-  const id = await begin(at.mill, (run) => Reflect.apply(run.receive, run, ['event', signals]))
-  expect(await endOf(at, id)).toMatch(message)
+  await using t = await manualSetup()
+  const id = await begin(t.mill, (run) => Reflect.apply(run.receive, run, ['event', signals]))
+  expect(await endOf(t, id)).toMatch(message)
 })
 
 const racesChild: FlowHandler = async (run) => [
@@ -180,18 +180,18 @@ const racesChild: FlowHandler = async (run) => [
 ]
 
 test('a receive that finds its signal together with an earlier end of a child leaves it unread', async () => {
-  await using at = await manualSetup()
-  const worker = await workOn(at.mill, racesChild)
-  const { id } = await at.mill.enqueue(flow)
-  await untilSuspended(at.sql, id)
+  await using t = await manualSetup()
+  const worker = await workOn(t.mill, racesChild)
+  const { id } = await t.mill.enqueue(flow)
+  await untilSuspended(t.sql, id)
   await worker.stop()
-  await workOnChildren(at.mill, () => 'child')
+  await workOnChildren(t.mill, () => 'child')
   await until(
-    async () => (await at.sql.query('select from children where outcome is not null')).rowCount,
+    async () => (await t.sql.query('select from children where outcome is not null')).rowCount,
   )
-  at.clock.advance(10)
-  await at.mill.signal(flow, id, 'go', 7)
-  await workOn(at.mill, racesChild)
+  t.clock.advance(10)
+  await t.mill.signal(flow, id, 'go', 7)
+  await workOn(t.mill, racesChild)
 
-  expect(await endOf(at, id)).toEqual(['child', { signal: 'go', data: 7 }])
+  expect(await endOf(t, id)).toEqual(['child', { signal: 'go', data: 7 }])
 })

@@ -10,25 +10,25 @@ type Release = (step: Step, run: Run<Flow>) => Promise<unknown>
 
 /** Lets the releases take turns at one job, a run each. Returns the keys of the effects, and what each release saw. */
 async function inTurns(...releases: readonly Release[]) {
-  await using at = await manualSetup()
-  const { id } = await at.mill.enqueue(flow, undefined, {
+  await using t = await manualSetup()
+  const { id } = await t.mill.enqueue(flow, undefined, {
     retry: { backoff: { type: 'fixed', base: '1s', jitter: 0 } },
   })
   const effects: string[] = []
   const seen: unknown[] = []
   for (const [turn, release] of releases.entries()) {
-    const worker = await workOn(at.mill, async (run) => {
+    const worker = await workOn(t.mill, async (run) => {
       const step: Step = (name, { result, ...options } = {}) =>
         run.step(name, (key) => (effects.push(key.replace(`${id}/`, '')), result), options)
       seen.push(await release(step, run))
       return run.pause({ for: '1s' })
     })
-    await until(async () => (await outcomesOf(at.sql, id)).length > turn)
+    await until(async () => (await outcomesOf(t.sql, id)).length > turn)
     await worker.stop()
-    at.clock.leap(1_000)
-    await at.mill.signal(flow, id, `other:${turn}`)
+    t.clock.leap(1_000)
+    await t.mill.signal(flow, id, `other:${turn}`)
   }
-  const { rows } = await at.sql.query(
+  const { rows } = await t.sql.query(
     `select error ->> 'message' as error, due_at from journal order by id`,
   )
   return { effects, seen, journal: rows }

@@ -55,29 +55,29 @@ test('a signal that waitFor has read is gone after a restart, and the next one c
 })
 
 test('the id of a read signal counts for seven days after a restart, and then takes no space', async () => {
-  await using at = await manualSetup()
+  await using t = await manualSetup()
   const received: unknown[] = []
-  const id = await begin(at.mill, async (run) => {
+  const id = await begin(t.mill, async (run) => {
     const { data } = await run.receive('next', ['go'])
     await run.step('note', () => void received.push(data))
     return run.restart()
   })
   async function send(data: string, signalId: string, count: number) {
-    await at.mill.signal(flow, id, 'go', data, { id: signalId })
+    await t.mill.signal(flow, id, 'go', data, { id: signalId })
     await until(async () => {
-      at.clock.advance(50)
-      return received.length === count && (await stepsOf(at.sql, id)).join() === 'next waiting'
+      t.clock.advance(50)
+      return received.length === count && (await stepsOf(t.sql, id)).join() === 'next waiting'
     })
   }
   await send('first', 'a', 1)
-  at.clock.advance(6 * 86_400_000)
+  t.clock.advance(6 * 86_400_000)
   await send('again', 'a', 1)
   await send('second', 'b', 2)
-  at.clock.advance(2 * 86_400_000)
+  t.clock.advance(2 * 86_400_000)
   await send('third', 'c', 3)
 
   expect(received).toEqual(['first', 'second', 'third'])
-  const { rows } = await at.sql.query(
+  const { rows } = await t.sql.query(
     'select key, value from signals where not is_of_child order by key',
   )
   expect(rows).toEqual([
@@ -87,47 +87,47 @@ test('the id of a read signal counts for seven days after a restart, and then ta
 })
 
 test('a job that has restarted takes no merges, which would bring back its old keys', async () => {
-  await using at = await setup()
-  const worker = at.mill.worker().handle(loop, async (_items, run) => {
-    await at.mill.queues.pause('default')
+  await using t = await setup()
+  const worker = t.mill.worker().handle(loop, async (_items, run) => {
+    await t.mill.queues.pause('default')
     return run.restart(['second'])
   })
   await worker.start()
-  const { id } = await at.mill.enqueue(loop, ['first'])
-  await until(async () => (await at.mill.jobs.get(loop, id))?.input[0] === 'second')
+  const { id } = await t.mill.enqueue(loop, ['first'])
+  await until(async () => (await t.mill.jobs.get(loop, id))?.input[0] === 'second')
 
-  expect((await at.mill.enqueue(loop, ['third'])).id).not.toBe(id)
+  expect((await t.mill.enqueue(loop, ['third'])).id).not.toBe(id)
 })
 
 test('a restart cancels open children, and the same call starts a new one', async () => {
-  await using at = await setup()
-  const id = await begin(at.mill, async (run) => {
+  await using t = await setup()
+  const id = await begin(t.mill, async (run) => {
     await Promise.race([run.call(child, 1), run.receive('next', ['go'])])
     return run.restart()
   })
-  const [first = ''] = await childrenOf(at.sql, id)
-  await untilSuspended(at.sql, id)
+  const [first = ''] = await childrenOf(t.sql, id)
+  await untilSuspended(t.sql, id)
   // While the child is locked it cannot be cancelled, and the restart must wait.
-  await at.sql.query('begin')
-  await at.sql.query('select from ready where job_id = $1 for update', [first])
-  await at.mill.signal(flow, id, 'go')
-  await until(async () => (await stepsOf(at.sql, id)).includes('next completed'))
-  await at.sql.query('commit')
-  await untilSuspended(at.sql, id, 3)
+  await t.sql.query('begin')
+  await t.sql.query('select from ready where job_id = $1 for update', [first])
+  await t.mill.signal(flow, id, 'go')
+  await until(async () => (await stepsOf(t.sql, id)).includes('next completed'))
+  await t.sql.query('commit')
+  await untilSuspended(t.sql, id, 3)
 
-  expect(await at.mill.jobs.get(first)).toMatchObject({ why: 'its parent has restarted' })
-  expect(await childrenOf(at.sql, id)).not.toContain(first)
+  expect(await t.mill.jobs.get(first)).toMatchObject({ why: 'its parent has restarted' })
+  expect(await childrenOf(t.sql, id)).not.toContain(first)
 })
 
 test('a job that is cancelled during its last run keeps its log', async () => {
-  await using at = await setup()
-  const id = await begin(at.mill, async (run) => {
+  await using t = await setup()
+  const id = await begin(t.mill, async (run) => {
     await run.step('charge', () => 1)
-    await at.mill.jobs.cancel(run.id)
+    await t.mill.jobs.cancel(run.id)
     return run.restart()
   })
-  expect(await endOf(at, id)).toBe('cancelled')
-  expect(await stepsOf(at.sql, id)).toEqual(['charge completed'])
+  expect(await endOf(t, id)).toBe('cancelled')
+  expect(await stepsOf(t.sql, id)).toEqual(['charge completed'])
 })
 
 const restartWith = (input: string[]) =>
@@ -166,20 +166,20 @@ test.each([
 ])(
   'a restart %s the signal of a waitFor that has lost a race, if awaited later: %s',
   async (_what, isAwaited, expected) => {
-    await using at = await manualSetup()
+    await using t = await manualSetup()
     let hasRestarted = false
-    const id = await begin(at.mill, async (run) => {
+    const id = await begin(t.mill, async (run) => {
       if (hasRestarted) return (await run.receive('left', ['go'], { timeout: 0 }))?.data ?? null
       const cancel = run.waitFor('go')
       await Promise.race([cancel.then(() => true), run.step('first', () => false)])
       await run.step('mail', async () => {
-        await at.mill.signal(flow, run.id, 'go', 'sent')
-        await until(async () => (await stepsOf(at.sql, run.id)).includes('go completed'))
+        await t.mill.signal(flow, run.id, 'go', 'sent')
+        await until(async () => (await stepsOf(t.sql, run.id)).includes('go completed'))
       })
       if (isAwaited) await cancel
       hasRestarted = true
       return run.restart()
     })
-    expect(await endOf(at, id)).toBe(expected)
+    expect(await endOf(t, id)).toBe(expected)
   },
 )

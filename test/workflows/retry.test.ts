@@ -111,9 +111,9 @@ const SAGAS: readonly (readonly [string, (cause: unknown) => Error, boolean])[] 
 test.each(SAGAS)(
   'a job of an earlier release that ran a step after its failure and %s',
   async (_how, thrown, isRepeated) => {
-    await using at = await setup()
+    await using t = await setup()
     const calls: string[] = []
-    const id = await begin(at.mill, async (run) => {
+    const id = await begin(t.mill, async (run) => {
       await run.step('card', () => calls.push('card') && giveUp()).catch(() => null)
       await run
         .step('ship', () => calls.push('ship') && (run.number > 1 || giveUp()))
@@ -122,67 +122,67 @@ test.each(SAGAS)(
           throw thrown(error)
         })
     })
-    await endOf(at, id)
-    await at.sql.query(
+    await endOf(t, id)
+    await t.sql.query(
       `update steps set is_handled = null; update finished set error = (error::jsonb - 'failedSteps')::json`,
     )
 
-    const { afterFailure } = await at.mill.jobs.retry(id)
-    await endOf(at, id)
+    const { afterFailure } = await t.mill.jobs.retry(id)
+    await endOf(t, id)
     expect(afterFailure).toEqual(isRepeated ? [{ kind: 'flow', step: 'notify' }] : undefined)
     expect(calls).toEqual(['card', 'ship', 'notify', ...(isRepeated ? ['ship'] : [])])
   },
 )
 
 test('a failure stays recorded if the job is cancelled while the next step has no outcome', async () => {
-  await using at = await setup()
+  await using t = await setup()
   const calls: string[] = []
-  const id = await begin(at.mill, (run) =>
+  const id = await begin(t.mill, (run) =>
     run
       .step('card', () => calls.push('card') && giveUp())
       .catch(() =>
         run.step('debit', async () => {
           calls.push('debit')
-          if (run.number === 1) await at.mill.jobs.cancel(run.id, { force: true })
+          if (run.number === 1) await t.mill.jobs.cancel(run.id, { force: true })
         }),
       ),
   )
-  expect(await endOf(at, id)).toBe('cancelled')
-  await at.mill.jobs.retry(id)
-  await endOf(at, id)
+  expect(await endOf(t, id)).toBe('cancelled')
+  await t.mill.jobs.retry(id)
+  await endOf(t, id)
   expect(calls).toEqual(['card', 'debit', 'debit'])
 })
 
 test('all parallel steps that failed are repeated if nothing followed them', async () => {
-  await using at = await setup()
-  const id = await begin(at.mill, async (run) => {
+  await using t = await setup()
+  const id = await begin(t.mill, async (run) => {
     const all = await Promise.allSettled(
       ['a', 'b'].map((name) => run.step(name, () => run.number > 1 || giveUp())),
     )
     return all.every(({ status }) => status === 'fulfilled') || giveUp()
   })
-  await endOf(at, id)
-  await at.mill.jobs.retry(id)
-  expect(await endOf(at, id)).toBe(true)
+  await endOf(t, id)
+  await t.mill.jobs.retry(id)
+  expect(await endOf(t, id)).toBe(true)
 })
 
 test('a child keeps a compensated failure when its parent is retried', async () => {
-  await using at = await setup()
+  await using t = await setup()
   const calls: string[] = []
-  await workOnChildren(at.mill, (_number, run) =>
+  await workOnChildren(t.mill, (_number, run) =>
     run
       .step('ship', () => calls.push('ship') && giveUp())
       .catch(() => run.step('refund', () => calls.push('refund')).then(giveUp)),
   )
-  const id = await begin(at.mill, (run) => run.call(child, 1))
-  await endOf(at, id)
-  await at.mill.jobs.retry(id)
-  expect(await endOf(at, id)).toContain('dead: CallFailedError')
+  const id = await begin(t.mill, (run) => run.call(child, 1))
+  await endOf(t, id)
+  await t.mill.jobs.retry(id)
+  expect(await endOf(t, id)).toContain('dead: CallFailedError')
   expect(calls).toEqual(['ship', 'refund'])
 })
 
 test('with from, only completed steps get new keys, and keep them until they complete again', async () => {
-  await using at = await setup()
+  await using t = await setup()
   let keys: string[] = []
   let failing = 'ship'
   const handler: FlowHandler = async (run) => {
@@ -192,16 +192,16 @@ test('with from, only completed steps get new keys, and keep them until they com
         (key) => keys.push(key.replace(run.id, 'id')) && (name !== failing || giveUp()),
       )
   }
-  const id = await begin(at.mill, handler)
-  await endOf(at, id)
+  const id = await begin(t.mill, handler)
+  await endOf(t, id)
   async function retry(from?: string): Promise<readonly string[]> {
     keys = []
-    await at.mill.jobs.retry(id, { from })
-    await endOf(at, id)
+    await t.mill.jobs.retry(id, { from })
+    await endOf(t, id)
     return keys
   }
 
-  expect(await at.mill.jobs.retry(id, { from: 'charge', dryRun: true })).toEqual({
+  expect(await t.mill.jobs.retry(id, { from: 'charge', dryRun: true })).toEqual({
     matched: 1,
     applied: 0,
     next: null,
@@ -210,11 +210,11 @@ test('with from, only completed steps get new keys, and keep them until they com
   expect(await retry('charge')).toEqual(['id.1/charge', 'id/ship'])
   failing = 'reserve'
   expect(await retry('reserve')).toEqual(['id.2/reserve'])
-  expect(await stepsOf(at.sql, id)).toEqual(['reserve failed'])
-  expect((await at.mill.jobs.steps(id).page()).items).toHaveLength(1)
+  expect(await stepsOf(t.sql, id)).toEqual(['reserve failed'])
+  expect((await t.mill.jobs.steps(id).page()).items).toHaveLength(1)
   failing = ''
   expect(await retry()).toEqual(['id.2/reserve', 'id.2/charge', 'id/ship'])
-  expect(await stepsOf(at.sql, id)).toEqual([
+  expect(await stepsOf(t.sql, id)).toEqual([
     'reserve completed',
     'charge completed',
     'ship completed',
@@ -222,63 +222,63 @@ test('with from, only completed steps get new keys, and keep them until they com
 })
 
 test('an unknown step changes nothing, and jobs without the step are skipped', async () => {
-  await using at = await setup()
+  await using t = await setup()
   let jobs = 0
-  const first = await begin(at.mill, (run) => run.step(`step ${Math.min(2, (jobs += 1))}`, giveUp))
-  await endOf(at, first)
-  const { id: second } = await at.mill.enqueue(flow)
-  await endOf(at, second)
+  const first = await begin(t.mill, (run) => run.step(`step ${Math.min(2, (jobs += 1))}`, giveUp))
+  await endOf(t, first)
+  const { id: second } = await t.mill.enqueue(flow)
+  await endOf(t, second)
 
-  await expect(at.mill.jobs.retry({ state: 'dead' }, { from: 'step 3' })).rejects.toThrow(
+  await expect(t.mill.jobs.retry({ state: 'dead' }, { from: 'step 3' })).rejects.toThrow(
     'The steps are "step 1", "step 2".',
   )
-  expect(await at.mill.jobs.retry({ state: 'dead' }, { from: 'step 2' })).toEqual({
+  expect(await t.mill.jobs.retry({ state: 'dead' }, { from: 'step 2' })).toEqual({
     matched: 2,
     applied: 1,
     skipped: 1,
     next: null,
   })
-  expect(await at.mill.jobs.get(first)).toMatchObject({ state: 'dead', run: 1 })
+  expect(await t.mill.jobs.get(first)).toMatchObject({ state: 'dead', run: 1 })
 })
 
 test('a signal by key is stored for a dead workflow, unless the key has a newer job', async () => {
-  await using at = await setup()
+  await using t = await setup()
   const dedup = 'order 7'
-  const id = await begin(at.mill, (run) => (run.number === 1 ? giveUp() : run.waitFor('go')), {
+  const id = await begin(t.mill, (run) => (run.number === 1 ? giveUp() : run.waitFor('go')), {
     dedup,
   })
-  await endOf(at, id)
-  expect(await at.mill.signal(flow, { dedupKey: dedup }, 'go', 'kept')).toEqual({
+  await endOf(t, id)
+  expect(await t.mill.signal(flow, { dedupKey: dedup }, 'go', 'kept')).toEqual({
     matched: 0,
     applied: 0,
     stored: 1,
   })
-  const newer = await at.mill.enqueue(flow, undefined, { dedup, delay: '1d' })
-  await at.mill.jobs.cancel(newer.id)
-  expect(await at.mill.signal(flow, { dedupKey: dedup }, 'other', 1)).toEqual({
+  const newer = await t.mill.enqueue(flow, undefined, { dedup, delay: '1d' })
+  await t.mill.jobs.cancel(newer.id)
+  expect(await t.mill.signal(flow, { dedupKey: dedup }, 'other', 1)).toEqual({
     matched: 0,
     applied: 0,
   })
-  expect(await at.mill.signal(flow, id, 'other', 1)).toEqual({ matched: 1, applied: 0, stored: 1 })
+  expect(await t.mill.signal(flow, id, 'other', 1)).toEqual({ matched: 1, applied: 0, stored: 1 })
 
-  await at.mill.jobs.retry(id)
-  expect(await endOf(at, id)).toBe('kept')
+  await t.mill.jobs.retry(id)
+  expect(await endOf(t, id)).toBe('kept')
 })
 
 test('a child that was cancelled with its parent keeps a signal for the retry', async () => {
-  await using at = await setup()
+  await using t = await setup()
   const waiter = defineJob('waiter', { signals: { go: typed<number>() }, result: typed<number>() })
-  await at.mill
+  await t.mill
     .worker()
     .handle(waiter, (_input, run) => run.waitFor('go'))
     .start()
-  const id = await begin(at.mill, (run) => run.call(waiter))
-  const [childId = ''] = await childrenOf(at.sql, id)
-  for (const each of [id, childId]) await untilSuspended(at.sql, each)
-  await at.mill.jobs.cancel(id)
-  expect(await endOf(at, childId)).toBe('cancelled')
+  const id = await begin(t.mill, (run) => run.call(waiter))
+  const [childId = ''] = await childrenOf(t.sql, id)
+  for (const each of [id, childId]) await untilSuspended(t.sql, each)
+  await t.mill.jobs.cancel(id)
+  expect(await endOf(t, childId)).toBe('cancelled')
 
-  expect(await at.mill.signal(waiter, childId, 'go', 7)).toMatchObject({ stored: 1 })
-  await at.mill.jobs.retry(id)
-  expect(await endOf(at, id)).toBe(7)
+  expect(await t.mill.signal(waiter, childId, 'go', 7)).toMatchObject({ stored: 1 })
+  await t.mill.jobs.retry(id)
+  expect(await endOf(t, id)).toBe(7)
 })

@@ -11,9 +11,9 @@ import type { Flow, FlowHandler } from './flows.ts'
 const DAY = 86_400_000
 
 test('a sleep suspends the run: no lease, no failures, and neither catch nor finally runs', async () => {
-  await using at = await manualSetup()
+  await using t = await manualSetup()
   const blocks: string[] = []
-  const id = await begin(at.mill, async (run) => {
+  const id = await begin(t.mill, async (run) => {
     if (run.number === 1) fail()
     try {
       await run.sleep('until spring', new Date(NOON + 90 * DAY))
@@ -24,27 +24,27 @@ test('a sleep suspends the run: no lease, no failures, and neither catch nor fin
       blocks.push(`finally in run ${run.number}`)
     }
   })
-  await until(async () => (at.clock.advance(1), (await outcomesOf(at.sql, id)).length === 2))
+  await until(async () => (t.clock.advance(1), (await outcomesOf(t.sql, id)).length === 2))
 
-  expect(await places(at.sql, at.schema)).toMatchObject({ ready: 1, leases: 0 })
-  expect(await at.mill.jobs.get(id)).toMatchObject({
+  expect(await places(t.sql, t.schema)).toMatchObject({ ready: 1, leases: 0 })
+  expect(await t.mill.jobs.get(id)).toMatchObject({
     failures: 0,
     dueAt: new Date(NOON + 90 * DAY),
   })
-  expect((await at.mill.jobs.journal(id).page()).items[1]).toMatchObject({
+  expect((await t.mill.jobs.journal(id).page()).items[1]).toMatchObject({
     outcome: 'paused',
     note: 'waits for the sleep "until spring"',
   })
-  at.clock.leap(90 * DAY)
-  await endOf(at, id)
+  t.clock.leap(90 * DAY)
+  await endOf(t, id)
   expect(blocks).toEqual(['finally in run 3'])
 })
 
 test('code outside a step takes long beside a wait: the run is suspended, and the next run does it again', async () => {
-  await using at = await setup()
+  await using t = await setup()
   using slow = gate()
-  const answered: number[] = []
-  const id = await begin(at.mill, async (run) => {
+  const resolvedRuns: number[] = []
+  const id = await begin(t.mill, async (run) => {
     const outside = async () => {
       await slow.enter(`run ${run.number}`)
       const calls = [
@@ -53,19 +53,19 @@ test('code outside a step takes long beside a wait: the run is suspended, and th
         run.history(),
         run.enqueue(child, 1),
       ]
-      await Promise.race(calls).finally(() => answered.push(run.number))
+      await Promise.race(calls).finally(() => resolvedRuns.push(run.number))
       return calls[0]
     }
     return Promise.all([run.waitFor('go'), outside()])
   })
-  await untilSuspended(at.sql, id)
-  await at.mill.queues.pause('default')
+  await untilSuspended(t.sql, id)
+  await t.mill.queues.pause('default')
   slow.open()
-  await at.mill.signal(flow, id, 'go', 'sent')
-  await at.mill.queues.resume('default')
+  await t.mill.signal(flow, id, 'go', 'sent')
+  await t.mill.queues.resume('default')
 
-  expect(await endOf(at, id)).toEqual(['sent', 2])
-  expect([slow.names, answered]).toEqual([['run 1', 'run 2'], [2]])
+  expect(await endOf(t, id)).toEqual(['sent', 2])
+  expect([slow.names, resolvedRuns]).toEqual([['run 1', 'run 2'], [2]])
 })
 
 test.each<[string, FlowHandler]>([
@@ -84,21 +84,21 @@ test.each<[string, FlowHandler]>([
     (run) => Promise.all([run.waitFor('go'), run.waitFor('other', { timeout: 0 })]).catch(String),
   ],
 ])('the loser of a Promise.%s does not suspend the code after it', async (_what, race) => {
-  await using at = await setup()
-  const id = await begin(at.mill, async (run) => {
+  await using t = await setup()
+  const id = await begin(t.mill, async (run) => {
     await race(run)
     // Real time, as the time before a suspension is.
     await pause(50)
     return run.number
   })
-  expect(await endOf(at, id)).toBe(1)
+  expect(await endOf(t, id)).toBe(1)
 })
 
 test.each([[[]], [[(_job, next) => next()]]] satisfies [Middleware[]][])(
   'a handler that goes on after its suspension is woken, and gets more time (%#)',
   async (middleware) => {
-    await using at = await setup()
-    await at.mill
+    await using t = await setup()
+    await t.mill
       .worker({ middleware })
       .handle(flow, async (_input, run) => {
         const mail = async () => {
@@ -111,38 +111,38 @@ test.each([[[]], [[(_job, next) => next()]]] satisfies [Middleware[]][])(
         return 'the end'
       })
       .start()
-    expect(await endOf(at, (await at.mill.enqueue(flow)).id)).toBe('the end')
+    expect(await endOf(t, (await t.mill.enqueue(flow)).id)).toBe('the end')
   },
 )
 
 test('a wait that the handler has not awaited yet does not suspend the run', async () => {
-  await using at = await setup()
-  const id = await begin(at.mill, async (run) => {
+  await using t = await setup()
+  const id = await begin(t.mill, async (run) => {
     void run.waitFor('go')
-    await until(async () => (await stepsOf(at.sql, run.id)).length)
+    await until(async () => (await stepsOf(t.sql, run.id)).length)
     await pause(50)
     return run.number
   })
-  expect(await endOf(at, id)).toBe(1)
+  expect(await endOf(t, id)).toBe(1)
 })
 
 test('the loser of a race suspends the run when the handler awaits it later', async () => {
-  await using at = await setup()
-  const id = await begin(at.mill, async (run) => {
+  await using t = await setup()
+  const id = await begin(t.mill, async (run) => {
     const signal = run.waitFor('go')
     await Promise.race([signal, run.step('quick', () => 1)])
     await pause(30)
     return [await signal]
   })
-  await untilSuspended(at.sql, id)
-  await at.mill.signal(flow, id, 'go', 7)
-  expect(await endOf(at, id)).toEqual([7])
+  await untilSuspended(t.sql, id)
+  await t.mill.signal(flow, id, 'go', 7)
+  expect(await endOf(t, id)).toEqual([7])
 })
 
 test('run.enqueue before a wait enqueues once, and the carry is kept', async () => {
-  await using at = await manualSetup()
+  await using t = await manualSetup()
   const counting = defineJob('counting', { carry: 0 })
-  await at.mill
+  await t.mill
     .worker()
     .handle(counting, async (_input, run) => {
       run.carry += 1
@@ -150,33 +150,33 @@ test('run.enqueue before a wait enqueues once, and the carry is kept', async () 
       await run.sleep('a day', '1d')
     })
     .start()
-  const { id } = await at.mill.enqueue(counting)
-  await untilSuspended(at.sql, id)
-  at.clock.leap(DAY)
-  await endOf(at, id)
-  expect((await at.sql.query(`select payload from jobs where kind = 'child'`)).rows).toEqual([
+  const { id } = await t.mill.enqueue(counting)
+  await untilSuspended(t.sql, id)
+  t.clock.leap(DAY)
+  await endOf(t, id)
+  expect((await t.sql.query(`select payload from jobs where kind = 'child'`)).rows).toEqual([
     { payload: 2 },
   ])
 })
 
 test('timeout limits one run, and the step that outlasts it is not recorded', async () => {
-  await using at = await manualSetup()
+  await using t = await manualSetup()
   using slow = gate()
-  const went = vi.fn<(run: Run<Flow>) => number>((run) => run.number)
+  const afterStep = vi.fn<(run: Run<Flow>) => number>((run) => run.number)
   const handler: FlowHandler = async (run) => {
     await run.sleep('a day', '1d')
     await run.step('slow', () => slow.enter(''))
-    return went(run)
+    return afterStep(run)
   }
-  const id = await begin(at.mill, handler, { timeout: '15s' })
-  await untilSuspended(at.sql, id)
-  at.clock.leap(DAY)
-  await until(() => (at.clock.advance(10), slow.now))
-  at.clock.advance(15_000)
+  const id = await begin(t.mill, handler, { timeout: '15s' })
+  await untilSuspended(t.sql, id)
+  t.clock.leap(DAY)
+  await until(() => (t.clock.advance(10), slow.now))
+  t.clock.advance(15_000)
   slow.open()
 
-  expect(await endOf(at, id)).toBe(3)
-  expect(went).toHaveBeenCalledOnce()
+  expect(await endOf(t, id)).toBe(3)
+  expect(afterStep).toHaveBeenCalledOnce()
   expect(slow.names).toHaveLength(2)
-  expect(await stepsOf(at.sql, id)).toEqual(['a day completed', 'slow completed'])
+  expect(await stepsOf(t.sql, id)).toEqual(['a day completed', 'slow completed'])
 })

@@ -20,10 +20,10 @@ async function bookings({ sql, schema }: Setup) {
 }
 
 test('the writes of a named transaction happen once, on a connection of the worker or of a library', async () => {
-  await using at = await setup()
-  const { insert, all } = await bookings(at)
-  const sql = postgres(at.url, { max: 1 })
-  const id = await begin(at.mill, async (run) => {
+  await using t = await setup()
+  const { insert, all } = await bookings(t)
+  const sql = postgres(t.url, { max: 1 })
+  const id = await begin(t.mill, async (run) => {
     const results = await Promise.all([
       run.transaction('own', async (tx) => {
         await tx.query(insert, [`own in run ${run.number}`])
@@ -36,18 +36,18 @@ test('the writes of a named transaction happen once, on a connection of the work
     ])
     return run.number === 3 ? results : fail()
   })
-  expect(await endOf(at, id)).toEqual([true, 7])
+  expect(await endOf(t, id)).toEqual([true, 7])
   expect(await all()).toEqual(['library in run 1', 'own in run 2'])
   await sql.end()
 })
 
 test('the response to the commit is lost: the step counts, also at its last attempt', async () => {
   await using proxy = await proxyTo(await databaseOfFile())
-  await using at = await setup({ database: proxy.url })
-  const { insert, all } = await bookings(at)
+  await using t = await setup({ database: proxy.url })
+  const { insert, all } = await bookings(t)
   let lost: Promise<void> | undefined
   const id = await begin(
-    at.mill,
+    t.mill,
     (run) =>
       run.transaction('book', async (tx) => {
         await tx.query(insert, ['once'])
@@ -57,37 +57,37 @@ test('the response to the commit is lost: the step counts, also at its last atte
     { retry: { failures: 1 } },
   )
 
-  expect(await endOf(at, id)).toBe('booked')
+  expect(await endOf(t, id)).toBe('booked')
   await lost
   expect(await all()).toEqual(['once'])
 })
 
 test('a commit that the server refuses is a failure of the step', async () => {
-  await using at = await setup()
-  const { insert, all } = await bookings(at)
-  const sql = postgres(at.url, { max: 1 })
-  const id = await begin(at.mill, (run) =>
+  await using t = await setup()
+  const { insert, all } = await bookings(t)
+  const sql = postgres(t.url, { max: 1 })
+  const id = await begin(t.mill, (run) =>
     run
       .transaction('book', sql, async (tx) => {
         for (const what of ['twice', 'twice']) await tx.unsafe(insert, [what])
       })
       .catch((error) => [error.cause.code, run.number]),
   )
-  expect(await endOf(at, id)).toEqual(['23505', 3])
+  expect(await endOf(t, id)).toEqual(['23505', 3])
   expect(await all()).toEqual([])
   await sql.end()
 })
 
 test('a transaction that is open when the handler returns is rolled back', async () => {
-  await using at = await setup()
-  const { insert, all } = await bookings(at)
+  await using t = await setup()
+  const { insert, all } = await bookings(t)
   using inside = gate()
-  const id = await begin(at.mill, async (run) => {
+  const id = await begin(t.mill, async (run) => {
     void run.transaction('book', (tx) => tx.query(insert, ['undone']).then(() => inside.enter('')))
     return until(() => inside.now)
   })
-  expect(await endOf(at, id)).toBe(1)
-  expect([await all(), await stepsOf(at.sql, id)]).toEqual([[], []])
+  expect(await endOf(t, id)).toBe(1)
+  expect([await all(), await stepsOf(t.sql, id)]).toEqual([[], []])
 })
 
 test("the embedded database runs workflows; a step in the application's own transaction gets the error that names mill.in(tx)", async () => {

@@ -22,27 +22,27 @@ const UNKNOWN = '01ARZ3NDEKTSV4RRFFQ69G5FAV'
 const caught = (error: unknown) => error
 
 test('the result of a step arrives while the job is running, and also after its end', async () => {
-  await using at = await setup()
-  await using web = await setup({ schema: at.schema, documents: 'text' })
+  await using t = await setup()
+  await using web = await setup({ schema: t.schema, documents: 'text' })
   using rest = gate()
-  const { id } = await at.mill.enqueue(flow)
-  const waited = at.mill.jobs.waitForStep(id, 'reserve')
-  await workOn(at.mill, async (run) => {
+  const { id } = await t.mill.enqueue(flow)
+  const waited = t.mill.jobs.waitForStep(id, 'reserve')
+  await workOn(t.mill, async (run) => {
     await run.step('reserve', () => ({ seat: 7 }))
     await run.step('rest', () => rest.enter('rest'))
   })
   expect(await waited).toEqual({ seat: 7 })
-  expect(await at.mill.jobs.get(id)).toMatchObject({ state: 'running' })
+  expect(await t.mill.jobs.get(id)).toMatchObject({ state: 'running' })
   rest.open()
-  await endOf(at, id)
-  expect(await at.mill.jobs.waitForStep(id, 'rest')).toBeUndefined()
+  await endOf(t, id)
+  expect(await t.mill.jobs.waitForStep(id, 'rest')).toBeUndefined()
   expect(await web.mill.jobs.waitForStep(id, 'reserve')).toEqual(new JsonText('{"seat":7}'))
 })
 
 test('a step is found by its new name and by its old one', async () => {
-  await using at = await setup()
-  const { jobs } = at.mill
-  const id = await begin(at.mill, async (run) => {
+  await using t = await setup()
+  const { jobs } = t.mill
+  const id = await begin(t.mill, async (run) => {
     await run.step('new', () => 1, { renamedFrom: 'old' })
     await run.step('before', () => 2)
   })
@@ -52,9 +52,9 @@ test('a step is found by its new name and by its old one', async () => {
 })
 
 test('a failed attempt does not end the wait, but a failed step, call or wait for a signal does', async () => {
-  await using at = await setup()
-  await workOnChildren(at.mill, () => fail(new GiveUp('zero')))
-  const id = await begin(at.mill, async (run) => {
+  await using t = await setup()
+  await workOnChildren(t.mill, () => fail(new GiveUp('zero')))
+  const id = await begin(t.mill, async (run) => {
     await run.step('flaky', () => run.number > 1 || fail())
     await run.step('ship', () => fail(new GiveUp('no van'))).catch(caught)
     await run.call(child, 0, { name: 'pack' }).catch(caught)
@@ -62,7 +62,7 @@ test('a failed attempt does not end the wait, but a failed step, call or wait fo
     await run.waitFor('other')
   })
   const [flaky, ship, pack, go] = await Promise.all(
-    ['flaky', 'ship', 'pack', 'go'].map((name) => at.mill.jobs.waitForStep(id, name).catch(caught)),
+    ['flaky', 'ship', 'pack', 'go'].map((name) => t.mill.jobs.waitForStep(id, name).catch(caught)),
   )
   expect(flaky).toBe(true)
   expect(ship).toBeInstanceOf(StepFailedError)
@@ -73,25 +73,25 @@ test('a failed attempt does not end the wait, but a failed step, call or wait fo
 })
 
 test('if the job ends without the step, the error lists its steps', async () => {
-  await using at = await setup()
-  const id = await begin(at.mill, async (run) => {
+  await using t = await setup()
+  const id = await begin(t.mill, async (run) => {
     for (let n = 30; n > 0; n -= 1) await run.step(`s${n}`, () => n)
   })
-  await at.sql.query(
+  await t.sql.query(
     `insert into steps (job_id, name, type, outcome, started_at, start_order, run, is_starting)
      values ($1, '', 'step', 'completed', now(), 0, 1, false), ($1, 'forgotten', 'step', 'waiting', now(), 0, 1, false)`,
     [id],
   )
-  const waited = at.mill.jobs.waitForStep(id, 'typo')
+  const waited = t.mill.jobs.waitForStep(id, 'typo')
   await expect(waited).rejects.toThrow(StepNotReachedError)
   await expect(waited).rejects.toMatchObject({ id, step: 'typo', state: 'completed' })
   await expect(waited).rejects.toThrow(/Its steps are "s30", "s29", .*"s11", …\./)
 })
 
 test('a cancel ends the wait, and a job without a record is unknown', async () => {
-  await using at = await setup()
-  const { jobs } = at.mill
-  const { id } = await at.mill.enqueue(flow)
+  await using t = await setup()
+  const { jobs } = t.mill
+  const { id } = await t.mill.enqueue(flow)
   const waited = jobs.waitForStep(id, 'a').catch(caught)
   await jobs.cancel(id)
   expect(String(await waited)).toMatch(/is cancelled.*It has no steps/)
@@ -99,28 +99,28 @@ test('a cancel ends the wait, and a job without a record is unknown', async () =
 })
 
 test('a timeout, a signal and closing the client end the wait', async () => {
-  await using at = await manualSetup()
-  const { jobs } = at.mill
-  const { id } = await at.mill.enqueue(flow)
-  using statements = watchStatements(at.schema)
+  await using t = await manualSetup()
+  const { jobs } = t.mill
+  const { id } = await t.mill.enqueue(flow)
+  using statements = watchStatements(t.schema)
   const stop = new AbortController()
   const [timed, aborted, closed] = [{ timeout: 5_000 }, { signal: stop.signal }, {}].map(
     (options) => jobs.waitForStep(id, 'a', options).catch(caught),
   )
   await until(() => statements.count('awaited_steps') > 1)
-  at.clock.advance(5_000)
+  t.clock.advance(5_000)
   expect(await timed).toBeInstanceOf(WaitTimeoutError)
   expect(await timed).toMatchObject({ id, timeoutMs: 5_000, message: expect.stringMatching('"a"') })
   stop.abort('enough')
   expect(await aborted).toBe('enough')
-  await at.mill.close()
+  await t.mill.close()
   expect(await closed).toBeInstanceOf(ClosedError)
 })
 
 test('invalid arguments are refused before any statement', async () => {
-  await using at = await setup()
-  const { waitForStep } = at.mill.jobs
-  using statements = watchStatements(at.schema)
+  await using t = await setup()
+  const { waitForStep } = t.mill.jobs
+  using statements = watchStatements(t.schema)
   await expect(waitForStep('7', 'a')).rejects.toThrow(/"7".*enqueue/)
   await expect(waitForStep(UNKNOWN, '')).rejects.toThrow('step name')
   await expect(waitForStep(UNKNOWN, 'a', { renamedFrom: '' })).rejects.toThrow('step name')
@@ -131,11 +131,11 @@ test('invalid arguments are refused before any statement', async () => {
 })
 
 test('concurrent waits share statements, and poll at least every 250 ms', async () => {
-  await using at = await manualSetup({ wake: 'poll' })
-  const { mill, clock, sql } = at
+  await using t = await manualSetup({ wake: 'poll' })
+  const { mill, clock, sql } = t
   const jobs = await mill.enqueueMany(flow, Array.from<undefined>({ length: 100 }))
   const timers = clock.timers
-  using statements = watchStatements(at.schema)
+  using statements = watchStatements(t.schema)
   const waits = jobs.map(({ id }) => mill.jobs.waitForStep(id, 'a'))
   for (let poll = 0; poll < 35; poll += 1) {
     await until(() => clock.timers === timers + 1)

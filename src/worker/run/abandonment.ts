@@ -7,7 +7,7 @@ export const onAbandoned: unique symbol = Symbol.for('millrace.onAbandoned')
 /** A run that says when its handler is abandoned. That is not in the type `Run`, since handlers must not see it. */
 export interface Abandonable {
   /** Returns a function to call when the handler itself has ended. */
-  [onAbandoned](listener: (why: Abandonment) => void): () => void
+  [onAbandoned](listener: (abandonment: Abandonment) => void): () => void
 }
 
 /**
@@ -16,13 +16,13 @@ export interface Abandonable {
  */
 export function orAbandoned(run: object, returned: unknown): Promise<unknown> {
   return new Promise((resolve, reject) => {
-    const ending = Promise.resolve(returned)
-    ending.then(resolve, reject)
+    const result = Promise.resolve(returned)
+    result.then(resolve, reject)
     if (!isAbandonable(run)) return
-    const ended = run[onAbandoned]((why) =>
-      why.type === 'failed' ? reject(why.error) : resolve(pausedValue()),
+    const unsubscribe = run[onAbandoned]((abandonment) =>
+      abandonment.type === 'failed' ? reject(abandonment.error) : resolve(pausedValue()),
     )
-    ending.then(ended, ended)
+    result.then(unsubscribe, unsubscribe)
   })
 }
 

@@ -31,7 +31,7 @@ export interface ActiveRun extends WaitingRun, EndedRun {
   readonly row: ClaimedRow
   leaseEndsAt: number
   /** When its handler was called. */
-  beganAt: number
+  startedAt: number
   /** How long its handler ran, in whole milliseconds. Undefined until it has ended. */
   ranMs: number | undefined
   /** How long the job was due when it began, in whole milliseconds. */
@@ -39,7 +39,7 @@ export interface ActiveRun extends WaitingRun, EndedRun {
   /** Undefined: its handler has used no workflow method. */
   readonly asWorkflow: WorkflowFacts | undefined
   /** Its index in the `RunSet`. */
-  place: number
+  index: number
   /** Why its signal was aborted. */
   readonly abortReason: Error | undefined
   /** Calls the handler. */
@@ -73,11 +73,11 @@ export abstract class RunData implements ActiveRun {
   remarks: Remarks = NO_REMARKS
   leaseEndsAt: number
   renewAt: number
-  beganAt = 0
+  startedAt = 0
   isWaiting = false
   isEnded = false
   isLeaseLost = false
-  place = -1
+  index = -1
   ranMs: number | undefined = undefined
   asWorkflow: WorkflowFacts | undefined = undefined
   /** Set when the run ends. */
@@ -124,7 +124,7 @@ export abstract class RunData implements ActiveRun {
   }
 
   get waitedMs(): number {
-    return Math.round(this.beganAt - this.row.due_at)
+    return Math.round(this.startedAt - this.row.due_at)
   }
 
   get leaseMs(): number {
@@ -181,7 +181,7 @@ export abstract class RunData implements ActiveRun {
     this.context.onRefused(this, error)
   }
 
-  recordAnew(cause: unknown): boolean {
+  shrinkRecord(cause: unknown): boolean {
     const update = afterRefusedRecord(this, this.update, cause)
     if (update === null) return false
     this.update = update

@@ -11,7 +11,7 @@ interface CappedRun extends WaitingRun {
 export interface CappedRunsOptions<Run extends CappedRun> extends WaitingRunsOptions<Run> {
   readonly slots: Pick<Slots, 'caps' | 'park'>
   /** False: the job must be put back if it cannot begin at once. */
-  readonly mayWait: (run: Run) => boolean
+  readonly canWait: (run: Run) => boolean
   /** A job has left its slot of the worker to others. */
   readonly onParked: () => void
 }
@@ -26,12 +26,12 @@ export function createCappedRuns<Run extends CappedRun>(
   const { clock, slots, onLeft } = options
   const main = createWaitingRuns(options)
   if (!slots.caps.exist) return main
-  const lines = new Map<Cap, WaitingRuns<Run>>()
-  const lineOf = new Map<Run, WaitingRuns<Run>>()
+  const waitLists = new Map<Cap, WaitingRuns<Run>>()
+  const waitListOf = new Map<Run, WaitingRuns<Run>>()
 
   function park(run: Run, cap: Cap): void {
-    const line =
-      lines.get(cap) ??
+    const list =
+      waitLists.get(cap) ??
       createWaitingRuns<Run>({
         clock,
         onLeft(left, isLost) {
@@ -39,46 +39,46 @@ export function createCappedRuns<Run extends CappedRun>(
           onLeft(left, isLost)
         },
       })
-    lines.set(cap, line)
-    lineOf.set(run, line)
-    line.hold(run)
+    waitLists.set(cap, list)
+    waitListOf.set(run, list)
+    list.add(run)
     slots.park(1)
     options.onParked()
   }
 
   function unpark(run: Run): void {
-    if (lineOf.delete(run)) slots.park(-1)
+    if (waitListOf.delete(run)) slots.park(-1)
   }
 
-  function movingLine(): WaitingRuns<Run> | undefined {
-    for (const [cap, line] of lines) {
-      if (line.size > 0 && !isFull(cap)) return line
-      if (line.size > 0) continue
+  function unblockedList(): WaitingRuns<Run> | undefined {
+    for (const [cap, list] of waitLists) {
+      if (list.size > 0 && !isFull(cap)) return list
+      if (list.size > 0) continue
       // Also ends its timer.
-      line.sendBack(() => true)
-      lines.delete(cap)
+      list.sendBack(() => true)
+      waitLists.delete(cap)
     }
     return undefined
   }
 
   return {
-    hold: main.hold,
+    add: main.add,
     next(now) {
-      const run = (movingLine() ?? main).next(now)
+      const run = (unblockedList() ?? main).next(now)
       if (run === undefined) return undefined
       unpark(run)
       const full = slots.caps.of(run).find(isFull)
       if (full === undefined) return run
-      if (options.mayWait(run)) park(run, full)
+      if (options.canWait(run)) park(run, full)
       else onLeft(run, false)
       return undefined
     },
     sendBack(matches) {
-      for (const line of [main, ...lines.values()]) line.sendBack(matches)
+      for (const list of [main, ...waitLists.values()]) list.sendBack(matches)
     },
-    drop: (run, isLost) => (lineOf.get(run) ?? main).drop(run, isLost),
+    drop: (run, isLost) => (waitListOf.get(run) ?? main).drop(run, isLost),
     get size() {
-      return main.size + (movingLine()?.size ?? 0)
+      return main.size + (unblockedList()?.size ?? 0)
     },
   }
 }

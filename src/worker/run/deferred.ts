@@ -1,14 +1,14 @@
 import { afterRealTime } from '../../core/time/clock.ts'
-import type { RunParts } from './run-parts.ts'
+import type { RunInternals } from './run-parts.ts'
 
 // In milliseconds. The outcome of the run is written only afterwards, and a shutdown has little time left.
-const TIMEOUT = { normal: 10_000, stopping: 1_000 }
+const TIMEOUT_MS = { normal: 10_000, stopping: 1_000 }
 
 /** Calls the functions of `run.defer`, the last one first. Their errors are logged. Never rejects. */
-export function callDeferred(run: RunParts, deferred: (() => unknown)[]): Promise<void> {
+export function callDeferred(run: RunInternals, deferred: (() => unknown)[]): Promise<void> {
   const warn = (problem: unknown): void =>
     run.services.onDeferFailure(run.handled.kind.name, problem)
-  const timeoutMs = run.stop.reason === undefined ? TIMEOUT.normal : TIMEOUT.stopping
+  const timeoutMs = run.stop.reason === undefined ? TIMEOUT_MS.normal : TIMEOUT_MS.stopping
   async function callAll(): Promise<void> {
     for (let next = deferred.pop(); next !== undefined; next = deferred.pop()) {
       try {

@@ -19,8 +19,12 @@ import {
   LOST,
   SETTLED,
 } from './handler-end.ts'
-import type { HandlerEnd, RunParts, RunServices } from './run-parts.ts'
-import { overError, SelfSettlement, RELEASE_PATIENCE } from '../transaction/self-settlement.ts'
+import type { HandlerEnd, RunInternals, RunServices } from './run-parts.ts'
+import {
+  runEndedError,
+  SelfSettlement,
+  RELEASE_TIMEOUT_MS,
+} from '../transaction/self-settlement.ts'
 import { callHandler } from './handler-run.ts'
 import { callDeferred } from './deferred.ts'
 import { createRunState } from './run-state.ts'
@@ -41,7 +45,7 @@ export function makeRun(row: ClaimedRow, handled: HandledKind, context: ExecuteC
  * needed. A worker holds thousands of runs at a time, and the garbage collector copies all of them
  * again and again: see ADR 0016.
  */
-class Execution extends RunData implements RunParts {
+class Execution extends RunData implements RunInternals {
   readonly handled: HandledKind
   #cancelTimeout: (() => void) | undefined
   #state: RunState | undefined
@@ -65,34 +69,34 @@ class Execution extends RunData implements RunParts {
 
   get deadline(): number | null {
     const { timeoutMs } = this.policy
-    return timeoutMs === null ? null : this.beganAt + this.#readingMs + timeoutMs
+    return timeoutMs === null ? null : this.startedAt + this.#readingMs + timeoutMs
   }
 
   get settlement(): SelfSettlement {
     if (this.#settlement === undefined) {
       this.#settlement = new SelfSettlement(this)
-      if (this.#isDecided) void this.#settlement.end(overError)
+      if (this.#isDecided) void this.#settlement.end(runEndedError)
     }
     return this.#settlement
   }
 
   begin(now: number): void {
-    this.beganAt = now
-    if (isCutShort(this.row)) void this.#beginOnceWhole()
+    this.startedAt = now
+    if (isCutShort(this.row)) void this.#loadAndStart()
     else this.#read()
   }
 
-  async #beginOnceWhole(): Promise<void> {
-    let isWhole: boolean
+  async #loadAndStart(): Promise<void> {
+    let isLoaded: boolean
     try {
-      isWhole = await this.services.readTexts(this.row)
+      isLoaded = await this.services.readTexts(this.row)
     } catch (error) {
-      await this.#refuse(error)
+      await this.#rejectInput(error)
       return
     }
     if (this.#isDecided) return
-    this.#readingMs = this.context.clock.now() - this.beganAt
-    if (isWhole) this.#read()
+    this.#readingMs = this.context.clock.now() - this.startedAt
+    if (isLoaded) this.#read()
     else this.decide(ended(afterUnstarted(this.row)))
   }
 
@@ -113,7 +117,7 @@ class Execution extends RunData implements RunParts {
         return
       }
     } catch (error) {
-      void this.#refuse(error)
+      void this.#rejectInput(error)
       return
     }
     this.#call(input)
@@ -131,11 +135,11 @@ class Execution extends RunData implements RunParts {
     const reason = this.stop.reason ?? this.stop.deferredReason ?? new ShutdownError()
     this.stop.abort(reason)
     const update = this.#state === undefined ? afterUnstarted(this.row) : afterShutdown(this)
-    this.#endAnyway(reason, ended(update), RELEASE_PATIENCE)
+    this.#forceEnd(reason, ended(update), RELEASE_TIMEOUT_MS)
   }
 
   abandon(): void {
-    this.#endAnyway(new LeaseLostError(this.id, this.run), LOST, RELEASE_PATIENCE)
+    this.#forceEnd(new LeaseLostError(this.id, this.run), LOST, RELEASE_TIMEOUT_MS)
   }
 
   async #callOnceRead(reading: PromiseLike<unknown>): Promise<void> {
@@ -143,7 +147,7 @@ class Execution extends RunData implements RunParts {
     try {
       input = await reading
     } catch (error) {
-      await this.#refuse(error)
+      await this.#rejectInput(error)
       return
     }
     this.#call(input)
@@ -153,7 +157,7 @@ class Execution extends RunData implements RunParts {
    * Ends the run without calling the handler, because the stored input is not JSON or this release
    * cannot read it.
    */
-  async #refuse(error: unknown, isNotJson = isInstance(error, SyntaxError)): Promise<void> {
+  async #rejectInput(error: unknown, isNotJson = isInstance(error, SyntaxError)): Promise<void> {
     // The next step may wait for the database. That must not become a timeout of the job.
     this.#cancelTimeout?.()
     const update = isNotJson
@@ -168,7 +172,7 @@ class Execution extends RunData implements RunParts {
     let end: HandlerEnd
     try {
       const returned = callHandler(this, state, input)
-      if (isThenable(returned) || !this.#hasNoWork(state)) {
+      if (isThenable(returned) || !this.#isIdle(state)) {
         void this.#endLater(returned, state)
         return
       }
@@ -184,8 +188,8 @@ class Execution extends RunData implements RunParts {
     let end: HandlerEnd
     try {
       const value = await returned
-      const hasNoWork = this.#hasNoWork(state)
-      end = hasNoWork
+      const isIdle = this.#isIdle(state)
+      end = isIdle
         ? endOfReturn(this, value, state)
         : await endOfReturnAfterWork(this, value, state)
     } catch (error) {
@@ -200,7 +204,7 @@ class Execution extends RunData implements RunParts {
   }
 
   /** The handler has left nothing running: no transaction, checkpoint, step or job to enqueue. */
-  #hasNoWork({ lastSave, followUps, workflow, restart }: RunState): boolean {
+  #isIdle({ lastSave, followUps, workflow, restart }: RunState): boolean {
     const isUnsettled = this.#settlement === undefined || this.#settlement.phase === 'none'
     return isUnsettled && (lastSave ?? workflow ?? restart) === undefined && followUps.length === 0
   }
@@ -221,7 +225,7 @@ class Execution extends RunData implements RunParts {
       this.#state = createRunState(definitionOf(this.handled.kind), input, carry)
       return this.#state
     } catch (error) {
-      void this.#refuse(error, carry !== null)
+      void this.#rejectInput(error, carry !== null)
       return undefined
     }
   }
@@ -231,10 +235,10 @@ class Execution extends RunData implements RunParts {
     if (this.#state === undefined) {
       // The input is still being read. If that ends later, the handler is not called any more.
       this.stop.abort(error)
-      void this.#refuse(error)
+      void this.#rejectInput(error)
       return
     }
-    this.#endAnyway(error, ended(afterFailure(this, error, this.#state)), this.leaseMs)
+    this.#forceEnd(error, ended(afterFailure(this, error, this.#state)), this.leaseMs)
     this.stop.abort(error)
   }
 
@@ -243,7 +247,7 @@ class Execution extends RunData implements RunParts {
    * it has to end first. The worker can end its own transactions, but not those of the
    * application's library: after `patienceMs` it leaves the transaction and the lease behind.
    */
-  #endAnyway(reason: Error, end: HandlerEnd, patienceMs: number): void {
+  #forceEnd(reason: Error, end: HandlerEnd, maxWaitMs: number): void {
     const { settlement } = this
     const steps = this.#state?.workflow?.close(() => reason)
     const ended = settlement.end(() => reason) ?? steps?.then(() => false)
@@ -251,7 +255,7 @@ class Execution extends RunData implements RunParts {
       this.decide(settlement.phase === 'settled' ? SETTLED : end)
       return
     }
-    const cancel = this.context.clock.after(patienceMs, () => {
+    const cancel = this.context.clock.after(maxWaitMs, () => {
       this.decide(LEFT)
     })
     void ended.then((isSettled) => {
@@ -265,16 +269,16 @@ class Execution extends RunData implements RunParts {
     this.#isDecided = true
     this.#cancelTimeout?.()
     // No transaction is open any more, or it was left behind.
-    void this.#settlement?.end(overError)
+    void this.#settlement?.end(runEndedError)
     const state = this.#state
     if (state !== undefined && (state.scope ?? state.workflow) !== undefined)
       closeRun(this, state, end)
     // Free the memory: the run now waits to be recorded, with thousands of others.
     this.#state = undefined
     if (end.type === 'update') {
-      const startsAnew =
+      const resetsFailures =
         this.asWorkflow?.hasProgressed === true && end.update.outcome !== 'completed'
-      this.update = startsAnew ? { failures: 0, ...end.update } : end.update
+      this.update = resetsFailures ? { failures: 0, ...end.update } : end.update
       this.followUps = end.followUps
     }
     if (state?.deferred === undefined) this.context.onEnd(this, end)

@@ -13,17 +13,17 @@ import {
   afterReturn,
   afterThrow,
   afterThrowWithoutCarry,
-  leavesNothing,
+  hasNoData,
 } from '../settle/outcome.ts'
 import type { JobUpdate } from '../settle/settle-statements.ts'
 import { afterTableError, isTableError } from '../settle/table-errors.ts'
 import { isFinal } from '../final-errors.ts'
-import type { EndWithUpdate, HandlerEnd, RunParts } from './run-parts.ts'
-import { allSaved, checkedFollowUps, UnstorableCarryError } from './run-state.ts'
+import type { EndWithUpdate, HandlerEnd, RunInternals } from './run-parts.ts'
+import { awaitCheckpoints, awaitFollowUps, UnstorableCarryError } from './run-state.ts'
 import type { RunState } from './run-state.ts'
 import { neverSettled } from './run-values.ts'
 import { failedStepsOf, isRecorded } from '../steps/step-errors.ts'
-import { overError } from '../transaction/self-settlement.ts'
+import { runEndedError } from '../transaction/self-settlement.ts'
 import { afterShutdown, isShutdown } from '../settle/interruptions.ts'
 import { diesIfInterrupted } from '../../jobs/define/policy.ts'
 
@@ -37,7 +37,7 @@ export function ended(update: JobUpdate): HandlerEnd {
   if (update === lastPlain.update) return lastPlain
   const end: EndWithUpdate = { type: 'update', update, followUps: NO_FOLLOW_UPS }
   // One with texts is not kept in memory: they may be long, and the next run may be an hour away.
-  if (update.outcome === 'completed' && leavesNothing(update)) lastPlain = end
+  if (update.outcome === 'completed' && hasNoData(update)) lastPlain = end
   return end
 }
 
@@ -51,7 +51,7 @@ let lastPlain: EndWithUpdate = {
  * The handler returned, and has begun nothing that is still running. Throws if the value
  * cannot be stored.
  */
-export function endOfReturn(run: RunParts, value: unknown, state: RunState): HandlerEnd {
+export function endOfReturn(run: RunInternals, value: unknown, state: RunState): HandlerEnd {
   if (isInstance(value, Error)) throw value
   return ended(updateOfReturn(run, value, state))
 }
@@ -61,21 +61,21 @@ export function endOfReturn(run: RunParts, value: unknown, state: RunState): Han
  * Waits for them. Rejects if the transaction failed or a job was refused.
  */
 export async function endOfReturnAfterWork(
-  run: RunParts,
+  run: RunInternals,
   value: unknown,
   state: RunState,
 ): Promise<HandlerEnd> {
   if (isInstance(value, Error)) throw value
   const { settlement } = run
   const { workflow } = state
-  if (workflow?.handlerEnded() === false) return ignored(state)
-  workflow?.mistakes.warn()
+  if (workflow?.handlerEnded() === false) return ignoreEnd(state)
+  workflow?.misuse.warn()
   // Steps and waits that are still open are ignored.
-  if (workflow !== undefined) await workflow.close(overError)
+  if (workflow !== undefined) await workflow.close(runEndedError)
   if (settlement.phase === 'open') await settlement.leftOpen()
   if (settlement.phase === 'settled') return SETTLED
-  await allSaved(state)
-  const followUps = await checkedFollowUps(state)
+  await awaitCheckpoints(state)
+  const followUps = await awaitFollowUps(state)
   const update =
     state.restart === undefined
       ? updateOfReturn(run, value, state)
@@ -87,12 +87,12 @@ export async function endOfReturnAfterWork(
 }
 
 /** The end of an abandoned handler decides nothing. With middleware this is the end of that, and is expected. */
-function ignored({ workflow, onAbandoned }: RunState): Promise<never> {
-  if (onAbandoned === undefined) workflow?.wentOn()
+function ignoreEnd({ workflow, onAbandoned }: RunState): Promise<never> {
+  if (onAbandoned === undefined) workflow?.onLateResume()
   return neverSettled()
 }
 
-function updateOfReturn(run: RunParts, value: unknown, state: RunState): JobUpdate {
+function updateOfReturn(run: RunInternals, value: unknown, state: RunState): JobUpdate {
   const { pausedUntil: until } = state
   return until === null
     ? afterReturn(run, run.services.storedValues.result(definitionOf(run.handled.kind), value, run))
@@ -101,19 +101,19 @@ function updateOfReturn(run: RunParts, value: unknown, state: RunState): JobUpda
 
 /** The handler threw. Steps that are running end first, and are recorded. */
 export function endOfThrow(
-  run: RunParts,
+  run: RunInternals,
   error: unknown,
   state: RunState | undefined,
 ): Promise<HandlerEnd> {
   const workflow = state?.workflow
   if (state === undefined || workflow === undefined) return endOfFailure(run, error, state)
-  if (!workflow.handlerEnded()) return ignored(state)
-  return workflow.recorder.quiet().then(() => endOfFailure(run, error, state))
+  if (!workflow.handlerEnded()) return ignoreEnd(state)
+  return workflow.recorder.drained().then(() => endOfFailure(run, error, state))
 }
 
 /** The run fails. Never rejects: if the error cannot be recorded, the run fails with the error about that. */
 export async function endOfFailure(
-  run: RunParts,
+  run: RunInternals,
   error: unknown,
   state: RunState | undefined,
 ): Promise<HandlerEnd> {
@@ -125,7 +125,7 @@ export async function endOfFailure(
 }
 
 async function afterRunningWork(
-  run: RunParts,
+  run: RunInternals,
   error: unknown,
   state: RunState | undefined,
 ): Promise<HandlerEnd> {
@@ -138,7 +138,7 @@ async function afterRunningWork(
   }
   // The lease has ended or is about to end. Recovery counts the failure.
   if (stop.reason instanceof LeaseLostError || isInstance(error, LeaseLostError)) return LOST
-  if (state !== undefined) await allSaved(state)
+  if (state !== undefined) await awaitCheckpoints(state)
   return ended(afterFailure(run, error, state))
 }
 
@@ -147,7 +147,7 @@ async function afterRunningWork(
  * record says so too.
  */
 export function afterFailure(
-  run: RunParts,
+  run: RunInternals,
   error: unknown,
   state: RunState | undefined,
 ): JobUpdate {
@@ -160,7 +160,11 @@ export function afterFailure(
   }
 }
 
-function updateOfFailure(run: RunParts, error: unknown, state: RunState | undefined): JobUpdate {
+function updateOfFailure(
+  run: RunInternals,
+  error: unknown,
+  state: RunState | undefined,
+): JobUpdate {
   if (isFinal(error)) return afterGiveUp(run, error)
   if (state?.workflow !== undefined && isRecorded(error)) {
     return { ...afterRecordedFailure(run, error), failures: run.row.failures + 1 }

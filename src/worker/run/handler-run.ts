@@ -6,31 +6,31 @@ import { callDeferred } from './deferred.ts'
 import { asFinal, enqueueError } from '../final-errors.ts'
 import { noteText, dueTimeOf, pausedValue } from './run.ts'
 import type { Run } from './run.ts'
-import { ONE_OF_BOTH, requestRestart, transact } from './run-endings.ts'
+import { PAUSE_OR_TRANSACTION, requestRestart, transact } from './run-endings.ts'
 import type { RunState } from './run-state.ts'
 import { stamped } from './stamped.ts'
 import type { Stamped } from './stamped.ts'
-import { callManyRequest, callRequest } from '../steps/calls.ts'
-import { receiveRequest } from '../steps/receive.ts'
-import { signalRequest, sleepRequest } from '../steps/sleeps-and-signals.ts'
-import { stepRequest, transactionRequest } from '../steps/steps.ts'
+import { prepareCallMany, prepareCall } from '../steps/calls.ts'
+import { prepareReceive } from '../steps/receive.ts'
+import { prepareWaitFor, prepareSleep } from '../steps/sleeps-and-signals.ts'
+import { prepareStep, prepareTransaction } from '../steps/steps.ts'
 import type { Abandonment } from '../steps/workflow-host.ts'
-import { mustBeUnsettled } from '../transaction/self-settlement.ts'
+import { assertUnsettled } from '../transaction/self-settlement.ts'
 import { onAbandoned } from './abandonment.ts'
 import type { Abandonable } from './abandonment.ts'
-import type { RunParts } from './run-parts.ts'
-import { neverSettled, withoutCrash } from './run-values.ts'
-import { askWorkflow, isAbandoned, mustEnqueueOutsideSteps } from './run-workflow.ts'
+import type { RunInternals } from './run-parts.ts'
+import { neverSettled, markAsHandled } from './run-values.ts'
+import { callWorkflow, isAbandoned, assertEnqueueOutsideSteps } from './run-workflow.ts'
 import type { MethodCall } from './run-workflow.ts'
 import { inScope, scopeFor } from '../../core/run-scope.ts'
 
-const DEFAULT_HISTORY = 100
-const MOST_HISTORY = 10_000
+const DEFAULT_HISTORY_LIMIT = 100
+const MAX_HISTORY_LIMIT = 10_000
 
 /** Calls the handler with its `run`. */
-export function callHandler(parts: RunParts, state: RunState, input: unknown): unknown {
-  const { handled } = parts
-  const run = new HandlerRun(parts, state)
+export function callHandler(internals: RunInternals, state: RunState, input: unknown): unknown {
+  const { handled } = internals
+  const run = new HandlerRun(internals, state)
   state.scope = scopeFor(handled.kind)
   if (state.scope === undefined) return handled.handler(input, run)
   return inScope(state.scope, handled.handler.bind(handled, input, run))
@@ -46,30 +46,30 @@ class HandlerRun implements Run, Stamped, Abandonable {
   readonly queue: string
   readonly number: number
   readonly failures: number
-  readonly #parts: RunParts
+  readonly #internals: RunInternals
   readonly #state: RunState
 
-  constructor(parts: RunParts, state: RunState) {
-    const { row } = parts
+  constructor(internals: RunInternals, state: RunState) {
+    const { row } = internals
     this.id = row.job_id
     this.kind = row.kind
     this.queue = row.queue
     this.number = row.run
     this.failures = row.failures
-    this.#parts = parts
+    this.#internals = internals
     this.#state = state
   }
 
   get [stamped](): string | null {
-    return this.#parts.row.options
+    return this.#internals.row.options
   }
 
   get signal(): AbortSignal {
-    return this.#parts.stop.signal
+    return this.#internals.stop.signal
   }
 
   get deadline(): Date | null {
-    const { deadline } = this.#parts
+    const { deadline } = this.#internals
     return deadline === null ? null : new Date(deadline)
   }
 
@@ -83,43 +83,43 @@ class HandlerRun implements Run, Stamped, Abandonable {
 
   get history(): Run['history'] {
     return async (options = {}) => {
-      const { limit = DEFAULT_HISTORY } = checkOptions('run.history()', options, ['limit'])
+      const { limit = DEFAULT_HISTORY_LIMIT } = checkOptions('run.history()', options, ['limit'])
       if (isAbandoned(this.#state)) return neverSettled()
-      return this.#beforeSuspension(this.#parts.services.history(this.id, checkedLimit(limit)))
+      return this.#delaySuspension(this.#internals.services.history(this.id, checkLimit(limit)))
     }
   }
 
   get note(): Run['note'] {
     return (text) => {
       const note = noteText(text)
-      this.#parts.remarks = { ...this.#parts.remarks, note }
+      this.#internals.remarks = { ...this.#internals.remarks, note }
     }
   }
 
   get attach(): Run['attach'] {
     return (json) => {
-      const attachment = this.#parts.services.storedValues.attachment(this.kind, json)
-      this.#parts.remarks = { ...this.#parts.remarks, attachment }
+      const attachment = this.#internals.services.storedValues.attachment(this.kind, json)
+      this.#internals.remarks = { ...this.#internals.remarks, attachment }
     }
   }
 
   get checkpoint(): Run['checkpoint'] {
     return () => {
       if (isAbandoned(this.#state)) return neverSettled()
-      mustBeUnsettled(this.#parts.settlement, 'checkpoint')
-      const saving = withoutCrash(checkpoint(this.#parts, this.#state))
+      assertUnsettled(this.#internals.settlement, 'checkpoint')
+      const saving = markAsHandled(checkpoint(this.#internals, this.#state))
       this.#state.lastSave = saving
-      return this.#beforeSuspension(saving)
+      return this.#delaySuspension(saving)
     }
   }
 
   get progress(): Run['progress'] {
     return (done, total) => {
-      this.#parts.services.progress(
+      this.#internals.services.progress(
         { id: this.id, run: this.number },
         {
-          done: checkedCount('done', done),
-          total: total === undefined ? null : checkedCount('total', total),
+          done: checkCount('done', done),
+          total: total === undefined ? null : checkCount('total', total),
         },
       )
     }
@@ -127,9 +127,10 @@ class HandlerRun implements Run, Stamped, Abandonable {
 
   get pause(): Run['pause'] {
     return (until) => {
-      const { settlement } = this.#parts
-      if (settlement.phase === 'open') throw new InvalidOptionError('pause', until, ONE_OF_BOTH)
-      mustBeUnsettled(settlement, 'pause')
+      const { settlement } = this.#internals
+      if (settlement.phase === 'open')
+        throw new InvalidOptionError('pause', until, PAUSE_OR_TRANSACTION)
+      assertUnsettled(settlement, 'pause')
       this.#state.restart = undefined
       const paused = dueTimeOf(until)
       // Throws here if the carry cannot be stored, so that the handler can catch it.
@@ -145,42 +146,42 @@ class HandlerRun implements Run, Stamped, Abandonable {
         const rule = 'run.restart() takes only the input. For a delay, await run.sleep() before it.'
         throw asFinal(new InvalidOptionError('options', options[0], rule))
       }
-      requestRestart(this.#parts, this.#state, input)
+      requestRestart(this.#internals, this.#state, input)
       return pausedValue()
     }
   }
 
   get enqueue(): Run['enqueue'] {
     return (kind: JobKind, input?: unknown, options: { readonly id?: unknown } = {}) => {
-      const { settlement, services } = this.#parts
+      const { settlement, services } = this.#internals
       if (isAbandoned(this.#state)) return neverSettled()
-      mustBeUnsettled(settlement, 'enqueue')
-      mustEnqueueOutsideSteps(this.#state)
+      assertUnsettled(settlement, 'enqueue')
+      assertEnqueueOutsideSteps(this.#state)
       const prepared = async (): Promise<NewJob> => services.prepareJob(kind, input, options)
-      const job = withoutCrash(
+      const job = markAsHandled(
         prepared().catch((error: unknown) => {
           throw enqueueError(error)
         }),
       )
       this.#state.addFollowUp(job)
-      return this.#beforeSuspension(withoutCrash(job.then(() => undefined)))
+      return this.#delaySuspension(markAsHandled(job.then(() => undefined)))
     }
   }
 
   get transaction(): Run['transaction'] {
-    return (...given: readonly unknown[]) => {
-      if (typeof given[0] === 'string') {
-        return this.#ask('transaction', (workflow) => transactionRequest(workflow, given))
+    return (...args: readonly unknown[]) => {
+      if (typeof args[0] === 'string') {
+        return this.#callWorkflow('transaction', (workflow) => prepareTransaction(workflow, args))
       }
       return isAbandoned(this.#state)
         ? neverSettled()
-        : typedAsCalled(transact(this.#parts, this.#state, given))
+        : castResult(transact(this.#internals, this.#state, args))
     }
   }
 
   get step(): Run['step'] {
-    return (...given: readonly unknown[]) =>
-      this.#ask('step', (workflow) => stepRequest(workflow, given))
+    return (...args: readonly unknown[]) =>
+      this.#callWorkflow('step', (workflow) => prepareStep(workflow, args))
   }
 
   get defer(): Run['defer'] {
@@ -188,31 +189,32 @@ class HandlerRun implements Run, Stamped, Abandonable {
       if (typeof fn !== 'function')
         throw new InvalidOptionError('fn', fn, 'pass a function to run.defer().')
       // A handler may go on after its run has ended.
-      if (this.#parts.isDecided) void callDeferred(this.#parts, [fn])
+      if (this.#internals.isDecided) void callDeferred(this.#internals, [fn])
       else (this.#state.deferred ??= []).push(fn)
     }
   }
 
   get sleep(): Run['sleep'] {
-    return (...given) => this.#ask('sleep', (workflow) => sleepRequest(workflow, given))
+    return (...args) => this.#callWorkflow('sleep', (workflow) => prepareSleep(workflow, args))
   }
 
   get waitFor(): Run['waitFor'] {
-    return (...given) => this.#ask('waitFor', (workflow) => signalRequest(workflow, given))
+    return (...args) => this.#callWorkflow('waitFor', (workflow) => prepareWaitFor(workflow, args))
   }
 
   get receive(): Run['receive'] {
     return (...args: readonly unknown[]) =>
-      this.#ask('receive', (workflow) => receiveRequest(workflow, args))
+      this.#callWorkflow('receive', (workflow) => prepareReceive(workflow, args))
   }
 
   get call(): Run['call'] {
-    return (kind, ...given) => this.#ask('call', (workflow) => callRequest(workflow, kind, given))
+    return (kind, ...args) =>
+      this.#callWorkflow('call', (workflow) => prepareCall(workflow, kind, args))
   }
 
   get callMany(): Run['callMany'] {
-    return (kind, ...given) =>
-      this.#ask('callMany', (workflow) => callManyRequest(workflow, kind, given))
+    return (kind, ...args) =>
+      this.#callWorkflow('callMany', (workflow) => prepareCallMany(workflow, kind, args))
   }
 
   [onAbandoned](listener: (why: Abandonment) => void): () => void {
@@ -222,12 +224,12 @@ class HandlerRun implements Run, Stamped, Abandonable {
     }
   }
 
-  #ask(method: string, request: MethodCall['request']): Promise<never> {
-    return typedAsCalled(askWorkflow(this.#parts, this.#state, { method, request }))
+  #callWorkflow(method: string, prepare: MethodCall['prepare']): Promise<never> {
+    return castResult(callWorkflow(this.#internals, this.#state, { method, prepare }))
   }
 
   /** A workflow is not suspended while its handler waits for this. */
-  #beforeSuspension<T>(work: Promise<T>): Promise<T> {
+  #delaySuspension<T>(work: Promise<T>): Promise<T> {
     this.#state.workflow?.recorder.hold(work)
     return work
   }
@@ -237,28 +239,28 @@ class HandlerRun implements Run, Stamped, Abandonable {
  * Writes the current carry, after all earlier checkpoints. Otherwise an earlier one could overwrite
  * it, because large carries use another connection and failed writes are repeated.
  */
-async function checkpoint({ id, run, services }: RunParts, state: RunState): Promise<void> {
+async function checkpoint({ id, run, services }: RunInternals, state: RunState): Promise<void> {
   const carry = state.carryText()
   await state.lastSave?.catch(() => undefined)
   if (carry === undefined || state.isSaved(carry)) return
   if (!(await services.saveCarry({ id, run }, carry))) throw new LeaseLostError(id, run)
-  state.savedCarry(carry)
+  state.markSaved(carry)
 }
 
-function checkedLimit(limit: unknown): number {
-  if (typeof limit === 'number' && Number.isInteger(limit) && limit <= MOST_HISTORY) {
+function checkLimit(limit: unknown): number {
+  if (typeof limit === 'number' && Number.isInteger(limit) && limit <= MAX_HISTORY_LIMIT) {
     return Math.max(0, limit)
   }
-  throw new InvalidOptionError('limit', limit, `pass a whole number up to ${MOST_HISTORY}.`)
+  throw new InvalidOptionError('limit', limit, `pass a whole number up to ${MAX_HISTORY_LIMIT}.`)
 }
 
-function checkedCount(option: string, value: unknown): number {
+function checkCount(option: string, value: unknown): number {
   if (typeof value === 'number' && Number.isFinite(value)) return value
   throw new InvalidOptionError(option, value, 'pass a finite number.')
 }
 
 /** Gives a result the type that the signature of its method promises. */
-function typedAsCalled(value: Promise<unknown>): Promise<never> {
+function castResult(value: Promise<unknown>): Promise<never> {
   // oxlint-disable-next-line typescript/no-unsafe-type-assertion -- the types are those of the call
   return value as Promise<never>
 }

@@ -12,28 +12,28 @@ import type { Warnings } from '../warnings.ts'
  * run begins. False: the database cannot be reached, so the job is put back. Rejects if the
  * database can be reached but cannot return them, since trying again would not help.
  */
-export type ReadTexts = (row: ClaimedRow) => Promise<boolean>
+export type ReadLargeValues = (row: ClaimedRow) => Promise<boolean>
 
 // How long to retry while the database cannot be reached.
-const RETRY_FOR = 10_000
+const RETRY_TIMEOUT_MS = 10_000
 
-export function createTextReader(executor: Executor, warn: Warnings['of']): ReadTexts {
+export function createLargeValueReader(executor: Executor, warn: Warnings['of']): ReadLargeValues {
   const { clock } = executor
   const lane = createLargeLane(executor, 'read')
-  const notRead = warn('a large input could not be read; its job goes back to its place')
+  const warnNotRead = warn('a large input could not be read; its job goes back to its place')
 
   return async (row) => {
-    const end = clock.now() + RETRY_FOR
+    const end = clock.now() + RETRY_TIMEOUT_MS
     try {
-      const [texts] = await withRetries({ clock, until: () => end, isTransient }, () =>
+      const [values] = await withRetries({ clock, until: () => end, isTransient }, () =>
         lane.run(claimedTexts, { id: row.job_id }),
       )
-      row.payload = texts?.payload ?? null
-      row.carry = texts?.carry ?? null
+      row.payload = values?.payload ?? null
+      row.carry = values?.carry ?? null
       return true
     } catch (error) {
       if (error instanceof DatabaseError && !isTransient(error)) throw error
-      notRead(error)
+      warnNotRead(error)
       return false
     }
   }

@@ -19,7 +19,7 @@ export interface ProgressOptions {
   readonly onFailure: (error: unknown) => void
 }
 
-const EVERY = 1_000
+const WRITE_INTERVAL_MS = 1_000
 
 export function createProgressWriter({
   worker,
@@ -46,7 +46,7 @@ export function createProgressWriter({
     report({ id, run }, { done, total }) {
       if (stopped) return
       latest.set(`${id} ${run}`, { id, run, done, ...(total === null ? {} : { total }) })
-      cancel ??= clock.after(EVERY, () => void write())
+      cancel ??= clock.after(WRITE_INTERVAL_MS, () => void write())
     },
     stop() {
       stopped = true

@@ -4,21 +4,22 @@ import { InvalidOptionError } from '../../errors.ts'
 import { definitionOf } from '../../jobs/define/definition.ts'
 import { encodeInput, parseInput } from '../../jobs/define/input.ts'
 import { afterReturn } from '../settle/outcome.ts'
-import { mustBeUnsettled } from '../transaction/self-settlement.ts'
+import { assertUnsettled } from '../transaction/self-settlement.ts'
 import type { SelfSettling } from '../transaction/settle-in-transaction.ts'
 import { asFinal, enqueueError } from '../final-errors.ts'
-import type { RunParts } from './run-parts.ts'
-import { checkedFollowUps } from './run-state.ts'
+import type { RunInternals } from './run-parts.ts'
+import { awaitFollowUps } from './run-state.ts'
 import type { RunState } from './run-state.ts'
-import { withoutCrash } from './run-values.ts'
+import { markAsHandled } from './run-values.ts'
 
 // The methods with which a handler decides how its run ends.
 
 /** `run.restart`. The end of the run reports an invalid input. */
-export function requestRestart(parts: RunParts, state: RunState, input: unknown): void {
-  const { settlement, handled, services } = parts
-  if (settlement.phase === 'open') throw new InvalidOptionError('restart', 'a call', ONE_OF_BOTH)
-  mustBeUnsettled(settlement, 'restart')
+export function requestRestart(internals: RunInternals, state: RunState, input: unknown): void {
+  const { settlement, handled, services } = internals
+  if (settlement.phase === 'open')
+    throw new InvalidOptionError('restart', 'a call', PAUSE_OR_TRANSACTION)
+  assertUnsettled(settlement, 'restart')
   const section = state.workflow === undefined ? null : sectionOf(state.workflow.scope)
   if (section !== null) {
     const rule = `it cannot be called inside ${section}. Return run.restart() from the handler.`
@@ -34,32 +35,38 @@ export function requestRestart(parts: RunParts, state: RunState, input: unknown)
       throw enqueueError(error)
     }
   }
-  state.restart = withoutCrash(encode())
+  state.restart = markAsHandled(encode())
 }
 
 /** `run.transaction` without a name. */
 export function transact(
-  parts: RunParts,
+  internals: RunInternals,
   state: RunState,
-  given: readonly unknown[],
+  args: readonly unknown[],
 ): Promise<unknown> {
   if (state.pausedUntil !== null || state.restart !== undefined) {
-    return Promise.reject(new InvalidOptionError('transaction', 'a run that paused', ONE_OF_BOTH))
+    return Promise.reject(
+      new InvalidOptionError('transaction', 'a run that paused', PAUSE_OR_TRANSACTION),
+    )
   }
   if (state.workflow !== undefined) {
     return Promise.reject(asFinal(new InvalidOptionError('transaction', 'no name', NEEDS_NAME)))
   }
-  return parts.settlement.begin(async (rollbackSignal) =>
-    parts.services.transact(selfSettling(parts, state, rollbackSignal), given),
+  return internals.settlement.begin(async (rollbackSignal) =>
+    internals.services.transact(createSelfSettling(internals, state, rollbackSignal), args),
   )
 }
 
 const NEEDS_NAME =
   "without a name it would end the job in the middle of a workflow. Make it a step: run.transaction('a name', fn)."
-export const ONE_OF_BOTH = 'a run can pause or use run.transaction(), but not both.'
+export const PAUSE_OR_TRANSACTION = 'a run can pause or use run.transaction(), but not both.'
 
-function selfSettling(parts: RunParts, state: RunState, rollbackSignal: AbortSignal): SelfSettling {
-  const { id, run, row, handled, services } = parts
+function createSelfSettling(
+  internals: RunInternals,
+  state: RunState,
+  rollbackSignal: AbortSignal,
+): SelfSettling {
+  const { id, run, row, handled, services } = internals
   const definition = definitionOf(handled.kind)
   return {
     id,
@@ -68,11 +75,14 @@ function selfSettling(parts: RunParts, state: RunState, rollbackSignal: AbortSig
     leaseMs: row.lease_ms,
     rollbackSignal,
     onSettling: () => {
-      parts.settling()
+      internals.settling()
     },
     async settlement(value) {
-      const update = afterReturn(parts, services.storedValues.result(definition, value, parts))
-      return { update, followUps: await checkedFollowUps(state) }
+      const update = afterReturn(
+        internals,
+        services.storedValues.result(definition, value, internals),
+      )
+      return { update, followUps: await awaitFollowUps(state) }
     },
   }
 }

@@ -4,7 +4,7 @@ import type { ClaimedRow } from '../claim/claim-statements.ts'
 import type { RunOfJob, Remarks } from '../settle/outcome.ts'
 import type { HandledKind } from '../handlers.ts'
 import type { StoredValues } from './stored-values.ts'
-import type { ReadTexts } from './left-out-texts.ts'
+import type { ReadLargeValues } from './left-out-texts.ts'
 import type { SelfSettlement } from '../transaction/self-settlement.ts'
 import type { UnreadableJobs } from '../unreadable/unreadable-jobs.ts'
 import type { LazyAbortController } from '../lazy-abort-controller.ts'
@@ -15,7 +15,7 @@ import type { RunTransaction } from '../transaction/settle-in-transaction.ts'
 /** What a run needs from its worker. */
 export interface RunServices extends WorkflowServices {
   readonly onDeferFailure: (kind: string, problem: unknown) => void
-  readonly readTexts: ReadTexts
+  readonly readTexts: ReadLargeValues
   readonly history: (id: string, limit: number) => Promise<readonly JournalEntry[]>
   /** False: the lease is lost, and nothing was written. */
   readonly saveCarry: (
@@ -27,14 +27,14 @@ export interface RunServices extends WorkflowServices {
     progress: Progress,
   ) => void
   /** Gets the arguments of `run.transaction`: `fn`, or a database and `fn`. */
-  readonly transact: (run: RunTransaction, given: readonly unknown[]) => Promise<unknown>
+  readonly transact: (run: RunTransaction, args: readonly unknown[]) => Promise<unknown>
   /** Decides about a job that this release cannot read. */
   readonly refused: UnreadableJobs['refused']
   readonly storedValues: StoredValues
 }
 
 /** A run, as the functions need it that stand behind the handler's `run`. */
-export interface RunParts extends RunOfJob {
+export interface RunInternals extends RunOfJob {
   readonly isDecided: boolean
   readonly row: ClaimedRow
   remarks: Remarks
@@ -43,7 +43,7 @@ export interface RunParts extends RunOfJob {
   readonly stop: LazyAbortController
   readonly deadline: number | null
   readonly services: RunServices
-  readonly beganAt: number
+  readonly startedAt: number
   readonly leaseEndsAt: number
   asWorkflow: WorkflowFacts | undefined
   /** Ends the run. Only the first call counts. */

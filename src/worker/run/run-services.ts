@@ -6,7 +6,7 @@ import { readJournal } from '../../jobs/inspect/inspect.ts'
 import { traceJobs } from '../../jobs/enqueue/traced-writes.ts'
 import { createStoredValues } from './stored-values.ts'
 import { saveCarry } from '../lease/lease-statements.ts'
-import { createTextReader } from './left-out-texts.ts'
+import { createLargeValueReader } from './left-out-texts.ts'
 import type { ProgressWriter } from './progress.ts'
 import { createUnreadableJobs } from '../unreadable/unreadable-jobs.ts'
 import type { RunServices } from './run-parts.ts'
@@ -29,7 +29,7 @@ export interface ServicesOptions {
 }
 
 // How long to retry a checkpoint while the database cannot be reached.
-const RETRY_FOR = 10_000
+const CHECKPOINT_RETRY_TIMEOUT_MS = 10_000
 
 /** What the runs of a worker need from it. */
 export function createRunServices(options: ServicesOptions): RunServices {
@@ -67,10 +67,10 @@ export function createRunServices(options: ServicesOptions): RunServices {
       executor.events.emitStepFailure(job)
       context.tracing?.stepFailed?.(job)
     },
-    readTexts: createTextReader(executor, warn),
+    readTexts: createLargeValueReader(executor, warn),
     history: (id, limit) => readJournal(read(), id, limit),
     async saveCarry({ id, run }, carry) {
-      const end = clock.now() + RETRY_FOR
+      const end = clock.now() + CHECKPOINT_RETRY_TIMEOUT_MS
       // Writing the same carry twice does no harm, so there is no check before a retry.
       const saved = await withRetries({ clock, until: () => end, isTransient: isOutage }, () =>
         (carry.length > LARGE ? largeCarries : carries).run(saveCarry, { id, run, worker, carry }),

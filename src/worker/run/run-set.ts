@@ -16,15 +16,15 @@ export function createRunSet(): RunSet {
   const runs: ActiveRun[] = []
   return {
     add(run) {
-      run.place = runs.length
+      run.index = runs.length
       runs.push(run)
     },
     remove(run) {
-      if (runs[run.place] !== run) return
+      if (runs[run.index] !== run) return
       const last = runs.pop()
       if (last === undefined || last === run) return
-      runs[run.place] = last
-      last.place = run.place
+      runs[run.index] = last
+      last.index = run.index
     },
     all: () => [...runs],
     get size() {

@@ -27,14 +27,14 @@ export function createRunStarter(origin: Origin, tracing: JobTracing | undefined
   /** Publishes the run as one operation on the diagnostics channel. */
   function startObserved(run: ActiveRun): void {
     const { id, run: number, kind, queue, worker } = run
-    const facts = { origin, id, run: number, kind, queue, worker }
+    const context = { origin, id, run: number, kind, queue, worker }
     const decided = new Promise<HandlerEnd>((resolve) => {
       observe(run, resolve)
     })
     void runChannel.tracePromise(() => {
-      run.begin(run.beganAt)
+      run.begin(run.startedAt)
       return decided
-    }, facts)
+    }, context)
   }
 
   /** Calls the handler in a span. */
@@ -46,7 +46,7 @@ export function createRunStarter(origin: Origin, tracing: JobTracing | undefined
     })
     span.within(() => {
       if (isObserved) startObserved(run)
-      else run.begin(run.beganAt)
+      else run.begin(run.startedAt)
     })
   }
 
@@ -56,7 +56,7 @@ export function createRunStarter(origin: Origin, tracing: JobTracing | undefined
       const resource = new AsyncResource('millrace.run')
       if (tracing !== undefined) resource.runInAsyncScope(startTraced, undefined, run, isObserved)
       else if (isObserved) resource.runInAsyncScope(startObserved, undefined, run)
-      else resource.runInAsyncScope(run.begin, run, run.beganAt)
+      else resource.runInAsyncScope(run.begin, run, run.startedAt)
     },
     ended: (run, end) => observers.get(run)?.(end),
   }

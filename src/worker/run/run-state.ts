@@ -30,7 +30,7 @@ export class RunState {
   /** The scope that the handler runs in, if it needs one. */
   scope: RunScope | undefined
   /** Tells middleware that the handler will not end. */
-  onAbandoned: ((why: Abandonment) => void) | undefined
+  onAbandoned: ((reason: Abandonment) => void) | undefined
   // Most runs enqueue no jobs, so the list is made for the first.
   #followUps: Promise<NewJob>[] | undefined
   /** The stored carry, as JSON. Null: the kind has no carry. */
@@ -70,7 +70,7 @@ export class RunState {
   }
 
   /** To be called when this carry has been stored. */
-  savedCarry(text: string): void {
+  markSaved(text: string): void {
     this.#saved = text
   }
 }
@@ -92,7 +92,7 @@ export function createRunState(
  * All jobs to enqueue, once they are validated, even those that are added meanwhile. Rejects if one
  * is invalid, also if the handler did not await that `run.enqueue`.
  */
-export async function checkedFollowUps(state: RunState): Promise<readonly NewJob[]> {
+export async function awaitFollowUps(state: RunState): Promise<readonly NewJob[]> {
   if (state.followUps.length === 0) return []
   for (;;) {
     const jobs = await Promise.all(state.followUps)
@@ -104,7 +104,7 @@ export async function checkedFollowUps(state: RunState): Promise<readonly NewJob
  * Waits for checkpoints that the handler did not await, since they must be written before the
  * settlement. It does not matter here whether they fail.
  */
-export async function allSaved({ lastSave }: RunState): Promise<void> {
+export async function awaitCheckpoints({ lastSave }: RunState): Promise<void> {
   await lastSave?.catch(() => undefined)
 }
 
@@ -115,7 +115,7 @@ function carryText(carry: unknown): string {
   try {
     return encodeJson(carry)
   } catch (cause) {
-    const why = cause instanceof Error ? cause.message : String(cause)
-    throw asFinal(new UnstorableCarryError(`the carry cannot be stored: ${why}`, { cause }))
+    const reason = cause instanceof Error ? cause.message : String(cause)
+    throw asFinal(new UnstorableCarryError(`the carry cannot be stored: ${reason}`, { cause }))
   }
 }

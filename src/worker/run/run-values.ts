@@ -37,7 +37,7 @@ export function neverSettled(): Promise<never> {
  * Keeps the process alive if the handler does not await this promise and it rejects. The end of the
  * run deals with it.
  */
-export function withoutCrash<T>(promise: Promise<T>): Promise<T> {
+export function markAsHandled<T>(promise: Promise<T>): Promise<T> {
   promise.catch(() => undefined)
   return promise
 }

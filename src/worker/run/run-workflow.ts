@@ -1,15 +1,15 @@
 import { closeScope, LOCK_SECTION, sectionOf } from '../../core/run-scope.ts'
 import { InvalidOptionError } from '../../errors.ts'
 import { afterPause } from '../settle/outcome.ts'
-import { CONFIRM_AFTER } from '../steps/late-handlers.ts'
+import { CONFIRM_DELAY_MS } from '../steps/late-handlers.ts'
 import type { Abandonment, WorkflowHost } from '../steps/workflow-host.ts'
 import { Workflow } from '../steps/workflow.ts'
-import type { Request } from '../steps/workflow.ts'
-import { mustBeUnsettled, overError } from '../transaction/self-settlement.ts'
+import type { StepCall } from '../steps/workflow.ts'
+import { assertUnsettled, runEndedError } from '../transaction/self-settlement.ts'
 import { asFinal, enqueueError } from '../final-errors.ts'
 import { ended, endOfFailure } from './handler-end.ts'
-import type { HandlerEnd, RunParts } from './run-parts.ts'
-import { allSaved } from './run-state.ts'
+import type { HandlerEnd, RunInternals } from './run-parts.ts'
+import { awaitCheckpoints } from './run-state.ts'
 import type { RunState } from './run-state.ts'
 import { neverSettled } from './run-values.ts'
 
@@ -17,18 +17,18 @@ import { neverSettled } from './run-values.ts'
 export interface MethodCall {
   readonly method: string
   /** Checks the arguments. */
-  readonly request: (workflow: Workflow) => Request
+  readonly prepare: (workflow: Workflow) => StepCall
 }
 
 /** Whether the caller is a handler that was abandoned. Then its call gets no answer. */
 export function isAbandoned({ workflow }: RunState): boolean {
   if (workflow?.ignoresCaller() !== true) return false
-  workflow.wentOn()
+  workflow.onLateResume()
   return true
 }
 
 /** Throws inside a step. A wait would drop the job, and no later run would enqueue it again. */
-export function mustEnqueueOutsideSteps({ workflow }: RunState): void {
+export function assertEnqueueOutsideSteps({ workflow }: RunState): void {
   const section = workflow === undefined ? null : sectionOf(workflow.scope)
   if (section === null || section === LOCK_SECTION) return
   const rule = `run.enqueue() writes its job when the handler returns, and later runs leave out ${section}. Use run.transaction('a name', (tx) => tx.enqueue(…)), or move the call after ${section}.`
@@ -36,24 +36,24 @@ export function mustEnqueueOutsideSteps({ workflow }: RunState): void {
 }
 
 /** Runs a workflow method. The first one makes the run a workflow; other runs pay nothing for them. */
-export function askWorkflow(
-  run: RunParts,
+export function callWorkflow(
+  run: RunInternals,
   state: RunState,
-  { method, request }: MethodCall,
+  { method, prepare }: MethodCall,
 ): Promise<unknown> {
   if (isAbandoned(state)) return neverSettled()
   try {
-    mustBeUnsettled(run.settlement, method)
+    assertUnsettled(run.settlement, method)
     if (run.settlement.phase === 'open')
       throw new InvalidOptionError(method, 'a call', IN_TRANSACTION)
-    state.workflow ??= new Workflow(hostOf(run, state), state.scope)
+    state.workflow ??= new Workflow(createHost(run, state), state.scope)
     run.asWorkflow = state.workflow.recorder
-    return state.workflow.ask(request(state.workflow))
+    return state.workflow.replayOrRun(prepare(state.workflow))
   } catch (error) {
-    const refused = Promise.reject(enqueueError(error))
+    const rejection = Promise.reject(enqueueError(error))
     // The handler may await it later, or be abandoned before.
-    refused.catch(() => undefined)
-    return refused
+    rejection.catch(() => undefined)
+    return rejection
   }
 }
 
@@ -61,22 +61,22 @@ const IN_TRANSACTION =
   'a workflow method cannot be used inside run.transaction(). Give the transaction a name, and move the call after it.'
 
 /** To be called when a run is decided that has a scope, or is a workflow. */
-export function closeRun(run: RunParts, state: RunState, end: HandlerEnd): void {
-  void state.workflow?.close(overError)
+export function closeRun(run: RunInternals, state: RunState, end: HandlerEnd): void {
+  void state.workflow?.close(runEndedError)
   const outcome = end.type === 'update' ? end.update.outcome : end.type
-  closeScope(run.handled.kind, RETURNED.has(outcome))
+  closeScope(run.handled.kind, RETURN_OUTCOMES.has(outcome))
 }
 
-const RETURNED: ReadonlySet<string> = new Set(['completed', 'paused', 'settled'])
+const RETURN_OUTCOMES: ReadonlySet<string> = new Set(['completed', 'paused', 'settled'])
 
-function hostOf(run: RunParts, state: RunState): WorkflowHost {
-  const { id, handled, policy, beganAt, stop, services, row } = run
+function createHost(run: RunInternals, state: RunState): WorkflowHost {
+  const { id, handled, policy, startedAt, stop, services, row } = run
   return {
     id,
     run: run.run,
     handled,
     policy,
-    beganAt,
+    startedAt,
     stop,
     services,
     leaseMs: row.lease_ms,
@@ -89,33 +89,33 @@ function hostOf(run: RunParts, state: RunState): WorkflowHost {
       return run.leaseEndsAt
     },
     onStepFailure: () => services.countStepFailure?.({ id, kind: row.kind, queue: row.queue }),
-    abandon(why) {
-      state.onAbandoned?.(why)
+    abandon(abandonment) {
+      state.onAbandoned?.(abandonment)
       // A timeout or a shutdown came first, and has decided how the run ends.
       if (run.settlement.isOver) return
-      void endOfAbandoned(run, why, state).then((end) => run.decide(end))
+      void endOfAbandoned(run, abandonment, state).then((end) => run.decide(end))
     },
   }
 }
 
 /** Never rejects. A suspended run enqueues no jobs, since the next run asks for them again. */
 async function endOfAbandoned(
-  run: RunParts,
-  why: Abandonment,
+  run: RunInternals,
+  abandonment: Abandonment,
   state: RunState,
 ): Promise<HandlerEnd> {
-  run.remarks = { note: why.note, ...run.remarks }
-  if (why.type === 'failed') return endOfFailure(run, why.error, state)
-  await allSaved(state)
+  run.remarks = { note: abandonment.note, ...run.remarks }
+  if (abandonment.type === 'failed') return endOfFailure(run, abandonment.error, state)
+  await awaitCheckpoints(state)
   try {
-    const until = why.until === null ? null : { due_ms: why.until }
+    const until = abandonment.until === null ? null : { due_ms: abandonment.until }
     const paused = afterPause(run, { until, carry: state.changedCarry() })
     return ended({
       ...paused,
-      reason: why.failures === undefined ? 'suspend' : 'retry',
-      failures: why.failures ?? 0,
-      ...(why.failures === undefined &&
-        state.workflow?.needsConfirmation === true && { check_ms: CONFIRM_AFTER }),
+      reason: abandonment.failures === undefined ? 'suspend' : 'retry',
+      failures: abandonment.failures ?? 0,
+      ...(abandonment.failures === undefined &&
+        state.workflow?.needsConfirmation === true && { check_ms: CONFIRM_DELAY_MS }),
     })
   } catch (unstorableCarry) {
     return endOfFailure(run, unstorableCarry, state)

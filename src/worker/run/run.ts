@@ -153,16 +153,16 @@ export interface Run<K extends JobKind = JobKind> extends WorkflowRun<K> {
   ): Promise<T>
 }
 
-export const NOTE_BYTES = 8_192
+export const MAX_NOTE_BYTES = 8_192
 
 /**
  * The text to store for a note of any type: cut, and without characters that PostgreSQL refuses.
  */
 export function noteText(text: unknown): string {
-  return storableText(asText(text), NOTE_BYTES).text
+  return storableText(safeString(text), MAX_NOTE_BYTES).text
 }
 
-function asText(value: unknown): string {
+function safeString(value: unknown): string {
   try {
     return String(value)
   } catch {
@@ -172,8 +172,8 @@ function asText(value: unknown): string {
 
 /** When a paused job is due. Throws `InvalidOptionError`. */
 export function dueTimeOf(until: unknown): DueTime {
-  const given = checkOptions('run.pause()', until, ['for', 'until'])
-  const { for: duration, until: date } = given
+  const options = checkOptions('run.pause()', until, ['for', 'until'])
+  const { for: duration, until: date } = options
   if ((duration === undefined) === (date === undefined)) {
     throw new InvalidOptionError('pause', until, 'give one of for and until')
   }

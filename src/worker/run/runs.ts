@@ -42,7 +42,7 @@ export interface Runs {
    * Puts back those waiting jobs for which this is true, for example because their
    * queue was paused.
    */
-  sendBack(concerns: (run: { readonly queue: string }) => boolean): void
+  sendBack(matches: (run: { readonly queue: string }) => boolean): void
   /**
    * To be called when the worker stops. Puts back waiting jobs, and tells the running ones.
    */
@@ -79,14 +79,23 @@ export function createRuns(options: RunsOptions): Runs {
   const { worker, executor, setup, services, slots, wakeup, tracked, leases, settler } = options
   const { clock, events } = executor
   const { kinds, concurrency, failures } = setup
-  const onRefused = settler.refused
-  const context = { worker, clock, services, failures, onAborted, onEnd, onWritten, onRefused }
+  const onWriteError = settler.onWriteError
+  const context = {
+    worker,
+    clock,
+    services,
+    failures,
+    onAborted,
+    onEnd,
+    onWritten,
+    onRefused: onWriteError,
+  }
   const unrecordedRuns = createUnrecordedRuns(worker, executor)
   const active = createRunSet()
   const starter = createRunStarter(executor.origin, options.tracing)
   const stalls = createStallMonitor({ clock, active, onStall: options.stallReports.report })
-  const tickBudget = createTickBudget({ concurrency, onNextTick: beginWaiting })
-  let isBeginning = false
+  const tickBudget = createTickBudget({ concurrency, onNextTick: startWaiting })
+  let isStarting = false
   // When the last run ended. The next one can begin at that time, without another
   // look at the clock.
   let endedAt = 0
@@ -97,11 +106,11 @@ export function createRuns(options: RunsOptions): Runs {
   const waiting = createCappedRuns<ActiveRun>({
     clock,
     slots,
-    mayWait: (run) => !isLastChance(run.row),
+    canWait: (run) => !isLastChance(run.row),
     onParked: wakeup.slotFreed,
     onLeft(run, isLost) {
       tracked.remove(run)
-      giveSlot(run)
+      releaseSlot(run)
       if (isLost) unrecordedRuns.report(run)
       else handBack(run.row)
     },
@@ -118,21 +127,21 @@ export function createRuns(options: RunsOptions): Runs {
       // Some jobs may have been claimed before the worker learned that their queue is paused.
       if (isWindingDown || isTooLate || handled === undefined || options.isPaused(row.queue)) {
         if (!tracked.has(row.job_id, row.run)) handBack(row)
-        giveSlot(row)
+        releaseSlot(row)
         continue
       }
       const run = makeRun(row, handled, context)
       // After a failover that lost the claim, a job may be claimed again with the same run number
       // while its first run is still here.
       if (tracked.add(run)) claimed.push(run)
-      else giveSlot(row)
+      else releaseSlot(row)
     }
     watchLeases(claimed)
-    putInLine(claimed)
-    beginWaiting()
+    addToWaiting(claimed)
+    startWaiting()
   }
 
-  function giveSlot({ kind, queue }: Pick<ActiveRun, 'kind' | 'queue'>): void {
+  function releaseSlot({ kind, queue }: Pick<ActiveRun, 'kind' | 'queue'>): void {
     slots.give(kind, queue)
     wakeup.slotFreed()
   }
@@ -149,12 +158,12 @@ export function createRuns(options: RunsOptions): Runs {
    * A job that one crash would end must not wait for a slot. It was claimed for a free one, but the turns
    * of queues may have moved it back. If another job has taken that slot meanwhile, it is returned.
    */
-  function putInLine(claimed: readonly ActiveRun[]): void {
+  function addToWaiting(claimed: readonly ActiveRun[]): void {
     const idle = Math.max(0, concurrency - active.size - waiting.size)
     const isInOrder = claimed.every((run, index) => index < idle || !isLastChance(run.row))
     const first = isInOrder ? [] : claimed.filter((run) => isLastChance(run.row))
-    for (const run of first) waiting.hold(run)
-    for (const run of claimed) if (!run.isWaiting) waiting.hold(run)
+    for (const run of first) waiting.add(run)
+    for (const run of claimed) if (!run.isWaiting) waiting.add(run)
     for (const run of first.slice(idle)) waiting.drop(run, false)
   }
 
@@ -162,42 +171,42 @@ export function createRuns(options: RunsOptions): Runs {
     waiting.drop(run, reason instanceof LeaseLostError)
   }
 
-  function beginWaiting(): void {
+  function startWaiting(): void {
     // A handler that returns without waiting ends inside of this loop, and its end calls this
     // function again.
-    if (isBeginning || !mayBegin()) return
-    isBeginning = true
+    if (isStarting || !canStart()) return
+    isStarting = true
     try {
       // The end of one run starts the next one, which must not inherit the
       // AsyncLocalStorage of the first.
-      runDetached(beginAll)
+      runDetached(startAll)
     } finally {
-      isBeginning = false
+      isStarting = false
     }
   }
 
-  function beginAll(): void {
+  function startAll(): void {
     // Looked up once for all runs that begin now.
     const isObserved = isTraced(runChannel)
     let now = clock.now()
-    while (mayBegin()) {
+    while (canStart()) {
       const run = waiting.next(now)
       if (run === undefined) continue
-      begin(run, now, isObserved)
+      start(run, now, isObserved)
       now = run.isEnded ? endedAt : clock.now()
     }
   }
 
-  function mayBegin(): boolean {
-    return waiting.size > 0 && active.size < concurrency && tickBudget.mayBegin
+  function canStart(): boolean {
+    return waiting.size > 0 && active.size < concurrency && tickBudget.canStart
   }
 
-  function begin(run: ActiveRun, now: number, isObserved: boolean): void {
+  function start(run: ActiveRun, now: number, isObserved: boolean): void {
     active.add(run)
     options.cancels.noticed(run)
-    run.beganAt = now
+    run.startedAt = now
     events.emit('started', run)
-    tickBudget.began(now)
+    tickBudget.started(now)
     unwritten += 1
     options.prefetch.rate.began(now)
     for (const { rate } of slots.caps.of(run)) rate.began(now)
@@ -210,12 +219,12 @@ export function createRuns(options: RunsOptions): Runs {
     options.prefetch.rate.ended(endedAt)
     for (const { rate } of slots.caps.of(run)) rate.ended(endedAt)
     run.isEnded = true
-    run.ranMs = Math.round(endedAt - run.beganAt)
+    run.ranMs = Math.round(endedAt - run.startedAt)
     active.remove(run)
     stalls.ended(run, endedAt)
     starter.ended(run, end)
     slots.give(run.kind, run.queue)
-    beginWaiting()
+    startWaiting()
     wakeup.slotFreed()
     if (end.type === 'update') settler.write(run)
     else onWritten(run, end.type === 'settled')

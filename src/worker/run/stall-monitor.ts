@@ -23,7 +23,7 @@ export interface StallMonitorOptions {
 }
 
 // In milliseconds. A stall is measured too short by up to this much.
-const INTERVAL = 100
+const CHECK_INTERVAL_MS = 100
 
 export function createStallMonitor({ clock, active, onStall }: StallMonitorOptions): StallMonitor {
   let cancelTimer: (() => void) | undefined
@@ -33,8 +33,8 @@ export function createStallMonitor({ clock, active, onStall }: StallMonitorOptio
   let endedLate: ActiveRun[] = []
 
   function schedule(): void {
-    due = { now: clock.now() + INTERVAL, elapsed: clock.elapsed() + INTERVAL }
-    cancelTimer = clock.after(INTERVAL, check)
+    due = { now: clock.now() + CHECK_INTERVAL_MS, elapsed: clock.elapsed() + CHECK_INTERVAL_MS }
+    cancelTimer = clock.after(CHECK_INTERVAL_MS, check)
   }
 
   function stop(): void {
@@ -44,11 +44,11 @@ export function createStallMonitor({ clock, active, onStall }: StallMonitorOptio
     const lateMs = Math.round(clock.elapsed() - due.elapsed)
     const ended = endedLate
     endedLate = []
-    if (lateMs < INTERVAL) return
+    if (lateMs < CHECK_INTERVAL_MS) return
     // Runs that started after the stall have nothing to do with it.
-    const latestStart = clock.now() - INTERVAL / 2
-    const runs = [...ended, ...active.all()].filter(({ beganAt }) => beganAt < latestStart)
-    if (runs.some(({ leaseMs }) => lateMs + INTERVAL >= leaseMs / 3)) onStall(lateMs, runs)
+    const latestStart = clock.now() - CHECK_INTERVAL_MS / 2
+    const runs = [...ended, ...active.all()].filter(({ startedAt }) => startedAt < latestStart)
+    if (runs.some(({ leaseMs }) => lateMs + CHECK_INTERVAL_MS >= leaseMs / 3)) onStall(lateMs, runs)
   }
 
   function check(): void {

@@ -1,7 +1,7 @@
 import { decodeJson, encodeJson, UnencodableError } from '../../core/json.ts'
 import { recordError } from '../../core/recorded-error.ts'
 import { byteLength, storableText } from '../../core/text.ts'
-import { NOTE_BYTES } from './run.ts'
+import { MAX_NOTE_BYTES } from './run.ts'
 import type { Remarks } from '../settle/outcome.ts'
 import { forEachKind } from '../warnings.ts'
 import type { Warnings } from '../warnings.ts'
@@ -17,11 +17,11 @@ export interface StoredValues {
    * The result as JSON. Undefined: the kind has no result, or it cannot be stored. In the latter
    * case `run` gets a note.
    */
-  result(definition: ResultOf, value: unknown, run: Remarked): string | undefined
+  result(definition: ResultSettings, value: unknown, run: Remarked): string | undefined
   attachment(kind: string, value: unknown): string
 }
 
-interface ResultOf {
+interface ResultSettings {
   readonly name: string
   readonly keepsResult: boolean
 }
@@ -32,12 +32,12 @@ export interface Remarked {
 }
 
 // In UTF-16 units. With more the server is busy for about a minute.
-const LONGEST_TEXT = 100_000_000
-const WHY_BYTES = 1_000
-const LONGEST_PATH = 500
+const MAX_JSON_LENGTH = 100_000_000
+const MAX_REASON_BYTES = 1_000
+const MAX_PATH_LENGTH = 500
 
 export function createStoredValues(warn: Warnings['of']): StoredValues {
-  const warnOf = forEachKind((kind) =>
+  const warnForKind = forEachKind((kind) =>
     warn(
       `a run of kind "${kind}" has a result or an attachment that is not plain JSON; it is stored as JSON.stringify writes it, or not at all`,
       Number.POSITIVE_INFINITY,
@@ -48,21 +48,23 @@ export function createStoredValues(warn: Warnings['of']): StoredValues {
     result({ name, keepsResult }, value, run) {
       if (!keepsResult) return undefined
       try {
-        return fitting(encodeJson(value))
+        return checkLength(encodeJson(value))
       } catch (problem) {
-        warnOf(name, problem)
-        const text = writtenAnyway(value, problem)
-        if (text === undefined) run.remarks = noting(run.remarks, notStored('the result', problem))
+        warnForKind(name, problem)
+        const text = stringifyLossy(value, problem)
+        if (text === undefined)
+          run.remarks = appendNote(run.remarks, notStoredMessage('the result', problem))
         return text
       }
     },
     attachment(kind, value) {
       try {
-        return fitting(encodeJson(value))
+        return checkLength(encodeJson(value))
       } catch (problem) {
-        warnOf(kind, problem)
+        warnForKind(kind, problem)
         return (
-          writtenAnyway(value, problem) ?? JSON.stringify(notStored('this attachment', problem))
+          stringifyLossy(value, problem) ??
+          JSON.stringify(notStoredMessage('this attachment', problem))
         )
       }
     },
@@ -73,34 +75,34 @@ export function createStoredValues(warn: Warnings['of']): StoredValues {
  * The value as `JSON.stringify` writes it. Undefined: it cannot, or the server could not
  * read the text.
  */
-function writtenAnyway(value: unknown, problem: unknown): string | undefined {
+function stringifyLossy(value: unknown, problem: unknown): string | undefined {
   if (problem instanceof RangeError) return undefined
   try {
     const text: string | undefined = JSON.stringify(value)
     // The decoded text has only JSON values, but may be nested too deeply for the server.
-    return text === undefined ? undefined : fitting(encodeJson(decodeJson(text)))
+    return text === undefined ? undefined : checkLength(encodeJson(decodeJson(text)))
   } catch {
     return undefined
   }
 }
 
-function fitting(text: string): string {
-  if (text.length <= LONGEST_TEXT) return text
+function checkLength(text: string): string {
+  if (text.length <= MAX_JSON_LENGTH) return text
   throw new RangeError(
-    `${text.length} characters are more than ${LONGEST_TEXT}. Store it elsewhere`,
+    `${text.length} characters are more than ${MAX_JSON_LENGTH}. Store it elsewhere`,
   )
 }
 
-function notStored(what: string, problem: unknown): string {
-  const isDeep = problem instanceof UnencodableError && problem.path.length > LONGEST_PATH
-  const why = isDeep ? problem.reason : recordError(problem).message
-  return storableText(`${what} is not stored: ${why}`, WHY_BYTES).text
+function notStoredMessage(what: string, problem: unknown): string {
+  const isDeep = problem instanceof UnencodableError && problem.path.length > MAX_PATH_LENGTH
+  const reason = isDeep ? problem.reason : recordError(problem).message
+  return storableText(`${what} is not stored: ${reason}`, MAX_REASON_BYTES).text
 }
 
 /** Appends a reason to the handler's own note, which is cut if both are too long. */
-function noting(remarks: Remarks, why: string): Remarks {
+function appendNote(remarks: Remarks, reason: string): Remarks {
   const { note } = remarks
-  if (note === undefined) return { ...remarks, note: why }
-  const room = NOTE_BYTES - byteLength(why) - 1
-  return { ...remarks, note: `${storableText(note, room).text}\n${why}` }
+  if (note === undefined) return { ...remarks, note: reason }
+  const maxBytes = MAX_NOTE_BYTES - byteLength(reason) - 1
+  return { ...remarks, note: `${storableText(note, maxBytes).text}\n${reason}` }
 }

@@ -6,9 +6,9 @@ import { setImmediate } from 'node:timers'
  * short runs that were claimed together then end together, and are settled by one statement.
  */
 export interface TickBudget {
-  readonly mayBegin: boolean
+  readonly canStart: boolean
   /** To be called for each run that begins, with the time. */
-  began(at: number): void
+  started(at: number): void
 }
 
 export interface TickBudgetOptions {
@@ -18,28 +18,28 @@ export interface TickBudgetOptions {
 }
 
 // In milliseconds. Once a tick has taken this long, the number of slots is the limit.
-const LONG_TICK = 5
+const LONG_TICK_MS = 5
 
 export function createTickBudget({ concurrency, onNextTick }: TickBudgetOptions): TickBudget {
-  let begun = 0
+  let startCount = 0
   let firstAt = 0
   let lastAt = 0
 
   function nextTick(): void {
-    begun = 0
+    startCount = 0
     onNextTick()
   }
 
   return {
-    get mayBegin() {
-      return begun < concurrency || lastAt - firstAt < LONG_TICK
+    get canStart() {
+      return startCount < concurrency || lastAt - firstAt < LONG_TICK_MS
     },
-    began(at) {
-      if (begun === 0) {
+    started(at) {
+      if (startCount === 0) {
         firstAt = at
         setImmediate(nextTick)
       }
-      begun += 1
+      startCount += 1
       lastAt = at
     },
   }

@@ -31,10 +31,13 @@ export function tracedEnd(run: ActiveRun, end: HandlerEnd): TracedEnd {
     return { outcome: 'cancelled', error: null }
   }
   if (outcome === 'stale-recovered') return { outcome: 'lost', error: null }
-  return { outcome, error: error === undefined || outcome === 'released' ? null : recorded(error) }
+  return {
+    outcome,
+    error: error === undefined || outcome === 'released' ? null : decodeError(error),
+  }
 }
 
-function recorded(error: string): RecordedError {
+function decodeError(error: string): RecordedError {
   // oxlint-disable-next-line typescript/no-unsafe-type-assertion -- the settlement has just encoded it
   return decodeJson(error) as RecordedError
 }

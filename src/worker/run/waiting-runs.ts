@@ -8,7 +8,7 @@ import type { TrackedRun } from '../lease/tracked-runs.ts'
  * another worker can have the job.
  */
 export interface WaitingRuns<Run extends WaitingRun> {
-  hold(run: Run): void
+  add(run: Run): void
   /** The next run that may begin. Undefined: there is none. */
   next(now: number): Run | undefined
   /** Puts back the runs for which this is true. */
@@ -33,9 +33,9 @@ export interface WaitingRunsOptions<Run extends WaitingRun> {
 }
 
 // In milliseconds. Much more than the prefetch expects: the runs before it took longer than usual.
-const LONGEST_WAIT = 500
+const MAX_WAIT_MS = 500
 // A run may begin only while this share of its lease is left.
-const SHARE_OF_LEASE = 0.25
+const MIN_LEASE_FRACTION = 0.25
 
 export function createWaitingRuns<Run extends WaitingRun>(
   options: WaitingRunsOptions<Run>,
@@ -73,13 +73,13 @@ export function createWaitingRuns<Run extends WaitingRun>(
     while (front < waiting.length) {
       const run = waiting[front]
       front += 1
-      if (front * 2 >= waiting.length) cut()
+      if (front * 2 >= waiting.length) compact()
       if (run?.isWaiting === true) return run
     }
     return undefined
   }
 
-  function cut(): void {
+  function compact(): void {
     waiting = waiting.slice(front)
     swept = Math.max(0, swept - front)
     front = 0
@@ -98,7 +98,7 @@ export function createWaitingRuns<Run extends WaitingRun>(
   function sweepLater(): void {
     if (size === 0 || cancelSweep !== undefined) return
     swept = waiting.length
-    cancelSweep = clock.after(LONGEST_WAIT, sweep)
+    cancelSweep = clock.after(MAX_WAIT_MS, sweep)
   }
 
   function endSweep(): void {
@@ -107,7 +107,7 @@ export function createWaitingRuns<Run extends WaitingRun>(
   }
 
   return {
-    hold(run) {
+    add(run) {
       run.isWaiting = true
       waiting.push(run)
       size += 1
@@ -140,5 +140,5 @@ export function createWaitingRuns<Run extends WaitingRun>(
 
 /** Whether a run that begins now can expect to end within its lease, or to renew it. */
 export function hasTimeLeft(leftMs: number, leaseMs: number): boolean {
-  return leftMs > leaseMs * SHARE_OF_LEASE
+  return leftMs > leaseMs * MIN_LEASE_FRACTION
 }

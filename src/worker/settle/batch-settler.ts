@@ -9,7 +9,7 @@ import { withRetries } from '../../database/connections/with-retries.ts'
 import { DatabaseError } from '../../errors.ts'
 import { completeAlikeRuns, completeRuns } from './complete-statements.ts'
 import { settledRuns, settleRuns } from './settle-statements.ts'
-import type { MovedRow, SettledAnswer, SettledRow } from './settle-statements.ts'
+import type { MovedRow, SettleResult, SettledRow } from './settle-statements.ts'
 import {
   bytesOf,
   followUpRows,
@@ -70,51 +70,51 @@ export function createBatchSettler(options: BatchSettlerOptions): BatchSettler {
     settlements: readonly Settlement[],
     lane: WritingLane,
   ): Promise<readonly boolean[]> {
-    let left = settlements
+    let remaining = settlements
     const leaseEndsAt = (): number => Math.max(...settlements.map((each) => each.leaseEndsAt))
     const until = options.isAwaited === true ? leaseEndsAt : whileHeld(leaseEndsAt)
 
     function record(rows: readonly MovedRow[]): void {
-      left = notNamedBy(rows, left)
+      remaining = withoutRows(rows, remaining)
     }
 
     const { signal, onFailure } = options
     await withRetries(
       { clock, until, isTransient: createTransientCheck(), signal, onFailure },
       async (isUncertain) => {
-        if (isUncertain) record(await lookUp(left, lane))
-        if (left.length === 0) return
-        const [answer] = await write(left, lane)
-        const settled = settledRows(answer, left)
+        if (isUncertain) record(await lookUp(remaining, lane))
+        if (remaining.length === 0) return
+        const [result] = await write(remaining, lane)
+        const settled = settledRows(result, remaining)
         record(settled)
         options.onSettled?.(settled)
         emitSettled(options.events, settled)
         emitFollowUps(options.events, settlements, settled)
         // An earlier try may still have been running at the first look. This write waited for its
         // locks, so it has ended by now: look again.
-        if (isUncertain && left.length > 0) record(await lookUp(left, lane))
+        if (isUncertain && remaining.length > 0) record(await lookUp(remaining, lane))
       },
     )
-    return appliedBut(left, settlements)
+    return appliedFlags(remaining, settlements)
   }
 
   async function write(
-    some: readonly Settlement[],
+    batch: readonly Settlement[],
     lane: WritingLane,
-  ): Promise<readonly SettledAnswer[]> {
-    const arePlain = some.every(isPlain)
-    const same = arePlain ? sameCompletions(some) : null
+  ): Promise<readonly SettleResult[]> {
+    const arePlain = batch.every(isPlain)
+    const same = arePlain ? sameCompletions(batch) : null
     if (same !== null) return lane.run(completeAlikeRuns, { ...same, worker })
     // Connecting may set the clock, so read the time after it: delays begin then.
     await lane.ready()
-    const timed = updatesAt(clock.now(), some)
+    const timed = updatesAt(clock.now(), batch)
     if (arePlain) return lane.run(completeRuns, { ...timed, worker })
-    const follow_ups = followUpRows(some)
+    const follow_ups = followUpRows(batch)
     return lane.run(settleRuns, { ...timed, follow_ups, worker, hint_until: options.hintUntil() })
   }
 
-  function lookUp(some: readonly Settlement[], lane: WritingLane): Promise<readonly MovedRow[]> {
-    const runs = some.map(({ id, run }) => ({ id, run }))
+  function lookUp(batch: readonly Settlement[], lane: WritingLane): Promise<readonly MovedRow[]> {
+    const runs = batch.map(({ id, run }) => ({ id, run }))
     return lane.run(settledRuns, { runs: JSON.stringify(runs), worker })
   }
 
@@ -154,11 +154,11 @@ export function isTransient(error: DatabaseError): boolean {
 
 /** The same check for one record. It also allows one retry after an internal error of the server (class XX). */
 export function createTransientCheck(): (error: DatabaseError) => boolean {
-  let hadFault = false
+  let hasFailedBefore = false
   return (error) => {
     if (isTransient(error)) return true
-    const isFirst = !hadFault && error.sqlstate?.startsWith('XX') === true
-    hadFault = true
+    const isFirst = !hasFailedBefore && error.sqlstate?.startsWith('XX') === true
+    hasFailedBefore = true
     return isFirst
   }
 }
@@ -197,17 +197,17 @@ export function whileHeld(leaseEndsAt: () => number): (error: DatabaseError) => 
 }
 
 /** The settlements that have no row among these. Nearly always none, and then the counts are equal. */
-function notNamedBy(
+function withoutRows(
   rows: readonly MovedRow[],
   settlements: readonly Settlement[],
 ): readonly Settlement[] {
   if (rows.length === settlements.length) return []
-  const named = new Set(rows.map(({ id, run }) => `${run} ${id}`))
-  return settlements.filter(({ id, run }) => !named.has(`${run} ${id}`))
+  const keys = new Set(rows.map(({ id, run }) => `${run} ${id}`))
+  return settlements.filter(({ id, run }) => !keys.has(`${run} ${id}`))
 }
 
 /** One answer for each settlement: whether it applied. */
-function appliedBut(
+function appliedFlags(
   missed: readonly Settlement[],
   settlements: readonly Settlement[],
 ): readonly boolean[] {

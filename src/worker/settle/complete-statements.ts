@@ -1,6 +1,6 @@
 import { NOW, statement } from '../../database/statement.ts'
 import type { Statement } from '../../database/statement.ts'
-import type { SettledAnswer } from './settle-statements.ts'
+import type { SettleResult } from './settle-statements.ts'
 
 export type CompleteParams = {
   /** Updates that are all completions. */
@@ -23,7 +23,7 @@ const GONE_COLUMNS = 'job_id, run, worker, queue, kind, started_at, failures, de
 
 // The answer has a count, and rows only for exceptions: runs with a dedup key and, if some updates
 // did not apply, those that did.
-const answerOn = (given: string): string => `
+const selectResult = (updateCount: string): string => `
 counted as materialized (
   select count(*) as applied, count(dedup_key) as keyed from gone
 )
@@ -38,7 +38,7 @@ select
     )
   end as told,
   case
-    when counted.applied < ${given}
+    when counted.applied < ${updateCount}
     then (select json_agg(json_build_array(job_id, run, false, null))::text from gone)
   end as named
 from counted`
@@ -73,15 +73,15 @@ ended as (
 // usual batch, and needs half of the statement: no job goes back to `ready`, a cancel does not
 // overrule a completion, and no worker has to be woken. The guards are the same: without its lease
 // an update writes nothing, and a job that is finished already makes the statement fail.
-export const completeRuns: Statement<CompleteParams, SettledAnswer> = statement(
+export const completeRuns: Statement<CompleteParams, SettleResult> = statement(
   'complete_runs',
   `${COMPLETE_RUNS},
-${answerOn('(select count(*) from x)').trim()}`,
+${selectResult('(select count(*) from x)').trim()}`,
 )
 
 // Like `complete_runs`, for runs with the same number that left nothing and are kept equally long.
 // No join with the updates is needed, which makes it cheaper still.
-export const completeAlikeRuns: Statement<CompleteAlikeParams, SettledAnswer> = statement(
+export const completeAlikeRuns: Statement<CompleteAlikeParams, SettleResult> = statement(
   'complete_alike_runs',
   `
 with gone as (
@@ -98,5 +98,5 @@ ended as (
     (select $now::text::timestamptz + $keep_ms::float8 * interval '1 millisecond')
   from gone
 ),
-${answerOn('cardinality($ids::text[])').trim()}`,
+${selectResult('cardinality($ids::text[])').trim()}`,
 )

@@ -25,8 +25,8 @@ export interface EndNoticesOptions {
 }
 
 // Beyond these limits a worker forgets announcements, and clients find the end by polling.
-const MOST_ANNOUNCED = 10_000
-const REMEMBERED_FOR = 3_600_000
+const MAX_ANNOUNCEMENTS = 10_000
+const ANNOUNCEMENT_TTL_MS = 3_600_000
 const HINT_BYTES = 60
 
 export function createEndNotices({ clock, lane, onFailure }: EndNoticesOptions): EndNotices {
@@ -45,12 +45,12 @@ export function createEndNotices({ clock, lane, onFailure }: EndNoticesOptions):
       announcedAt.delete(hint.id)
       announcedAt.set(hint.id, clock.now())
       const [oldest] = announcedAt.keys()
-      if (announcedAt.size > MOST_ANNOUNCED && oldest !== undefined) announcedAt.delete(oldest)
+      if (announcedAt.size > MAX_ANNOUNCEMENTS && oldest !== undefined) announcedAt.delete(oldest)
     },
     settled(id) {
       const at = announcedAt.get(id)
       if (at === undefined) return
-      if (clock.now() - at > REMEMBERED_FOR) announcedAt.delete(id)
+      if (clock.now() - at > ANNOUNCEMENT_TTL_MS) announcedAt.delete(id)
       else notices.add(id).catch(onFailure)
     },
     idle: notices.idle,

@@ -3,7 +3,14 @@ import { diesIfInterrupted } from '../../jobs/define/policy.ts'
 import { ALONE } from '../maintenance/expired-leases.ts'
 import type { Lapse } from '../maintenance/expired-leases.ts'
 import { controlErrorOf } from './control-errors.ts'
-import { afterRelease, backoff, encodedError, ifCancelled, kept, oneMore } from './outcome.ts'
+import {
+  afterRelease,
+  backoff,
+  encodedError,
+  ifCancelled,
+  kept,
+  nextFailureCount,
+} from './outcome.ts'
 import type { RunOfJob } from './outcome.ts'
 import type { JobUpdate } from './settle-statements.ts'
 
@@ -76,7 +83,7 @@ export function afterLapse(
   const lost = `run ${job.run} of job ${job.id} did not end: its worker was lost${beside === 0 ? '' : `, with it and ${others}`}, or could not renew the lease.`
   const errorWith = (text: string): string =>
     encodedError(new LeaseLostError(job.id, job.run, { text }))
-  const failures = oneMore(job)
+  const failures = nextFailureCount(job)
   const recovered: JobUpdate = {
     outcome: 'stale-recovered',
     reason: 'recover',

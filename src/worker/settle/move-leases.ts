@@ -32,9 +32,9 @@ export const GONE_COLUMNS = `
  * A job with a dedup key that goes back to `ready` gets its own id as `sibling`. So the unique
  * index on keys never makes it fail, or wait, because of another job with the same key.
  */
-export const routes = (
+export const moveJobs = (
   recoveredBy: string,
-  { unlessEnded, ifEnded, ifWaiting }: Collisions,
+  { unlessEnded, ifEnded, ifWaiting }: ConflictClauses,
 ): string => `
 fate as materialized (
   select
@@ -104,7 +104,7 @@ carried as (
  * What to do about a job that already is in `ready` or `finished`. That should never happen to a
  * job with a lease, but it can after a failover.
  */
-interface Collisions {
+interface ConflictClauses {
   readonly unlessEnded: string
   readonly ifEnded: string
   readonly ifWaiting: string
@@ -113,11 +113,15 @@ interface Collisions {
 // If a finished job is settled again, the statement fails, and recovery removes the lease.
 // Preventing that would cost more: `on conflict` writes another 48 bytes of WAL for each row, and a
 // subquery on `finished` may get a cached plan with the wrong index.
-export const BY_ITS_RUN: Collisions = { unlessEnded: '', ifEnded: '', ifWaiting: 'do nothing' }
+export const SETTLEMENT_CONFLICTS: ConflictClauses = {
+  unlessEnded: '',
+  ifEnded: '',
+  ifWaiting: 'do nothing',
+}
 
 // A finished job stays finished. A row in `ready` is updated without a change, because a claim with
 // an older snapshot would still see the lease: now it skips the row.
-export const BY_RECOVERY: Collisions = {
+export const RECOVERY_CONFLICTS: ConflictClauses = {
   unlessEnded: `
       and (select true from millrace.finished f where f.job_id = g.job_id limit 1) is not true`,
   ifEnded: `

@@ -37,7 +37,7 @@ export type DueTime = { readonly delay_ms: number } | { readonly due_ms: number 
 
 // Records of finished jobs stay for a minute at least. A client that lost the response to an
 // enqueue then finds the job when it tries again, and does not create it twice.
-const SHORTEST_KEEP = 60_000
+const MIN_KEEP_MS = 60_000
 
 /** The handler returned. `result` is JSON, or undefined if the kind has no result. */
 export function afterReturn(job: RunOfJob, result: string | undefined): JobUpdate {
@@ -63,7 +63,7 @@ export function afterPause(
     reason: 'pause',
     ...pause.until,
     ...ifCancelled(job.policy),
-    ...carried(pause.carry),
+    ...carryFields(pause.carry),
     ...job.remarks,
   }
 }
@@ -78,7 +78,7 @@ export function afterRestart(job: RunOfJob, restart: Restart): JobUpdate {
 export function afterThrow(job: RunOfJob, error: unknown, carry?: string): JobUpdate {
   const control = controlErrorOf(error)
   if (control instanceof GiveUp) return dead(job, 'gave-up', error)
-  const failures = oneMore(job)
+  const failures = nextFailureCount(job)
   if (failures >= job.policy.failures) return dead(job, 'failed', error)
   const delayMs = control instanceof RetryIn ? control.delayMs : backoff(job, failures)
   return afterRetry(job, { error, failures, delayMs }, carry)
@@ -100,7 +100,7 @@ export function afterRetry(
     failures,
     delay_ms: delayMs,
     ...ifCancelled(job.policy),
-    ...carried(carry),
+    ...carryFields(carry),
     ...job.remarks,
     error: encodedError(error),
   }
@@ -133,13 +133,14 @@ export function afterRecordedFailure(job: RunOfJob, error: unknown): JobUpdate {
  * the job is dead.
  */
 export function afterRefusal(job: RunOfJob, error: unknown, before: number): JobUpdate {
-  const refusals = before + 1
-  if (refusals >= MOST_REFUSALS) return { ...dead(job, 'undecodable', error), note: NOT_CALLED }
+  const unreadableRuns = before + 1
+  if (unreadableRuns >= MOST_REFUSALS)
+    return { ...dead(job, 'undecodable', error), note: NOT_CALLED }
   const recorded = recordError(error)
   return {
     outcome: 'retried',
     reason: 'retry',
-    delay_ms: Math.floor(retryDelay(UNTIL_READ, job.id, refusals)),
+    delay_ms: Math.floor(retryDelay(UNREADABLE_BACKOFF, job.id, unreadableRuns)),
     ...ifCancelled(job.policy),
     note: NOT_CALLED,
     // The stack is the same each time. Store it once.
@@ -149,7 +150,7 @@ export function afterRefusal(job: RunOfJob, error: unknown, before: number): Job
 
 // Short at first, because a worker of the other release may be running. Two hours at most, so that
 // the job runs soon after a release that can read it.
-const UNTIL_READ = { ...DEFAULT_CURVE, capMs: 7_200_000, jitter: 0.2 }
+const UNREADABLE_BACKOFF = { ...DEFAULT_CURVE, capMs: 7_200_000, jitter: 0.2 }
 
 /** The stored input or carry is not JSON, so no release can read the job: it is dead. */
 export function afterUndecodable(job: RunOfJob, error: unknown): JobUpdate {
@@ -167,18 +168,18 @@ export function afterRefusedRecord(
   cause: unknown,
 ): JobUpdate | null {
   const { note, attachment, result, ...bare } = update
-  const why = `${UNSTORABLE}: ${recordError(cause).message}`
+  const message = `${UNSTORABLE}: ${recordError(cause).message}`
   const isBare = note === undefined || note.startsWith(UNSTORABLE)
   if (!isBare || attachment !== undefined || result !== undefined) {
-    return { ...bare, note: storableText(why, WHY_BYTES).text }
+    return { ...bare, note: storableText(message, MAX_REASON_BYTES).text }
   }
   if (update.outcome === 'dead' || update.outcome === 'released') return null
-  const end = dead(job, 'gave-up', new TypeError(why, { cause }))
+  const end = dead(job, 'gave-up', new TypeError(message, { cause }))
   return { ...end, note: undefined, attachment: undefined }
 }
 
 const UNSTORABLE = 'the data of this run could not be stored'
-const WHY_BYTES = 1_000
+const MAX_REASON_BYTES = 1_000
 
 /** The run ends early. The job goes back to its place in line, without a failure. */
 export function afterRelease(
@@ -202,7 +203,7 @@ export function afterUnstarted({
 
 /** How long the record of a finished job is kept. Without `keep_ms`: for ever. */
 export function kept(keep: number | null): { keep_ms?: number } {
-  return keep === null ? {} : { keep_ms: Math.max(keep, SHORTEST_KEEP) }
+  return keep === null ? {} : { keep_ms: Math.max(keep, MIN_KEEP_MS) }
 }
 
 /** The JSON that is stored of an error. */
@@ -216,7 +217,7 @@ export function backoff(job: RunOfJob, failures: number): number {
 }
 
 /** Stops at the largest value of the column: with a larger one the run could never be settled. */
-export function oneMore({ failures }: RunOfJob): number {
+export function nextFailureCount({ failures }: RunOfJob): number {
   return Math.min(failures + 1, LARGEST_INTEGER)
 }
 
@@ -228,7 +229,7 @@ function dead(
   return {
     outcome: 'dead',
     reason,
-    failures: oneMore(job),
+    failures: nextFailureCount(job),
     ...kept(job.policy.keep.dead),
     ...ifCancelled(job.policy),
     ...job.remarks,
@@ -237,11 +238,11 @@ function dead(
 }
 
 /** Whether the record has no text of its own. Such completions are written by a shorter statement. */
-export function leavesNothing({ note, attachment, result }: JobUpdate): boolean {
+export function hasNoData({ note, attachment, result }: JobUpdate): boolean {
   return (note ?? attachment ?? result) === undefined
 }
 
-function carried(carry: string | undefined): { carry?: string } {
+function carryFields(carry: string | undefined): { carry?: string } {
   return carry === undefined ? {} : { carry }
 }
 

@@ -16,7 +16,7 @@ export type RestartParams = {
   readonly unused: string
 }
 
-const CANCEL = { states: '{pending,running}', by: null, why: 'its parent has restarted' }
+const CANCEL_PARAMS = { states: '{pending,running}', by: null, why: 'its parent has restarted' }
 
 /**
  * Makes a job start over, and returns the children that this has cancelled. To be called in the transaction that has
@@ -40,7 +40,7 @@ async function cancelChildren(
   runner: Runner,
   ids: readonly string[],
 ): Promise<readonly CancelledRow[]> {
-  const rows = await runner.run(cancelJobs, { ...CANCEL, ids: idsText(ids) })
+  const rows = await runner.run(cancelJobs, { ...CANCEL_PARAMS, ids: idsText(ids) })
   const done = new Set(rows.map(({ job_id }) => job_id))
   const others = await runner.run(placesOfJobs, { ids: idsText(ids.filter((id) => !done.has(id))) })
   const locked = others.find(({ state }) => state === 'pending' || state === 'running')

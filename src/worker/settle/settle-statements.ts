@@ -3,11 +3,11 @@ import type { Statement } from '../../database/statement.ts'
 import { NEW_JOB_COLUMNS, hintsOf, insertNewJobs } from '../../jobs/enqueue/enqueue-statements.ts'
 import type { NewJobRow } from '../../jobs/enqueue/enqueue-statements.ts'
 import {
-  BY_ITS_RUN,
-  BY_RECOVERY,
+  SETTLEMENT_CONFLICTS,
+  RECOVERY_CONFLICTS,
   GONE_COLUMNS,
   IS_SAME_RUN,
-  routes,
+  moveJobs,
   UPDATES,
 } from './move-leases.ts'
 
@@ -84,7 +84,7 @@ export interface SettledRow extends MovedRow {
 }
 
 /** The answer for a batch. It is short: `settledRows` adds what the settlements say. */
-export interface SettledAnswer {
+export interface SettleResult {
   readonly applied: number
   /**
    * JSON: `[id, run, cancelled, dedup key]` of runs that were cancelled or have a key. Null: none.
@@ -113,7 +113,7 @@ gone as (
     and worker = $worker::text
   returning ${GONE_COLUMNS}
 ),
-${routes('null::text', BY_ITS_RUN)},
+${moveJobs('null::text', SETTLEMENT_CONFLICTS)},
 watched as (
   insert into millrace.suspensions (check_at, job_id, run, worker, kind)
   select check_at, job_id, run, worker, kind from fate where goes_on and check_at < due_at
@@ -133,7 +133,7 @@ placed as (
 ${hintsOf('placed')}`
 
 // For a batch. The worker knows its settlements, so the answer has only the exceptions.
-export const settleRuns: Statement<SettleParams, SettledAnswer> = statement(
+export const settleRuns: Statement<SettleParams, SettleResult> = statement(
   'settle_runs',
   `${SETTLE},
 counted as materialized (
@@ -212,7 +212,7 @@ gone as (
   where ctid = any (array(select tid from due))
   returning ${GONE_COLUMNS}
 ),
-${routes('$recovered_by::text', BY_RECOVERY)},
+${moveJobs('$recovered_by::text', RECOVERY_CONFLICTS)},
 ${hintsOf('again')}
 ${SETTLED}`,
 )

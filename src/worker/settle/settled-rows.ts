@@ -1,5 +1,5 @@
 import { decodeJson } from '../../core/json.ts'
-import type { SettledAnswer } from './settle-statements.ts'
+import type { SettleResult } from './settle-statements.ts'
 import type { Settlement } from './settlement.ts'
 import type { SettledEventRow } from './run-events.ts'
 
@@ -9,31 +9,31 @@ import type { SettledEventRow } from './run-events.ts'
  * those that did. All other runs ended as their settlements say.
  */
 export function settledRows(
-  answer: SettledAnswer | undefined,
+  result: SettleResult | undefined,
   settlements: readonly Settlement[],
 ): readonly SettledEventRow[] {
-  if (answer === undefined || answer.applied === 0) return []
-  const applied = appliedOf(answer, settlements)
-  if (answer.told === null) return applied
-  const special = new Map(listOf(answer.told).map((each) => [each.id, each]))
+  if (result === undefined || result.applied === 0) return []
+  const applied = appliedOf(result, settlements)
+  if (result.told === null) return applied
+  const exceptions = new Map(parseRuns(result.told).map((each) => [each.id, each]))
   return applied.map((settlement) => {
-    const named = special.get(settlement.id)
+    const named = exceptions.get(settlement.id)
     return named === undefined ? settlement : rowOf(settlement, named)
   })
 }
 
-function rowOf(settlement: Settlement, { isCancelled, dedupKey }: NamedRun): SettledEventRow {
+function rowOf(settlement: Settlement, { isCancelled, dedupKey }: ReturnedRun): SettledEventRow {
   const { id, run, kind, queue, worker, update, ranMs } = settlement
   const outcome = isCancelled ? 'cancelled' : settlement.outcome
   return { id, run, outcome, kind, queue, worker, dedup_key: dedupKey, update, ranMs }
 }
 
 function appliedOf(
-  { applied, named }: SettledAnswer,
+  { applied, named }: SettleResult,
   settlements: readonly Settlement[],
 ): readonly Settlement[] {
   if (applied === settlements.length) return settlements
-  const runs = new Set(listOf(named).map(keyOf))
+  const runs = new Set(parseRuns(named).map(keyOf))
   return settlements.filter((each) => runs.has(keyOf(each)))
 }
 
@@ -41,14 +41,14 @@ function keyOf({ id, run }: { readonly id: string; readonly run: number }): stri
   return `${run} ${id}`
 }
 
-interface NamedRun {
+interface ReturnedRun {
   readonly id: string
   readonly run: number
   readonly isCancelled: boolean
   readonly dedupKey: string | null
 }
 
-function listOf(text: string | null): readonly NamedRun[] {
+function parseRuns(text: string | null): readonly ReturnedRun[] {
   if (text === null) return []
   // oxlint-disable-next-line typescript/no-unsafe-type-assertion -- the statement builds this JSON
   const rows = decodeJson(text) as readonly (readonly [string, number, boolean, string | null])[]

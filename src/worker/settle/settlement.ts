@@ -6,7 +6,7 @@ import type { NewJob } from '../../jobs/enqueue/new-job.ts'
 import { bytesOf as newJobBytes } from '../../jobs/enqueue/insert.ts'
 import type { ClaimedRow } from '../claim/claim-statements.ts'
 import type { CompleteAlikeParams } from './complete-statements.ts'
-import { leavesNothing } from './outcome.ts'
+import { hasNoData } from './outcome.ts'
 import type { FollowUpRow, JobUpdate, JobUpdateRow, SettledRow } from './settle-statements.ts'
 
 /**
@@ -87,8 +87,8 @@ export function sameCompletions(
   const { run, update: common } = first
   // Nearly always the same object: see `afterReturn`.
   const isSame = ({ update }: Settlement): boolean =>
-    update === common || (leavesNothing(update) && update.keep_ms === common.keep_ms)
-  if (!leavesNothing(common)) return null
+    update === common || (hasNoData(update) && update.keep_ms === common.keep_ms)
+  if (!hasNoData(common)) return null
   for (const each of settlements) if (each.run !== run || !isSame(each)) return null
   const ids = `{${settlements.map(({ id }) => id).join(',')}}`
   return { ids, run, keep_ms: common.keep_ms ?? null }

@@ -27,7 +27,7 @@ export interface Settler {
   /** Writes the outcome, then calls `resolve` or `reject` of the run. */
   write(run: EndedRun): void
   /** To be called after `reject`: writes a smaller record, retries later, or leaves the job to recovery. */
-  refused(run: EndedRun, error: unknown): void
+  onWriteError(run: EndedRun, error: unknown): void
   /** Puts back a claimed job that will not run here. That is not a failure. */
   handBack(row: ClaimedRow): Promise<void>
   /** Whether so many ended runs wait to be recorded that the worker should claim no more. */
@@ -41,7 +41,7 @@ export interface EndedRun extends Settlement, Waiting<Settlement, boolean> {
   update: JobUpdate
   followUps: Settlement['followUps']
   /** Takes a smaller update, after the database refused the last one. False: there is none. */
-  recordAnew(error: unknown): boolean
+  shrinkRecord(error: unknown): boolean
 }
 
 export interface SettlerOptions extends Omit<KeyedSettlementOptions, 'lanes'> {
@@ -52,14 +52,14 @@ export interface SettlerOptions extends Omit<KeyedSettlementOptions, 'lanes'> {
 }
 
 // A run that enqueues more jobs than this would delay the others in its batch.
-const MOST_TOGETHER = 500
+const MAX_BATCHED_FOLLOW_UPS = 500
 // With so many ended runs waiting to be recorded, more would only take memory.
-const MOST_UNSETTLED = 2_000
+const MAX_UNSETTLED_RUNS = 2_000
 const FIRST_RETRY_MS = 250
 const MAX_RETRY_MS = 10_000
 
 /** The outcome of a run as it was before the database refused it. */
-interface RefusedOutcome extends Pick<EndedRun, 'update' | 'followUps'> {
+interface RejectedOutcome extends Pick<EndedRun, 'update' | 'followUps'> {
   retryMs: number
 }
 
@@ -67,31 +67,31 @@ export function createSettler(options: SettlerOptions): Settler {
   const { worker, settler, wakeup, warn, signal } = options
   const { clock } = options.executor
   const keyed = { ...options, lanes: createLanePool(options.executor, 'settle keyed') }
-  const notSettled = warn('a run could not be settled; its job comes back when the lease ends')
-  const notSettledYet = warn(
+  const warnNotSettled = warn('a run could not be settled; its job comes back when the lease ends')
+  const warnNotSettledYet = warn(
     'the tables of Millrace reject the outcome of a run; the worker retries until they are repaired. Run: npx --no-install millrace doctor',
   )
-  const notHandedBack = warn('a claimed job could not be handed back')
+  const warnNotHandedBack = warn('a claimed job could not be handed back')
 
-  const refusedOutcomes = new WeakMap<EndedRun, RefusedOutcome>()
+  const rejectedOutcomes = new WeakMap<EndedRun, RejectedOutcome>()
   // How many settlements are being written outside of the batches, or wait for a retry.
-  let alone = 0
+  let unbatched = 0
   let wasBehind = false
 
   function isBehind(): boolean {
-    wasBehind = settler.size + alone >= MOST_UNSETTLED
+    wasBehind = settler.size + unbatched >= MAX_UNSETTLED_RUNS
     return wasBehind
   }
 
   function write(run: EndedRun): void {
-    if (!mustGoAlone(run)) {
+    if (!needsOwnTransaction(run)) {
       settler.put(run)
       return
     }
-    alone += 1
+    unbatched += 1
     // `resolve` reads `alone`, so it must be right by then.
     const written = settleKeyed(run, keyed).finally(() => {
-      alone -= 1
+      unbatched -= 1
     })
     written.then(
       (isApplied) => run.resolve(isApplied),
@@ -99,35 +99,35 @@ export function createSettler(options: SettlerOptions): Settler {
     )
   }
 
-  function refused(run: EndedRun, error: unknown): void {
+  function onWriteError(run: EndedRun, error: unknown): void {
     const { update, followUps } = run
-    const original = refusedOutcomes.get(run) ?? { update, followUps, retryMs: FIRST_RETRY_MS }
-    refusedOutcomes.set(run, original)
+    const original = rejectedOutcomes.get(run) ?? { update, followUps, retryMs: FIRST_RETRY_MS }
+    rejectedOutcomes.set(run, original)
     const isRepairable = needsRepair(error)
     // The smallest record makes the job dead. That is right only if its own data is the cause, which
     // includes the jobs that it enqueues.
-    const mayEndJob = !isRepairable || (followUps?.length ?? 0) > 0
-    const isSmaller = isRecordRefused(error) && run.recordAnew(error)
-    if (isSmaller && (mayEndJob || run.update.outcome === update.outcome)) write(run)
+    const canEndJob = !isRepairable || (followUps?.length ?? 0) > 0
+    const isSmaller = isRecordRefused(error) && run.shrinkRecord(error)
+    if (isSmaller && (canEndJob || run.update.outcome === update.outcome)) write(run)
     else if (isRepairable && !signal.aborted && clock.now() < run.leaseEndsAt) {
-      notSettledYet(error)
+      warnNotSettledYet(error)
       void retryLater(run, original)
     } else leaveToRecovery(run, error)
   }
 
   /** Waits outside of the batches, so that other runs are recorded meanwhile. */
-  async function retryLater(run: EndedRun, original: RefusedOutcome): Promise<void> {
+  async function retryLater(run: EndedRun, original: RejectedOutcome): Promise<void> {
     run.update = original.update
     run.followUps = original.followUps
-    alone += 1
+    unbatched += 1
     await wait(clock, original.retryMs, signal)
-    alone -= 1
+    unbatched -= 1
     original.retryMs = Math.min(MAX_RETRY_MS, original.retryMs * 2)
     write(run)
   }
 
   function leaveToRecovery(run: EndedRun, error: unknown): void {
-    notSettled(error)
+    warnNotSettled(error)
     // True: the lease is not lost, so there is nothing more to report.
     run.resolve(true)
   }
@@ -135,12 +135,12 @@ export function createSettler(options: SettlerOptions): Settler {
   function handBack(row: ClaimedRow): Promise<void> {
     const update = afterUnstarted(row)
     const settled = settler.settle(settlementOf(row, { update, worker }))
-    return settled.then(() => undefined, notHandedBack)
+    return settled.then(() => undefined, warnNotHandedBack)
   }
 
   return {
     write,
-    refused,
+    onWriteError,
     handBack,
     isBehind,
     written() {
@@ -154,8 +154,11 @@ export function createSettler(options: SettlerOptions): Settler {
  * enqueue, and those with a job that has a dedup key or an id of the handler's, which may have to
  * wait for a lock. A restart needs a transaction.
  */
-function mustGoAlone({ followUps, update }: Settlement): boolean {
+function needsOwnTransaction({ followUps, update }: Settlement): boolean {
   if (update.restart !== undefined) return true
   if (followUps === undefined || followUps.length === 0) return false
-  return followUps.length > MOST_TOGETHER || followUps.some((job) => job.hasGivenId || isKeyed(job))
+  return (
+    followUps.length > MAX_BATCHED_FOLLOW_UPS ||
+    followUps.some((job) => job.hasGivenId || isKeyed(job))
+  )
 }

@@ -26,7 +26,13 @@ const TABLE_ERRORS: readonly string[] = [
 // Check constraints, triggers and internal errors may depend on the values of the row.
 const AMBIGUOUS_ERRORS: readonly string[] = ['23514', 'P0', 'XX000']
 // These record a run's progress. If a constraint rejects a new job instead, its input is at fault.
-const RECORDING = new Set(['settle_run', 'complete_run', 'save_step', 'save_steps', 'save_carry'])
+const RECORDING_STATEMENTS = new Set([
+  'settle_run',
+  'complete_run',
+  'save_step',
+  'save_steps',
+  'save_carry',
+])
 const MAX_CAUSES = 10
 const RETRY_CURVE = { ...DEFAULT_CURVE, capMs: 300_000, jitter: 0.2 }
 
@@ -47,7 +53,7 @@ export function isTableError(error: unknown, depth = 0): boolean {
     // GiveUp and RetryIn are decisions of the handler.
     if (controlErrorOf(error) !== undefined) return false
     if (!(error instanceof DatabaseError)) return isTableError(error.cause, depth + 1)
-    if (isAmbiguousError(error)) return RECORDING.has(error.statement ?? '')
+    if (isAmbiguousError(error)) return RECORDING_STATEMENTS.has(error.statement ?? '')
     return hasSqlstate(error, TABLE_ERRORS) && isOwnStatement(error)
   } catch {
     // A getter or a proxy threw, so it is not an error of Millrace.

@@ -48,19 +48,19 @@ export interface StepErrorValue extends RecordedError {
 }
 
 /** Goes on from the row of the log. */
-export function startAttempts(attempts: Attempts, begun: StepRow): Promise<void> {
+export function startAttempts(attempts: Attempts, startRow: StepRow): Promise<void> {
   return attempts.workflow.host.run === 1
-    ? attempt(attempts, begun)
-    : resumeAttempts(attempts, begun)
+    ? attempt(attempts, startRow)
+    : resumeAttempts(attempts, startRow)
 }
 
-async function resumeAttempts(attempts: Attempts, begun: StepRow): Promise<void> {
+async function resumeAttempts(attempts: Attempts, startRow: StepRow): Promise<void> {
   const { workflow, step } = attempts
   const { recorder } = workflow
-  const earlier = recorder.log.findBegun(step)
-  const known = { ...begun, value: earlier?.value ?? null }
+  const earlier = recorder.log.findStarted(step)
+  const known = { ...startRow, value: earlier?.value ?? null }
   const afterLoss = afterLostRuns(attempts, known, earlier)
-  if (earlier === undefined && afterLoss === undefined) return attempt(attempts, begun)
+  if (earlier === undefined && afterLoss === undefined) return attempt(attempts, startRow)
   const row = afterLoss ?? known
   if ((row.failures ?? 0) >= limitOf(attempts))
     return recorder.record(step, { ...row, until: null }, { outcome: 'failed', value: row.value })
@@ -98,7 +98,7 @@ function limitOf({ settings, workflow }: Attempts): number {
 async function attempt(attempts: Attempts, previous: StepRow): Promise<void> {
   const { workflow, step } = attempts
   const { host, recorder } = workflow
-  recorder.mustGoOn()
+  recorder.throwIfStopped()
   const number = (previous.failures ?? 0) + 1
   const isLast = number >= limitOf(attempts)
   const row = {
@@ -110,14 +110,14 @@ async function attempt(attempts: Attempts, previous: StepRow): Promise<void> {
   // Only an attempt whose loss would end the step or the job costs this write.
   if (isLast || host.failures + 1 >= host.policy.failures) {
     await recorder.save({ ...row, failures: number - 1, is_last_attempt: true })
-    recorder.mustGoOn()
+    recorder.throwIfStopped()
   }
-  const recordCutOff = (error: unknown): Promise<void> =>
-    recorder.save(afterCutOff(attempts, row, error))
+  const recordInterruption = (error: unknown): Promise<void> =>
+    recorder.save(afterInterruptedAttempt(attempts, row, error))
   const { timeout, cancel } = startTimeout(attempts)
   const retryAt = (): number =>
     host.services.clock.now() + (isLast ? 0 : backoffOf(attempts, number))
-  recorder.attempts.set(step.name, { recordCutOff, retryAt })
+  recorder.attempts.set(step.name, { recordInterruption, retryAt })
   let thrown: Backoff['thrown']
   try {
     thrown = await attempts.perform({ row, number, timeout })
@@ -130,7 +130,7 @@ async function attempt(attempts: Attempts, previous: StepRow): Promise<void> {
   if (endsRun(host, error)) {
     const { reason } = host.stop
     if (reason instanceof CancelledError || reason instanceof ShutdownError)
-      await recordCutOff(error)
+      await recordInterruption(error)
     throw error
   }
   const failed = afterFailure(attempts, row, { error, isCutOff: timeout?.aborted === true })
@@ -145,7 +145,7 @@ async function attempt(attempts: Attempts, previous: StepRow): Promise<void> {
 }
 
 /** The run has ended during the attempt. Only its timeout uses the attempt up. */
-function afterCutOff(attempts: Attempts, row: StepRow, error: unknown): StepRow {
+function afterInterruptedAttempt(attempts: Attempts, row: StepRow, error: unknown): StepRow {
   if (!isInstance(error, RunTimeoutError))
     return { ...row, failures: row.failures ?? 0, value: errorText(error, !attempts.isTransaction) }
   return afterFailure(attempts, row, { error, isCutOff: true })
@@ -154,7 +154,7 @@ function afterCutOff(attempts: Attempts, row: StepRow, error: unknown): StepRow 
 function afterFailure(
   attempts: Attempts,
   row: StepRow,
-  { error, isCutOff }: { readonly error: unknown; readonly isCutOff: boolean },
+  { error, isCutOff: isInterrupted }: { readonly error: unknown; readonly isCutOff: boolean },
 ): StepRow {
   const { host } = attempts.workflow
   host.onStepFailure()
@@ -166,7 +166,7 @@ function afterFailure(
     ...row,
     failures,
     until: host.services.clock.now() + Math.floor(delay),
-    value: errorText(error, !attempts.isTransaction && (wasInDoubt || isCutOff)),
+    value: errorText(error, !attempts.isTransaction && (wasInDoubt || isInterrupted)),
   }
 }
 
@@ -206,7 +206,7 @@ function startTimeout({
 }
 
 /** Rejects at the timeout, even if the function of the step goes on. */
-export function withinTimeout<T>({ timeout }: Attempt, work: Promise<T>): Promise<T> {
+export function withTimeout<T>({ timeout }: Attempt, work: Promise<T>): Promise<T> {
   return timeout === undefined ? work : untilAborted(timeout, work)
 }
 

@@ -17,11 +17,11 @@ export interface Backoff {
 // All in milliseconds.
 const MAX_IN_RUN_BACKOFF_MS = 60_000
 // So long a step that needs a new run waits for other steps that keep starting.
-const MAX_OVERDUE = 5_000
+const MAX_OVERDUE_MS = 5_000
 // The worker that set the time may have a slightly different clock.
-const CLOCK_ERROR = 100
+const CLOCK_SKEW_MS = 100
 // A timer of Node holds little more than 24 days.
-const MAX_TIMER = 86_400_000
+const MAX_TIMER_MS = 86_400_000
 
 /**
  * The steps of a run that wait for their next attempt. Other branches go on meanwhile. A step that has lost a
@@ -76,8 +76,8 @@ export class Backoffs {
       const needsRun = !isInPlace && thrown !== undefined
       const isSkipped = isInPlace && host.services.isTestKit && until - now <= MAX_IN_RUN_BACKOFF_MS
       const dueAt = needsRun
-        ? until + MAX_OVERDUE
-        : until - (thrown === undefined ? CLOCK_ERROR : 0)
+        ? until + MAX_OVERDUE_MS
+        : until - (thrown === undefined ? CLOCK_SKEW_MS : 0)
       // In a run that stops, the attempt throws the reason.
       if (!needsRun && (dueAt <= now || isSkipped || isStopping)) {
         this.#all.delete(backoff)
@@ -86,7 +86,7 @@ export class Backoffs {
     }
     this.#cancelTimer?.()
     if (next > now && Number.isFinite(next))
-      this.#cancelTimer = host.services.clock.after(Math.min(MAX_TIMER, next - now), () =>
+      this.#cancelTimer = host.services.clock.after(Math.min(MAX_TIMER_MS, next - now), () =>
         queue.nextTurn(),
       )
     return next <= now

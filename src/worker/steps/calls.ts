@@ -7,57 +7,57 @@ import { definitionOf } from '../../jobs/define/definition.ts'
 import type { JobKind } from '../../jobs/define/kind.ts'
 import { STAMPED_OPTIONS } from '../../jobs/define/stamped-options.ts'
 import { enqueueError, isFinal } from '../final-errors.ts'
-import { childChunks, createChildMaker } from './child-jobs.ts'
-import type { ChildChunk, Inputs, MakeChild } from './child-jobs.ts'
+import { childChunks, createChildFactory } from './child-jobs.ts'
+import type { ChildChunk, Inputs, ChildFactory } from './child-jobs.ts'
 import type { Step } from './recorder.ts'
 import { CallFailedError } from './step-errors.ts'
 import type { StepRow } from './step-statements.ts'
 import { decodeValue } from './step-values.ts'
 import type { CallCounts } from './workflow-run.ts'
-import type { Request, Workflow } from './workflow.ts'
+import type { StepCall, Workflow } from './workflow.ts'
 
 interface Call {
   readonly type: 'call' | 'call-many'
   readonly kind: JobKind
   readonly options: unknown
   /** The children that come after the first `started`. */
-  readonly chunks: (make: MakeChild, started: number) => AsyncGenerator<ChildChunk, void>
+  readonly chunks: (createChild: ChildFactory, started: number) => AsyncGenerator<ChildChunk, void>
 }
 
 /** `run.call(kind, input, options)`. */
-export function callRequest(
+export function prepareCall(
   workflow: Workflow,
   kind: JobKind,
   [input, options]: readonly unknown[],
-): Request {
-  async function* chunks(make: MakeChild): AsyncGenerator<ChildChunk, void> {
-    yield { children: [{ position: 0, job: await make(input) }], total: 1, isLast: true }
+): StepCall {
+  async function* chunks(createChild: ChildFactory): AsyncGenerator<ChildChunk, void> {
+    yield { children: [{ position: 0, job: await createChild(input) }], total: 1, isLast: true }
   }
-  return requestOf(workflow, { type: 'call', kind, options, chunks })
+  return createStepCall(workflow, { type: 'call', kind, options, chunks })
 }
 
 /** `run.callMany(kind, inputs, options)`. */
-export function callManyRequest(
+export function prepareCallMany(
   workflow: Workflow,
   kind: JobKind,
   [inputs, options]: readonly unknown[],
-): Request {
-  if (!isInputs(inputs)) throw new InvalidOptionError('inputs', inputs, NO_LIST)
-  const chunks: Call['chunks'] = (make, started) => childChunks(inputs, make, started)
-  return requestOf(workflow, { type: 'call-many', kind, options, chunks })
+): StepCall {
+  if (!isInputs(inputs)) throw new InvalidOptionError('inputs', inputs, NOT_ITERABLE)
+  const chunks: Call['chunks'] = (createChild, started) => childChunks(inputs, createChild, started)
+  return createStepCall(workflow, { type: 'call-many', kind, options, chunks })
 }
 
 const OPTIONS = ['name', 'delay', 'at', ...STAMPED_OPTIONS]
-const NO_LIST = 'give a list of inputs, or another iterable. To start one job, use run.call().'
+const NOT_ITERABLE = 'give a list of inputs, or another iterable. To start one job, use run.call().'
 const NO_CHILDREN: CallCounts = { completed: 0, dead: 0, cancelled: 0 }
 // In milliseconds.
-const WHILE_MOVING = 250
+const CHILD_POLL_INTERVAL_MS = 250
 
-function requestOf(workflow: Workflow, { type, kind, options = {}, chunks }: Call): Request {
+function createStepCall(workflow: Workflow, { type, kind, options = {}, chunks }: Call): StepCall {
   const method = type === 'call' ? 'run.call()' : 'run.callMany()'
   const definition = definitionOf(kind)
   const { name = definition.name, ...settings } = checkOptions(method, options, OPTIONS)
-  const make = createChildMaker(workflow.host, kind, settings)
+  const createChild = createChildFactory(workflow.host, kind, settings)
   return {
     name: checkName('step name', name),
     type,
@@ -69,7 +69,7 @@ function requestOf(workflow: Workflow, { type, kind, options = {}, chunks }: Cal
       if (!row.is_starting) return workflow.waits.open({ step, row }, false)
       const oldIds = await retryChildren(workflow, row)
       // After a retry any child may be missing, because its record was deleted.
-      const source = chunks(make, row.retried_after === null ? (row.children ?? 0) : 0)
+      const source = chunks(createChild, row.retried_after === null ? (row.children ?? 0) : 0)
       try {
         await start(workflow, { step, row, isNew, oldIds }, source)
       } finally {
@@ -90,15 +90,15 @@ interface Start {
 /** Writes the children chunk by chunk, each together with their number so far, and opens the wait. */
 async function start(
   workflow: Workflow,
-  { step, row: begun, isNew, oldIds }: Start,
+  { step, row: startRow, isNew, oldIds }: Start,
   source: AsyncGenerator<ChildChunk, void>,
 ): Promise<void> {
   const { host, recorder, waits } = workflow
-  let row = begun
+  let row = startRow
   while (row.is_starting) {
     const chunk = await nextChunk(workflow, step, source)
     if (chunk === undefined) return waits.dismiss()
-    recorder.mustGoOn()
+    recorder.throwIfStopped()
     if (chunk.total === 0 && isNew) {
       waits.dismiss()
       return recorder.record(step, row, {
@@ -106,12 +106,12 @@ async function start(
         value: JSON.stringify(NO_CHILDREN),
       })
     }
-    row = { ...begun, children: chunk.total, is_starting: !chunk.isLast }
+    row = { ...startRow, children: chunk.total, is_starting: !chunk.isLast }
     const children = chunk.children.map(({ position, job }) => {
       const id = oldIds.get(position)
       return { position, job: id === undefined ? job : { ...job, id } }
     })
-    await recorder.applied(host.services.steps.call(host, row, children))
+    await recorder.assertApplied(host.services.steps.call(host, row, children))
     recorder.log.lastRun = host.run
   }
   // Children of an earlier chunk or run may all have ended before the last one was written.
@@ -133,7 +133,7 @@ async function nextChunk(
     return next.value ?? undefined
   } catch (error) {
     if (!isFinal(enqueueError(error))) throw error
-    workflow.recorder.refuse(step, error)
+    workflow.recorder.rejectCall(step, error)
     return undefined
   }
 }
@@ -146,9 +146,9 @@ async function retryChildren(
   if (retried_after === null) return oldIds
   const { clock, steps } = host.services
   for (let after: number | null = -1; after !== null;) {
-    recorder.mustGoOn()
+    recorder.throwIfStopped()
     const retried = await steps.retryChildren(host, { name, retried_after, after })
-    if (retried.mustWait) await wait(clock, WHILE_MOVING, host.stop.signal)
+    if (retried.mustWait) await wait(clock, CHILD_POLL_INTERVAL_MS, host.stop.signal)
     for (const { position, child_id } of retried.deleted) oldIds.set(position, child_id)
     after = retried.next
   }

@@ -3,14 +3,14 @@ import type { JobKind } from '../../jobs/define/kind.ts'
 import { joinOptions } from '../../jobs/define/trace-context.ts'
 import { bytesOf } from '../../jobs/enqueue/insert.ts'
 import type { NewJob } from '../../jobs/enqueue/new-job.ts'
-import { MOVE_A_PART } from './step-log.ts'
+import { SPLIT_WORK_ADVICE } from './step-log.ts'
 import type { Child } from './step-store.ts'
 import type { WorkflowHost } from './workflow-host.ts'
 
 export type Inputs = Iterable<unknown> | AsyncIterable<unknown>
 
 /** Checks an input, and returns the job for it. */
-export type MakeChild = (input: unknown) => Promise<NewJob>
+export type ChildFactory = (input: unknown) => Promise<NewJob>
 
 /** As many children as one statement starts. */
 export interface ChildChunk {
@@ -20,23 +20,27 @@ export interface ChildChunk {
   readonly isLast: boolean
 }
 
-const DEEPEST = 20
-const MOST_CHILDREN = 1_000_000
+const MAX_DEPTH = 20
+const MAX_CHILDREN = 1_000_000
 const CHUNK_JOBS = 2_000
 const CHUNK_BYTES = 2_000_000
 
 /** How many parents a job has above it. It is among its stored options, so a worker knows a child without a query. */
 export function depthOf(options: string | null): number {
-  return options === null ? 0 : Number(DEPTH.exec(options)?.[1] ?? 0)
+  return options === null ? 0 : Number(DEPTH_PATTERN.exec(options)?.[1] ?? 0)
 }
 
-const DEPTH = /"depth":(\d+)/
+const DEPTH_PATTERN = /"depth":(\d+)/
 
 /** Throws `InvalidOptionError` if the children would be nested too deeply. */
-export function createChildMaker(parent: WorkflowHost, kind: JobKind, options: object): MakeChild {
+export function createChildFactory(
+  parent: WorkflowHost,
+  kind: JobKind,
+  options: object,
+): ChildFactory {
   const depth = depthOf(parent.options) + 1
-  if (depth > DEEPEST) {
-    const rule = `calls are nested ${DEEPEST} levels deep, which is the limit. Start the next job with run.enqueue().`
+  if (depth > MAX_DEPTH) {
+    const rule = `calls are nested ${MAX_DEPTH} levels deep, which is the limit. Start the next job with run.enqueue().`
     throw new InvalidOptionError('kind', kind.name, rule)
   }
   const own = JSON.stringify({ depth })
@@ -51,13 +55,13 @@ export function createChildMaker(parent: WorkflowHost, kind: JobKind, options: o
 /** The children for the inputs after the first `started`. The last chunk may be empty. */
 export async function* childChunks(
   inputs: Inputs,
-  make: MakeChild,
+  createChild: ChildFactory,
   started: number,
 ): AsyncGenerator<ChildChunk, void> {
   let children: Child[] = []
   let bytes = 0
   let position = 0
-  if (Array.isArray(inputs) && inputs.length > MOST_CHILDREN) throw tooMany()
+  if (Array.isArray(inputs) && inputs.length > MAX_CHILDREN) throw tooManyInputsError()
   for await (const input of inputs) {
     if (children.length === CHUNK_JOBS || bytes >= CHUNK_BYTES) {
       yield { children, total: position, isLast: false }
@@ -66,9 +70,9 @@ export async function* childChunks(
     }
     position += 1
     if (position <= started) continue
-    if (position > MOST_CHILDREN) throw tooMany()
+    if (position > MAX_CHILDREN) throw tooManyInputsError()
     try {
-      const job = await make(input)
+      const job = await createChild(input)
       children.push({ position, job })
       bytes += bytesOf(job)
     } catch (error) {
@@ -78,9 +82,9 @@ export async function* childChunks(
   yield { children, total: position, isLast: true }
 }
 
-function tooMany(): InvalidOptionError {
-  const rule = `one call starts at most ${MOST_CHILDREN} jobs. ${MOVE_A_PART}`
-  return new InvalidOptionError('inputs', `more than ${MOST_CHILDREN} inputs`, rule)
+function tooManyInputsError(): InvalidOptionError {
+  const rule = `one call starts at most ${MAX_CHILDREN} jobs. ${SPLIT_WORK_ADVICE}`
+  return new InvalidOptionError('inputs', `more than ${MAX_CHILDREN} inputs`, rule)
 }
 
 /** Puts the index of the input in front of the path of each issue. */

@@ -27,11 +27,11 @@ export interface LateHandlersOptions {
 // In milliseconds.
 export const SUSPEND_AFTER = 10
 /** So long after its suspension a handler can still show itself. */
-export const CONFIRM_AFTER = 60_000
-const MAX_SUSPEND_DELAY_MS = 2 * CONFIRM_AFTER
-const RETRY_FOR = 60_000
+export const CONFIRM_DELAY_MS = 60_000
+const MAX_SUSPEND_DELAY_MS = 2 * CONFIRM_DELAY_MS
+const WAKE_RETRY_TIMEOUT_MS = 60_000
 
-const MOST_REMEMBERED = 10_000
+const MAX_TRACKED_JOBS = 10_000
 
 export function createLateHandlers({
   clock,
@@ -40,25 +40,25 @@ export function createLateHandlers({
   warn,
 }: LateHandlersOptions): LateHandlers {
   // By job, the oldest first.
-  const patience = new Map<string, number>()
-  const notWoken = warn('a job that was suspended too early could not be woken')
-  const warnOf = forEachKind((kind) =>
+  const suspendDelays = new Map<string, number>()
+  const warnNotWoken = warn('a job that was suspended too early could not be woken')
+  const warnForKind = forEachKind((kind) =>
     warn(
       `a handler of kind "${kind}" went on after its run was suspended; move its slow code into a step`,
     ),
   )
   return {
-    patienceFor: (id) => patience.get(id) ?? SUSPEND_AFTER,
+    patienceFor: (id) => suspendDelays.get(id) ?? SUSPEND_AFTER,
     wentOn({ id, kind }, afterMs) {
-      warnOf(kind, `job ${id} took ${Math.round(afterMs)} ms outside of steps`)
+      warnForKind(kind, `job ${id} took ${Math.round(afterMs)} ms outside of steps`)
       if (2 * afterMs > MAX_SUSPEND_DELAY_MS) return
-      patience.set(id, 2 * afterMs)
-      const [oldest = ''] = patience.keys()
-      if (patience.size > MOST_REMEMBERED) patience.delete(oldest)
-      const end = clock.now() + RETRY_FOR
+      suspendDelays.set(id, 2 * afterMs)
+      const [oldest = ''] = suspendDelays.keys()
+      if (suspendDelays.size > MAX_TRACKED_JOBS) suspendDelays.delete(oldest)
+      const end = clock.now() + WAKE_RETRY_TIMEOUT_MS
       withRetries({ clock, until: () => end }, () =>
         runner.run(wakeAgain, { id, hint_until: hintUntil() }),
-      ).catch(notWoken)
+      ).catch(warnNotWoken)
     },
   }
 }

@@ -2,7 +2,7 @@ import { shown } from '../../errors.ts'
 import type { Recorder, Step } from './recorder.ts'
 
 /** Finds mistakes of a handler that do not make its run fail. */
-export class Mistakes {
+export class MisuseDetector {
   readonly #recorder: Recorder
   readonly #unawaited = new Set<string>()
   #lastStep: { readonly step: Step; readonly delivered: number } | undefined
@@ -23,8 +23,8 @@ export class Mistakes {
   /** To be called when the handler has returned. */
   warn(): void {
     const { host, log } = this.#recorder
-    const mistake = log.duplicate ?? this.#missingAwait()
-    if (mistake !== undefined) host.services.onMistake(host.handled.kind.name, mistake)
+    const misuse = log.duplicate ?? this.#missingAwait()
+    if (misuse !== undefined) host.services.onMistake(host.handled.kind.name, misuse)
   }
 
   #missingAwait(): string | undefined {

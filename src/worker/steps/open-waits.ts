@@ -1,6 +1,6 @@
 import { InvalidOptionError, shown } from '../../errors.ts'
 import type { Outcome, Recorder, Step } from './recorder.ts'
-import { MOVE_A_PART } from './step-log.ts'
+import { SPLIT_WORK_ADVICE } from './step-log.ts'
 import type { ReadStepRow, StepRow, StepType } from './step-statements.ts'
 import type { Suspension } from './workflow-host.ts'
 
@@ -20,10 +20,10 @@ interface Arrival extends Outcome {
   readonly order: number | null
 }
 
-const MOST_OPEN = 1_000
+const MAX_OPEN_WAITS = 1_000
 // In milliseconds. A timer of Node holds little more than 24 days.
-const LONGEST_TIMER = 86_400_000
-const MOST_NAMED = 5
+const MAX_TIMER_MS = 86_400_000
+const MAX_WAITS_IN_NOTE = 5
 
 /** The waits of a run. They also end while the run goes on, for example beside a long step. */
 export class OpenWaits {
@@ -31,14 +31,14 @@ export class OpenWaits {
   readonly #open = new Map<string, Wait>()
   readonly #arrived = new Map<string, Arrival>()
   readonly #openingSignals = new Set<string>()
-  readonly #heard = new Set<string>()
+  readonly #notifiedSignals = new Set<string>()
   // Signals that waits have read, perhaps after the last read of the arrivals.
   readonly #taken = new Set<number | null>()
   // Open waits, and those whose start is being written.
   #admitted = 0
-  #lookedAt = Number.NEGATIVE_INFINITY
-  #mustLook = false
-  #isLooking = false
+  #readAt = Number.NEGATIVE_INFINITY
+  #needsRead = false
+  #isReading = false
   #hasChanged = false
   #isClosed = false
   #cancelTimer: (() => void) | undefined
@@ -53,13 +53,13 @@ export class OpenWaits {
 
   /** Whether the run is reading what has arrived. */
   get isReading(): boolean {
-    return this.#isLooking
+    return this.#isReading
   }
 
   /** To be called before a wait begins. Throws `InvalidOptionError` if there are too many. */
   admit({ name, type }: Step): void {
-    if (this.#admitted >= MOST_OPEN) {
-      const rule = `the job has ${MOST_OPEN} open waits, which is the limit. Start many children with run.callMany(). ${MOVE_A_PART}`
+    if (this.#admitted >= MAX_OPEN_WAITS) {
+      const rule = `the job has ${MAX_OPEN_WAITS} open waits, which is the limit. Start many children with run.callMany(). ${SPLIT_WORK_ADVICE}`
       throw new InvalidOptionError('name', name, rule)
     }
     this.#admitted += 1
@@ -72,8 +72,8 @@ export class OpenWaits {
   }
 
   /** Takes rows from a read that was sent at `sentAt`. */
-  learn(rows: readonly ReadStepRow[], sentAt: number): void {
-    this.#lookedAt = sentAt
+  loadArrivals(rows: readonly ReadStepRow[], sentAt: number): void {
+    this.#readAt = sentAt
     for (const {
       name,
       arrived_as: outcome,
@@ -87,14 +87,14 @@ export class OpenWaits {
   }
 
   /** `mustLook`: something may have arrived for it of which the last read knew nothing. */
-  open(wait: Wait, mustLook: boolean): void {
+  open(wait: Wait, needsRead: boolean): void {
     if (this.#isClosed) return
     const { id, services } = this.#recorder.host
     this.#open.set(wait.row.name, wait)
     this.#openingSignals.delete(wait.step.name)
     services.signalListeners.set(id, this.#onSignal)
-    this.#mustLook ||= mustLook
-    if (mustLook) this.#arrived.delete(wait.row.name)
+    this.#needsRead ||= needsRead
+    if (needsRead) this.#arrived.delete(wait.row.name)
     this.#changed()
   }
 
@@ -103,27 +103,27 @@ export class OpenWaits {
    * a signal wins if a run finds it together with a timeout.
    */
   review(): void {
-    if (!this.#hasChanged || this.#isLooking) return
+    if (!this.#hasChanged || this.#isReading) return
     this.#hasChanged = false
     const { clock } = this.#recorder.host.services
     const now = clock.now()
     const waits = [...this.#open.values()]
-    const over = waits.filter((wait) => untilOf(wait) <= now)
+    const expired = waits.filter((wait) => untilOf(wait) <= now)
     const expecting = waits.find(({ row }) => row.type !== 'sleep')
-    const isStale = this.#mustLook || over.some((wait) => untilOf(wait) > this.#lookedAt)
+    const isStale = this.#needsRead || expired.some((wait) => untilOf(wait) > this.#readAt)
     if (expecting !== undefined && isStale) {
-      this.#recorder.track(expecting.row.name, this.#look(now))
+      this.#recorder.track(expecting.row.name, this.#readArrivals(now))
       return
     }
     if (!this.#endArrived(waits, now)) return
-    for (const wait of over.toSorted((a, b) => untilOf(a) - untilOf(b))) {
+    for (const wait of expired.toSorted((a, b) => untilOf(a) - untilOf(b))) {
       const isExpected = wait.row.type === 'sleep' || isReceive(wait)
       this.#end(wait, { outcome: isExpected ? 'completed' : 'timed-out', value: null })
     }
     this.#cancelTimer?.()
     const next = this.nextEnd()
     if (next === null) return
-    this.#cancelTimer = clock.after(Math.min(LONGEST_TIMER, next - now), () => this.#changed())
+    this.#cancelTimer = clock.after(Math.min(MAX_TIMER_MS, next - now), () => this.#changed())
   }
 
   /** How the run is suspended. Undefined: the handler awaits none of the waits. */
@@ -131,11 +131,13 @@ export class OpenWaits {
     const awaited = [...this.#open.values()].filter(({ step }) => step.promise.isAwaited)
     if (awaited.length === 0) return undefined
     const names = awaited
-      .slice(0, MOST_NAMED)
+      .slice(0, MAX_WAITS_IN_NOTE)
       .map(
-        ({ row, signals = [row.name] }) => `${WORDS[row.type]} ${signals.map(shown).join(' or ')}`,
+        ({ row, signals = [row.name] }) =>
+          `${TYPE_LABELS[row.type]} ${signals.map(shown).join(' or ')}`,
       )
-    const more = awaited.length > MOST_NAMED ? ` and ${awaited.length - MOST_NAMED} more` : ''
+    const more =
+      awaited.length > MAX_WAITS_IN_NOTE ? ` and ${awaited.length - MAX_WAITS_IN_NOTE} more` : ''
     return {
       type: 'suspended',
       until: this.nextEnd(),
@@ -152,11 +154,11 @@ export class OpenWaits {
 
   // The worker reports a signal again and again, as long as the job runs.
   readonly #onSignal = (name: string, id: string): void => {
-    if (this.#heard.has(id)) return
+    if (this.#notifiedSignals.has(id)) return
     const isFor = ({ signals }: Wait): boolean => signals?.includes(name) === true
     if (!this.#open.has(name) && ![...this.#open.values()].some(isFor)) return
-    this.#heard.add(id)
-    this.#mustLook = true
+    this.#notifiedSignals.add(id)
+    this.#needsRead = true
     this.#changed()
   }
 
@@ -165,12 +167,12 @@ export class OpenWaits {
     this.#recorder.queue.nextTurn()
   }
 
-  async #look(now: number): Promise<void> {
+  async #readArrivals(now: number): Promise<void> {
     const { host } = this.#recorder
-    this.#mustLook = false
-    this.#isLooking = true
-    this.learn((await host.services.steps.read(host, 'waits')).rows, now)
-    this.#isLooking = false
+    this.#needsRead = false
+    this.#isReading = true
+    this.loadArrivals((await host.services.steps.read(host, 'waits')).rows, now)
+    this.#isReading = false
     this.#changed()
   }
 
@@ -193,7 +195,7 @@ export class OpenWaits {
     if (first !== undefined && isReceive(first.wait) && this.#taken.has(first.order)) {
       // Another wait has read this signal since, and has recorded that.
       this.#taken.clear()
-      this.#mustLook = true
+      this.#needsRead = true
       this.#changed()
       return false
     }
@@ -238,7 +240,7 @@ function untilOf({ row }: Wait): number {
   return row.until ?? Number.POSITIVE_INFINITY
 }
 
-const WORDS: Readonly<Record<StepType, string>> = {
+const TYPE_LABELS: Readonly<Record<StepType, string>> = {
   step: 'the step',
   sleep: 'the sleep',
   signal: 'the signal',

@@ -7,7 +7,7 @@ interface Subscription {
 }
 
 // `Promise.race` gives the same callbacks to all of its promises, `any` the same first one, and `all` the same second one.
-const called = new WeakSet<object>()
+const calledCallbacks = new WeakSet<object>()
 
 /**
  * What the workflow methods return. It knows whether the handler can still be waiting for it.
@@ -42,7 +42,9 @@ export class OutcomePromise<T> extends Promise<T> {
   /** False if it was not used yet, or only in races that are decided. */
   get isAwaited(): boolean {
     const all = this.#subscriptions
-    const undecided = all.filter(({ callbacks }) => !callbacks.some((each) => called.has(each)))
+    const undecided = all.filter(
+      ({ callbacks }) => !callbacks.some((each) => calledCallbacks.has(each)),
+    )
     // The callback before a derived promise may go on with the handler.
     if (all.length === 0 && this.#isDerived) return true
     if (this.#uses > all.length - undecided.length) return true
@@ -69,7 +71,7 @@ export class OutcomePromise<T> extends Promise<T> {
     this.onAwaited?.()
     const hasBoth = typeof onValue === 'function' && typeof onError === 'function'
     const derived = this.#derive(() =>
-      hasBoth ? super.then(noticing(onValue), noticing(onError)) : super.then(onValue, onError),
+      hasBoth ? super.then(trackCall(onValue), trackCall(onError)) : super.then(onValue, onError),
     )
     // A function with a name is the application's own, and says nothing about a race.
     const callbacks = hasBoth ? [onValue, onError].filter(({ name }) => name === '') : []
@@ -91,19 +93,19 @@ export class OutcomePromise<T> extends Promise<T> {
   }
 
   /** `then` and `finally` read `constructor` too, to make their promise. */
-  #derive<R>(make: () => R): R {
+  #derive<R>(create: () => R): R {
     this.#isDeriving = true
     try {
-      return make()
+      return create()
     } finally {
       this.#isDeriving = false
     }
   }
 }
 
-function noticing<In, Out>(callback: (value: In) => Out): (value: In) => Out {
+function trackCall<In, Out>(callback: (value: In) => Out): (value: In) => Out {
   return (value) => {
-    called.add(callback)
+    calledCallbacks.add(callback)
     return callback(value)
   }
 }

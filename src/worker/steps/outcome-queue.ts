@@ -10,7 +10,7 @@ interface Entry {
 }
 
 // In milliseconds.
-const FOR_EARLIER = 250
+const SKIP_DELAY_MS = 250
 
 /**
  * Gives the handler its outcomes one at a time, in the order of the log, with a turn of the event loop
@@ -25,8 +25,8 @@ export class OutcomeQueue {
   readonly #entries: Entry[] = []
   readonly #onCaughtUp: () => void
   // Recorded outcomes that the handler has not asked for, the earliest last.
-  #unasked: number[] = []
-  readonly #asked = new Set<number>()
+  #unrequested: number[] = []
+  readonly #requested = new Set<number>()
   #cancelHold: (() => void) | undefined
   #hasTurn = false
   #isClosed = false
@@ -42,11 +42,11 @@ export class OutcomeQueue {
 
   /** Takes the places of the outcomes that earlier runs have recorded. */
   expect(orders: readonly number[]): void {
-    this.#unasked = orders.toSorted((a, b) => b - a)
+    this.#unrequested = orders.toSorted((a, b) => b - a)
   }
 
   reserve(order: number): Slot {
-    this.#asked.add(order)
+    this.#requested.add(order)
     const entry: Entry = { order, deliver: undefined }
     this.#entries.splice(this.#indexFor(order), 0, entry)
     return (deliver) => {
@@ -75,9 +75,9 @@ export class OutcomeQueue {
       this.#onCaughtUp()
       return
     }
-    if (this.#earliestUnasked() < next.order) {
-      this.#cancelHold ??= afterRealTime(FOR_EARLIER, () => {
-        this.#unasked = []
+    if (this.#earliestUnrequested() < next.order) {
+      this.#cancelHold ??= afterRealTime(SKIP_DELAY_MS, () => {
+        this.#unrequested = []
         this.nextTurn()
       })
       return
@@ -90,9 +90,9 @@ export class OutcomeQueue {
     this.nextTurn()
   }
 
-  #earliestUnasked(): number {
-    while (this.#asked.has(this.#unasked.at(-1) ?? -1)) this.#unasked.pop()
-    return this.#unasked.at(-1) ?? Number.POSITIVE_INFINITY
+  #earliestUnrequested(): number {
+    while (this.#requested.has(this.#unrequested.at(-1) ?? -1)) this.#unrequested.pop()
+    return this.#unrequested.at(-1) ?? Number.POSITIVE_INFINITY
   }
 
   #indexFor(order: number): number {

@@ -12,7 +12,7 @@ import type { Outcome } from './recorder.ts'
 import { saveStart } from './sleeps-and-signals.ts'
 import { StepFailedError, withAdvice } from './step-errors.ts'
 import { decodeValue } from './step-values.ts'
-import type { Request, Workflow } from './workflow.ts'
+import type { StepCall, Workflow } from './workflow.ts'
 
 interface Received {
   readonly signal: string
@@ -24,10 +24,10 @@ const DISCARD_SIGNAL =
   'A retry of the job reads the same signal again. To skip it, retry with discardSignals, or catch StepFailedError.'
 
 /** `run.receive(name, signals, options)`. */
-export function receiveRequest(
+export function prepareReceive(
   workflow: Workflow,
   [stepName, names, options = {}]: readonly unknown[],
-): Request {
+): StepCall {
   const { host } = workflow
   const definition = definitionOf(host.handled.kind)
   if (!Array.isArray(names) || names.length === 0 || names.length > MAX_SIGNALS) {
@@ -73,11 +73,11 @@ export function receiveRequest(
       const cause = decodeValue<RecordedError>(value)
       return withAdvice(new StepFailedError(name, cause), DISCARD_SIGNAL)
     },
-    async work(step, begun, isNew) {
+    async work(step, startRow, isNew) {
       // A later release of the handler may accept other signals.
-      const hasChanged = begun.accepts !== accepts
-      const end = isNew && timeoutMs !== null ? begun.started_at + timeoutMs : begun.until
-      const row = hasChanged ? await saveStart(workflow, { ...begun, accepts }, end) : begun
+      const hasChanged = startRow.accepts !== accepts
+      const end = isNew && timeoutMs !== null ? startRow.started_at + timeoutMs : startRow.until
+      const row = hasChanged ? await saveStart(workflow, { ...startRow, accepts }, end) : startRow
       workflow.waits.open({ step, row, signals, accept }, hasChanged)
     },
   }

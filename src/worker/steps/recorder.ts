@@ -5,12 +5,12 @@ import { OutcomeQueue } from './outcome-queue.ts'
 import type { Slot } from './outcome-queue.ts'
 import { asRecorded } from './step-errors.ts'
 import { StepLog } from './step-log.ts'
-import type { AskedStep } from './step-log.ts'
+import type { StepRef } from './step-log.ts'
 import type { StepRow } from './step-statements.ts'
 import type { StepFailure, WorkflowFacts, WorkflowHost } from './workflow-host.ts'
 
 /** A call of a workflow method. */
-export interface StepRequest extends AskedStep {
+export interface StepRequest extends StepRef {
   /** What the handler gets for a completed row. If this throws, the run fails. */
   readonly resultOf: (row: StepRow) => unknown
   /** What the handler gets for a row that failed or timed out. */
@@ -32,7 +32,7 @@ export type Outcome = Pick<StepRow, 'outcome' | 'value'> & Partial<Pick<StepRow,
 
 export interface RunningAttempt {
   /** Records that the run has ended before the attempt. */
-  readonly recordCutOff: (reason: Error) => Promise<void>
+  readonly recordInterruption: (reason: Error) => Promise<void>
   /** When the step goes on if this attempt fails now. */
   readonly retryAt: () => number
 }
@@ -48,7 +48,7 @@ export class Recorder implements WorkflowFacts {
   readonly log: StepLog = new StepLog()
   readonly queue: OutcomeQueue
   readonly failures: HandledFailures = new HandledFailures((names) =>
-    this.applied(this.host.services.steps.markHandled(this.host, names)),
+    this.assertApplied(this.host.services.steps.markHandled(this.host, names)),
   )
   hasProgressed = false
   /** The handler has got an outcome of this run, so no earlier run has come this far. */
@@ -60,8 +60,8 @@ export class Recorder implements WorkflowFacts {
   /** The run is decided: nothing more is written. */
   isOver = false
   readonly #onFailure: Listeners['onFailure']
-  #underWay = 0
-  #whenQuiet: (() => void)[] = []
+  #inFlight = 0
+  #drainListeners: (() => void)[] = []
 
   constructor(host: WorkflowHost, { onCaughtUp, onFailure }: Listeners) {
     this.host = host
@@ -74,13 +74,13 @@ export class Recorder implements WorkflowFacts {
   }
 
   get isIdle(): boolean {
-    return this.#underWay === 0 && this.queue.isIdle
+    return this.#inFlight === 0 && this.queue.isIdle
   }
 
   /** The run is not suspended until this work has ended. */
   hold(work: Promise<unknown>): void {
     const ended = (): void => this.#ended()
-    this.#underWay += 1
+    this.#inFlight += 1
     work.then(ended, ended)
   }
 
@@ -93,7 +93,7 @@ export class Recorder implements WorkflowFacts {
   }
 
   /** Gives the handler an error about the call itself. That is not recorded. */
-  refuse(step: Step, error: unknown): void {
+  rejectCall(step: Step, error: unknown): void {
     this.queue.reserve(0)(() => {
       this.log.failed()
       step.reject(error)
@@ -101,19 +101,20 @@ export class Recorder implements WorkflowFacts {
   }
 
   /** Resolves when no work is under way. */
-  async quiet(): Promise<void> {
-    if (this.#underWay > 0) await new Promise<void>((resolve) => void this.#whenQuiet.push(resolve))
+  async drained(): Promise<void> {
+    if (this.#inFlight > 0)
+      await new Promise<void>((resolve) => void this.#drainListeners.push(resolve))
   }
 
   /** Throws if the run was told to stop, or is over. Then no further work may begin. */
-  mustGoOn(): void {
+  throwIfStopped(): void {
     const reason = this.host.stop.reason ?? this.host.stop.deferredReason
     if (reason !== undefined) throw reason
     if (this.isOver) throw new Error('the run is over')
   }
 
   /** Awaits a write. If it did not apply, aborts the run and throws `LeaseLostError`. */
-  async applied(write: Promise<boolean>): Promise<void> {
+  async assertApplied(write: Promise<boolean>): Promise<void> {
     if (await write) return
     const error = new LeaseLostError(this.host.id, this.host.run)
     if (!this.isOver) this.host.stop.abort(error)
@@ -123,18 +124,18 @@ export class Recorder implements WorkflowFacts {
   save(row: StepRow): Promise<void> {
     const { host } = this
     this.log.lastRun = host.run
-    return this.applied(
+    return this.assertApplied(
       host.services.steps.save(host, row, host.deadline ?? Number.POSITIVE_INFINITY),
     )
   }
 
   /** Records an outcome. It takes its place in the order now, even if it is not known yet. */
-  async record(step: Step, begun: StepRow, outcome: Outcome | Promise<Outcome>): Promise<void> {
+  async record(step: Step, startRow: StepRow, outcome: Outcome | Promise<Outcome>): Promise<void> {
     this.attempts.delete(step.name)
     const end_order = this.log.nextEnd()
     const slot = this.queue.reserve(end_order)
     const row = {
-      ...begun,
+      ...startRow,
       ...(await outcome),
       end_order,
       is_starting: false,
@@ -185,9 +186,9 @@ export class Recorder implements WorkflowFacts {
   }
 
   #ended(): void {
-    this.#underWay -= 1
-    if (this.#underWay > 0) return
+    this.#inFlight -= 1
+    if (this.#inFlight > 0) return
     this.queue.nextTurn()
-    for (const resolve of this.#whenQuiet.splice(0)) resolve()
+    for (const resolve of this.#drainListeners.splice(0)) resolve()
   }
 }

@@ -24,7 +24,7 @@ interface RetryContext {
   readonly hintUntil: () => string
 }
 
-const RETRY = {
+const RETRY_PARAMS = {
   states: '{dead,cancelled}',
   is_forced: false,
   discards_signals: false,
@@ -47,8 +47,8 @@ export function retryChildren(
     const links = await runner.run(reopenChildren, { ...call, id, run, most: CHUNK })
     const reopened = links.filter(({ state }) => state !== 'moving' && state !== 'deleted')
     const params = { ids: idsText(reopened.map((link) => link.child_id)), hint_until: hintUntil() }
-    const jobs = await planJobs(runner, { ids: params.ids, states: RETRY.states })
-    await retryPlanned(runner, jobs, { ...RETRY, hint_until: params.hint_until })
+    const jobs = await planJobs(runner, { ids: params.ids, states: RETRY_PARAMS.states })
+    await retryPlanned(runner, jobs, { ...RETRY_PARAMS, hint_until: params.hint_until })
     // Those that were retried by hand and have completed since, and those that a hook keeps from the retry.
     await runner.run(notifyParents, params)
     const deleted = links.filter(({ state }) => state === 'deleted')

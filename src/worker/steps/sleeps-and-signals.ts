@@ -10,14 +10,14 @@ import { signalLabel } from '../../jobs/workflow/send-signal.ts'
 import type { Outcome } from './recorder.ts'
 import type { StepRow } from './step-statements.ts'
 import { decodeValue } from './step-values.ts'
-import type { Request, Workflow } from './workflow.ts'
+import type { StepCall, Workflow } from './workflow.ts'
 
 // The end of a sleep or a timeout is recorded when it begins, so a release with another duration does not change it.
 
 const NAME_FIRST = "pass a name and then the time, as in run.sleep('before the reminder', '1d')."
 
 /** `run.sleep(name, until)`. */
-export function sleepRequest(workflow: Workflow, [name, until]: readonly unknown[]): Request {
+export function prepareSleep(workflow: Workflow, [name, until]: readonly unknown[]): StepCall {
   if (until === undefined) throw new InvalidOptionError('until', until, NAME_FIRST)
   const checked = checkName('step name', name)
   const end =
@@ -29,22 +29,22 @@ export function sleepRequest(workflow: Workflow, [name, until]: readonly unknown
     type: 'sleep',
     resultOf: () => undefined,
     errorOf: (row) => timeoutError(workflow, row),
-    async work(step, begun, isNew) {
-      const row = isNew ? await saveStart(workflow, begun, end) : begun
+    async work(step, startRow, isNew) {
+      const row = isNew ? await saveStart(workflow, startRow, end) : startRow
       workflow.waits.open({ step, row }, false)
     },
   }
 }
 
 /** `run.waitFor(name, options)`. */
-export function signalRequest(
+export function prepareWaitFor(
   workflow: Workflow,
-  [given, options = {}]: readonly unknown[],
-): Request {
+  [args, options = {}]: readonly unknown[],
+): StepCall {
   const { host } = workflow
   const { kind } = host.handled
-  const schema = signalSchema(definitionOf(kind), given)
-  const name = String(given)
+  const schema = signalSchema(definitionOf(kind), args)
+  const name = String(args)
   const { timeout } = checkOptions('run.waitFor()', options, ['timeout'])
   const timeoutMs = timeout === undefined ? null : milliseconds('timeout', timeout, { zero: true })
   const parse = ({ value }: Outcome): unknown =>
@@ -67,9 +67,9 @@ export function signalRequest(
     type: 'signal',
     resultOf: parse,
     errorOf: (row) => timeoutError(workflow, row),
-    async work(step, begun, isNew) {
-      const end = timeoutMs === null ? null : begun.started_at + timeoutMs
-      const row = isNew ? await saveStart(workflow, begun, end) : begun
+    async work(step, startRow, isNew) {
+      const end = timeoutMs === null ? null : startRow.started_at + timeoutMs
+      const row = isNew ? await saveStart(workflow, startRow, end) : startRow
       workflow.waits.open({ step, row, accept }, isNew)
     },
   }
@@ -77,10 +77,10 @@ export function signalRequest(
 
 export async function saveStart(
   { recorder }: Workflow,
-  begun: StepRow,
+  startRow: StepRow,
   end: number | null,
 ): Promise<StepRow> {
-  const row = { ...begun, until: end === null ? null : Math.round(end) }
+  const row = { ...startRow, until: end === null ? null : Math.round(end) }
   await recorder.save(row)
   return row
 }

@@ -71,7 +71,7 @@ function asError(recorded: RecordedError): Error {
 }
 
 const recordedFailures = new WeakMap<object, number>()
-const MOST_CAUSES = 10
+const MAX_CAUSES = 10
 
 /** Marks an error that comes from the log, and so would be thrown again in every later run. */
 export function asRecorded(error: Error, entry: number): Error {
@@ -82,7 +82,7 @@ export function asRecorded(error: Error, entry: number): Error {
 /** Whether the error comes from the log: itself, one of its causes, or all errors of a `Promise.any`. */
 export function isRecorded(error: unknown, depth = 0): boolean {
   try {
-    if (!(error instanceof Error) || depth === MOST_CAUSES) return false
+    if (!(error instanceof Error) || depth === MAX_CAUSES) return false
     if (recordedFailures.has(error) || isRecorded(error.cause, depth + 1)) return true
     if (!(error instanceof AggregateError) || error.errors.length === 0) return false
     return error.errors.every((each) => isRecorded(each, depth + 1))
@@ -95,7 +95,7 @@ export function isRecorded(error: unknown, depth = 0): boolean {
 /** The entries of the steps whose failures the handler threw, also as causes. `GiveUp` says that it has dealt with them. */
 export function failedStepsOf(error: unknown, depth = 0): readonly number[] {
   try {
-    if (!(error instanceof Error) || depth === MOST_CAUSES) return []
+    if (!(error instanceof Error) || depth === MAX_CAUSES) return []
     if (controlErrorOf(error) instanceof GiveUp) return []
     const entry = recordedFailures.get(error)
     if (entry !== undefined) return [entry]

@@ -4,7 +4,7 @@ import type { LostRun, ReadStepRow, StepRow, StepType } from './step-statements.
 import type { StoredLog } from './step-store.ts'
 
 /** What the handler asks for. */
-export interface AskedStep {
+export interface StepRef {
   readonly name: string
   readonly type: StepType
   readonly renamedFrom?: string | undefined
@@ -12,12 +12,12 @@ export interface AskedStep {
 
 // The name of the row that `restart_job` leaves, and a retry after a hook. Its generation counts for all steps.
 const RESTART_ROW = ''
-const MOST_STEPS = 10_000
+const MAX_STEPS = 10_000
 // Each run reads the whole log.
-const MOST_BYTES = 8_000_000
+const MAX_LOG_BYTES = 8_000_000
 // So many steps may follow a failure beyond the limits, so that the handler can compensate.
 const RESERVE = { afterFailure: 100, steps: 1_000, bytes: 2_000_000 }
-export const MOVE_A_PART =
+export const SPLIT_WORK_ADVICE =
   'Move a part of the work to another job with run.call(), or start over with run.restart().'
 
 /** What earlier runs of a job have recorded, and the names that this run has used. Steps are found by name. */
@@ -71,22 +71,22 @@ export class StepLog {
    * Throws `InvalidOptionError` if this run has used the name before, and from then on for every name. A
    * `catch` that is meant for a timeout or a failed step must not go on to compensate.
    */
-  use({ name, type, renamedFrom = name }: AskedStep): void {
+  use({ name, type, renamedFrom = name }: StepRef): void {
     const taken = [name, renamedFrom].find((each) => this.#used.has(each))
     if (taken !== undefined) {
-      const rule = `the step ${shown(taken)} exists already. ${cureForName(type, taken)}`
+      const rule = `the step ${shown(taken)} exists already. ${duplicateNameAdvice(type, taken)}`
       this.#duplicate ??= new InvalidOptionError('name', taken, rule)
     }
     if (this.#duplicate !== undefined) throw this.#duplicate
     this.#used.add(name).add(renamedFrom)
   }
 
-  find({ name, renamedFrom = name }: AskedStep): ReadStepRow | undefined {
+  find({ name, renamedFrom = name }: StepRef): ReadStepRow | undefined {
     return this.#rows.get(name) ?? this.#rows.get(renamedFrom)
   }
 
   /** The row of a step without an outcome, also if a retry by hand has forgotten it. */
-  findBegun(step: AskedStep): ReadStepRow | undefined {
+  findStarted(step: StepRef): ReadStepRow | undefined {
     const { name, renamedFrom = name } = step
     return this.find(step) ?? this.#forgotten.get(name) ?? this.#forgotten.get(renamedFrom)
   }
@@ -105,7 +105,7 @@ export class StepLog {
   }
 
   /** The idempotency key of a step. It changes at a restart, and when a retry by hand repeats a completed step. */
-  keyOf(jobId: string, { name, renamedFrom = name }: AskedStep): string {
+  keyOf(jobId: string, { name, renamedFrom = name }: StepRef): string {
     const generation = Math.max(
       this.#generations.get(RESTART_ROW) ?? 0,
       this.#generations.get(name) ?? 0,
@@ -115,11 +115,11 @@ export class StepLog {
   }
 
   /** The row of a step that begins now. Throws `InvalidOptionError` if the log is full. */
-  begin({ name, type, renamedFrom }: AskedStep, now: number): StepRow {
+  start({ name, type, renamedFrom }: StepRef, now: number): StepRow {
     const hasReserve = this.#starts - this.#failedAt < RESERVE.afterFailure
     const { steps, bytes } = hasReserve ? RESERVE : { steps: 0, bytes: 0 }
-    if (this.#steps >= MOST_STEPS + steps || this.#bytes >= MOST_BYTES + bytes) {
-      const rule = `the job has ${this.#steps} steps with ${this.#bytes} bytes of results, and the limits are ${MOST_STEPS} and ${MOST_BYTES}. ${MOVE_A_PART}`
+    if (this.#steps >= MAX_STEPS + steps || this.#bytes >= MAX_LOG_BYTES + bytes) {
+      const rule = `the job has ${this.#steps} steps with ${this.#bytes} bytes of results, and the limits are ${MAX_STEPS} and ${MAX_LOG_BYTES}. ${SPLIT_WORK_ADVICE}`
       throw new InvalidOptionError('name', name, rule)
     }
     const isCall = type === 'call' || type === 'call-many'
@@ -169,7 +169,7 @@ function isHidden({ start_order, outcome }: StepRow): boolean {
   return start_order === 0 && outcome === 'waiting'
 }
 
-function cureForName(type: StepType, name: string): string {
+function duplicateNameAdvice(type: StepType, name: string): string {
   if (type === 'signal') {
     return `To remind in between, wait once with the whole timeout, and race that promise with run.sleep(). For several signals, use run.receive() with a new name each time.`
   }

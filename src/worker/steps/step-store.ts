@@ -103,16 +103,19 @@ export function createStepStore(options: StepStoreOptions): StepStore {
     'the tables of Millrace reject a step; the worker retries until they are repaired. Run: npx --no-install millrace doctor',
   )
 
-  function persisting<T>(items: readonly Pick<Write, 'run'>[], work: () => Promise<T>): Promise<T> {
+  function retryWhileLeased<T>(
+    items: readonly Pick<Write, 'run'>[],
+    work: () => Promise<T>,
+  ): Promise<T> {
     const until = (): number => Math.max(...items.map(({ run }) => run.leaseEndsAt))
     return withRetries({ clock, until, isTransient: createTransientCheck(), signal }, work)
   }
 
   async function read(items: readonly Read[]): Promise<readonly StoredLog[]> {
     const logs = new Map(items.map(({ run }): [string, LogRow[]] => [run.id, []]))
-    const whole = items.flatMap(({ run, what }) => (what === 'whole' ? run.id : []))
-    const params = { ids: idsText(logs.keys()), whole: idsText(whole) }
-    for (const row of await persisting(items, () => lane.run(readSteps, params))) {
+    const wholeLogIds = items.flatMap(({ run, what }) => (what === 'whole' ? run.id : []))
+    const params = { ids: idsText(logs.keys()), whole: idsText(wholeLogIds) }
+    for (const row of await retryWhileLeased(items, () => lane.run(readSteps, params))) {
       logs.get(row.job_id)?.push(row)
     }
     return items.map(({ run }) => {
@@ -134,7 +137,7 @@ export function createStepStore(options: StepStoreOptions): StepStore {
 
   async function call(items: readonly Call[]): Promise<readonly boolean[]> {
     const params = { steps: stepsText(items), children: childrenText(items), worker }
-    const rows = await persisting(items, () =>
+    const rows = await retryWhileLeased(items, () =>
       lane.run(callJobs, { ...params, hint_until: hintUntil() }),
     )
     const results = applied(items, rows)
@@ -148,7 +151,7 @@ export function createStepStore(options: StepStoreOptions): StepStore {
 
   const reads = createBatcher({ flush: read, bytes: () => LOG_BYTES })
   const writes = createBatcher<Write, boolean>({
-    flush: (items) => persisting(items, () => save(lane, items)),
+    flush: (items) => retryWhileLeased(items, () => save(lane, items)),
     bytes: ({ row }) => ROW_BYTES + (row.value?.length ?? 0),
   })
   const calls = createBatcher<Call, boolean>({
@@ -168,11 +171,13 @@ export function createStepStore(options: StepStoreOptions): StepStore {
     saveOn: async (runner, run, row) => (await save(runner, [{ run, row }])).includes(true),
     async isCommitted(run, row) {
       // An insert of the same name waits until the other transaction has ended, and overwrites no outcome.
-      const begun: Write = {
+      const waitingWrite: Write = {
         run,
         row: { ...row, outcome: 'waiting', end_order: null, value: null },
       }
-      await persisting([begun], () => save(executor.lane('settle alone'), [begun]))
+      await retryWhileLeased([waitingWrite], () =>
+        save(executor.lane('settle alone'), [waitingWrite]),
+      )
       const log = await reads.add({ run, what: 'whole' })
       return log.rows.some(
         ({ name, end_order, value }) =>
@@ -181,13 +186,16 @@ export function createStepStore(options: StepStoreOptions): StepStore {
     },
     async markHandled(run, names) {
       const params = { id: run.id, run: run.run, worker, names: arrayText(names) }
-      return (await persisting([{ run }], () => lane.run(markHandled, params))).length > 0
+      return (await retryWhileLeased([{ run }], () => lane.run(markHandled, params))).length > 0
     },
     async latestSignal(run, name) {
-      const [row] = await persisting([{ run }], () => lane.run(latestSignal, { id: run.id, name }))
+      const [row] = await retryWhileLeased([{ run }], () =>
+        lane.run(latestSignal, { id: run.id, name }),
+      )
       return row
     },
-    retryChildren: (run, call) => persisting([{ run }], () => retryChildren(run, call, options)),
+    retryChildren: (run, call) =>
+      retryWhileLeased([{ run }], () => retryChildren(run, call, options)),
   }
 }
 

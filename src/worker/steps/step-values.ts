@@ -11,11 +11,11 @@ export function encodeResult(step: string, value: unknown, maxBytes: number): st
   if (value === undefined) return null
   let text: string
   try {
-    text = encoded(value)
+    text = encodeValue(value)
   } catch (cause) {
-    const why = cause instanceof Error ? cause.message : 'see the cause'
+    const reason = cause instanceof Error ? cause.message : 'see the cause'
     throw asFinal(
-      new TypeError(`the result of step ${shown(step)} cannot be stored: ${why}`, { cause }),
+      new TypeError(`the result of step ${shown(step)} cannot be stored: ${reason}`, { cause }),
     )
   }
   const bytes = byteLength(text)
@@ -29,23 +29,24 @@ export function decodeValue<T = unknown>(text: string | null): T {
   return (text === null ? undefined : decodeJson(text)) as T
 }
 
-function encoded(value: unknown): string {
+function encodeValue(value: unknown): string {
   try {
     return encodeJson(value)
   } catch {
     // The decoded text has only JSON values, but may be nested too deeply for the server.
-    return encodeJson(decodeJson(converted(value)))
+    return encodeJson(decodeJson(stringifyStrict(value)))
   }
 }
 
 type Path = UnencodableError['segments']
 
 /** Like `JSON.stringify`, but throws where that would lose data without a word, as for a `Map`. */
-function converted(root: unknown): string {
+function stringifyStrict(root: unknown): string {
   const paths = new Map<unknown, Path>()
   return JSON.stringify(root, function check(this: unknown, key, value: unknown) {
-    const above = paths.get(this)
-    const path = above === undefined ? [] : [...above, Array.isArray(this) ? Number(key) : key]
+    const parentPath = paths.get(this)
+    const path =
+      parentPath === undefined ? [] : [...parentPath, Array.isArray(this) ? Number(key) : key]
     const type = Object.prototype.toString.call(value).slice('[object '.length, -1)
     if (type === 'Object' || type === 'Array') paths.set(value, path)
     else if (!SCALARS.has(type) && !Number.isFinite(value)) {

@@ -4,22 +4,22 @@ import { InvalidOptionError, shown } from '../../errors.ts'
 import { definitionOf } from '../../jobs/define/definition.ts'
 import { ATTEMPT_OPTIONS, readAttemptOptions } from '../../jobs/define/step-options.ts'
 import type { AttemptSettings } from '../../jobs/define/step-options.ts'
-import { startAttempts, withinTimeout } from './attempts.ts'
+import { startAttempts, withTimeout } from './attempts.ts'
 import type { Attempt, Attempts, StepErrorValue } from './attempts.ts'
 import type { Slot } from './outcome-queue.ts'
 import type { Outcome, Step, StepRequest } from './recorder.ts'
 import { StepFailedError } from './step-errors.ts'
 import { decodeValue, encodeResult } from './step-values.ts'
 import type { StepAttempt } from './workflow-run.ts'
-import type { Request, Workflow } from './workflow.ts'
+import type { StepCall, Workflow } from './workflow.ts'
 
 type Thrown = Awaited<ReturnType<Attempts['perform']>>
 
 /** `run.step(name, fn, options)`. */
-export function stepRequest(workflow: Workflow, [name, fn, options]: readonly unknown[]): Request {
+export function prepareStep(workflow: Workflow, [name, fn, options]: readonly unknown[]): StepCall {
   const { host, recorder } = workflow
-  const { request, settings } = requestOf(workflow, 'run.step()', [name, options])
-  const call = guarded(workflow, request.name, fn)
+  const { request, settings } = createRequest(workflow, 'run.step()', [name, options])
+  const call = wrapStepFunction(workflow, request.name, fn)
   // Without these options the function may be one with a default for its second parameter.
   const hasOptions = settings.isInPlace === true || settings.timeoutMs !== undefined
 
@@ -27,7 +27,10 @@ export function stepRequest(workflow: Workflow, [name, fn, options]: readonly un
     const key = recorder.log.keyOf(host.id, step)
     let result: unknown
     try {
-      result = await call(attempt, hasOptions ? [key, contextOf(workflow, attempt)] : [key])
+      result = await call(
+        attempt,
+        hasOptions ? [key, createAttemptContext(workflow, attempt)] : [key],
+      )
     } catch (error) {
       return { error }
     }
@@ -53,15 +56,15 @@ export function stepRequest(workflow: Workflow, [name, fn, options]: readonly un
 }
 
 /** `run.transaction(name, fn, options)` and `run.transaction(name, db, fn, options)`. */
-export function transactionRequest(
+export function prepareTransaction(
   workflow: Workflow,
   [name, ...rest]: readonly unknown[],
-): Request {
+): StepCall {
   // A postgres.js `sql` is a function too. So the second argument decides.
   const db = rest.slice(0, typeof rest[1] === 'function' ? 1 : 0)
   const [fn, options] = rest.slice(db.length)
-  const { request, settings } = requestOf(workflow, 'run.transaction()', [name, options])
-  const call = guarded(workflow, request.name, fn)
+  const { request, settings } = createRequest(workflow, 'run.transaction()', [name, options])
+  const call = wrapStepFunction(workflow, request.name, fn)
 
   function perform(step: Step, attempt: Attempt): Promise<Thrown> {
     const transaction = transact(workflow, { step, attempt }, [
@@ -92,13 +95,13 @@ export function transactionRequest(
 async function transact(
   workflow: Workflow,
   { step, attempt }: { readonly step: Step; readonly attempt: Attempt },
-  given: readonly unknown[],
+  args: readonly unknown[],
 ): Promise<Thrown> {
   const { host, recorder, rollback } = workflow
   const { id, run, leaseMs, services } = host
-  const { row: begun, timeout } = attempt
-  let row = begun
-  let slot: Slot = skip
+  const { row: startRow, timeout } = attempt
+  let row = startRow
+  let slot: Slot = noop
   let isInDoubt = false
   try {
     await services.transact(
@@ -110,11 +113,11 @@ async function transact(
           timeout === undefined ? rollback.signal : AbortSignal.any([rollback.signal, timeout]),
         record(runner, value) {
           const end_order = recorder.log.nextEnd()
-          row = { ...begun, ...completed(workflow, step, value), end_order }
+          row = { ...startRow, ...completed(workflow, step, value), end_order }
           // Some libraries repeat a transaction.
-          slot(skip)
+          slot(noop)
           slot = recorder.queue.reserve(end_order)
-          return recorder.applied(services.steps.saveOn(runner, host, row))
+          return recorder.assertApplied(services.steps.saveOn(runner, host, row))
         },
         async isRecorded() {
           isInDoubt = true
@@ -123,21 +126,21 @@ async function transact(
           return isCommitted
         },
       },
-      given,
+      args,
     )
   } catch (error) {
     // The next run finds in the log whether it was committed.
     if (isInDoubt) throw error
-    slot(skip)
+    slot(noop)
     return { error }
   }
   await recorder.recorded(step, row, slot)
   return undefined
 }
 
-function skip(): void {}
+function noop(): void {}
 
-function requestOf(
+function createRequest(
   { host }: Workflow,
   method: string,
   [name, options]: readonly unknown[],
@@ -164,7 +167,7 @@ function requestOf(
 const OPTIONS = ['renamedFrom', ...ATTEMPT_OPTIONS]
 
 /** The function of a step. A workflow method inside of it would be left out in later runs, so it is refused. */
-function guarded(
+function wrapStepFunction(
   { scope, host }: Workflow,
   name: string,
   fn: unknown,
@@ -175,7 +178,7 @@ function guarded(
   }
   return (attempt, args) => {
     const call = (): Promise<unknown> =>
-      withinTimeout(
+      withTimeout(
         attempt,
         inSection(section, (): unknown => fn(...args), scope),
       )
@@ -183,7 +186,7 @@ function guarded(
   }
 }
 
-function contextOf({ host }: Workflow, { number, timeout }: Attempt): StepAttempt {
+function createAttemptContext({ host }: Workflow, { number, timeout }: Attempt): StepAttempt {
   let signal: AbortSignal | undefined
   return {
     attempt: number,

@@ -13,7 +13,7 @@ export interface WorkflowServices {
   readonly clock: Clock
   readonly steps: StepStore
   readonly lateHandlers: LateHandlers
-  readonly onMistake: (kind: string, mistake: unknown) => void
+  readonly onMistake: (kind: string, misuse: unknown) => void
   readonly maxPayload: number
   /** In the testing kit the clock stands still during a run, so a step is retried in place at once. It has no maintenance loop. */
   readonly isTestKit?: boolean | undefined
@@ -24,7 +24,7 @@ export interface WorkflowServices {
   readonly signalListeners: Map<string, (name: string, id: string) => void>
   readonly prepareJob: (kind: JobKind, input: unknown, options: object) => NewJob | Promise<NewJob>
   /** Gets the arguments of `run.transaction` after the name: `fn`, or a database and `fn`. */
-  readonly transact: (step: StepTransaction, given: readonly unknown[]) => Promise<unknown>
+  readonly transact: (step: StepTransaction, args: readonly unknown[]) => Promise<unknown>
 }
 
 /** What a workflow needs from its run. */
@@ -36,14 +36,14 @@ export interface WorkflowHost extends StepOwner {
   /** When the run times out. */
   readonly deadline: number | null
   readonly leaseMs: number
-  readonly beganAt: number
+  readonly startedAt: number
   /** The stored options of the job. */
   readonly options: string | null
   readonly stop: LazyAbortController
   readonly services: WorkflowServices
   onStepFailure(): void
   /** Ends the run without its handler. No step is running any more. */
-  abandon(why: Abandonment): void
+  abandon(abandonment: Abandonment): void
 }
 
 /** What the worker needs to know of a workflow when its run ends. */

@@ -12,7 +12,7 @@ import { asFinal } from '../final-errors.ts'
 import { isInstance } from '../is-instance.ts'
 import { LazyAbortController } from '../lazy-abort-controller.ts'
 import { Backoffs } from './backoffs.ts'
-import { Mistakes } from './mistakes.ts'
+import { MisuseDetector } from './mistakes.ts'
 import { OpenWaits } from './open-waits.ts'
 import { OutcomePromise } from './outcome-promise.ts'
 import { Recorder } from './recorder.ts'
@@ -21,13 +21,13 @@ import type { StepRow } from './step-statements.ts'
 import type { Abandonment, StepRetry, WorkflowHost } from './workflow-host.ts'
 
 /** A request, and what to do if the log has no outcome for it. */
-export interface Request extends StepRequest {
+export interface StepCall extends StepRequest {
   /** `isNew`: the row is not stored yet. If this rejects, the run fails. */
   readonly work: (step: Step, row: StepRow, isNew: boolean) => Promise<void>
 }
 
 // In milliseconds.
-const LOCKS_CHECKED_EVERY = 1_000
+const LOCK_CHECK_INTERVAL_MS = 1_000
 
 // Otherwise workers that live for less than a minute would run each suspended job again at every start.
 const MAX_EMPTY_RUNS = 3
@@ -47,9 +47,9 @@ export class Workflow {
   readonly rollback: LazyAbortController = new LazyAbortController()
   /** Steps that are in a transaction. Each has locked the lease. */
   readonly transactions: Set<Promise<unknown>> = new Set()
-  readonly mistakes: Mistakes
+  readonly misuse: MisuseDetector
   readonly #isScoped: boolean
-  readonly #patienceMs: number
+  readonly #suspendDelayMs: number
   #suspendedAt: number | undefined
   #handler: 'running' | 'ended' | 'abandoned' = 'running'
   #abandonment: Abandonment | undefined
@@ -62,14 +62,14 @@ export class Workflow {
     this.host = host
     this.scope = scope ?? createRunScope()
     this.#isScoped = scope !== undefined
-    this.#patienceMs = host.services.lateHandlers.patienceFor(host.id)
+    this.#suspendDelayMs = host.services.lateHandlers.patienceFor(host.id)
     this.recorder = new Recorder(host, {
       onCaughtUp: () => this.#caughtUp(),
       onFailure: (failure) => this.#abandon(failure),
     })
     this.waits = new OpenWaits(this.recorder)
     this.backoffs = new Backoffs(this.recorder)
-    this.mistakes = new Mistakes(this.recorder)
+    this.misuse = new MisuseDetector(this.recorder)
   }
 
   /** Whether the job must run again if this process ends soon after its suspension (`suspensions.ts`). */
@@ -88,32 +88,32 @@ export class Workflow {
   }
 
   /** Answers from the log, or does the work. Throws `InvalidOptionError`. */
-  ask(request: Request): Promise<unknown> {
-    this.#mustBeOutside(request.name)
+  replayOrRun(request: StepCall): Promise<unknown> {
+    this.#assertOutsideSection(request.name)
     this.recorder.log.use(request)
-    const step = stepOf(request)
-    this.mistakes.requested(step)
+    const step = createStep(request)
+    this.misuse.requested(step)
     step.promise.onAwaited = () => {
-      this.mistakes.awaited(step)
+      this.misuse.awaited(step)
       this.recorder.unusedWaits.delete(step.name)
-      this.#mustBeOutside(step.name)
-      if (this.ignoresCaller()) this.wentOn()
+      this.#assertOutsideSection(step.name)
+      if (this.ignoresCaller()) this.onLateResume()
       else if (step.type !== 'step' || this.backoffs.size > 0) this.recorder.queue.nextTurn()
     }
     const marking = this.recorder.failures.mark()
     if (marking !== undefined) this.recorder.track(step.name, marking)
-    this.recorder.track(step.name, this.#answer(step, request.work, marking))
+    this.recorder.track(step.name, this.#resolveStep(step, request.work, marking))
     return step.promise
   }
 
   /** To be called when an abandoned handler uses a workflow method, or ends. */
-  wentOn(): void {
+  onLateResume(): void {
     if (this.scope.isAbandoned) abandonScope(this.scope)
     if (this.#suspendedAt === undefined) return
     const { id, handled, services } = this.host
     const lateMs = Math.max(0, machineTime() - this.#suspendedAt)
     this.#suspendedAt = undefined
-    services.lateHandlers.wentOn({ id, kind: handled.kind.name }, this.#patienceMs + lateMs)
+    services.lateHandlers.wentOn({ id, kind: handled.kind.name }, this.#suspendDelayMs + lateMs)
   }
 
   /** If the run fails with this error because of a step, the job goes on whatever its count of failures. */
@@ -128,8 +128,10 @@ export class Workflow {
       )
       return { failures: Math.min(failures + 1, policy.failures - 1), at }
     }
-    const why = this.#abandonment
-    return why?.type === 'failed' && why.error === error ? why.retry : undefined
+    const abandonment = this.#abandonment
+    return abandonment?.type === 'failed' && abandonment.error === error
+      ? abandonment.retry
+      : undefined
   }
 
   /** The handler has returned or thrown. False: it was abandoned before, so that does not count. */
@@ -151,24 +153,24 @@ export class Workflow {
     if (this.transactions.size + attempts.length === 0) return undefined
     const error = reason()
     this.rollback.abort(error)
-    const cutOff =
+    const interrupted =
       error instanceof RunTimeoutError || error instanceof ShutdownError ? attempts : []
     return Promise.allSettled(this.transactions).then(() =>
-      Promise.allSettled(cutOff.map(({ recordCutOff }) => recordCutOff(error))),
+      Promise.allSettled(interrupted.map(({ recordInterruption }) => recordInterruption(error))),
     )
   }
 
   /** Later runs leave a step out with all that is in it. And the run waits for its steps, also when it gives no more outcomes. */
-  #mustBeOutside(name: string): void {
+  #assertOutsideSection(name: string): void {
     const section = sectionOf(this.scope)
     if (section === null) return
     const rule = `a workflow method cannot be called or awaited inside ${section}. Move it after ${section}, or before.`
     throw asFinal(new InvalidOptionError('name', name, rule))
   }
 
-  async #answer(
+  async #resolveStep(
     step: Step,
-    work: Request['work'],
+    work: StepCall['work'],
     marking: Promise<void> | undefined,
   ): Promise<void> {
     this.#loading ??= this.#load()
@@ -176,18 +178,18 @@ export class Workflow {
     if (this.#handler !== 'running') return
     const known = this.recorder.log.find(step)
     // The handler does not get this error: a worker of the other release can still run the job.
-    if (known !== undefined && typeOf(known) !== typeOf(step)) throw changedType(step, known)
+    if (known !== undefined && typeOf(known) !== typeOf(step)) throw changedTypeError(step, known)
     if (known !== undefined && known.outcome !== 'waiting') return this.recorder.replay(step, known)
     let row: StepRow
     try {
       const now = this.host.services.clock.now()
       row =
         known === undefined
-          ? this.recorder.log.begin(step, now)
+          ? this.recorder.log.start(step, now)
           : this.recorder.log.resume(known, now)
       if (step.type !== 'step') this.waits.admit(step)
     } catch (limit) {
-      this.recorder.refuse(step, asFinal(limit))
+      this.recorder.rejectCall(step, asFinal(limit))
       return
     }
     if (marking !== undefined) await marking
@@ -202,7 +204,7 @@ export class Workflow {
     const { rows } = stored
     this.recorder.log.load(stored)
     this.recorder.queue.expect(rows.flatMap(({ end_order }) => end_order ?? []))
-    this.waits.learn(rows, sentAt)
+    this.waits.loadArrivals(rows, sentAt)
   }
 
   #caughtUp(): void {
@@ -211,7 +213,7 @@ export class Workflow {
     const isOverdue =
       backoffs.size > 0 && recorder.queue.isIdle && !waits.isReading && backoffs.review()
     const failure = isOverdue ? backoffs.abandonment(waits.nextEnd()) : undefined
-    if (failure === undefined) this.#suspendAfter(this.#patienceMs)
+    if (failure === undefined) this.#suspendAfter(this.#suspendDelayMs)
     else this.#abandon(failure)
   }
 
@@ -229,21 +231,21 @@ export class Workflow {
     const suspension = backoffs.abandonment(waits.nextEnd()) ?? forWaits
     if (suspension === undefined) return
     // The lock may be this handler's, and only the handler could release it. So the run waits in its slot.
-    if (suspension.type === 'suspended' && !this.#isScoped && hasUnscopedLock(this.host.beganAt))
-      this.#suspendAfter(LOCKS_CHECKED_EVERY)
+    if (suspension.type === 'suspended' && !this.#isScoped && hasUnscopedLock(this.host.startedAt))
+      this.#suspendAfter(LOCK_CHECK_INTERVAL_MS)
     else this.#abandon(suspension)
   }
 
-  #abandon(why: Abandonment): void {
+  #abandon(abandonment: Abandonment): void {
     if (this.#handler !== 'running') return
     this.#leave('abandoned')
-    this.#abandonment = why
-    if (why.type === 'suspended') this.#suspendedAt = machineTime()
+    this.#abandonment = abandonment
+    if (abandonment.type === 'suspended') this.#suspendedAt = machineTime()
     // Steps that are running keep the locks of the handler, and are recorded.
-    void this.recorder.quiet().then(() => {
+    void this.recorder.drained().then(() => {
       abandonScope(this.scope)
-      this.scope.onLateLock = () => this.wentOn()
-      this.host.abandon(why)
+      this.scope.onLateLock = () => this.onLateResume()
+      this.host.abandon(abandonment)
     })
   }
 
@@ -256,7 +258,7 @@ export class Workflow {
   }
 }
 
-function stepOf(request: StepRequest): Step {
+function createStep(request: StepRequest): Step {
   let settle!: Pick<Step, 'resolve' | 'reject'>
   const promise = new OutcomePromise<unknown>((resolve, reject) => {
     settle = { resolve, reject }
@@ -276,7 +278,7 @@ function typeOf({ type, accepts = null }: Step | StepRow): string {
   return accepts === null ? type : 'receive'
 }
 
-function changedType(step: Step, known: StepRow): InvalidOptionError {
+function changedTypeError(step: Step, known: StepRow): InvalidOptionError {
   const rule = `this job has recorded a ${typeOf(known)} of this name, and the handler now asks for a ${typeOf(step)}. Give it a new name.`
   return new InvalidOptionError('name', step.name, rule)
 }

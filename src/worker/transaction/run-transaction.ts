@@ -5,7 +5,7 @@ import { createBorrowedTransaction } from '../../database/drivers/borrowed.ts'
 import { USER_STATEMENT } from '../../database/drivers/sqlstates.ts'
 import { DatabaseError } from '../../errors.ts'
 import type { Producer } from '../../jobs/enqueue/producer.ts'
-import { createNesting } from './nested-transactions.ts'
+import { createSavepointRewriter } from './nested-transactions.ts'
 import { settleInTransaction } from './settle-in-transaction.ts'
 import type { RunTransaction, TransactionServices } from './settle-in-transaction.ts'
 import { openOn } from './transaction-source.ts'
@@ -100,11 +100,11 @@ export function transactionOn(
   transaction: Queryable,
   services: Pick<TransactionServices, 'producerOn'>,
 ): Transaction {
-  const nest = createNesting()
+  const toSavepoints = createSavepointRewriter()
   return {
     ...services.producerOn(transaction),
     async query<Row>(text: string, values: readonly unknown[] = []) {
-      const query = { name: USER_STATEMENT, text: nest(text), values: valuesOf(values) }
+      const query = { name: USER_STATEMENT, text: toSavepoints(text), values: valuesOf(values) }
       return { rows: rowsOf<Row>(await transaction.query(query)) }
     },
   }

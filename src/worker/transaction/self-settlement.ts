@@ -14,7 +14,7 @@ export class SelfSettlement {
   readonly #run: Undoable
   #phase: 'none' | 'open' | 'settled' | 'undone' = 'none'
   // Made by `begin`, because most runs have no transaction.
-  #reasonOfEnd: (() => Error) | undefined
+  #endReason: (() => Error) | undefined
   #rollback: AbortController | undefined
   #open: Promise<unknown> | undefined
   #ended: Promise<boolean> | undefined
@@ -29,7 +29,7 @@ export class SelfSettlement {
 
   /** The run is decided, so calls of its handler have no effect any more. */
   get isOver(): boolean {
-    return this.#reasonOfEnd !== undefined
+    return this.#endReason !== undefined
   }
 
   /**
@@ -37,8 +37,8 @@ export class SelfSettlement {
    * `work` may take longer than the run.
    */
   begin<T>(work: (rollbackSignal: AbortSignal) => Promise<T>): Promise<T> {
-    if (this.#phase !== 'none') return Promise.reject(secondCall())
-    if (this.#reasonOfEnd !== undefined) return Promise.reject(this.#reasonOfEnd())
+    if (this.#phase !== 'none') return Promise.reject(secondCallError())
+    if (this.#endReason !== undefined) return Promise.reject(this.#endReason())
     this.#phase = 'open'
     this.#rollback = new AbortController()
     const working = work(this.#rollback.signal)
@@ -57,8 +57,8 @@ export class SelfSettlement {
    * first reason counts.
    */
   end(reason: () => Error): Promise<boolean> | undefined {
-    const isFirst = this.#reasonOfEnd === undefined
-    this.#reasonOfEnd ??= reason
+    const isFirst = this.#endReason === undefined
+    this.#endReason ??= reason
     if (isFirst && this.#rollback !== undefined) this.#rollback.abort(reason())
     return this.#phase === 'open' ? this.#ended : undefined
   }
@@ -75,7 +75,7 @@ export class SelfSettlement {
   }
 }
 
-function secondCall(): InvalidOptionError {
+function secondCallError(): InvalidOptionError {
   return new InvalidOptionError(
     'transaction',
     'a second call',
@@ -84,20 +84,20 @@ function secondCall(): InvalidOptionError {
 }
 
 // In milliseconds. A worker that stops waits this long for a transaction that it cannot end.
-export const RELEASE_PATIENCE: number = 1_000
+export const RELEASE_TIMEOUT_MS: number = 1_000
 
 /** The error of a call after the end of the run. */
-export function overError(): Error {
+export function runEndedError(): Error {
   return new Error('the run is over: await run.transaction() before the handler returns')
 }
 
 /** Throws if the run is decided: what the call does would get lost silently. */
-export function mustBeUnsettled({ phase, isOver }: SelfSettlement, verb: string): void {
+export function assertUnsettled({ phase, isOver }: SelfSettlement, method: string): void {
   if (phase !== 'settled' && !isOver) return
   const when = phase === 'settled' ? 'its transaction' : 'the run'
   throw new InvalidOptionError(
-    verb,
+    method,
     `a call after the end of ${when}`,
-    `it would have no effect any more. Await run.${verb}() before ${when} ends.`,
+    `it would have no effect any more. Await run.${method}() before ${when} ends.`,
   )
 }

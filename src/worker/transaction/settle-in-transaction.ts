@@ -5,7 +5,7 @@ import { DatabaseError, InvalidOptionError, LeaseLostError } from '../../errors.
 import type { NewJob } from '../../jobs/enqueue/new-job.ts'
 import type { Producer } from '../../jobs/enqueue/producer.ts'
 import { asFinal } from '../final-errors.ts'
-import { leavesNothing } from '../settle/outcome.ts'
+import { hasNoData } from '../settle/outcome.ts'
 import { settledRuns } from '../settle/settle-statements.ts'
 import type { JobUpdate } from '../settle/settle-statements.ts'
 import { isRecordRefused } from '../settle/batch-settler.ts'
@@ -104,7 +104,7 @@ export async function settleInTransaction<T>(
     for (const release of releases.splice(0)) release()
   }
   // Some libraries do not reject when their function does.
-  if (attempt.settled === undefined) throw notSettled()
+  if (attempt.settled === undefined) throw notSettledError()
   return attempt.settled.value
 }
 
@@ -147,7 +147,7 @@ async function lockAndSettle<T>(
       if (error instanceof DatabaseError && error.sqlstate === NO_LEASE)
         throw new LeaseLostError(run.id, run.run)
       // The record was refused because of its texts. That would happen again in the next run.
-      throw !leavesNothing(update) && isRecordRefused(error) ? asFinal(error) : error
+      throw !hasNoData(update) && isRecordRefused(error) ? asFinal(error) : error
     })
   if (lastRunner !== undefined) return value
   // After the settlement, because a new job may have the dedup key of this one, which must be
@@ -203,7 +203,7 @@ function isRecorded(
   )
 }
 
-function notSettled(): InvalidOptionError {
+function notSettledError(): InvalidOptionError {
   return new InvalidOptionError(
     'db',
     'a transaction that ended without its work',

@@ -31,7 +31,7 @@ export interface TransactionBounds {
   readonly stop?: AbortSignal | undefined
 }
 
-const CONNECTED_WITHIN = 30_000
+const CONNECT_TIMEOUT_MS = 30_000
 
 export function createTransactionPool(executor: Executor): TransactionPool {
   const { clock, sharedSessions } = executor
@@ -43,7 +43,7 @@ export function createTransactionPool(executor: Executor): TransactionPool {
    * lease is renewed meanwhile.
    */
   function acquire(signal: AbortSignal): Promise<Session> {
-    const end = clock.now() + CONNECTED_WITHIN
+    const end = clock.now() + CONNECT_TIMEOUT_MS
     return withRetries(
       {
         clock,
@@ -75,7 +75,7 @@ export function createTransactionPool(executor: Executor): TransactionPool {
               each.isPinned === true ? each : { ...each, isUnprepared: true },
             )
           }
-          return work({ query }, watch.begun).finally(watch.committing)
+          return work({ query }, watch.started).finally(watch.committing)
         })
       } finally {
         watch.end()

@@ -58,12 +58,12 @@ export async function openOn(
   work: (tx: unknown) => Promise<unknown>,
 ): Promise<unknown> {
   const library = libraryOf(db)
-  if (library?.isInside(db) ?? isInside(db)) throw refused(db, INSIDE)
+  if (library?.isInside(db) ?? isInside(db)) throw invalidDbError(db, ALREADY_IN_TRANSACTION)
   if (library?.open !== undefined) return library.open(db, work)
   const open = ['begin', 'transaction'].find((name) => hasMethod(db, name))
   if (open !== undefined) return callMethod(db, open, work)
   if (isPgPool(db)) return inPoolTransaction(db, work)
-  throw refused(db, UNKNOWN)
+  throw invalidDbError(db, UNKNOWN_SOURCE)
 }
 
 // A nested transaction commits with the outer one, so the settlement could still be rolled back.
@@ -72,12 +72,12 @@ function isInside(db: unknown): boolean {
   return isOfTypeOrm || hasMethod(db, 'rollback') || hasMethod(db, 'savepoint')
 }
 
-const UNKNOWN =
+const UNKNOWN_SOURCE =
   'pass an object that opens transactions, such as a pg pool, a postgres.js sql, or the database object of your ORM. Without db, the transaction is on a connection of Millrace.'
-const INSIDE =
+const ALREADY_IN_TRANSACTION =
   'this is a transaction already, but the run must be settled by the one that commits. Pass the database itself.'
 
-function refused(db: unknown, rule: string): InvalidOptionError {
+function invalidDbError(db: unknown, rule: string): InvalidOptionError {
   // Only the name: the options of a pool include its password.
   return new InvalidOptionError('db', nameOf(db), rule)
 }

@@ -13,7 +13,7 @@ import { endTransaction, openTransaction } from './transaction-statements.ts'
  */
 export interface TransactionWatch {
   /** To be called when the transaction has begun, with its session. */
-  begun(session: ServerSession): void
+  started(session: ServerSession): void
   /** The commit is being sent. From now on the session is not ended. */
   committing(): void
   end(): void
@@ -32,11 +32,11 @@ export interface WatchedTransaction {
   readonly giveUp: () => void
 }
 
-const LOOKS_A_LEASE = 3
-const LOOKS_APART = 1_000
-const MOST_MISSED = 2
+const CHECKS_PER_LEASE = 3
+const MIN_CHECK_INTERVAL_MS = 1_000
+const MAX_MISSED_CHECKS = 2
 // In milliseconds. Beginning a transaction needs no lock, so it must be quick.
-const BEGINS_WITHIN = { least: 5_000, most: 30_000 }
+const BEGIN_TIMEOUT_MS = { min: 5_000, max: 30_000 }
 
 /** To be called before the transaction begins. */
 export function watchTransaction(
@@ -44,24 +44,24 @@ export function watchTransaction(
   executor: Executor,
 ): TransactionWatch {
   const { clock, engine } = executor
-  if (engine.isSingleConnection) return { begun: nothing, committing: nothing, end: nothing }
-  const everyMs = Math.max(LOOKS_APART, leaseMs / LOOKS_A_LEASE)
-  const beginsWithin = Math.max(BEGINS_WITHIN.least, Math.min(BEGINS_WITHIN.most, leaseMs))
+  if (engine.isSingleConnection) return { started: noop, committing: noop, end: noop }
+  const intervalMs = Math.max(MIN_CHECK_INTERVAL_MS, leaseMs / CHECKS_PER_LEASE)
+  const beginTimeoutMs = Math.max(BEGIN_TIMEOUT_MS.min, Math.min(BEGIN_TIMEOUT_MS.max, leaseMs))
   let known: ServerSession | undefined
   let missing = 0
   let isOver = false
-  let cancel = clock.after(beginsWithin, giveUp)
+  let cancel = clock.after(beginTimeoutMs, giveUp)
 
   async function check(session: ServerSession): Promise<void> {
-    const isThere = await exists(session)
+    const isOpen = await exists(session)
     if (isOver) return
-    missing = isThere ? 0 : missing + 1
-    if (missing < MOST_MISSED) checkLater(session)
+    missing = isOpen ? 0 : missing + 1
+    if (missing < MAX_MISSED_CHECKS) checkLater(session)
     else giveUp()
   }
 
   function checkLater(session: ServerSession): void {
-    cancel = clock.after(everyMs, () => void check(session))
+    cancel = clock.after(intervalMs, () => void check(session))
   }
 
   /** If the database cannot be reached, nothing is known. */
@@ -85,7 +85,7 @@ export function watchTransaction(
 
   rollbackSignal.addEventListener('abort', terminate, { once: true })
   return {
-    begun(session) {
+    started(session) {
       known = session
       cancel()
       if (!isOver) checkLater(session)
@@ -99,4 +99,4 @@ export function watchTransaction(
   }
 }
 
-function nothing(): void {}
+function noop(): void {}

@@ -10,30 +10,30 @@ import { until } from '../../support/until.ts'
 
 const walk = defineJob('walk', {
   input: typed<string>(),
-  carry: { page: 0, seen: typedList() },
+  carry: { page: 0, seen: emptyStrings() },
   retry: { failures: 4, backoff: { type: 'fixed', base: '1s', jitter: 0 } },
 })
 
-function typedList(): string[] {
+function emptyStrings(): string[] {
   return []
 }
 
 type Walk = Run<typeof walk>
 
 /** One job whose n-th run is the n-th of these; ends when each has had its turn. */
-async function runInTurn(
+async function runInSequence(
   bench: ManualSetup,
-  turns: readonly ((run: Walk) => unknown)[],
+  handlers: readonly ((run: Walk) => unknown)[],
 ): Promise<{ readonly id: string; readonly carries: readonly CarryOf<typeof walk>[] }> {
   const { mill, clock, sql, schema } = bench
   const carries: CarryOf<typeof walk>[] = []
   const worker = mill.worker().handle(walk, (_input, run) => {
     carries.push(structuredClone(run.carry))
-    return turns[run.number - 1]?.(run)
+    return handlers[run.number - 1]?.(run)
   })
   const { id } = await mill.enqueue(walk, 'x')
   await worker.start()
-  for (let done = 1; done <= turns.length; done += 1) {
+  for (let done = 1; done <= handlers.length; done += 1) {
     await until(async () => (await sql.query('select from timeline')).rows.length === done)
     clock.advance(1_000)
   }
@@ -44,7 +44,7 @@ async function runInTurn(
 
 test('a pause and a failure keep the carry as it was assigned, a return leaves it as it was before', async () => {
   await using bench = await manualSetup()
-  const { id, carries } = await runInTurn(bench, [
+  const { id, carries } = await runInSequence(bench, [
     (run) => {
       run.carry.page = 1
       return run.pause({ for: '1s' })
@@ -68,7 +68,7 @@ test('a pause and a failure keep the carry as it was assigned, a return leaves i
 
 test('a run that dies, gives up or is cancelled leaves the carry as it was before', async () => {
   await using bench = await manualSetup()
-  const { id } = await runInTurn(bench, [
+  const { id } = await runInSequence(bench, [
     (run) => {
       run.carry.page = 1
       return run.pause({ for: '1s' })
@@ -128,9 +128,9 @@ test('a run that is ended by its timeout keeps its carry as it was at that momen
 
 test('a run that changes its carry object changes neither the kind nor a later job', async () => {
   await using bench = await manualSetup()
-  const first = await runInTurn(bench, [push])
+  const first = await runInSequence(bench, [push])
   await bench.sql.query('delete from finished')
-  const second = await runInTurn(bench, [push])
+  const second = await runInSequence(bench, [push])
   expect([first.carries, second.carries]).toEqual([
     [{ page: 0, seen: [] }],
     [{ page: 0, seen: [] }],
@@ -139,7 +139,7 @@ test('a run that changes its carry object changes neither the kind nor a later j
 
 test('a carry that did not change is not written', async () => {
   await using bench = await manualSetup()
-  await runInTurn(bench, [
+  await runInSequence(bench, [
     (run) => {
       run.carry = { page: 0, seen: [] }
       return run.pause({ for: '1s' })
@@ -152,7 +152,7 @@ test('a carry that did not change is not written', async () => {
 test('the text of a carry comes back as it was given: key order, U+0000, half a surrogate pair', async () => {
   await using bench = await manualSetup()
   const odd = { page: 1.5, seen: ['\u0000', '\ud800', '\\u0000', ''] }
-  const { carries } = await runInTurn(bench, [
+  const { carries } = await runInSequence(bench, [
     (run) => {
       run.carry = odd
       return run.pause({ for: '1s' })
@@ -164,9 +164,9 @@ test('the text of a carry comes back as it was given: key order, U+0000, half a 
 
 test('a pause with a carry that cannot be stored throws, and the handler may catch that', async () => {
   await using bench = await manualSetup()
-  const { carries } = await runInTurn(bench, [
+  const { carries } = await runInSequence(bench, [
     (run) => {
-      spoil(run)
+      corruptCarry(run)
       expect(() => run.pause({ for: '1s' })).toThrow(/^the carry cannot be stored: page: .*bigint/)
       run.carry.page = 1
       return run.pause({ for: '1s' })
@@ -178,9 +178,9 @@ test('a pause with a carry that cannot be stored throws, and the handler may cat
 
 test('a run that throws is retried with the old carry, where the new one cannot be stored', async () => {
   await using bench = await manualSetup()
-  const { id, carries } = await runInTurn(bench, [
+  const { id, carries } = await runInSequence(bench, [
     (run) => {
-      spoil(run)
+      corruptCarry(run)
       throw new RangeError('too far')
     },
     () => undefined,
@@ -241,6 +241,6 @@ function push(run: Walk): void {
 }
 
 // A caller without types.
-function spoil(run: Walk): void {
+function corruptCarry(run: Walk): void {
   Reflect.set(run.carry, 'page', 1n)
 }

@@ -151,19 +151,19 @@ test('a slow checkpoint does not overwrite a later one', async () => {
 })
 
 test('a run keeps no memory of the checkpoints that it made', async () => {
-  const many = 20_000
-  let kept = Number.POSITIVE_INFINITY
+  const count = 20_000
+  let retainedBytes = Number.POSITIVE_INFINITY
   await endOfRun(
     copy,
     async (_input, run) => {
       const saveAll = async (): Promise<number> => {
-        for (let line = 1; line <= many; line += 1) {
+        for (let line = 1; line <= count; line += 1) {
           Reflect.set(run, 'carry', { line })
           await run.checkpoint()
         }
         return liveHeap()
       }
-      kept = (-(await saveAll()) + (await saveAll())) / many
+      retainedBytes = (-(await saveAll()) + (await saveAll())) / count
     },
     {
       saveCarry: async () => true,
@@ -171,5 +171,5 @@ test('a run keeps no memory of the checkpoints that it made', async () => {
     },
   )
   // In bytes; a promise takes more.
-  expect(kept).toBeLessThan(20)
+  expect(retainedBytes).toBeLessThan(20)
 })

@@ -38,12 +38,12 @@ test('the history is not read until a run asks for it', async () => {
   await using bench = await manualSetup()
   const { mill } = bench
   const statements: string[] = []
-  const hear = (message: unknown): void => {
+  const listener = (message: unknown): void => {
     if (typeof message === 'object' && message !== null && 'statement' in message) {
       statements.push(String(message.statement))
     }
   }
-  statementChannel.start.subscribe(hear)
+  statementChannel.start.subscribe(listener)
   try {
     let reads = false
     await using worker = mill.worker().handle(visit, async (_input, run) => {
@@ -58,7 +58,7 @@ test('the history is not read until a run asks for it', async () => {
     await until(async () => (await mill.jobs.get(second.id))?.state === 'completed')
     expect(statements).toContain('job_journal_newest')
   } finally {
-    statementChannel.start.unsubscribe(hear)
+    statementChannel.start.unsubscribe(listener)
   }
 })
 

@@ -11,7 +11,7 @@ const read = defineJob('read', {
 })
 
 // Compressed it stays small in the table, and is long all the same: and one that no compression helps.
-const TEXTS = [
+const INPUTS = [
   'short',
   'a'.repeat(200_000),
   randomBytes(90_000).toString('base64'),
@@ -29,9 +29,9 @@ test('a claimed job has its whole payload and carry, whatever their length', asy
     if (run.carry.seen === text) seen.push(text)
     return undefined
   })
-  await t.mill.enqueueMany(read, TEXTS)
+  await t.mill.enqueueMany(read, INPUTS)
   await worker.start()
-  await until(() => seen.length === TEXTS.length)
+  await until(() => seen.length === INPUTS.length)
   await worker.stop()
-  expect(seen.toSorted()).toEqual(TEXTS.toSorted())
+  expect(seen.toSorted()).toEqual(INPUTS.toSorted())
 })

@@ -12,9 +12,9 @@ const JOBS = 20_000
 const noop = defineJob('noop', { input: typed<{ number: number }>() })
 
 test('a worker keeps no memory of the jobs it ran: its heap after 40 000 is what it was after 20 000', async () => {
-  await using place = await setup()
+  await using t = await setup()
   let runs = 0
-  const worker = place.mill.worker({ concurrency: 100 }).handle(noop, ({ number }, run) => {
+  const worker = t.mill.worker({ concurrency: 100 }).handle(noop, ({ number }, run) => {
     runs += 1
     // A signal is created only for handlers that use it.
     if (run.signal.aborted || number % 20 === 0) throw new GiveUp('some end badly')
@@ -23,10 +23,10 @@ test('a worker keeps no memory of the jobs it ran: its heap after 40 000 is what
 
   const drained = async (jobs: number): Promise<void> => {
     const goal = runs + jobs
-    await enqueueInPieces(place.mill, jobs)
+    await enqueueInBatches(t.mill, jobs)
     await until(() => runs === goal, { ms: 120_000 })
     await until(async () => {
-      const { rows } = await place.sql.query('select from leases limit 1')
+      const { rows } = await t.sql.query('select from leases limit 1')
       return rows.length === 0
     })
   }
@@ -40,7 +40,7 @@ test('a worker keeps no memory of the jobs it ran: its heap after 40 000 is what
 })
 
 /** In small calls, so that their results can soon be freed. */
-async function enqueueInPieces(mill: Mill, jobs: number): Promise<void> {
+async function enqueueInBatches(mill: Mill, jobs: number): Promise<void> {
   for (let first = 0; first < jobs; first += 1_000) {
     const numbers = Array.from({ length: 1_000 }, (_, index) => ({ number: first + index }))
     await mill.enqueueMany(noop, numbers)

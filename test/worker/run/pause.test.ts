@@ -72,9 +72,9 @@ test('a job paused until a time is due exactly then, however long its run takes 
   await using bench = await manualSetup()
   const until = new Date(NOON + 60_000)
   const { job } = await runOnce(bench, async (run) => {
-    const word = run.pause({ until })
+    const paused = run.pause({ until })
     bench.clock.advance(7)
-    return word
+    return paused
   })
   expect(job).toMatchObject({ state: 'pending', dueAt: until })
 })
@@ -112,12 +112,12 @@ test.each([
   ['no instant', { until: 'tomorrow' }],
   ['an unknown option', { delay: '1s' }],
   ['nothing', undefined],
-])('run.pause refuses %s, and then decides nothing', async (_what, given) => {
+])('run.pause refuses %s, and then decides nothing', async (_what, options) => {
   await using bench = await manualSetup()
   let thrown: unknown
   const { job } = await runOnce(bench, (run) => {
     try {
-      Reflect.apply(run.pause, run, [given])
+      Reflect.apply(run.pause, run, [options])
     } catch (error) {
       thrown = error
     }

@@ -16,9 +16,9 @@ test('jobs.get shows the progress of a running job within a second', async () =>
   await using bench = await manualSetup()
   const { mill, clock } = bench
   using runs = gate()
-  const said = new Map<string, Run>()
+  const runsByName = new Map<string, Run>()
   const worker = mill.worker().handle(load, async (name, run) => {
-    said.set(name, run)
+    runsByName.set(name, run)
     await runs.enter(name)
   })
   const a = await mill.enqueue(load, 'a')
@@ -26,8 +26,8 @@ test('jobs.get shows the progress of a running job within a second', async () =>
   await worker.start()
   await until(() => runs.now === 2)
   expect(progressOf(await mill.jobs.get(a.id))).toBeNull()
-  said.get('a')?.progress(3, 10)
-  said.get('b')?.progress(0.5)
+  runsByName.get('a')?.progress(3, 10)
+  runsByName.get('b')?.progress(0.5)
   clock.advance(1_000)
   await until(async () => progressOf(await mill.jobs.get(a.id)) !== null)
   expect(progressOf(await mill.jobs.get(a.id))).toEqual({ done: 3, total: 10 })
@@ -42,11 +42,11 @@ test('progress is written at most once a second, the latest of all runs together
   const { mill, clock } = bench
   using runs = gate()
   let writes = 0
-  const hear = (message: unknown): void => {
+  const listener = (message: unknown): void => {
     if (typeof message !== 'object' || message === null || !('statement' in message)) return
     if (message.statement === 'save_progress') writes += 1
   }
-  statementChannel.start.subscribe(hear)
+  statementChannel.start.subscribe(listener)
   try {
     const all: Run[] = []
     const worker = mill.worker().handle(load, async (name, run) => {
@@ -72,7 +72,7 @@ test('progress is written at most once a second, the latest of all runs together
     expect(writes).toBe(3)
     runs.open()
   } finally {
-    statementChannel.start.unsubscribe(hear)
+    statementChannel.start.unsubscribe(listener)
   }
 })
 

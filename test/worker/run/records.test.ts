@@ -12,7 +12,7 @@ const once = defineJob('once', {
   retry: { failures: 1 },
 })
 const dropped = defineJob('dropped', { retry: { failures: 1 } })
-const SIX = String.raw`\u0000`
+const ESCAPED_NUL = String.raw`\u0000`
 
 /** The job after its one run. */
 async function ended(
@@ -52,15 +52,20 @@ test('a result with U+0000 and half a surrogate pair comes back as it was', asyn
 
 test('the six characters of an escaped U+0000 pass unchanged everywhere', async () => {
   const completed = await ended((input, run) => {
-    run.note(SIX)
-    run.attach([SIX])
+    run.note(ESCAPED_NUL)
+    run.attach([ESCAPED_NUL])
     return input
-  }, SIX)
-  expect(completed).toMatchObject({ input: SIX, result: SIX, note: SIX, attachment: [SIX] })
-  const dead = await ended(() => {
-    throw new Error(SIX)
+  }, ESCAPED_NUL)
+  expect(completed).toMatchObject({
+    input: ESCAPED_NUL,
+    result: ESCAPED_NUL,
+    note: ESCAPED_NUL,
+    attachment: [ESCAPED_NUL],
   })
-  expect(dead).toMatchObject({ error: { message: SIX } })
+  const dead = await ended(() => {
+    throw new Error(ESCAPED_NUL)
+  })
+  expect(dead).toMatchObject({ error: { message: ESCAPED_NUL } })
 })
 
 const circular = new Error('round')
@@ -105,9 +110,9 @@ test.each<[string, () => unknown, object]>([
       }),
     { message: 'named' },
   ],
-])('%s is recorded, cut to size, and never fatal', async (_what, make, expected) => {
+])('%s is recorded, cut to size, and never fatal', async (_what, create, expected) => {
   const job = await ended(() => {
-    throw make()
+    throw create()
   })
   if (job.state !== 'dead' || job.error === null) throw new Error('it was not recorded')
   expect(job.error).toMatchObject(expected)
@@ -126,24 +131,24 @@ test.each<[string, () => unknown, unknown]>([
   ['an object with toJSON', () => ({ toJSON: () => 'itself' }), 'itself'],
 ])(
   'a declared result that JSON cannot hold as it is, %s, is stored as JSON.stringify writes it',
-  async (_what, make, result) => {
-    const job = await ended(make)
+  async (_what, create, result) => {
+    const job = await ended(create)
     expect(job).toMatchObject({ state: 'completed', run: 1, failures: 0, result, note: null })
   },
 )
 
 test.each<[string, () => unknown, string]>([
   ['a bigint', () => ({ total: 1n }), 'total: JSON has no bigint'],
-  ['a circle', circle, 'me: it contains itself'],
+  ['a circle', circularObject, 'me: it contains itself'],
   ['a function', () => () => 1, 'JSON has no function'],
   ['more levels than the server reads', () => nested(1_500), 'nested deeper'],
   ['more than the server takes', () => 'x'.repeat(100_000_001), 'Store it elsewhere'],
 ])(
   'a declared result that cannot be written, %s, leaves the job completed, and the note says why',
-  async (_what, make, why) => {
+  async (_what, create, why) => {
     const job = await ended((_input, run) => {
       run.note('mine')
-      return make()
+      return create()
     })
     expect(job).toMatchObject({ state: 'completed', run: 1, failures: 0, result: undefined })
     if (job.state !== 'completed') throw new Error('it is not completed')
@@ -164,13 +169,13 @@ test('a result that its schema refuses is stored as it is', async () => {
 test('a worker warns once for each kind whose results JSON cannot hold', async () => {
   await using bench = await setup()
   const { mill, schema } = bench
-  using told = notices(schema)
+  using log = notices(schema)
   const worker = mill.worker().handle(once, () => new Date(0))
   const enqueued = await mill.enqueueMany(once, [1, 2, 3])
   await worker.start()
   for (const { id } of enqueued) await mill.jobs.wait(id)
-  const found = told.messages.flatMap((message, index) =>
-    message.includes('"once"') ? [told.facts[index]] : [],
+  const found = log.messages.flatMap((message, index) =>
+    message.includes('"once"') ? [log.facts[index]] : [],
   )
   expect(found).toMatchObject([{ error: expect.stringContaining('toISOString()') }])
 })
@@ -229,7 +234,7 @@ test('many runs at once settle with notes and attachments of a megabyte', async 
   expect(rows).toEqual([{ right: 20 }])
 })
 
-function circle(): object {
+function circularObject(): object {
   const self: { me?: unknown } = {}
   self.me = self
   return self
@@ -241,11 +246,11 @@ function nested(levels: number): unknown {
   return value
 }
 
-function refuse(): never {
+function throwTrap(): never {
   throw new Error('trap')
 }
 
 function hostile(): object {
-  const traps = { get: refuse, has: refuse, ownKeys: refuse, getPrototypeOf: refuse }
-  return new Proxy({}, { ...traps, getOwnPropertyDescriptor: refuse })
+  const traps = { get: throwTrap, has: throwTrap, ownKeys: throwTrap, getPrototypeOf: throwTrap }
+  return new Proxy({}, { ...traps, getOwnPropertyDescriptor: throwTrap })
 }

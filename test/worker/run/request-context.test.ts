@@ -13,7 +13,7 @@ test('background work that a request starts does not keep the async context of t
   const { mill, schema } = bench
   const seen: unknown[] = []
   const sent = new Map<string, unknown>()
-  const hear = (message: unknown): void => {
+  const listener = (message: unknown): void => {
     const { origin, statement } = Object(message)
     if (origin?.schema === schema) sent.set(statement, request.getStore())
   }
@@ -25,12 +25,12 @@ test('background work that a request starts does not keep the async context of t
     await mill.jobs.wait(id)
   })
 
-  statementChannel.start.subscribe(hear)
+  statementChannel.start.subscribe(listener)
   try {
     await mill.enqueueMany(visit, ['a', 'b', 'c'])
     await until(() => seen.length === 4 && sent.has('renew_locks'))
   } finally {
-    statementChannel.start.unsubscribe(hear)
+    statementChannel.start.unsubscribe(listener)
   }
   expect(seen).toEqual([undefined, undefined, undefined, undefined])
   expect([...sent].filter(([, store]) => store !== undefined)).toEqual([])

@@ -3,30 +3,32 @@ import { expect, test } from 'vitest'
 import { createTickBudget } from '../../../src/worker/run/tick-budget.ts'
 import type { TickBudget } from '../../../src/worker/run/tick-budget.ts'
 
-function begun(room: TickBudget, at: (count: number) => number): number {
+function startAll(budget: TickBudget, at: (count: number) => number): number {
   let count = 0
-  for (; room.mayBegin && count < 1_000; count += 1) room.began(at(count))
+  for (; budget.canStart && count < 1_000; count += 1) budget.started(at(count))
   return count
 }
 
 const slow = (count: number): number => count * 5
 
 test('a tick of the event loop begins as many runs as there are slots, and more while it is young', () => {
-  expect(begun(createTickBudget({ concurrency: 20, onNextTick: () => undefined }), slow)).toBe(20)
-  const room = createTickBudget({ concurrency: 20, onNextTick: () => undefined })
-  expect(begun(room, (count) => count / 10)).toBe(51)
+  expect(startAll(createTickBudget({ concurrency: 20, onNextTick: () => undefined }), slow)).toBe(
+    20,
+  )
+  const budget = createTickBudget({ concurrency: 20, onNextTick: () => undefined })
+  expect(startAll(budget, (count) => count / 10)).toBe(51)
 })
 
 test('the next tick begins as many again', async () => {
   let turns = 0
-  const room = createTickBudget({
+  const budget = createTickBudget({
     concurrency: 20,
     onNextTick: () => {
       turns += 1
     },
   })
-  begun(room, slow)
+  startAll(budget, slow)
   await nextTurn()
   expect(turns).toBe(1)
-  expect(begun(room, slow)).toBe(20)
+  expect(startAll(budget, slow)).toBe(20)
 })

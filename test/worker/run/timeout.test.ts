@@ -111,9 +111,9 @@ test('the timeout does not depend on the lease: it ends a run whose lease is ren
 test('a handler that throws because of its timeout counts one failure', async () => {
   await using bench = await manualSetup()
   const { mill, sql, clock, schema } = bench
-  let begun = false
+  let hasStarted = false
   const worker = mill.worker().handle(visit, async (_name, run) => {
-    begun = true
+    hasStarted = true
     await new Promise((_resolve, reject) => {
       run.signal.addEventListener('abort', () => reject(new Error('stopped by my signal')))
     })
@@ -121,7 +121,7 @@ test('a handler that throws because of its timeout counts one failure', async ()
   })
   const { id } = await mill.enqueue(visit, 'x')
   await worker.start()
-  await until(() => begun)
+  await until(() => hasStarted)
   clock.advance(5_000)
   await until(async () => (await mill.jobs.get(id))?.state === 'pending')
   expect(await collect(mill.jobs.journal(id))).toMatchObject([

@@ -7,7 +7,7 @@ import { DatabaseError, defineJob, LeaseLostError, typed } from '../../../src/in
 import type { ActiveRun } from '../../../src/worker/run/active-run.ts'
 import { APART } from '../../../src/worker/claim/claim-statements.ts'
 import { afterRefusal } from '../../../src/worker/settle/outcome.ts'
-import { createTextReader } from '../../../src/worker/run/left-out-texts.ts'
+import { createLargeValueReader } from '../../../src/worker/run/left-out-texts.ts'
 import { claimerOn } from '../../support/claimer.ts'
 import { endOfRun, none } from '../../support/end-of-run.ts'
 import { executorOn } from '../../support/executor.ts'
@@ -44,7 +44,7 @@ test('a job whose long text the server cannot read comes back after growing dela
     run: () => Promise.reject(corrupt),
   })
   const end = await endOfRun(read, none, {
-    readTexts: createTextReader({ ...executor, lane: broken }, () => () => undefined),
+    readTexts: createLargeValueReader({ ...executor, lane: broken }, () => () => undefined),
     refused: async (job, _kind, error) => afterRefusal(job, error, 0),
   })
   expect(end).toMatchObject({ type: 'update', update: { outcome: 'retried', reason: 'retry' } })
@@ -92,7 +92,7 @@ test('a job that this release cannot read counts no failure when the journal is 
 
 test('a schema that responds after the timeout of the run does not bring the job back at once', async () => {
   const clock = createManualClock(NOON)
-  let answer: (() => void) | undefined
+  let finishValidation: (() => void) | undefined
   const slow = defineJob('read', {
     input: {
       '~standard': {
@@ -100,7 +100,7 @@ test('a schema that responds after the timeout of the run does not bring the job
         vendor: 'test',
         validate: () =>
           new Promise<{ value: unknown }>((resolve) => {
-            answer = () => resolve({ value: 1 })
+            finishValidation = () => resolve({ value: 1 })
           }),
       },
     },
@@ -108,12 +108,12 @@ test('a schema that responds after the timeout of the run does not bring the job
   const end = endOfRun(slow, none, {
     clock,
     async refused(job, _kind, error) {
-      answer?.()
+      finishValidation?.()
       await nextTurn()
       return afterRefusal(job, error, 0)
     },
   })
-  await until(() => answer !== undefined)
+  await until(() => finishValidation !== undefined)
   clock.advance(5_000)
   expect(await end).toMatchObject({
     type: 'update',
@@ -122,13 +122,13 @@ test('a schema that responds after the timeout of the run does not bring the job
 })
 
 test('a run that lost its lease during its settlement is aborted when that has no effect', async () => {
-  let told: unknown
+  let abortReason: unknown
   let active: ActiveRun | undefined
   await endOfRun(
     read,
     async (_input, run) => {
       await run.transaction(async () => undefined).catch(() => undefined)
-      told = run.signal.reason
+      abortReason = run.signal.reason
     },
     {
       made: (run) => (active = run),
@@ -140,5 +140,5 @@ test('a run that lost its lease during its settlement is aborted when that has n
       },
     },
   )
-  expect(told).toBeInstanceOf(LeaseLostError)
+  expect(abortReason).toBeInstanceOf(LeaseLostError)
 })

@@ -22,7 +22,7 @@ test.each<[string, (run: Walk) => unknown]>([
       if (seen.length === 3) return
       run.carry.page = 1
       if (seen.length === 1) return run.pause({ for: '1s' })
-      spoil(run)
+      corruptCarry(run)
       return leave(run)
     })
     const { id } = await mill.enqueue(walk, 'x')
@@ -44,6 +44,6 @@ test.each<[string, (run: Walk) => unknown]>([
 )
 
 // A caller without types.
-function spoil(run: Walk): void {
+function corruptCarry(run: Walk): void {
   Reflect.set(run.carry, 'page', 1n)
 }

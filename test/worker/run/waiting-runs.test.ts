@@ -11,7 +11,7 @@ import { NOON } from '../../support/mill.ts'
 
 const JOBS = 50_000
 
-interface Bench {
+interface Fixture {
   readonly waiting: WaitingRuns<WaitingRun>
   readonly clock: ManualClock
   readonly tracked: TrackedRuns
@@ -20,7 +20,7 @@ interface Bench {
 }
 
 test('the job that waited first begins first', () => {
-  const { waiting, tracked } = held(['a', 'b'])
+  const { waiting, tracked } = createFixture(['a', 'b'])
   expect([waiting.next(NOON)?.id, waiting.next(NOON)?.id, waiting.next(NOON)]).toEqual([
     'a',
     'b',
@@ -32,7 +32,7 @@ test('the job that waited first begins first', () => {
 })
 
 test('the lease of a waiting job is renewed like that of a run, and it begins with the renewed lease', () => {
-  const { waiting, tracked } = held(['a'])
+  const { waiting, tracked } = createFixture(['a'])
   const entry = tracked.get('a', 1)
   if (entry === undefined) throw new Error('a job in line is not in the roster')
   expect(entry.renewAt).toBe(NOON + 20_000)
@@ -42,14 +42,14 @@ test('the lease of a waiting job is renewed like that of a run, and it begins wi
 })
 
 test('a waiting job goes back rather than begin when little of its lease is left', () => {
-  const { waiting, left } = held(['a'])
+  const { waiting, left } = createFixture(['a'])
   // As after a long stop of the process: the timers of the meantime have not fired yet.
   expect(waiting.next(NOON + 50_000)).toBeUndefined()
   expect(left).toEqual(['a back'])
 })
 
 test('a waiting job that lost its lease is dropped, and a cancelled one goes back to be settled', () => {
-  const { waiting, tracked, left } = held(['a', 'b', 'c'])
+  const { waiting, tracked, left } = createFixture(['a', 'b', 'c'])
   tracked.get('a', 1)?.abort(new LeaseLostError('a', 1))
   tracked.get('b', 1)?.abort(new CancelledError('b', null))
   expect(left).toEqual(['a lost', 'b back'])
@@ -58,7 +58,7 @@ test('a waiting job that lost its lease is dropped, and a cancelled one goes bac
 })
 
 test('a cancel or a lost lease after a job has begun changes nothing for those that wait', () => {
-  const { waiting, tracked, left } = held(['a'])
+  const { waiting, tracked, left } = createFixture(['a'])
   const entry = tracked.get('a', 1)
   waiting.next(NOON)
   entry?.abort(new LeaseLostError('a', 1))
@@ -67,9 +67,9 @@ test('a cancel or a lost lease after a job has begun changes nothing for those t
 })
 
 test('a job that waited half a second goes back, later ones later', () => {
-  const { waiting, clock, left } = held(['a'])
+  const { waiting, clock, left } = createFixture(['a'])
   clock.advance(300)
-  waiting.hold(run('b', waiting))
+  waiting.add(run('b', waiting))
   clock.advance(200)
   expect(left).toEqual(['a back'])
   clock.advance(500)
@@ -78,22 +78,22 @@ test('a job that waited half a second goes back, later ones later', () => {
 })
 
 test('when no job waits, no timer is left', () => {
-  const { waiting, clock } = held(['a'])
+  const { waiting, clock } = createFixture(['a'])
   waiting.next(NOON)
   waiting.next(NOON)
   expect(clock.timers).toBe(0)
-  waiting.hold(run('b', waiting))
+  waiting.add(run('b', waiting))
   waiting.sendBack(() => true)
   expect(clock.timers).toBe(0)
-  waiting.hold(run('c', waiting))
+  waiting.add(run('c', waiting))
   expect(clock.timers).toBe(1)
 })
 
 test('while jobs always wait, nothing is kept of those that began', () => {
-  const { waiting, tracked } = held(['first'])
+  const { waiting, tracked } = createFixture(['first'])
   const early = liveHeap()
   for (let number = 0; number < JOBS; number += 1) {
-    waiting.hold(run(`job ${number}`, waiting))
+    waiting.add(run(`job ${number}`, waiting))
     const first = waiting.next(NOON)
     if (first !== undefined) tracked.remove(first)
   }
@@ -102,7 +102,7 @@ test('while jobs always wait, nothing is kept of those that began', () => {
   expect((liveHeap() - early) / JOBS).toBeLessThan(30)
 })
 
-function held(ids: readonly string[]): Bench {
+function createFixture(ids: readonly string[]): Fixture {
   const clock = createManualClock(NOON)
   const tracked = createTrackedRuns()
   const left: string[] = []
@@ -116,7 +116,7 @@ function held(ids: readonly string[]): Bench {
   for (const id of ids) {
     const entry = run(id, waiting)
     tracked.add(entry)
-    waiting.hold(entry)
+    waiting.add(entry)
   }
   return { waiting, clock, tracked, left }
 }

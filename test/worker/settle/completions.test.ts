@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest'
 import { completeAlikeRuns, completeRuns } from '../../../src/worker/settle/complete-statements.ts'
 import { settleRuns } from '../../../src/worker/settle/settle-statements.ts'
-import type { SettledAnswer } from '../../../src/worker/settle/settle-statements.ts'
+import type { SettleResult } from '../../../src/worker/settle/settle-statements.ts'
 import type { Lane } from '../../../src/database/connections/executor.ts'
 import { executorOn } from '../../support/executor.ts'
 import { insertLease } from '../../support/leases.ts'
@@ -15,23 +15,23 @@ type Complete = (
   lane: Lane,
   ids: readonly string[],
   keepMs: number | null,
-) => Promise<readonly SettledAnswer[]>
+) => Promise<readonly SettleResult[]>
 
-const fatesOf = (ids: readonly string[], keepMs: number | null): string =>
+const updatesOf = (ids: readonly string[], keepMs: number | null): string =>
   JSON.stringify(
     ids.map((id) => ({ id, run: RUN, outcome: 'completed', keep_ms: keepMs ?? undefined })),
   )
 
-const WAYS: Readonly<Record<string, Complete>> = {
+const CASES: Readonly<Record<string, Complete>> = {
   settle_runs: (lane, ids, keepMs) =>
     lane.run(settleRuns, {
-      fates: fatesOf(ids, keepMs),
+      fates: updatesOf(ids, keepMs),
       follow_ups: '[]',
       worker,
       hint_until: '-infinity',
     }),
   complete_runs: (lane, ids, keepMs) =>
-    lane.run(completeRuns, { fates: fatesOf(ids, keepMs), worker }),
+    lane.run(completeRuns, { fates: updatesOf(ids, keepMs), worker }),
   complete_alike_runs: (lane, ids, keepMs) =>
     lane.run(completeAlikeRuns, { ids: `{${ids.join(',')}}`, run: RUN, keep_ms: keepMs, worker }),
 }
@@ -52,20 +52,20 @@ async function outcome(t: ManualSetup, complete: Complete, keepMs: number | null
   }
   const named = (id: string): string => names.get(id) ?? id
   await t.sql.query('delete from leases where job_id = $1', [[...names.keys()].at(-1)])
-  const [answer] = await complete(executor.lane('settle'), [...names.keys()], keepMs)
+  const [result] = await complete(executor.lane('settle'), [...names.keys()], keepMs)
   const left = await t.sql.query<{ job_id: string }>('select job_id from leases')
   const kept = await t.sql.query<{ job_id: string }>('select * from finished')
   return {
-    applied: answer?.applied,
-    told: inNames(answer?.told),
-    named: inNames(answer?.named),
+    applied: result?.applied,
+    told: namesIn(result?.told),
+    named: namesIn(result?.named),
     left: left.rows.map((row) => named(row.job_id)).toSorted(),
     kept: kept.rows
       .map((row) => ({ ...row, job_id: named(row.job_id) }))
       .toSorted((a, b) => (a.job_id < b.job_id ? -1 : 1)),
   }
 
-  function inNames(text: string | null | undefined): readonly string[] | null {
+  function namesIn(text: string | null | undefined): readonly string[] | null {
     if (text === null || text === undefined) return null
     return [...names].flatMap(([id, name]) => (text.includes(id) ? [name] : []))
   }
@@ -75,7 +75,7 @@ test.each([null, 0, 60_000])(
   'every statement for completions writes the same, and only with the lease of that run (keep %s)',
   async (keepMs) => {
     const outcomes = []
-    for (const complete of Object.values(WAYS)) {
+    for (const complete of Object.values(CASES)) {
       await using t = await manualSetup()
       outcomes.push(await outcome(t, complete, keepMs))
     }

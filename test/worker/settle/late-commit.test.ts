@@ -25,7 +25,7 @@ async function holdCommits(sql: Client): Promise<() => Promise<unknown>> {
   return () => sql.query('select pg_advisory_unlock(1)')
 }
 
-const WAYS: readonly (readonly [string, (mill: Mill) => Promise<unknown>])[] = [
+const CASES: readonly (readonly [string, (mill: Mill) => Promise<unknown>])[] = [
   [
     'a strict handle completes',
     async (mill) => {
@@ -44,13 +44,13 @@ const WAYS: readonly (readonly [string, (mill: Mill) => Promise<unknown>])[] = [
   ],
 ]
 
-test.each(WAYS)(
+test.each(CASES)(
   'where %s, and the connection is lost during the commit, the worker reports no lost lease',
   async (_what, end) => {
     await using proxy = await proxyTo(await databaseOfFile())
     await using bench = await setup({ database: proxy.url })
     const { mill, sql, schema } = bench
-    using told = notices(schema)
+    using log = notices(schema)
     const letCommit = await holdCommits(sql)
     const { id } = await mill.enqueue(visit, 'a')
     const ended = end(mill)
@@ -63,6 +63,6 @@ test.each(WAYS)(
     await until(async () => (await places(sql, schema)).finished === 1)
     expect(await mill.jobs.get(id)).toMatchObject({ state: 'completed', run: 1, failures: 0 })
     await until(async () => (await places(sql, schema)).leases === 0)
-    expect(told.messages.filter((message) => message.includes('lost its lease'))).toEqual([])
+    expect(log.messages.filter((message) => message.includes('lost its lease'))).toEqual([])
   },
 )

@@ -15,10 +15,10 @@ const visit = defineJob('visit', {
 })
 
 // Says nothing when it ends.
-const look = defineJob('look', { input: typed<string>() })
+const noResult = defineJob('look', { input: typed<string>() })
 
 test.each([
-  ['complete_alike_runs', look, ['a', 'b', 'c'], { jobs: 3, ready: 0, leases: 0, finished: 3 }],
+  ['complete_alike_runs', noResult, ['a', 'b', 'c'], { jobs: 3, ready: 0, leases: 0, finished: 3 }],
   ['complete_runs', visit, ['a', 'b', 'c'], { jobs: 3, ready: 0, leases: 0, finished: 3 }],
   ['settle_runs', visit, ['a', 'b', 'fails'], { jobs: 3, ready: 1, leases: 0, finished: 2 }],
 ] as const)(
@@ -27,7 +27,7 @@ test.each([
     await using proxy = await proxyTo(await databaseOfFile())
     await using bench = await setup({ database: proxy.url })
     const { mill, sql, schema } = bench
-    using told = notices(schema)
+    using log = notices(schema)
     using statements = watchStatements(schema)
     using runs = gate()
     const signals: AbortSignal[] = []
@@ -39,11 +39,11 @@ test.each([
         if (name === 'fails') throw new Error('no')
         return name
       })
-      .handle(look, async (name, run) => {
+      .handle(noResult, async (name, run) => {
         signals.push(run.signal)
         await runs.enter(name)
       })
-    await mill.enqueueMany<typeof look | typeof visit>(kind, names)
+    await mill.enqueueMany<typeof noResult | typeof visit>(kind, names)
     await worker.start()
     await until(() => runs.now === 3)
     const lost = proxy.loseAnswer(statement)
@@ -56,7 +56,7 @@ test.each([
     await assertOnePlace(sql, schema)
     await assertRunsRecordedOnce(sql, schema)
     expect(statements.count(statement)).toBe(1)
-    expect(told.messages.filter((message) => message.includes('lost its lease'))).toEqual([])
+    expect(log.messages.filter((message) => message.includes('lost its lease'))).toEqual([])
     expect(signals.map((signal) => signal.aborted)).toEqual([false, false, false])
   },
 )
@@ -65,7 +65,7 @@ test('a settlement that did not commit is repeated until it has', async () => {
   await using proxy = await proxyTo(await databaseOfFile())
   await using bench = await setup({ database: proxy.url })
   const { mill, sql, schema } = bench
-  using told = notices(schema)
+  using log = notices(schema)
   using statements = watchStatements(schema)
   const worker = mill.worker().handle(visit, (name) => name)
   const blocker = await bench.session()
@@ -82,7 +82,7 @@ test('a settlement that did not commit is repeated until it has', async () => {
   await until(async () => (await places(sql, schema)).finished === 1)
   expect(await mill.jobs.get(id)).toMatchObject({ state: 'completed', run: 1, result: 'a' })
   await assertRunsRecordedOnce(sql, schema)
-  expect(told.messages.filter((message) => message.includes('lost its lease'))).toEqual([])
+  expect(log.messages.filter((message) => message.includes('lost its lease'))).toEqual([])
 })
 
 test('a deadlock, a serialization failure or a full disk counts no failure of the run', async () => {
@@ -113,7 +113,7 @@ test('a deadlock, a serialization failure or a full disk counts no failure of th
 test('a settlement that is refused until the lease has ended counts no failure, and the job comes back', async () => {
   await using bench = await setup()
   const { mill, sql, schema } = bench
-  using told = notices(schema)
+  using log = notices(schema)
   await sql.query(`
     create function full_disk() returns trigger language plpgsql as $$
     begin
@@ -130,7 +130,7 @@ test('a settlement that is refused until the lease has ended counts no failure, 
   const { id } = await mill.enqueue(visit, 'a', { lease: 500 })
   await worker.start()
   await until(() =>
-    told.messages.some((message) => message.startsWith('a run could not be settled')),
+    log.messages.some((message) => message.startsWith('a run could not be settled')),
   )
   await sql.query('drop trigger full_disk on finished')
   await until(async () => (await places(sql, schema)).finished === 1, { ms: 25_000 })

@@ -172,11 +172,11 @@ test('delays are whole milliseconds, failures never decrease, and the last failu
       fc.double({ min: 0, max: 1, noNaN: true }),
       (failures, limit, jitter) => {
         const curve = { ...DEFAULT_POLICY.backoff, jitter }
-        const given = run({
+        const job = run({
           failures,
           policy: { ...DEFAULT_POLICY, failures: limit, backoff: curve },
         })
-        for (const update of [afterThrow(given, new Error('x')), afterLapse(given)]) {
+        for (const update of [afterThrow(job, new Error('x')), afterLapse(job)]) {
           expect(update.failures).toBe(failures + 1)
           expect(update.outcome === 'dead').toBe(failures + 1 >= limit)
           expect(Number.isInteger(update.delay_ms ?? 0)).toBe(true)

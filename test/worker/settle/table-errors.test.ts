@@ -12,8 +12,8 @@ const pay = defineJob('pay', {
   retry: { failures: 2, backoff: { type: 'fixed', base: '1h' } },
 })
 
-async function untilRejected(told: Notices): Promise<void> {
-  await until(() => told.messages.some((each) => each.startsWith('the tables of Millrace reject')))
+async function untilRejected(log: Notices): Promise<void> {
+  await until(() => log.messages.some((each) => each.startsWith('the tables of Millrace reject')))
 }
 
 function untilSettled({ mill, clock }: ManualSetup, id: string): Promise<unknown> {
@@ -26,7 +26,7 @@ function untilSettled({ mill, clock }: ManualSetup, id: string): Promise<unknown
 
 test('a sequence that is behind neither kills a job that fails nor delays other jobs', async () => {
   await using t = await manualSetup()
-  using told = notices(t.schema)
+  using log = notices(t.schema)
   await t.sql.query(`insert into journal (job_id, at, run, failures, outcome)
     select 'old', now(), 1, 0, 'retried' from generate_series(1, 100); alter sequence journal_id_seq restart`)
   const { id } = await t.mill.enqueue(pay, 'fails')
@@ -37,7 +37,7 @@ test('a sequence that is behind neither kills a job that fails nor delays other 
       return input
     })
     .start()
-  await untilRejected(told)
+  await untilRejected(log)
   const other = await t.mill.enqueue(pay, 'works')
   await until(async () => (await t.mill.jobs.get(other.id))?.state === 'completed')
 
@@ -55,7 +55,7 @@ test.each([
   ['steps', 'add constraint broken check (false)', 'drop constraint broken'],
 ])('work is done once and recorded after the repair of: %s %s', async (table, damage, repair) => {
   await using t = await manualSetup()
-  using told = notices(t.schema)
+  using log = notices(t.schema)
   const { id } = await t.mill.enqueue(pay, 'a')
   await t.sql.query(`alter table ${table} ${damage}`)
   let calls = 0
@@ -63,7 +63,7 @@ test.each([
     .worker()
     .handle(pay, (_input, run) => run.step('charge', () => `call ${(calls += 1)}`))
     .start()
-  await untilRejected(told)
+  await untilRejected(log)
 
   await t.sql.query(`alter table ${table} ${repair}`)
 
@@ -77,12 +77,12 @@ test.each([
 
 test('the lease is renewed while an outcome waits for the repair, and the worker can still stop', async () => {
   await using t = await manualSetup()
-  using told = notices(t.schema)
+  using log = notices(t.schema)
   await t.sql.query('alter table finished add column required int not null')
   const { id } = await t.mill.enqueue(pay, 'a', { lease: '30s' })
   const worker = t.mill.worker().handle(pay, (input) => input)
   await worker.start()
-  await untilRejected(told)
+  await untilRejected(log)
 
   for (let renewal = 0; renewal < 5; renewal += 1) {
     t.clock.advance(11_000)

@@ -10,14 +10,17 @@ import { until } from '../../support/until.ts'
 // Packets vanish on one connection without an error; the other connections work.
 
 const LEASE_MS = 1_500
-const dear = defineJob('dear', {
+const shortLease = defineJob('dear', {
   input: typed<string>(),
   lease: LEASE_MS,
   retry: { failures: 3, backoff: { type: 'fixed', base: '10ms' } },
 })
 
 /** What is sent meanwhile never arrives; gives the statement under way on it. */
-async function vanishing<T>(proxy: Proxy, send: () => Promise<T>): Promise<Promise<T>[]> {
+async function sendOnDeadConnection<T>(
+  proxy: Proxy,
+  send: () => Promise<T>,
+): Promise<Promise<T>[]> {
   proxy.freeze('millrace transaction')
   const sent = send()
   sent.catch(() => undefined)
@@ -31,14 +34,14 @@ test('a run whose transaction is on a dead connection does not keep its job', as
   await using bench = await setup({ database: proxy.url })
   const { mill, sql, schema } = bench
   const done = await effects(bench)
-  const worker = mill.worker().handle(dear, (_input, run) =>
+  const worker = mill.worker().handle(shortLease, (_input, run) =>
     run.transaction(async (tx) => {
       const write = (): Promise<unknown> => tx.query(done.insert, [run.id, run.number])
       if (run.number > 1) await write()
-      else await Promise.all(await vanishing(proxy, write))
+      else await Promise.all(await sendOnDeadConnection(proxy, write))
     }),
   )
-  const { id } = await mill.enqueue(dear, 'x')
+  const { id } = await mill.enqueue(shortLease, 'x')
   await worker.start()
   await until(async () => (await mill.jobs.get(id))?.state === 'completed')
   expect(await done.runs()).toEqual([2])
@@ -53,19 +56,19 @@ test('a run whose transaction never began because of a dead connection does not 
   const { mill } = bench
   const done = await effects(bench)
   let isFirst = true
-  const worker = mill.worker({ concurrency: 1 }).handle(dear, async (name, run) => {
+  const worker = mill.worker({ concurrency: 1 }).handle(shortLease, async (name, run) => {
     const work = (): Promise<void> =>
       run.transaction(async (tx) => {
         await tx.query(done.insert, [run.id, run.number])
       })
     if (name === 'warm' || !isFirst) return work()
     isFirst = false
-    await Promise.all(await vanishing(proxy, work))
+    await Promise.all(await sendOnDeadConnection(proxy, work))
   })
   await worker.start()
-  const warm = await mill.enqueue(dear, 'warm')
+  const warm = await mill.enqueue(shortLease, 'warm')
   await mill.jobs.wait(warm.id)
-  const { id } = await mill.enqueue(dear, 'x')
+  const { id } = await mill.enqueue(shortLease, 'x')
   await until(async () => (await mill.jobs.get(id))?.state === 'completed')
   expect(await done.runs()).toEqual([1, 2])
   await worker.stop()
@@ -81,18 +84,18 @@ test('a transaction whose connection died after its commit counts as committed',
     create function linger() returns trigger language plpgsql as $$ begin perform pg_sleep(1); return null; end $$;
     create constraint trigger linger after insert on effects
     deferrable initially deferred for each row execute function linger()`)
-  let isTold = false
-  const worker = mill.worker().handle(dear, async (_input, run) => {
+  let hasReturned = false
+  const worker = mill.worker().handle(shortLease, async (_input, run) => {
     await run.transaction(async (tx) => {
       await tx.query(done.insert, [run.id, run.number])
     })
-    isTold = true
+    hasReturned = true
   })
-  const { id } = await mill.enqueue(dear, 'x')
+  const { id } = await mill.enqueue(shortLease, 'x')
   await worker.start()
   await until(async () => (await sql.query(COMMITTING)).rows.length > 0, { every: 1 })
   proxy.freeze('millrace transaction')
-  await until(() => isTold)
+  await until(() => hasReturned)
   proxy.thaw()
   expect(await mill.jobs.get(id)).toMatchObject({ state: 'completed', run: 1 })
   expect(await done.runs()).toEqual([1])
@@ -107,22 +110,22 @@ test('a worker stops although a transaction is on a dead connection', async () =
   await using proxy = await proxyTo(await databaseOfFile())
   await using bench = await setup({ database: proxy.url })
   const { mill } = bench
-  const patient = defineJob('patient', { input: typed<string>(), lease: '10m' })
+  const longLease = defineJob('patient', { input: typed<string>(), lease: '10m' })
   let isDead = false
-  const worker = mill.worker().handle(patient, (_input, run) =>
+  const worker = mill.worker().handle(longLease, (_input, run) =>
     run.transaction(async (tx) => {
-      const sent = await vanishing(proxy, () => tx.query('select 1'))
+      const sent = await sendOnDeadConnection(proxy, () => tx.query('select 1'))
       isDead = true
       await Promise.all(sent)
     }),
   )
-  await mill.enqueue(patient, 'x')
+  await mill.enqueue(longLease, 'x')
   await worker.start()
   await until(() => isDead)
-  const began = performance.now()
+  const startedAt = performance.now()
   await worker.stop({ grace: 0 })
   await mill.close()
-  expect(performance.now() - began).toBeLessThan(15_000)
+  expect(performance.now() - startedAt).toBeLessThan(15_000)
 })
 
 test('a consumer with a batch on a dead connection goes on', async () => {
@@ -140,7 +143,7 @@ test('a consumer with a batch on a dead connection goes on', async () => {
     const [first] = events
     const write = (): Promise<unknown> => tx.query(done.insert, ['event', first?.offset])
     if (tries > 1) await write()
-    else await Promise.all(await vanishing(proxy, write))
+    else await Promise.all(await sendOnDeadConnection(proxy, write))
   })
   await until(async () => (await done.runs()).length > 0)
   over.abort()
@@ -161,13 +164,13 @@ test.each(['P0001', '22012'])(
       begin raise exception 'not yet' using errcode = '${code}'; end $$;
     create constraint trigger refuse after insert on effects
     deferrable initially deferred for each row when (new.run = 1) execute function refuse()`)
-    const worker = mill.worker().handle(dear, async (_input, run) => {
+    const worker = mill.worker().handle(shortLease, async (_input, run) => {
       run.note('booked')
       await run.transaction((tx) =>
         tx.query(done.insert, [run.id, run.number]).then(() => undefined),
       )
     })
-    const { id } = await mill.enqueue(dear, 'x')
+    const { id } = await mill.enqueue(shortLease, 'x')
     await worker.start()
     expect(await mill.jobs.wait(id)).toMatchObject({ state: 'completed', run: 2 })
     const { rows } = await sql.query(`select outcome, error ->> 'message' as message from journal`)

@@ -25,7 +25,7 @@ test('a handler that throws while its transaction is open rolls it back and fail
   expect(job).toMatchObject({ state: 'pending', failures: 1 })
 })
 
-const DEAF = [
+const IGNORES_ABORT = [
   ['that waits for nothing', async () => new Promise<void>(() => undefined)],
   [
     'in a statement',
@@ -33,7 +33,7 @@ const DEAF = [
   ],
 ] as const
 
-test.each(DEAF)(
+test.each(IGNORES_ABORT)(
   'a timeout rolls back a transaction %s, fails the run and delays no other',
   async (_what, wait) => {
     await using bench = await manualSetup()
@@ -67,7 +67,7 @@ test.each(DEAF)(
   },
 )
 
-test.each(DEAF)(
+test.each(IGNORES_ABORT)(
   'a shutdown whose grace is over rolls back a transaction %s, and releases the job at once',
   async (_what, wait) => {
     await using bench = await setup()

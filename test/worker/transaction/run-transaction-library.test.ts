@@ -33,14 +33,14 @@ test('the run is settled although its lease was renewed meanwhile, at any defaul
 test('in a transaction of postgres.js effects and settlement commit together, or neither', async () => {
   await using bench = await manualSetup()
   const db = postgres(bench.url, { max: 2 })
-  let given: unknown
+  let result: unknown
   const committed = await bookOnce(bench, async (run, done) => {
-    given = await run.transaction(db, async (tx) => {
+    result = await run.transaction(db, async (tx) => {
       await tx.unsafe(done.insert, [run.id, run.number])
       return 7
     })
   })
-  expect(given).toBe(7)
+  expect(result).toBe(7)
   expect(committed).toMatchObject({ runs: [1], job: { state: 'completed' } })
   await startAfresh(bench)
   const undone = await bookOnce(bench, (run, done) =>
@@ -161,8 +161,8 @@ test('a run that times out while the transaction of a library hangs for longer t
 
 test('postgres.js 4 opens the transaction of a run', async () => {
   await using bench = await manualSetup()
-  const make = await postgres4()
-  const db = make(bench.url, { max: 2 })
+  const createSql = await postgres4()
+  const db = createSql(bench.url, { max: 2 })
   const committed = await bookOnce(bench, (run, done) =>
     run.transaction(db, async (tx) => void (await tx.unsafe(done.insert, [run.id, run.number]))),
   )

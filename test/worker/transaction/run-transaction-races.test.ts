@@ -160,16 +160,16 @@ test('when the response to a commit is lost, the client checks it and reports th
   await using proxy = await proxyTo(await databaseOfFile())
   await using bench = await setup({ database: proxy.url })
   let lost: Promise<void> | undefined
-  let given: unknown
+  let result: unknown
   const { job, runs } = await bookOnce(bench, async (run, done) => {
-    given = await run.transaction(async (tx) => {
+    result = await run.transaction(async (tx) => {
       await tx.query(done.insert, [run.id, run.number])
       lost = proxy.loseAnswer('commit')
       return 'there'
     })
   })
   await lost
-  expect(given).toBe('there')
+  expect(result).toBe('there')
   expect(runs).toEqual([1])
   expect(job).toMatchObject({ state: 'completed', run: 1, failures: 0 })
 })

@@ -13,17 +13,17 @@ const keyed = defineJob('keyed', { input: typed<string>(), dedup: 'the same' })
 
 test('effects and settlement commit together, and run.transaction returns what the callback returned', async () => {
   await using bench = await manualSetup()
-  let given: unknown
+  let result: unknown
   const { id, job, runs } = await bookOnce(bench, async (run, done) => {
     run.note('booked')
-    given = await run.transaction(async (tx) => {
+    result = await run.transaction(async (tx) => {
       await tx.query(done.insert, [run.id, run.number])
       const { rows } = await tx.query<{ sum: number }>('select $1::int + 1 as sum', [1])
       expect((await bench.sql.query('select from finished')).rows).toEqual([])
       return rows[0]?.sum
     })
   })
-  expect(given).toBe(2)
+  expect(result).toBe(2)
   expect(job).toMatchObject({ state: 'completed', run: 1, note: 'booked' })
   expect(runs).toEqual([1])
   const { rows } = await bench.sql.query(
@@ -43,8 +43,8 @@ test('an error in the callback rolls everything back, and fails the run unless t
   )
   expect(failed).toMatchObject({ runs: [], job: { state: 'pending', failures: 1 } })
 
-  await using going = await manualSetup()
-  const went = await bookOnce(going, async (run, done) => {
+  await using catching = await manualSetup()
+  const caught = await bookOnce(catching, async (run, done) => {
     await thrownBy(
       run.transaction(async (tx) => {
         await tx.query(done.insert, [run.id, run.number])
@@ -53,7 +53,7 @@ test('an error in the callback rolls everything back, and fails the run unless t
     )
     return run.pause({ for: '1m' })
   })
-  expect(went).toMatchObject({ runs: [], job: { state: 'pending', waiting: 'paused' } })
+  expect(caught).toMatchObject({ runs: [], job: { state: 'pending', waiting: 'paused' } })
 })
 
 test('a transaction in which the callback ignored a failed statement does not commit', async () => {
@@ -73,17 +73,17 @@ test('what the handler does after the transaction changes nothing, and its signa
   const { mill, clock, sql } = bench
   using runs = gate()
   let signal: AbortSignal | undefined
-  const verbs: unknown[] = []
+  const errors: unknown[] = []
   const worker = mill.worker().handle(book, async (_input, run) => {
     signal = run.signal
     await run.transaction(async () => undefined)
-    for (const verb of [
+    for (const lateCall of [
       () => run.pause({ for: '1m' }),
       () => run.enqueue(next, 'late'),
       () => run.checkpoint(),
       () => run.transaction(async () => undefined),
     ]) {
-      verbs.push(await thrownBy((async () => verb())()))
+      errors.push(await thrownBy((async () => lateCall())()))
     }
     await runs.enter('afterwards')
     throw new Error('too late to fail')
@@ -98,8 +98,8 @@ test('what the handler does after the transaction changes nothing, and its signa
     await sql.query('select 1')
   }
   expect(signal?.aborted).toBe(false)
-  expect(verbs).toHaveLength(4)
-  for (const thrown of verbs) expect(thrown).toBeInstanceOf(InvalidOptionError)
+  expect(errors).toHaveLength(4)
+  for (const thrown of errors) expect(thrown).toBeInstanceOf(InvalidOptionError)
   runs.open()
   await worker.stop()
   expect(await mill.jobs.get(id)).toMatchObject({ state: 'completed', failures: 0 })
@@ -145,11 +145,11 @@ test.each<[unknown, object]>([
   [1n, { result: undefined, note: expect.stringContaining('the result is not stored') }],
 ])(
   'for kinds with a result the return value of the callback is stored; %s never rolls back',
-  async (given, expected) => {
+  async (result, expected) => {
     await using bench = await manualSetup()
     const { mill } = bench
     await using worker = mill.worker().handle(counted, async (_input, run) => {
-      await run.transaction(async () => given)
+      await run.transaction(async () => result)
       return 99
     })
     const { id } = await mill.enqueue(counted)
@@ -205,11 +205,11 @@ test.each([
   ['no function', [5]],
   ['a database without a function', [{ transaction: () => undefined }]],
   ['what opens no transaction', [{}, async () => undefined]],
-])('run.transaction refuses %s', async (_what, given) => {
+])('run.transaction refuses %s', async (_what, args) => {
   await using bench = await manualSetup()
   let thrown: unknown
   await bookOnce(bench, async (run) => {
-    const calling: Promise<unknown> = Reflect.apply(run.transaction, run, given)
+    const calling: Promise<unknown> = Reflect.apply(run.transaction, run, args)
     thrown = await thrownBy(calling)
   })
   expect(thrown).toBeInstanceOf(InvalidOptionError)

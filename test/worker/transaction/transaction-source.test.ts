@@ -15,9 +15,9 @@ test.each([
   [{ query: method, queryRunner: { isTransactionActive: true } }, 'this is a transaction already'],
 ])('run.transaction refuses %j: %s', async (shape, rule) => {
   const db = { ...shape, transaction: opened, options: { password: 'secret' } }
-  const refused = openOn(db, async () => undefined)
-  await expect(refused).rejects.toMatchObject({ code: 'INVALID_OPTION', option: 'db' })
-  await expect(refused).rejects.toThrow(`got "Object": ${rule}`)
+  const opening = openOn(db, async () => undefined)
+  await expect(opening).rejects.toMatchObject({ code: 'INVALID_OPTION', option: 'db' })
+  await expect(opening).rejects.toThrow(`got "Object": ${rule}`)
 })
 
 test('an object that cannot open a transaction is named in the error, without the password that it holds', async () => {
