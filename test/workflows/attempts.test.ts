@@ -27,7 +27,7 @@ const untilFailed = ({ sql }: Setup, failures: number) =>
   )
 const inDoubt = (error: unknown) => error instanceof StepFailedError && { inDoubt: error.inDoubt }
 
-test('other branches go on during the backoff of a step, and do not reset its count', async () => {
+test('other branches continue during the backoff of a step, and do not reset its count', async () => {
   await using t = await manualSetup()
   const calls: number[] = []
   const id = await begin(
@@ -259,7 +259,7 @@ test.each([
   { retry: { failures: 0 } },
   { timeout: 'soon' },
   { retries: 3 },
-])('the step options %o are refused', (steps) => {
+])('the step options %o are rejected', (steps) => {
   expect(() => defineJob('order', { steps: Object(steps) })).toThrow(/crashes|failures|timeout/)
 })
 

@@ -124,11 +124,11 @@ test.each<[string, (run: Run<Flow>, mill: Mill) => unknown, RegExp]>([
   ],
   ['a call by name', (run) => call(run.call, 'child'), /Pass what defineJob\(\) returned/],
   [
-    'an input that is refused',
+    'an invalid input',
     (run) => run.callMany(positive, [1, 2, -3]),
     /InvalidInputError.*"positive": 2: /,
   ],
-  ['inputs that are no list', (run) => call(run.callMany, child, 7), /give a list/],
+  ['inputs that are not iterable', (run) => call(run.callMany, child, 7), /pass an array/],
   [
     'more than a million inputs',
     (run) => run.callMany(child, Array.from({ length: 1_000_001 }, one)),
@@ -151,7 +151,7 @@ test.each<[string, (run: Run<Flow>, mill: Mill) => unknown, RegExp]>([
     },
     /"32".*Move a part/,
   ],
-])('%s ends the job at once, with the cure', async (_what, handler, error) => {
+])('%s ends the job at once, with advice on the fix', async (_what, handler, error) => {
   await using t = await setup()
   const id = await begin(t.mill, (run) => handler(run, t.mill))
   expect(await endOf(t, id)).toMatch(error)
@@ -179,7 +179,7 @@ test('a handler that starts its steps with forEach gets a warning', async () => 
   expect(JSON.stringify(warn.mock.calls)).toMatch(/before ..b.. had ended/)
 })
 
-test('a workflow method after the handler has returned is refused', async () => {
+test('a workflow method after the handler has returned is rejected', async () => {
   await using t = await setup()
   let kept: Run<Flow> | undefined
   await endOf(t, await begin(t.mill, (run) => (kept = run).step('a', one)))
@@ -191,6 +191,6 @@ test.each([
   [{ a: 'string' }, 'no Standard Schema'],
   [['approved'], 'give a schema for each name'],
   [z.object({ a: z.string() }), 'give a schema for each name'],
-])('defineJob refuses wrong signals (%#)', (signals, cure) => {
+])('defineJob rejects invalid signals (%#)', (signals, cure) => {
   expect(() => call(defineJob, 'a', { signals })).toThrow(cure)
 })

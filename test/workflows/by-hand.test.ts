@@ -45,7 +45,7 @@ test('jobs.retry continues where the workflow stopped: a timeout that was handle
   expect(calls).toEqual(['charge', 'ship', 'ship'])
 })
 
-test.each(['is dead', 'was retried by hand', 'was deleted'])(
+test.each(['is dead', 'was retried manually', 'was deleted'])(
   'jobs.retry of a parent whose child %s',
   async (how) => {
     await using t = await setup()
@@ -59,7 +59,7 @@ test.each(['is dead', 'was retried by hand', 'was deleted'])(
     expect(await endOf(t, id)).toContain('dead: CallFailedError')
     const [childId = ''] = await childrenOf(t.sql, id)
     isFixed = true
-    if (how === 'was retried by hand')
+    if (how === 'was retried manually')
       await t.mill.jobs.retry(childId).then(() => endOf(t, childId))
     if (how === 'was deleted') await deleteChildren(t)
     await t.mill.jobs.retry(id)
@@ -105,7 +105,7 @@ test('a parent is retried while its cancelled child still runs: the child is ret
   expect(await endOf(t, id)).toBe(true)
 })
 
-test('a child that is retried by hand while its siblings run counts by its new end', async () => {
+test('a child that is retried manually while its siblings run counts by its new end', async () => {
   await using t = await setup()
   using slow = gate()
   await workOnChildren(t.mill, (number, run) =>

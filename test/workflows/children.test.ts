@@ -57,7 +57,7 @@ test('callMany counts how its children ended, over several chunks, and reads its
   expect(reads).toBe(1)
 })
 
-test('callMany goes on where it stopped when the source of its inputs failed', async () => {
+test('callMany continues where it stopped when the source of its inputs failed', async () => {
   await using t = await setup()
   const ran: number[] = []
   await workOnChildren(t.mill, (number) => ran.push(number))

@@ -31,7 +31,7 @@ where job_id in (select job_id from millrace.leases for no key update skip locke
 
 /**
  * Runs random workflows with one worker after another, and compares them with the model. Each worker but the
- * last loses all connections for good, before or after a random write. The database cannot tell that from
+ * last loses all connections permanently, before or after a random write. The database cannot tell that from
  * a killed process, and no process has to start.
  */
 export async function compareWithModel({ seed, workers }: CrashOptions): Promise<Comparison> {
@@ -63,7 +63,7 @@ export async function compareWithModel({ seed, workers }: CrashOptions): Promise
   return { crashes, violations: violationsOf(await readEvidence(pool, started)) }
 }
 
-/** False: the worker ran out of work before its writes had begun or ended so many times. */
+/** False: the worker ran out of work before its writes had started or ended this many times. */
 async function workUntilCrash(
   url: string,
   { pool }: Application,

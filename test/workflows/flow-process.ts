@@ -8,7 +8,7 @@ import type { Setup } from '../support/mill.ts'
 export interface FlowProcess {
   readonly handler: 'step' | 'transaction' | 'compensation' | 'many' | 'waits' | 'child'
   readonly killAt?: string
-  /** It dies when it has reached that point so many times. Default 1. */
+  /** It dies when it has reached that point this many times. Default 1. */
   readonly times?: number
   /** By how much its machine's clock is ahead, in milliseconds. */
   readonly shiftMs?: number

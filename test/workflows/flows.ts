@@ -102,7 +102,7 @@ export async function outcomesOf(sql: Client, id: string): Promise<readonly stri
   return rows.map(({ outcome, failures }) => `${outcome} ${failures}`)
 }
 
-/** Waits until the job has so many children, and returns their ids. */
+/** Waits until the job has this many children, and returns their ids. */
 export function childrenOf(sql: Client, id: string, count = 1): Promise<string[]> {
   return until(async () => {
     const { rows } = await sql.query(

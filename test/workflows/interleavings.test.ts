@@ -40,7 +40,7 @@ test('the report of the last child is committed before that of the one before it
   const slow = other.mill.jobs.cancel(first)
   await held.untilWaiting(1)
   await t.mill.jobs.cancel(last)
-  // Lets the worker pass over the signals, and the parent look at its children.
+  // Makes the worker scan the signals, and the parent check its children.
   await t.sql.query('begin')
   await t.mill.in(t.sql).signal(flow, id, 'other')
   await t.sql.query('commit')
@@ -52,7 +52,7 @@ test('the report of the last child is committed before that of the one before it
   expect(await endOf(t, id)).toEqual({ completed: 0, dead: 0, cancelled: 2 })
 })
 
-test('a child is retried by hand while its parent retries it: one waits for the other', async () => {
+test('a child is retried manually while its parent retries it: one waits for the other', async () => {
   await using t = await setup()
   const id = await begin(t.mill, (run) => run.call(child, 1))
   const [childId = ''] = await childrenOf(t.sql, id)
@@ -94,7 +94,7 @@ test('callMany ends if it has neither children nor inputs after a retry', async 
   expect(await endOf(t, id)).toEqual({ completed: 0, dead: 0, cancelled: 0 })
 })
 
-test('a sleep that has lost a race does not overtake a winner that is slow to ask for its step', async () => {
+test('a sleep that has lost a race does not overtake a winner that is slow to request its step', async () => {
   await using t = await manualSetup()
   const winners: string[] = []
   const id = await begin(t.mill, async (run) => {

@@ -86,7 +86,7 @@ test.each([
   expect(attempts.get(id)).toEqual([1, 1, 2])
 })
 
-test('a step stays in doubt after a retry by hand', async () => {
+test('a step stays in doubt after a manual retry', async () => {
   await using t = await setup()
   let isRetried = false
   const id = await begin(t.mill, (run) =>
@@ -100,7 +100,7 @@ test('a step stays in doubt after a retry by hand', async () => {
   expect(await endOf(t, id)).toEqual({ inDoubt: true })
 })
 
-test('the timeout of a run counts only for the step that it cuts off', async () => {
+test('the timeout of a run counts only for the step that it interrupts', async () => {
   await using t = await manualSetup()
   const attempts: number[] = []
   const id = await begin(
@@ -138,7 +138,7 @@ test('backoffs in place do not make the run time out, so the step reaches its ow
   expect(attempts).toEqual([1, 2, 3, 4, 5])
 })
 
-test('errors outside of steps and failures of a step are counted apart', async () => {
+test('errors outside of steps and failures of a step are counted separately', async () => {
   await using t = await manualSetup()
   const attempts: number[] = []
   const id = await begin(t.mill, (run) => {

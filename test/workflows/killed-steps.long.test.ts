@@ -51,7 +51,7 @@ test.each([
   },
 )
 
-test("a worker whose clock is five minutes ahead begins and ends sleeps and timeouts by the database's clock", async () => {
+test("a worker whose clock is five minutes ahead starts and ends sleeps and timeouts by the database's clock", async () => {
   await using t = await setup()
   const ahead = { handler: 'waits', shiftMs: 300_000 } as const
   const startedAt = Date.now()

@@ -45,7 +45,7 @@ const inbox = defineJob('inbox', {
   retry: { failures: 2 },
 })
 
-test('signals are handled as the model says, across restarts, failures and retries by hand', async () => {
+test('signals are handled as the model says, across restarts, failures and manual retries', async () => {
   const database = await databaseOfFile()
   const samples = fc.sample(
     fc.tuple(

@@ -132,7 +132,7 @@ test('a signal wakes a receive, also if a step or a waitFor of its name has ende
   expect(await endOf(t, id)).toEqual([0, { signal: 'go', data: 1 }, { signal: 'other', data: 2 }])
 })
 
-test('data that the schema refuses fails the run, and at the last failure reaches the handler', async () => {
+test('data that the schema rejects fails the run, and at the last failure reaches the handler', async () => {
   await using mill = await testMill({ database: await databaseOfFile() })
   const options = { result: typed<unknown>(), retry: { failures: 3 } }
   const sender = defineJob('cart', { ...options, signals: { add: typed<unknown>() } })
@@ -168,7 +168,7 @@ test.each([
   ['go', /pass an array of 1 to 100 signal names/],
   [[], /pass an array/],
   [['typo'], /only these signals: go, other/],
-])('receive refuses the signals %j', async (signals, message) => {
+])('receive rejects the signals %j', async (signals, message) => {
   await using t = await manualSetup()
   const id = await begin(t.mill, (run) => Reflect.apply(run.receive, run, ['event', signals]))
   expect(await endOf(t, id)).toMatch(message)

@@ -70,7 +70,7 @@ test('two releases at once: a sleep that gets shorter lasts as long as recorded'
   expect(journal.map(({ due_at }) => due_at.getTime() - NOON)).toEqual([3_600_000, 3_600_000])
 })
 
-test('two releases at once: a step that becomes a sleep fails with an error that asks for a new name', async () => {
+test('two releases at once: a step that becomes a sleep fails with an error that advises a new name', async () => {
   const { journal } = await inTurns(
     steps('a'),
     (_step, run) => run.sleep('a', 1).catch(String),

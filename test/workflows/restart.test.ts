@@ -16,7 +16,7 @@ const loop = defineJob('loop', {
 })
 const notice = defineJob('notice', { input: typed<number>() })
 
-test('a restart has the new input, new keys and the first carry, and keeps id and unread signals', async () => {
+test('a restart has the new input, new keys and the initial carry, and keeps id and unread signals', async () => {
   await using mill = await testMill({ database: await databaseOfFile() })
   const keys: string[] = []
   const notices: number[] = []

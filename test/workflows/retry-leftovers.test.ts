@@ -60,7 +60,7 @@ test('a retry does not attempt a step that has lost a race', async () => {
   expect(effects).toEqual(['debit'])
 })
 
-test('a repeated call keeps its place among the steps for the next retry', async () => {
+test('a repeated call keeps its position among the steps for the next retry', async () => {
   await using t = await setup()
   await workOnChildren(t.mill, () => 1)
   const id = await begin(t.mill, async (run) => {
@@ -99,7 +99,7 @@ test.each(['waitFor', 'receive'])(
 test.each([
   { goesOn: false, end: 'late' },
   { goesOn: true, end: 'dead: GiveUp: not approved' },
-])('a retry repeats the timeout of receive unless the handler went on: %o', async (row) => {
+])('a retry repeats the timeout of receive unless the handler continued: %o', async (row) => {
   await using t = await manualSetup()
   const id = await begin(t.mill, async (run) => {
     const event = await run.receive('approval', ['go'], { timeout: 100 })
@@ -114,7 +114,7 @@ test.each([
   expect(await endOf(t, id)).toBe(row.end)
 })
 
-test('a signal that the schema refuses names discardSignals, which skips it', async () => {
+test('a signal that the schema rejects names discardSignals, which skips it', async () => {
   const cart = defineJob('cart', { signals: { add: z.number() }, retry: { failures: 1 } })
   await using t = await setup()
   const items: number[] = []
@@ -132,7 +132,7 @@ test('a signal that the schema refuses names discardSignals, which skips it', as
   expect(items).toEqual([2])
 })
 
-test('restart refuses options', async () => {
+test('restart rejects options', async () => {
   await using t = await setup()
   const id = await begin(t.mill, (run) =>
     Reflect.apply(run.restart, run, [undefined, { delay: 1 }]),

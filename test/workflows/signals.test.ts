@@ -10,7 +10,7 @@ import type { FlowHandler } from './flows.ts'
 
 const HOUR = 3_600_000
 
-test('a signal may arrive before the job has begun; the first of a name counts', async () => {
+test('a signal may arrive before the job has started; the first of a name counts', async () => {
   await using t = await setup()
   const { id } = await t.mill.enqueue(flow)
   for (const data of ['first', 'first', 'second']) await t.mill.signal(flow, id, 'go', data)
@@ -233,7 +233,7 @@ test('signal counts the jobs that it found and those that have not ended', async
   expect((await t.sql.query('select from signals')).rowCount).toBe(1)
 })
 
-test("data that the sender's schema refuses is not written; if only the handler's does, the run fails until a later signal corrects it", async () => {
+test("data that the sender's schema rejects is not written; if only the handler's does, the run fails until a later signal corrects it", async () => {
   await using t = await setup()
   const strict = defineJob('flow', {
     result: z.number(),

@@ -17,7 +17,7 @@ const untilConfirmed = ({ clock, sql }: ManualSetup) =>
     return (await sql.query('select from suspensions')).rowCount === 0
   })
 
-test('a job that was suspended during slow code goes on after its worker has stopped', async () => {
+test('a job that was suspended during slow code continues after its worker has stopped', async () => {
   await using t = await manualSetup()
   const first = await workOn(t.mill, racing(never))
   const { id } = await t.mill.enqueue(flow)
@@ -29,7 +29,7 @@ test('a job that was suspended during slow code goes on after its worker has sto
   expect(await t.mill.jobs.wait(id)).toMatchObject({ result: 'shipped' })
 })
 
-test('it also goes on after its worker has died', async () => {
+test('it also continues after its worker has died', async () => {
   await using t = await manualSetup()
   const first = await workOn(t.mill, racing(never))
   const { id } = await t.mill.enqueue(flow)

@@ -95,7 +95,7 @@ test.each<[string, FlowHandler]>([
 })
 
 test.each([[[]], [[(_job, next) => next()]]] satisfies [Middleware[]][])(
-  'a handler that goes on after its suspension is woken, and gets more time (%#)',
+  'a handler that resumes after its suspension is woken, and gets more time (%#)',
   async (middleware) => {
     await using t = await setup()
     await t.mill

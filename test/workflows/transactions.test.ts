@@ -62,7 +62,7 @@ test('the response to the commit is lost: the step counts, also at its last atte
   expect(await all()).toEqual(['once'])
 })
 
-test('a commit that the server refuses is a failure of the step', async () => {
+test('a commit that the server rejects is a failure of the step', async () => {
   await using t = await setup()
   const { insert, all } = await bookings(t)
   const sql = postgres(t.url, { max: 1 })

@@ -117,7 +117,7 @@ test('a timeout, a signal and closing the client end the wait', async () => {
   expect(await closed).toBeInstanceOf(ClosedError)
 })
 
-test('invalid arguments are refused before any statement', async () => {
+test('invalid arguments are rejected before any statement', async () => {
   await using t = await setup()
   const { waitForStep } = t.mill.jobs
   using statements = watchStatements(t.schema)
@@ -153,7 +153,7 @@ test('concurrent waits share statements, and poll at least every 250 ms', async 
   expect(statements.count('awaited_steps')).toBeLessThan(45)
 })
 
-test('in the testing kit a drain ends a wait that began before it', async () => {
+test('in the testing kit a drain ends a wait that started before it', async () => {
   await using mill = await testMill({ database: await databaseOfFile() })
   const handlers = defineHandlers().handle(flow, async (_input, run) => {
     await run.step('reserve', () => 7)

@@ -4,7 +4,7 @@ import { pausedValue } from './run.ts'
 // In the global registry of symbols, because an application may have several copies of this package.
 export const onAbandoned: unique symbol = Symbol.for('millrace.onAbandoned')
 
-/** A run that says when its handler is abandoned. That is not in the type `Run`, since handlers must not see it. */
+/** A run that reports when its handler is abandoned. That is not in the type `Run`, since handlers must not see it. */
 export interface Abandonable {
   /** Returns a function to call when the handler itself has ended. */
   [onAbandoned](listener: (abandonment: Abandonment) => void): () => void

@@ -32,9 +32,9 @@ export interface ActiveRun extends WaitingRun, EndedRun {
   leaseEndsAt: number
   /** When its handler was called. */
   startedAt: number
-  /** How long its handler ran, in whole milliseconds. Undefined until it has ended. */
+  /** How long its handler ran, rounded to milliseconds. Undefined until it has ended. */
   ranMs: number | undefined
-  /** How long the job was due when it began, in whole milliseconds. */
+  /** How long the job had been due when it started, rounded to milliseconds. */
   readonly waitedMs: number
   /** Undefined: its handler has used no workflow method. */
   readonly asWorkflow: WorkflowFacts | undefined
@@ -135,7 +135,7 @@ export abstract class RunData implements ActiveRun {
     return this.update.outcome
   }
 
-  /** The claim does not read it. If there is one, the answer of the settlement has it. */
+  /** The claim does not read it. If there is one, the settling statement returns it. */
   get dedup_key(): null {
     return null
   }

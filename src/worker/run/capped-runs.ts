@@ -10,15 +10,15 @@ interface CappedRun extends WaitingRun {
 
 export interface CappedRunsOptions<Run extends CappedRun> extends WaitingRunsOptions<Run> {
   readonly slots: Pick<Slots, 'caps' | 'park'>
-  /** False: the job must be put back if it cannot begin at once. */
+  /** False: the job must be put back if it cannot start at once. */
   readonly canWait: (run: Run) => boolean
-  /** A job has left its slot of the worker to others. */
+  /** A job was parked, which frees its worker slot for others. */
   readonly onParked: () => void
 }
 
 /**
  * The waiting runs of a worker with limits of kinds or queues. If the next run is at such a limit, it is parked
- * in a line of that limit, and the runs behind it go on. `size` leaves out the lines that cannot move.
+ * in that limit's wait list, and the runs behind it continue. `size` excludes the lists that are blocked.
  */
 export function createCappedRuns<Run extends CappedRun>(
   options: CappedRunsOptions<Run>,
@@ -54,7 +54,7 @@ export function createCappedRuns<Run extends CappedRun>(
     for (const [cap, list] of waitLists) {
       if (list.size > 0 && !isFull(cap)) return list
       if (list.size > 0) continue
-      // Also ends its timer.
+      // Also cancels its timer.
       list.sendBack(() => true)
       waitLists.delete(cap)
     }

@@ -1,7 +1,7 @@
 import { afterRealTime } from '../../core/time/clock.ts'
 import type { RunInternals } from './run-parts.ts'
 
-// In milliseconds. The outcome of the run is written only afterwards, and a shutdown has little time left.
+// The outcome of the run is written only afterwards, and a shutdown has little time left.
 const TIMEOUT_MS = { normal: 10_000, stopping: 1_000 }
 
 /** Calls the functions of `run.defer`, the last one first. Their errors are logged. Never rejects. */

@@ -37,11 +37,11 @@ export function makeRun(row: ClaimedRow, handled: HandledKind, context: ExecuteC
 }
 
 /**
- * One run, from the claimed row to its update. It waits for a slot, then its handler is called
- * once. What happens first decides how the run ends: the handler returns or throws, its time is
- * over, or the worker releases the job. What the handler does afterwards has no effect.
+ * One run, from the claimed row to its update. It waits for a slot, then its handler is called once.
+ * What happens first decides how the run ends: the handler returns or throws, it times out, or the
+ * worker releases the job. What the handler does afterwards has no effect.
  *
- * It is one object with fields, and makes further objects, closures and promises only when they are
+ * It is one object with fields, and creates further objects, closures and promises only when they are
  * needed. A worker holds thousands of runs at a time, and the garbage collector copies all of them
  * again and again: see ADR 0016.
  */
@@ -214,7 +214,7 @@ class Execution extends RunData implements RunInternals {
     // Reading the input may have taken long, and by now another worker may run the job.
     if (this.#isDecided) return undefined
     const reason = this.abortReason
-    // Reading the input took all the time of the run, and `#refuse` was called.
+    // Reading the input used up the run's timeout, and `#rejectInput` was called.
     if (reason instanceof RunTimeoutError) return undefined
     if (reason !== undefined) {
       this.decide(reason instanceof LeaseLostError ? LOST : ended(afterUnstarted(this.row)))
@@ -245,7 +245,7 @@ class Execution extends RunData implements RunInternals {
   /**
    * Ends the run while its handler is still running. An open transaction has locked the lease, so
    * it has to end first. The worker can end its own transactions, but not those of the
-   * application's library: after `patienceMs` it leaves the transaction and the lease behind.
+   * application's library: after `maxWaitMs` it leaves the transaction and the lease behind.
    */
   #forceEnd(reason: Error, end: HandlerEnd, maxWaitMs: number): void {
     const { settlement } = this

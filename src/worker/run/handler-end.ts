@@ -36,7 +36,7 @@ export const LEFT: HandlerEnd = { type: 'left' }
 export function ended(update: JobUpdate): HandlerEnd {
   if (update === lastPlain.update) return lastPlain
   const end: EndWithUpdate = { type: 'update', update, followUps: NO_FOLLOW_UPS }
-  // One with texts is not kept in memory: they may be long, and the next run may be an hour away.
+  // One with a note, attachment or result is not cached: they may be large, and the next run may be an hour away.
   if (update.outcome === 'completed' && hasNoData(update)) lastPlain = end
   return end
 }
@@ -48,7 +48,7 @@ let lastPlain: EndWithUpdate = {
 }
 
 /**
- * The handler returned, and has begun nothing that is still running. Throws if the value
+ * The handler returned, and has started nothing that is still running. Throws if the value
  * cannot be stored.
  */
 export function endOfReturn(run: RunInternals, value: unknown, state: RunState): HandlerEnd {
@@ -58,7 +58,7 @@ export function endOfReturn(run: RunInternals, value: unknown, state: RunState):
 
 /**
  * The handler returned while its transaction, checkpoints or `run.enqueue` were still running.
- * Waits for them. Rejects if the transaction failed or a job was refused.
+ * Waits for them. Rejects if the transaction failed or a job was invalid.
  */
 export async function endOfReturnAfterWork(
   run: RunInternals,
@@ -86,7 +86,10 @@ export async function endOfReturnAfterWork(
   return { type: 'update', update, followUps }
 }
 
-/** The end of an abandoned handler decides nothing. With middleware this is the end of that, and is expected. */
+/**
+ * The end of an abandoned handler decides nothing. With middleware, it is the middleware that ends,
+ * which is expected.
+ */
 function ignoreEnd({ workflow, onAbandoned }: RunState): Promise<never> {
   if (onAbandoned === undefined) workflow?.onLateResume()
   return neverSettled()
@@ -111,7 +114,7 @@ export function endOfThrow(
   return workflow.recorder.drained().then(() => endOfFailure(run, error, state))
 }
 
-/** The run fails. Never rejects: if the error cannot be recorded, the run fails with the error about that. */
+/** The run fails. Never rejects: if the error cannot be recorded, the run fails with the error that this caused. */
 export async function endOfFailure(
   run: RunInternals,
   error: unknown,
@@ -153,7 +156,7 @@ export function afterFailure(
 ): JobUpdate {
   const update = updateOfFailure(run, error, state)
   if (update.outcome !== 'dead' || state?.workflow?.recorder.failures.hasAny !== true) return update
-  // A retry by hand repeats these steps.
+  // A manual retry repeats these steps.
   return {
     ...update,
     error: encodeJson({ ...recordError(error), failedSteps: failedStepsOf(error) }),

@@ -37,8 +37,8 @@ export function callHandler(internals: RunInternals, state: RunState, input: unk
 }
 
 /**
- * Its methods are getters that return functions. So handlers may take them out of the run, as in
- * `async (input, { enqueue }) => …`, and functions that a handler does not use are never made.
+ * Its methods are getters that return functions. So handlers can destructure them, as in
+ * `async (input, { enqueue }) => …`, and functions that a handler does not use are never created.
  */
 class HandlerRun implements Run, Stamped, Abandonable {
   readonly id: string
@@ -188,7 +188,7 @@ class HandlerRun implements Run, Stamped, Abandonable {
     return (fn) => {
       if (typeof fn !== 'function')
         throw new InvalidOptionError('fn', fn, 'pass a function to run.defer().')
-      // A handler may go on after its run has ended.
+      // A handler may continue after its run has ended.
       if (this.#internals.isDecided) void callDeferred(this.#internals, [fn])
       else (this.#state.deferred ??= []).push(fn)
     }
@@ -251,7 +251,7 @@ function checkLimit(limit: unknown): number {
   if (typeof limit === 'number' && Number.isInteger(limit) && limit <= MAX_HISTORY_LIMIT) {
     return Math.max(0, limit)
   }
-  throw new InvalidOptionError('limit', limit, `pass a whole number up to ${MAX_HISTORY_LIMIT}.`)
+  throw new InvalidOptionError('limit', limit, `pass an integer up to ${MAX_HISTORY_LIMIT}.`)
 }
 
 function checkCount(option: string, value: unknown): number {
@@ -259,7 +259,7 @@ function checkCount(option: string, value: unknown): number {
   throw new InvalidOptionError(option, value, 'pass a finite number.')
 }
 
-/** Gives a result the type that the signature of its method promises. */
+/** Casts a result to the return type that its method declares. */
 function castResult(value: Promise<unknown>): Promise<never> {
   // oxlint-disable-next-line typescript/no-unsafe-type-assertion -- the types are those of the call
   return value as Promise<never>

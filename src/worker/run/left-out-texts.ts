@@ -8,9 +8,9 @@ import { isTransient } from '../settle/batch-settler.ts'
 import type { Warnings } from '../warnings.ts'
 
 /**
- * Reads an input and a carry that were too large for the answer of the claim. To be called when the
- * run begins. False: the database cannot be reached, so the job is put back. Rejects if the
- * database can be reached but cannot return them, since trying again would not help.
+ * Reads an input and a carry that were too large for the response to the claim. To be called when the
+ * run starts. False: the database cannot be reached, so the job is put back. Rejects if the database
+ * can be reached but cannot return them, since trying again would not help.
  */
 export type ReadLargeValues = (row: ClaimedRow) => Promise<boolean>
 
@@ -20,7 +20,7 @@ const RETRY_TIMEOUT_MS = 10_000
 export function createLargeValueReader(executor: Executor, warn: Warnings['of']): ReadLargeValues {
   const { clock } = executor
   const lane = createLargeLane(executor, 'read')
-  const warnNotRead = warn('a large input could not be read; its job goes back to its place')
+  const warnNotRead = warn('a large input could not be read; its job goes back to the queue')
 
   return async (row) => {
     const end = clock.now() + RETRY_TIMEOUT_MS

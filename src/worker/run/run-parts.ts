@@ -33,7 +33,7 @@ export interface RunServices extends WorkflowServices {
   readonly storedValues: StoredValues
 }
 
-/** A run, as the functions need it that stand behind the handler's `run`. */
+/** The worker's side of a run, as used by the methods of the handler's `run`. */
 export interface RunInternals extends RunOfJob {
   readonly isDecided: boolean
   readonly row: ClaimedRow

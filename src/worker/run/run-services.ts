@@ -56,7 +56,9 @@ export function createRunServices(options: ServicesOptions): RunServices {
       hintUntil,
       warn,
     }),
-    onMistake: forEachKind((kind) => warn(`the workflow of kind "${kind}" has a mistake`)),
+    onMistake: forEachKind((kind) =>
+      warn(`the workflow of kind "${kind}" misuses a workflow method`),
+    ),
     onDeferFailure: forEachKind((kind) =>
       warn(`a function of run.defer() failed in kind "${kind}"`),
     ),

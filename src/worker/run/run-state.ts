@@ -23,15 +23,15 @@ export class RunState {
   restart: Promise<string> | undefined
   /** The last checkpoint. It may still be running; it ends after all earlier ones. */
   lastSave: Promise<void> | undefined
-  /** Made by the first workflow method. */
+  /** Created by the first workflow method. */
   workflow: Workflow | undefined
   /** The functions of `run.defer` that have not been called. */
   deferred: (() => unknown)[] | undefined
   /** The scope that the handler runs in, if it needs one. */
   scope: RunScope | undefined
-  /** Tells middleware that the handler will not end. */
+  /** Notifies middleware that the handler will not end. */
   onAbandoned: ((reason: Abandonment) => void) | undefined
-  // Most runs enqueue no jobs, so the list is made for the first.
+  // Most runs enqueue no jobs, so the array is allocated lazily.
   #followUps: Promise<NewJob>[] | undefined
   /** The stored carry, as JSON. Null: the kind has no carry. */
   #saved: string | null
@@ -41,7 +41,7 @@ export class RunState {
     this.#saved = saved
   }
 
-  /** Jobs to enqueue when the run is settled. Some may still be validated. */
+  /** Jobs to enqueue when the run is settled. Some may still be undergoing validation. */
   get followUps(): readonly Promise<NewJob>[] {
     return this.#followUps ?? NONE
   }
@@ -76,8 +76,7 @@ export class RunState {
 }
 
 /**
- * Throws if the stored carry cannot be read, or if the function of the kind that makes the
- * first carry does.
+ * Throws if the stored carry cannot be read, or if the kind's function for the initial carry throws.
  */
 export function createRunState(
   definition: Definition,

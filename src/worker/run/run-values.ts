@@ -28,7 +28,10 @@ export function isThenable(value: unknown): value is PromiseLike<unknown> {
   )
 }
 
-/** For a handler that must not go on. Each is a new one, so that the garbage collector can free the handler. */
+/**
+ * For a handler that must not continue. Each call returns a new promise, so that the garbage collector
+ * can free the handler.
+ */
 export function neverSettled(): Promise<never> {
   return new Promise(() => undefined)
 }

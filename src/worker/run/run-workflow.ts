@@ -16,11 +16,11 @@ import { neverSettled } from './run-values.ts'
 /** A call of a workflow method. */
 export interface MethodCall {
   readonly method: string
-  /** Checks the arguments. */
+  /** Validates the arguments. */
   readonly prepare: (workflow: Workflow) => StepCall
 }
 
-/** Whether the caller is a handler that was abandoned. Then its call gets no answer. */
+/** Whether the caller is a handler that was abandoned. Then its call never settles. */
 export function isAbandoned({ workflow }: RunState): boolean {
   if (workflow?.ignoresCaller() !== true) return false
   workflow.onLateResume()
@@ -31,7 +31,7 @@ export function isAbandoned({ workflow }: RunState): boolean {
 export function assertEnqueueOutsideSteps({ workflow }: RunState): void {
   const section = workflow === undefined ? null : sectionOf(workflow.scope)
   if (section === null || section === LOCK_SECTION) return
-  const rule = `run.enqueue() writes its job when the handler returns, and later runs leave out ${section}. Use run.transaction('a name', (tx) => tx.enqueue(…)), or move the call after ${section}.`
+  const rule = `run.enqueue() writes its job when the handler returns, and later runs skip ${section}. Use run.transaction('a name', (tx) => tx.enqueue(…)), or move the call after ${section}.`
   throw asFinal(new InvalidOptionError('enqueue', 'a call inside a step', rule))
 }
 
@@ -98,7 +98,7 @@ function createHost(run: RunInternals, state: RunState): WorkflowHost {
   }
 }
 
-/** Never rejects. A suspended run enqueues no jobs, since the next run asks for them again. */
+/** Never rejects. A suspended run enqueues no jobs, since the next run calls `run.enqueue` again. */
 async function endOfAbandoned(
   run: RunInternals,
   abandonment: Abandonment,

@@ -63,12 +63,11 @@ export interface Run<K extends JobKind = JobKind> extends WorkflowRun<K> {
    */
   history(options?: { limit?: number | undefined }): Promise<readonly JournalEntry[]>
   /**
-   * Keeps a text with the record of this run, for people to read. Only the last one is
-   * kept, cut to 8 kB.
+   * Stores a human-readable note with the record of this run. Only the last one is kept, truncated to 8 kB.
    */
   note(text: string): void
   /**
-   * Keeps a value with the record of this run, as `JSON.stringify` writes it. Only the last one is
+   * Stores a value with the record of this run, as `JSON.stringify` writes it. Only the last one is
    * kept. If it cannot be stored, the record says why, and the run does not fail.
    */
   attach(json: unknown): void
@@ -90,9 +89,9 @@ export interface Run<K extends JobKind = JobKind> extends WorkflowRun<K> {
    */
   pause(until: PauseUntil): Paused
   /**
-   * When the handler returns, the job starts over with this input, an empty log, new idempotency keys and the first carry.
-   * It keeps its id, its options, its dedup key and unread signals. Unfinished children are cancelled. Use it for loops
-   * without an end. If the input is invalid, the job is dead.
+   * When the handler returns, the job starts over with this input, an empty log, new idempotency keys
+   * and the initial carry. It keeps its id, its options, its dedup key and unread signals. Unfinished
+   * children are cancelled. Use it for endless loops. If the input is invalid, the job is dead.
    *
    * @example
    * return run.restart({ ...input, month: input.month + 1 })
@@ -156,7 +155,7 @@ export interface Run<K extends JobKind = JobKind> extends WorkflowRun<K> {
 export const MAX_NOTE_BYTES = 8_192
 
 /**
- * The text to store for a note of any type: cut, and without characters that PostgreSQL refuses.
+ * The string to store for a note of any type: truncated, and without characters that PostgreSQL rejects.
  */
 export function noteText(text: unknown): string {
   return storableText(safeString(text), MAX_NOTE_BYTES).text
@@ -175,7 +174,7 @@ export function dueTimeOf(until: unknown): DueTime {
   const options = checkOptions('run.pause()', until, ['for', 'until'])
   const { for: duration, until: date } = options
   if ((duration === undefined) === (date === undefined)) {
-    throw new InvalidOptionError('pause', until, 'give one of for and until')
+    throw new InvalidOptionError('pause', until, 'pass either "for" or "until".')
   }
   return duration === undefined
     ? { due_ms: instant('until', date) }

@@ -34,7 +34,7 @@ import { createTickBudget } from './tick-budget.ts'
  */
 export interface Runs {
   /**
-   * Takes claimed jobs in the order in which they shall start. The caller has taken their slots.
+   * Takes claimed jobs in the order in which they should start. The caller has taken their slots.
    * Jobs that cannot run here are put back.
    */
   take(rows: readonly ClaimedRow[]): void
@@ -44,7 +44,7 @@ export interface Runs {
    */
   sendBack(matches: (run: { readonly queue: string }) => boolean): void
   /**
-   * To be called when the worker stops. Puts back waiting jobs, and tells the running ones.
+   * To be called when the worker stops. Puts back waiting jobs, and signals the running ones.
    */
   windDown(): void
   /** Puts back the running jobs, even if their handlers do not end. */
@@ -96,8 +96,7 @@ export function createRuns(options: RunsOptions): Runs {
   const stalls = createStallMonitor({ clock, active, onStall: options.stallReports.report })
   const tickBudget = createTickBudget({ concurrency, onNextTick: startWaiting })
   let isStarting = false
-  // When the last run ended. The next one can begin at that time, without another
-  // look at the clock.
+  // When the last run ended. The next one can start at that time, without reading the clock again.
   let endedAt = 0
   let isWindingDown = false
   // How many runs are not recorded yet, and how many jobs are being put back.
@@ -121,7 +120,7 @@ export function createRuns(options: RunsOptions): Runs {
     const claimed: ActiveRun[] = []
     for (const row of rows) {
       const handled = kinds.get(row.kind)
-      // The answer of the claim may arrive so late that the lease has ended, or nearly. Then
+      // The response to the claim may arrive so late that the lease has ended, or nearly. Then
       // another worker runs the job.
       const isTooLate = !hasTimeLeft(row.lease_ends_at - now, row.lease_ms)
       // Some jobs may have been claimed before the worker learned that their queue is paused.
@@ -146,7 +145,7 @@ export function createRuns(options: RunsOptions): Runs {
     wakeup.slotFreed()
   }
 
-  /** These leases began together, so the shortest must be renewed first. */
+  /** These leases started together, so the shortest must be renewed first. */
   function watchLeases(claimed: readonly ActiveRun[]): void {
     let [soonest] = claimed
     if (soonest === undefined) return
@@ -155,8 +154,9 @@ export function createRuns(options: RunsOptions): Runs {
   }
 
   /**
-   * A job that one crash would end must not wait for a slot. It was claimed for a free one, but the turns
-   * of queues may have moved it back. If another job has taken that slot meanwhile, it is returned.
+   * A job that one crash would end must not wait for a slot. It was claimed for a free one, but the
+   * rotation of queues may have moved it back. If another job has taken that slot meanwhile, it is
+   * returned.
    */
   function addToWaiting(claimed: readonly ActiveRun[]): void {
     const idle = Math.max(0, concurrency - active.size - waiting.size)
@@ -186,7 +186,7 @@ export function createRuns(options: RunsOptions): Runs {
   }
 
   function startAll(): void {
-    // Looked up once for all runs that begin now.
+    // Looked up once for all runs that start now.
     const isObserved = isTraced(runChannel)
     let now = clock.now()
     while (canStart()) {

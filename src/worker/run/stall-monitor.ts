@@ -4,7 +4,7 @@ import type { RunSet } from './run-set.ts'
 
 /**
  * Notices a stall: a blocked event loop, or a suspended process. No lease is renewed meanwhile, so other
- * workers take this one for dead. While handlers run, a timer measures how late it fires.
+ * workers consider this one dead. While handlers run, a timer measures how late it fires.
  */
 export interface StallMonitor {
   /** To be called before the handler, which may block at once. */
@@ -22,12 +22,12 @@ export interface StallMonitorOptions {
   readonly onStall: (durationMs: number, runs: readonly ActiveRun[]) => void
 }
 
-// In milliseconds. A stall is measured too short by up to this much.
+// The length of a stall is underestimated by up to this much.
 const CHECK_INTERVAL_MS = 100
 
 export function createStallMonitor({ clock, active, onStall }: StallMonitorOptions): StallMonitor {
   let cancelTimer: (() => void) | undefined
-  // When the timer is due. `now` is the time that runs have, `elapsed` is immune to clock changes.
+  // When the timer is due. `now` is on the clock that runs use, `elapsed` is immune to clock changes.
   let due = { now: 0, elapsed: 0 }
   // A handler that blocks often returns before the timer can fire.
   let endedLate: ActiveRun[] = []

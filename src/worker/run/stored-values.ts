@@ -9,7 +9,7 @@ import type { Warnings } from '../warnings.ts'
 /**
  * Turns results and attachments into JSON. The work is done by then, so a value that JSON cannot
  * represent exactly never fails the run. Such a value is stored as `JSON.stringify` writes it: for
- * example, dates become texts. If that fails too (a circular reference, a bigint), nothing is
+ * example, dates become strings. If that fails too (a circular reference, a bigint), nothing is
  * stored and the record says why. The worker warns about both, once for each kind.
  */
 export interface StoredValues {
@@ -72,14 +72,13 @@ export function createStoredValues(warn: Warnings['of']): StoredValues {
 }
 
 /**
- * The value as `JSON.stringify` writes it. Undefined: it cannot, or the server could not
- * read the text.
+ * The value as `JSON.stringify` writes it. Undefined: it cannot, or the server could not parse it.
  */
 function stringifyLossy(value: unknown, problem: unknown): string | undefined {
   if (problem instanceof RangeError) return undefined
   try {
     const text: string | undefined = JSON.stringify(value)
-    // The decoded text has only JSON values, but may be nested too deeply for the server.
+    // The decoded string has only JSON values, but may be nested too deeply for the server.
     return text === undefined ? undefined : checkLength(encodeJson(decodeJson(text)))
   } catch {
     return undefined
@@ -99,7 +98,7 @@ function notStoredMessage(what: string, problem: unknown): string {
   return storableText(`${what} is not stored: ${reason}`, MAX_REASON_BYTES).text
 }
 
-/** Appends a reason to the handler's own note, which is cut if both are too long. */
+/** Appends a reason to the handler's own note, which is truncated if both are too long. */
 function appendNote(remarks: Remarks, reason: string): Remarks {
   const { note } = remarks
   if (note === undefined) return { ...remarks, note: reason }

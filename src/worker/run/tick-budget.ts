@@ -1,23 +1,23 @@
 import { setImmediate } from 'node:timers'
 
 /**
- * How many runs may begin in one tick of the event loop. Normally as many as there are slots, so
- * that renewals and responses get through between ticks. While the tick is young there may be more:
+ * How many runs may start in one tick of the event loop. Normally as many as there are slots, so
+ * that renewals and responses get through between ticks. Early in a tick there may be more:
  * short runs that were claimed together then end together, and are settled by one statement.
  */
 export interface TickBudget {
   readonly canStart: boolean
-  /** To be called for each run that begins, with the time. */
+  /** To be called for each run that starts, with the time. */
   started(at: number): void
 }
 
 export interface TickBudgetOptions {
   readonly concurrency: number
-  /** Called when the next tick begins, and more runs may begin. */
+  /** Called at the next tick, when more runs may start. */
   readonly onNextTick: () => void
 }
 
-// In milliseconds. Once a tick has taken this long, the number of slots is the limit.
+// Once a tick has taken this long, the number of slots is the limit.
 const LONG_TICK_MS = 5
 
 export function createTickBudget({ concurrency, onNextTick }: TickBudgetOptions): TickBudget {

@@ -6,7 +6,7 @@ import { traceContextOf } from '../../jobs/define/trace-context.ts'
 import type { ActiveRun } from './active-run.ts'
 import type { HandlerEnd } from './run-parts.ts'
 
-/** Begins the span of a run. */
+/** Starts the span of a run. */
 export function traceRun(tracing: JobTracing, run: ActiveRun): ProcessSpan {
   const { id, kind, queue, run: number, worker, row } = run
   return tracing.process({
@@ -20,8 +20,8 @@ export function traceRun(tracing: JobTracing, run: ActiveRun): ProcessSpan {
 }
 
 /**
- * How the span of a run ends. Only a run that the record calls failed has an error. A pause, a
- * release at a shutdown, a cancel and a lost lease are no errors of the handler.
+ * How the span of a run ends. Only a run that is recorded as failed has an error. A pause, a
+ * release at a shutdown, a cancel and a lost lease are not errors of the handler.
  */
 export function tracedEnd(run: ActiveRun, end: HandlerEnd): TracedEnd {
   if (end.type === 'settled') return { outcome: 'completed', error: null }

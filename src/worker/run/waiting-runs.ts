@@ -3,17 +3,17 @@ import type { TrackedRun } from '../lease/tracked-runs.ts'
 
 /**
  * Runs that were claimed before there was a slot for them, in the order of their claims. Their
- * leases are renewed like those of running jobs. A run leaves without having begun if its lease is
+ * leases are renewed like those of running jobs. A run leaves without having started if its lease is
  * lost, if its job is cancelled, or if it has waited far longer than expected. In the last case
  * another worker can have the job.
  */
 export interface WaitingRuns<Run extends WaitingRun> {
   add(run: Run): void
-  /** The next run that may begin. Undefined: there is none. */
+  /** The next run that may start. Undefined: there is none. */
   next(now: number): Run | undefined
   /** Puts back the runs for which this is true. */
   sendBack(matches: (run: Run) => boolean): void
-  /** Removes a run that has not begun. */
+  /** Removes a run that has not started. */
   drop(run: Run, isLost: boolean): void
   readonly size: number
 }
@@ -26,15 +26,15 @@ export interface WaitingRun extends TrackedRun {
 export interface WaitingRunsOptions<Run extends WaitingRun> {
   readonly clock: Clock
   /**
-   * A run was removed before it began. Its slot is free. If the lease is not lost, the caller has
+   * A run was removed before it started. Its slot is free. If the lease is not lost, the caller has
    * to put the job back.
    */
   readonly onLeft: (run: Run, isLost: boolean) => void
 }
 
-// In milliseconds. Much more than the prefetch expects: the runs before it took longer than usual.
+// Much more than the prefetch expects: the runs before it took longer than usual.
 const MAX_WAIT_MS = 500
-// A run may begin only while this share of its lease is left.
+// A run may start only while this fraction of its lease is left.
 const MIN_LEASE_FRACTION = 0.25
 
 export function createWaitingRuns<Run extends WaitingRun>(
@@ -43,7 +43,7 @@ export function createWaitingRuns<Run extends WaitingRun>(
   const { clock, onLeft } = options
   let waiting: Run[] = []
   // The first run is taken by moving `front`. If there is a long backlog the list is never empty,
-  // so it is cut whenever half of it has been taken.
+  // so it is compacted whenever half of it has been taken.
   let front = 0
   let size = 0
   // How long the list was at the last sweep: the runs before that index have waited since then.
@@ -138,7 +138,7 @@ export function createWaitingRuns<Run extends WaitingRun>(
   }
 }
 
-/** Whether a run that begins now can expect to end within its lease, or to renew it. */
+/** Whether a run that starts now can expect to end within its lease, or to renew it. */
 export function hasTimeLeft(leftMs: number, leaseMs: number): boolean {
   return leftMs > leaseMs * MIN_LEASE_FRACTION
 }

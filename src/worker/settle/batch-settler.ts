@@ -48,7 +48,7 @@ export interface BatchSettlerOptions {
   readonly largeLane?: WritingLane | undefined
   readonly hintUntil: () => string
   /**
-   * The application waits for the answer, so it gets an error when there is no connection until the
+   * The application waits for the result, so it gets an error when there is no connection until the
    * lease ends. Default: settlements are kept until there is a connection.
    */
   readonly isAwaited?: true | undefined
@@ -90,8 +90,8 @@ export function createBatchSettler(options: BatchSettlerOptions): BatchSettler {
         options.onSettled?.(settled)
         emitSettled(options.events, settled)
         emitFollowUps(options.events, settlements, settled)
-        // An earlier try may still have been running at the first look. This write waited for its
-        // locks, so it has ended by now: look again.
+        // An earlier attempt may still have been running at the first check. This write waited for its
+        // locks, so it has ended by now: check again.
         if (isUncertain && remaining.length > 0) record(await lookUp(remaining, lane))
       },
     )
@@ -105,7 +105,7 @@ export function createBatchSettler(options: BatchSettlerOptions): BatchSettler {
     const arePlain = batch.every(isPlain)
     const same = arePlain ? sameCompletions(batch) : null
     if (same !== null) return lane.run(completeAlikeRuns, { ...same, worker })
-    // Connecting may set the clock, so read the time after it: delays begin then.
+    // Connecting may set the clock, so read the time after it: delays start then.
     await lane.ready()
     const timed = updatesAt(clock.now(), batch)
     if (arePlain) return lane.run(completeRuns, { ...timed, worker })
@@ -143,10 +143,10 @@ export function createBatchSettler(options: BatchSettlerOptions): BatchSettler {
 }
 
 /**
- * Whether the same statement may succeed later. Without an SQLSTATE the statement is not at fault:
+ * Whether the same statement may succeed later. Without an SQLSTATE the statement is not the cause:
  * the connection was lost, or an application's transaction held the only connection of an embedded
  * database for too long. An error before the statement was sent, such as a wrong password, or one
- * of a pooler may be put right while the run still has its lease.
+ * of a pooler may be fixed while the run still has its lease.
  */
 export function isTransient(error: DatabaseError): boolean {
   return error.retryable || error.sqlstate === null || error.unsent || error.outcomeUnknown
@@ -164,8 +164,8 @@ export function createTransientCheck(): (error: DatabaseError) => boolean {
 }
 
 /**
- * Whether this very record cannot be written: the server refused it, or it is too long for a
- * string. If false, the database was away or at fault, and the record is not the cause.
+ * Whether this very record cannot be written: the server rejected it, or it is too long for a string.
+ * If false, the database was unreachable or had an error of its own, and the record is not the cause.
  */
 export function isRecordRefused(error: unknown): boolean {
   if (!(error instanceof DatabaseError)) return error instanceof RangeError
@@ -206,7 +206,7 @@ function withoutRows(
   return settlements.filter(({ id, run }) => !keys.has(`${run} ${id}`))
 }
 
-/** One answer for each settlement: whether it applied. */
+/** One result for each settlement: whether it applied. */
 function appliedFlags(
   missed: readonly Settlement[],
   settlements: readonly Settlement[],

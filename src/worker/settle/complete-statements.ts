@@ -14,14 +14,14 @@ export type CompleteAlikeParams = {
   readonly ids: string
   /** The run number, the same for all. Nearly always 1. */
   readonly run: number
-  /** How long the records are kept. Null: for ever. */
+  /** How long the records are kept. Null: forever. */
   readonly keep_ms: number | null
   readonly worker: string
 }
 
 const GONE_COLUMNS = 'job_id, run, worker, queue, kind, started_at, failures, dedup_key'
 
-// The answer has a count, and rows only for exceptions: runs with a dedup key and, if some updates
+// The result has a count, and rows only for exceptions: runs with a dedup key and, if some updates
 // did not apply, those that did.
 const selectResult = (updateCount: string): string => `
 counted as materialized (
@@ -79,8 +79,8 @@ export const completeRuns: Statement<CompleteParams, SettleResult> = statement(
 ${selectResult('(select count(*) from x)').trim()}`,
 )
 
-// Like `complete_runs`, for runs with the same number that left nothing and are kept equally long.
-// No join with the updates is needed, which makes it cheaper still.
+// Like `complete_runs`, for runs with the same number that have no note, attachment or result and are
+// kept equally long. No join with the updates is needed, which makes it cheaper still.
 export const completeAlikeRuns: Statement<CompleteAlikeParams, SettleResult> = statement(
   'complete_alike_runs',
   `

@@ -17,7 +17,7 @@ export class GiveUp extends Error {
 export class RetryIn extends Error {
   readonly delayMs: number
 
-  constructor(delay: Duration, why = 'the handler asked for a later run', options?: ErrorOptions) {
+  constructor(delay: Duration, why = 'the handler requested a later run', options?: ErrorOptions) {
     super(why, options)
     this.name = 'RetryIn'
     this.delayMs = milliseconds('delay', delay, { zero: true })

@@ -70,7 +70,7 @@ export function afterShutdown(job: RunOfJob, thrown?: unknown): JobUpdate {
 
 /**
  * The lease expired without a settlement: the worker was lost. That has to count, or a job that kills
- * its process would do so for ever. It counts as a crash if the job has a limit for those, and otherwise
+ * its process would do so forever. It counts as a crash if the job has a limit for those, and otherwise
  * as a failure, unless another job was the likely cause (`isFailure`).
  */
 export function afterLapse(

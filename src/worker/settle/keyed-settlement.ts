@@ -14,7 +14,7 @@ import type { Settlement } from './settlement.ts'
 import { emitSettled } from './run-events.ts'
 
 /**
- * Settles a run that enqueues jobs with dedup keys or with ids of the handler's. Such a job may
+ * Settles a run that enqueues jobs with dedup keys or with ids that the handler chose. Such a job may
  * have to merge with another one, or to wait until another transaction commits or rolls back the
  * same key. So the run is settled in a transaction of its own and delays no batch. It waits for a
  * lock for a second at most, and then starts again. A run that restarts its job is settled in the same way.
@@ -76,8 +76,8 @@ export function settleKeyed(
     (isUncertain) =>
       lanes.run(async (lane) => {
         if (isUncertain && (await isRecorded(lane))) return true
-        // An earlier try may still have been running at the first look. This one waited for its
-        // locks, so it has ended by now: look again.
+        // An earlier attempt may still have been running at the first check. This one waited for its
+        // locks, so it has ended by now: check again.
         return (await settle(lane)) || (isUncertain && isRecorded(lane))
       }),
   )

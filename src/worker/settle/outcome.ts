@@ -32,7 +32,7 @@ export interface Remarks {
 
 export const NO_REMARKS: Remarks = {}
 
-/** When a paused job is due: so long after its settlement, or at a time. */
+/** When a paused job is due: after a delay from its settlement, or at a fixed time. */
 export type DueTime = { readonly delay_ms: number } | { readonly due_ms: number }
 
 // Records of finished jobs stay for a minute at least. A client that lost the response to an
@@ -158,7 +158,7 @@ export function afterUndecodable(job: RunOfJob, error: unknown): JobUpdate {
 }
 
 /**
- * The database refused the record of a run whose work is done. The first time, the record loses its
+ * The database rejected the record of a run whose work is done. The first time, the record loses its
  * note, attachment and result, and a new note says why. The second time, the job is dead. Null:
  * there is nothing smaller to write, or the job was put back and will run again anyway.
  */
@@ -181,7 +181,7 @@ export function afterRefusedRecord(
 const UNSTORABLE = 'the data of this run could not be stored'
 const MAX_REASON_BYTES = 1_000
 
-/** The run ends early. The job goes back to its place in line, without a failure. */
+/** The run ends early. The job returns to its position in the queue, without a failure. */
 export function afterRelease(
   job: Pick<RunOfJob, 'policy'> & { readonly remarks?: Remarks },
 ): JobUpdate {
@@ -201,7 +201,7 @@ export function afterUnstarted({
   return { ...afterRelease({ policy: decodePolicy(options) }), unstarted_claim: claim }
 }
 
-/** How long the record of a finished job is kept. Without `keep_ms`: for ever. */
+/** How long the record of a finished job is kept. Without `keep_ms`: forever. */
 export function kept(keep: number | null): { keep_ms?: number } {
   return keep === null ? {} : { keep_ms: Math.max(keep, MIN_KEEP_MS) }
 }
@@ -211,7 +211,7 @@ export function encodedError(error: unknown): string {
   return encodeJson(recordError(error))
 }
 
-/** Times are whole milliseconds everywhere. */
+/** Rounds down, since all times are integer milliseconds. */
 export function backoff(job: RunOfJob, failures: number): number {
   return Math.floor(retryDelay(job.policy.backoff, job.id, failures))
 }
@@ -237,7 +237,7 @@ function dead(
   }
 }
 
-/** Whether the record has no text of its own. Such completions are written by a shorter statement. */
+/** Whether the record has no note, attachment or result. Such completions are written by a shorter statement. */
 export function hasNoData({ note, attachment, result }: JobUpdate): boolean {
   return (note ?? attachment ?? result) === undefined
 }

@@ -62,9 +62,9 @@ const isUsed = (
 ): string => `job_id = $id::text and name = any (array(select distinct name from used))
     and id = any (array(select id from used where ${condition}))`
 
-// Leaves one step without a name, whose generation gives all steps new keys. Like any step it keeps merges away.
-// A waitFor has also used up the earlier signals of its name, which its schema refused. The key of a read signal stays
-// until the sender has stopped repeating it. Returns the open children.
+// Leaves one step without a name, whose generation gives all steps new keys. Like any step it prevents
+// merges. A waitFor has also used up the earlier signals of its name, which its schema rejected. The
+// key of a read signal stays until the sender has stopped repeating it. Returns the open children.
 export const restartJob: Statement<RestartParams, { child_id: string }> = statement(
   'restart_job',
   `

@@ -12,29 +12,29 @@ import {
 } from './move-leases.ts'
 
 /**
- * What becomes of a job after a run (`outcome.ts` decides). Members that are left out are NULL in
+ * What becomes of a job after a run (`outcome.ts` decides). Fields that are omitted are NULL in
  * the statement, so the JSON of a plain completion is short.
  */
 export interface JobUpdate {
   readonly outcome: 'completed' | 'paused' | 'retried' | 'released' | 'dead' | 'stale-recovered'
   readonly reason?: string
-  /** The new count of failures. Left out: unchanged. */
+  /** The new count of failures. Omitted: unchanged. */
   readonly failures?: number
-  /** The job is due after this time. Left out: it keeps its place in line, or is suspended without an end. */
+  /** The job is due after this time. Omitted: it keeps its position in the queue, or is suspended indefinitely. */
   readonly delay_ms?: number
   /** The job is due at this time, in epoch milliseconds. `updatesAt` turns it into a delay. */
   readonly due_ms?: number
-  /** How long the record of a finished job is kept. Left out: for ever. */
+  /** How long the record of a finished job is kept. Omitted: forever. */
   readonly keep_ms?: number | undefined
   /** The same, if the job was cancelled meanwhile. */
   readonly cancelled_keep_ms?: number
-  /** The new carry. Left out: unchanged. */
+  /** The new carry. Omitted: unchanged. */
   readonly carry?: string
   readonly note?: string | undefined
   readonly attachment?: string | undefined
   readonly result?: string | undefined
   readonly error?: string
-  /** Only of a suspended run: its worker confirms it after this time (`suspensions.ts`). */
+  /** Only for a suspended run: its worker confirms it after this time (`suspensions.ts`). */
   readonly check_ms?: number | undefined
   /** Only with `paused`: the job starts over. */
   readonly restart?: Restart | undefined
@@ -53,7 +53,7 @@ export interface Restart {
 export interface JobUpdateRow extends JobUpdate {
   readonly id: string
   readonly run: number
-  /** Who holds the lease. Left out: the worker that settles. */
+  /** Who holds the lease. Omitted: the worker that settles. */
   readonly worker?: string
 }
 
@@ -83,7 +83,7 @@ export interface SettledRow extends MovedRow {
   readonly dedup_key: string | null
 }
 
-/** The answer for a batch. It is short: `settledRows` adds what the settlements say. */
+/** The result for a batch. It is short: `settledRows` fills in the rest from the settlements. */
 export interface SettleResult {
   readonly applied: number
   /**
@@ -132,7 +132,7 @@ placed as (
 ),
 ${hintsOf('placed')}`
 
-// For a batch. The worker knows its settlements, so the answer has only the exceptions.
+// For a batch. The worker knows its settlements, so the result has only the exceptions.
 export const settleRuns: Statement<SettleParams, SettleResult> = statement(
   'settle_runs',
   `${SETTLE},
@@ -160,7 +160,7 @@ export const settleRun: Statement<SettleParams, SettledRow> = statement(
   `${SETTLE}${SETTLED}`,
 )
 
-// Which of these runs are recorded? To be asked when the response of a settlement was lost, since
+// Which of these runs are recorded? Used when the response of a settlement was lost, since
 // the commit may have succeeded. Records written by recovery (`recovered_by`) do not count. Scalar
 // subqueries, because for `exists` the planner may hash the whole table if its statistics are old.
 export const settledRuns: Statement<{ runs: string; worker: string }, MovedRow> = statement(

@@ -4,7 +4,7 @@ import type { Settlement } from './settlement.ts'
 import type { SettledEventRow } from './run-events.ts'
 
 /**
- * Reads the answer of a settling statement: which runs were settled, and how. The answer is short.
+ * Reads the result of a settling statement: which runs were settled, and how. The result is short.
  * It names only runs that were cancelled or have a dedup key, and, if some updates did not apply,
  * those that did. All other runs ended as their settlements say.
  */

@@ -10,15 +10,14 @@ import { hasNoData } from './outcome.ts'
 import type { FollowUpRow, JobUpdate, JobUpdateRow, SettledRow } from './settle-statements.ts'
 
 /**
- * What to write of a run that has ended. It has the members of a settled row as well: a
- * statement answers only with the runs that ended otherwise, and a settlement stands for itself
- * in all others.
+ * What to write of a run that has ended. It also has the fields of a settled row: a statement returns
+ * only the runs that ended differently, and for all others the settlement serves as the row.
  */
 export interface Settlement extends SettledRow {
   readonly update: JobUpdate
   /** Jobs to enqueue, if the update applies. */
   readonly followUps?: readonly NewJob[] | undefined
-  /** A failed statement is repeated until then. It moves on while the lease is renewed. */
+  /** A failed statement is repeated until then. It advances while the lease is renewed. */
   readonly leaseEndsAt: number
   /** How long the handler ran, in milliseconds. Undefined: it was not called. */
   readonly ranMs?: number | undefined
@@ -47,7 +46,7 @@ export function settlementOf(
 }
 
 /**
- * The parameters for a statement that is sent now. Delays begin now; a job that is due at a given
+ * The parameters for a statement that is sent now. Delays start now; a job that is due at a given
  * time gets the delay until then, however long its settlement has waited.
  */
 export function updatesAt(
@@ -99,7 +98,7 @@ export function tracedSettlement({ queue, options }: Settlement): SettledRun {
   return { queue, context: traceContextOf(options) }
 }
 
-/** About how long its row is: the texts, and 100 bytes for the rest. */
+/** The approximate size of its row: the strings, and 100 bytes for the rest. */
 export function bytesOf({ update, followUps }: Settlement): number {
   const { note, attachment, result, error, carry } = update
   const remarks = lengthOf(note) + lengthOf(attachment)

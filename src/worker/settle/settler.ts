@@ -19,9 +19,9 @@ import type { Settlement } from './settlement.ts'
  * arrive while a statement is running go together into the next one. Every write checks job, run
  * and worker, so a worker that has lost its lease writes nothing.
  *
- * If the database refuses a record, for example because of a text that it cannot store, the run is
- * recorded without its note, attachment and result, and a new note says why. If the tables
- * are at fault, the worker keeps the outcome, renews the lease and retries until they are repaired.
+ * If the database rejects a record, for example because of a string that it cannot store, the run is
+ * recorded without its note, attachment and result, and a new note says why. If the tables are the
+ * cause, the worker keeps the outcome, renews the lease and retries until they are repaired.
  */
 export interface Settler {
   /** Writes the outcome, then calls `resolve` or `reject` of the run. */
@@ -36,11 +36,11 @@ export interface Settler {
   written(): void
 }
 
-/** A run whose handler has ended. It is its own settlement, and gets the answer itself. */
+/** A run whose handler has ended. It is its own settlement, and receives the result itself. */
 export interface EndedRun extends Settlement, Waiting<Settlement, boolean> {
   update: JobUpdate
   followUps: Settlement['followUps']
-  /** Takes a smaller update, after the database refused the last one. False: there is none. */
+  /** Switches to a smaller update, after the database rejected the last one. False: there is none. */
   shrinkRecord(error: unknown): boolean
 }
 
@@ -53,12 +53,12 @@ export interface SettlerOptions extends Omit<KeyedSettlementOptions, 'lanes'> {
 
 // A run that enqueues more jobs than this would delay the others in its batch.
 const MAX_BATCHED_FOLLOW_UPS = 500
-// With so many ended runs waiting to be recorded, more would only take memory.
+// With this many ended runs waiting to be recorded, more would only take memory.
 const MAX_UNSETTLED_RUNS = 2_000
 const FIRST_RETRY_MS = 250
 const MAX_RETRY_MS = 10_000
 
-/** The outcome of a run as it was before the database refused it. */
+/** The outcome of a run as it was before the database rejected it. */
 interface RejectedOutcome extends Pick<EndedRun, 'update' | 'followUps'> {
   retryMs: number
 }
@@ -89,7 +89,7 @@ export function createSettler(options: SettlerOptions): Settler {
       return
     }
     unbatched += 1
-    // `resolve` reads `alone`, so it must be right by then.
+    // `resolve` reads `unbatched`, so it must be right by then.
     const written = settleKeyed(run, keyed).finally(() => {
       unbatched -= 1
     })
@@ -151,7 +151,7 @@ export function createSettler(options: SettlerOptions): Settler {
 
 /**
  * Settlements that may take long are written outside of the batch: those with very many jobs to
- * enqueue, and those with a job that has a dedup key or an id of the handler's, which may have to
+ * enqueue, and those with a job that has a dedup key or an id that the handler chose, which may have to
  * wait for a lock. A restart needs a transaction.
  */
 function needsOwnTransaction({ followUps, update }: Settlement): boolean {

@@ -25,7 +25,7 @@ const TABLE_ERRORS: readonly string[] = [
 
 // Check constraints, triggers and internal errors may depend on the values of the row.
 const AMBIGUOUS_ERRORS: readonly string[] = ['23514', 'P0', 'XX000']
-// These record a run's progress. If a constraint rejects a new job instead, its input is at fault.
+// These record a run's progress. If a constraint rejects a new job instead, its input is the cause.
 const RECORDING_STATEMENTS = new Set([
   'settle_run',
   'complete_run',

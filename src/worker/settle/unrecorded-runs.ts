@@ -13,11 +13,11 @@ export interface UnrecordedRun {
 
 /**
  * Warns operators of runs that were not recorded, because their leases were gone. Either the worker
- * had lost the lease, or the job was cancelled by force: the database is asked which.
+ * had lost the lease, or the job was cancelled by force: a query finds out which.
  */
 export interface UnrecordedRuns {
   report(run: UnrecordedRun): void
-  /** From now on the database is not asked: the client may be closed before the answer. */
+  /** From now on the database is not queried: the client may be closed before the response. */
   close(): void
 }
 
@@ -56,7 +56,7 @@ export function createUnrecordedRuns(worker: string, executor: Executor): Unreco
         warn(run, undefined)
         return
       }
-      // If the database is away, assume a lost lease.
+      // If the database is unreachable, assume a lost lease.
       lookups.add(run).then(
         (cancel) => warn(run, cancel),
         () => warn(run, undefined),

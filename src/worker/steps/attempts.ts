@@ -47,7 +47,7 @@ export interface StepErrorValue extends RecordedError {
   readonly inDoubt?: true
 }
 
-/** Goes on from the row of the log. */
+/** Continues from the step's row in the log. */
 export function startAttempts(attempts: Attempts, startRow: StepRow): Promise<void> {
   return attempts.workflow.host.run === 1
     ? attempt(attempts, startRow)
@@ -65,7 +65,8 @@ async function resumeAttempts(attempts: Attempts, startRow: StepRow): Promise<vo
   if ((row.failures ?? 0) >= limitOf(attempts))
     return recorder.record(step, { ...row, until: null }, { outcome: 'failed', value: row.value })
   if (afterLoss !== undefined) await recorder.save(row)
-  // Also without a backoff it waits for the replay, in which it may lose a race that the handler has gone on from.
+  // Also without a backoff it waits for the replay, in which it may lose a race that the handler has
+  // already moved past.
   return backOff(attempts, { row, thrown: undefined })
 }
 
@@ -82,10 +83,11 @@ function afterLostRuns(
   if (lost.length === 0) return undefined
   const limit = limitOf(attempts)
   const isMarked = row.is_last_attempt === true
-  // A job with `retry.crashes` has a limit of its own for them, and a step that may fail only once must not begin twice.
+  // A job with `retry.crashes` has a limit of its own for them, and a step that may fail only once must
+  // not start twice.
   const areCounted = host.policy.crashes === null || settings.failures !== undefined
   const counted = areCounted ? lost.filter(({ is_counted }) => is_counted || limit === 1).length : 0
-  // A last attempt is marked before it begins.
+  // A last attempt is marked before it starts.
   const failures = Math.min((row.failures ?? 0) + counted, isMarked ? limit : limit - 1)
   const error = new Error('an attempt did not end: its worker was lost')
   return { ...row, failures, is_last_attempt: null, value: errorText(error, !isTransaction) }
@@ -205,7 +207,7 @@ function startTimeout({
   return { timeout: controller.signal, cancel }
 }
 
-/** Rejects at the timeout, even if the function of the step goes on. */
+/** Rejects at the timeout, even if the function of the step keeps running. */
 export function withTimeout<T>({ timeout }: Attempt, work: Promise<T>): Promise<T> {
   return timeout === undefined ? work : untilAborted(timeout, work)
 }

@@ -14,17 +14,16 @@ export interface Backoff {
   readonly attempt: () => Promise<void>
 }
 
-// All in milliseconds.
 const MAX_IN_RUN_BACKOFF_MS = 60_000
-// So long a step that needs a new run waits for other steps that keep starting.
+// How long a step that needs a new run waits for other steps that keep starting.
 const MAX_OVERDUE_MS = 5_000
 // The worker that set the time may have a slightly different clock.
 const CLOCK_SKEW_MS = 100
-// A timer of Node holds little more than 24 days.
+// A Node timer cannot be set for much more than 24 days.
 const MAX_TIMER_MS = 86_400_000
 
 /**
- * The steps of a run that wait for their next attempt. Other branches go on meanwhile. A step that has lost a
+ * The steps of a run that wait for their next attempt. Other branches continue meanwhile. A step that has lost a
  * race is not attempted again, unless the handler awaits it later.
  */
 export class Backoffs {
@@ -63,7 +62,7 @@ export class Backoffs {
   }
 
   /**
-   * Starts the attempts that are due. To be called when the handler has got all outcomes, so that a signal
+   * Starts the attempts that are due. To be called when the handler has received all outcomes, so that a signal
    * can decide a race first. Returns whether a step needs a new run now.
    */
   review(): boolean {

@@ -48,9 +48,9 @@ export function prepareCallMany(
 }
 
 const OPTIONS = ['name', 'delay', 'at', ...STAMPED_OPTIONS]
-const NOT_ITERABLE = 'give a list of inputs, or another iterable. To start one job, use run.call().'
+const NOT_ITERABLE =
+  'pass an array of inputs, or another iterable. To start one job, use run.call().'
 const NO_CHILDREN: CallCounts = { completed: 0, dead: 0, cancelled: 0 }
-// In milliseconds.
 const CHILD_POLL_INTERVAL_MS = 250
 
 function createStepCall(workflow: Workflow, { type, kind, options = {}, chunks }: Call): StepCall {
@@ -118,7 +118,7 @@ async function start(
   waits.open({ step, row }, !isNew || row.type === 'call-many')
 }
 
-/** Undefined: an input was refused, and the handler has got the error. Any other failure is one of the run. */
+/** Undefined: an input was invalid, and the handler has received the error. Any other error fails the run. */
 async function nextChunk(
   workflow: Workflow,
   step: Step,

@@ -9,7 +9,7 @@ import type { WorkflowHost } from './workflow-host.ts'
 
 export type Inputs = Iterable<unknown> | AsyncIterable<unknown>
 
-/** Checks an input, and returns the job for it. */
+/** Validates an input, and returns the job for it. */
 export type ChildFactory = (input: unknown) => Promise<NewJob>
 
 /** As many children as one statement starts. */
@@ -25,7 +25,7 @@ const MAX_CHILDREN = 1_000_000
 const CHUNK_JOBS = 2_000
 const CHUNK_BYTES = 2_000_000
 
-/** How many parents a job has above it. It is among its stored options, so a worker knows a child without a query. */
+/** How many ancestors a job has. It is among its stored options, so a worker knows a child without a query. */
 export function depthOf(options: string | null): number {
   return options === null ? 0 : Number(DEPTH_PATTERN.exec(options)?.[1] ?? 0)
 }

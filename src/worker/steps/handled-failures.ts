@@ -2,11 +2,12 @@ import { statement } from '../../database/statement.ts'
 import type { Statement } from '../../database/statement.ts'
 
 /**
- * The failures that a handler has got. When it calls another workflow method, they are marked as handled before that
- * method has any effect. A retry by hand keeps them, so that the handler takes the same path again.
+ * The failures that a handler has received. When it calls another workflow method, they are marked as
+ * handled before that method has any effect. A manual retry keeps them, so that the handler takes the
+ * same path again.
  */
 export class HandledFailures {
-  /** Whether the handler has got any failure in this run. */
+  /** Whether the handler has received any failure in this run. */
   hasAny = false
   readonly #write: (names: readonly string[]) => Promise<void>
   #unmarked: string[] = []

@@ -6,14 +6,14 @@ import { forEachKind } from '../warnings.ts'
 import type { Warnings } from '../warnings.ts'
 
 /**
- * The worker cannot see code outside of steps, so it may suspend a run whose handler is still at work.
+ * The worker cannot see code outside of steps, so it may suspend a run whose handler is still running.
  * Then nothing might wake the job: the mail that leads to its signal is not sent yet. Such a handler
- * shows itself when it goes on. The worker then wakes the job, and gives its next runs more time.
+ * is detected when it resumes. The worker then wakes the job, and gives its next runs more time.
  */
 export interface LateHandlers {
   /** How long a run of this job may have only waits before it is suspended, in milliseconds. */
   patienceFor(id: string): number
-  /** A suspended handler went on, so many milliseconds after its last step. */
+  /** A suspended handler resumed, `afterMs` after its last step. */
   wentOn(job: { readonly id: string; readonly kind: string }, afterMs: number): void
 }
 
@@ -24,9 +24,8 @@ export interface LateHandlersOptions {
   readonly warn: Warnings['of']
 }
 
-// In milliseconds.
 export const SUSPEND_AFTER = 10
-/** So long after its suspension a handler can still show itself. */
+/** How long after its suspension a handler can still be detected. */
 export const CONFIRM_DELAY_MS = 60_000
 const MAX_SUSPEND_DELAY_MS = 2 * CONFIRM_DELAY_MS
 const WAKE_RETRY_TIMEOUT_MS = 60_000
@@ -44,7 +43,7 @@ export function createLateHandlers({
   const warnNotWoken = warn('a job that was suspended too early could not be woken')
   const warnForKind = forEachKind((kind) =>
     warn(
-      `a handler of kind "${kind}" went on after its run was suspended; move its slow code into a step`,
+      `a handler of kind "${kind}" continued after its run was suspended; move its slow code into a step`,
     ),
   )
   return {

@@ -1,7 +1,7 @@
 import { shown } from '../../errors.ts'
 import type { Recorder, Step } from './recorder.ts'
 
-/** Finds mistakes of a handler that do not make its run fail. */
+/** Detects misuse of workflow methods that does not fail the run, such as a missing `await`. */
 export class MisuseDetector {
   readonly #recorder: Recorder
   readonly #unawaited = new Set<string>()
@@ -31,7 +31,7 @@ export class MisuseDetector {
     const [forgotten] = this.#unawaited
     if (forgotten !== undefined)
       return `it returned without awaiting ${shown(forgotten)}. Add the await.`
-    // No outcome has arrived since this step began, so it has not lost a race to one.
+    // No outcome has arrived since this step started, so it has not lost a race to one.
     if (this.#lastStep?.delivered !== this.#recorder.queue.delivered) return undefined
     const { name, promise } = this.#lastStep.step
     if (!promise.isAwaited) return undefined

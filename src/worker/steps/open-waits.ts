@@ -16,16 +16,16 @@ export interface Wait {
 
 interface Arrival extends Outcome {
   readonly at: number
-  /** Only of a signal. */
+  /** Only for a signal. */
   readonly order: number | null
 }
 
 const MAX_OPEN_WAITS = 1_000
-// In milliseconds. A timer of Node holds little more than 24 days.
+// A Node timer cannot be set for much more than 24 days.
 const MAX_TIMER_MS = 86_400_000
 const MAX_WAITS_IN_NOTE = 5
 
-/** The waits of a run. They also end while the run goes on, for example beside a long step. */
+/** The waits of a run. They also end while the run continues, for example beside a long step. */
 export class OpenWaits {
   readonly #recorder: Recorder
   readonly #open = new Map<string, Wait>()
@@ -56,7 +56,7 @@ export class OpenWaits {
     return this.#isReading
   }
 
-  /** To be called before a wait begins. Throws `InvalidOptionError` if there are too many. */
+  /** To be called before a wait starts. Throws `InvalidOptionError` if there are too many. */
   admit({ name, type }: Step): void {
     if (this.#admitted >= MAX_OPEN_WAITS) {
       const rule = `the job has ${MAX_OPEN_WAITS} open waits, which is the limit. Start many children with run.callMany(). ${SPLIT_WORK_ADVICE}`
@@ -86,7 +86,7 @@ export class OpenWaits {
     }
   }
 
-  /** `mustLook`: something may have arrived for it of which the last read knew nothing. */
+  /** `needsRead`: something may have arrived for it that the last read did not see. */
   open(wait: Wait, needsRead: boolean): void {
     if (this.#isClosed) return
     const { id, services } = this.#recorder.host
@@ -99,7 +99,7 @@ export class OpenWaits {
   }
 
   /**
-   * Records the ends of waits: first what has arrived, then what is over, each in the order of time. So
+   * Records the ends of waits: first what has arrived, then what has expired, each in the order of time. So
    * a signal wins if a run finds it together with a timeout.
    */
   review(): void {
@@ -177,8 +177,9 @@ export class OpenWaits {
   }
 
   /**
-   * Of the signals it ends only the first that the handler awaits, and only when the handler has caught up. Otherwise a
-   * later signal would be settled before the handler enters its next race. False: signals are left for the next turn.
+   * Among the signals it ends only the first that the handler awaits, and only when the handler has
+   * caught up. Otherwise a later signal would be settled before the handler enters its next race.
+   * False: signals are left for the next turn.
    */
   #endArrived(waits: readonly Wait[], now: number): boolean {
     const arrivals = waits.flatMap((wait) => {

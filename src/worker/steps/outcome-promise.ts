@@ -6,7 +6,8 @@ interface Subscription {
   readonly derived: Promise<unknown>
 }
 
-// `Promise.race` gives the same callbacks to all of its promises, `any` the same first one, and `all` the same second one.
+// `Promise.race` passes the same callbacks to all of its promises, `any` the same first one, and `all`
+// the same second one.
 const calledCallbacks = new WeakSet<object>()
 
 /**
@@ -18,12 +19,24 @@ const calledCallbacks = new WeakSet<object>()
  * The language defines what a promise sees of its uses (PromiseResolve in ECMA-262): `await` and
  * `Promise.race` both read its `constructor`. If that is `Promise`, the race then calls `then` with its own
  * callbacks, and `await` calls nothing.
+ *
+ * Three examples, with `p = run.waitFor('go')`:
+ *
+ * - `await p` reads `constructor`, so `#uses` is 1, and there is no subscription. `p` is awaited, and
+ *   the run may be suspended for it.
+ * - `q = p.then(fn)` adds a subscription without `callbacks`. `#uses` stays 0, because `#derive` hides
+ *   the read of `constructor`. `p` is awaited as long as `q` is: while `q` is unused, since `fn` may
+ *   continue the handler, and then according to the uses of `q`.
+ * - `Promise.race([p, other])` sets `#uses` to 1, and subscribes to both with the same two anonymous
+ *   callbacks. If `other`, also an `OutcomePromise`, wins, one of them enters `calledCallbacks`. The only
+ *   use of `p` is now a decided race, so `p` has lost. A later `await p` is a second use, and makes it
+ *   awaited again.
  */
 export class OutcomePromise<T> extends Promise<T> {
   /** Called when the handler uses this promise, or one that is derived from it. If it throws, so does the use. */
   onAwaited: (() => void) | undefined
   readonly #subscriptions: Subscription[] = []
-  // How often it was given to `await`, or to a race.
+  // How often it was passed to `await`, or to a race.
   #uses = 0
   #isDerived = false
   #isDeriving = false
@@ -45,7 +58,7 @@ export class OutcomePromise<T> extends Promise<T> {
     const undecided = all.filter(
       ({ callbacks }) => !callbacks.some((each) => calledCallbacks.has(each)),
     )
-    // The callback before a derived promise may go on with the handler.
+    // The callback before a derived promise may continue the handler.
     if (all.length === 0 && this.#isDerived) return true
     if (this.#uses > all.length - undecided.length) return true
     return undecided.some(
@@ -92,7 +105,7 @@ export class OutcomePromise<T> extends Promise<T> {
     return this.#derive(() => super.finally(onEnd))
   }
 
-  /** `then` and `finally` read `constructor` too, to make their promise. */
+  /** `then` and `finally` read `constructor` too, to create their promise. */
   #derive<R>(create: () => R): R {
     this.#isDeriving = true
     try {

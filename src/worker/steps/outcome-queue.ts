@@ -1,7 +1,7 @@
 import { setImmediate } from 'node:timers'
 import { afterRealTime } from '../../core/time/clock.ts'
 
-/** The place of an outcome in the queue. Until it is filled, later outcomes wait. */
+/** The position of an outcome in the queue. Until it is filled, later outcomes wait. */
 export type Slot = (deliver: () => void) => void
 
 interface Entry {
@@ -9,22 +9,21 @@ interface Entry {
   deliver: (() => void) | undefined
 }
 
-// In milliseconds.
 const SKIP_DELAY_MS = 250
 
 /**
- * Gives the handler its outcomes one at a time, in the order of the log, with a turn of the event loop
+ * Delivers outcomes to the handler one at a time, in the order of the log, with a turn of the event loop
  * between them. Every run gets them in this way, so a `Promise.race` has the same winner each time.
  *
- * Outcomes that the handler does not ask for are skipped, since their steps may have been removed. But the
- * handler may also be on its way to one. So before the first is skipped, it gets a moment to ask.
+ * Outcomes that the handler does not request are skipped, since their steps may have been removed. But the
+ * handler may also be on its way to one. So before the first is skipped, it gets a moment to request it.
  */
 export class OutcomeQueue {
-  /** How many outcomes the handler has got. */
+  /** How many outcomes the handler has received. */
   delivered = 0
   readonly #entries: Entry[] = []
   readonly #onCaughtUp: () => void
-  // Recorded outcomes that the handler has not asked for, the earliest last.
+  // Recorded outcomes that the handler has not requested, the earliest last.
   #unrequested: number[] = []
   readonly #requested = new Set<number>()
   #cancelHold: (() => void) | undefined
@@ -40,7 +39,7 @@ export class OutcomeQueue {
     return this.#entries.length === 0 && !this.#hasTurn
   }
 
-  /** Takes the places of the outcomes that earlier runs have recorded. */
+  /** Takes the positions of the outcomes that earlier runs have recorded. */
   expect(orders: readonly number[]): void {
     this.#unrequested = orders.toSorted((a, b) => b - a)
   }

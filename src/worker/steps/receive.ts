@@ -49,8 +49,8 @@ export function prepareReceive(
   }
 
   /**
-   * Data that this release refuses fails the run, since the next release may accept it. At the last failure of the job
-   * the handler gets the error, and can go on with the next signal.
+   * Data that this release rejects fails the run, since the next release may accept it. At the last
+   * failure of the job the handler gets the error, and can continue with the next signal.
    */
   async function accept(arrived: Outcome): Promise<Outcome> {
     try {
@@ -67,7 +67,7 @@ export function prepareReceive(
     type: 'signal',
     accepts,
     resultOf: parse,
-    // A retry by hand repeats a timeout, unless the handler went on from it.
+    // A manual retry repeats a timeout, unless the handler continued past it.
     isFailure: ({ value }) => value === null,
     errorOf({ value }) {
       const cause = decodeValue<RecordedError>(value)

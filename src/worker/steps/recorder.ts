@@ -15,7 +15,7 @@ export interface StepRequest extends StepRef {
   readonly resultOf: (row: StepRow) => unknown
   /** What the handler gets for a row that failed or timed out. */
   readonly errorOf: (row: StepRow) => Error
-  /** Only of `run.receive`: a JSON array of the names of its signals. */
+  /** Only for `run.receive`: a JSON array of the names of its signals. */
   readonly accepts?: string
   /** Whether a result reports a failure. Default: none does. */
   readonly isFailure?: (row: StepRow) => boolean
@@ -33,7 +33,7 @@ export type Outcome = Pick<StepRow, 'outcome' | 'value'> & Partial<Pick<StepRow,
 export interface RunningAttempt {
   /** Records that the run has ended before the attempt. */
   readonly recordInterruption: (reason: Error) => Promise<void>
-  /** When the step goes on if this attempt fails now. */
+  /** When the step continues if this attempt fails now. */
   readonly retryAt: () => number
 }
 
@@ -42,7 +42,7 @@ interface Listeners {
   readonly onFailure: (failure: StepFailure) => void
 }
 
-/** Writes each outcome to the log before the handler gets it, and knows whether any work of the run is under way. */
+/** Writes each outcome to the log before the handler gets it, and knows whether any work of the run is in flight. */
 export class Recorder implements WorkflowFacts {
   readonly host: WorkflowHost
   readonly log: StepLog = new StepLog()
@@ -51,7 +51,7 @@ export class Recorder implements WorkflowFacts {
     this.assertApplied(this.host.services.steps.markHandled(this.host, names)),
   )
   hasProgressed = false
-  /** The handler has got an outcome of this run, so no earlier run has come this far. */
+  /** The handler has received an outcome of this run, so no earlier run has come this far. */
   isPastLog = false
   /** Attempts whose functions are running, by the name of the step. */
   readonly attempts: Map<string, RunningAttempt> = new Map()
@@ -92,7 +92,7 @@ export class Recorder implements WorkflowFacts {
     this.hold(work)
   }
 
-  /** Gives the handler an error about the call itself. That is not recorded. */
+  /** Rejects the step with an error about the call itself. That is not recorded. */
   rejectCall(step: Step, error: unknown): void {
     this.queue.reserve(0)(() => {
       this.log.failed()
@@ -100,13 +100,13 @@ export class Recorder implements WorkflowFacts {
     })
   }
 
-  /** Resolves when no work is under way. */
+  /** Resolves when no work is in flight. */
   async drained(): Promise<void> {
     if (this.#inFlight > 0)
       await new Promise<void>((resolve) => void this.#drainListeners.push(resolve))
   }
 
-  /** Throws if the run was told to stop, or is over. Then no further work may begin. */
+  /** Throws if the run was signalled to stop, or is over. Then no further work may start. */
   throwIfStopped(): void {
     const reason = this.host.stop.reason ?? this.host.stop.deferredReason
     if (reason !== undefined) throw reason
@@ -129,7 +129,7 @@ export class Recorder implements WorkflowFacts {
     )
   }
 
-  /** Records an outcome. It takes its place in the order now, even if it is not known yet. */
+  /** Records an outcome. It takes its position in the order now, even if it is not known yet. */
   async record(step: Step, startRow: StepRow, outcome: Outcome | Promise<Outcome>): Promise<void> {
     this.attempts.delete(step.name)
     const end_order = this.log.nextEnd()
@@ -159,7 +159,7 @@ export class Recorder implements WorkflowFacts {
     )
   }
 
-  /** Gives the handler an outcome of an earlier run. */
+  /** Delivers an outcome of an earlier run. */
   replay(step: Step, row: StepRow): Promise<void> {
     return this.#deliver(step, row, this.queue.reserve(row.end_order ?? 0))
   }

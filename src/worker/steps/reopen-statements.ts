@@ -17,7 +17,7 @@ export interface ReopenedRow {
   readonly state: 'live' | 'completed' | 'dead' | 'cancelled' | 'moving' | 'deleted'
 }
 
-// After a retry of the parent by hand: opens the links to its next children that did not complete. The caller has
+// After a manual retry of the parent: opens the links to its next children that did not complete. The caller has
 // locked the parent's lease, and retries the dead and cancelled ones in the same transaction. Their records are locked
 // before their links, as in redrive_jobs.
 export const reopenChildren: Statement<ReopenParams, ReopenedRow> = statement(

@@ -10,11 +10,11 @@ import type { ReopenedRow, ReopenParams } from './reopen-statements.ts'
 export type RetriedCall = Pick<ReopenParams, 'name' | 'retried_after' | 'after'>
 
 export interface RetriedChildren {
-  /** The position after which to go on. Null: all are done. */
+  /** The position after which to continue. Null: all are done. */
   readonly next: number | null
   /** A child is being cancelled, retried or deleted. It can be retried only when that is over. */
   readonly mustWait: boolean
-  /** Children without a record. They have to be started anew. */
+  /** Children without a record. They have to be started again. */
   readonly deleted: readonly ReopenedRow[]
 }
 
@@ -33,7 +33,7 @@ const RETRY_PARAMS = {
 }
 
 /**
- * Retries the dead and cancelled children of a workflow that was retried by hand. They keep their ids,
+ * Retries the dead and cancelled children of a workflow that was retried manually. They keep their ids,
  * and so their own steps and idempotency keys. New jobs in their place would repeat completed steps.
  */
 export function retryChildren(
@@ -49,7 +49,7 @@ export function retryChildren(
     const params = { ids: idsText(reopened.map((link) => link.child_id)), hint_until: hintUntil() }
     const jobs = await planJobs(runner, { ids: params.ids, states: RETRY_PARAMS.states })
     await retryPlanned(runner, jobs, { ...RETRY_PARAMS, hint_until: params.hint_until })
-    // Those that were retried by hand and have completed since, and those that a hook keeps from the retry.
+    // Those that were retried manually and have completed since, and those that a hook keeps from the retry.
     await runner.run(notifyParents, params)
     const deleted = links.filter(({ state }) => state === 'deleted')
     const moving = links.find(({ state }) => state === 'moving')

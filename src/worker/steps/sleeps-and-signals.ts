@@ -12,7 +12,8 @@ import type { StepRow } from './step-statements.ts'
 import { decodeValue } from './step-values.ts'
 import type { StepCall, Workflow } from './workflow.ts'
 
-// The end of a sleep or a timeout is recorded when it begins, so a release with another duration does not change it.
+// The end of a sleep or a timeout is recorded when it starts, so a release with another duration does
+// not change it.
 
 const NAME_FIRST = "pass a name and then the time, as in run.sleep('before the reminder', '1d')."
 
@@ -50,7 +51,7 @@ export function prepareWaitFor(
   const parse = ({ value }: Outcome): unknown =>
     validate(schema, signalLabel(kind.name, name), decodeValue(value))
 
-  /** Data that this release refuses is not recorded, and the run fails. A later signal of the name can correct it. */
+  /** Data that this release rejects is not recorded, and the run fails. A later signal of the name can correct it. */
   async function accept(first: Outcome): Promise<Outcome> {
     try {
       await parse(first)

@@ -6,7 +6,7 @@ import { controlErrorOf, GiveUp } from '../settle/control-errors.ts'
 const STEP_ADVICE =
   'A retry of the job calls the step again, so check first that nothing has compensated it. To compensate, catch StepFailedError and end with GiveUp.'
 
-/** A step has failed for good. Every later run gets this error. */
+/** A step has failed permanently. Every later run gets this error. */
 export class StepFailedError extends MillraceError {
   readonly code = 'STEP_FAILED'
   readonly step: string
@@ -20,7 +20,7 @@ export class StepFailedError extends MillraceError {
     cause: RecordedError,
     options: { readonly inDoubt?: boolean | undefined } = {},
   ) {
-    super(`the step ${shown(step)} has failed for good: ${cause.message}\n${STEP_ADVICE}`, {
+    super(`the step ${shown(step)} has failed permanently: ${cause.message}\n${STEP_ADVICE}`, {
       cause: asError(cause),
     })
     this.step = step

@@ -3,7 +3,7 @@ import { InvalidOptionError, shown } from '../../errors.ts'
 import type { LostRun, ReadStepRow, StepRow, StepType } from './step-statements.ts'
 import type { StoredLog } from './step-store.ts'
 
-/** What the handler asks for. */
+/** Identifies the step that the handler requests. */
 export interface StepRef {
   readonly name: string
   readonly type: StepType
@@ -15,7 +15,7 @@ const RESTART_ROW = ''
 const MAX_STEPS = 10_000
 // Each run reads the whole log.
 const MAX_LOG_BYTES = 8_000_000
-// So many steps may follow a failure beyond the limits, so that the handler can compensate.
+// This many steps may follow a failure beyond the limits, so that the handler can compensate.
 const RESERVE = { afterFailure: 100, steps: 1_000, bytes: 2_000_000 }
 export const SPLIT_WORK_ADVICE =
   'Move a part of the work to another job with run.call(), or start over with run.restart().'
@@ -26,7 +26,7 @@ export class StepLog {
   /** The last run that has written a row. */
   lastRun = 0
   readonly #rows = new Map<string, ReadStepRow>()
-  // Hidden rows of steps that a retry by hand has forgotten.
+  // Hidden rows of steps that a manual retry has forgotten.
   readonly #forgotten = new Map<string, ReadStepRow>()
   #lostRuns: readonly LostRun[] = []
   readonly #generations = new Map<string, number>()
@@ -50,7 +50,7 @@ export class StepLog {
     }
     this.#loadedRun = this.lastRun
     const rows = all.filter((row) => !isHidden(row))
-    // During a deployment the earlier release may ask for a step that the later one has recorded.
+    // During a deployment the earlier release may request a step that the later one has recorded.
     for (const row of rows) if (row.renamed_from !== null) this.#rows.set(row.renamed_from, row)
     for (const row of rows) {
       this.#rows.set(row.name, row)
@@ -69,7 +69,7 @@ export class StepLog {
 
   /**
    * Throws `InvalidOptionError` if this run has used the name before, and from then on for every name. A
-   * `catch` that is meant for a timeout or a failed step must not go on to compensate.
+   * `catch` that is meant for a timeout or a failed step must not proceed to compensate.
    */
   use({ name, type, renamedFrom = name }: StepRef): void {
     const taken = [name, renamedFrom].find((each) => this.#used.has(each))
@@ -85,7 +85,7 @@ export class StepLog {
     return this.#rows.get(name) ?? this.#rows.get(renamedFrom)
   }
 
-  /** The row of a step without an outcome, also if a retry by hand has forgotten it. */
+  /** The row of a step without an outcome, also if a manual retry has forgotten it. */
   findStarted(step: StepRef): ReadStepRow | undefined {
     const { name, renamedFrom = name } = step
     return this.find(step) ?? this.#forgotten.get(name) ?? this.#forgotten.get(renamedFrom)
@@ -97,14 +97,14 @@ export class StepLog {
     return this.#lostRuns.filter(({ run, at }) => run >= since && at >= (row?.until ?? 0))
   }
 
-  /** A call that a retry by hand has forgotten takes a new place in the order, as a forgotten step does. */
+  /** A call that a manual retry has forgotten takes a new position in the order, as a forgotten step does. */
   resume(row: ReadStepRow, now: number): StepRow {
     if (row.run > (row.retried_after ?? 0)) return row
     this.#starts += 1
     return { ...row, start_order: this.#starts, started_at: now }
   }
 
-  /** The idempotency key of a step. It changes at a restart, and when a retry by hand repeats a completed step. */
+  /** The idempotency key of a step. It changes at a restart, and when a manual retry repeats a completed step. */
   keyOf(jobId: string, { name, renamedFrom = name }: StepRef): string {
     const generation = Math.max(
       this.#generations.get(RESTART_ROW) ?? 0,
@@ -114,7 +114,7 @@ export class StepLog {
     return `${jobId}${generation === 0 ? '' : `.${generation}`}/${renamedFrom}`
   }
 
-  /** The row of a step that begins now. Throws `InvalidOptionError` if the log is full. */
+  /** The row of a step that starts now. Throws `InvalidOptionError` if the log is full. */
   start({ name, type, renamedFrom }: StepRef, now: number): StepRow {
     const hasReserve = this.#starts - this.#failedAt < RESERVE.afterFailure
     const { steps, bytes } = hasReserve ? RESERVE : { steps: 0, bytes: 0 }
@@ -153,7 +153,7 @@ export class StepLog {
     this.#failedAt = Math.max(this.#failedAt, entry)
   }
 
-  /** The place of the next outcome in the order in which every run gets them. */
+  /** The position of the next outcome in the order in which every run gets them. */
   nextEnd(): number {
     this.#ends += 1
     return this.#ends
@@ -171,7 +171,7 @@ function isHidden({ start_order, outcome }: StepRow): boolean {
 
 function duplicateNameAdvice(type: StepType, name: string): string {
   if (type === 'signal') {
-    return `To remind in between, wait once with the whole timeout, and race that promise with run.sleep(). For several signals, use run.receive() with a new name each time.`
+    return `To send reminders meanwhile, wait once with the whole timeout, and race that promise with run.sleep(). For several signals, use run.receive() with a new name each time.`
   }
   const example = `\`${name} \${id}\``
   return type === 'call' || type === 'call-many'

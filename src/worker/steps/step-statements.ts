@@ -19,9 +19,9 @@ export interface StepRow {
   readonly children: number | null
   readonly is_starting: boolean
   readonly renamed_from: string | null
-  /** The handler went on after this failure. Only `mark_handled` writes it. */
+  /** The handler continued after this failure. Only `mark_handled` writes it. */
   readonly is_handled: boolean | null
-  /** Part of the idempotency key. Only a retry by hand writes it. */
+  /** Part of the idempotency key. Only a manual retry writes it. */
   readonly generation: number | null
   /** Of a step: its failed attempts. While it waits, `until` is the time of the next one, and `value` the last error. */
   readonly failures: number | null
@@ -42,7 +42,7 @@ export interface ReadStepRow extends StepRow {
   readonly arrived_as: 'completed' | 'failed' | null
   readonly arrived_at: number | null
   readonly arrived_value: string | null
-  /** Of a signal: its id, which is its place in the order of sending. */
+  /** Of a signal: its id, which is its position in the order of sending. */
   readonly arrived_order: number | null
 }
 
@@ -51,7 +51,7 @@ export interface LostRun {
   readonly run: number
   /** When it was recovered. */
   readonly at: number
-  /** It counted as a failure or a crash, and the job was not retried by hand since. */
+  /** It counted as a failure or a crash, and the job was not retried manually since. */
   readonly is_counted: boolean
 }
 
@@ -155,7 +155,7 @@ left join lateral (
 ) a on true`,
 )
 
-// For a run whose schema refuses the first signal of a name: a later one may correct it.
+// For a run whose schema rejects the first signal of a name: a later one may correct it.
 export const latestSignal: Statement<
   { id: string; name: string },
   { signal_id: number; value: string | null }
@@ -185,7 +185,7 @@ const updateOnNewStart = (column: string): string =>
   `${column} = case when s.start_order = 0 or s.type = 'step' or s.run <= s.retried_after then excluded.${column} else s.${column} end`
 
 // An outcome is never overwritten, except by the same write again after a lost response. A row with start_order 0
-// only holds the key of a forgotten step, which begins anew.
+// only holds the key of a forgotten step, which starts again.
 const UNLESS_ENDED = `on conflict (job_id, name) do update
   set
     outcome = excluded.outcome, finished_at = excluded.finished_at, end_order = excluded.end_order, run = excluded.run,

@@ -38,7 +38,7 @@ export interface StepStore {
   saveOn(runner: Runner, run: StepOwner, row: StepRow): Promise<boolean>
   /** Whether a transaction that saved this row was committed. Waits for its end. */
   isCommitted(run: StepOwner, row: StepRow): Promise<boolean>
-  /** Marks failures that the handler went on from. */
+  /** Marks failures that the handler continued past. */
   markHandled(run: StepOwner, names: readonly string[]): Promise<boolean>
   /** The last signal of a name. */
   latestSignal(
@@ -51,14 +51,14 @@ export interface StepStore {
 
 export interface StoredLog {
   readonly rows: readonly ReadStepRow[]
-  /** Only of a whole log. */
+  /** Only for a whole log. */
   readonly lostRuns: readonly LostRun[]
 }
 
 export interface StepOwner {
   readonly id: string
   readonly run: number
-  /** It moves on while the lease is renewed. */
+  /** It advances while the lease is renewed. */
   readonly leaseEndsAt: number
 }
 
@@ -203,7 +203,7 @@ function stepsText(items: readonly Write[]): string {
   return JSON.stringify(items.map(sparseStep))
 }
 
-/** Leaves out null fields, which is most of them: the server parses this text for every step. */
+/** Omits null fields, which is most of them: the server parses this JSON for every step. */
 function sparseStep({
   run,
   row,

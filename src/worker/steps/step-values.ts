@@ -4,8 +4,9 @@ import { PayloadTooLargeError, shown } from '../../errors.ts'
 import { asFinal } from '../final-errors.ts'
 
 /**
- * The result of a step as JSON; null for undefined. A value with `toJSON`, such as a `Date`, is stored as
- * that returns it. The errors are final: another attempt would repeat the effect and fail in the same way.
+ * The result of a step as JSON; null for undefined. A value with `toJSON`, such as a `Date`, is stored
+ * as what `toJSON` returns. The errors are final: another attempt would repeat the effect and fail in
+ * the same way.
  */
 export function encodeResult(step: string, value: unknown, maxBytes: number): string | null {
   if (value === undefined) return null
@@ -33,14 +34,14 @@ function encodeValue(value: unknown): string {
   try {
     return encodeJson(value)
   } catch {
-    // The decoded text has only JSON values, but may be nested too deeply for the server.
+    // The decoded string has only JSON values, but may be nested too deeply for the server.
     return encodeJson(decodeJson(stringifyStrict(value)))
   }
 }
 
 type Path = UnencodableError['segments']
 
-/** Like `JSON.stringify`, but throws where that would lose data without a word, as for a `Map`. */
+/** Like `JSON.stringify`, but throws where that would lose data silently, as for a `Map`. */
 function stringifyStrict(root: unknown): string {
   const paths = new Map<unknown, Path>()
   return JSON.stringify(root, function check(this: unknown, key, value: unknown) {

@@ -166,7 +166,7 @@ function createRequest(
 
 const OPTIONS = ['renamedFrom', ...ATTEMPT_OPTIONS]
 
-/** The function of a step. A workflow method inside of it would be left out in later runs, so it is refused. */
+/** The function of a step. A workflow method inside of it would be skipped in later runs, so calling one throws. */
 function wrapStepFunction(
   { scope, host }: Workflow,
   name: string,

@@ -48,7 +48,7 @@ export interface WorkflowHost extends StepOwner {
 
 /** What the worker needs to know of a workflow when its run ends. */
 export interface WorkflowFacts {
-  /** The run has recorded an outcome, so the failures before it count no more. */
+  /** The run has recorded an outcome, so the failures before it no longer count. */
   readonly hasProgressed: boolean
   readonly hasChildren: boolean
 }

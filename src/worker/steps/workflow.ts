@@ -20,13 +20,12 @@ import type { Step, StepRequest } from './recorder.ts'
 import type { StepRow } from './step-statements.ts'
 import type { Abandonment, StepRetry, WorkflowHost } from './workflow-host.ts'
 
-/** A request, and what to do if the log has no outcome for it. */
+/** A call of a workflow method, and what to do if the log has no outcome for it. */
 export interface StepCall extends StepRequest {
   /** `isNew`: the row is not stored yet. If this rejects, the run fails. */
   readonly work: (step: Step, row: StepRow, isNew: boolean) => Promise<void>
 }
 
-// In milliseconds.
 const LOCK_CHECK_INTERVAL_MS = 1_000
 
 // Otherwise workers that live for less than a minute would run each suspended job again at every start.
@@ -80,14 +79,17 @@ export class Workflow {
     )
   }
 
-  /** Whether the calling code is an abandoned handler. Its steps that still run get answers, since the run waits for them. */
+  /**
+   * Whether the calling code is an abandoned handler. Its steps that still run are not ignored, since
+   * the run waits for them.
+   */
   ignoresCaller(): boolean {
     return (
       this.#handler === 'abandoned' && (this.scope.isAbandoned || sectionOf(this.scope) === null)
     )
   }
 
-  /** Answers from the log, or does the work. Throws `InvalidOptionError`. */
+  /** Replays the outcome from the log, or does the work. Throws `InvalidOptionError`. */
   replayOrRun(request: StepCall): Promise<unknown> {
     this.#assertOutsideSection(request.name)
     this.recorder.log.use(request)
@@ -116,11 +118,11 @@ export class Workflow {
     services.lateHandlers.wentOn({ id, kind: handled.kind.name }, this.#suspendDelayMs + lateMs)
   }
 
-  /** If the run fails with this error because of a step, the job goes on whatever its count of failures. */
+  /** If the run fails with this error because of a step, the job continues regardless of its failure count. */
   retryAfter(error: unknown): StepRetry | undefined {
     const { policy, failures } = this.host
     const attempts = [...this.recorder.attempts.values()]
-    // The timeout counts for the steps that it cuts off.
+    // The timeout counts for the steps that it interrupts.
     if (attempts.length > 0 && isInstance(error, RunTimeoutError)) {
       const at = Math.min(
         this.waits.nextEnd() ?? Infinity,
@@ -142,7 +144,7 @@ export class Workflow {
 
   /**
    * Ends all work: nothing more is recorded. Open transactions are told to roll back, since their locks
-   * would block the settlement. At a timeout or a shutdown, running attempts are recorded as cut off.
+   * would block the settlement. At a timeout or a shutdown, running attempts are recorded as interrupted.
    * Resolves when all that is done; undefined if there is nothing to wait for.
    */
   close(reason: () => Error): Promise<unknown> | undefined {
@@ -160,7 +162,10 @@ export class Workflow {
     )
   }
 
-  /** Later runs leave a step out with all that is in it. And the run waits for its steps, also when it gives no more outcomes. */
+  /**
+   * Later runs skip a step with everything in it. And the run waits for its steps, even when it
+   * delivers no more outcomes.
+   */
   #assertOutsideSection(name: string): void {
     const section = sectionOf(this.scope)
     if (section === null) return
@@ -279,6 +284,6 @@ function typeOf({ type, accepts = null }: Step | StepRow): string {
 }
 
 function changedTypeError(step: Step, known: StepRow): InvalidOptionError {
-  const rule = `this job has recorded a ${typeOf(known)} of this name, and the handler now asks for a ${typeOf(step)}. Give it a new name.`
+  const rule = `this job has recorded a ${typeOf(known)} of this name, and the handler now requests a ${typeOf(step)}. Give it a new name.`
   return new InvalidOptionError('name', step.name, rule)
 }

@@ -1,7 +1,8 @@
 import { InvalidOptionError } from '../../errors.ts'
 
 const BEGIN = /^\s*(?:begin|start\s+transaction)(?:\s+(?:work|transaction))?\s*(?=;|$)/i
-// At the end of a text these words cannot be inside a string. After a semicolon, `end` may close a function body.
+// At the end of a query these keywords cannot be inside a string literal. After a semicolon, `end` may
+// close a function body.
 const END =
   /(?:^|(?<=;)(?!\s*end))\s*(commit|end|rollback|abort)(?:\s+(?:work|transaction))?[\s;]*$/i
 const COMMITS = /^(?:commit|end)$/i

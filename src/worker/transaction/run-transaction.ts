@@ -110,7 +110,7 @@ export function transactionOn(
   }
 }
 
-/** The caller says which type the rows of his statement have. */
+/** The caller declares the row type of the statement. */
 function rowsOf<Row>(rows: readonly unknown[]): Row[] {
   // oxlint-disable-next-line typescript/no-unsafe-type-assertion -- see above
   return rows as Row[]

@@ -13,7 +13,7 @@ export interface Undoable {
 export class SelfSettlement {
   readonly #run: Undoable
   #phase: 'none' | 'open' | 'settled' | 'undone' = 'none'
-  // Made by `begin`, because most runs have no transaction.
+  // Created by `begin`, because most runs have no transaction.
   #endReason: (() => Error) | undefined
   #rollback: AbortController | undefined
   #open: Promise<unknown> | undefined
@@ -83,7 +83,7 @@ function secondCallError(): InvalidOptionError {
   )
 }
 
-// In milliseconds. A worker that stops waits this long for a transaction that it cannot end.
+// A worker that stops waits this long for a transaction that it cannot end.
 export const RELEASE_TIMEOUT_MS: number = 1_000
 
 /** The error of a call after the end of the run. */

@@ -23,7 +23,7 @@ export interface StepTransaction extends Pick<
 > {
   /** Records the step, with the value that `fn` returned. */
   readonly record: (runner: Runner, value: unknown) => Promise<void>
-  /** Whether that was committed. To be asked when the response to the commit was lost. */
+  /** Whether that was committed. To be called when the response to the commit was lost. */
   readonly isRecorded: () => Promise<boolean>
 }
 
@@ -38,7 +38,7 @@ export interface SelfSettling {
   /** Called before the settlement is written. */
   readonly onSettling: () => void
   /**
-   * The completion, made from the value that `fn` returned. Waits until all jobs to enqueue
+   * The completion, built from the value that `fn` returned. Waits until all jobs to enqueue
    * are validated.
    */
   readonly settlement: (
@@ -51,7 +51,7 @@ export interface TransactionServices {
   readonly executor: Executor
   readonly pool: TransactionPool
   readonly holds: ConnectionHolds
-  /** Makes a producer that writes in this transaction. */
+  /** Creates a producer that writes in this transaction. */
   readonly producerOn: (transaction: Queryable) => Producer
   /** Inserts jobs in a transaction. */
   readonly writeJobs: (runner: Runner, jobs: readonly NewJob[]) => Promise<unknown>
@@ -146,7 +146,7 @@ async function lockAndSettle<T>(
       if (error instanceof DatabaseError && error.statement !== completeRun.name) throw error
       if (error instanceof DatabaseError && error.sqlstate === NO_LEASE)
         throw new LeaseLostError(run.id, run.run)
-      // The record was refused because of its texts. That would happen again in the next run.
+      // The record was rejected because of its note, attachment or result. That would happen again in the next run.
       throw !hasNoData(update) && isRecordRefused(error) ? asFinal(error) : error
     })
   if (lastRunner !== undefined) return value
@@ -184,7 +184,7 @@ async function missingLeaseError(
 
 /**
  * Whether the settlement was committed. Locking the lease first waits for a commit that is still
- * running on the server. Otherwise the record might appear just after the look.
+ * running on the server. Otherwise the record might appear just after the check.
  */
 function isRecorded(
   run: RunTransaction,

@@ -25,7 +25,7 @@ export interface BoundRow {
   readonly began: string
 }
 
-// Without this limit a handler that hangs, or a host that died, would keep its lease locked for ever. The
+// Without this limit a handler that hangs, or a host that died, would keep its lease locked forever. The
 // session and the start of the transaction, in microseconds, identify it later.
 const BOUND = `
 select
@@ -71,9 +71,9 @@ select (1 / count(*))::int4 as applied, case when $is_pinned::boolean then ${RES
 from gone`,
 )
 
-// Ends the session of a transaction whose run has ended in another way. The session is ours and no longer
-// used. Behind a pooler another client may have it after the transaction; the start time prevents that it
-// is ended then.
+// Ends the session of a transaction whose run has ended in another way. The session is ours and no
+// longer used. Behind a pooler another client may have it after the transaction; the start time keeps
+// it from being ended then.
 export const endTransaction: Statement<{ pid: number; began: string }, { ended: boolean }> =
   statement(
     'end_transaction',

@@ -3,10 +3,9 @@ import { endTransaction, openTransaction } from './transaction-statements.ts'
 
 /**
  * Detects dead connections of open transactions. If the network drops packets silently, a statement
- * would wait for its full timeout, while the lease is renewed over another connection. So the
- * worker asks the server over another connection whether the transaction still exists. If not,
- * twice in a row, it gives the connection up. Twice, because after a commit the response may still
- * be on its way.
+ * would wait for its full timeout, while the lease is renewed over another connection. So the worker
+ * checks over another connection whether the transaction still exists. If not, twice in a row, it
+ * closes the connection. Twice, because after a commit the response may still be on its way.
  *
  * If the transaction must be rolled back, the server is told to end its session, because a statement that
  * is still running would keep the lease locked.
@@ -35,7 +34,7 @@ export interface WatchedTransaction {
 const CHECKS_PER_LEASE = 3
 const MIN_CHECK_INTERVAL_MS = 1_000
 const MAX_MISSED_CHECKS = 2
-// In milliseconds. Beginning a transaction needs no lock, so it must be quick.
+// Beginning a transaction needs no lock, so it must be quick.
 const BEGIN_TIMEOUT_MS = { min: 5_000, max: 30_000 }
 
 /** To be called before the transaction begins. */

@@ -48,7 +48,7 @@ test.each<[Backoff, readonly number[]]>([
   expect(delays).toEqual(expected)
 })
 
-test('with jitter each delay is the one its job and number of failures give, in whole milliseconds', async () => {
+test('with jitter each delay is determined by its job and number of failures, in integer milliseconds', async () => {
   await using bench = await manualSetup()
   const kind = defineJob('fails', { input: typed<undefined>(), retry: { failures: 5 } })
   const delays = await delaysOf(bench, kind, () => {
@@ -64,7 +64,7 @@ test('with jitter each delay is the one its job and number of failures give, in 
   )
 })
 
-test('a job is not run before it is due again, by not so much as a millisecond', async () => {
+test('a job is not run before it is due again, not even by a millisecond', async () => {
   await using bench = await manualSetup()
   const { mill, clock } = bench
   const kind = defineJob('fails', {
@@ -90,7 +90,7 @@ test('a job is not run before it is due again, by not so much as a millisecond',
   expect(clock.now()).toBe(NOON + 10_000)
 })
 
-test('a handler that keeps asking for retries ends at the limit of failures', async () => {
+test('a handler that keeps requesting retries ends at the limit of failures', async () => {
   await using bench = await manualSetup()
   const kind = defineJob('fails', { input: typed<undefined>(), retry: { failures: 4 } })
   const delays = await delaysOf(bench, kind, () => {
@@ -99,7 +99,7 @@ test('a handler that keeps asking for retries ends at the limit of failures', as
   expect(delays).toEqual([600_000, 600_000, 600_000])
 })
 
-test('the retry options stored with the job decide, not the present ones of the kind', async () => {
+test('the retry options stored with the job decide, not the current ones of the kind', async () => {
   await using bench = await manualSetup()
   const { mill, sql } = bench
   const then = defineJob('fails', {

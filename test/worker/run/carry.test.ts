@@ -20,7 +20,7 @@ function emptyStrings(): string[] {
 
 type Walk = Run<typeof walk>
 
-/** One job whose n-th run is the n-th of these; ends when each has had its turn. */
+/** One job whose n-th run calls the n-th handler; resolves when all have run. */
 async function runInSequence(
   bench: ManualSetup,
   handlers: readonly ((run: Walk) => unknown)[],
@@ -149,7 +149,7 @@ test('a carry that did not change is not written', async () => {
   expect((await bench.sql.query('select from carries')).rows).toEqual([])
 })
 
-test('the text of a carry comes back as it was given: key order, U+0000, half a surrogate pair', async () => {
+test('a carry is read back unchanged: key order, U+0000, half a surrogate pair', async () => {
   await using bench = await manualSetup()
   const odd = { page: 1.5, seen: ['\u0000', '\ud800', '\\u0000', ''] }
   const { carries } = await runInSequence(bench, [
@@ -176,7 +176,7 @@ test('a pause with a carry that cannot be stored throws, and the handler may cat
   expect(carries.map(({ page }) => page)).toEqual([0, 1])
 })
 
-test('a run that throws is retried with the old carry, where the new one cannot be stored', async () => {
+test('a run that throws is retried with the old carry if the new one cannot be stored', async () => {
   await using bench = await manualSetup()
   const { id, carries } = await runInSequence(bench, [
     (run) => {
@@ -213,7 +213,7 @@ test('the default carry may depend on the input, and is computed at each run tha
   })
   const { id } = await mill.enqueue(kind, 3)
   await worker.start()
-  // A function that throws may be mended: the job waits, and has not failed.
+  // A function that throws may be fixed: the job waits, and has not failed.
   await until(async () => (await collect(mill.jobs.journal(id))).length === 1)
   expect(await mill.jobs.get(id)).toMatchObject({ state: 'pending', run: 1, failures: 0 })
   isBroken = false

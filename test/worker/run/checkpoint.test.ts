@@ -92,7 +92,7 @@ test('a checkpoint writes only what changed since the last one', async () => {
   expect(versions.slice(2)).toEqual([versions[1], versions[1]])
 })
 
-test('a checkpoint whose response was lost is repeated, and the run goes on', async () => {
+test('a checkpoint whose response was lost is repeated, and the run continues', async () => {
   await using proxy = await proxyTo(await databaseOfFile())
   await using bench = await setup({ database: proxy.url })
   const { mill, sql } = bench

@@ -9,7 +9,7 @@ afterEach(() => {
   vi.useRealTimers()
 })
 
-test('a worker goes on when a test has replaced timers and dates', async () => {
+test('a worker keeps working when a test has replaced timers and dates', async () => {
   await using bench = await setup()
   const { mill } = bench
   vi.useFakeTimers()

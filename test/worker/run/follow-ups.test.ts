@@ -150,10 +150,10 @@ test.each([
   ['awaited', async (run: First) => run.enqueue(slowly, 'refused')],
   ['awaited and caught', async (run: First) => run.enqueue(slowly, 'refused').catch(() => 0)],
   ['not awaited', (run: First) => void run.enqueue(slowly, 'refused')],
-  // A caller without types, refused at once.
-  ['not awaited, and no JSON', (run: First) => void Reflect.apply(run.enqueue, run, [next, 1n])],
+  // A caller without types, rejected at once.
+  ['not awaited, and not JSON', (run: First) => void Reflect.apply(run.enqueue, run, [next, 1n])],
 ])(
-  'a refused follow-up ends the job at once, and its work is not repeated: %s',
+  'an invalid follow-up ends the job at once, and its work is not repeated: %s',
   async (_how, enqueue) => {
     await using bench = await manualSetup()
     const { id, enqueued } = await runOnce(bench, async (run) => {

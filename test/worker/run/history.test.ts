@@ -7,7 +7,7 @@ import { until } from '../../support/until.ts'
 
 const visit = defineJob('visit', { carry: 0 })
 
-test('run.history gives earlier entries, oldest first: the newest 100, or up to the limit', async () => {
+test('run.history returns earlier entries, oldest first: the newest 100, or up to the limit', async () => {
   await using bench = await manualSetup()
   const { mill, sql } = bench
   const { id } = await mill.enqueue(visit)
@@ -34,7 +34,7 @@ test('run.history gives earlier entries, oldest first: the newest 100, or up to 
   expect([notes('none'), notes('below none')]).toEqual([[], []])
 })
 
-test('the history is not read until a run asks for it', async () => {
+test('the history is not read until a run requests it', async () => {
   await using bench = await manualSetup()
   const { mill } = bench
   const statements: string[] = []
@@ -64,10 +64,10 @@ test('the history is not read until a run asks for it', async () => {
 
 test.each([
   ['a fraction', { limit: 1.5 }],
-  ['more than there can be', { limit: 10_001 }],
-  ['text', { limit: '5' }],
+  ['more than the maximum', { limit: 10_001 }],
+  ['a string', { limit: '5' }],
   ['an unknown option', { last: 5 }],
-])('run.history refuses %s', async (_what, options) => {
+])('run.history rejects %s', async (_what, options) => {
   await using bench = await manualSetup()
   const { mill } = bench
   let thrown: unknown

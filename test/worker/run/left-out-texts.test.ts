@@ -10,7 +10,7 @@ const read = defineJob('read', {
   retry: { backoff: { type: 'fixed', base: '1ms' } },
 })
 
-// Compressed it stays small in the table, and is long all the same: and one that no compression helps.
+// One is long but compresses well, so it stays small in the table. Another does not compress.
 const INPUTS = [
   'short',
   'a'.repeat(200_000),

@@ -33,7 +33,7 @@ test('a worker keeps no memory of the jobs it ran: its heap after 40 000 is what
   await drained(WARM_UP)
   const early = liveHeap()
   await drained(JOBS)
-  // Not 10 bytes when it was written; an id that is kept takes 50, a run a kilobyte and more. The last
+  // Under 10 bytes when this test was written; an id that is kept takes 50, a run a kilobyte and more. The last
   // batch may be written and its response still be on its way.
   await expect.poll(() => (liveHeap() - early) / JOBS, { timeout: 10_000 }).toBeLessThan(30)
   await worker.stop()

@@ -19,7 +19,7 @@ const visit = defineJob('visit', {
   retry: { failures: 3, backoff: { type: 'linear', base: '10s', jitter: 0 } },
 })
 
-/** One job, run once by `handler`; what stands in the tables after that run. */
+/** One job, run once by `handler`; returns what is in the tables after that run. */
 async function runOnce(
   bench: Setup | ManualSetup,
   handler: (input: string, run: Run<typeof visit>) => unknown,
@@ -153,7 +153,7 @@ test('an error that a handler returns counts as thrown', async () => {
 test('an input that is no longer JSON leaves the job dead, without a call of the handler', async () => {
   await using bench = await setup()
   const { mill, sql } = bench
-  // The column's type says that this cannot be; a table that was changed by hand can do it.
+  // The column's type rules this out, but a table that was altered manually allows it.
   await sql.query('drop view all_jobs')
   await sql.query('alter table jobs alter column payload type text')
   let calls = 0
@@ -181,7 +181,7 @@ test.each([
   ['a schema', z.object({ userId: z.string() })],
   ['an asynchronous schema', z.object({ userId: z.string() }).refine(async () => true)],
 ])(
-  'an input that %s of this release refuses leaves the job pending, without a failure',
+  'an input that %s of this release rejects leaves the job pending, without a failure',
   async (_name, schema) => {
     await using bench = await setup()
     const { mill } = bench

@@ -8,7 +8,7 @@ const visit = defineJob('visit', { input: typed<number>() })
 const SLOTS = 2
 const JOBS = 20
 
-test('jobs of a queue that is paused during their claim go back, and none of them begins', async () => {
+test('jobs of a queue that is paused during their claim go back, and none of them starts', async () => {
   await using bench = await manualSetup()
   const { mill, sql, schema, session } = bench
   let done = 0
@@ -16,7 +16,7 @@ test('jobs of a queue that is paused during their claim go back, and none of the
     done += 1
   })
   await worker.start()
-  // The pace of short runs is known from these.
+  // From these the worker learns that runs are short.
   await mill.enqueueMany(visit, [-1, -1, -1, -1])
   await until(async () => (await places(sql, schema)).finished === 4)
   const other = await session()

@@ -108,11 +108,11 @@ test.each([
   ['neither', {}],
   ['both', { for: '1s', until: new Date(NOON) }],
   ['a duration below zero', { for: -1 }],
-  ['no duration', { for: '0s' }],
-  ['no instant', { until: 'tomorrow' }],
+  ['a zero duration', { for: '0s' }],
+  ['a string instead of a date', { until: 'tomorrow' }],
   ['an unknown option', { delay: '1s' }],
   ['nothing', undefined],
-])('run.pause refuses %s, and then decides nothing', async (_what, options) => {
+])('run.pause rejects %s, and then decides nothing', async (_what, options) => {
   await using bench = await manualSetup()
   let thrown: unknown
   const { job } = await runOnce(bench, (run) => {

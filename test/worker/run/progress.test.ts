@@ -60,7 +60,7 @@ test('progress is written at most once a second, the latest of all runs together
       for (const run of all) run.progress(done, 300)
       clock.advance(30)
     }
-    // A second after the first word, and a second after the first word since then.
+    // A second after the first report, and a second after the first report since then.
     await until(() => writes === 2)
     clock.advance(1_000)
     await until(async () => {
@@ -93,7 +93,7 @@ test('the progress of a run that lost its lease does not overwrite that of the n
   const first = run
   first?.progress(9)
   clock.advance(1_000)
-  // The other one's word goes with the next statement, so the first is done by then.
+  // The other one's report goes with the next statement, so the first is done by then.
   first?.progress(10)
   clock.advance(1_000)
   await until(async () => {
@@ -106,10 +106,10 @@ test('the progress of a run that lost its lease does not overwrite that of the n
 })
 
 test.each([
-  ['no number', 'half'],
+  ['a string', 'half'],
   ['NaN', Number.NaN],
   ['Infinity', Number.POSITIVE_INFINITY],
-])('run.progress refuses %s', async (_what, done) => {
+])('run.progress rejects %s', async (_what, done) => {
   await using bench = await manualSetup()
   const { mill } = bench
   let thrown: unknown

@@ -78,7 +78,7 @@ test.each<[string, () => unknown, object]>([
     { message: 'big', truncated: true },
   ],
   ['a message of 5 MB', () => new Error('y'.repeat(5e6)), { name: 'Error', truncated: true }],
-  ['a circle of causes', () => circular, { message: 'round' }],
+  ['circular causes', () => circular, { message: 'round' }],
   [
     'an AggregateError of 1 000',
     () =>
@@ -99,7 +99,7 @@ test.each<[string, () => unknown, object]>([
     }),
     {},
   ],
-  ['a proxy that refuses everything', () => hostile(), {}],
+  ['a proxy whose traps all throw', () => hostile(), {}],
   [
     'an error with a name that throws',
     () =>
@@ -110,7 +110,7 @@ test.each<[string, () => unknown, object]>([
       }),
     { message: 'named' },
   ],
-])('%s is recorded, cut to size, and never fatal', async (_what, create, expected) => {
+])('%s is recorded, truncated, and never fatal', async (_what, create, expected) => {
   const job = await ended(() => {
     throw create()
   })
@@ -139,7 +139,7 @@ test.each<[string, () => unknown, unknown]>([
 
 test.each<[string, () => unknown, string]>([
   ['a bigint', () => ({ total: 1n }), 'total: JSON has no bigint'],
-  ['a circle', circularObject, 'me: it contains itself'],
+  ['a circular reference', circularObject, 'me: it contains itself'],
   ['a function', () => () => 1, 'JSON has no function'],
   ['more levels than the server reads', () => nested(1_500), 'nested deeper'],
   ['more than the server takes', () => 'x'.repeat(100_000_001), 'Store it elsewhere'],
@@ -157,7 +157,7 @@ test.each<[string, () => unknown, string]>([
   },
 )
 
-test('a result that its schema refuses is stored as it is', async () => {
+test('a result that its schema rejects is stored as it is', async () => {
   await using bench = await setup()
   const kind = defineJob('odd', { result: z.unknown().refine(() => false) })
   const worker = bench.mill.worker().handle(kind, () => 7)
@@ -207,7 +207,7 @@ test('an attachment that JSON cannot hold never fails the run, nor does a note t
   })
 })
 
-test('a note is cut to 8 kB with a mark at the cut, and cleaned of what the server cannot store', async () => {
+test('a note is truncated to 8 kB with a marker, and cleaned of what the server cannot store', async () => {
   const job = await ended((_input, run) => run.note(`\u0000${'é'.repeat(9_000)}`))
   if (job.state !== 'completed') throw new Error('it did not complete')
   expect(Buffer.byteLength(job.note ?? '')).toBeLessThanOrEqual(8_192)

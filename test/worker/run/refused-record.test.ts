@@ -37,7 +37,7 @@ test('when one of 500 results cannot be stored, 499 jobs settle, and the one is 
     result: undefined,
     note: expect.stringMatching(/^the data of this run could not be stored: .*refused/),
   })
-  // Halved, not one by one.
+  // The batch is bisected, not written row by row.
   expect(statements.count('settle_runs')).toBeLessThan(60)
   await assertOnePlace(sql, schema)
   await assertRunsRecordedOnce(sql, schema)
@@ -65,7 +65,7 @@ test('a job whose record causes a data exception also without a result ends at o
   expect(runs).toBe(1)
 })
 
-test('a server error that is over at the next attempt costs no run its result', async () => {
+test('a transient server error does not cost a run its result', async () => {
   await using bench = await setup()
   const { mill, sql, schema } = bench
   await sql.query('create sequence faults')
@@ -87,7 +87,7 @@ test('a server error that is over at the next attempt costs no run its result', 
   expect(await mill.jobs.wait(id)).toMatchObject({ state: 'completed', result: 7, note: null })
 })
 
-test('a job whose worker stops is not ended when the server refuses its record', async () => {
+test('a job whose worker stops is not ended when the server rejects its record', async () => {
   await using bench = await setup()
   const { mill, sql } = bench
   await sql.query(`alter table journal add constraint refused check (outcome <> 'released')`)
@@ -103,7 +103,7 @@ test('a job whose worker stops is not ended when the server refuses its record',
   expect(await mill.jobs.get(id)).toMatchObject({ state: 'running', failures: 0 })
 })
 
-test('a follow-up is written with its run, also when the result of the run is refused', async () => {
+test('a follow-up is written with its run, also when the result of the run is rejected', async () => {
   await using bench = await setup()
   const { mill, sql } = bench
   await sql.query(`alter table finished add constraint refused check (result::text <> '313')`)
@@ -117,7 +117,7 @@ test('a follow-up is written with its run, also when the result of the run is re
   await until(async () => (await sql.query('select from finished')).rowCount === 2)
 })
 
-test('a job claimed by hand whose result is refused completes without it', async () => {
+test('a manually claimed job whose result is rejected completes without it', async () => {
   await using bench = await setup()
   const { mill, sql } = bench
   await sql.query(`alter table finished add constraint refused check (result::text <> '313')`)
@@ -129,7 +129,7 @@ test('a job claimed by hand whose result is refused completes without it', async
   }
 })
 
-test('a transaction whose result is refused is rolled back, and its job ends at once', async () => {
+test('a transaction whose result is rejected is rolled back, and its job ends at once', async () => {
   await using bench = await setup()
   const { mill, sql } = bench
   await sql.query('create table effects (id text)')

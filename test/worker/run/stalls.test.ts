@@ -12,7 +12,7 @@ const report = defineJob('report', { lease: '6s' })
 test.each([
   [1_900, 0],
   [2_000, 1],
-])('a stall of %i ms under a lease of 6 s gives %i warnings', async (ms, count) => {
+])('a stall of %i ms under a lease of 6 s causes %i warnings', async (ms, count) => {
   await using bench = await manualSetup()
   const { mill, clock } = bench
   using log = notices(bench.schema)

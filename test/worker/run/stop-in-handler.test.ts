@@ -25,7 +25,7 @@ test('a handler that stops its worker at once also stops the jobs that were clai
   await worker.start()
   await until(() => stopped !== undefined)
   await until(async () => (await places(sql, schema)).finished === 1)
-  // Runs that began are aborted; jobs that did not are pending again.
+  // Runs that started are aborted; jobs that did not are pending again.
   expect(seen.map((run) => run.signal.reason)).toEqual(
     seen.map(() => expect.any(ShutdownError) as unknown),
   )
@@ -35,7 +35,7 @@ test('a handler that stops its worker at once also stops the jobs that were clai
   await assertRunsRecordedOnce(sql, schema)
 })
 
-test('jobs that wait behind a run that stops the worker go back, and none begins after the stop', async () => {
+test('jobs that wait behind a run that stops the worker go back, and none starts after the stop', async () => {
   await using bench = await manualSetup()
   const { mill, sql, schema } = bench
   using runs = gate()
@@ -58,7 +58,7 @@ test('jobs that wait behind a run that stops the worker go back, and none begins
     isStopped = true
   })
   await until(() => isStopped, { ms: 5_000 })
-  expect(late, 'runs that began after the stop').toBe(0)
+  expect(late, 'runs that started after the stop').toBe(0)
   expect(await places(sql, schema)).toMatchObject({ ready: 18, leases: 0, finished: 2 })
   await assertRunsRecordedOnce(sql, schema)
 })

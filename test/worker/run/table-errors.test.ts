@@ -47,15 +47,18 @@ test.each<[string, string, Handler]>([
   ['tx.enqueue in a step', 'jobs', (run) => run.transaction('one', (tx) => tx.enqueue(child))],
   ['a sleep', 'steps', (run) => run.sleep('one', '1h')],
   ['a call', 'children', (run) => run.call(child)],
-])('a table error in %s is no failure, and the journal has it', async (_what, table, handler) => {
-  await using t = await manualSetup()
+])(
+  'a table error in %s is not a failure, and the journal has it',
+  async (_what, table, handler) => {
+    await using t = await manualSetup()
 
-  expect(await runWithBroken(t, table, handler)).toMatchObject({ state: 'pending', failures: 0 })
+    expect(await runWithBroken(t, table, handler)).toMatchObject({ state: 'pending', failures: 0 })
 
-  const { rows } = await t.sql.query('select outcome, error::text from journal')
-  expect(rows).toEqual([{ outcome: 'retried', error: expect.stringContaining('23502') }])
-  expect((await t.sql.query(`select from steps where outcome <> 'waiting'`)).rowCount).toBe(0)
-})
+    const { rows } = await t.sql.query('select outcome, error::text from journal')
+    expect(rows).toEqual([{ outcome: 'retried', error: expect.stringContaining('23502') }])
+    expect((await t.sql.query(`select from steps where outcome <> 'waiting'`)).rowCount).toBe(0)
+  },
+)
 
 test.each<[string, Handler]>([
   ["the handler's own SQL", (run) => run.transaction((tx) => tx.query('select from missing'))],

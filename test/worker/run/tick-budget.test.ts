@@ -11,7 +11,7 @@ function startAll(budget: TickBudget, at: (count: number) => number): number {
 
 const slow = (count: number): number => count * 5
 
-test('a tick of the event loop begins as many runs as there are slots, and more while it is young', () => {
+test('a tick of the event loop starts as many runs as there are slots, and more in its first milliseconds', () => {
   expect(startAll(createTickBudget({ concurrency: 20, onNextTick: () => undefined }), slow)).toBe(
     20,
   )
@@ -19,7 +19,7 @@ test('a tick of the event loop begins as many runs as there are slots, and more 
   expect(startAll(budget, (count) => count / 10)).toBe(51)
 })
 
-test('the next tick begins as many again', async () => {
+test('the next tick starts as many again', async () => {
   let turns = 0
   const budget = createTickBudget({
     concurrency: 20,

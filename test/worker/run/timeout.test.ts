@@ -43,7 +43,7 @@ test('a run whose handler never returns fails when its time is up, and its slot 
     { outcome: 'retried', run: 1, error: { name: 'RunTimeoutError', code: 'RUN_TIMEOUT' } },
   ])
 
-  // What the abandoned handler returns later is void.
+  // What the abandoned handler returns later is ignored.
   runs.open()
   await until(async () => (await places(sql, schema)).finished === 1)
   expect(await mill.jobs.get(stuck.id)).toMatchObject({ state: 'pending', failures: 1 })

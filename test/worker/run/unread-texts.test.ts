@@ -17,7 +17,7 @@ import { until } from '../../support/until.ts'
 const read = defineJob('read', { input: typed<string>() })
 const LONG = 'a'.repeat(200_000)
 
-test('a claim does not read long texts: the worker reads them when the run begins', async () => {
+test('a claim does not read large values: the worker reads them when the run starts', async () => {
   await using t = await manualSetup()
   await t.mill.enqueueMany(read, [LONG, 'short'])
   await using executor = await executorOn(t)
@@ -25,12 +25,12 @@ test('a claim does not read long texts: the worker reads them when the run begin
   expect(jobs.map(({ payload }) => payload)).toEqual([APART, '"short"'])
 })
 
-test('a claimed job whose long texts cannot be read goes back without a failure', async () => {
+test('a claimed job whose large values cannot be read goes back without a failure', async () => {
   const end = await endOfRun(read, none, { readTexts: () => Promise.resolve(false) })
   expect(end).toMatchObject({ type: 'update', update: { outcome: 'released' } })
 })
 
-test('a job whose long text the server cannot read comes back after growing delays', async () => {
+test('a job whose large value the server cannot read comes back after growing delays', async () => {
   await using t = await manualSetup()
   await using executor = await executorOn(t)
   const corrupt = new DatabaseError('missing chunk number 0 for toast value 1', {
@@ -50,7 +50,7 @@ test('a job whose long text the server cannot read comes back after growing dela
   expect(end).toMatchObject({ type: 'update', update: { outcome: 'retried', reason: 'retry' } })
 })
 
-test('the timeout of a run begins when its long texts are read', async () => {
+test('the timeout of a run starts when its large values have been read', async () => {
   const clock = createManualClock(NOON)
   let deadline: Date | null = null
   const end = await endOfRun(
@@ -134,7 +134,7 @@ test('a run that lost its lease during its settlement is aborted when that has n
       made: (run) => (active = run),
       async transact(run) {
         if ('onSettling' in run) run.onSettling()
-        // As the keeper of leases does.
+        // As the lease renewal does.
         if (active !== undefined) active.isLeaseLost = true
         throw new Error('the connection was lost')
       },

@@ -15,11 +15,11 @@ interface Fixture {
   readonly waiting: WaitingRuns<WaitingRun>
   readonly clock: ManualClock
   readonly tracked: TrackedRuns
-  /** What left without a run, with whether its lease was lost. */
+  /** The jobs that were removed without running, and whether their leases were lost. */
   readonly left: string[]
 }
 
-test('the job that waited first begins first', () => {
+test('the job that waited first starts first', () => {
   const { waiting, tracked } = createFixture(['a', 'b'])
   expect([waiting.next(NOON)?.id, waiting.next(NOON)?.id, waiting.next(NOON)]).toEqual([
     'a',
@@ -27,21 +27,21 @@ test('the job that waited first begins first', () => {
     undefined,
   ])
   expect(waiting.size).toBe(0)
-  // Whose turn came runs now, and is renewed as before.
+  // Both are running now, and their leases are still renewed.
   expect(tracked.size).toBe(2)
 })
 
-test('the lease of a waiting job is renewed like that of a run, and it begins with the renewed lease', () => {
+test('the lease of a waiting job is renewed like that of a run, and it starts with the renewed lease', () => {
   const { waiting, tracked } = createFixture(['a'])
   const entry = tracked.get('a', 1)
-  if (entry === undefined) throw new Error('a job in line is not in the roster')
+  if (entry === undefined) throw new Error('a waiting job is not tracked')
   expect(entry.renewAt).toBe(NOON + 20_000)
   entry.leaseEndsAt = NOON + 90_000
   // By then the lease as it was claimed would be over.
   expect(waiting.next(NOON + 65_000)).toBe(entry)
 })
 
-test('a waiting job goes back rather than begin when little of its lease is left', () => {
+test('a waiting job goes back rather than start when little of its lease is left', () => {
   const { waiting, left } = createFixture(['a'])
   // As after a long stop of the process: the timers of the meantime have not fired yet.
   expect(waiting.next(NOON + 50_000)).toBeUndefined()
@@ -57,7 +57,7 @@ test('a waiting job that lost its lease is dropped, and a cancelled one goes bac
   expect(tracked.size).toBe(1)
 })
 
-test('a cancel or a lost lease after a job has begun changes nothing for those that wait', () => {
+test('a cancel or a lost lease after a job has started changes nothing for those that wait', () => {
   const { waiting, tracked, left } = createFixture(['a'])
   const entry = tracked.get('a', 1)
   waiting.next(NOON)
@@ -89,7 +89,7 @@ test('when no job waits, no timer is left', () => {
   expect(clock.timers).toBe(1)
 })
 
-test('while jobs always wait, nothing is kept of those that began', () => {
+test('while jobs always wait, nothing is kept of those that started', () => {
   const { waiting, tracked } = createFixture(['first'])
   const early = liveHeap()
   for (let number = 0; number < JOBS; number += 1) {
@@ -98,7 +98,7 @@ test('while jobs always wait, nothing is kept of those that began', () => {
     if (first !== undefined) tracked.remove(first)
   }
   expect(waiting.size).toBe(1)
-  // 400 where each is kept; their payloads come on top.
+  // It would be 400 bytes if each were kept; their payloads come on top.
   expect((liveHeap() - early) / JOBS).toBeLessThan(30)
 })
 

@@ -12,11 +12,11 @@ const visit = defineJob('visit', {
 })
 const noop = defineJob('noop', { input: typed<number>() })
 
-test('a worker stops also after a batch in which one record is refused, one is written and one fails as a whole', async () => {
+test('a worker stops also after a batch in which one record is rejected, one is written and one fails as a whole', async () => {
   await using bench = await setup()
   const { mill, sql, schema } = bench
-  // Refused for its own row, so that the batch is halved, and written later without its result; and then
-  // for no row's fault.
+  // One record is rejected for its own row, so the batch is bisected and it is written later without
+  // its result. Another fails with an error that no row causes.
   await sql.query(`alter table finished add constraint refused check (result::text <> '2')`)
   await sql.query(
     `create function away() returns trigger language plpgsql as $$
@@ -35,7 +35,7 @@ test('a worker stops also after a batch in which one record is refused, one is w
   await worker.start()
   await until(() => runs.now === 3)
   runs.open()
-  // The refused one goes with the next batch, so that all three have their answers by then.
+  // The rejected one goes with the next batch, so all three are resolved by then.
   await until(async () => (await places(sql, schema)).finished === 2)
   let isStopped = false
   void worker.stop({ grace: 0 }).then(() => {
@@ -52,7 +52,7 @@ test('a worker stops also after a batch in which one record is refused, one is w
   await assertRunsRecordedOnce(sql, schema)
 })
 
-test('a worker that waited until ended runs were written goes on afterwards, and writes them in one statement', async () => {
+test('a worker that waited until ended runs were written continues afterwards, and writes them in one statement', async () => {
   // No time passes, so that nothing but being caught up ends the wait.
   await using bench = await manualSetup()
   const { mill, sql, schema, session } = bench
@@ -66,7 +66,7 @@ test('a worker that waited until ended runs were written goes on afterwards, and
   await other.query('lock table finished in share mode')
   await mill.enqueue(noop, 0)
   await worker.start()
-  // Under way alone, so that all others end in one statement.
+  // This one is in flight alone, so that all others end in one statement.
   await untilBlocked(sql)
   await mill.enqueueMany(
     noop,

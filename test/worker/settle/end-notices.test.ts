@@ -9,7 +9,7 @@ import { manualSetup, NOON } from '../../support/mill.ts'
 
 const HOUR = 3_600_000
 
-/** The notifications that the lane was given. */
+/** Records the notifications that are sent on the lane. */
 function createFixture(lane: Lane): {
   readonly waits: EndNotices
   readonly sent: string[]

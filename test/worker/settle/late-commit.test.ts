@@ -45,7 +45,7 @@ const CASES: readonly (readonly [string, (mill: Mill) => Promise<unknown>])[] = 
 ]
 
 test.each(CASES)(
-  'where %s, and the connection is lost during the commit, the worker reports no lost lease',
+  'when %s, and the connection is lost during the commit, the worker reports no lost lease',
   async (_what, end) => {
     await using proxy = await proxyTo(await databaseOfFile())
     await using bench = await setup({ database: proxy.url })
@@ -56,7 +56,7 @@ test.each(CASES)(
     const ended = end(mill)
     await untilBlocked(sql)
     proxy.reset()
-    // The next try has looked, and waits for the lease that the first one removes.
+    // The next attempt has checked, and waits for the lease that the first one removes.
     await untilBlocked(sql, 2)
     await letCommit()
     await ended

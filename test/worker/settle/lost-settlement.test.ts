@@ -14,8 +14,8 @@ const visit = defineJob('visit', {
   retry: { failures: 2, backoff: { type: 'fixed', base: '10m' } },
 })
 
-// Says nothing when it ends.
-const noResult = defineJob('look', { input: typed<string>() })
+// Has no result.
+const noResult = defineJob('no-result', { input: typed<string>() })
 
 test.each([
   ['complete_alike_runs', noResult, ['a', 'b', 'c'], { jobs: 3, ready: 0, leases: 0, finished: 3 }],
@@ -110,7 +110,7 @@ test('a deadlock, a serialization failure or a full disk counts no failure of th
   expect(await mill.jobs.get(id)).toMatchObject({ state: 'completed', run: 1, failures: 0 })
 })
 
-test('a settlement that is refused until the lease has ended counts no failure, and the job comes back', async () => {
+test('a settlement that is rejected until the lease has ended counts no failure, and the job comes back', async () => {
   await using bench = await setup()
   const { mill, sql, schema } = bench
   using log = notices(schema)

@@ -93,7 +93,7 @@ test('a job whose input cannot be read is dead, whatever failures are left', () 
   })
 })
 
-test('a release keeps the place, the failures and the note of the run', () => {
+test('a release keeps the position, the failures and the note of the run', () => {
   const released = { outcome: 'released', reason: 'release' }
   expect(afterRelease({ policy: DEFAULT_POLICY })).toMatchObject(released)
   expect(afterRelease(run())).toMatchObject({ ...released, note: 'n', attachment: '{"a":1}' })
@@ -109,7 +109,7 @@ test.each([
   expect(JSON.parse(update.error ?? '')).toMatchObject({ code: 'LEASE_LOST' })
 })
 
-test('a record is kept for a minute at least, and one that is kept for ever has no end', () => {
+test('a record is kept for a minute at least, and one that is kept forever has no expiry', () => {
   const keep = { completed: 0, cancelled: 0, dead: null }
   expect(afterReturn(run({ policy: { ...policy, keep } }), undefined).keep_ms).toBe(60_000)
   expect(afterThrow(run({ policy: { ...policy, keep } }), new GiveUp('x'))).not.toHaveProperty(
@@ -135,7 +135,7 @@ test('a rejection with the shutdown reason, in its causes, or an AbortError afte
   expect(other.map((why) => isShutdown(abort, aborted(why)))).toEqual([false, false])
 })
 
-test('an error whose causes form a circle is no shutdown, and the search ends', () => {
+test('an error whose causes are circular is not a shutdown, and the search ends', () => {
   const circle = new Error('x')
   circle.cause = circle
   expect(isShutdown(circle, aborted(new ShutdownError()))).toBe(false)
@@ -164,7 +164,7 @@ test('whatever a handler throws, its outcome can be stored', () => {
   expect(isShutdown(hostile, aborted(new ShutdownError()))).toBe(false)
 })
 
-test('delays are whole milliseconds, failures never decrease, and the last failure always ends the job', () => {
+test('delays are integer milliseconds, failures never decrease, and the last failure always ends the job', () => {
   fc.assert(
     fc.property(
       fc.integer({ min: 0, max: 50 }),

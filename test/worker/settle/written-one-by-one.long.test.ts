@@ -9,7 +9,7 @@ import { until } from '../../support/until.ts'
 const visit = defineJob('visit', { input: typed<number>(), result: typed<number>() })
 const noop = defineJob('noop', { input: typed<number>() })
 
-test('a worker whose runs are written one by one, for the keys of what follows them, claims no more than it can write', async () => {
+test('a worker whose runs are written one by one, because their follow-ups have keys, claims no more than it can write', async () => {
   await using bench = await manualSetup()
   const { mill, sql, schema, session } = bench
   using statements = watchStatements(schema)

@@ -10,7 +10,7 @@ import { sessionOn } from '../../support/migrated.ts'
 
 const bound = bind(boundTransaction, { idle_ms: '60000' }, createNamespace())
 
-/** What the other needs to know of the transaction that is open. */
+/** What another session needs to identify the open transaction. */
 function known(row: Readonly<Record<string, unknown>> | undefined) {
   return { pid: Number(row?.['pid']), began: String(row?.['began']) }
 }

@@ -16,7 +16,7 @@ const shortLease = defineJob('dear', {
   retry: { failures: 3, backoff: { type: 'fixed', base: '10ms' } },
 })
 
-/** What is sent meanwhile never arrives; gives the statement under way on it. */
+/** What is sent meanwhile never arrives; returns the statement that is in flight. */
 async function sendOnDeadConnection<T>(
   proxy: Proxy,
   send: () => Promise<T>,
@@ -128,7 +128,7 @@ test('a worker stops although a transaction is on a dead connection', async () =
   expect(performance.now() - startedAt).toBeLessThan(15_000)
 })
 
-test('a consumer with a batch on a dead connection goes on', async () => {
+test('a consumer with a batch on a dead connection continues', async () => {
   await using proxy = await proxyTo(await databaseOfFile())
   await using bench = await setup({ database: proxy.url })
   const { mill } = bench

@@ -37,7 +37,7 @@ test.each([
   expect([pool.totalCount, pool.idleCount]).toEqual([clients, clients])
 })
 
-test('a commit that the server answers with a rollback is an error', async () => {
+test('a commit to which the server responds with a rollback is an error', async () => {
   await using pool = await poolOfOne()
   const swallowed = inPoolTransaction(pool, (client) =>
     Object(client).query('select 1 / 0').catch(String),

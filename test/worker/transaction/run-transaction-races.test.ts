@@ -53,7 +53,7 @@ test('when a lease expires while the effects are written, the job is not recover
   // As if nothing had renewed it for a long time; this does not touch what the lock is for.
   await sql.query(`update leases set lease_ends_at = $1`, [instantText(NOON - 60_000)])
   await other.start()
-  // Its first sweep passes over the lease.
+  // Its first sweep skips the lease.
   const another = await mill.enqueue(next, 'y')
   await until(async () => (await mill.jobs.get(another.id))?.state === 'completed')
   clock.advance(500)

@@ -202,10 +202,10 @@ test('a transaction that the handler does not await settles the run, or fails it
 
 test.each([
   ['nothing', []],
-  ['no function', [5]],
+  ['a non-function', [5]],
   ['a database without a function', [{ transaction: () => undefined }]],
-  ['what opens no transaction', [{}, async () => undefined]],
-])('run.transaction refuses %s', async (_what, args) => {
+  ['an object that opens no transaction', [{}, async () => undefined]],
+])('run.transaction rejects %s', async (_what, args) => {
   await using bench = await manualSetup()
   let thrown: unknown
   await bookOnce(bench, async (run) => {

@@ -13,7 +13,7 @@ test.each([
     'this is a transaction already',
   ],
   [{ query: method, queryRunner: { isTransactionActive: true } }, 'this is a transaction already'],
-])('run.transaction refuses %j: %s', async (shape, rule) => {
+])('run.transaction rejects %j: %s', async (shape, rule) => {
   const db = { ...shape, transaction: opened, options: { password: 'secret' } }
   const opening = openOn(db, async () => undefined)
   await expect(opening).rejects.toMatchObject({ code: 'INVALID_OPTION', option: 'db' })
