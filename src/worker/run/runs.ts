@@ -8,7 +8,7 @@ import type { Prefetch } from '../claim/prefetch.ts'
 import type { ClaimedRow } from '../claim/claim-statements.ts'
 import type { Settler } from '../settle/settler.ts'
 import { makeRun } from './execution.ts'
-import type { ActiveRun } from './active-run.ts'
+import type { ActiveRun, ExecuteContext } from './active-run.ts'
 import type { HandlerEnd, RunServices } from './run-parts.ts'
 import type { LeaseRenewal } from '../lease/lease-renewal.ts'
 import { createCappedRuns } from './capped-runs.ts'
@@ -80,7 +80,7 @@ export function createRuns(options: RunsOptions): Runs {
   const { clock, events } = executor
   const { kinds, concurrency, failures } = setup
   const onWriteError = settler.onWriteError
-  const context = {
+  const context: ExecuteContext = {
     worker,
     clock,
     services,
