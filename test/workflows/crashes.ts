@@ -12,13 +12,13 @@ import { createHandler } from '../torture/workflows/handler.ts'
 import { randomPlan } from '../torture/workflows/plan.ts'
 import { send } from '../torture/workflows/sender.ts'
 
-export interface Crashes {
+export interface CrashOptions {
   readonly seed: number
   /** Each worker gets two new workflows, and those that the workers before it have left. */
   readonly workers: number
 }
 
-export interface Compared {
+export interface Comparison {
   readonly crashes: number
   readonly violations: readonly string[]
 }
@@ -31,10 +31,10 @@ where job_id in (select job_id from millrace.leases for no key update skip locke
 
 /**
  * Runs random workflows with one worker after another, and compares them with the model. Each worker but the
- * last loses all connections for good, before or after a random write. The database cannot tell that from
+ * last loses all connections permanently, before or after a random write. The database cannot tell that from
  * a killed process, and no process has to start.
  */
-export async function compareWithModel({ seed, workers }: Crashes): Promise<Compared> {
+export async function compareWithModel({ seed, workers }: CrashOptions): Promise<Comparison> {
   await using database = await freshDatabase()
   await using pool = createPool(database.url)
   await using mill = await open(database.url, { migrate: 'auto', logger: false })
@@ -63,7 +63,7 @@ export async function compareWithModel({ seed, workers }: Crashes): Promise<Comp
   return { crashes, violations: violationsOf(await readEvidence(pool, started)) }
 }
 
-/** False: the worker ran out of work before its writes had begun or ended so many times. */
+/** False: the worker ran out of work before its writes had started or ended this many times. */
 async function workUntilCrash(
   url: string,
   { pool }: Application,

@@ -23,15 +23,15 @@ export class RunState {
   restart: Promise<string> | undefined
   /** The last checkpoint. It may still be running; it ends after all earlier ones. */
   lastSave: Promise<void> | undefined
-  /** Made by the first workflow method. */
+  /** Created by the first workflow method. */
   workflow: Workflow | undefined
   /** The functions of `run.defer` that have not been called. */
   deferred: (() => unknown)[] | undefined
   /** The scope that the handler runs in, if it needs one. */
   scope: RunScope | undefined
-  /** Tells middleware that the handler will not end. */
-  onAbandoned: ((why: Abandonment) => void) | undefined
-  // Most runs enqueue no jobs, so the list is made for the first.
+  /** Notifies middleware that the handler will not end. */
+  onAbandoned: ((reason: Abandonment) => void) | undefined
+  // Most runs enqueue no jobs, so the array is allocated lazily.
   #followUps: Promise<NewJob>[] | undefined
   /** The stored carry, as JSON. Null: the kind has no carry. */
   #saved: string | null
@@ -41,7 +41,7 @@ export class RunState {
     this.#saved = saved
   }
 
-  /** Jobs to enqueue when the run is settled. Some may still be validated. */
+  /** Jobs to enqueue when the run is settled. Some may still be undergoing validation. */
   get followUps(): readonly Promise<NewJob>[] {
     return this.#followUps ?? NONE
   }
@@ -70,14 +70,13 @@ export class RunState {
   }
 
   /** To be called when this carry has been stored. */
-  savedCarry(text: string): void {
+  markSaved(text: string): void {
     this.#saved = text
   }
 }
 
 /**
- * Throws if the stored carry cannot be read, or if the function of the kind that makes the
- * first carry does.
+ * Throws if the stored carry cannot be read, or if the kind's function for the initial carry throws.
  */
 export function createRunState(
   definition: Definition,
@@ -92,7 +91,7 @@ export function createRunState(
  * All jobs to enqueue, once they are validated, even those that are added meanwhile. Rejects if one
  * is invalid, also if the handler did not await that `run.enqueue`.
  */
-export async function checkedFollowUps(state: RunState): Promise<readonly NewJob[]> {
+export async function awaitFollowUps(state: RunState): Promise<readonly NewJob[]> {
   if (state.followUps.length === 0) return []
   for (;;) {
     const jobs = await Promise.all(state.followUps)
@@ -104,7 +103,7 @@ export async function checkedFollowUps(state: RunState): Promise<readonly NewJob
  * Waits for checkpoints that the handler did not await, since they must be written before the
  * settlement. It does not matter here whether they fail.
  */
-export async function allSaved({ lastSave }: RunState): Promise<void> {
+export async function awaitCheckpoints({ lastSave }: RunState): Promise<void> {
   await lastSave?.catch(() => undefined)
 }
 
@@ -115,7 +114,7 @@ function carryText(carry: unknown): string {
   try {
     return encodeJson(carry)
   } catch (cause) {
-    const why = cause instanceof Error ? cause.message : String(cause)
-    throw asFinal(new UnstorableCarryError(`the carry cannot be stored: ${why}`, { cause }))
+    const reason = cause instanceof Error ? cause.message : String(cause)
+    throw asFinal(new UnstorableCarryError(`the carry cannot be stored: ${reason}`, { cause }))
   }
 }

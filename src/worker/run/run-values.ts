@@ -28,7 +28,10 @@ export function isThenable(value: unknown): value is PromiseLike<unknown> {
   )
 }
 
-/** For a handler that must not go on. Each is a new one, so that the garbage collector can free the handler. */
+/**
+ * For a handler that must not continue. Each call returns a new promise, so that the garbage collector
+ * can free the handler.
+ */
 export function neverSettled(): Promise<never> {
   return new Promise(() => undefined)
 }
@@ -37,7 +40,7 @@ export function neverSettled(): Promise<never> {
  * Keeps the process alive if the handler does not await this promise and it rejects. The end of the
  * run deals with it.
  */
-export function withoutCrash<T>(promise: Promise<T>): Promise<T> {
+export function markAsHandled<T>(promise: Promise<T>): Promise<T> {
   promise.catch(() => undefined)
   return promise
 }

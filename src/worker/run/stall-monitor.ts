@@ -4,7 +4,7 @@ import type { RunSet } from './run-set.ts'
 
 /**
  * Notices a stall: a blocked event loop, or a suspended process. No lease is renewed meanwhile, so other
- * workers take this one for dead. While handlers run, a timer measures how late it fires.
+ * workers consider this one dead. While handlers run, a timer measures how late it fires.
  */
 export interface StallMonitor {
   /** To be called before the handler, which may block at once. */
@@ -22,19 +22,19 @@ export interface StallMonitorOptions {
   readonly onStall: (durationMs: number, runs: readonly ActiveRun[]) => void
 }
 
-// In milliseconds. A stall is measured too short by up to this much.
-const INTERVAL = 100
+// The length of a stall is underestimated by up to this much.
+const CHECK_INTERVAL_MS = 100
 
 export function createStallMonitor({ clock, active, onStall }: StallMonitorOptions): StallMonitor {
   let cancelTimer: (() => void) | undefined
-  // When the timer is due. `now` is the time that runs have, `elapsed` is immune to clock changes.
+  // When the timer is due. `now` is on the clock that runs use, `elapsed` is immune to clock changes.
   let due = { now: 0, elapsed: 0 }
   // A handler that blocks often returns before the timer can fire.
   let endedLate: ActiveRun[] = []
 
   function schedule(): void {
-    due = { now: clock.now() + INTERVAL, elapsed: clock.elapsed() + INTERVAL }
-    cancelTimer = clock.after(INTERVAL, check)
+    due = { now: clock.now() + CHECK_INTERVAL_MS, elapsed: clock.elapsed() + CHECK_INTERVAL_MS }
+    cancelTimer = clock.after(CHECK_INTERVAL_MS, check)
   }
 
   function stop(): void {
@@ -44,11 +44,11 @@ export function createStallMonitor({ clock, active, onStall }: StallMonitorOptio
     const lateMs = Math.round(clock.elapsed() - due.elapsed)
     const ended = endedLate
     endedLate = []
-    if (lateMs < INTERVAL) return
+    if (lateMs < CHECK_INTERVAL_MS) return
     // Runs that started after the stall have nothing to do with it.
-    const latestStart = clock.now() - INTERVAL / 2
-    const runs = [...ended, ...active.all()].filter(({ beganAt }) => beganAt < latestStart)
-    if (runs.some(({ leaseMs }) => lateMs + INTERVAL >= leaseMs / 3)) onStall(lateMs, runs)
+    const latestStart = clock.now() - CHECK_INTERVAL_MS / 2
+    const runs = [...ended, ...active.all()].filter(({ startedAt }) => startedAt < latestStart)
+    if (runs.some(({ leaseMs }) => lateMs + CHECK_INTERVAL_MS >= leaseMs / 3)) onStall(lateMs, runs)
   }
 
   function check(): void {

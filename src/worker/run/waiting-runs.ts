@@ -3,17 +3,17 @@ import type { TrackedRun } from '../lease/tracked-runs.ts'
 
 /**
  * Runs that were claimed before there was a slot for them, in the order of their claims. Their
- * leases are renewed like those of running jobs. A run leaves without having begun if its lease is
+ * leases are renewed like those of running jobs. A run leaves without having started if its lease is
  * lost, if its job is cancelled, or if it has waited far longer than expected. In the last case
  * another worker can have the job.
  */
 export interface WaitingRuns<Run extends WaitingRun> {
-  hold(run: Run): void
-  /** The next run that may begin. Undefined: there is none. */
+  add(run: Run): void
+  /** The next run that may start. Undefined: there is none. */
   next(now: number): Run | undefined
   /** Puts back the runs for which this is true. */
   sendBack(matches: (run: Run) => boolean): void
-  /** Removes a run that has not begun. */
+  /** Removes a run that has not started. */
   drop(run: Run, isLost: boolean): void
   readonly size: number
 }
@@ -26,16 +26,16 @@ export interface WaitingRun extends TrackedRun {
 export interface WaitingRunsOptions<Run extends WaitingRun> {
   readonly clock: Clock
   /**
-   * A run was removed before it began. Its slot is free. If the lease is not lost, the caller has
+   * A run was removed before it started. Its slot is free. If the lease is not lost, the caller has
    * to put the job back.
    */
   readonly onLeft: (run: Run, isLost: boolean) => void
 }
 
-// In milliseconds. Much more than the prefetch expects: the runs before it took longer than usual.
-const LONGEST_WAIT = 500
-// A run may begin only while this share of its lease is left.
-const SHARE_OF_LEASE = 0.25
+// Much more than the prefetch expects: the runs before it took longer than usual.
+const MAX_WAIT_MS = 500
+// A run may start only while this fraction of its lease is left.
+const MIN_LEASE_FRACTION = 0.25
 
 export function createWaitingRuns<Run extends WaitingRun>(
   options: WaitingRunsOptions<Run>,
@@ -43,7 +43,7 @@ export function createWaitingRuns<Run extends WaitingRun>(
   const { clock, onLeft } = options
   let waiting: Run[] = []
   // The first run is taken by moving `front`. If there is a long backlog the list is never empty,
-  // so it is cut whenever half of it has been taken.
+  // so it is compacted whenever half of it has been taken.
   let front = 0
   let size = 0
   // How long the list was at the last sweep: the runs before that index have waited since then.
@@ -73,13 +73,13 @@ export function createWaitingRuns<Run extends WaitingRun>(
     while (front < waiting.length) {
       const run = waiting[front]
       front += 1
-      if (front * 2 >= waiting.length) cut()
+      if (front * 2 >= waiting.length) compact()
       if (run?.isWaiting === true) return run
     }
     return undefined
   }
 
-  function cut(): void {
+  function compact(): void {
     waiting = waiting.slice(front)
     swept = Math.max(0, swept - front)
     front = 0
@@ -98,7 +98,7 @@ export function createWaitingRuns<Run extends WaitingRun>(
   function sweepLater(): void {
     if (size === 0 || cancelSweep !== undefined) return
     swept = waiting.length
-    cancelSweep = clock.after(LONGEST_WAIT, sweep)
+    cancelSweep = clock.after(MAX_WAIT_MS, sweep)
   }
 
   function endSweep(): void {
@@ -107,7 +107,7 @@ export function createWaitingRuns<Run extends WaitingRun>(
   }
 
   return {
-    hold(run) {
+    add(run) {
       run.isWaiting = true
       waiting.push(run)
       size += 1
@@ -138,7 +138,7 @@ export function createWaitingRuns<Run extends WaitingRun>(
   }
 }
 
-/** Whether a run that begins now can expect to end within its lease, or to renew it. */
+/** Whether a run that starts now can expect to end within its lease, or to renew it. */
 export function hasTimeLeft(leftMs: number, leaseMs: number): boolean {
-  return leftMs > leaseMs * SHARE_OF_LEASE
+  return leftMs > leaseMs * MIN_LEASE_FRACTION
 }

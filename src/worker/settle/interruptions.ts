@@ -3,7 +3,14 @@ import { diesIfInterrupted } from '../../jobs/define/policy.ts'
 import { ALONE } from '../maintenance/expired-leases.ts'
 import type { Lapse } from '../maintenance/expired-leases.ts'
 import { controlErrorOf } from './control-errors.ts'
-import { afterRelease, backoff, encodedError, ifCancelled, kept, oneMore } from './outcome.ts'
+import {
+  afterRelease,
+  backoff,
+  encodedError,
+  ifCancelled,
+  kept,
+  nextFailureCount,
+} from './outcome.ts'
 import type { RunOfJob } from './outcome.ts'
 import type { JobUpdate } from './settle-statements.ts'
 
@@ -63,7 +70,7 @@ export function afterShutdown(job: RunOfJob, thrown?: unknown): JobUpdate {
 
 /**
  * The lease expired without a settlement: the worker was lost. That has to count, or a job that kills
- * its process would do so for ever. It counts as a crash if the job has a limit for those, and otherwise
+ * its process would do so forever. It counts as a crash if the job has a limit for those, and otherwise
  * as a failure, unless another job was the likely cause (`isFailure`).
  */
 export function afterLapse(
@@ -76,7 +83,7 @@ export function afterLapse(
   const lost = `run ${job.run} of job ${job.id} did not end: its worker was lost${beside === 0 ? '' : `, with it and ${others}`}, or could not renew the lease.`
   const errorWith = (text: string): string =>
     encodedError(new LeaseLostError(job.id, job.run, { text }))
-  const failures = oneMore(job)
+  const failures = nextFailureCount(job)
   const recovered: JobUpdate = {
     outcome: 'stale-recovered',
     reason: 'recover',

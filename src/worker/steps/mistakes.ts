@@ -1,8 +1,8 @@
 import { shown } from '../../errors.ts'
 import type { Recorder, Step } from './recorder.ts'
 
-/** Finds mistakes of a handler that do not make its run fail. */
-export class Mistakes {
+/** Detects misuse of workflow methods that does not fail the run, such as a missing `await`. */
+export class MisuseDetector {
   readonly #recorder: Recorder
   readonly #unawaited = new Set<string>()
   #lastStep: { readonly step: Step; readonly delivered: number } | undefined
@@ -23,15 +23,15 @@ export class Mistakes {
   /** To be called when the handler has returned. */
   warn(): void {
     const { host, log } = this.#recorder
-    const mistake = log.duplicate ?? this.#missingAwait()
-    if (mistake !== undefined) host.services.onMistake(host.handled.kind.name, mistake)
+    const misuse = log.duplicate ?? this.#missingAwait()
+    if (misuse !== undefined) host.services.onMistake(host.handled.kind.name, misuse)
   }
 
   #missingAwait(): string | undefined {
     const [forgotten] = this.#unawaited
     if (forgotten !== undefined)
       return `it returned without awaiting ${shown(forgotten)}. Add the await.`
-    // No outcome has arrived since this step began, so it has not lost a race to one.
+    // No outcome has arrived since this step started, so it has not lost a race to one.
     if (this.#lastStep?.delivered !== this.#recorder.queue.delivered) return undefined
     const { name, promise } = this.#lastStep.step
     if (!promise.isAwaited) return undefined

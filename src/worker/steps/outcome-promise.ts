@@ -6,8 +6,9 @@ interface Subscription {
   readonly derived: Promise<unknown>
 }
 
-// `Promise.race` gives the same callbacks to all of its promises, `any` the same first one, and `all` the same second one.
-const called = new WeakSet<object>()
+// `Promise.race` passes the same callbacks to all of its promises, `any` the same first one, and `all`
+// the same second one.
+const calledCallbacks = new WeakSet<object>()
 
 /**
  * What the workflow methods return. It knows whether the handler can still be waiting for it.
@@ -18,12 +19,24 @@ const called = new WeakSet<object>()
  * The language defines what a promise sees of its uses (PromiseResolve in ECMA-262): `await` and
  * `Promise.race` both read its `constructor`. If that is `Promise`, the race then calls `then` with its own
  * callbacks, and `await` calls nothing.
+ *
+ * Three examples, with `p = run.waitFor('go')`:
+ *
+ * - `await p` reads `constructor`, so `#uses` is 1, and there is no subscription. `p` is awaited, and
+ *   the run may be suspended for it.
+ * - `q = p.then(fn)` adds a subscription without `callbacks`. `#uses` stays 0, because `#derive` hides
+ *   the read of `constructor`. `p` is awaited as long as `q` is: while `q` is unused, since `fn` may
+ *   continue the handler, and then according to the uses of `q`.
+ * - `Promise.race([p, other])` sets `#uses` to 1, and subscribes to both with the same two anonymous
+ *   callbacks. If `other`, also an `OutcomePromise`, wins, one of them enters `calledCallbacks`. The only
+ *   use of `p` is now a decided race, so `p` has lost. A later `await p` is a second use, and makes it
+ *   awaited again.
  */
 export class OutcomePromise<T> extends Promise<T> {
   /** Called when the handler uses this promise, or one that is derived from it. If it throws, so does the use. */
   onAwaited: (() => void) | undefined
   readonly #subscriptions: Subscription[] = []
-  // How often it was given to `await`, or to a race.
+  // How often it was passed to `await`, or to a race.
   #uses = 0
   #isDerived = false
   #isDeriving = false
@@ -42,8 +55,10 @@ export class OutcomePromise<T> extends Promise<T> {
   /** False if it was not used yet, or only in races that are decided. */
   get isAwaited(): boolean {
     const all = this.#subscriptions
-    const undecided = all.filter(({ callbacks }) => !callbacks.some((each) => called.has(each)))
-    // The callback before a derived promise may go on with the handler.
+    const undecided = all.filter(
+      ({ callbacks }) => !callbacks.some((each) => calledCallbacks.has(each)),
+    )
+    // The callback before a derived promise may continue the handler.
     if (all.length === 0 && this.#isDerived) return true
     if (this.#uses > all.length - undecided.length) return true
     return undecided.some(
@@ -69,7 +84,7 @@ export class OutcomePromise<T> extends Promise<T> {
     this.onAwaited?.()
     const hasBoth = typeof onValue === 'function' && typeof onError === 'function'
     const derived = this.#derive(() =>
-      hasBoth ? super.then(noticing(onValue), noticing(onError)) : super.then(onValue, onError),
+      hasBoth ? super.then(trackCall(onValue), trackCall(onError)) : super.then(onValue, onError),
     )
     // A function with a name is the application's own, and says nothing about a race.
     const callbacks = hasBoth ? [onValue, onError].filter(({ name }) => name === '') : []
@@ -90,20 +105,20 @@ export class OutcomePromise<T> extends Promise<T> {
     return this.#derive(() => super.finally(onEnd))
   }
 
-  /** `then` and `finally` read `constructor` too, to make their promise. */
-  #derive<R>(make: () => R): R {
+  /** `then` and `finally` read `constructor` too, to create their promise. */
+  #derive<R>(create: () => R): R {
     this.#isDeriving = true
     try {
-      return make()
+      return create()
     } finally {
       this.#isDeriving = false
     }
   }
 }
 
-function noticing<In, Out>(callback: (value: In) => Out): (value: In) => Out {
+function trackCall<In, Out>(callback: (value: In) => Out): (value: In) => Out {
   return (value) => {
-    called.add(callback)
+    calledCallbacks.add(callback)
     return callback(value)
   }
 }

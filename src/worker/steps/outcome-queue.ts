@@ -1,7 +1,7 @@
 import { setImmediate } from 'node:timers'
 import { afterRealTime } from '../../core/time/clock.ts'
 
-/** The place of an outcome in the queue. Until it is filled, later outcomes wait. */
+/** The position of an outcome in the queue. Until it is filled, later outcomes wait. */
 export type Slot = (deliver: () => void) => void
 
 interface Entry {
@@ -9,24 +9,23 @@ interface Entry {
   deliver: (() => void) | undefined
 }
 
-// In milliseconds.
-const FOR_EARLIER = 250
+const SKIP_DELAY_MS = 250
 
 /**
- * Gives the handler its outcomes one at a time, in the order of the log, with a turn of the event loop
+ * Delivers outcomes to the handler one at a time, in the order of the log, with a turn of the event loop
  * between them. Every run gets them in this way, so a `Promise.race` has the same winner each time.
  *
- * Outcomes that the handler does not ask for are skipped, since their steps may have been removed. But the
- * handler may also be on its way to one. So before the first is skipped, it gets a moment to ask.
+ * Outcomes that the handler does not request are skipped, since their steps may have been removed. But the
+ * handler may also be on its way to one. So before the first is skipped, it gets a moment to request it.
  */
 export class OutcomeQueue {
-  /** How many outcomes the handler has got. */
+  /** How many outcomes the handler has received. */
   delivered = 0
   readonly #entries: Entry[] = []
   readonly #onCaughtUp: () => void
-  // Recorded outcomes that the handler has not asked for, the earliest last.
-  #unasked: number[] = []
-  readonly #asked = new Set<number>()
+  // Recorded outcomes that the handler has not requested, the earliest last.
+  #unrequested: number[] = []
+  readonly #requested = new Set<number>()
   #cancelHold: (() => void) | undefined
   #hasTurn = false
   #isClosed = false
@@ -40,13 +39,13 @@ export class OutcomeQueue {
     return this.#entries.length === 0 && !this.#hasTurn
   }
 
-  /** Takes the places of the outcomes that earlier runs have recorded. */
+  /** Takes the positions of the outcomes that earlier runs have recorded. */
   expect(orders: readonly number[]): void {
-    this.#unasked = orders.toSorted((a, b) => b - a)
+    this.#unrequested = orders.toSorted((a, b) => b - a)
   }
 
   reserve(order: number): Slot {
-    this.#asked.add(order)
+    this.#requested.add(order)
     const entry: Entry = { order, deliver: undefined }
     this.#entries.splice(this.#indexFor(order), 0, entry)
     return (deliver) => {
@@ -75,9 +74,9 @@ export class OutcomeQueue {
       this.#onCaughtUp()
       return
     }
-    if (this.#earliestUnasked() < next.order) {
-      this.#cancelHold ??= afterRealTime(FOR_EARLIER, () => {
-        this.#unasked = []
+    if (this.#earliestUnrequested() < next.order) {
+      this.#cancelHold ??= afterRealTime(SKIP_DELAY_MS, () => {
+        this.#unrequested = []
         this.nextTurn()
       })
       return
@@ -90,9 +89,9 @@ export class OutcomeQueue {
     this.nextTurn()
   }
 
-  #earliestUnasked(): number {
-    while (this.#asked.has(this.#unasked.at(-1) ?? -1)) this.#unasked.pop()
-    return this.#unasked.at(-1) ?? Number.POSITIVE_INFINITY
+  #earliestUnrequested(): number {
+    while (this.#requested.has(this.#unrequested.at(-1) ?? -1)) this.#unrequested.pop()
+    return this.#unrequested.at(-1) ?? Number.POSITIVE_INFINITY
   }
 
   #indexFor(order: number): number {

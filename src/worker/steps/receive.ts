@@ -12,7 +12,7 @@ import type { Outcome } from './recorder.ts'
 import { saveStart } from './sleeps-and-signals.ts'
 import { StepFailedError, withAdvice } from './step-errors.ts'
 import { decodeValue } from './step-values.ts'
-import type { Request, Workflow } from './workflow.ts'
+import type { StepCall, Workflow } from './workflow.ts'
 
 interface Received {
   readonly signal: string
@@ -24,10 +24,10 @@ const DISCARD_SIGNAL =
   'A retry of the job reads the same signal again. To skip it, retry with discardSignals, or catch StepFailedError.'
 
 /** `run.receive(name, signals, options)`. */
-export function receiveRequest(
+export function prepareReceive(
   workflow: Workflow,
   [stepName, names, options = {}]: readonly unknown[],
-): Request {
+): StepCall {
   const { host } = workflow
   const definition = definitionOf(host.handled.kind)
   if (!Array.isArray(names) || names.length === 0 || names.length > MAX_SIGNALS) {
@@ -49,8 +49,8 @@ export function receiveRequest(
   }
 
   /**
-   * Data that this release refuses fails the run, since the next release may accept it. At the last failure of the job
-   * the handler gets the error, and can go on with the next signal.
+   * Data that this release rejects fails the run, since the next release may accept it. At the last
+   * failure of the job the handler gets the error, and can continue with the next signal.
    */
   async function accept(arrived: Outcome): Promise<Outcome> {
     try {
@@ -67,17 +67,17 @@ export function receiveRequest(
     type: 'signal',
     accepts,
     resultOf: parse,
-    // A retry by hand repeats a timeout, unless the handler went on from it.
+    // A manual retry repeats a timeout, unless the handler continued past it.
     isFailure: ({ value }) => value === null,
     errorOf({ value }) {
       const cause = decodeValue<RecordedError>(value)
       return withAdvice(new StepFailedError(name, cause), DISCARD_SIGNAL)
     },
-    async work(step, begun, isNew) {
+    async work(step, startRow, isNew) {
       // A later release of the handler may accept other signals.
-      const hasChanged = begun.accepts !== accepts
-      const end = isNew && timeoutMs !== null ? begun.started_at + timeoutMs : begun.until
-      const row = hasChanged ? await saveStart(workflow, { ...begun, accepts }, end) : begun
+      const hasChanged = startRow.accepts !== accepts
+      const end = isNew && timeoutMs !== null ? startRow.started_at + timeoutMs : startRow.until
+      const row = hasChanged ? await saveStart(workflow, { ...startRow, accepts }, end) : startRow
       workflow.waits.open({ step, row, signals, accept }, hasChanged)
     },
   }

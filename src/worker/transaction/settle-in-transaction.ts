@@ -5,7 +5,7 @@ import { DatabaseError, InvalidOptionError, LeaseLostError } from '../../errors.
 import type { NewJob } from '../../jobs/enqueue/new-job.ts'
 import type { Producer } from '../../jobs/enqueue/producer.ts'
 import { asFinal } from '../final-errors.ts'
-import { leavesNothing } from '../settle/outcome.ts'
+import { hasNoData } from '../settle/outcome.ts'
 import { settledRuns } from '../settle/settle-statements.ts'
 import type { JobUpdate } from '../settle/settle-statements.ts'
 import { isRecordRefused } from '../settle/batch-settler.ts'
@@ -23,7 +23,7 @@ export interface StepTransaction extends Pick<
 > {
   /** Records the step, with the value that `fn` returned. */
   readonly record: (runner: Runner, value: unknown) => Promise<void>
-  /** Whether that was committed. To be asked when the response to the commit was lost. */
+  /** Whether that was committed. To be called when the response to the commit was lost. */
   readonly isRecorded: () => Promise<boolean>
 }
 
@@ -38,7 +38,7 @@ export interface SelfSettling {
   /** Called before the settlement is written. */
   readonly onSettling: () => void
   /**
-   * The completion, made from the value that `fn` returned. Waits until all jobs to enqueue
+   * The completion, built from the value that `fn` returned. Waits until all jobs to enqueue
    * are validated.
    */
   readonly settlement: (
@@ -51,7 +51,7 @@ export interface TransactionServices {
   readonly executor: Executor
   readonly pool: TransactionPool
   readonly holds: ConnectionHolds
-  /** Makes a producer that writes in this transaction. */
+  /** Creates a producer that writes in this transaction. */
   readonly producerOn: (transaction: Queryable) => Producer
   /** Inserts jobs in a transaction. */
   readonly writeJobs: (runner: Runner, jobs: readonly NewJob[]) => Promise<unknown>
@@ -104,7 +104,7 @@ export async function settleInTransaction<T>(
     for (const release of releases.splice(0)) release()
   }
   // Some libraries do not reject when their function does.
-  if (attempt.settled === undefined) throw notSettled()
+  if (attempt.settled === undefined) throw notSettledError()
   return attempt.settled.value
 }
 
@@ -146,8 +146,8 @@ async function lockAndSettle<T>(
       if (error instanceof DatabaseError && error.statement !== completeRun.name) throw error
       if (error instanceof DatabaseError && error.sqlstate === NO_LEASE)
         throw new LeaseLostError(run.id, run.run)
-      // The record was refused because of its texts. That would happen again in the next run.
-      throw !leavesNothing(update) && isRecordRefused(error) ? asFinal(error) : error
+      // The record was rejected because of its note, attachment or result. That would happen again in the next run.
+      throw !hasNoData(update) && isRecordRefused(error) ? asFinal(error) : error
     })
   if (lastRunner !== undefined) return value
   // After the settlement, because a new job may have the dedup key of this one, which must be
@@ -184,7 +184,7 @@ async function missingLeaseError(
 
 /**
  * Whether the settlement was committed. Locking the lease first waits for a commit that is still
- * running on the server. Otherwise the record might appear just after the look.
+ * running on the server. Otherwise the record might appear just after the check.
  */
 function isRecorded(
   run: RunTransaction,
@@ -203,7 +203,7 @@ function isRecorded(
   )
 }
 
-function notSettled(): InvalidOptionError {
+function notSettledError(): InvalidOptionError {
   return new InvalidOptionError(
     'db',
     'a transaction that ended without its work',

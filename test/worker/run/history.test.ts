@@ -7,7 +7,7 @@ import { until } from '../../support/until.ts'
 
 const visit = defineJob('visit', { carry: 0 })
 
-test('run.history gives earlier entries, oldest first: the newest 100, or up to the limit', async () => {
+test('run.history returns earlier entries, oldest first: the newest 100, or up to the limit', async () => {
   await using bench = await manualSetup()
   const { mill, sql } = bench
   const { id } = await mill.enqueue(visit)
@@ -34,16 +34,16 @@ test('run.history gives earlier entries, oldest first: the newest 100, or up to 
   expect([notes('none'), notes('below none')]).toEqual([[], []])
 })
 
-test('the history is not read until a run asks for it', async () => {
+test('the history is not read until a run requests it', async () => {
   await using bench = await manualSetup()
   const { mill } = bench
   const statements: string[] = []
-  const hear = (message: unknown): void => {
+  const listener = (message: unknown): void => {
     if (typeof message === 'object' && message !== null && 'statement' in message) {
       statements.push(String(message.statement))
     }
   }
-  statementChannel.start.subscribe(hear)
+  statementChannel.start.subscribe(listener)
   try {
     let reads = false
     await using worker = mill.worker().handle(visit, async (_input, run) => {
@@ -58,16 +58,16 @@ test('the history is not read until a run asks for it', async () => {
     await until(async () => (await mill.jobs.get(second.id))?.state === 'completed')
     expect(statements).toContain('job_journal_newest')
   } finally {
-    statementChannel.start.unsubscribe(hear)
+    statementChannel.start.unsubscribe(listener)
   }
 })
 
 test.each([
   ['a fraction', { limit: 1.5 }],
-  ['more than there can be', { limit: 10_001 }],
-  ['text', { limit: '5' }],
+  ['more than the maximum', { limit: 10_001 }],
+  ['a string', { limit: '5' }],
   ['an unknown option', { last: 5 }],
-])('run.history refuses %s', async (_what, options) => {
+])('run.history rejects %s', async (_what, options) => {
   await using bench = await manualSetup()
   const { mill } = bench
   let thrown: unknown

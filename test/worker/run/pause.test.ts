@@ -72,9 +72,9 @@ test('a job paused until a time is due exactly then, however long its run takes 
   await using bench = await manualSetup()
   const until = new Date(NOON + 60_000)
   const { job } = await runOnce(bench, async (run) => {
-    const word = run.pause({ until })
+    const paused = run.pause({ until })
     bench.clock.advance(7)
-    return word
+    return paused
   })
   expect(job).toMatchObject({ state: 'pending', dueAt: until })
 })
@@ -108,16 +108,16 @@ test.each([
   ['neither', {}],
   ['both', { for: '1s', until: new Date(NOON) }],
   ['a duration below zero', { for: -1 }],
-  ['no duration', { for: '0s' }],
-  ['no instant', { until: 'tomorrow' }],
+  ['a zero duration', { for: '0s' }],
+  ['a string instead of a date', { until: 'tomorrow' }],
   ['an unknown option', { delay: '1s' }],
   ['nothing', undefined],
-])('run.pause refuses %s, and then decides nothing', async (_what, given) => {
+])('run.pause rejects %s, and then decides nothing', async (_what, options) => {
   await using bench = await manualSetup()
   let thrown: unknown
   const { job } = await runOnce(bench, (run) => {
     try {
-      Reflect.apply(run.pause, run, [given])
+      Reflect.apply(run.pause, run, [options])
     } catch (error) {
       thrown = error
     }

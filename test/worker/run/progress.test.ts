@@ -16,9 +16,9 @@ test('jobs.get shows the progress of a running job within a second', async () =>
   await using bench = await manualSetup()
   const { mill, clock } = bench
   using runs = gate()
-  const said = new Map<string, Run>()
+  const runsByName = new Map<string, Run>()
   const worker = mill.worker().handle(load, async (name, run) => {
-    said.set(name, run)
+    runsByName.set(name, run)
     await runs.enter(name)
   })
   const a = await mill.enqueue(load, 'a')
@@ -26,8 +26,8 @@ test('jobs.get shows the progress of a running job within a second', async () =>
   await worker.start()
   await until(() => runs.now === 2)
   expect(progressOf(await mill.jobs.get(a.id))).toBeNull()
-  said.get('a')?.progress(3, 10)
-  said.get('b')?.progress(0.5)
+  runsByName.get('a')?.progress(3, 10)
+  runsByName.get('b')?.progress(0.5)
   clock.advance(1_000)
   await until(async () => progressOf(await mill.jobs.get(a.id)) !== null)
   expect(progressOf(await mill.jobs.get(a.id))).toEqual({ done: 3, total: 10 })
@@ -42,11 +42,11 @@ test('progress is written at most once a second, the latest of all runs together
   const { mill, clock } = bench
   using runs = gate()
   let writes = 0
-  const hear = (message: unknown): void => {
+  const listener = (message: unknown): void => {
     if (typeof message !== 'object' || message === null || !('statement' in message)) return
     if (message.statement === 'save_progress') writes += 1
   }
-  statementChannel.start.subscribe(hear)
+  statementChannel.start.subscribe(listener)
   try {
     const all: Run[] = []
     const worker = mill.worker().handle(load, async (name, run) => {
@@ -60,7 +60,7 @@ test('progress is written at most once a second, the latest of all runs together
       for (const run of all) run.progress(done, 300)
       clock.advance(30)
     }
-    // A second after the first word, and a second after the first word since then.
+    // A second after the first report, and a second after the first report since then.
     await until(() => writes === 2)
     clock.advance(1_000)
     await until(async () => {
@@ -72,7 +72,7 @@ test('progress is written at most once a second, the latest of all runs together
     expect(writes).toBe(3)
     runs.open()
   } finally {
-    statementChannel.start.unsubscribe(hear)
+    statementChannel.start.unsubscribe(listener)
   }
 })
 
@@ -93,7 +93,7 @@ test('the progress of a run that lost its lease does not overwrite that of the n
   const first = run
   first?.progress(9)
   clock.advance(1_000)
-  // The other one's word goes with the next statement, so the first is done by then.
+  // The other one's report goes with the next statement, so the first is done by then.
   first?.progress(10)
   clock.advance(1_000)
   await until(async () => {
@@ -106,10 +106,10 @@ test('the progress of a run that lost its lease does not overwrite that of the n
 })
 
 test.each([
-  ['no number', 'half'],
+  ['a string', 'half'],
   ['NaN', Number.NaN],
   ['Infinity', Number.POSITIVE_INFINITY],
-])('run.progress refuses %s', async (_what, done) => {
+])('run.progress rejects %s', async (_what, done) => {
   await using bench = await manualSetup()
   const { mill } = bench
   let thrown: unknown

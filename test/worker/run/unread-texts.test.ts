@@ -7,7 +7,7 @@ import { DatabaseError, defineJob, LeaseLostError, typed } from '../../../src/in
 import type { ActiveRun } from '../../../src/worker/run/active-run.ts'
 import { APART } from '../../../src/worker/claim/claim-statements.ts'
 import { afterRefusal } from '../../../src/worker/settle/outcome.ts'
-import { createTextReader } from '../../../src/worker/run/left-out-texts.ts'
+import { createLargeValueReader } from '../../../src/worker/run/left-out-texts.ts'
 import { claimerOn } from '../../support/claimer.ts'
 import { endOfRun, none } from '../../support/end-of-run.ts'
 import { executorOn } from '../../support/executor.ts'
@@ -17,7 +17,7 @@ import { until } from '../../support/until.ts'
 const read = defineJob('read', { input: typed<string>() })
 const LONG = 'a'.repeat(200_000)
 
-test('a claim does not read long texts: the worker reads them when the run begins', async () => {
+test('a claim does not read large values: the worker reads them when the run starts', async () => {
   await using t = await manualSetup()
   await t.mill.enqueueMany(read, [LONG, 'short'])
   await using executor = await executorOn(t)
@@ -25,12 +25,12 @@ test('a claim does not read long texts: the worker reads them when the run begin
   expect(jobs.map(({ payload }) => payload)).toEqual([APART, '"short"'])
 })
 
-test('a claimed job whose long texts cannot be read goes back without a failure', async () => {
+test('a claimed job whose large values cannot be read goes back without a failure', async () => {
   const end = await endOfRun(read, none, { readTexts: () => Promise.resolve(false) })
   expect(end).toMatchObject({ type: 'update', update: { outcome: 'released' } })
 })
 
-test('a job whose long text the server cannot read comes back after growing delays', async () => {
+test('a job whose large value the server cannot read comes back after growing delays', async () => {
   await using t = await manualSetup()
   await using executor = await executorOn(t)
   const corrupt = new DatabaseError('missing chunk number 0 for toast value 1', {
@@ -44,13 +44,13 @@ test('a job whose long text the server cannot read comes back after growing dela
     run: () => Promise.reject(corrupt),
   })
   const end = await endOfRun(read, none, {
-    readTexts: createTextReader({ ...executor, lane: broken }, () => () => undefined),
+    readTexts: createLargeValueReader({ ...executor, lane: broken }, () => () => undefined),
     refused: async (job, _kind, error) => afterRefusal(job, error, 0),
   })
   expect(end).toMatchObject({ type: 'update', update: { outcome: 'retried', reason: 'retry' } })
 })
 
-test('the timeout of a run begins when its long texts are read', async () => {
+test('the timeout of a run starts when its large values have been read', async () => {
   const clock = createManualClock(NOON)
   let deadline: Date | null = null
   const end = await endOfRun(
@@ -92,7 +92,7 @@ test('a job that this release cannot read counts no failure when the journal is 
 
 test('a schema that responds after the timeout of the run does not bring the job back at once', async () => {
   const clock = createManualClock(NOON)
-  let answer: (() => void) | undefined
+  let finishValidation: (() => void) | undefined
   const slow = defineJob('read', {
     input: {
       '~standard': {
@@ -100,7 +100,7 @@ test('a schema that responds after the timeout of the run does not bring the job
         vendor: 'test',
         validate: () =>
           new Promise<{ value: unknown }>((resolve) => {
-            answer = () => resolve({ value: 1 })
+            finishValidation = () => resolve({ value: 1 })
           }),
       },
     },
@@ -108,12 +108,12 @@ test('a schema that responds after the timeout of the run does not bring the job
   const end = endOfRun(slow, none, {
     clock,
     async refused(job, _kind, error) {
-      answer?.()
+      finishValidation?.()
       await nextTurn()
       return afterRefusal(job, error, 0)
     },
   })
-  await until(() => answer !== undefined)
+  await until(() => finishValidation !== undefined)
   clock.advance(5_000)
   expect(await end).toMatchObject({
     type: 'update',
@@ -122,23 +122,23 @@ test('a schema that responds after the timeout of the run does not bring the job
 })
 
 test('a run that lost its lease during its settlement is aborted when that has no effect', async () => {
-  let told: unknown
+  let abortReason: unknown
   let active: ActiveRun | undefined
   await endOfRun(
     read,
     async (_input, run) => {
       await run.transaction(async () => undefined).catch(() => undefined)
-      told = run.signal.reason
+      abortReason = run.signal.reason
     },
     {
       made: (run) => (active = run),
       async transact(run) {
         if ('onSettling' in run) run.onSettling()
-        // As the keeper of leases does.
+        // As the lease renewal does.
         if (active !== undefined) active.isLeaseLost = true
         throw new Error('the connection was lost')
       },
     },
   )
-  expect(told).toBeInstanceOf(LeaseLostError)
+  expect(abortReason).toBeInstanceOf(LeaseLostError)
 })
