@@ -61,7 +61,7 @@ import type { WorkerContext } from './worker/worker-context.ts'
 /** What a client is made of. */
 export interface ClientParts {
   readonly engine: Engine
-  readonly statements: Executor
+  readonly executor: Executor
   readonly queueSettings: QueueSettings
   readonly settings: OpenSettings
   readonly clockJumps: () => number
@@ -111,51 +111,51 @@ export class Client implements Mill {
     this.#parts = parts
     const hintUntil = this.#hintUntil
     this.#enqueuer = createEnqueuer({
-      executor: parts.statements,
+      executor: parts.executor,
       maxPayload: parts.settings.maxPayload,
       hintUntil,
     })
-    const { queueSettings, clockJumps, settings, statements } = parts
+    const { queueSettings, clockJumps, settings, executor } = parts
     const { documents, maxPayload } = settings
-    const tracing = settings.tracing?.connect(statements.clock.elapsed)
+    const tracing = settings.tracing?.connect(executor.clock.elapsed)
     this.#producers = createProducers({
-      executor: statements,
+      executor,
       enqueuer: this.#enqueuer,
       queueSettings,
       maxPayload,
       hintUntil,
       streams: () => this.#streams,
       tracing,
-      refusal: () => (this.#closing === undefined ? undefined : rejectClosed()),
+      rejectIfClosed: () => (this.#closing === undefined ? undefined : rejectClosed()),
     })
     this.enqueue = this.#producers.own.enqueue
     this.enqueueMany = this.#producers.own.enqueueMany
     this.send = this.#producers.own.send
     this.signal = this.#producers.own.signal
-    this.#notifier = createSharedNotifier(statements, settings.wake)
+    this.#notifier = createSharedNotifier(executor, settings.wake)
     const notifier = this.#notifier.get
-    const shared = { executor: statements, wake: settings.wake, notifier }
+    const shared = { executor, wake: settings.wake, notifier }
     this.#channels = createChannels(shared)
     this.notify = this.#channels.notify
     this.listen = this.#channels.listen
     this.#locking = createLocking({ ...shared, clockJumps })
-    const { verbs } = this.#locking
-    this.locks = verbs.locks
-    this.tryLock = verbs.tryLock
-    this.lock = verbs.lock
-    this.withLock = verbs.withLock
-    const { clock, events, lane, origin } = statements
+    const { methods } = this.#locking
+    this.locks = methods.locks
+    this.tryLock = methods.tryLock
+    this.lock = methods.lock
+    this.withLock = methods.withLock
+    const { clock, events, lane, origin } = executor
     const context: ClientContext = { clock, origin }
     Object.defineProperty(this, CLIENT_CONTEXT, { value: context })
     const runner = (): Runner => lane('read')
     const longRunner = (): Runner => lane('look')
-    const warn = createWarn(statements)
+    const warn = createWarn(executor)
     this.#jobs = createJobs({
       warn,
       runner,
       longRunner,
       clock,
-      aheadMs: statements.aheadMs,
+      aheadMs: executor.aheadMs,
       events,
       notifier,
       hintUntil,
@@ -165,15 +165,15 @@ export class Client implements Mill {
       stepError,
     })
     this.jobs = this.#jobs.jobs
-    const beside = (): Lane => lane(this.#notifier.isMade ? 'maintenance' : 'enqueue')
-    this.#outlets = createEventOutlets({ clock, events, lane: beside, ...settings })
+    const eventLane = (): Lane => lane(this.#notifier.isMade ? 'maintenance' : 'enqueue')
+    this.#outlets = createEventOutlets({ clock, events, lane: eventLane, ...settings })
     this.outboxes = createOutboxes({ runner, hintUntil })
     this.queues = createQueues({ runner, queueSettings, warn })
     this.workers = createWorkers({ runner, clock })
     this.decisions = createDecisions({ runner })
-    this.health = createHealth({ executor: statements, runner: longRunner })
+    this.health = createHealth({ executor, runner: longRunner })
     const { schedule, schedules } = createSchedules({
-      executor: statements,
+      executor,
       runner,
       hintUntil,
       prepareJob: this.#producers.forRuns.prepareJob,
@@ -182,13 +182,13 @@ export class Client implements Mill {
     this.schedule = schedule
     this.schedules = schedules
     this.#streams = createStreamService({
-      executor: statements,
+      executor,
       notifier,
       maxPayload,
       documents,
       isAnnounced: settings.wake === 'listen',
       newHolder: () => this.#newWorkerId(),
-      transactions: createBatchTransactions({ executor: statements, ...this.#producers.forRuns }),
+      transactions: createBatchTransactions({ executor, ...this.#producers.forRuns }),
     })
     this.streams = this.#streams.streams
     this.publish = this.#streams.own.publish
@@ -219,7 +219,7 @@ export class Client implements Mill {
     options: ClaimOptions<Kinds>,
   ): Promise<readonly JobHandle<Kinds[number]>[]> {
     if (this.#closing !== undefined) return rejectClosed()
-    const { statements: executor } = this.#parts
+    const { executor } = this.#parts
     this.#manualClaims ??= createManualClaims({
       worker: this.#newWorkerId(),
       executor,
@@ -242,21 +242,21 @@ export class Client implements Mill {
   }
 
   async #close(): Promise<void> {
-    const { statements, engine, onClosed } = this.#parts
+    const { executor, engine, onClosed } = this.#parts
     this.#jobs.close()
-    statements.closing.begin()
+    executor.closing.start()
     this.#channels.close()
     const workers = [...this.#ownWorkers]
     try {
       await closeInOrder([
         () => [this.#streams.close(), ...workers.map((each) => each[Symbol.asyncDispose]())],
         // Limited, because the network may be gone. Locks expire, and hints may get lost.
-        () => [statements.closing.waitFor(this.#locking.close())],
+        () => [executor.closing.waitFor(this.#locking.close())],
         () => (this.#manualClaims === undefined ? [] : [this.#manualClaims.close()]),
         () => [this.#producers.idle()],
         () => [this.#outlets.close()],
-        () => [statements.closing.waitFor(this.#notifier.close())],
-        () => [statements.close()],
+        () => [executor.closing.waitFor(this.#notifier.close())],
+        () => [executor.close()],
         () => [engine.close()],
       ])
     } finally {
@@ -270,9 +270,9 @@ export class Client implements Mill {
   }
 
   #workerContext(): WorkerContext {
-    const { statements, clockJumps } = this.#parts
+    const { executor, clockJumps } = this.#parts
     return {
-      executor: statements,
+      executor,
       notifier: this.#notifier.get(),
       queueSettings: this.#parts.queueSettings,
       hintUntil: this.#hintUntil,
@@ -284,29 +284,33 @@ export class Client implements Mill {
   }
 
   #newWorkerId(): string {
-    return workerId(makeId(this.#parts.statements.clock.now()).slice(-8).toLowerCase())
+    return workerId(makeId(this.#parts.executor.clock.now()).slice(-8).toLowerCase())
   }
 
   readonly #hintUntil = (): string =>
-    hintUntil(this.#parts.settings.wake, this.#parts.statements.clock.now())
+    hintUntil(this.#parts.settings.wake, this.#parts.executor.clock.now())
 }
 
 /** Makes a client: checks the tables and opens the connections. */
-export function connect(engine: Engine, settings: OpenSettings, manual?: Clock): Promise<Client> {
-  return runDetached(createClient, engine, settings, manual)
+export function connect(
+  engine: Engine,
+  settings: OpenSettings,
+  manualClock?: Clock,
+): Promise<Client> {
+  return runDetached(createClient, engine, settings, manualClock)
 }
 
 async function createClient(
   engine: Engine,
   settings: OpenSettings,
-  manual: Clock | undefined,
+  manualClock: Clock | undefined,
 ): Promise<Client> {
   const namespace = createNamespace(settings.schema, settings.prefix)
   const origin: Origin = { schema: namespace.schema, prefix: namespace.prefix }
   const stopLogging = settings.logger === false ? undefined : logNotices(origin, settings.logger)
-  const timing = createTiming(manual)
+  const timing = createTiming(manualClock)
   try {
-    const statements = createExecutor({
+    const executor = createExecutor({
       engine,
       namespace,
       origin,
@@ -318,19 +322,19 @@ async function createClient(
     const failures = createFailureNotices({
       origin,
       clock: timing.clock,
-      events: statements.events,
+      events: executor.events,
     })
     if (settings.isChecked !== true)
-      await startCheck(statements.unprepared, engine, { namespace, origin, ...timing, ...settings })
+      await startCheck(executor.unprepared, engine, { namespace, origin, ...timing, ...settings })
     const isAlone = engine.isSingleConnection
-    const enqueueLane = (): Lane => statements.lane('enqueue')
+    const enqueueLane = (): Lane => executor.lane('enqueue')
     const queueSettings = createQueueSettings({ clock: timing.clock, enqueueLane, isAlone })
     // Read at the start, so that the first jobs need not wait for the settings of queues. In an
     // embedded database the only connection may later be busy with a transaction of the application.
     await queueSettings.ready(enqueueLane())
     return new Client({
       engine,
-      statements,
+      executor,
       queueSettings,
       settings,
       clockJumps: () => timing.databaseClock?.clockJumps ?? 0,

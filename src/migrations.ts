@@ -89,10 +89,10 @@ export interface Migrations extends AsyncDisposable {
  * the prefix is not allowed.
  */
 export function migrations(database: Database, options: MigrationsOptions = {}): Migrations {
-  return new OwnMigrations(database, createNamespace(options.schema, options.prefix))
+  return new DefaultMigrations(database, createNamespace(options.schema, options.prefix))
 }
 
-class OwnMigrations implements Migrations {
+class DefaultMigrations implements Migrations {
   readonly #database: Database
   readonly #namespace: Namespace
   #engine: Promise<Engine> | undefined
@@ -144,8 +144,8 @@ class OwnMigrations implements Migrations {
   }
 
   async #connected(): Promise<Session> {
-    const known = await this.#session?.catch(() => undefined)
-    if (known !== undefined && !known.isLost) return known
+    const existing = await this.#session?.catch(() => undefined)
+    if (existing !== undefined && !existing.isLost) return existing
     this.#engine ??= createEngine(this.#database)
     const engine = await this.#engine
     this.#session = engine.connect({ purpose: 'migrate', timeoutMs: MIGRATION_TIMEOUT })

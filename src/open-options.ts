@@ -88,7 +88,7 @@ export interface OpenSettings {
 const MIN_CONNECTIONS = 4
 // PostgreSQL's own limit for `max_connections`.
 const MAX_CONNECTIONS = 262_143
-const MAX_PAYLOAD = 256 * 1024
+const DEFAULT_MAX_PAYLOAD = 256 * 1024
 
 export function openSettings(options: OpenOptions, isEmbedded: boolean): OpenSettings {
   checkOptions('open()', options, [
@@ -116,7 +116,7 @@ export function openSettings(options: OpenOptions, isEmbedded: boolean): OpenSet
     wake: oneOf('wake', options.wake ?? 'listen', ['listen', 'poll']),
     connections: connectionLimit(options.connections),
     shareEvents: shareEvents(options),
-    maxPayload: payloadLimit(options.maxPayload ?? MAX_PAYLOAD),
+    maxPayload: payloadLimit(options.maxPayload ?? DEFAULT_MAX_PAYLOAD),
     prepare: options.prepare ?? true,
     documents: oneOf('documents', options.documents ?? 'values', ['values', 'text']),
     logger: loggerFrom(options.logger ?? stderrLogger),
@@ -125,8 +125,8 @@ export function openSettings(options: OpenOptions, isEmbedded: boolean): OpenSet
 }
 
 /** Checks the name of an environment, if there is one. Throws `InvalidNameError`. */
-export function environmentName(given: string | undefined): string | undefined {
-  return given === undefined ? undefined : checkName('environment', given)
+export function environmentName(name: string | undefined): string | undefined {
+  return name === undefined ? undefined : checkName('environment', name)
 }
 
 function shareEvents({ events = false, wake }: OpenOptions): boolean {

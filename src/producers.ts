@@ -53,7 +53,7 @@ export interface ProducersOptions {
    * Returns a rejection if the client is closed, otherwise undefined. Transactions of runs do not
    * ask, so that they can finish while the client closes.
    */
-  readonly refusal: () => Promise<never> | undefined
+  readonly rejectIfClosed: () => Promise<never> | undefined
 }
 
 export function createProducers(options: ProducersOptions): Producers {
@@ -69,7 +69,7 @@ export function createProducers(options: ProducersOptions): Producers {
     searcher: () => executor.lane('read'),
   })
 
-  function jobsTo(one: Destination['one'], many: Destination['many']): JobProducer {
+  function createJobProducer(one: Destination['one'], many: Destination['many']): JobProducer {
     const writes = tracing === undefined ? { one, many } : traceWrites(tracing, { one, many })
     return createProducer({ now, maxPayload, queues, warn, preparing: preparing.track, ...writes })
   }
@@ -77,28 +77,28 @@ export function createProducers(options: ProducersOptions): Producers {
   function producerOn(
     transaction: Queryable,
     holder: object,
-    refusal: ProducersOptions['refusal'],
+    rejectIfClosed: ProducersOptions['rejectIfClosed'],
   ): Producer {
-    const inside = <R>(work: (runner: Runner) => Promise<R>): Promise<R> =>
+    const withRunner = <R>(work: (runner: Runner) => Promise<R>): Promise<R> =>
       inTurn(holder, async () => {
-        const refused = refusal()
-        if (refused !== undefined) return refused
+        const rejection = rejectIfClosed()
+        if (rejection !== undefined) return rejection
         return work(await executor.borrow(transaction))
       })
     return {
-      ...jobsTo(
-        (job) => inside((runner) => enqueuer.enqueueOn(runner, job)),
-        (pieces) => inside((runner) => enqueuer.enqueueManyOn(runner, pieces)),
+      ...createJobProducer(
+        (job) => withRunner((runner) => enqueuer.enqueueOn(runner, job)),
+        (chunks) => withRunner((runner) => enqueuer.enqueueManyOn(runner, chunks)),
       ),
-      ...options.streams().on(inside),
-      ...sender.on(inside),
-      signal: createSendSignal({ ...signalling, inside, searcher: null }),
-      notify: createNotify(executor.namespace, inside),
+      ...options.streams().on(withRunner),
+      ...sender.on(withRunner),
+      signal: createSendSignal({ ...signalling, inside: withRunner, searcher: null }),
+      notify: createNotify(executor.namespace, withRunner),
     }
   }
 
   return {
-    own: { ...jobsTo(enqueuer.enqueue, enqueuer.enqueueMany), ...sender.own, signal },
+    own: { ...createJobProducer(enqueuer.enqueue, enqueuer.enqueueMany), ...sender.own, signal },
     async idle() {
       await executor.closing.waitFor(preparing.idle())
       await executor.closing.waitFor(Promise.all([enqueuer.idle(), sender.idle()]))
@@ -108,20 +108,20 @@ export function createProducers(options: ProducersOptions): Producers {
       producerOn(
         createBorrowedTransaction(transaction, executor.namespace),
         Object(transaction),
-        options.refusal,
+        options.rejectIfClosed,
       ),
     forRuns: {
-      prepareJob: (kind, input, given) =>
-        prepareJob(kind, input, { options: given, now: now(), maxPayload, queues, warn }),
+      prepareJob: (kind, input, jobOptions) =>
+        prepareJob(kind, input, { options: jobOptions, now: now(), maxPayload, queues, warn }),
       tracing,
       starters: enqueuer.starters,
       writeJob: enqueuer.enqueueOn,
-      writeJobs: (runner, jobs) => enqueuer.enqueueManyOn(runner, inOnePiece(jobs)),
+      writeJobs: (runner, jobs) => enqueuer.enqueueManyOn(runner, asSingleChunk(jobs)),
       producerOn: (transaction) => producerOn(transaction, transaction, () => undefined),
     },
   }
 }
 
-async function* inOnePiece(jobs: readonly NewJob[]): AsyncGenerator<readonly NewJob[], void> {
+async function* asSingleChunk(jobs: readonly NewJob[]): AsyncGenerator<readonly NewJob[], void> {
   yield jobs
 }

@@ -34,7 +34,7 @@ export interface ChannelsOptions {
   readonly notifier: () => Notifier
 }
 
-const WAIT_LIMIT = 10_000
+const RETRY_TIMEOUT_MS = 10_000
 
 export function createChannels({ executor, wake, notifier }: ChannelsOptions): Channels {
   const { clock, namespace } = executor
@@ -43,7 +43,7 @@ export function createChannels({ executor, wake, notifier }: ChannelsOptions): C
 
   return {
     notify: createNotify(namespace, (work) => {
-      const end = clock.now() + WAIT_LIMIT
+      const end = clock.now() + RETRY_TIMEOUT_MS
       return withRetries({ clock, until: () => end, isTransient }, () =>
         work(executor.lane('enqueue')),
       )

@@ -41,7 +41,7 @@ export function createListener(options: ListenerOptions): Listener {
   return new OpenListener(options)
 }
 
-const MOST_UNREAD = 1_000
+const MAX_UNREAD = 1_000
 const RESYNC: ChannelMessage = { type: 'resync' }
 
 class OpenListener implements Listener, ChannelListener {
@@ -50,7 +50,7 @@ class OpenListener implements Listener, ChannelListener {
   readonly #signal: AbortSignal | undefined
   readonly #waiting = new Set<() => void>()
   #unread: ChannelMessage[] = []
-  #hasBegun = false
+  #hasStarted = false
   #isInterrupted = false
   #isClosed = false
   #failure: DatabaseError | undefined
@@ -67,10 +67,10 @@ class OpenListener implements Listener, ChannelListener {
   }
 
   onBegin(): void {
-    const isBack = this.#hasBegun && this.#isInterrupted
-    this.#hasBegun = true
+    const isReconnected = this.#hasStarted && this.#isInterrupted
+    this.#hasStarted = true
     this.#isInterrupted = false
-    if (isBack) this.#add(RESYNC)
+    if (isReconnected) this.#add(RESYNC)
     this.#wake()
   }
 
@@ -115,7 +115,7 @@ class OpenListener implements Listener, ChannelListener {
   }
 
   get #isListening(): boolean {
-    return this.#hasBegun && !this.#isInterrupted && !this.#isClosed
+    return this.#hasStarted && !this.#isInterrupted && !this.#isClosed
   }
 
   // Two resyncs in a row say no more than one. If there are too many messages, a resync replaces the
@@ -123,7 +123,7 @@ class OpenListener implements Listener, ChannelListener {
   #add(message: ChannelMessage): void {
     if (message.type === 'resync' && this.#unread.at(-1)?.type === 'resync') return
     this.#unread.push(message)
-    if (this.#unread.length > MOST_UNREAD) this.#unread.splice(0, 2, RESYNC)
+    if (this.#unread.length > MAX_UNREAD) this.#unread.splice(0, 2, RESYNC)
     this.#wake()
   }
 

@@ -24,7 +24,7 @@ export function createNotify(
 }
 
 /** The longest payload of a notification in PostgreSQL, in bytes of UTF-8. */
-export const LARGEST_PAYLOAD = 7_999
+export const MAX_NOTIFY_PAYLOAD_BYTES = 7_999
 
 function checkPayload(payload: unknown): string {
   if (typeof payload !== 'string') {
@@ -39,7 +39,7 @@ function checkPayload(payload: unknown): string {
     )
   }
   const bytes = byteLength(payload)
-  if (bytes > LARGEST_PAYLOAD)
-    throw new PayloadTooLargeError('the payload of a notification', bytes, LARGEST_PAYLOAD)
+  if (bytes > MAX_NOTIFY_PAYLOAD_BYTES)
+    throw new PayloadTooLargeError('the payload of a notification', bytes, MAX_NOTIFY_PAYLOAD_BYTES)
   return payload
 }

@@ -2,7 +2,7 @@
  * Writes texts as an array literal for `text[]`. PostgreSQL cannot store U+0000, so a text with it
  * can match nothing and is left out.
  */
-export function arrayText(texts: readonly string[]): string {
-  const quoted = texts.map((text) => `"${text.replaceAll(/["\\]/g, String.raw`\$&`)}"`)
+export function arrayText(values: readonly string[]): string {
+  const quoted = values.map((text) => `"${text.replaceAll(/["\\]/g, String.raw`\$&`)}"`)
   return `{${quoted.filter((text) => !text.includes('\u0000')).join(',')}}`
 }

@@ -56,23 +56,29 @@ export const DEFAULT_CURVE: Curve = Object.freeze({
 export function resolveBackoff(backoff: unknown): Curve {
   if (backoff === undefined) return DEFAULT_CURVE
   if (typeof backoff === 'string') return { ...DEFAULT_CURVE, type: checkType('', backoff) }
-  const given = checkOptions('retry.backoff', backoff, ['type', 'base', 'factor', 'cap', 'jitter'])
-  const type = checkType('.type', given['type'])
-  const baseMs = millisecondsOr('base', given['base'], DEFAULT_CURVE.baseMs)
-  const capMs = millisecondsOr('cap', given['cap'], Math.max(baseMs, DEFAULT_CURVE.capMs))
+  const options = checkOptions('retry.backoff', backoff, [
+    'type',
+    'base',
+    'factor',
+    'cap',
+    'jitter',
+  ])
+  const type = checkType('.type', options['type'])
+  const baseMs = millisecondsOr('base', options['base'], DEFAULT_CURVE.baseMs)
+  const capMs = millisecondsOr('cap', options['cap'], Math.max(baseMs, DEFAULT_CURVE.capMs))
   if (capMs < baseMs) {
     throw new InvalidOptionError(
       'retry.backoff.cap',
-      given['cap'],
+      options['cap'],
       `it is shorter than the base of ${baseMs} ms. Raise it, or lower the base.`,
     )
   }
   return {
     type,
     baseMs,
-    factor: checkFactor(type, given['factor']),
+    factor: checkFactor(type, options['factor']),
     capMs,
-    jitter: checkJitter(given['jitter']),
+    jitter: checkJitter(options['jitter']),
   }
 }
 
@@ -103,9 +109,9 @@ function fullDelay(curve: Curve, failures: number): number {
  * fib(n), with fib(1) = fib(2) = 1. Stops counting above `enough`, because `cap` limits the delay
  * anyway.
  */
-function fibonacci(n: number, enough: number): number {
+function fibonacci(n: number, limit: number): number {
   let [previous, current] = [0, 1]
-  for (let step = 1; step < n && current <= enough; step += 1) {
+  for (let step = 1; step < n && current <= limit; step += 1) {
     ;[previous, current] = [current, previous + current]
   }
   return current
@@ -129,18 +135,18 @@ export function splitMix64(x: bigint): bigint {
   return z ^ (z >> 31n)
 }
 
-function checkType(member: '' | '.type', value: unknown): BackoffType {
+function checkType(field: '' | '.type', value: unknown): BackoffType {
   const type = BACKOFF_TYPES.find((each) => each === value)
   if (type !== undefined) return type
   throw new InvalidOptionError(
-    `retry.backoff${member}`,
+    `retry.backoff${field}`,
     value,
     `it must be one of ${BACKOFF_TYPES.join(', ')}.`,
   )
 }
 
-function millisecondsOr(member: string, value: unknown, fallback: number): number {
-  return value === undefined ? fallback : milliseconds(`retry.backoff.${member}`, value)
+function millisecondsOr(field: string, value: unknown, fallback: number): number {
+  return value === undefined ? fallback : milliseconds(`retry.backoff.${field}`, value)
 }
 
 function checkFactor(type: BackoffType, value: unknown): number {

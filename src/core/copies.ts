@@ -27,11 +27,11 @@ export function recogniseInAllCopies(types: Readonly<Record<string, Type>>): voi
 }
 
 /** A value that all copies in this process share. The first copy that needs it makes it. */
-export function shareWithAllCopies<T extends object>(name: string, make: () => T): T {
+export function shareWithAllCopies<T extends object>(name: string, create: () => T): T {
   const key = Symbol.for(`millrace.${name}`)
   const found: T | undefined = Reflect.get(globalThis, key)
   if (found !== undefined) return found
-  const made = make()
-  Reflect.set(globalThis, key, made)
-  return made
+  const created = create()
+  Reflect.set(globalThis, key, created)
+  return created
 }

@@ -9,19 +9,19 @@ import { DIGITS } from './id-halves.ts'
 export function makeId(now: number): string {
   // Limits the time to the range of a ULID. For 0 the package would read the machine's clock.
   const time = Math.min(Math.max(1, Math.floor(now)), TIME_MAX)
-  if (time > newest) {
-    newest = time
-    begin(ulid(time, randomFraction))
-  } else if (ending === ENDINGS.length) {
-    begin(`${incrementBase32(beginning)}00`)
+  if (time > lastTime) {
+    lastTime = time
+    startFrom(ulid(time, randomFraction))
+  } else if (suffixIndex === SUFFIXES.length) {
+    startFrom(`${incrementBase32(prefix)}00`)
   }
-  ending += 1
-  return beginning + ENDINGS[ending - 1]
+  suffixIndex += 1
+  return prefix + SUFFIXES[suffixIndex - 1]
 }
 
 /** Lets the next id have an earlier time than the last one. For tests whose clock was in the future. */
 export function forgetLastId(): void {
-  newest = 0
+  lastTime = 0
 }
 
 /** Whether `text` is an id as Millrace writes it: 26 characters, upper case, within 128 bits. */
@@ -51,28 +51,28 @@ export function chance(): number {
 // Within a millisecond each id is the last one plus one, as the specification of ULIDs says. Mostly
 // only the last two characters change, so only these are counted. Counting in all 26 is slower and
 // leaves more garbage.
-const ENDINGS = Array.from(DIGITS, (one) => Array.from(DIGITS, (other) => one + other)).flat()
-let newest = 0
-let beginning = ''
-let ending = 0
+const SUFFIXES = Array.from(DIGITS, (one) => Array.from(DIGITS, (other) => one + other)).flat()
+let lastTime = 0
+let prefix = ''
+let suffixIndex = 0
 
-function begin(id: string): void {
-  beginning = id.slice(0, -2)
-  ending = ENDINGS.indexOf(id.slice(-2))
+function startFrom(id: string): void {
+  prefix = id.slice(0, -2)
+  suffixIndex = SUFFIXES.indexOf(id.slice(-2))
 }
 
 // Two processes that start in the same way must not make the same ids, so the bytes come from the
 // system. They are fetched in blocks, because the package asks for them one by one, and a call for
 // each is slow.
-const drawn = new Uint8Array(256)
-let used = drawn.length
+const randomBytes = new Uint8Array(256)
+let used = randomBytes.length
 
 function randomFraction(): number {
-  if (used === drawn.length) {
-    globalThis.crypto.getRandomValues(drawn)
+  if (used === randomBytes.length) {
+    globalThis.crypto.getRandomValues(randomBytes)
     used = 0
   }
-  const byte = drawn[used] ?? 0
+  const byte = randomBytes[used] ?? 0
   used += 1
   return byte / 256
 }

@@ -31,21 +31,21 @@ recogniseInAllCopies({ JsonText })
 export type Documents = 'values' | 'text'
 
 /** The value of an input for schemas, key functions and handlers. */
-export function plainValue(given: unknown): unknown {
-  return given instanceof JsonText ? given.toJSON() : given
+export function plainValue(input: unknown): unknown {
+  return input instanceof JsonText ? input.toJSON() : input
 }
 
 /** How deeply arrays and objects are nested. `text` must be valid JSON. */
 export function depthOf(text: string): number {
   let depth = 0
-  let deepest = 0
+  let maxDepth = 0
   let isString = false
   for (let at = 0; at < text.length; at += 1) {
     const character = text[at]
     if (character === '"') isString = !isString
     else if (isString) at += character === '\\' ? 1 : 0
-    else if (character === '[' || character === '{') deepest = Math.max(deepest, (depth += 1))
+    else if (character === '[' || character === '{') maxDepth = Math.max(maxDepth, (depth += 1))
     else if (character === ']' || character === '}') depth -= 1
   }
-  return deepest
+  return maxDepth
 }

@@ -85,15 +85,15 @@ export function encodeJson(value: unknown): string {
 }
 
 /** Returns the text, after a check that it is JSON and that the server can read it. */
-function checkedText(given: JsonText): string {
-  const { text } = given
+function checkedText(json: JsonText): string {
+  const { text } = json
   try {
-    given.toJSON()
+    json.toJSON()
   } catch (error) {
     const why = error instanceof Error ? error.message : String(error)
     throw new UnencodableError([], `the text is not JSON (${why})`, { cause: error })
   }
-  if (depthOf(text) > DEEPEST) throw new UnencodableError([], TOO_DEEP)
+  if (depthOf(text) > MAX_DEPTH) throw new UnencodableError([], TOO_DEEP)
   // Half of a surrogate pair cannot be written in UTF-8. Its escape means the same in JSON.
   return text.replaceAll(/\p{Surrogate}/gu, (half) => `\\u${half.charCodeAt(0).toString(16)}`)
 }
@@ -127,20 +127,20 @@ interface Problem {
 
 // PostgreSQL's parser fails near 6 000 levels with its default stack. Real payloads have fewer than
 // 20.
-const DEEPEST = 1_000
-const TOO_DEEP = `it is nested deeper than ${DEEPEST} levels`
+const MAX_DEPTH = 1_000
+const TOO_DEEP = `it is nested deeper than ${MAX_DEPTH} levels`
 
 /**
  * The objects that contain a value, innermost first. A linked list is cheaper than an array for small
  * payloads.
  */
-interface Around {
+interface Ancestors {
   readonly value: object
-  readonly around: Around | undefined
+  readonly parent: Ancestors | undefined
   readonly depth: number
 }
 
-function problemIn(value: unknown, around: Around | undefined): Problem | undefined {
+function problemIn(value: unknown, parent: Ancestors | undefined): Problem | undefined {
   switch (typeof value) {
     case 'string':
     case 'boolean':
@@ -148,7 +148,7 @@ function problemIn(value: unknown, around: Around | undefined): Problem | undefi
     case 'number':
       return Number.isFinite(value) ? undefined : problem(`${value} would be stored as null`)
     case 'object':
-      return value === null ? undefined : problemInside(value, around)
+      return value === null ? undefined : problemInside(value, parent)
     case 'undefined':
       return problem('undefined in an array would be stored as null. Pass null, or leave it out')
     case 'bigint':
@@ -158,30 +158,30 @@ function problemIn(value: unknown, around: Around | undefined): Problem | undefi
   }
 }
 
-function problemInside(value: object, around: Around | undefined): Problem | undefined {
-  const depth = (around?.depth ?? 0) + 1
-  for (let outer = around; outer !== undefined; outer = outer.around) {
+function problemInside(value: object, parent: Ancestors | undefined): Problem | undefined {
+  const depth = (parent?.depth ?? 0) + 1
+  for (let outer = parent; outer !== undefined; outer = outer.parent) {
     if (outer.value === value) return problem('it contains itself. Pass a value without cycles')
   }
-  if (depth > DEEPEST) return problem(TOO_DEEP)
-  const here = { value, around, depth }
-  return Array.isArray(value) ? problemInItems(value, here) : problemInMembers(value, here)
+  if (depth > MAX_DEPTH) return problem(TOO_DEEP)
+  const here = { value, parent, depth }
+  return Array.isArray(value) ? problemInItems(value, here) : problemInProperties(value, here)
 }
 
-function problemInItems(items: readonly unknown[], around: Around): Problem | undefined {
+function problemInItems(items: readonly unknown[], parent: Ancestors): Problem | undefined {
   for (let index = 0; index < items.length; index += 1) {
-    const found = problemIn(items[index], around)
-    if (found !== undefined) return under(index, found)
+    const found = problemIn(items[index], parent)
+    if (found !== undefined) return prependSegment(index, found)
   }
   return undefined
 }
 
-function problemInMembers(value: object, around: Around): Problem | undefined {
+function problemInProperties(value: object, parent: Ancestors): Problem | undefined {
   if (!isPlain(value)) return problem(reasonFor(value))
   for (const key of Object.keys(value)) {
-    const member = value[key]
-    const found = member === undefined ? undefined : problemIn(member, around)
-    if (found !== undefined) return under(key, found)
+    const property = value[key]
+    const found = property === undefined ? undefined : problemIn(property, parent)
+    if (found !== undefined) return prependSegment(key, found)
   }
   return undefined
 }
@@ -219,7 +219,7 @@ function problem(reason: string): Problem {
   return { segments: [], reason }
 }
 
-function under(segment: string | number, found: Problem): Problem {
+function prependSegment(segment: string | number, found: Problem): Problem {
   found.segments.push(segment)
   return found
 }

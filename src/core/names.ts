@@ -1,29 +1,29 @@
 import { closest, distance } from 'fastest-levenshtein'
 import { InvalidNameError, InvalidOptionError } from '../errors.ts'
-import { findOurOption } from './other-queues-options.ts'
+import { findEquivalentOption } from './other-queues-options.ts'
 import { byteLength } from './text.ts'
 
-const LONGEST_NAME = 200
-const LONGEST_KEY = 1_000
-const LONGEST_OPTION = 100
+const MAX_NAME_BYTES = 200
+const MAX_KEY_BYTES = 1_000
+const MAX_OPTION_LENGTH = 100
 
 /** Names with this beginning are reserved for Millrace. */
-const RESERVED = 'millrace.'
+const RESERVED_PREFIX = 'millrace.'
 
 /**
  * Checks the name of a queue, a kind, a stream and so on. Any text is allowed, also with spaces, if
  * it is not blank, has at most 200 bytes and can be stored unchanged. Throws `InvalidNameError`.
  */
 export function checkName(what: string, value: unknown): string {
-  const name = checkText(what, value, LONGEST_NAME)
+  const name = checkString(what, value, MAX_NAME_BYTES)
   if (name.trim() === '') {
     throw new InvalidNameError(what, name, 'it is blank. Give it a name that people can read.')
   }
-  if (name.startsWith(RESERVED)) {
+  if (name.startsWith(RESERVED_PREFIX)) {
     throw new InvalidNameError(
       what,
       name,
-      `names that begin with "${RESERVED}" belong to Millrace. Take another name.`,
+      `names that begin with "${RESERVED_PREFIX}" belong to Millrace. Take another name.`,
     )
   }
   return name
@@ -31,7 +31,7 @@ export function checkName(what: string, value: unknown): string {
 
 /** Checks a key: any text of 1 to 1 000 bytes. Throws `InvalidNameError`. */
 export function checkKey(what: string, value: unknown): string {
-  const key = checkText(what, value, LONGEST_KEY)
+  const key = checkString(what, value, MAX_KEY_BYTES)
   if (key === '') {
     throw new InvalidNameError(what, key, 'it is empty. Leave the key out (undefined) for none.')
   }
@@ -42,22 +42,30 @@ export function checkKey(what: string, value: unknown): string {
  * Checks that `given` is an object with known options only, and returns it. For an unknown option the
  * error suggests the right one.
  */
-export function checkOptions(where: string, given: unknown, known: readonly string[]): OptionsRead {
-  if (!isObject(given)) {
-    throw new InvalidOptionError(where, given, `it takes an object of: ${known.join(', ')}.`)
+export function checkOptions(
+  where: string,
+  options: unknown,
+  known: readonly string[],
+): OptionsRead {
+  if (!isObject(options)) {
+    throw new InvalidOptionError(where, options, `it takes an object of: ${known.join(', ')}.`)
   }
-  for (const option of Object.keys(given)) {
+  for (const option of Object.keys(options)) {
     if (known.includes(option)) continue
-    const cure = cureFor(option, known)
-    throw new InvalidOptionError(cut(option), given[option], `${where} has no such option. ${cure}`)
+    const suggestion = suggestionFor(option, known)
+    throw new InvalidOptionError(
+      truncate(option),
+      options[option],
+      `${where} has no such option. ${suggestion}`,
+    )
   }
-  return given
+  return options
 }
 
 /** Options whose names are checked, but not their values. */
 export type OptionsRead = Readonly<Record<string, unknown>>
 
-function checkText(what: string, value: unknown, limit: number): string {
+function checkString(what: string, value: unknown, limit: number): string {
   if (typeof value !== 'string') {
     throw new InvalidNameError(what, typeNameOf(value), 'it is not text. Pass a string.')
   }
@@ -91,15 +99,15 @@ function isObject(value: unknown): value is OptionsRead {
   return typeof value === 'object' && value !== null && !Array.isArray(value)
 }
 
-function cut(option: string): string {
-  return option.length > LONGEST_OPTION ? `${option.slice(0, LONGEST_OPTION)}...` : option
+function truncate(option: string): string {
+  return option.length > MAX_OPTION_LENGTH ? `${option.slice(0, MAX_OPTION_LENGTH)}...` : option
 }
 
-function cureFor(option: string, known: readonly string[]): string {
-  const word = findOurOption(option, known)
-  if (word !== undefined) return `Use ${word}.`
+function suggestionFor(option: string, known: readonly string[]): string {
+  const equivalent = findEquivalentOption(option, known)
+  if (equivalent !== undefined) return `Use ${equivalent}.`
   // A comparison takes time in proportion to the length, and the name may come from a request.
-  if (option.length > LONGEST_OPTION) return `It has: ${known.join(', ')}.`
+  if (option.length > MAX_OPTION_LENGTH) return `It has: ${known.join(', ')}.`
   const nearest = closest(option, known)
   // If the names differ by more than a typing mistake, a suggestion would mislead.
   if (distance(option, nearest) <= Math.max(2, option.length / 4)) {

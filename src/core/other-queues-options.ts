@@ -58,6 +58,6 @@ const OUR_NAMES: ReadonlyMap<string, readonly string[]> = new Map(
 )
 
 /** Our name for an option of another queue, if it is one of the `known` ones. */
-export function findOurOption(theirs: string, known: readonly string[]): string | undefined {
+export function findEquivalentOption(theirs: string, known: readonly string[]): string | undefined {
   return OUR_NAMES.get(theirs)?.find((ours) => known.includes(ours.replace(/\W.*$/, '')))
 }

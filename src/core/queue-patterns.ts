@@ -3,7 +3,7 @@
  * none, and `[*]` for a star. A pattern also matches its own text, so a queue whose name is really
  * `tenant-*` is served by that text too.
  */
-export type QueueTest = (queue: string) => boolean
+export type QueueMatcher = (queue: string) => boolean
 
 const ANY_STAR = /\*(?<!\[\*(?=\]))/
 
@@ -27,7 +27,7 @@ export function beginningOf(text: string): string {
 }
 
 /** Compares part by part. A regular expression could take very long for a text with many stars. */
-export function testOf(text: string): QueueTest {
+export function testOf(text: string): QueueMatcher {
   const parts = text.split(ANY_STAR).map(queueNamed)
   const first = parts.shift() ?? ''
   const last = parts.pop()

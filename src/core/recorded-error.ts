@@ -42,11 +42,11 @@ const UNREADABLE: RecordedError = {
 }
 
 function recordOf(error: unknown): RecordedError {
-  const seen = look(error)
-  const name = fitted(seen.name, NAME_BYTES)
-  const message = fitted(seen.message, MESSAGE_BYTES)
-  const code = seen.code === null ? null : fitted(seen.code, NAME_BYTES)
-  const stack = stackOf(error, seen)
+  const fields = readFields(error)
+  const name = truncateToBytes(fields.name, MAX_NAME_BYTES)
+  const message = truncateToBytes(fields.message, MAX_MESSAGE_BYTES)
+  const code = fields.code === null ? null : truncateToBytes(fields.code, MAX_NAME_BYTES)
+  const stack = stackOf(error, fields)
   return {
     name: name.text,
     message: message.text,
@@ -57,17 +57,17 @@ function recordOf(error: unknown): RecordedError {
 }
 
 // In total below 32 000 bytes, including the names of the members.
-const NAME_BYTES = 400
-const MESSAGE_BYTES = 8_000
-const STACK_BYTES = 22_000
+const MAX_NAME_BYTES = 400
+const MAX_MESSAGE_BYTES = 8_000
+const MAX_STACK_BYTES = 22_000
 // The limit for each error in the stack, so that a long one leaves room for its causes.
-const SECTION_BYTES = 6_000
-const CAUSES = 5
-const LISTED = 5
-const HEADING_UNITS = 500
+const MAX_SECTION_BYTES = 6_000
+const MAX_CAUSES = 5
+const MAX_LISTED_ERRORS = 5
+const MAX_HEADING_LENGTH = 500
 
 /** The readable parts of a thrown value. */
-interface Seen {
+interface ErrorFields {
   readonly name: string
   readonly message: string
   readonly code: string | null
@@ -82,25 +82,26 @@ interface Part {
   readonly truncated: boolean
 }
 
-function look(thrown: unknown): Seen {
-  if (typeof thrown === 'string') return { ...NOTHING, message: thrown }
-  if (typeof thrown !== 'object' || thrown === null) return { ...NOTHING, message: shown(thrown) }
+function readFields(thrown: unknown): ErrorFields {
+  if (typeof thrown === 'string') return { ...NON_ERROR, message: thrown }
+  if (typeof thrown !== 'object' || thrown === null)
+    return { ...NON_ERROR, message: inspectValue(thrown) }
   const message = read(thrown, 'message')
-  const stack = textOr(read(thrown, 'stack'), null)
+  const stack = stringOr(read(thrown, 'stack'), null)
   // Libraries often throw objects that look like errors but are not. They count as errors too.
   const isError = typeof message === 'string' || stack !== null || types.isNativeError(thrown)
-  if (!isError) return { ...NOTHING, message: shown(thrown) }
+  if (!isError) return { ...NON_ERROR, message: inspectValue(thrown) }
   return {
-    name: textOr(read(thrown, 'name'), 'Error'),
-    message: textOr(message, '(no readable message)'),
-    code: textOr(read(thrown, 'code'), null),
+    name: stringOr(read(thrown, 'name'), 'Error'),
+    message: stringOr(message, '(no readable message)'),
+    code: stringOr(read(thrown, 'code'), null),
     stack,
     cause: read(thrown, 'cause'),
     errors: firstOf(read(thrown, 'errors')),
   }
 }
 
-const NOTHING: Seen = {
+const NON_ERROR: ErrorFields = {
   name: 'NonError',
   message: '',
   code: null,
@@ -118,71 +119,80 @@ function read(object: object, property: string): unknown {
   }
 }
 
-function firstOf(errors: unknown): Seen['errors'] {
+function firstOf(errors: unknown): ErrorFields['errors'] {
   try {
     if (!Array.isArray(errors)) return null
-    return { count: errors.length, first: errors.slice(0, LISTED) }
+    return { count: errors.length, first: errors.slice(0, MAX_LISTED_ERRORS) }
   } catch {
     return null
   }
 }
 
-function textOr<Fallback>(value: unknown, fallback: Fallback): string | Fallback {
+function stringOr<Fallback>(value: unknown, fallback: Fallback): string | Fallback {
   if (typeof value === 'string') return value
   return typeof value === 'number' ? String(value) : fallback
 }
 
 /** Describes a value that is not an error, in a few lines. Does not call getters. */
-function shown(value: unknown): string {
+function inspectValue(value: unknown): string {
   try {
-    const members = typeof value === 'object' && value !== null ? Object.keys(value).length : 0
-    if (members > MOST_MEMBERS && !Array.isArray(value)) return `an object of ${members} members`
-    return inspect(value, SHOWN)
+    const keyCount = typeof value === 'object' && value !== null ? Object.keys(value).length : 0
+    if (keyCount > MAX_INSPECTED_KEYS && !Array.isArray(value))
+      return `an object of ${keyCount} members`
+    return inspect(value, INSPECT_OPTIONS)
   } catch {
     return `an unreadable ${typeof value}`
   }
 }
 
-const MOST_MEMBERS = 1_000
-const SHOWN = { depth: 1, customInspect: false, maxArrayLength: 20, maxStringLength: 1_000 }
+const MAX_INSPECTED_KEYS = 1_000
+const INSPECT_OPTIONS = {
+  depth: 1,
+  customInspect: false,
+  maxArrayLength: 20,
+  maxStringLength: 1_000,
+}
 
-function stackOf(error: unknown, seen: Seen): Part | null {
-  const sections = [...membersOf(seen), ...causesOf(error, seen)]
-  if (seen.stack === null && sections.length === 0) return null
-  const parts = [sectionOf(seen), ...sections]
-  const whole = fitted(parts.map((part) => part.text).join('\n'), STACK_BYTES)
+function stackOf(error: unknown, fields: ErrorFields): Part | null {
+  const sections = [...aggregatedErrorsOf(fields), ...causesOf(error, fields)]
+  if (fields.stack === null && sections.length === 0) return null
+  const parts = [sectionOf(fields), ...sections]
+  const whole = truncateToBytes(parts.map((part) => part.text).join('\n'), MAX_STACK_BYTES)
   return { text: whole.text, truncated: whole.truncated || parts.some((part) => part.truncated) }
 }
 
 /** The stack with its heading, name and message. Without a stack, only the heading. */
-function sectionOf(seen: Seen): Part {
-  const { message, stack } = seen
-  const heading = `${seen.name}: ${message}`
-  if (stack === null) return fitted(heading, SECTION_BYTES)
+function sectionOf(fields: ErrorFields): Part {
+  const { message, stack } = fields
+  const heading = `${fields.name}: ${message}`
+  if (stack === null) return truncateToBytes(heading, MAX_SECTION_BYTES)
   // The stack repeats the message. A long one would leave no room for the frames.
-  const isLong = message.length > HEADING_UNITS && stack.startsWith(heading)
+  const isLong = message.length > MAX_HEADING_LENGTH && stack.startsWith(heading)
   const frames = isLong ? stack.slice(heading.length) : ''
-  const text = isLong ? `${heading.slice(0, HEADING_UNITS)}…${frames}` : stack
-  return fitted(text, SECTION_BYTES)
+  const text = isLong ? `${heading.slice(0, MAX_HEADING_LENGTH)}…${frames}` : stack
+  return truncateToBytes(text, MAX_SECTION_BYTES)
 }
 
-function membersOf(seen: Seen): readonly Part[] {
-  const { errors } = seen
+function aggregatedErrorsOf(fields: ErrorFields): readonly Part[] {
+  const { errors } = fields
   if (errors === null) return []
-  return errors.first.map((member, index) => {
-    const { name, message } = look(member)
-    return fitted(`[${index + 1} of ${errors.count}] ${name}: ${message}`, SECTION_BYTES / LISTED)
+  return errors.first.map((error, index) => {
+    const { name, message } = readFields(error)
+    return truncateToBytes(
+      `[${index + 1} of ${errors.count}] ${name}: ${message}`,
+      MAX_SECTION_BYTES / MAX_LISTED_ERRORS,
+    )
   })
 }
 
-function causesOf(error: unknown, seen: Seen): readonly Part[] {
+function causesOf(error: unknown, fields: ErrorFields): readonly Part[] {
   const parts: Part[] = []
   const visited = new Set([error])
-  for (let cause = seen.cause; cause !== undefined && cause !== null;) {
+  for (let cause = fields.cause; cause !== undefined && cause !== null;) {
     if (visited.has(cause)) return [...parts, whole('Caused by: an error named above (circular)')]
-    if (parts.length === CAUSES) return [...parts, cut('Caused by: … [more causes]')]
+    if (parts.length === MAX_CAUSES) return [...parts, truncatedPart('Caused by: … [more causes]')]
     visited.add(cause)
-    const next = look(cause)
+    const next = readFields(cause)
     const section = sectionOf(next)
     parts.push({ ...section, text: `Caused by: ${section.text}` })
     cause = next.cause
@@ -194,12 +204,12 @@ function whole(text: string): Part {
   return { text, truncated: false }
 }
 
-function cut(text: string): Part {
+function truncatedPart(text: string): Part {
   return { text, truncated: true }
 }
 
 /** Shortens `text` until it takes at most `bytes` as JSON, where a control character takes six. */
-function fitted(text: string, bytes: number): Part {
+function truncateToBytes(text: string, bytes: number): Part {
   let part = storableText(text, bytes)
   for (let size = jsonBytes(part.text), room = bytes; size > bytes; size = jsonBytes(part.text)) {
     room = Math.floor((room * bytes) / size) - 1

@@ -20,7 +20,7 @@ export interface ScopedLock {
   revoke(): void
 }
 
-interface Place {
+interface ScopeFrame {
   readonly scope: RunScope
   /** The function that the code is in, such as a step. Null: the handler itself. */
   readonly inside: string | null
@@ -28,7 +28,7 @@ interface Place {
   hasEnded: boolean
 }
 
-const places = new AsyncLocalStorage<Place>()
+const frames = new AsyncLocalStorage<ScopeFrame>()
 const isWorkflow = new WeakMap<object, boolean>()
 /** Locks that were taken outside of any scope, and when. */
 const unscopedLocks = new Map<ScopedLock, number>()
@@ -55,16 +55,16 @@ export function markAsWorkflow(kind: object): void {
 export function closeScope(kind: object, hasReturned: boolean): void {
   if (hasReturned && !isWorkflow.has(kind)) isWorkflow.set(kind, false)
   openScopes -= 1
-  if (openScopes === 0 && !hasWorkflows) places.disable()
+  if (openScopes === 0 && !hasWorkflows) frames.disable()
 }
 
 export function inScope<T>(scope: RunScope, work: () => T): T {
-  return places.run({ scope, inside: null, hasEnded: false }, work)
+  return frames.run({ scope, inside: null, hasEnded: false }, work)
 }
 
 function currentScope(): RunScope | undefined {
-  const place = places.getStore()
-  return place?.hasEnded === false ? place.scope : undefined
+  const frame = frames.getStore()
+  return frame?.hasEnded === false ? frame.scope : undefined
 }
 
 /** The one section that every run goes through again. */
@@ -77,18 +77,18 @@ export async function inSection<T>(
   scope: RunScope | undefined = currentScope(),
 ): Promise<T> {
   if (scope === undefined || sectionOf(scope) !== null) return work()
-  const place: Place = { scope, inside, hasEnded: false }
+  const frame: ScopeFrame = { scope, inside, hasEnded: false }
   try {
-    return await places.run(place, async () => work())
+    return await frames.run(frame, async () => work())
   } finally {
-    place.hasEnded = true
+    frame.hasEnded = true
   }
 }
 
 /** The outermost section of this scope that the current code is in, or null. */
 export function sectionOf(scope: RunScope): string | null {
-  const place = places.getStore()
-  return place?.scope === scope && !place.hasEnded ? place.inside : null
+  const frame = frames.getStore()
+  return frame?.scope === scope && !frame.hasEnded ? frame.inside : null
 }
 
 /** Registers a lock with the current run, until the returned function is called. */

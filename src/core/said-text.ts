@@ -1,11 +1,11 @@
 import { InvalidOptionError } from '../errors.ts'
 import { storableText } from './text.ts'
 
-const LONGEST = 1_000
+const MAX_BYTES = 1_000
 
 /** Who made a change, or why: at most 1 000 bytes are recorded. Null if the caller did not say. Throws `InvalidOptionError`. */
 export function saidText(option: 'by' | 'why', value: unknown): string | null {
   if (value === undefined) return null
   if (typeof value !== 'string') throw new InvalidOptionError(option, value, 'pass a text')
-  return storableText(value, LONGEST).text
+  return storableText(value, MAX_BYTES).text
 }

@@ -62,13 +62,13 @@ export function validate(schema: Schema, kind: string, value: unknown): unknown 
   try {
     result = schema['~standard'].validate(value)
   } catch (error) {
-    throw broken(kind, error)
+    throw schemaFailure(kind, error)
   }
   if (!('then' in result)) return output(kind, result)
   return result.then(
     (settled) => output(kind, settled),
     (error: unknown) => {
-      throw broken(kind, error)
+      throw schemaFailure(kind, error)
     },
   )
 }
@@ -90,7 +90,7 @@ function output(kind: string, result: SchemaResult<unknown>): unknown {
   throw new InvalidInputError(kind, issues)
 }
 
-function broken(kind: string, error: unknown): InvalidInputError {
+function schemaFailure(kind: string, error: unknown): InvalidInputError {
   const why = error instanceof Error ? error.message : 'see the cause'
   const message = `the schema itself failed (${why}). Correct the schema`
   return new InvalidInputError(kind, [{ message, path: [] }], { cause: error })

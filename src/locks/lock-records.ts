@@ -45,7 +45,7 @@ export interface Locks {
   release(name: string, options?: DecisionOptions): Promise<boolean>
 }
 
-const MOST_LISTED = 1_000
+const MAX_LIMIT = 1_000
 
 export function createLocks(context: {
   readonly runner: () => Runner
@@ -54,10 +54,10 @@ export function createLocks(context: {
   return {
     async list(options = {}) {
       checkOptions('locks.list()', options, ['after', 'limit'])
-      const { after = '', limit = MOST_LISTED } = options
-      const most = countOf(limit)
-      if (most === 0) return []
-      const rows = await context.runner().run(listLocks, { after: textOf(after), most })
+      const { after = '', limit = MAX_LIMIT } = options
+      const count = checkLimit(limit)
+      if (count === 0) return []
+      const rows = await context.runner().run(listLocks, { after: checkAfter(after), most: count })
       return rows.map((row) => ({
         name: row.name,
         owner: row.owner,
@@ -78,13 +78,13 @@ export function createLocks(context: {
   }
 }
 
-function textOf(after: unknown): string {
+function checkAfter(after: unknown): string {
   return after === '' ? '' : checkName('lock', after)
 }
 
-function countOf(limit: unknown): number {
-  if (typeof limit === 'number' && Number.isInteger(limit) && limit <= MOST_LISTED) {
+function checkLimit(limit: unknown): number {
+  if (typeof limit === 'number' && Number.isInteger(limit) && limit <= MAX_LIMIT) {
     return Math.max(0, limit)
   }
-  throw new InvalidOptionError('limit', limit, `give a whole number up to ${MOST_LISTED}`)
+  throw new InvalidOptionError('limit', limit, `give a whole number up to ${MAX_LIMIT}`)
 }

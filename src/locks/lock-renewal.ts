@@ -13,11 +13,11 @@ import type { HeldLockRow } from './lock-statements.ts'
  * statement, which may hang. It fires a little early, by as much as the clock may be behind.
  */
 export interface LockRenewal {
-  add(lock: KeptLock): void
+  add(lock: RenewableLock): void
   /** Call it when the lock was released or has ended. */
-  remove(lock: KeptLock): void
+  remove(lock: RenewableLock): void
   /** Renews the lock now. Returns whether it was still held. */
-  renew(lock: KeptLock, ttlMs: number): Promise<boolean>
+  renew(lock: RenewableLock, ttlMs: number): Promise<boolean>
   /**
    * A user released a lock of this name by hand: checks whether it was the one that is held here.
    */
@@ -27,7 +27,7 @@ export interface LockRenewal {
 }
 
 /** A lock that this client holds, as far as it knows. */
-export interface KeptLock {
+export interface RenewableLock {
   readonly name: string
   readonly holder: string
   readonly renews: boolean
@@ -54,21 +54,21 @@ export interface LockRenewalOptions {
   readonly onFailure: (error: unknown) => void
 }
 
-const AFTER_FAILURE = 1_000
+const RETRY_DELAY_MS = 1_000
 // Renews locks that are almost due with those that are due: within this share of their `ttl`.
-const EARLY_SHARE = 0.05
+const EARLY_RENEWAL_FRACTION = 0.05
 // Wakes up this often while a lock is held, because timers fire late after the machine was
 // suspended.
-const LONGEST_SLEEP = 1_000
+const MAX_SLEEP_MS = 1_000
 // A row is skipped while another statement has it locked, which takes a moment.
-const SKIPPED_TRIES = 10
-const SKIPPED_PAUSE = 20
+const MAX_SKIPPED_ATTEMPTS = 10
+const SKIPPED_PAUSE_MS = 20
 
 export function createLockRenewal(options: LockRenewalOptions): LockRenewal {
   const { clock, lane } = options
   const sleeper = createSleeper(clock)
-  const held = new Set<KeptLock>()
-  const maybeReleased = new Set<KeptLock>()
+  const held = new Set<RenewableLock>()
+  const maybeReleased = new Set<RenewableLock>()
   let running: Promise<void> | undefined
   let nextEnd = Number.POSITIVE_INFINITY
   let cancelTimer: (() => void) | undefined
@@ -79,7 +79,7 @@ export function createLockRenewal(options: LockRenewalOptions): LockRenewal {
     while (held.size > 0) {
       watchNextEnd()
       const nextRenewal = soonest((each) => (each.renews ? each.renewAt : Number.POSITIVE_INFINITY))
-      await sleeper.sleep(Math.min(nextRenewal - clock.now(), LONGEST_SLEEP))
+      await sleeper.sleep(Math.min(nextRenewal - clock.now(), MAX_SLEEP_MS))
       await setClockAfterJump()
       await checkReleased()
       await renewDue()
@@ -119,10 +119,10 @@ export function createLockRenewal(options: LockRenewalOptions): LockRenewal {
   async function renewDue(): Promise<void> {
     const now = clock.now()
     const due = [...held].filter(
-      (each) => each.renews && each.renewAt - each.ttlMs * EARLY_SHARE <= now,
+      (each) => each.renews && each.renewAt - each.ttlMs * EARLY_RENEWAL_FRACTION <= now,
     )
     if (due.length === 0) return
-    for (const each of due) each.renewAt = now + Math.min(AFTER_FAILURE, each.ttlMs / 3)
+    for (const each of due) each.renewAt = now + Math.min(RETRY_DELAY_MS, each.ttlMs / 3)
     try {
       const missing = applyRenewals(due, await lane().run(renewLocks, { locks: jsonOf(due) }))
       if (missing.length > 0)
@@ -133,24 +133,24 @@ export function createLockRenewal(options: LockRenewalOptions): LockRenewal {
     }
   }
 
-  async function renew(lock: KeptLock, ttlMs: number): Promise<boolean> {
-    for (let tries = 0; tries < SKIPPED_TRIES && held.has(lock); tries += 1) {
+  async function renew(lock: RenewableLock, ttlMs: number): Promise<boolean> {
+    for (let tries = 0; tries < MAX_SKIPPED_ATTEMPTS && held.has(lock); tries += 1) {
       const locks = jsonOf([lock], ttlMs)
       const missing = applyRenewals([lock], await lane().run(renewLocks, { locks }))
       if (missing.length === 0) return held.has(lock)
       loseUnlessFound(missing, await lane().run(heldLocks, { locks }))
-      await wait(clock, SKIPPED_PAUSE)
+      await wait(clock, SKIPPED_PAUSE_MS)
     }
     return held.has(lock)
   }
 
   /** Sets the new ends. Returns the locks that were not renewed. */
   function applyRenewals(
-    due: readonly KeptLock[],
+    due: readonly RenewableLock[],
     rows: readonly HeldLockRow[],
-  ): readonly KeptLock[] {
+  ): readonly RenewableLock[] {
     const ends = new Map(rows.map((row) => [row.holder, row.expires_at]))
-    const missing: KeptLock[] = []
+    const missing: RenewableLock[] = []
     for (const each of due) {
       const end = ends.get(each.holder)
       if (end === undefined) missing.push(each)
@@ -168,7 +168,7 @@ export function createLockRenewal(options: LockRenewalOptions): LockRenewal {
    * Of the locks that were not renewed, those that the database still has were skipped, and are
    * tried again. The others are lost.
    */
-  function loseUnlessFound(missing: readonly KeptLock[], rows: readonly HeldLockRow[]): void {
+  function loseUnlessFound(missing: readonly RenewableLock[], rows: readonly HeldLockRow[]): void {
     const found = new Set(rows.map((row) => row.holder))
     for (const each of missing) if (!found.has(each.holder)) lose(each)
   }
@@ -178,7 +178,7 @@ export function createLockRenewal(options: LockRenewalOptions): LockRenewal {
     for (const each of held) if (endOf(each) <= now) lose(each)
   }
 
-  function lose(lock: KeptLock): void {
+  function lose(lock: RenewableLock): void {
     if (held.delete(lock)) lock.lose()
     if (held.size === 0) sleeper.wake()
   }
@@ -193,13 +193,13 @@ export function createLockRenewal(options: LockRenewalOptions): LockRenewal {
     })
   }
 
-  function soonest(instantOf: (lock: KeptLock) => number): number {
+  function soonest(instantOf: (lock: RenewableLock) => number): number {
     let found = Number.POSITIVE_INFINITY
     for (const each of held) found = Math.min(found, instantOf(each))
     return found
   }
 
-  function endOf(lock: KeptLock): number {
+  function endOf(lock: RenewableLock): number {
     return lock.endsAt - Math.ceil(options.errorMs())
   }
 
@@ -231,7 +231,7 @@ export function createLockRenewal(options: LockRenewalOptions): LockRenewal {
   }
 }
 
-function jsonOf(locks: readonly KeptLock[], ttlMs?: number): string {
+function jsonOf(locks: readonly RenewableLock[], ttlMs?: number): string {
   return JSON.stringify(
     locks.map((each) => ({ name: each.name, holder: each.holder, ttl_ms: ttlMs ?? each.ttlMs })),
   )

@@ -2,7 +2,7 @@ import { hostname } from 'node:os'
 import { instantText } from '../core/time/instant-text.ts'
 import type { Executor, Lane } from '../database/connections/executor.ts'
 import type { RecentClockJump } from './recent-clock-jump.ts'
-import type { KeptLock } from './lock-renewal.ts'
+import type { RenewableLock } from './lock-renewal.ts'
 import { leaveLock, releaseLocks, takeLock } from './lock-statements.ts'
 import type { TakeRow } from './lock-statements.ts'
 
@@ -16,7 +16,7 @@ export interface LockTable {
    */
   take(request: TakeRequest, waiting: readonly string[]): Promise<TakeRow>
   /** Releases the locks and returns the holders that still had theirs. */
-  release(locks: readonly Pick<KeptLock, 'name' | 'holder'>[]): Promise<ReadonlySet<string>>
+  release(locks: readonly Pick<RenewableLock, 'name' | 'holder'>[]): Promise<ReadonlySet<string>>
   /** Gives up the places of these waiters. */
   leave(name: string, holders: readonly string[]): Promise<unknown>
 }

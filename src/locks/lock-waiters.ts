@@ -45,7 +45,7 @@ export interface LockWaitersOptions {
   /** Tries to take the lock for this waiter, and renews the places of all `holders`. */
   readonly take: (waiter: Waiter, holders: readonly string[]) => Promise<TakeRow>
   readonly release: (waiter: Waiter) => Promise<unknown>
-  readonly removePlaces: (holders: readonly string[]) => Promise<unknown>
+  readonly removeWaiterRows: (holders: readonly string[]) => Promise<unknown>
   /** How far the clock may be ahead, in milliseconds. */
   readonly aheadMs: () => number
   /** Called when a caller has to wait: from then on notifications are useful. */
@@ -61,18 +61,18 @@ export interface LockWaitersOptions {
  * For each waiter before it, at most eight, a waiter may take a free lock this much later. As in
  * `take_lock`.
  */
-const STEP = 500
-const MOST_STEPS = 8
+const DELAY_PER_WAITER_MS = 500
+const MAX_COUNTED_WAITERS = 8
 /** The longest pause between two tries: other clients skip a waiter that they have not seen for five seconds. */
-const KEEP_PLACE = 2_000
+const HEARTBEAT_INTERVAL_MS = 2_000
 // Without notifications the first waiter polls more often than those behind it.
-const FIRST_POLL = 200
-const POLL = 1_000
-const AFTER_TURN = 200
-const AFTER_FAILURE = 1_000
+const FIRST_WAITER_POLL_INTERVAL_MS = 200
+const POLL_INTERVAL_MS = 1_000
+const OVERDUE_POLL_INTERVAL_MS = 200
+const RETRY_DELAY_MS = 1_000
 
 export function createLockWaiters(options: LockWaitersOptions): LockWaiters {
-  const { clock, release, removePlaces, track } = options
+  const { clock, release, removeWaiterRows, track } = options
   const waiters: Waiter[] = []
   // Waiters that may have the lock already, because the response of a try was lost.
   const uncertain = new Set<Waiter>()
@@ -113,7 +113,7 @@ export function createLockWaiters(options: LockWaitersOptions): LockWaiters {
         options.warn('a lock could not be requested. Millrace tries again.', {
           error: String(error),
         })
-        return AFTER_FAILURE
+        return RETRY_DELAY_MS
       }
       rejectAll(error)
       return 0
@@ -128,11 +128,15 @@ export function createLockWaiters(options: LockWaitersOptions): LockWaiters {
 
   function pauseAfter({ held_until: heldUntil, ahead }: TakeRow): number {
     options.onWaiting()
-    const longest = options.isListening() ? KEEP_PLACE : ahead === 0 ? FIRST_POLL : POLL
-    const steps = Math.min(ahead, MOST_STEPS) * STEP
-    const turn = (heldUntil ?? clock.now()) + Math.ceil(options.aheadMs()) + steps
+    const maxPauseMs = options.isListening()
+      ? HEARTBEAT_INTERVAL_MS
+      : ahead === 0
+        ? FIRST_WAITER_POLL_INTERVAL_MS
+        : POLL_INTERVAL_MS
+    const delayMs = Math.min(ahead, MAX_COUNTED_WAITERS) * DELAY_PER_WAITER_MS
+    const turn = (heldUntil ?? clock.now()) + Math.ceil(options.aheadMs()) + delayMs
     const left = turn - clock.now()
-    return Math.min(longest, left > 0 ? left : AFTER_TURN)
+    return Math.min(maxPauseMs, left > 0 ? left : OVERDUE_POLL_INTERVAL_MS)
   }
 
   function remove(waiter: Waiter): boolean {
@@ -144,7 +148,7 @@ export function createLockWaiters(options: LockWaitersOptions): LockWaiters {
 
   function rejectAll(error: unknown): void {
     const all = waiters.splice(0)
-    if (all.length > 0) track(removePlaces(all.map(({ holder }) => holder)))
+    if (all.length > 0) track(removeWaiterRows(all.map(({ holder }) => holder)))
     for (const each of all) {
       if (uncertain.has(each)) track(release(each))
       each.reject(error)
@@ -159,7 +163,7 @@ export function createLockWaiters(options: LockWaitersOptions): LockWaiters {
     },
     leave(waiter) {
       if (!remove(waiter)) return
-      track(removePlaces([waiter.holder]))
+      track(removeWaiterRows([waiter.holder]))
       if (uncertain.has(waiter)) track(release(waiter))
       sleeper.wake()
     },

@@ -48,7 +48,7 @@ export function createLockWaits(options: LockWaitsOptions): LockWaits {
       aheadMs: options.aheadMs,
       take: ({ holder, ttlMs }, holders) => table.take({ name, holder, ttlMs }, holders),
       release: ({ holder }) => table.release([{ name, holder }]),
-      removePlaces: (holders) => table.leave(name, holders),
+      removeWaiterRows: (holders) => table.leave(name, holders),
       onWaiting: listen,
       isListening: () => notifier?.isListening === true,
       track,

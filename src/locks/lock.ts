@@ -5,7 +5,7 @@ import { leaseMilliseconds } from '../core/time/duration.ts'
 import { isOutage, withRetries } from '../database/connections/with-retries.ts'
 import type { RetryOptions } from '../database/connections/with-retries.ts'
 import { LockLostError } from './lock-errors.ts'
-import type { KeptLock, LockRenewal } from './lock-renewal.ts'
+import type { RenewableLock, LockRenewal } from './lock-renewal.ts'
 
 /**
  * A lock that this process holds, until it is released or lost.
@@ -65,13 +65,13 @@ export interface LockContext {
   readonly clock: Clock
   readonly renewal: LockRenewal
   /** Releases locks in the database, and returns the holders that still had theirs. */
-  readonly release: (locks: readonly KeptLock[]) => Promise<ReadonlySet<string>>
+  readonly release: (locks: readonly RenewableLock[]) => Promise<ReadonlySet<string>>
   /** Called once, when the lock is released or lost. */
   readonly onEnd: (lock: HeldLock, isLost: boolean) => void
 }
 
 /** A lock with what its client needs to renew and release it. */
-export interface HeldLock extends Lock, KeptLock {
+export interface HeldLock extends Lock, RenewableLock {
   /**
    * Ends the lock for its user because the client closes, or its workflow is suspended. The client
    * releases it in the database.

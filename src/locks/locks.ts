@@ -69,7 +69,7 @@ export interface LockVerbs {
 
 /** The locks of one client. */
 export interface Locking {
-  readonly verbs: LockVerbs
+  readonly methods: LockVerbs
   /** Rejects all waits, tells the holders that their locks are lost, and releases them. */
   close(): Promise<void>
 }
@@ -83,7 +83,7 @@ export interface LockingOptions {
   readonly clockJumps: () => number
 }
 
-const WAIT_LIMIT = 10_000
+const RETRY_TIMEOUT_MS = 10_000
 
 export function createLocking(options: LockingOptions): Locking {
   const { executor, notifier, clockJumps } = options
@@ -133,7 +133,7 @@ export function createLocking(options: LockingOptions): Locking {
 
   async function takeNow(settings: LockSettings): Promise<Lock | null> {
     const request = { ...settings, holder: newHolder() }
-    const end = clock.now() + WAIT_LIMIT
+    const end = clock.now() + RETRY_TIMEOUT_MS
     try {
       const { token, expires_at: expiresAt } = await withRetries({ clock, until: () => end }, () =>
         table.take(request, []),
@@ -143,7 +143,7 @@ export function createLocking(options: LockingOptions): Locking {
     } catch (error) {
       // We may hold it although the response was lost: release it, so that others need not wait for
       // its end.
-      if (error instanceof DatabaseError && error.outcomeUnknown) giveBack(request)
+      if (error instanceof DatabaseError && error.outcomeUnknown) releaseInBackground(request)
       throw error
     }
   }
@@ -195,12 +195,12 @@ export function createLocking(options: LockingOptions): Locking {
     const revoke = (): void => {
       revoked.add(lock)
       lock.abandon(new Error('the run that took the lock has ended'))
-      giveBack(lock)
+      releaseInBackground(lock)
     }
     held.set(lock, registerLock({ revoke }, clock.now()))
   }
 
-  function giveBack(request: { readonly name: string; readonly holder: string }): void {
+  function releaseInBackground(request: { readonly name: string; readonly holder: string }): void {
     void track(table.release([request]).catch(() => undefined))
   }
 
@@ -247,5 +247,8 @@ export function createLocking(options: LockingOptions): Locking {
   }
 
   const locks = createLocks({ runner: () => executor.lane('read'), announce })
-  return { verbs: { locks, tryLock, lock: (name, given) => lock(name, given), withLock }, close }
+  return {
+    methods: { locks, tryLock, lock: (name, waitOptions) => lock(name, waitOptions), withLock },
+    close,
+  }
 }

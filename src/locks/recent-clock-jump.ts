@@ -20,7 +20,7 @@ export interface RecentClockJump {
 
 // Jumps within this time after another are ignored: three times the longest period that `take_lock`
 // waits.
-const IGNORED_AFTER_JUMP = 90_000
+const JUMP_COOLDOWN_MS = 90_000
 
 export function createRecentClockJump(clock: Clock, countJumps: () => number): RecentClockJump {
   let seen = countJumps()
@@ -29,7 +29,7 @@ export function createRecentClockJump(clock: Clock, countJumps: () => number): R
     last() {
       if (countJumps() !== seen) {
         seen = countJumps()
-        if (Math.abs(clock.now() - lastJump) > IGNORED_AFTER_JUMP) lastJump = clock.now()
+        if (Math.abs(clock.now() - lastJump) > JUMP_COOLDOWN_MS) lastJump = clock.now()
       }
       return lastJump === Number.NEGATIVE_INFINITY ? '-infinity' : instantText(lastJump)
     },

@@ -30,19 +30,19 @@ export interface MessageContext {
  */
 export function prepareMessage(
   outbox: OutboxDefinition,
-  given: { readonly message: unknown; readonly options: SendOptions },
+  call: { readonly message: unknown; readonly options: SendOptions },
   context: MessageContext,
 ): Message | Promise<Message> {
   const { kind, halts } = outboxSource(outbox)
-  checkOptions('send()', given.options, ['key', 'delay'])
-  const { key, delay } = given.options
+  checkOptions('send()', call.options, ['key', 'delay'])
+  const { key, delay } = call.options
   if (key !== undefined) checkKey('key', key)
   else if (halts && definitionOf(kind).dedup === null) {
     context.warn(
       `onDead: 'halt' of outbox "${kind.name}" has no effect on a message without a key. Pass a key to defineOutbox() or send().`,
     )
   }
-  const job = prepareJob(kind, given.message, { ...context, options: { dedup: key, delay } })
+  const job = prepareJob(kind, call.message, { ...context, options: { dedup: key, delay } })
   return job instanceof Promise ? job.then(message) : message(job)
 
   function message(prepared: NewJob): Message {

@@ -111,19 +111,19 @@ export function isOutbox(outbox: unknown): outbox is Defined {
 
 function sourceFrom(name: string, options: object): OutboxSource {
   const where = `defineOutbox(${JSON.stringify(name)})`
-  const given = checkOptions(where, options, ['message', 'key', 'onDead', ...KIND_OPTIONS])
-  const settings = Object.fromEntries(KIND_OPTIONS.map((option) => [option, given[option]]))
-  for (const option of KIND_OPTIONS) mustBeValue(option, given[option])
+  const checked = checkOptions(where, options, ['message', 'key', 'onDead', ...KIND_OPTIONS])
+  const settings = Object.fromEntries(KIND_OPTIONS.map((option) => [option, checked[option]]))
+  for (const option of KIND_OPTIONS) checkNotFunction(option, checked[option])
   const kind = defineJob(name, {
     ...settings,
-    input: messageIn(given['message']),
-    dedup: keyIn(given['key']),
+    input: checkMessageSchema(checked['message']),
+    dedup: checkKeyFunction(checked['key']),
   })
   outboxKinds.add(kind)
-  return Object.freeze({ kind, halts: haltsIn(given['onDead']) })
+  return Object.freeze({ kind, halts: checkOnDead(checked['onDead']) })
 }
 
-function messageIn(schema: unknown): Schema {
+function checkMessageSchema(schema: unknown): Schema {
   if (isSchema(schema)) return schema
   throw new InvalidOptionError(
     'message',
@@ -132,10 +132,10 @@ function messageIn(schema: unknown): Schema {
   )
 }
 
-type KeyFrom = (message: unknown) => string | undefined
+type KeyFunction = (message: unknown) => string | undefined
 
-function keyIn(key: unknown): KeyFrom | undefined {
-  if (key === undefined || isKeyFrom(key)) return key
+function checkKeyFunction(key: unknown): KeyFunction | undefined {
+  if (key === undefined || isKeyFunction(key)) return key
   throw new InvalidOptionError(
     'key',
     key,
@@ -143,11 +143,11 @@ function keyIn(key: unknown): KeyFrom | undefined {
   )
 }
 
-function isKeyFrom(key: unknown): key is KeyFrom {
+function isKeyFunction(key: unknown): key is KeyFunction {
   return typeof key === 'function'
 }
 
-function haltsIn(onDead: unknown): boolean {
+function checkOnDead(onDead: unknown): boolean {
   if (onDead === undefined || onDead === 'continue') return false
   if (onDead === 'halt') return true
   throw new InvalidOptionError(
@@ -160,7 +160,7 @@ function haltsIn(onDead: unknown): boolean {
 /**
  * For a job these options may be functions of its input. An outbox has one value for all messages.
  */
-function mustBeValue(option: string, value: unknown): void {
+function checkNotFunction(option: string, value: unknown): void {
   if (typeof value !== 'function') return
   throw new InvalidOptionError(option, value, 'an outbox takes a value here, not a function.')
 }

@@ -83,26 +83,29 @@ export interface OutboxesOptions {
   readonly hintUntil: () => string
 }
 
-const MOST_HALTED = 1_000
-const MOST_OUTBOXES = 1_000
-const MOST_MESSAGES = 20_000
+const MAX_HALTED_KEYS = 1_000
+const MAX_OUTBOXES = 1_000
+const MAX_COUNTED_MESSAGES = 20_000
 
 export function createOutboxes({ runner, hintUntil }: OutboxesOptions): Outboxes {
   return {
     async list() {
-      const rows = await runner().run(listOutboxes, { most: MOST_OUTBOXES, bound: MOST_MESSAGES })
+      const rows = await runner().run(listOutboxes, {
+        most: MAX_OUTBOXES,
+        bound: MAX_COUNTED_MESSAGES,
+      })
       return rows.map(numbersOf)
     },
     async halted(outbox) {
       const name = outbox === undefined ? null : nameOf(outbox)
-      const rows = await runner().run(haltedKeys, { outbox: name, most: MOST_HALTED })
+      const rows = await runner().run(haltedKeys, { outbox: name, most: MAX_HALTED_KEYS })
       return rows.map(({ dead_since: since, ...row }) => ({ ...row, deadSince: dateFrom(since) }))
     },
     async skip(outbox: OutboxDefinition | string, key: string, ...rest: unknown[]) {
       const decision = decisionParams('skip()', rest)
-      const place = { outbox: nameOf(outbox), key: checkKey('key', key) }
+      const params = { outbox: nameOf(outbox), key: checkKey('key', key) }
       const [row] = await runner().run(skipHalted, {
-        ...place,
+        ...params,
         ...decision,
         hint_until: hintUntil(),
       })

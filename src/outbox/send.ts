@@ -27,12 +27,12 @@ export interface Sender {
    * `send` in the caller's transaction. `inside` runs the calls one after another on its
    * connection.
    */
-  on(inside: Inside): MessageProducer
+  on(withRunner: WithRunner): MessageProducer
   /** Resolves when all messages sent so far are written or have failed. */
   idle(): Promise<void>
 }
 
-export type Inside = <R>(work: (runner: Runner) => Promise<R>) => Promise<R>
+export type WithRunner = <R>(work: (runner: Runner) => Promise<R>) => Promise<R>
 
 export interface SenderOptions {
   readonly executor: Executor
@@ -85,16 +85,16 @@ export function createSender(options: SenderOptions): Sender {
     return emitCreated(message, true)
   }
 
-  function verb(send: (message: Message) => Promise<Sent>): MessageProducer {
+  function createMessageProducer(send: (message: Message) => Promise<Sent>): MessageProducer {
     const sendOne =
       tracing === undefined
         ? send
         : (message: Message): Promise<Sent> =>
             writeTraced(tracing, message.job, (job) => send({ ...message, job }))
     return {
-      async send(outbox: OutboxDefinition, message, given = {}) {
+      async send(outbox: OutboxDefinition, message, sendOptions = {}) {
         const context = { now: clock.now(), maxPayload, queues, warn: options.warn }
-        const prepared = prepareMessage(outbox, { message, options: given }, context)
+        const prepared = prepareMessage(outbox, { message, options: sendOptions }, context)
         // Awaited only if it is a promise, so that calls of the same tick stay in order and go
         // together.
         return sendOne(prepared instanceof Promise ? await preparing(prepared) : prepared)
@@ -103,8 +103,9 @@ export function createSender(options: SenderOptions): Sender {
   }
 
   return {
-    own: verb(sendOwn),
-    on: (inside) => verb((message) => inside((runner) => sendOn(runner, message))),
+    own: createMessageProducer(sendOwn),
+    on: (withRunner) =>
+      createMessageProducer((message) => withRunner((runner) => sendOn(runner, message))),
     idle: batches.idle,
   }
 }

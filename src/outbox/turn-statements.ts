@@ -27,7 +27,7 @@ export interface TurnRow {
 }
 
 // How many messages of a key are looked at. More are needed only if all of these have ended.
-const FRONT = 10
+const MAX_SCANNED_PER_KEY = 10
 
 /**
  * Whether the head still has the turn of its key: it is due, running, waiting for a retry, or dead
@@ -108,7 +108,7 @@ front as materialized (
     from millrace.outbox_line l
     where l.kind = h.kind and l.key = h.key and not l.is_over
     order by l.position
-    limit ${FRONT}
+    limit ${MAX_SCANNED_PER_KEY}
   ) l
   left join lateral (
     select r.ctid as tid, r.reason
@@ -133,7 +133,7 @@ plan as materialized (
   left join first f on f.kind = h.kind and f.key = h.key
   left join sizes s on s.kind = h.kind and s.key = h.key
   where not h.holds
-    and (f.job_id is not null or coalesce(s.size, 0) < ${FRONT})
+    and (f.job_id is not null or coalesce(s.size, 0) < ${MAX_SCANNED_PER_KEY})
 ),
 kept as materialized (
   select l.ctid as tid

@@ -52,22 +52,22 @@ interface Key {
   readonly key: string
 }
 
-const WHILE_BUSY = 1_000
-const CLEAN_EVERY = 60_000
-const FIRST_RETRY = 5
-const MOST_KEYS = 200
+const BUSY_POLL_INTERVAL_MS = 1_000
+const CLEANUP_INTERVAL_MS = 60_000
+const MIN_RETRY_DELAY_MS = 5
+const MAX_KEYS = 200
 // How many heads are checked each second.
-const SLICE = 5_000
+const SCAN_BATCH_SIZE = 5_000
 
 export function createOutboxTurns(options: TurnsOptions): OutboxTurns {
   const { clock, lane, outboxes, hintUntil } = options
   const loop = createBackgroundLoop(clock, runOnce)
   const freeKeys = new Map<string, Key>()
   const endedHeadScan = createEndedHeadScan(lane)
-  const placeCleaner = createPlaceCleaner(lane)
+  const lineCleaner = createLineCleaner(lane)
   let isBusy = false
-  let retry = FIRST_RETRY
-  let nextLookAt = Number.NEGATIVE_INFINITY
+  let retryDelayMs = MIN_RETRY_DELAY_MS
+  let nextScanAt = Number.NEGATIVE_INFINITY
   let nextCleanAt = Number.NEGATIVE_INFINITY
 
   async function run(): Promise<void> {
@@ -80,12 +80,12 @@ export function createOutboxTurns(options: TurnsOptions): OutboxTurns {
   /** Gives turns once. Returns how long to sleep. */
   async function runOnce(): Promise<number> {
     try {
-      if (clock.elapsed() >= nextLookAt) await findEndedHeads()
+      if (clock.elapsed() >= nextScanAt) await findEndedHeads()
       return await giveTurns()
     } catch (error) {
       isBusy = true
       options.onFailure(error)
-      return WHILE_BUSY
+      return BUSY_POLL_INTERVAL_MS
     }
   }
 
@@ -96,25 +96,25 @@ export function createOutboxTurns(options: TurnsOptions): OutboxTurns {
   async function findEndedHeads(): Promise<void> {
     markFree(await endedHeadScan.next())
     if (clock.elapsed() >= nextCleanAt) {
-      await placeCleaner.next()
-      nextCleanAt = clock.elapsed() + CLEAN_EVERY
+      await lineCleaner.next()
+      nextCleanAt = clock.elapsed() + CLEANUP_INTERVAL_MS
     }
-    nextLookAt = clock.elapsed() + lookInterval()
+    nextScanAt = clock.elapsed() + scanInterval()
   }
 
   async function giveTurns(): Promise<number> {
-    const keys = [...freeKeys.values()].slice(0, MOST_KEYS)
+    const keys = [...freeKeys.values()].slice(0, MAX_KEYS)
     unmark(keys)
-    const params = { keys: JSON.stringify(keys), most: MOST_KEYS, hint_until: hintUntil() }
+    const params = { keys: JSON.stringify(keys), most: MAX_KEYS, hint_until: hintUntil() }
     const [row] = await lane.run(takeTurns, params).catch((error: unknown) => {
       markFree(keys)
       throw error
     })
-    if (row === undefined) return WHILE_BUSY
+    if (row === undefined) return BUSY_POLL_INTERVAL_MS
     setBusy(row.is_busy)
     if (row.given > 0) options.onGiven()
     if (row.is_more) markFree(keys)
-    return row.is_more ? pauseBeforeRepeat(row) : pauseUntilNextLook()
+    return row.is_more ? pauseBeforeRepeat(row) : pauseUntilNextScan()
   }
 
   /**
@@ -123,22 +123,22 @@ export function createOutboxTurns(options: TurnsOptions): OutboxTurns {
    */
   function pauseBeforeRepeat({ given, cleared }: TurnRow): number {
     if (given + cleared > 0) {
-      retry = FIRST_RETRY
+      retryDelayMs = MIN_RETRY_DELAY_MS
       return 0
     }
-    nextLookAt = clock.elapsed()
-    retry = Math.min(WHILE_BUSY, retry * 2)
-    return retry
+    nextScanAt = clock.elapsed()
+    retryDelayMs = Math.min(BUSY_POLL_INTERVAL_MS, retryDelayMs * 2)
+    return retryDelayMs
   }
 
-  function pauseUntilNextLook(): number {
-    retry = FIRST_RETRY
-    return freeKeys.size > 0 ? 0 : Math.max(0, nextLookAt - clock.elapsed())
+  function pauseUntilNextScan(): number {
+    retryDelayMs = MIN_RETRY_DELAY_MS
+    return freeKeys.size > 0 ? 0 : Math.max(0, nextScanAt - clock.elapsed())
   }
 
   function setBusy(now: boolean): void {
     isBusy = now
-    nextLookAt = Math.min(nextLookAt, clock.elapsed() + lookInterval())
+    nextScanAt = Math.min(nextScanAt, clock.elapsed() + scanInterval())
   }
 
   function markFree(keys: readonly Key[]): void {
@@ -150,20 +150,20 @@ export function createOutboxTurns(options: TurnsOptions): OutboxTurns {
   }
 
   /** Without notifications, new messages are found only by looking. */
-  function lookInterval(): number {
-    return isBusy || !options.isListening() ? WHILE_BUSY : options.pollMs
+  function scanInterval(): number {
+    return isBusy || !options.isListening() ? BUSY_POLL_INTERVAL_MS : options.pollMs
   }
 
   return {
     run,
     onHint({ type }) {
-      if (type === 'resync') nextLookAt = Number.NEGATIVE_INFINITY
+      if (type === 'resync') nextScanAt = Number.NEGATIVE_INFINITY
       if (type === 'outbox' || type === 'resync') loop.wake()
     },
     ended(runs) {
       if (outboxes.size === 0) return
       const keys = runs.flatMap(({ kind, dedup_key: key, outcome }) =>
-        key !== null && outboxes.has(kind) && ENDINGS.has(outcome) ? [{ kind, key }] : [],
+        key !== null && outboxes.has(kind) && FINAL_OUTCOMES.has(outcome) ? [{ kind, key }] : [],
       )
       if (keys.length === 0) return
       markFree(keys)
@@ -173,7 +173,7 @@ export function createOutboxTurns(options: TurnsOptions): OutboxTurns {
   }
 }
 
-const ENDINGS: ReadonlySet<string> = new Set(['completed', 'dead', 'cancelled'])
+const FINAL_OUTCOMES: ReadonlySet<string> = new Set(['completed', 'dead', 'cancelled'])
 
 function idOf({ kind, key }: Key): string {
   return `${kind.length} ${kind}${key}`
@@ -184,8 +184,8 @@ function createEndedHeadScan(lane: Lane): { next(): Promise<readonly Key[]> } {
   let after = { after_kind: '', after_key: '' }
   return {
     async next() {
-      const [row] = await lane.run(endedHeads, { ...after, most: SLICE })
-      const isLast = row === undefined || row.looked_at < SLICE
+      const [row] = await lane.run(endedHeads, { ...after, most: SCAN_BATCH_SIZE })
+      const isLast = row === undefined || row.looked_at < SCAN_BATCH_SIZE
       after = {
         after_kind: isLast ? '' : (row.last_kind ?? ''),
         after_key: isLast ? '' : (row.last_key ?? ''),
@@ -203,12 +203,12 @@ function keysOf(row: EndedHeadsRow | undefined): readonly Key[] {
 }
 
 /** Scans the places of dead and cancelled messages, and deletes those whose record is gone. */
-function createPlaceCleaner(lane: Lane): { next(): Promise<void> } {
+function createLineCleaner(lane: Lane): { next(): Promise<void> } {
   let after = '0'
   return {
     async next() {
-      const [row] = await lane.run(forgetMessages, { after, most: SLICE })
-      after = row === undefined || row.looked_at < SLICE ? '0' : (row.last ?? '0')
+      const [row] = await lane.run(forgetMessages, { after, most: SCAN_BATCH_SIZE })
+      after = row === undefined || row.looked_at < SCAN_BATCH_SIZE ? '0' : (row.last ?? '0')
     },
   }
 }

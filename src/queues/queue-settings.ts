@@ -31,7 +31,7 @@ export interface QueueSettings extends KnownDefaults {
    * Returns a promise if the settings are older than `oldest` milliseconds and the caller must wait
    * for new ones. Default 5 000, as for new jobs.
    */
-  fresh(oldest?: number): Promise<void> | undefined
+  fresh(maxAgeMs?: number): Promise<void> | undefined
   /**
    * Reads the settings that the caller has just changed. It waits for no other read: that of a worker
    * may stand behind a claim that waits for a lock.
@@ -63,18 +63,18 @@ export interface QueueSettingsOptions {
 }
 
 const NEVER = Number.NEGATIVE_INFINITY
-const OLDEST = 5_000
-const READ_EVERY_LISTENING = 60_000
-const READ_EVERY_POLLING = 1_000
-const RETRY_LIMIT = 10_000
-const WAIT_LIMIT = 1_000
+const MAX_AGE_MS = 5_000
+const LISTENING_POLL_INTERVAL_MS = 60_000
+const POLL_INTERVAL_MS = 1_000
+const RETRY_TIMEOUT_MS = 10_000
+const WAIT_TIMEOUT_MS = 1_000
 
 export function createQueueSettings(options: QueueSettingsOptions): QueueSettings {
   const { clock, isAlone } = options
   const watchers = new Set<Watcher>()
   let paused: ReadonlySet<string> = new Set()
   let defaults: ReadonlyMap<string, Settings> = new Map()
-  let seen: string | undefined
+  let lastJson: string | undefined
   let readAt = NEVER
   let reading: Promise<void> | undefined
   let nextReading: Promise<void> | undefined
@@ -93,16 +93,16 @@ export function createQueueSettings(options: QueueSettingsOptions): QueueSetting
   ): Promise<void> {
     reads += 1
     const number = reads
-    const began = clock.elapsed()
+    const startedAt = clock.elapsed()
     const rows = await fetch()
     // A read that began later has its response already, so this one may be older.
     if (number < lastRead) return
     lastRead = number
-    readAt = began
+    readAt = startedAt
     noPollUntil = validUntil
     const text = JSON.stringify(rows)
-    if (text === seen) return
-    seen = text
+    if (text === lastJson) return
+    lastJson = text
     paused = new Set(rows.filter((row) => row.paused_at !== null).map(({ queue }) => queue))
     defaults = new Map(rows.flatMap(defaultsIn))
     for (const watcher of watchers) watcher.onChange()
@@ -126,11 +126,11 @@ export function createQueueSettings(options: QueueSettingsOptions): QueueSetting
     return nextReading
   }
 
-  function fresh(oldest: number = OLDEST): Promise<void> | undefined {
+  function fresh(maxAgeMs: number = MAX_AGE_MS): Promise<void> | undefined {
     const age = clock.elapsed() - readAt
-    const isKnown = seen !== undefined
-    if (age < oldest / 2 || (isKnown && watchers.size > 0)) return undefined
-    if (age >= oldest && !(isKnown && isAlone)) return reloadWithRetries()
+    const isKnown = lastJson !== undefined
+    if (age < maxAgeMs / 2 || (isKnown && watchers.size > 0)) return undefined
+    if (age >= maxAgeMs && !(isKnown && isAlone)) return reloadWithRetries()
     // The new settings are for the next job. This one does not wait.
     if (reading === undefined) reload(options.enqueueLane()).catch(() => undefined)
     return undefined
@@ -138,7 +138,7 @@ export function createQueueSettings(options: QueueSettingsOptions): QueueSetting
 
   /** Tries for as long as an enqueue would. */
   function reloadWithRetries(): Promise<void> {
-    const end = clock.now() + RETRY_LIMIT
+    const end = clock.now() + RETRY_TIMEOUT_MS
     return withRetries({ clock, until: () => end }, () => reload(options.enqueueLane()))
   }
 
@@ -174,19 +174,23 @@ export function createQueueSettings(options: QueueSettingsOptions): QueueSetting
   ): Promise<void> {
     const { runner, notifier, onFailure } = watcher
     while (watchers.has(watcher)) {
-      const every = notifier.isListening ? READ_EVERY_LISTENING : READ_EVERY_POLLING
+      const intervalMs = notifier.isListening ? LISTENING_POLL_INTERVAL_MS : POLL_INTERVAL_MS
       const validFor = readAt === NEVER ? 0 : noPollUntil - clock.elapsed()
-      if (validFor <= 0 && clock.elapsed() - readAt >= every) await reload(runner).catch(onFailure)
-      await pause(validFor > 0 ? validFor : READ_EVERY_POLLING)
+      if (validFor <= 0 && clock.elapsed() - readAt >= intervalMs)
+        await reload(runner).catch(onFailure)
+      await pause(validFor > 0 ? validFor : POLL_INTERVAL_MS)
     }
   }
 
   /** The settings may be out of date. Waits for the read that is under way, but not for long. */
   async function waitForReading(): Promise<void> {
     const current = reading
-    const over = new AbortController()
-    await Promise.race([current?.catch(() => undefined), wait(clock, WAIT_LIMIT, over.signal)])
-    over.abort()
+    const finished = new AbortController()
+    await Promise.race([
+      current?.catch(() => undefined),
+      wait(clock, WAIT_TIMEOUT_MS, finished.signal),
+    ])
+    finished.abort()
     // Waits once for each read, so that a read that hangs delays only one claim.
     waitedFor = current
   }
@@ -194,7 +198,7 @@ export function createQueueSettings(options: QueueSettingsOptions): QueueSetting
   return {
     isPaused: (queue) => paused.has(queue),
     async ready(runner) {
-      if (seen === undefined) await (reading ?? reload(runner))
+      if (lastJson === undefined) await (reading ?? reload(runner))
       else if (readAt === NEVER && reading !== waitedFor) await waitForReading()
     },
     defaultsOf: (queue) => defaults.get(queue),

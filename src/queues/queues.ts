@@ -10,7 +10,7 @@ import { summaryOf } from '../jobs/inspect/records.ts'
 import { InvalidOptionError } from '../errors.ts'
 import type { QueueSettings } from './queue-settings.ts'
 import { listQueues, nextJobs, pauseQueue, resumeQueue, setQueueDefaults } from './statements.ts'
-import { looksLikePattern, refusePausePattern } from './wildcards.ts'
+import { looksLikePattern, rejectPausePattern } from './wildcards.ts'
 
 /** A queue, and whether it is paused. */
 export interface QueueRecord {
@@ -90,7 +90,7 @@ export interface QueuesOptions {
 export function createQueues({ runner, queueSettings, warn }: QueuesOptions): Queues {
   async function checkWildcard(method: keyof Queues, queue: string): Promise<void> {
     if (!(await looksLikePattern(runner(), queue))) return
-    if (method === 'pause') await refusePausePattern(runner(), queue)
+    if (method === 'pause') await rejectPausePattern(runner(), queue)
     warn(
       `* is not a wildcard in queues.${method}(): it applies only to a queue named "${queue}". Pass each queue by its name.`,
     )
@@ -110,9 +110,9 @@ export function createQueues({ runner, queueSettings, warn }: QueuesOptions): Qu
     },
     async next(queue, options = {}) {
       checkOptions('next()', options, ['limit'])
-      const most = limitOf(options.limit)
+      const limit = limitOf(options.limit)
       await checkWildcard('next', checkName('queue', queue))
-      const rows = await runner().run(nextJobs, { queue, most })
+      const rows = await runner().run(nextJobs, { queue, most: limit })
       return rows.map(summaryOf).filter(isPending)
     },
     async pause(queue: string, ...rest: unknown[]) {
@@ -137,13 +137,18 @@ export function createQueues({ runner, queueSettings, warn }: QueuesOptions): Qu
   }
 }
 
-const MOST_NEXT = 1_000
+const MAX_NEXT_LIMIT = 1_000
 
 function limitOf(limit: unknown = 50): number {
-  if (typeof limit === 'number' && Number.isInteger(limit) && limit >= 1 && limit <= MOST_NEXT) {
+  if (
+    typeof limit === 'number' &&
+    Number.isInteger(limit) &&
+    limit >= 1 &&
+    limit <= MAX_NEXT_LIMIT
+  ) {
     return limit
   }
-  throw new InvalidOptionError('limit', limit, `give a whole number from 1 to ${MOST_NEXT}`)
+  throw new InvalidOptionError('limit', limit, `give a whole number from 1 to ${MAX_NEXT_LIMIT}`)
 }
 
 function isPending(job: JobSummary): job is NextJob {

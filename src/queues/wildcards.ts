@@ -15,7 +15,7 @@ export async function looksLikePattern(runner: Runner, queue: string): Promise<b
 const MAX_EXAMPLES = 3
 
 /** Throws `InvalidOptionError` if the caller seems to mean other queues, which would keep running. */
-export async function refusePausePattern(runner: Runner, pattern: string): Promise<void> {
+export async function rejectPausePattern(runner: Runner, pattern: string): Promise<void> {
   const prefix = pattern.slice(0, pattern.indexOf('*'))
   const suffix = pattern.slice(pattern.lastIndexOf('*') + 1)
   const examples = (await runner.run(listQueues, {}))

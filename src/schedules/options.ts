@@ -62,18 +62,18 @@ export interface ScheduleSettings {
  * slow.
  */
 export function readScheduleOptions(options: object): ScheduleSettings {
-  const given = checkOptions('schedule()', options, KNOWN)
+  const checked = checkOptions('schedule()', options, KNOWN_OPTIONS)
   return {
-    timing: readTiming(given),
-    input: given['input'],
-    stamped: stampedIn(given),
-    catchUp: readCatchUp(given['catchUp']),
-    skipsOverlap: readOverlap(given['overlap']),
+    timing: readTiming(checked),
+    input: checked['input'],
+    stamped: stampedIn(checked),
+    catchUp: readCatchUp(checked['catchUp']),
+    skipsOverlap: readOverlap(checked['overlap']),
   }
 }
 
-const OF_JOBS: readonly string[] = ['dedup', ...STAMPED_OPTIONS]
-const KNOWN: readonly string[] = [
+const JOB_OPTIONS: readonly string[] = ['dedup', ...STAMPED_OPTIONS]
+const KNOWN_OPTIONS: readonly string[] = [
   'cron',
   'every',
   'timezone',
@@ -81,18 +81,18 @@ const KNOWN: readonly string[] = [
   'input',
   'catchUp',
   'overlap',
-  ...OF_JOBS,
+  ...JOB_OPTIONS,
 ]
-const MOST_CAUGHT_UP = 1_000
+const MAX_CATCH_UP = 1_000
 
-function stampedIn(given: OptionsRead): EnqueueOptions {
-  if (given['expires'] instanceof Date) throw noInstant(given['expires'])
+function stampedIn(checked: OptionsRead): EnqueueOptions {
+  if (checked['expires'] instanceof Date) throw expiresDateError(checked['expires'])
   // Checked when the job is prepared, like the options of `enqueue`.
-  return Object.fromEntries(OF_JOBS.map((option) => [option, given[option]]))
+  return Object.fromEntries(JOB_OPTIONS.map((option) => [option, checked[option]]))
 }
 
 /** Also thrown when the kind itself has a date in `expires`. */
-export function noInstant(value: unknown): InvalidOptionError {
+export function expiresDateError(value: unknown): InvalidOptionError {
   return new InvalidOptionError(
     'expires',
     value,
@@ -110,13 +110,13 @@ function readCatchUp(catchUp: unknown): number {
 }
 
 function readAll(all: unknown): number {
-  if (typeof all === 'number' && Number.isInteger(all) && all >= 1 && all <= MOST_CAUGHT_UP) {
+  if (typeof all === 'number' && Number.isInteger(all) && all >= 1 && all <= MAX_CATCH_UP) {
     return all
   }
   throw new InvalidOptionError(
     'catchUp.all',
     all,
-    `give a whole number from 1 to ${MOST_CAUGHT_UP}, or 'skip' for none.`,
+    `give a whole number from 1 to ${MAX_CATCH_UP}, or 'skip' for none.`,
   )
 }
 

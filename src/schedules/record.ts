@@ -53,9 +53,9 @@ export function timingOf({ cron, timezone, every_ms: everyMs }: ScheduleRow): Ti
     : { type: 'cron', cron, timezone: timezone ?? UTC }
 }
 
-function catchUpOf(most: number): CatchUp {
-  if (most === 0) return 'skip'
-  return most === 1 ? 'last' : { all: most }
+function catchUpOf(count: number): CatchUp {
+  if (count === 0) return 'skip'
+  return count === 1 ? 'last' : { all: count }
 }
 
 function dateOrNull(at: number | null): Date | null {

@@ -5,14 +5,14 @@ import { DatabaseError, InvalidOptionError } from '../errors.ts'
 import type { NewJob } from '../jobs/enqueue/new-job.ts'
 import type { JobKind } from '../jobs/define/kind.ts'
 import type { EnqueueOptions } from '../jobs/define/options.ts'
-import { noInstant, readScheduleOptions } from './options.ts'
+import { expiresDateError, readScheduleOptions } from './options.ts'
 import type { ScheduleSettings } from './options.ts'
 import { getSchedule, registerSchedule } from './statements.ts'
 import type { RegisterParams, ScheduleRow } from './statements.ts'
 import { firstBoundary } from './time/timing.ts'
 
 /** What `register` needs from the client. */
-export interface Registering {
+export interface RegisterContext {
   readonly executor: Pick<Executor, 'clock'>
   /**
    * Checks a job as `enqueue` does, and stores its options with it, because the worker that fires
@@ -38,14 +38,14 @@ export type Registration = Omit<RegisterParams, 'next_fire_at'> & {
 export async function prepareSchedule(
   name: string,
   options: { readonly kind: JobKind },
-  { prepareJob }: Pick<Registering, 'prepareJob'>,
+  { prepareJob }: Pick<RegisterContext, 'prepareJob'>,
 ): Promise<Registration> {
   const schedule = checkName('schedule', name)
   const settings = readScheduleOptions(options)
   const { timing, input, stamped, catchUp, skipsOverlap } = settings
   const job = await prepareJob(options.kind, input, stamped)
   const { stamp } = job
-  if (stamp.expiresAt !== null) throw noInstant(stamp.expiresAt)
+  if (stamp.expiresAt !== null) throw expiresDateError(stamp.expiresAt)
   return {
     settings,
     schedule,
@@ -68,11 +68,11 @@ export async function prepareSchedule(
 /** Writes the schedule, and returns its row. If nothing has changed, nothing is written. */
 export async function register(
   { settings, ...columns }: Registration,
-  { executor, runner }: Registering,
+  { executor, runner }: RegisterContext,
 ): Promise<ScheduleRow> {
-  for (let tries = 0; tries < MOST_TRIES; tries += 1) {
+  for (let tries = 0; tries < MAX_ATTEMPTS; tries += 1) {
     const next = firstBoundary(settings.timing, executor.clock.now())
-    if (next === null) throw neverFires(columns)
+    if (next === null) throw neverFiresError(columns)
     await runner().run(registerSchedule, { ...columns, next_fire_at: instantText(next) })
     const [row] = await runner().run(getSchedule, { schedule: columns.schedule })
     if (row !== undefined) return row
@@ -83,7 +83,7 @@ export async function register(
   )
 }
 
-const MOST_TRIES = 10
+const MAX_ATTEMPTS = 10
 
 function keyedColumns({ keyed }: NewJob): Pick<RegisterParams, 'dedup_key' | 'dedup' | 'merge'> {
   if (keyed === null) return { dedup_key: null, dedup: null, merge: null }
@@ -96,7 +96,7 @@ function keyedColumns({ keyed }: NewJob): Pick<RegisterParams, 'dedup_key' | 'de
   }
 }
 
-function neverFires({ cron }: Pick<RegisterParams, 'cron'>): InvalidOptionError {
+function neverFiresError({ cron }: Pick<RegisterParams, 'cron'>): InvalidOptionError {
   return new InvalidOptionError(
     'cron',
     cron,

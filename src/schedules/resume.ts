@@ -2,7 +2,7 @@ import { instantText } from '../core/time/instant-text.ts'
 import { DatabaseError } from '../errors.ts'
 import type { DecisionParams } from '../journal/decisions.ts'
 import { timingOf } from './record.ts'
-import type { Registering } from './register.ts'
+import type { RegisterContext } from './register.ts'
 import { resumeSchedule } from './statements.ts'
 import type { ScheduleRow } from './statements.ts'
 import { boundaryAfter } from './time/timing.ts'
@@ -14,9 +14,9 @@ import { boundaryAfter } from './time/timing.ts'
 export async function resume(
   getRow: () => Promise<ScheduleRow>,
   decision: DecisionParams,
-  { executor, runner }: Pick<Registering, 'executor' | 'runner'>,
+  { executor, runner }: Pick<RegisterContext, 'executor' | 'runner'>,
 ): Promise<void> {
-  for (let tries = 0; tries < MOST_TRIES; tries += 1) {
+  for (let tries = 0; tries < MAX_ATTEMPTS; tries += 1) {
     const row = await getRow()
     if (row.paused_at === null) return
     const now = executor.clock.now()
@@ -37,4 +37,4 @@ export async function resume(
   })
 }
 
-const MOST_TRIES = 10
+const MAX_ATTEMPTS = 10

@@ -7,12 +7,12 @@ import { InvalidOptionError } from '../errors.ts'
 import { UnknownScheduleError } from './schedule-errors.ts'
 import type { EnqueueResult } from '../jobs/job.ts'
 import type { JobKind } from '../jobs/define/kind.ts'
-import type { Firing } from './fire/fire.ts'
+import type { FireContext } from './fire/fire.ts'
 import type { ScheduleOptions } from './options.ts'
 import { recordOf, timingOf } from './record.ts'
 import type { ScheduleRecord } from './record.ts'
 import { prepareSchedule, register } from './register.ts'
-import type { Registering } from './register.ts'
+import type { RegisterContext } from './register.ts'
 import { resume } from './resume.ts'
 import { runNow } from './fire/run-now.ts'
 import {
@@ -120,7 +120,7 @@ export interface SchedulesParts {
   schedule<K extends JobKind>(name: string, options: ScheduleOptions<K>): Promise<ScheduleRecord>
 }
 
-export type SchedulesOptions = Registering & Omit<Firing, 'kinds'>
+export type SchedulesOptions = RegisterContext & Omit<FireContext, 'kinds'>
 
 export function createSchedules(options: SchedulesOptions): SchedulesParts {
   const { executor, runner } = options
@@ -136,28 +136,30 @@ export function createSchedules(options: SchedulesOptions): SchedulesParts {
 
   async function overview(names: readonly string[]): Promise<readonly ScheduleOverview[]> {
     if (!Array.isArray(names)) throw new InvalidOptionError('names', names, 'pass a list of names.')
-    const wanted = new Set(names.map((name) => checkName('schedule', name)))
-    const rows = (await runner().run(listSchedules, {})).filter((row) => wanted.has(row.schedule))
+    const requested = new Set(names.map((name) => checkName('schedule', name)))
+    const rows = (await runner().run(listSchedules, {})).filter((row) =>
+      requested.has(row.schedule),
+    )
     const ids = arrayText(rows.flatMap((row) => row.last_job_id ?? []))
     const fired = await runner().run(lastFiredJobs, { ids })
     const jobs = new Map(fired.map((job) => [job.id, summaryOf(job)]))
     return rows.map((row) => ({
       ...recordOf(row),
-      next: nextBoundaries(row, USUALLY_SHOWN, executor.clock.now()),
+      next: nextBoundaries(row, DEFAULT_NEXT_COUNT, executor.clock.now()),
       lastJob: jobs.get(row.last_job_id ?? '') ?? null,
     }))
   }
 
   return {
-    async schedule(name, given) {
-      const registration = await prepareSchedule(name, given, options)
+    async schedule(name, scheduleOptions) {
+      const registration = await prepareSchedule(name, scheduleOptions, options)
       const { skipsOverlap, catchUp } = registration.settings
       if (skipsOverlap && catchUp > 1) {
         warn(
           `catchUp of schedule "${name}" has no effect: with overlap: 'skip' only the latest missed time gets a job.`,
         )
       }
-      kinds.set(given.kind.name, given.kind)
+      kinds.set(scheduleOptions.kind.name, scheduleOptions.kind)
       return recordOf(await register(registration, options))
     },
     schedules: {
@@ -165,9 +167,9 @@ export function createSchedules(options: SchedulesOptions): SchedulesParts {
         return (await runner().run(listSchedules, {})).map(recordOf)
       },
       overview,
-      async next(name, count = USUALLY_SHOWN) {
-        const most = readCount(count)
-        return nextBoundaries(await rowOf(checkName('schedule', name)), most, executor.clock.now())
+      async next(name, count = DEFAULT_NEXT_COUNT) {
+        const limit = readCount(count)
+        return nextBoundaries(await rowOf(checkName('schedule', name)), limit, executor.clock.now())
       },
       async pause(name: string, ...rest: unknown[]) {
         const schedule = checkName('schedule', name)
@@ -188,14 +190,14 @@ export function createSchedules(options: SchedulesOptions): SchedulesParts {
         const decision = decisionParams('runNow()', rest)
         return runNow(() => rowOf(checkName('schedule', name)), decision, { ...options, kinds })
       },
-      async prune(declared, given = {}) {
-        const { dryRun, ...which } = readPrune(declared, given)
-        if ('prefix' in given) warnOfUndefined({ prefix: given.prefix }, warn)
-        if (which.prefix.endsWith('*'))
+      async prune(declared, pruneOptions = {}) {
+        const { dryRun, ...filter } = readPrune(declared, pruneOptions)
+        if ('prefix' in pruneOptions) warnOfUndefined({ prefix: pruneOptions.prefix }, warn)
+        if (filter.prefix.endsWith('*'))
           warn('* is not a wildcard in the prefix of prune(). Leave it out.')
         const removed = dryRun
-          ? await runner().run(undeclaredSchedules, which)
-          : await runner().run(pruneSchedules, which)
+          ? await runner().run(undeclaredSchedules, filter)
+          : await runner().run(pruneSchedules, filter)
         return removed.map(({ schedule }) => schedule).toSorted()
       },
     },
@@ -215,14 +217,14 @@ function nextBoundaries(row: ScheduleRow, count: number, now: number): readonly 
   return found
 }
 
-const USUALLY_SHOWN = 5
-const MOST_SHOWN = 1_000
+const DEFAULT_NEXT_COUNT = 5
+const MAX_NEXT_COUNT = 1_000
 
 function readCount(count: unknown): number {
-  if (typeof count === 'number' && Number.isInteger(count) && count <= MOST_SHOWN) {
+  if (typeof count === 'number' && Number.isInteger(count) && count <= MAX_NEXT_COUNT) {
     return Math.max(0, count)
   }
-  throw new InvalidOptionError('count', count, `give a whole number up to ${MOST_SHOWN}.`)
+  throw new InvalidOptionError('count', count, `give a whole number up to ${MAX_NEXT_COUNT}.`)
 }
 
 function readPrune(

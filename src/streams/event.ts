@@ -46,8 +46,8 @@ export function prepareEvent(
 ): EventRow | Promise<EventRow> {
   const { name, data: schema } = sourceOf(stream)
   const { key, id = makeId(now) } = event
-  if (!isId(id)) throw new InvalidOptionError('id', id, ULID)
-  const data = encoded(name, event.data, maxPayload)
+  if (!isId(id)) throw new InvalidOptionError('id', id, ULID_RULE)
+  const data = encodeData(name, event.data, maxPayload)
   const row = {
     stream: name,
     id,
@@ -88,10 +88,10 @@ export function readEvent(
   }
 }
 
-const ULID =
+const ULID_RULE =
   'an id is a ULID in canonical text, 26 characters in upper case. Leave it out to have one made.'
 
-function encoded(stream: string, data: unknown, maxBytes: number): string {
+function encodeData(stream: string, data: unknown, maxBytes: number): string {
   const text = jsonOf(stream, data)
   // A UTF-16 unit has at most three bytes, so short texts need not be counted.
   const bytes = text.length * 3 <= maxBytes ? text.length : byteLength(text)

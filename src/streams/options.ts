@@ -55,11 +55,11 @@ export interface ReaderSetup {
   readonly signal: AbortSignal | undefined
 }
 
-const LEASE = 30_000
+const DEFAULT_LEASE_MS = 30_000
 // The longest time that a timer of Node can wait is a little more.
-const LONGEST_LEASE = 24 * 86_400_000
-const LIMIT = 100
-const LARGEST = 10_000
+const MAX_LEASE_MS = 24 * 86_400_000
+const DEFAULT_LIMIT = 100
+const MAX_LIMIT = 10_000
 const OPTIONS = ['as', 'from', 'onTrimmed', 'onInvalid', 'lease', 'signal']
 
 export function subscribeSetup(stream: StreamDefinition, options: SubscribeOptions): ReaderSetup {
@@ -83,7 +83,9 @@ function readerSetup(stream: StreamDefinition, options: SubscribeOptions): Reade
     as: checkName('consumer', as),
     from: checkFrom(from),
     leaseMs:
-      lease === undefined ? LEASE : leaseMilliseconds('lease', lease, { max: LONGEST_LEASE }),
+      lease === undefined
+        ? DEFAULT_LEASE_MS
+        : leaseMilliseconds('lease', lease, { max: MAX_LEASE_MS }),
     onTrimmed: onTrimmedOption(onTrimmed),
     onInvalid: onInvalidOption(onInvalid),
     signal,
@@ -103,8 +105,8 @@ function throwOrSkip(option: string, value: unknown = 'throw'): 'throw' | 'skip'
   throw new InvalidOptionError(option, value, "pass 'throw' or 'skip'")
 }
 
-function limitOption(limit: unknown = LIMIT): number {
+function limitOption(limit: unknown = DEFAULT_LIMIT): number {
   const isCount = typeof limit === 'number' && Number.isInteger(limit)
-  if (isCount && limit > 0 && limit <= LARGEST) return limit
-  throw new InvalidOptionError('limit', limit, `pass a whole number from 1 to ${LARGEST}`)
+  if (isCount && limit > 0 && limit <= MAX_LIMIT) return limit
+  throw new InvalidOptionError('limit', limit, `pass a whole number from 1 to ${MAX_LIMIT}`)
 }

@@ -12,7 +12,7 @@ import type { ConsumerReaderParts } from './consume/consumer-reader.ts'
 import { consumeSetup, subscribeSetup } from './options.ts'
 import type { ConsumeOptions, SubscribeOptions } from './options.ts'
 import { createPublisher } from './publish/publish.ts'
-import type { Inside } from './publish/publish.ts'
+import type { WithRunner } from './publish/publish.ts'
 import { createSequencers } from './publish/sequence.ts'
 import { createStreams } from './inspect/streams.ts'
 import type { Streams } from './inspect/streams.ts'
@@ -29,7 +29,7 @@ export interface StreamService {
   readonly streams: Streams
   readonly own: EventProducer
   /** `publish` and its variants in the caller's transaction. */
-  on(inside: Inside): EventProducer
+  on(inside: WithRunner): EventProducer
   subscribe(stream: StreamDefinition, options: SubscribeOptions): Subscription<unknown>
   consume(
     stream: StreamDefinition,
@@ -70,7 +70,7 @@ export function createStreamService(options: StreamServiceOptions): StreamServic
   const sequencing = createSequencers({
     clock: executor.clock,
     lane: () => executor.lane('sequence'),
-    lookLane: () => executor.lane('maintenance'),
+    scanLane: () => executor.lane('maintenance'),
     isAnnounced,
   })
   const publishing = createPublisher({ executor, maxPayload, isAnnounced })
@@ -84,17 +84,22 @@ export function createStreamService(options: StreamServiceOptions): StreamServic
   }
 
   async function consume(
-    ...[stream, given, fn]: Parameters<StreamService['consume']>
+    ...[stream, readerOptions, fn]: Parameters<StreamService['consume']>
   ): Promise<void> {
-    const setup = consumeSetup(stream, given)
+    const setup = consumeSetup(stream, readerOptions)
     if (!isConsume(fn)) throw new InvalidOptionError('fn', fn, 'pass a function of (events, tx).')
     if (closed.signal.aborted) return rejectClosed()
     const { signal } = setup
     if (signal?.aborted === true) await pauseBriefly()
-    const either = signal === undefined ? closed.signal : AbortSignal.any([signal, closed.signal])
-    const transactions = options.transactions.of(given.transaction)
+    const combinedSignal =
+      signal === undefined ? closed.signal : AbortSignal.any([signal, closed.signal])
+    const transactions = options.transactions.of(readerOptions.transaction)
     const { cutOff } = executor.closing
-    const work = consumeEvents({ ...setup, signal: either, cutOff, transactions }, fn, readerParts)
+    const work = consumeEvents(
+      { ...setup, signal: combinedSignal, cutOff, transactions },
+      fn,
+      readerParts,
+    )
     consuming.add(work)
     await work.finally(() => consuming.delete(work))
   }
@@ -108,8 +113,8 @@ export function createStreamService(options: StreamServiceOptions): StreamServic
     }),
     own: publishing.own,
     on: publishing.on,
-    subscribe(stream, given) {
-      const setup = subscribeSetup(stream, given)
+    subscribe(stream, readerOptions) {
+      const setup = subscribeSetup(stream, readerOptions)
       if (closed.signal.aborted) throwClosed()
       const subscription = createSubscription(setup, readerParts, () => open.delete(subscription))
       open.add(subscription)

@@ -30,10 +30,10 @@ export function defineStream<const Name extends string, S extends Schema>(
 ): StreamDefinition<{ name: Name; input: SchemaIn<S>; data: SchemaOut<S> }> {
   type Types = { name: Name; input: SchemaIn<S>; data: SchemaOut<S> }
   checkName('stream', name)
-  const given = checkOptions(`defineStream(${JSON.stringify(name)})`, options, ['data'])
+  const checked = checkOptions(`defineStream(${JSON.stringify(name)})`, options, ['data'])
   const stream: StreamDefinition<Types> & Defined = {
     name,
-    [source]: Object.freeze({ name, data: schemaOf(given['data']) }),
+    [source]: Object.freeze({ name, data: schemaOf(checked['data']) }),
   }
   // Hides it from `Object.keys` and logs: only Millrace reads it.
   Object.defineProperty(stream, source, { enumerable: false })

@@ -17,7 +17,7 @@ import { startPglite } from '../support/pglite.ts'
 import { watchStatements } from '../support/statements.ts'
 import { until } from '../support/until.ts'
 
-const said = (payload: string): ChannelMessage => ({ type: 'message', payload })
+const messageOf = (payload: string): ChannelMessage => ({ type: 'message', payload })
 const RESYNC: ChannelMessage = { type: 'resync' }
 
 /** The next so many messages. */
@@ -45,7 +45,7 @@ test('a client receives the messages of another client in order and unchanged', 
   ]
   for (const payload of payloads) await t.mill.notify('prices and more ü', payload)
   await t.mill.notify('prices and more ü')
-  expect(await next(listener, 7)).toEqual([...payloads, ''].map(said))
+  expect(await next(listener, 7)).toEqual([...payloads, ''].map(messageOf))
 })
 
 test('equal messages are all delivered', async () => {
@@ -53,7 +53,7 @@ test('equal messages are all delivered', async () => {
   const listener = t.mill.listen('a')
   await listener.ready()
   await Promise.all([1, 2, 3].map(() => t.mill.notify('a', 'same')))
-  expect(await next(listener, 3)).toEqual([said('same'), said('same'), said('same')])
+  expect(await next(listener, 3)).toEqual([messageOf('same'), messageOf('same'), messageOf('same')])
 })
 
 test('a message sent in a transaction is delivered at its commit, and never after a rollback', async () => {
@@ -68,7 +68,7 @@ test('a message sent in a transaction is delivered at its commit, and never afte
   await expect(t.mill.in(t.sql).notify('a', 'x'.repeat(8_000))).rejects.toThrow('8000 bytes')
   await t.mill.notify('a', 'beside it')
   await t.sql.query('commit')
-  expect(await next(listener, 2)).toEqual([said('beside it'), said('in it')])
+  expect(await next(listener, 2)).toEqual([messageOf('beside it'), messageOf('in it')])
 })
 
 test('a message sent in the transaction of a run is delivered when that transaction commits', async () => {
@@ -87,7 +87,7 @@ test('a message sent in the transaction of a run is delivered when that transact
     const { id } = await t.mill.enqueue(say, fails)
     await t.mill.jobs.wait(id)
   }
-  expect(await next(listener, 1)).toEqual([said('done')])
+  expect(await next(listener, 1)).toEqual([messageOf('done')])
 })
 
 test('the size of a payload is counted in bytes of UTF-8, and a larger one is refused before anything is sent', async () => {
@@ -167,14 +167,14 @@ test('all listeners of a client share one connection, and a closed listener gets
   await first?.close()
   await t.mill.notify('channel 0', 'after')
   if (first === undefined || second === undefined) throw new Error('there are twenty')
-  expect(await next(second, 1)).toEqual([said('after')])
+  expect(await next(second, 1)).toEqual([messageOf('after')])
   expect(await next(first, 1)).toEqual([])
   // The last of its channel was closed, and another comes.
   await Promise.all(listeners.map((each) => each.close()))
   const again = t.mill.listen('channel 0')
   await again.ready()
   await t.mill.notify('channel 0', 'again')
-  expect(await next(again, 1)).toEqual([said('again')])
+  expect(await next(again, 1)).toEqual([messageOf('again')])
 })
 
 test('after a lost connection a listener gets a resync, then the messages sent from there on', async () => {
@@ -183,7 +183,7 @@ test('after a lost connection a listener gets a resync, then the messages sent f
   await listener.ready()
   await t.mill.notify('a', 'before')
   const iterator = listener[Symbol.asyncIterator]()
-  expect((await iterator.next()).value).toEqual(said('before'))
+  expect((await iterator.next()).value).toEqual(messageOf('before'))
   await t.sql.query(
     `select pg_terminate_backend(pid) from pg_stat_activity
      where application_name = 'millrace listen' and datname = current_database()`,
@@ -191,7 +191,7 @@ test('after a lost connection a listener gets a resync, then the messages sent f
   expect((await iterator.next()).value).toEqual(RESYNC)
   await listener.ready()
   await t.mill.notify('a', 'after')
-  expect((await iterator.next()).value).toEqual(said('after'))
+  expect((await iterator.next()).value).toEqual(messageOf('after'))
   await listener.close()
   expect((await iterator.next()).done).toBe(true)
 })
@@ -199,20 +199,20 @@ test('after a lost connection a listener gets a resync, then the messages sent f
 test('a slow reader gets a resync and then the newest thousand messages', async () => {
   await using t = await setup()
   const listener = t.mill.listen('a')
-  const witness = t.mill.listen('a')
-  await Promise.all([listener.ready(), witness.ready()])
+  const secondListener = t.mill.listen('a')
+  await Promise.all([listener.ready(), secondListener.ready()])
   const channel = channelName(createNamespace(t.schema), 'a')
   await t.sql.query(`select pg_notify($1, i::text) from generate_series(1, 1500) i`, [channel])
   let seen = 0
-  for await (const each of witness) {
+  for await (const each of secondListener) {
     seen += 1
     if (each.type === 'message' && each.payload === '1500') break
   }
   expect(seen).toBeGreaterThan(0)
   const received = await next(listener, 1_000)
   expect(received[0]).toEqual(RESYNC)
-  expect(received[1]).toEqual(said('502'))
-  expect(received.at(-1)).toEqual(said('1500'))
+  expect(received[1]).toEqual(messageOf('502'))
+  expect(received.at(-1)).toEqual(messageOf('1500'))
 })
 
 test('an aborted signal, the end of the loop and mill.close() each close a listener', async () => {
@@ -223,7 +223,7 @@ test('an aborted signal, the end of the loop and mill.close() each close a liste
   const byClient = t.mill.listen('a')
   await byClient.ready()
   await t.mill.notify('a', 'x')
-  expect(await next(byLoop, 1)).toEqual([said('x')])
+  expect(await next(byLoop, 1)).toEqual([messageOf('x')])
   await expect(byLoop.ready()).rejects.toThrow(ClosedError)
   stop.abort(new Error('enough'))
   expect(await next(bySignal, 5)).toEqual([])
@@ -233,7 +233,7 @@ test('an aborted signal, the end of the loop and mill.close() each close a liste
     .ready()
     .catch((error: unknown) => error)
   await t.close()
-  expect(await rest).toEqual([said('x')])
+  expect(await rest).toEqual([messageOf('x')])
   expect(await late).toBeInstanceOf(ClosedError)
   expect(() => t.mill.listen('a')).toThrow(ClosedError)
   await expect(t.mill.notify('a')).rejects.toThrow(ClosedError)
@@ -253,7 +253,7 @@ test("with wake: 'poll' a client cannot listen, but can still notify", async () 
   const listener = other.mill.listen('a')
   await listener.ready()
   await t.mill.notify('a', 'received')
-  expect(await next(listener, 1)).toEqual([said('received')])
+  expect(await next(listener, 1)).toEqual([messageOf('received')])
 })
 
 test('channels work on an embedded database', { timeout: 60_000 }, async () => {
@@ -263,8 +263,8 @@ test('channels work on an embedded database', { timeout: 60_000 }, async () => {
   await Promise.all([one.ready(), two.ready()])
   await mill.notify('a', 'one')
   await database.transaction((tx) => mill.in(tx).notify('b', 'two'))
-  expect(await next(one, 1)).toEqual([said('one')])
-  expect(await next(two, 1)).toEqual([said('two')])
+  expect(await next(one, 1)).toEqual([messageOf('one')])
+  expect(await next(two, 1)).toEqual([messageOf('two')])
   await mill.close()
   await database.close()
 })

@@ -11,7 +11,7 @@ import { until } from '../support/until.ts'
 
 function setup() {
   const subscribed: ChannelListener[] = []
-  const made = createListener({
+  const subject = createListener({
     subscribe(listener) {
       subscribed.push(listener)
       return () => subscribed.pop()
@@ -21,13 +21,13 @@ function setup() {
   })
   const [listener] = subscribed
   if (listener === undefined) throw new Error('it did not subscribe')
-  return { made, listener, subscribed }
+  return { subject, listener, subscribed }
 }
 
 test('behind a pooler, where no notification arrives, a listener fails and says why', async () => {
-  const { made, listener, subscribed } = setup()
-  const iteration = made[Symbol.asyncIterator]().next()
-  const ready = made.ready()
+  const { subject, listener, subscribed } = setup()
+  const iteration = subject[Symbol.asyncIterator]().next()
+  const ready = subject.ready()
   listener.onProblem(new NotListeningError())
   await expect(ready).rejects.toThrow(DatabaseError)
   await expect(iteration).rejects.toThrow('Connect directly to the server')
@@ -35,16 +35,16 @@ test('behind a pooler, where no notification arrives, a listener fails and says 
 })
 
 test('a listener waits for a database that cannot be reached', async () => {
-  const { made, listener } = setup()
+  const { subject, listener } = setup()
   let isReady = false
-  void made.ready().then(() => (isReady = true))
+  void subject.ready().then(() => (isReady = true))
   listener.onProblem(new Error('connection refused'))
   listener.onProblem(new Error('connection refused'))
   await Promise.resolve()
   expect(isReady).toBe(false)
   listener.onBegin()
   await until(() => isReady)
-  const iterator = made[Symbol.asyncIterator]()
+  const iterator = subject[Symbol.asyncIterator]()
   listener.onPayload('first')
   expect(await iterator.next()).toEqual({
     done: false,
@@ -53,25 +53,25 @@ test('a listener waits for a database that cannot be reached', async () => {
 })
 
 test('several interruptions in a row lead to one resync', async () => {
-  const { made, listener } = setup()
+  const { subject, listener } = setup()
   listener.onBegin()
   for (let round = 0; round < 3; round += 1) {
     listener.onProblem(new Error('lost'))
     listener.onBegin()
   }
   listener.onPayload('then')
-  const iterator = made[Symbol.asyncIterator]()
+  const iterator = subject[Symbol.asyncIterator]()
   expect((await iterator.next()).value).toEqual({ type: 'resync' })
   expect((await iterator.next()).value).toEqual({ type: 'message', payload: 'then' })
 })
 
 test('of unread messages the newest are kept, after a resync', async () => {
-  const { made, listener } = setup()
+  const { subject, listener } = setup()
   listener.onBegin()
   for (let n = 1; n <= 100_000; n += 1) listener.onPayload(String(n))
-  await made.close()
+  await subject.close()
   const unread: unknown[] = []
-  for await (const message of made) unread.push(message)
+  for await (const message of subject) unread.push(message)
   expect(unread).toHaveLength(1_000)
   expect(unread[0]).toEqual({ type: 'resync' })
   expect(unread[1]).toEqual({ type: 'message', payload: '99002' })
@@ -101,12 +101,12 @@ test('if LISTEN fails for one channel the connection is dropped, and all channel
 })
 
 test('a channel that is closed and listened on again is ready only after the second LISTEN', async () => {
-  const answers: (() => void)[] = []
+  const responses: (() => void)[] = []
   const all = createChannelListeners()
   all.begin(
     {
       ...connection({ isRefusing: false }),
-      add: () => new Promise((resolve) => void answers.push(resolve)),
+      add: () => new Promise((resolve) => void responses.push(resolve)),
     },
     () => undefined,
   )
@@ -118,7 +118,7 @@ test('a channel that is closed and listened on again is ready only after the sec
   })
   all.add('a', listener('one'))()
   all.add('a', listener('two'))
-  const [first, second] = answers
+  const [first, second] = responses
   first?.()
   await setImmediate()
   // UNLISTEN is still to come, and LISTEN behind it.

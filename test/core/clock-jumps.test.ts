@@ -15,7 +15,7 @@ function sample(ahead: number): void {
 }
 
 /** The server says it every five seconds, from now on for so long. */
-function saidFor(ms: number, ahead: number): void {
+function reportFor(ms: number, ahead: number): void {
   for (let left = ms; left > 0; left -= 5_000) {
     expect(here.clock.needsSample()).toBe(false)
     here.passAwake(5_001)
@@ -28,12 +28,12 @@ describe('a jump of the server clock', () => {
   test.each([HOURS, -HOURS])('by %d ms, is not followed while it may be a mistake', (leap) => {
     sample(0)
     sample(leap)
-    saidFor(25_000, leap)
+    reportFor(25_000, leap)
     expect(here.clock.now()).toBe(here.wall)
     expect(here.clock.aheadMs).toBe(0)
     sample(0)
     sample(leap)
-    saidFor(25_000, leap)
+    reportFor(25_000, leap)
     expect(here.clock.now()).toBe(here.wall)
     expect(here.clock.clockJumps).toBe(0)
   })
@@ -42,7 +42,7 @@ describe('a jump of the server clock', () => {
     sample(0)
     here.clock.now()
     sample(leap)
-    saidFor(30_000, leap)
+    reportFor(30_000, leap)
     expect(here.clock.now()).toBe(here.wall + leap)
     expect(here.clock.aheadMs).toBe(0)
     expect(here.clock.clockJumps).toBe(1)
@@ -78,8 +78,8 @@ describe('a jump of the server clock', () => {
   test('is distinguished from samples that differ by their round trip: the clock never goes back', () => {
     let before = 0
     for (const took of [300, 20, 400, 2, 90]) {
-      for (const answered of [0, took]) {
-        const request = { sentAt: here.monotonic, databaseTime: here.wall + answered }
+      for (const readAfter of [0, took]) {
+        const request = { sentAt: here.monotonic, databaseTime: here.wall + readAfter }
         here.passAwake(took)
         here.clock.observe({ ...request, receivedAt: here.monotonic })
         expect(here.clock.now()).toBeGreaterThanOrEqual(before)
@@ -108,7 +108,7 @@ describe('a jump of the server clock', () => {
     sample(HOURS)
     expect(here.clock.now()).toBe(here.wall + HOURS)
     expect(here.clock.aheadMs).toBe(HOURS)
-    saidFor(30_000, HOURS)
+    reportFor(30_000, HOURS)
     expect(here.clock.aheadMs).toBe(0)
   })
 

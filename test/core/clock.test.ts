@@ -1,6 +1,6 @@
 import * as fc from 'fast-check'
 import { describe, expect, test, vi } from 'vitest'
-import { offsetOf, shortest } from '../../src/core/time/clock.ts'
+import { offsetOf, bestSample } from '../../src/core/time/clock.ts'
 import type { ClockSample } from '../../src/core/time/clock.ts'
 import { machine } from '../support/machine.ts'
 import { NOON } from '../support/mill.ts'
@@ -43,7 +43,7 @@ describe('the offset', () => {
   test('is taken from the sample with the shortest round trip, the first of several', () => {
     fc.assert(
       fc.property(samples, (all) => {
-        const best = shortest(all)
+        const best = bestSample(all)
         const took = all.map((each) => each.receivedAt - each.sentAt)
         expect(all.indexOf(best)).toBe(took.indexOf(Math.min(...took)))
       }),

@@ -2,8 +2,8 @@ import { expect, test } from 'vitest'
 import { bucketOf, DURATION_BUCKETS } from '../../src/core/time/duration-buckets.ts'
 
 test('the longest duration of a bucket is in it, and anything longer in the next', () => {
-  for (const [bucket, longest] of DURATION_BUCKETS.entries()) {
-    expect([longest - 0.5, longest, longest + 0.5].map(bucketOf)).toEqual([
+  for (const [bucket, upperBound] of DURATION_BUCKETS.entries()) {
+    expect([upperBound - 0.5, upperBound, upperBound + 0.5].map(bucketOf)).toEqual([
       bucket,
       bucket,
       bucket + 1,

@@ -18,7 +18,7 @@ class Money {
   }
 }
 
-function refused(value: unknown): UnencodableError {
+function encodingErrorOf(value: unknown): UnencodableError {
   try {
     encodeJson(value)
   } catch (error) {
@@ -80,8 +80,8 @@ test.each([
   ['a toJSON of its own', new Money(), 'Pass what toJSON() returns'],
   ['a Date of another realm', runInNewContext('new Date(0)'), 'Pass date.toISOString()'],
 ])('%s is an error that names the path and the remedy', (_name, value, reason) => {
-  expect(refused(value).path).toBe('')
-  const error = refused({ items: [0, { 'unit price': value }] })
+  expect(encodingErrorOf(value).path).toBe('')
+  const error = encodingErrorOf({ items: [0, { 'unit price': value }] })
   expect(error.path).toBe('items[1]["unit price"]')
   expect(error.segments).toEqual(['items', 1, 'unit price'])
   expect(error.reason).toContain(reason)
@@ -89,16 +89,16 @@ test.each([
 })
 
 test('undefined and holes in arrays are errors: they would become null', () => {
-  expect(refused({ list: [1, undefined] }).path).toBe('list[1]')
+  expect(encodingErrorOf({ list: [1, undefined] }).path).toBe('list[1]')
   const sparse: unknown[] = []
   sparse[3] = 1
-  expect(refused(sparse).path).toBe('[0]')
+  expect(encodingErrorOf(sparse).path).toBe('[0]')
 })
 
 test('a patched BigInt.prototype does not change that', () => {
   Object.assign(BigInt.prototype, { toJSON: () => '5' })
   try {
-    expect(refused({ amount: 5n }).path).toBe('amount')
+    expect(encodingErrorOf({ amount: 5n }).path).toBe('amount')
   } finally {
     Reflect.deleteProperty(BigInt.prototype, 'toJSON')
   }
@@ -114,8 +114,8 @@ describe('cycles and depth', () => {
   test('an object that contains itself is an error that names the place', () => {
     const order: { lines: unknown[] } = { lines: [] }
     order.lines.push({ order })
-    expect(refused(order).path).toBe('lines[0].order')
-    expect(refused(order).reason).toContain('contains itself')
+    expect(encodingErrorOf(order).path).toBe('lines[0].order')
+    expect(encodingErrorOf(order).reason).toContain('contains itself')
   })
 
   test('the same object twice is not a cycle', () => {
@@ -126,14 +126,14 @@ describe('cycles and depth', () => {
   test('a cycle in a wide object is found at once', () => {
     const wide: Record<string, unknown> = { many: Array.from({ length: 100_000 }, () => ({})) }
     wide['self'] = wide
-    expect(refused(wide).path).toBe('self')
+    expect(encodingErrorOf(wide).path).toBe('self')
   })
 
   test('100 000 nested arrays are an error and not a crash', () => {
     let nested: unknown[] = []
     for (let level = 0; level < 100_000; level += 1) nested = [nested]
-    expect(refused(nested).reason).toContain('deeper than 1000 levels')
-    expect(refused(nested).segments.length).toBe(1_000)
+    expect(encodingErrorOf(nested).reason).toContain('deeper than 1000 levels')
+    expect(encodingErrorOf(nested).segments.length).toBe(1_000)
   })
 
   test('1 000 levels are fine', () => {
@@ -164,13 +164,13 @@ test.each([
     ),
   ],
 ])('%s is an error that keeps its cause', (_name, value) => {
-  expect(refused(value).cause).toEqual(new Error('no'))
+  expect(encodingErrorOf(value).cause).toEqual(new Error('no'))
 })
 
 test('a revoked proxy is an error', () => {
   const { proxy, revoke } = Proxy.revocable({}, {})
   revoke()
-  expect(refused(proxy).cause).toBeInstanceOf(TypeError)
+  expect(encodingErrorOf(proxy).cause).toBeInstanceOf(TypeError)
 })
 
 test('decodeJson throws SyntaxError for what is not JSON', () => {

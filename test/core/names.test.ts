@@ -47,8 +47,8 @@ describe('checkOptions', () => {
   const known = ['queue', 'priority', 'retry', 'timeout', 'delay', 'at', 'keep', 'id', 'dedup']
 
   test('returns its argument if all options are known', () => {
-    const given = { queue: 'mail', at: undefined }
-    expect(checkOptions('enqueue()', given, known)).toBe(given)
+    const options = { queue: 'mail', at: undefined }
+    expect(checkOptions('enqueue()', options, known)).toBe(options)
   })
 
   test.each([
@@ -69,10 +69,10 @@ describe('checkOptions', () => {
     ['removeOnComplete', 'Use keep.completed.'],
     ['toString', 'It has: queue, priority'],
     ['wholly different', 'It has: queue, priority'],
-  ])('refuses the unknown option %s: %s', (option, cure) => {
+  ])('refuses the unknown option %s: %s', (option, suggestion) => {
     const check = (): unknown => checkOptions('enqueue()', { [option]: 1 }, known)
     expect(check).toThrow(InvalidOptionError)
-    expect(check).toThrow(`option "${option}" got 1: enqueue() has no such option. ${cure}`)
+    expect(check).toThrow(`option "${option}" got 1: enqueue() has no such option. ${suggestion}`)
   })
 
   test('never suggests an option that does not exist there', () => {
@@ -87,7 +87,10 @@ describe('checkOptions', () => {
     )
   })
 
-  test.each([[undefined], [null], [5], ['x'], [[]]])('refuses %j in place of options', (given) => {
-    expect(() => checkOptions('retry', given, ['failures'])).toThrow('an object of: failures')
-  })
+  test.each([[undefined], [null], [5], ['x'], [[]]])(
+    'refuses %j in place of options',
+    (options) => {
+      expect(() => checkOptions('retry', options, ['failures'])).toThrow('an object of: failures')
+    },
+  )
 })

@@ -170,9 +170,9 @@ describe('large errors are cut', () => {
 
   test('an object with a million members is not slow', () => {
     const wide = Object.fromEntries(Array.from({ length: 1_000_000 }, (_, index) => [index, index]))
-    const begun = performance.now()
+    const startedAt = performance.now()
     expect(bytesOf(recordError(wide))).toBeLessThanOrEqual(LIMIT)
-    expect(performance.now() - begun).toBeLessThan(5_000)
+    expect(performance.now() - startedAt).toBeLessThan(5_000)
   })
 })
 

@@ -31,35 +31,35 @@ describe.each(schemas)('a schema of %s', (_name, schema) => {
   })
 
   test('refuses input with its issues, the kind and the path', () => {
-    const refused = refusalOf(() => validate(schema, 'resize', { user: { id: 7 }, size: '5' }))
-    expect(refused.kind).toBe('resize')
-    expect(refused.issues.map((issue) => issue.path)).toEqual([['user', 'id']])
-    expect(refused.message).toContain('invalid input for "resize": user.id: ')
+    const error = inputErrorOf(() => validate(schema, 'resize', { user: { id: 7 }, size: '5' }))
+    expect(error.kind).toBe('resize')
+    expect(error.issues.map((issue) => issue.path)).toEqual([['user', 'id']])
+    expect(error.message).toContain('invalid input for "resize": user.id: ')
   })
 })
 
 test('an asynchronous schema returns a promise that resolves or rejects', async () => {
   const schema = z.string().refine(async (text) => text === 'yes')
-  const answer = validate(schema, 'visit', 'yes')
-  expect(answer).toBeInstanceOf(Promise)
-  await expect(answer).resolves.toBe('yes')
+  const result = validate(schema, 'visit', 'yes')
+  expect(result).toBeInstanceOf(Promise)
+  await expect(result).resolves.toBe('yes')
   await expect(validate(schema, 'visit', 'no')).rejects.toBeInstanceOf(InvalidInputError)
 })
 
 test('a schema that throws, or rejects, is an InvalidInputError that keeps the cause', async () => {
-  const fault = new Error('no such table')
+  const cause = new Error('no such table')
   const throwing = schemaOf(() => {
-    throw fault
+    throw cause
   })
-  const rejecting = schemaOf(() => Promise.reject(fault))
+  const rejecting = schemaOf(() => Promise.reject(cause))
   expect(() => validate(throwing, 'visit', 'x')).toThrow('the schema itself failed (no such table)')
   await expect(validate(rejecting, 'visit', 'x')).rejects.toMatchObject({
     code: 'INVALID_INPUT',
-    cause: fault,
+    cause,
   })
 })
 
-function refusalOf(call: () => unknown): InvalidInputError {
+function inputErrorOf(call: () => unknown): InvalidInputError {
   try {
     call()
   } catch (error) {

@@ -38,12 +38,12 @@ test('for any text and limit the result fits, is well-formed, and is marked if i
     unit: fc.constantFrom('a', 'é', '€', '😀', '\uD83D', '\uDE00', '\u0000'),
   })
   fc.assert(
-    fc.property(text, fc.integer({ min: -2, max: 60 }), (given, limit) => {
-      const stored = storableText(given, limit)
+    fc.property(text, fc.integer({ min: -2, max: 60 }), (input, limit) => {
+      const stored = storableText(input, limit)
       expect(byteLength(stored.text)).toBeLessThanOrEqual(Math.max(0, limit))
       expect(stored.text.isWellFormed()).toBe(true)
       expect(stored.text).not.toContain('\u0000')
-      const clean = given.replaceAll('\u0000', '\uFFFD').toWellFormed()
+      const clean = input.replaceAll('\u0000', '\uFFFD').toWellFormed()
       expect(stored.truncated).toBe(stored.text !== clean)
       const isMarked = stored.text.endsWith(MARK)
       expect(isMarked).toBe(stored.truncated && limit >= 15)

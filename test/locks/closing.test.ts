@@ -10,13 +10,13 @@ test('without a network a closing client waits for its locks no longer than for 
   const lock = await mill.lock('one', { ttl: '30s' })
   proxy.freeze()
   let isClosed = false
-  const began = performance.now()
+  const startedAt = performance.now()
   const closed = close().then(() => (isClosed = true))
   await until(() => {
     clock.advance(1_000)
     return isClosed
   })
   await closed
-  expect(performance.now() - began).toBeLessThan(20_000)
+  expect(performance.now() - startedAt).toBeLessThan(20_000)
   expect(lock.signal.aborted).toBe(true)
 })

@@ -2,7 +2,7 @@ import { expect, test } from 'vitest'
 import { makeId } from '../../src/core/id.ts'
 import type { Lane } from '../../src/database/connections/executor.ts'
 import { createLockRenewal } from '../../src/locks/lock-renewal.ts'
-import type { KeptLock } from '../../src/locks/lock-renewal.ts'
+import type { RenewableLock } from '../../src/locks/lock-renewal.ts'
 import { executorOn } from '../support/executor.ts'
 import { beforeEach } from '../support/lane.ts'
 import { manualSetup } from '../support/mill.ts'
@@ -28,7 +28,7 @@ test('a lock whose renewal was answered after its end is lost, and later locks a
       throw error
     },
   })
-  const lock = (name: string, endsAt: number): KeptLock => ({
+  const lock = (name: string, endsAt: number): RenewableLock => ({
     name,
     holder: makeId(clock.now()),
     renews: true,

@@ -133,51 +133,51 @@ test('after a possible clock jump an expired lock is not taken for one renewal p
   const clock = createManualClock(NOON)
   await using executor = await executorOn(t, clock)
   let jumps = 0
-  const made = createLocking({
+  const locking = createLocking({
     executor,
     notifier: createDisabledNotifier,
     wake: 'poll',
     clockJumps: () => jumps,
   })
-  const { verbs } = made
-  const ended = await verbs.tryLock('ended', { ttl: '30s', renew: false })
-  const released = await verbs.tryLock('released', { ttl: '30s' })
+  const { methods } = locking
+  const ended = await methods.tryLock('ended', { ttl: '30s', renew: false })
+  const released = await methods.tryLock('released', { ttl: '30s' })
   await released?.release()
   clock.advance(30_000)
   expect(ended?.signal.aborted).toBe(true)
   jumps += 1
-  expect(await verbs.tryLock('ended', { ttl: '30s' })).toBeNull()
+  expect(await methods.tryLock('ended', { ttl: '30s' })).toBeNull()
   // A released lock has no holder that could renew it.
-  expect(await verbs.tryLock('released', { ttl: '30s' })).not.toBeNull()
+  expect(await methods.tryLock('released', { ttl: '30s' })).not.toBeNull()
   clock.advance(9_999)
-  expect(await verbs.tryLock('ended', { ttl: '30s' })).toBeNull()
+  expect(await methods.tryLock('ended', { ttl: '30s' })).toBeNull()
   clock.advance(1)
   // The clock jumps again and again: it must not wait for ever.
   jumps += 1
-  expect(await verbs.tryLock('ended', { ttl: '30s' })).not.toBeNull()
-  await made.close()
+  expect(await methods.tryLock('ended', { ttl: '30s' })).not.toBeNull()
+  await locking.close()
 })
 
 test('with an uncertain clock a lock ends earlier for its holder and later for other clients, by the possible error', async () => {
   await using t = await setup()
   const clock = createManualClock(NOON)
   await using executor = await executorOn(t, clock)
-  const made = createLocking({
+  const locking = createLocking({
     executor: { ...executor, errorMs: () => 19.5, aheadMs: () => 29.5 },
     notifier: createDisabledNotifier,
     wake: 'poll',
     clockJumps: () => 0,
   })
-  const lock = await made.verbs.tryLock('x', { ttl: 1_000, renew: false })
+  const lock = await locking.methods.tryLock('x', { ttl: 1_000, renew: false })
   clock.advance(979)
   expect(lock?.signal.aborted).toBe(false)
   clock.advance(1)
   expect(lock?.signal.reason).toBeInstanceOf(LockLostError)
   clock.advance(49)
-  expect(await made.verbs.tryLock('x', { ttl: 1_000 })).toBeNull()
+  expect(await locking.methods.tryLock('x', { ttl: 1_000 })).toBeNull()
   clock.advance(1)
-  expect(await made.verbs.tryLock('x', { ttl: 1_000 })).not.toBeNull()
-  await made.close()
+  expect(await locking.methods.tryLock('x', { ttl: 1_000 })).not.toBeNull()
+  await locking.close()
 })
 
 test('after the machine slept the clock is sampled first, and locks that expired meanwhile are lost', async () => {

@@ -16,11 +16,11 @@ test(
     const mills = [t, ...others].map(({ mill }) => mill)
     const end = performance.now() + SECONDS * 1_000
     const facts: Fact[] = []
-    const faults: string[] = []
+    const violations: string[] = []
     const counts = { held: 0, stalled: 0, gaveUp: 0, refused: 0, cut: 0 }
 
     // In the order of events: all of them happen in this process.
-    function tell(about: About): void {
+    function record(about: About): void {
       facts.push({ at: facts.length, process: 'storm', ...about })
     }
 
@@ -29,16 +29,16 @@ test(
       const { name, token, signal } = lock
       counts.held += 1
       const until = lock.expiresAt.getTime()
-      tell({ what: 'took', lock: name, token, from: until - TTL, until })
-      if (signal.aborted) tell({ what: 'lost', lock: name, token })
-      signal.addEventListener('abort', () => tell({ what: 'lost', lock: name, token }))
+      record({ what: 'took', lock: name, token, from: until - TTL, until })
+      if (signal.aborted) record({ what: 'lost', lock: name, token })
+      signal.addEventListener('abort', () => record({ what: 'lost', lock: name, token }))
     }
 
     // Noted before the release: from then on it does not rely on the lock. A renewal may have moved the end.
     function release(lock: Lock): Promise<boolean> {
       const own = { lock: lock.name, token: lock.token }
-      tell({ what: 'extended', ...own, until: lock.expiresAt.getTime() })
-      tell({ what: 'let-go', ...own })
+      record({ what: 'extended', ...own, until: lock.expiresAt.getTime() })
+      record({ what: 'let-go', ...own })
       return lock.release()
     }
 
@@ -47,18 +47,18 @@ test(
       enter(lock)
       await pause(TTL + 50)
       counts.stalled += 1
-      if (await lock.release()) faults.push('a lock that ended was released')
+      if (await lock.release()) violations.push('a lock that ended was released')
     }
 
     async function works(mill: Mill): Promise<void> {
       const lock = await mill.lock('storm', { ttl: TTL })
       enter(lock)
-      await pause(chance(30))
+      await pause(randomBelow(30))
       await release(lock)
     }
 
     async function givesUp(mill: Mill): Promise<void> {
-      const signal = AbortSignal.timeout(chance(60))
+      const signal = AbortSignal.timeout(randomBelow(60))
       try {
         const lock = await mill.lock('storm', { ttl: TTL, signal })
         enter(lock)
@@ -72,7 +72,7 @@ test(
       const lock = await mill.tryLock('storm', { ttl: TTL })
       if (lock === null) {
         counts.refused += 1
-        await pause(chance(20))
+        await pause(randomBelow(20))
         return
       }
       enter(lock)
@@ -81,7 +81,7 @@ test(
 
     async function actor(mill: Mill): Promise<void> {
       while (performance.now() < end) {
-        const act = [works, works, works, works, givesUp, tries, stalls][chance(7)] ?? works
+        const act = [works, works, works, works, givesUp, tries, stalls][randomBelow(7)] ?? works
         // A client without a connection may fail here; its locks expire by themselves.
         await act(mill).catch(() => undefined)
       }
@@ -103,7 +103,7 @@ test(
       ...mills.flatMap((mill) => [actor(mill), actor(mill), actor(mill)]),
       cutter(),
     ])
-    expect([...faults, ...faultsOf(facts)]).toEqual([])
+    expect([...violations, ...faultsOf(facts)]).toEqual([])
     expect(counts.held).toBeGreaterThan(SECONDS)
     expect(counts.cut).toBeGreaterThan(0)
     await Promise.all(others.map((each) => each.close()))
@@ -112,6 +112,6 @@ test(
   SECONDS * 1_000 + 60_000,
 )
 
-function chance(below: number): number {
+function randomBelow(below: number): number {
   return Math.floor(Math.random() * below)
 }

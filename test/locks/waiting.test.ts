@@ -37,29 +37,29 @@ test('a waiting client gets the lock when it expires', async () => {
 test.each(['listen', 'poll'] as const)(
   'ten waiters in five clients all get the lock, one at a time (%s)',
   async (wake) => {
-    await using those = await clients(5, wake)
+    await using group = await clients(5, wake)
     const order: number[] = []
     let inside = 0
-    let most = 0
-    const first = await those.mills[0]?.tryLock('fair', { ttl: '10s' })
+    let maxInside = 0
+    const first = await group.mills[0]?.tryLock('fair', { ttl: '10s' })
     const waits: Promise<void>[] = []
     for (let index = 0; index < 10; index += 1) {
-      const mill = those.mills[index % 5]
+      const mill = group.mills[index % 5]
       if (mill === undefined) throw new Error('there are five')
       waits.push(
         mill.withLock('fair', { ttl: '10s' }, async () => {
           inside += 1
-          most = Math.max(most, inside)
+          maxInside = Math.max(maxInside, inside)
           await new Promise((resolve) => setImmediate(resolve))
           order.push(index)
           inside -= 1
         }),
       )
-      await until(async () => (await waitersOf(those)) === index + 1)
+      await until(async () => (await waitersOf(group)) === index + 1)
     }
     await first?.release()
     await Promise.all(waits)
-    expect(most).toBe(1)
+    expect(maxInside).toBe(1)
     const all = Array.from({ length: 10 }, (_, index) => index)
     // Without a listener they poll, and their order is not kept.
     const expected = wake === 'listen' ? order : order.toSorted((one, other) => one - other)
@@ -72,7 +72,7 @@ test('a new client does not overtake waiting ones, even if the lock is free', as
   await using t = await manualSetup()
   await using other = await manualSetup({ schema: t.schema })
   const held = await t.mill.tryLock('x', { ttl: '10m' })
-  await leaveInLine(t, 'x', '00000000000000000000000001')
+  await insertDeadWaiter(t, 'x', '00000000000000000000000001')
   await held?.release()
   expect(await other.mill.tryLock('x', { ttl: '10m' })).toBeNull()
   t.clock.advance(500)
@@ -85,17 +85,17 @@ test('a dead client in the queue delays the next one by half a second, and not a
   await using t = await manualSetup()
   const held = await t.mill.tryLock('x', { ttl: '10m' })
   for (let dead = 1; dead <= 3; dead += 1)
-    await leaveInLine(t, 'x', `0000000000000000000000000${dead}`)
+    await insertDeadWaiter(t, 'x', `0000000000000000000000000${dead}`)
   const waited = t.mill.lock('x', { ttl: '10m' })
   await until(async () => (await waitersOf(t)) === 4)
-  let isThere = false
-  void waited.then(() => (isThere = true))
+  let isAcquired = false
+  void waited.then(() => (isAcquired = true))
   await held?.release()
   using statements = watchStatements(t.schema)
   await statements.quiet(300)
   t.clock.advance(1_499)
   await statements.quiet(300)
-  expect(isThere).toBe(false)
+  expect(isAcquired).toBe(false)
   t.clock.advance(1)
   await (await waited).release()
   t.clock.advance(5_000)
@@ -243,7 +243,7 @@ async function waitersOf({ sql }: Pick<Setup, 'sql'>): Promise<number> {
 }
 
 /** A place in the queue as a killed process leaves it. */
-async function leaveInLine(
+async function insertDeadWaiter(
   { sql, clock }: Awaited<ReturnType<typeof manualSetup>>,
   ...row: string[]
 ) {

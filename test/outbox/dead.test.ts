@@ -7,13 +7,13 @@ import type { Setup, SetupOptions } from '../support/mill.ts'
 import { until } from '../support/until.ts'
 
 const message = typed<string>()
-const going = defineOutbox('going', { message, key: () => 'k' })
+const continuing = defineOutbox('going', { message, key: () => 'k' })
 const halting = defineOutbox('halting', { message, key: () => 'k', onDead: 'halt' })
 
 interface Bench extends Setup {
   readonly names: string[]
   /** Messages that are refused. */
-  readonly refused: Set<string>
+  readonly rejected: Set<string>
   readonly ids: Map<string, string>
 }
 
@@ -21,17 +21,21 @@ interface Bench extends Setup {
 async function bench(options: SetupOptions = {}): Promise<Bench> {
   const t = await setup(options)
   const names: string[] = []
-  const refused = new Set<string>()
+  const rejected = new Set<string>()
   const deliver = (name: string): void => {
-    if (refused.has(name)) throw new GiveUp(`${name} is refused`)
+    if (rejected.has(name)) throw new GiveUp(`${name} is refused`)
     names.push(name)
   }
-  const worker = t.mill.worker().deliver(going, deliver).deliver(halting, deliver)
+  const worker = t.mill.worker().deliver(continuing, deliver).deliver(halting, deliver)
   await worker.start()
-  return { ...t, names, refused, ids: new Map() }
+  return { ...t, names, rejected, ids: new Map() }
 }
 
-async function send(t: Bench, outbox: typeof going | typeof halting, names: string): Promise<void> {
+async function send(
+  t: Bench,
+  outbox: typeof continuing | typeof halting,
+  names: string,
+): Promise<void> {
   const held = await t.session()
   await held.query('begin')
   for (const name of names) {
@@ -43,14 +47,14 @@ async function send(t: Bench, outbox: typeof going | typeof halting, names: stri
 
 test('a key continues after a dead message; if that is retried, it is the next one of its key', async () => {
   await using t = await bench()
-  t.refused.add('a').add('c')
-  await send(t, going, 'abcd')
+  t.rejected.add('a').add('c')
+  await send(t, continuing, 'abcd')
   await until(() => t.names.length === 2)
   expect(t.names.join('')).toBe('bd')
   // Behind one that waits for an hour: messages retried now must come before those behind it.
-  const { id: e } = await t.mill.send(going, 'e', { delay: '1h' })
-  await t.mill.send(going, 'f')
-  t.refused.clear()
+  const { id: e } = await t.mill.send(continuing, 'e', { delay: '1h' })
+  await t.mill.send(continuing, 'f')
+  t.rejected.clear()
   const dead = ['c', 'a'].map((name) => t.ids.get(name) ?? '')
   for (const id of dead) await t.mill.jobs.retry(id)
   await t.mill.jobs.cancel(e)
@@ -62,7 +66,7 @@ test('a key continues after a dead message; if that is retried, it is the next o
 
 test("with onDead: 'halt' the key stops, others continue, and explain says so", async () => {
   await using t = await bench()
-  t.refused.add('b')
+  t.rejected.add('b')
   await send(t, halting, 'abcd')
   const [halted] = await until(async () => {
     const all = await t.mill.outboxes.halted(halting)
@@ -80,20 +84,20 @@ test("with onDead: 'halt' the key stops, others continue, and explain says so", 
 
 test('if no worker delivers a message, explain says that first', async () => {
   await using t = await setup()
-  const { id } = await t.mill.send(going, 'a')
+  const { id } = await t.mill.send(continuing, 'a')
   const { summary, reasons } = await t.mill.jobs.explain(id)
   expect(reasons).toEqual([
-    { code: 'no-worker', queue: 'default', kind: going.name, lastSeenAt: null },
+    { code: 'no-worker', queue: 'default', kind: continuing.name, lastSeenAt: null },
   ])
   expect(summary).toContain('no running worker takes kind')
 })
 
 test('a halted key continues with the dead message when that is retried', async () => {
   await using t = await bench()
-  t.refused.add('b')
+  t.rejected.add('b')
   await send(t, halting, 'abcd')
   await until(async () => (await t.mill.outboxes.halted()).length === 1)
-  t.refused.clear()
+  t.rejected.clear()
   await t.mill.jobs.retry({ kind: 'halting', state: 'dead' })
   await until(() => t.names.length === 4)
   expect(t.names.join('')).toBe('abcd')
@@ -102,13 +106,13 @@ test('a halted key continues with the dead message when that is retried', async 
 
 test('a skipped dead message lets its key continue; if it is retried later, it is the next one', async () => {
   await using t = await bench()
-  t.refused.add('b').add('d')
+  t.rejected.add('b').add('d')
   await send(t, halting, 'abcde')
   await until(async () => (await t.mill.outboxes.halted()).length === 1)
   expect(await t.mill.outboxes.skip('halting', 'k')).toEqual({ id: t.ids.get('b') })
   await until(async () => (await t.mill.outboxes.halted())[0]?.id === t.ids.get('d'))
   expect(t.names.join('')).toBe('ac')
-  t.refused.clear()
+  t.rejected.clear()
   await t.mill.jobs.retry(t.ids.get('b') ?? '')
   await t.mill.jobs.retry(t.ids.get('d') ?? '')
   await until(() => t.names.length === 5)
@@ -118,7 +122,7 @@ test('a skipped dead message lets its key continue; if it is retried later, it i
 
 test('a halted key continues within a second after its dead message was cleaned up', async () => {
   await using t = await bench()
-  t.refused.add('a')
+  t.rejected.add('a')
   await send(t, halting, 'ab')
   await until(async () => (await t.mill.outboxes.halted()).length === 1)
   await t.mill.jobs.cleanup({ finishedBefore: 0, state: 'dead' })
@@ -140,11 +144,11 @@ test('a cancelled message does not halt its key', async () => {
 test('list counts the messages of each outbox: those that wait, run or are halted', async () => {
   await using t = await bench()
   expect(await t.mill.outboxes.list()).toEqual([])
-  t.refused.add('b')
+  t.rejected.add('b')
   await send(t, halting, 'abcd')
-  await t.mill.send(going, 'later', { delay: '1h' })
-  await t.mill.send(going, 'behind')
-  await t.mill.send(going, 'other', { delay: '1h', key: 'other' })
+  await t.mill.send(continuing, 'later', { delay: '1h' })
+  await t.mill.send(continuing, 'behind')
+  await t.mill.send(continuing, 'other', { delay: '1h', key: 'other' })
   await until(async () => {
     const all = await t.mill.outboxes.list()
     return all[1]?.halted.value === 1 && all[0]?.keys.value === 2
@@ -166,8 +170,8 @@ test('list reads 20 000 messages at most, the same number of each outbox', async
     `insert into ready (job_id, queue, kind, priority, due_at, lease_ms, run, failures, reason)
      select job_id, 'default', kind, 5, 'infinity', 1, 0, 0, 'line' from outbox_line`,
   )
-  const most = { value: 10_001, exact: false }
-  expect(await t.mill.outboxes.list()).toMatchObject([{ waiting: most }, { waiting: most }])
+  const capped = { value: 10_001, exact: false }
+  expect(await t.mill.outboxes.list()).toMatchObject([{ waiting: capped }, { waiting: capped }])
 })
 
 /** A number that was counted to the end. */

@@ -31,12 +31,12 @@ test('if a worker dies after a delivery, another one delivers the next message o
   await using worker = t.mill.worker().deliver(mails, (name) => void names.push(name))
   await worker.start()
   await until(async () => (await t.sql.query('select from outbox_heads')).rows.length === 1)
-  const began = performance.now()
+  const startedAt = performance.now()
   await endSilently(t, 'ready', 'completed')
   await until(() => names.length === 1)
   expect(names).toEqual(['b'])
   // An upper bound for slow machines; workers check every second.
-  expect(performance.now() - began).toBeLessThan(10_000)
+  expect(performance.now() - startedAt).toBeLessThan(10_000)
 })
 
 test('if the first message of a key is cancelled by force its run does not count, and the next one is delivered', async () => {
@@ -101,10 +101,10 @@ test('without hints messages are delivered one after another, without waiting fo
   await worker.start()
   const all = Array.from({ length: 30 }, (_, nth) => String(nth))
   await Promise.all(all.map((name) => t.mill.send(mails, name)))
-  const began = performance.now()
+  const startedAt = performance.now()
   await until(() => names.length === all.length)
   expect(names).toEqual(all)
-  expect(performance.now() - began).toBeLessThan(15_000)
+  expect(performance.now() - startedAt).toBeLessThan(15_000)
 })
 
 test('a worker that listens finds what was sent without hints at its next poll', async () => {

@@ -13,7 +13,7 @@ const message = typed<string>()
 const mails = defineOutbox('mails', { message })
 
 /** A worker that records what it delivers, in order. */
-async function noting(t: Setup): Promise<{ names: string[]; worker: Worker }> {
+async function startRecording(t: Setup): Promise<{ names: string[]; worker: Worker }> {
   const names: string[] = []
   const worker: Worker = t.mill.worker().deliver(mails, (name) => void names.push(name))
   await worker.start()
@@ -30,7 +30,7 @@ test('messages of a key are delivered in the order of their commits, not of the 
   await other.query('commit')
   await t.mill.send(mails, 'between', { key: 'k' })
   await one.query('commit')
-  const { names } = await noting(t)
+  const { names } = await startRecording(t)
   await until(() => names.length === 3)
   expect(names).toEqual(['sent second, committed first', 'between', 'sent first, committed last'])
   await until(async () => (await places(t.sql, t.schema)).finished === 3)
@@ -44,7 +44,7 @@ test('messages of one transaction, or of one tick, are delivered in the order of
   for (const name of ['a', 'b', 'c']) await t.mill.in(held).send(mails, name, { key: 'k' })
   await held.query('commit')
   await Promise.all(['d', 'e', 'f'].map((name) => t.mill.send(mails, name, { key: 'k' })))
-  const { names } = await noting(t)
+  const { names } = await startRecording(t)
   await until(() => names.length === 6)
   expect(names.join('')).toBe('abcdef')
 })
@@ -62,7 +62,7 @@ test('messages are not delivered after a rollback, not even one to a savepoint',
   await held.query('rollback to s')
   await t.mill.in(held).send(mails, 'after', { key: 'k' })
   await held.query('commit')
-  const { names } = await noting(t)
+  const { names } = await startRecording(t)
   await until(async () => (await places(t.sql, t.schema)).finished === 2)
   expect(names).toEqual(['before', 'after'])
 })
@@ -72,7 +72,7 @@ test('an open transaction delays no other messages, not even those of the same k
   const held = await t.session()
   await held.query('begin')
   await t.mill.in(held).send(mails, 'open', { key: 'k' })
-  const { names } = await noting(t)
+  const { names } = await startRecording(t)
   await t.mill.send(mails, 'one', { key: 'k' })
   await t.mill.send(mails, 'two', { key: 'k' })
   await until(() => names.length === 2)
@@ -121,7 +121,7 @@ test('a failed message is retried before the next one of its key', async () => {
 
 test('a delayed message holds up the later ones of its key', async () => {
   await using t = await manualSetup()
-  const { names } = await noting(t)
+  const { names } = await startRecording(t)
   await t.mill.send(mails, 'first', { key: 'k' })
   const { id } = await t.mill.send(mails, 'delayed', { key: 'k', delay: '1m' })
   await t.mill.send(mails, 'behind', { key: 'k' })

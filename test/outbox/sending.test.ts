@@ -25,7 +25,7 @@ const strict: Schema<string, string> = {
   },
 }
 
-const FAULTS: readonly (readonly [what: string, options: object, text: RegExp])[] = [
+const INVALID_OPTIONS: readonly (readonly [what: string, options: object, text: RegExp])[] = [
   ['an empty key', { key: '' }, /key.*empty/],
   ['a key of 1 001 bytes', { key: 'ä'.repeat(500) + 'x' }, /1001 bytes.*at most 1000/],
   ['a key that is no text', { key: 7 }, /not text/],
@@ -35,13 +35,16 @@ const FAULTS: readonly (readonly [what: string, options: object, text: RegExp])[
   ['a delay that is none', { delay: 'soon' }, /soon/],
 ]
 
-test.each(FAULTS)('%s is refused before any statement is sent', async (_what, options, text) => {
-  await using t = await setup()
-  using watched = watchStatements(t.schema)
-  await expect(t.mill.send(mails, 'hello', options)).rejects.toThrow(text)
-  expect(watched.names).not.toContain('send_messages')
-  expect((await places(t.sql, t.schema)).jobs).toBe(0)
-})
+test.each(INVALID_OPTIONS)(
+  '%s is refused before any statement is sent',
+  async (_what, options, text) => {
+    await using t = await setup()
+    using watched = watchStatements(t.schema)
+    await expect(t.mill.send(mails, 'hello', options)).rejects.toThrow(text)
+    expect(watched.names).not.toContain('send_messages')
+    expect((await places(t.sql, t.schema)).jobs).toBe(0)
+  },
+)
 
 test('a message that the schema refuses, or that is too large, is refused before any statement is sent', async () => {
   await using t = await setup({ maxPayload: 1_000 })
@@ -68,7 +71,12 @@ test('anything but an outbox is refused with an error that says so', async () =>
   )
 })
 
-const MISMADE: readonly (readonly [what: string, name: string, options: object, text: RegExp])[] = [
+const INVALID_DEFINITIONS: readonly (readonly [
+  what: string,
+  name: string,
+  options: object,
+  text: RegExp,
+])[] = [
   [
     'a reserved name',
     'millrace.mails',
@@ -82,7 +90,7 @@ const MISMADE: readonly (readonly [what: string, name: string, options: object, 
   ['a function where a value is due', 'x', { message: typed(), keep: () => 0 }, /not a function/],
 ]
 
-test.each(MISMADE)('defineOutbox refuses %s', (_what, name, options, text) => {
+test.each(INVALID_DEFINITIONS)('defineOutbox refuses %s', (_what, name, options, text) => {
   expect(() => Reflect.apply(defineOutbox, undefined, [name, options])).toThrow(text)
 })
 

@@ -16,7 +16,7 @@ const mails = defineOutbox('mails', { message: typed<string>(), key: () => 'k', 
 const KEYS = JSON.stringify([{ kind: 'mails', key: 'k' }])
 
 /** Makes the next message of each key due, in a session of the test, as a worker would. */
-async function give(t: Setup, session: Client, keys = '[]'): Promise<TurnRow | undefined> {
+async function runTakeTurns(t: Setup, session: Client, keys = '[]'): Promise<TurnRow | undefined> {
   const params = { keys, most: 100, hint_until: '-infinity', now: new Date().toISOString() }
   const { text, values } = bind(takeTurns, params, createNamespace(t.schema))
   const { rows } = await session.query<TurnRow>(text, [...values])
@@ -52,15 +52,15 @@ test('if two sessions choose the next message of a key at once, only one message
   await send(t, 'a')
   const [one, other] = [await t.session(), await t.session()]
   await one.query('begin')
-  expect(await give(t, one)).toMatchObject({ given: 1 })
+  expect(await runTakeTurns(t, one)).toMatchObject({ given: 1 })
   await send(t, 'b')
-  const second = give(t, other)
+  const second = runTakeTurns(t, other)
   await untilBlocked(t.sql)
   await one.query('commit')
   // It did nothing for this key, so the new message is still to be handled.
   expect(await second).toMatchObject({ given: 0, is_more: true })
   expect(await due(t)).toEqual(['a'])
-  expect(await give(t, other)).toMatchObject({ given: 0, is_more: false })
+  expect(await runTakeTurns(t, other)).toMatchObject({ given: 0, is_more: false })
   expect(await due(t)).toEqual(['a'])
   await assertOnePlace(t.sql, t.schema)
 })
@@ -70,25 +70,25 @@ test('if a session dies before it commits the next message, another session choo
   await send(t, 'a')
   const [one, other] = [await t.session(), await t.session()]
   await one.query('begin')
-  await give(t, one)
-  expect(await give(t, other)).toMatchObject({ given: 0, is_busy: true })
+  await runTakeTurns(t, one)
+  expect(await runTakeTurns(t, other)).toMatchObject({ given: 0, is_busy: true })
   await one.query('rollback')
-  expect(await give(t, other)).toMatchObject({ given: 1 })
+  expect(await runTakeTurns(t, other)).toMatchObject({ given: 1 })
 })
 
 test('a message that arrives while another session finds its key empty still becomes due', async () => {
   await using t = await setup()
   const [a = ''] = await send(t, 'a')
   const [one, other] = [await t.session(), await t.session()]
-  await give(t, one)
+  await runTakeTurns(t, one)
   await end(t, a, 'completed')
   await one.query('begin')
-  expect(await give(t, one, KEYS)).toMatchObject({ given: 0 })
+  expect(await runTakeTurns(t, one, KEYS)).toMatchObject({ given: 0 })
   await send(t, 'b')
   // The first session has locked the head, so the second has to try again.
-  expect(await give(t, other)).toMatchObject({ given: 0, is_more: true })
+  expect(await runTakeTurns(t, other)).toMatchObject({ given: 0, is_more: true })
   await one.query('commit')
-  expect(await give(t, other)).toMatchObject({ given: 1 })
+  expect(await runTakeTurns(t, other)).toMatchObject({ given: 1 })
   expect(await due(t)).toEqual(['b'])
 })
 
@@ -97,7 +97,7 @@ test('a statement that stalls while other sessions continue makes no second mess
   const other = defineOutbox('mails', { message: typed<string>(), key: () => 'x' })
   const [a = ''] = await send(t, 'a', 'b')
   const [late, holder] = [await t.session(), await t.session()]
-  await give(t, t.sql)
+  await runTakeTurns(t, t.sql)
   await end(t, a, 'completed')
   const { id: x } = await t.mill.send(other, 'x1')
   // It stops while it updates key k. In its snapshot x1 is the first message and key x has no head.
@@ -107,20 +107,20 @@ test('a statement that stalls while other sessions continue makes no second mess
     create trigger stand_still before update on outbox_heads
       for each row when (new.key = 'k') execute function stand_still()`)
   await holder.query('select pg_advisory_lock(77)')
-  const moving = give(t, late, KEYS)
+  const moving = runTakeTurns(t, late, KEYS)
   await untilBlocked(t.sql)
   // Meanwhile other sessions deliver all messages of key x, and it is empty again.
   const keys = JSON.stringify([{ kind: 'mails', key: 'x' }])
-  expect(await give(t, t.sql, keys)).toMatchObject({ given: 1 })
+  expect(await runTakeTurns(t, t.sql, keys)).toMatchObject({ given: 1 })
   await end(t, x, 'completed')
-  await give(t, t.sql, keys)
+  await runTakeTurns(t, t.sql, keys)
   expect((await t.sql.query(`select from outbox_heads where key = 'x'`)).rows).toEqual([])
   await holder.query('select pg_advisory_unlock(77)')
   expect(await moving).toMatchObject({ given: 1, is_more: true })
   expect(await due(t)).toEqual(['b'])
   // The head it wrote for the ended message holds up no other.
   await t.mill.send(other, 'x2')
-  expect(await give(t, t.sql)).toMatchObject({ given: 1 })
+  expect(await runTakeTurns(t, t.sql)).toMatchObject({ given: 1 })
   expect(await due(t)).toEqual(['b', 'x2'])
   await assertOnePlace(t.sql, t.schema)
 })
@@ -129,14 +129,14 @@ test('the first message of a key is not changed if another session changed it me
   await using t = await setup()
   const [a = ''] = await send(t, 'a', 'b')
   const [one, other] = [await t.session(), await t.session()]
-  await give(t, one)
+  await runTakeTurns(t, one)
   await end(t, a, 'completed')
   await one.query('begin')
-  expect(await give(t, one, KEYS)).toMatchObject({ given: 1 })
-  expect(await give(t, other, KEYS)).toMatchObject({ given: 0, is_more: true })
+  expect(await runTakeTurns(t, one, KEYS)).toMatchObject({ given: 1 })
+  expect(await runTakeTurns(t, other, KEYS)).toMatchObject({ given: 0, is_more: true })
   await one.query('commit')
   expect(await due(t)).toEqual(['b'])
-  expect(await give(t, other, KEYS)).toMatchObject({ given: 0, is_more: false })
+  expect(await runTakeTurns(t, other, KEYS)).toMatchObject({ given: 0, is_more: false })
 })
 
 test('if a message is cancelled just as it becomes due, the next one of its key follows', async () => {
@@ -146,10 +146,10 @@ test('if a message is cancelled just as it becomes due, the next one of its key 
   await other.query('begin')
   await other.query('select from ready where job_id = $1 for update', [a])
   // The cancelling session has locked the row, so nothing becomes due yet, and `is_more` says so.
-  expect(await give(t, one)).toMatchObject({ given: 0, is_more: true })
+  expect(await runTakeTurns(t, one)).toMatchObject({ given: 0, is_more: true })
   await other.query('commit')
   await t.mill.jobs.cancel(a)
-  expect(await give(t, one, KEYS)).toMatchObject({ given: 1, is_more: false })
+  expect(await runTakeTurns(t, one, KEYS)).toMatchObject({ given: 1, is_more: false })
   expect(await due(t)).toEqual(['b'])
 })
 
@@ -157,19 +157,19 @@ test('cancelled messages of a key are skipped, however many', async () => {
   await using t = await setup()
   const names = Array.from({ length: 25 }, (_, nth) => `cancelled ${nth}`)
   const [first = '', ...ids] = await send(t, 'first', ...names, 'last')
-  await give(t, t.sql)
+  await runTakeTurns(t, t.sql)
   await t.mill.jobs.cancel(ids.slice(0, 25))
   await end(t, first, 'completed')
-  const answers: unknown[] = []
-  for (let nth = 0; nth < 4; nth += 1) answers.push((await give(t, t.sql, KEYS))?.given)
-  expect(answers).toEqual([0, 0, 1, 0])
+  const results: unknown[] = []
+  for (let nth = 0; nth < 4; nth += 1) results.push((await runTakeTurns(t, t.sql, KEYS))?.given)
+  expect(results).toEqual([0, 0, 1, 0])
   expect(await due(t)).toEqual(['last'])
 })
 
 test('a dead message that is retried just as it is skipped is not lost', async () => {
   await using t = await setup()
   const [a = ''] = await send(t, 'a', 'b')
-  await give(t, t.sql)
+  await runTakeTurns(t, t.sql)
   await end(t, a, 'dead')
   const [one, other] = [await t.session(), await t.session()]
   const now = new Date().toISOString()
@@ -200,7 +200,7 @@ test('a dead message that is retried just as it is skipped is not lost', async (
   await untilBlocked(t.sql)
   await one.query('commit')
   expect((await skipped).rows).toEqual([])
-  expect(await give(t, t.sql)).toMatchObject({ given: 1 })
+  expect(await runTakeTurns(t, t.sql)).toMatchObject({ given: 1 })
   expect(await due(t)).toEqual(['a'])
   await end(t, a, 'dead')
   // The other way round: first skipped, then retried by another session.
@@ -210,7 +210,7 @@ test('a dead message that is retried just as it is skipped is not lost', async (
   await untilBlocked(t.sql)
   await one.query('commit')
   expect((await redriven).rows).toEqual([{ job_id: a }])
-  expect(await give(t, t.sql)).toMatchObject({ given: 1 })
+  expect(await runTakeTurns(t, t.sql)).toMatchObject({ given: 1 })
   expect(await due(t)).toEqual(['a'])
   await assertOnePlace(t.sql, t.schema)
 })
@@ -218,12 +218,12 @@ test('a dead message that is retried just as it is skipped is not lost', async (
 test('a waiting message that is rescheduled keeps its place in its key', async () => {
   await using t = await setup()
   const [a = '', b = ''] = await send(t, 'a', 'b')
-  await give(t, t.sql)
+  await runTakeTurns(t, t.sql)
   expect(await t.mill.jobs.reschedule(b, { delay: 0 })).toMatchObject({ matched: 1, applied: 1 })
   expect(await due(t)).toEqual(['a'])
   await t.mill.jobs.reschedule(b, { delay: '1h' })
   await end(t, a, 'completed')
-  await give(t, t.sql, KEYS)
+  await runTakeTurns(t, t.sql, KEYS)
   const [reason] = (await t.mill.jobs.explain(b)).reasons
   expect(reason).toMatchObject({ code: 'not-due', because: 'scheduled' })
 })

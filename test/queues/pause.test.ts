@@ -111,10 +111,10 @@ test('a new worker knows of pauses made while its client had no worker', async (
 test('if reading a pause fails after its notification, the client reads it again a second later', async () => {
   await using t = await manualSetup()
   await using executor = await executorOn(t, t.clock)
-  let hear: ((hint: WakeHint) => void) | undefined
-  let isAway = false
+  let emitHint: ((hint: WakeHint) => void) | undefined
+  let isDown = false
   const runner = beforeEach(executor.lane('maintenance'), async () => {
-    if (isAway) throw new Error('away')
+    if (isDown) throw new Error('away')
   })
   const queueSettings = createQueueSettings({
     clock: t.clock,
@@ -127,7 +127,7 @@ test('if reading a pause fails after its notification, the client reads it again
     notifier: {
       isListening: true,
       subscribe(listener) {
-        hear = listener
+        emitHint = listener
         return () => undefined
       },
     },
@@ -136,10 +136,10 @@ test('if reading a pause fails after its notification, the client reads it again
   })
   await queueSettings.ready(runner)
   await t.mill.queues.pause('mail')
-  isAway = true
-  hear?.({ type: 'queues' })
+  isDown = true
+  emitHint?.({ type: 'queues' })
   await until(() => failures.length === 1)
-  isAway = false
+  isDown = false
   t.clock.advance(1_000)
   await until(() => queueSettings.isPaused('mail'))
   const stopped = unwatch()
@@ -157,7 +157,7 @@ test('a change by this client is known at once, also while another read waits fo
     isAlone: false,
   })
   const reading = queueSettings.ready(blocked)
-  await queueSettings.readChange(answering(row))
+  await queueSettings.readChange(runnerReturning(row))
   expect(queueSettings.isPaused('mail')).toBe(true)
   respond?.([])
   await reading
@@ -226,7 +226,7 @@ test.each(['', ' ', 'a\0b', 'millrace.own', 'x'.repeat(201)])(
 )
 
 /** A connection that answers every statement with this row. */
-function answering(row: object): Runner {
+function runnerReturning(row: object): Runner {
   // oxlint-disable-next-line typescript/no-unsafe-type-assertion -- the row is that of the one statement here
   return { run: () => Promise.resolve([row]) } as unknown as Runner
 }

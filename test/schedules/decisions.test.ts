@@ -2,7 +2,7 @@ import { expect, test } from 'vitest'
 import { defineJob, UnknownScheduleError } from '../../src/index.ts'
 import { manualSetup, NOON, setup } from '../support/mill.ts'
 import { until } from '../support/until.ts'
-import { boundariesOf, nextOf, startStranger } from './fire/fired.ts'
+import { boundariesOf, nextOf, startUnrelatedWorker } from './fire/fired.ts'
 
 const SECOND = 1_000
 const MINUTE = 60 * SECOND
@@ -14,7 +14,7 @@ test('a paused schedule does not fire; when resumed it continues at its usual ti
   const { mill, clock } = t
   await mill.schedule('s', { every: '10m', kind: sweep, catchUp: { all: 1_000 } })
   await mill.schedule('beside', { every: '1d', kind: sweep })
-  await startStranger(mill)
+  await startUnrelatedWorker(mill)
   await mill.schedules.pause('s')
   await mill.schedules.pause('s')
   expect(await mill.schedules.list()).toMatchObject([
@@ -85,7 +85,7 @@ test('runNow enqueues a job besides the regular fires, even if paused or twice i
   await mill.schedules.pause('minutes')
   await Promise.all([1, 2, 3].map(() => mill.schedules.runNow('minutes')))
   expect(await boundariesOf(mill, 'minutes')).toEqual([NOON + 1, NOON + 2, NOON + 3])
-  await startStranger(mill)
+  await startUnrelatedWorker(mill)
   clock.advance(SECOND)
   await until(async () => (await boundariesOf(mill, 's')).length === 2)
   expect(await boundariesOf(mill, 's')).toEqual([NOON + 1, NOON + SECOND])
@@ -97,7 +97,7 @@ test('runNow enqueues even if the last job has not ended, and its job then count
   await mill.schedule('s', { every: '1m', kind: sweep, overlap: 'skip' })
   await mill.schedules.runNow('s')
   await mill.schedules.runNow('s')
-  await startStranger(mill)
+  await startUnrelatedWorker(mill)
   clock.advance(MINUTE)
   await until(async () => (await nextOf(mill, 's')) === NOON + 2 * MINUTE)
   expect(await boundariesOf(mill, 's')).toEqual([NOON + 1, NOON + 2])
@@ -107,9 +107,9 @@ test('changing an unknown schedule is an error that says so', async () => {
   await using t = await setup()
   const { schedules } = t.mill
   for (const verb of ['next', 'pause', 'resume', 'runNow'] as const) {
-    const refused = schedules[verb]('nobody')
-    await expect(refused).rejects.toThrow(UnknownScheduleError)
-    await expect(refused).rejects.toMatchObject({ code: 'UNKNOWN_SCHEDULE', schedule: 'nobody' })
+    const rejected = schedules[verb]('nobody')
+    await expect(rejected).rejects.toThrow(UnknownScheduleError)
+    await expect(rejected).rejects.toMatchObject({ code: 'UNKNOWN_SCHEDULE', schedule: 'nobody' })
   }
   expect(await schedules.remove('nobody')).toBe(false)
 })
@@ -120,7 +120,7 @@ test('a removed schedule does not fire again, and its jobs stay', async () => {
   await t.mill.schedule('beside', { every: '1m', kind: sweep })
   await t.mill.schedules.runNow('s')
   expect(await t.mill.schedules.remove('s')).toBe(true)
-  await startStranger(t.mill)
+  await startUnrelatedWorker(t.mill)
   t.clock.advance(MINUTE)
   await until(async () => (await boundariesOf(t.mill, 'beside')).length === 1)
   expect(await boundariesOf(t.mill, 's')).toEqual([NOON + 1])
@@ -151,7 +151,7 @@ test.concurrent.each([
   async (wake, others) => {
     await using t = await setup({ wake })
     await using other = await setup({ schema: t.schema, wake: others })
-    await startStranger(t.mill)
+    await startUnrelatedWorker(t.mill)
     const fired = async (): Promise<number> => (await boundariesOf(t.mill, 's')).length
     const nothingFor = async (ms: number): Promise<void> => {
       const before = await fired()

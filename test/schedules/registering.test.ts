@@ -4,7 +4,7 @@ import { defineJob, InvalidInputError, InvalidNameError, typed } from '../../src
 import { manualSetup, NOON, setup } from '../support/mill.ts'
 import { watchStatements } from '../support/statements.ts'
 import { until } from '../support/until.ts'
-import { boundariesOf, nextOf, startStranger } from './fire/fired.ts'
+import { boundariesOf, nextOf, startUnrelatedWorker } from './fire/fired.ts'
 
 const MINUTE = 60_000
 const DAY = 86_400_000
@@ -44,7 +44,7 @@ test('a changed input or queue applies from the next fire on', async () => {
   await using t = await manualSetup()
   await t.mill.schedule('s', { every: '10m', kind: report, input: { of: 'old' } })
   await t.mill.schedule('s', { every: '10m', kind: report, input: { of: 'new' }, queue: 'other' })
-  await startStranger(t.mill)
+  await startUnrelatedWorker(t.mill)
   t.clock.advance(10 * MINUTE)
   await until(async () => (await boundariesOf(t.mill, 's')).length === 1)
   const { items } = await t.mill.jobs.list({ schedule: 's' }).page()
@@ -55,12 +55,12 @@ test('a weekly schedule fires on time, even if its process restarts every ten mi
   await using t = await manualSetup()
   const weekly = { cron: '0 13 * * SUN', kind: sweep }
   for (let start = 0; start < 7; start += 1) {
-    const worker = await startStranger(t.mill)
+    const worker = await startUnrelatedWorker(t.mill)
     await t.mill.schedule('weekly', weekly)
     t.clock.advance(10 * MINUTE)
     await worker.stop()
   }
-  await startStranger(t.mill)
+  await startUnrelatedWorker(t.mill)
   await until(async () => (await boundariesOf(t.mill, 'weekly')).length === 1)
   expect(await boundariesOf(t.mill, 'weekly')).toEqual([NOON + 60 * MINUTE])
   expect(await nextOf(t.mill, 'weekly')).toBe(NOON + 60 * MINUTE + 7 * DAY)
@@ -68,10 +68,10 @@ test('a weekly schedule fires on time, even if its process restarts every ten mi
 
 test('@every counts from the first registration, and registering again does not shift it', async () => {
   await using t = await manualSetup()
-  const given = { cron: '@every 1h30m', kind: sweep }
-  expect(await t.mill.schedule('s', given)).toMatchObject({ cron: null, everyMs: 90 * MINUTE })
+  const options = { cron: '@every 1h30m', kind: sweep }
+  expect(await t.mill.schedule('s', options)).toMatchObject({ cron: null, everyMs: 90 * MINUTE })
   t.clock.advance(40 * MINUTE)
-  await t.mill.schedule('s', given)
+  await t.mill.schedule('s', options)
   expect(await t.mill.schedules.next('s', 2)).toEqual([
     new Date(NOON + 90 * MINUTE),
     new Date(NOON + 180 * MINUTE),
@@ -90,7 +90,7 @@ test('a schedule gets the options of its kind and queue when it is registered', 
     keep: { completed: '1h' },
   })
   await t.mill.schedule('s', { every: '1h', kind: sized, input: {} })
-  await startStranger(t.mill)
+  await startUnrelatedWorker(t.mill)
   t.clock.advance(60 * MINUTE)
   await until(async () => (await boundariesOf(t.mill, 's')).length === 1)
   const { items } = await t.mill.jobs.list({ schedule: 's' }).page()
@@ -152,11 +152,11 @@ test.each<readonly [what: string, options: object, message: string]>([
 ])('%s is refused before any statement is sent', async (_what, options, message) => {
   await using t = await setup()
   using statements = watchStatements(t.schema)
-  const began = performance.now()
+  const startedAt = performance.now()
   // @ts-expect-error: most of these do not compile
   await expect(t.mill.schedule('s', { kind: sweep, ...options })).rejects.toThrow(message)
   // No search takes long. The longest one is for a date that does not exist.
-  expect(performance.now() - began).toBeLessThan(5_000)
+  expect(performance.now() - startedAt).toBeLessThan(5_000)
   expect(statements.names).toEqual([])
 })
 
@@ -164,8 +164,8 @@ test('an input that its kind refuses is refused when it is registered', async ()
   await using t = await setup()
   const strict = defineJob('strict', { input: z.object({ n: z.number() }) })
   const bad: { n: number } = JSON.parse('{"n":"1"}')
-  const refused = t.mill.schedule('s', { every: '1h', kind: strict, input: bad })
-  await expect(refused).rejects.toThrow(InvalidInputError)
+  const rejected = t.mill.schedule('s', { every: '1h', kind: strict, input: bad })
+  await expect(rejected).rejects.toThrow(InvalidInputError)
   expect(await t.mill.schedules.list()).toEqual([])
 })
 
@@ -173,8 +173,8 @@ test.each(['', ' ', 'a\0b', 'millrace.own', 'x'.repeat(201)])(
   '%j is refused as the name of a schedule',
   async (name) => {
     await using t = await setup()
-    const refused = t.mill.schedule(name, { every: '1h', kind: sweep })
-    await expect(refused).rejects.toThrow(InvalidNameError)
+    const rejected = t.mill.schedule(name, { every: '1h', kind: sweep })
+    await expect(rejected).rejects.toThrow(InvalidNameError)
     for (const verb of ['next', 'pause', 'resume', 'remove', 'runNow'] as const) {
       await expect(t.mill.schedules[verb](name)).rejects.toThrow('cannot be a schedule')
     }

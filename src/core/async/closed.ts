@@ -14,7 +14,7 @@ export async function rejectClosed(what?: string): Promise<never> {
 
 /** The same pause for iterations that end at once, without an error. */
 export async function pauseBriefly(): Promise<void> {
-  await pause(PAUSE)
+  await pause(PAUSE_MS)
 }
 
 /**
@@ -24,10 +24,10 @@ export async function pauseBriefly(): Promise<void> {
 export function throwClosed(): void {
   thrown += 1
   if (thrown === 1) setImmediate(() => (thrown = 0))
-  if (thrown <= MOST_IN_A_TURN) throw new ClosedError()
+  if (thrown <= MAX_THROWS_PER_TURN) throw new ClosedError()
 }
 
 // Milliseconds.
-const PAUSE = 10
-const MOST_IN_A_TURN = 100
+const PAUSE_MS = 10
+const MAX_THROWS_PER_TURN = 100
 let thrown = 0

@@ -12,7 +12,7 @@ import { wait } from './wait.ts'
 export interface Closing {
   /** Aborts when the time is up. */
   readonly cutOff: AbortSignal
-  begin(): void
+  start(): void
   /** Resolves when the work has ended or failed, or a second after it was cut off. */
   waitFor(work: Promise<unknown>): Promise<void>
   end(): void
@@ -30,33 +30,33 @@ export const GRACE = 25_000
  */
 export const stopping: PendingWork = createPendingWork()
 // Time for a rollback after the cut. Work that only the application can end is left behind.
-const PATIENCE = 1_000
+const ROLLBACK_TIMEOUT_MS = 1_000
 
 export function createClosing(clock: Clock, reason: () => Error): Closing {
   const cut = new AbortController()
   let cancel: (() => void) | undefined
-  let whenOver: (() => void) | undefined
+  let onEnd: (() => void) | undefined
 
-  async function afterCut(over: AbortSignal): Promise<void> {
-    await aborted(AbortSignal.any([cut.signal, over]))
-    await wait(clock, PATIENCE, over)
+  async function waitAfterCutOff(finished: AbortSignal): Promise<void> {
+    await aborted(AbortSignal.any([cut.signal, finished]))
+    await wait(clock, ROLLBACK_TIMEOUT_MS, finished)
   }
 
   return {
     cutOff: cut.signal,
-    begin() {
+    start() {
       if (cancel !== undefined) return
       cancel = clock.after(GRACE, () => cut.abort(reason()))
-      void stopping.track(new Promise<void>((resolve) => void (whenOver = resolve)))
+      void stopping.track(new Promise<void>((resolve) => void (onEnd = resolve)))
     },
     async waitFor(work) {
-      const over = new AbortController()
-      const ended = Promise.allSettled([work]).then(() => over.abort())
-      await Promise.race([ended, afterCut(over.signal)])
+      const finished = new AbortController()
+      const ended = Promise.allSettled([work]).then(() => finished.abort())
+      await Promise.race([ended, waitAfterCutOff(finished.signal)])
     },
     end() {
       cancel?.()
-      whenOver?.()
+      onEnd?.()
     },
   }
 }

@@ -7,15 +7,15 @@ export interface PendingWork {
 }
 
 export function createPendingWork(): PendingWork {
-  const underWay = new Set<Promise<unknown>>()
+  const pending = new Set<Promise<unknown>>()
   return {
     track(work) {
-      underWay.add(work)
-      void Promise.allSettled([work]).then(() => underWay.delete(work))
+      pending.add(work)
+      void Promise.allSettled([work]).then(() => pending.delete(work))
       return work
     },
     async idle() {
-      await Promise.allSettled(underWay)
+      await Promise.allSettled(pending)
     },
   }
 }

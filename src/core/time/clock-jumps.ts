@@ -12,7 +12,7 @@ export interface ClockJumps {
    * Whether to set the clock to this offset from monotonic time. `at` is the monotonic time of the
    * sample.
    */
-  follows(offset: number, at: number): boolean
+  shouldFollow(offset: number, at: number): boolean
   /**
    * How far the server's clock was ahead of the machine's own at the first sample. The clock may be
    * wrong by this much until the server has repeated its time for 30 seconds. Zero if both nearly
@@ -20,30 +20,30 @@ export interface ClockJumps {
    */
   readonly lead: number
   /** Whether a jump awaits confirmation, so that the client should take samples more often. */
-  readonly areOpen: boolean
+  readonly isPending: boolean
 }
 
 /**
  * The client follows smaller changes at once: a clock that is corrected, or another server after a
  * failover.
  */
-export const SMALLEST_JUMP = 10_000
+export const MIN_CLOCK_JUMP_MS = 10_000
 /** How long the server must repeat a new time before the client follows it. */
-export const FOLLOWED_AFTER = 30_000
+export const JUMP_CONFIRMATION_MS = 30_000
 // Clocks of hosts are often wrong by minutes. If a server's clock is ahead by more than this, it is
 // probably a mistake.
-const FAR = 600_000
+const MAX_PLAUSIBLE_LEAD_MS = 600_000
 
 /**
  * The time without a jump that awaits confirmation, for deleting by age. The usual small error of the
  * clock is not subtracted, so that an age of 0 includes what has just ended.
  */
 export function confirmedTime(now: number, aheadMs: number): number {
-  return aheadMs > SMALLEST_JUMP ? now - Math.ceil(aheadMs) : now
+  return aheadMs > MIN_CLOCK_JUMP_MS ? now - Math.ceil(aheadMs) : now
 }
 
 /** What the machine's own clock shows. */
-export interface Witness {
+export interface MachineClock {
   /** The machine's time at the zero of monotonic time, read when the process started. */
   readonly origin: number
   /** Grows while the machine sleeps, by that time in milliseconds. */
@@ -55,7 +55,7 @@ interface ReportedOffset {
   readonly since: number
 }
 
-export function createClockJumps({ origin, slept }: Witness): ClockJumps {
+export function createClockJumps({ origin, slept }: MachineClock): ClockJumps {
   const sleptAtStart = slept()
   let followed: { readonly offset: number; readonly slept: number } | undefined
   let reported: ReportedOffset | undefined
@@ -71,14 +71,17 @@ export function createClockJumps({ origin, slept }: Witness): ClockJumps {
    * The first sample. It can only be compared with the machine's own clock, which is wrong more
    * often, so the client follows it.
    */
-  function begin(offset: number, at: number): void {
+  function followFirstSample(offset: number, at: number): void {
     follow(offset)
-    if (offset - origin <= FAR) return
+    if (offset - origin <= MAX_PLAUSIBLE_LEAD_MS) return
     lead = offset - origin
     reported = { offset, since: at }
   }
 
-  function isWitnessed(offset: number, since: { readonly offset: number; readonly slept: number }) {
+  function isConfirmedByMachine(
+    offset: number,
+    since: { readonly offset: number; readonly slept: number },
+  ) {
     const now = slept()
     return (
       isNear(offset, since.offset + now - since.slept) ||
@@ -87,20 +90,20 @@ export function createClockJumps({ origin, slept }: Witness): ClockJumps {
   }
 
   return {
-    follows(offset, at) {
+    shouldFollow(offset, at) {
       if (followed === undefined) {
-        begin(offset, at)
+        followFirstSample(offset, at)
         return true
       }
       const isRepeated = reported !== undefined && isNear(offset, reported.offset)
-      const isSettled = isRepeated && at - (reported?.since ?? at) >= FOLLOWED_AFTER
+      const isConfirmed = isRepeated && at - (reported?.since ?? at) >= JUMP_CONFIRMATION_MS
       if (isNear(offset, followed.offset)) {
         // Clocks drift apart by seconds in a day.
         followed = { ...followed, offset }
-        if (isSettled || lead === 0) [reported, lead] = [undefined, 0]
+        if (isConfirmed || lead === 0) [reported, lead] = [undefined, 0]
         return true
       }
-      if (isSettled || isWitnessed(offset, followed)) {
+      if (isConfirmed || isConfirmedByMachine(offset, followed)) {
         follow(offset)
         return true
       }
@@ -110,12 +113,12 @@ export function createClockJumps({ origin, slept }: Witness): ClockJumps {
     get lead() {
       return lead
     },
-    get areOpen() {
+    get isPending() {
       return reported !== undefined
     },
   }
 }
 
 function isNear(one: number, other: number): boolean {
-  return Math.abs(one - other) <= SMALLEST_JUMP
+  return Math.abs(one - other) <= MIN_CLOCK_JUMP_MS
 }

@@ -2,7 +2,7 @@ import os from 'node:os'
 import { performance } from 'node:perf_hooks'
 // Imported, not global: tests replace the global timers with fakes that stand still.
 import { clearInterval, clearTimeout, setInterval, setTimeout } from 'node:timers'
-import { SMALLEST_JUMP, createClockJumps } from './clock-jumps.ts'
+import { MIN_CLOCK_JUMP_MS, createClockJumps } from './clock-jumps.ts'
 
 /**
  * The time for everything in Millrace. Each client has one clock, which it sets by the clock of the
@@ -75,7 +75,7 @@ export interface DatabaseClock extends Clock {
 }
 
 // setTimeout fires at once if the delay is longer than this.
-const LONGEST_TIMER = 2 ** 31 - 1
+const MAX_TIMER_MS = 2 ** 31 - 1
 
 /** Where the time comes from. Tests of this clock pass `globalThis`, whose members they replace. */
 type Machine = Pick<
@@ -85,23 +85,23 @@ type Machine = Pick<
 
 const MACHINE: Machine = { Date, performance, setTimeout, clearTimeout, setInterval, clearInterval }
 
-const SAMPLES = 8
-const SAMPLE_EVERY = 60_000
+const MAX_SAMPLES = 8
+const SAMPLE_INTERVAL_MS = 60_000
 // A sample may be wrong by half of its round trip, since either way may have taken all of the time.
 // If even the best round trip was longer than SLOW, the clock takes more samples, and sooner. Until a
 // better one arrives it assumes the earliest possible time: a clock that was set ahead could not go
 // back.
-const SLOW = 500
-const SLOW_SAMPLES = 3
-const SLOW_SAMPLE_EVERY = 5_000
+const SLOW_ROUND_TRIP_MS = 500
+const MIN_SLOW_SAMPLES = 3
+const SLOW_SAMPLE_INTERVAL_MS = 5_000
 // A process that is starting reads the response late, so its first samples are often inexact. The clock would be
 // wrong by that for a minute, and the worker would start every job so much later.
-const INEXACT = 10
-const INEXACT_REPEATED_FOR = 20_000
-const INEXACT_SAMPLE_EVERY = 1_000
-const SAMPLE_EVERY_AFTER_JUMP = 5_000
-const SUSPENDED = 200
-const TICK = 1_000
+const INEXACT_ROUND_TRIP_MS = 10
+const WARM_UP_MS = 20_000
+const WARM_UP_SAMPLE_INTERVAL_MS = 1_000
+const JUMP_SAMPLE_INTERVAL_MS = 5_000
+const SUSPENSION_THRESHOLD_MS = 200
+const TICK_MS = 1_000
 
 // Taken when the package is loaded. Later, the same mistake that changes the server's clock may also
 // change the machine's, and tests replace it.
@@ -126,7 +126,7 @@ export function createDatabaseClock(
   let sampledAt = 0
   let firstSampledAt: number | undefined
   // Computed once a sample, because every run that starts reads them.
-  let errors = NO_ERRORS
+  let errorBounds = NO_ERROR_BOUNDS
   let wallOffset = machine.Date.now() - machine.performance.now()
   let tickedAt = machine.performance.now()
 
@@ -134,22 +134,24 @@ export function createDatabaseClock(
   // late. After a suspension of the machine, wall time has moved on and monotonic time has not.
   const tick = machine
     .setInterval(() => {
-      if (wasSuspended()) distrust()
+      if (wasSuspended()) invalidate()
       tickedAt = machine.performance.now()
-    }, TICK)
+    }, TICK_MS)
     .unref()
 
   function wasSuspended(): boolean {
-    const moved = Math.abs(machine.Date.now() - machine.performance.now() - wallOffset) > SUSPENDED
-    return moved || machine.performance.now() - tickedAt > TICK + SUSPENDED
+    const moved =
+      Math.abs(machine.Date.now() - machine.performance.now() - wallOffset) >
+      SUSPENSION_THRESHOLD_MS
+    return moved || machine.performance.now() - tickedAt > TICK_MS + SUSPENSION_THRESHOLD_MS
   }
 
-  function distrust(): void {
+  function invalidate(): void {
     if (trusted) jumpCount += 1
     trusted = false
     samples.length = 0
     firstSampledAt = undefined
-    errors = NO_ERRORS
+    errorBounds = NO_ERROR_BOUNDS
     wallOffset = machine.Date.now() - machine.performance.now()
     tickedAt = machine.performance.now()
   }
@@ -159,7 +161,7 @@ export function createDatabaseClock(
    * time is right would take as long as the clock was wrong by.
    */
   function jumpTo(databaseOffset: number): void {
-    if (isSet) distrust()
+    if (isSet) invalidate()
     trusted = true
     if (!isSet || databaseOffset < offset) latest = 0
     isSet = true
@@ -171,10 +173,7 @@ export function createDatabaseClock(
       return latest
     },
     after(ms, callback) {
-      const timer = machine.setTimeout(
-        callback,
-        Math.min(Math.max(0, Math.ceil(ms)), LONGEST_TIMER),
-      )
+      const timer = machine.setTimeout(callback, Math.min(Math.max(0, Math.ceil(ms)), MAX_TIMER_MS))
       return () => machine.clearTimeout(timer)
     },
     elapsed: () => machine.performance.now(),
@@ -183,38 +182,44 @@ export function createDatabaseClock(
       sampledAt = sample.receivedAt
       firstSampledAt ??= sampledAt
       const databaseOffset = isSet ? nearest(offset, sample) : offsetOf(sample)
-      if (!clockJumps.follows(databaseOffset, sample.receivedAt)) return
-      if (!isSet || Math.abs(databaseOffset - offset) > SMALLEST_JUMP) jumpTo(databaseOffset)
+      if (!clockJumps.shouldFollow(databaseOffset, sample.receivedAt)) return
+      if (!isSet || Math.abs(databaseOffset - offset) > MIN_CLOCK_JUMP_MS) jumpTo(databaseOffset)
       samples.push(sample)
-      if (samples.length > SAMPLES) samples.shift()
-      const best = shortest(samples)
+      if (samples.length > MAX_SAMPLES) samples.shift()
+      const best = bestSample(samples)
       offset = isSlow(best) ? best.databaseTime - best.receivedAt : offsetOf(best)
-      errors = errorsOf(best)
+      errorBounds = errorBoundsOf(best)
     },
     needsSample() {
-      if (trusted && wasSuspended()) distrust()
+      if (trusted && wasSuspended()) invalidate()
       if (!trusted) return true
       const age = machine.performance.now() - sampledAt
-      if (clockJumps.areOpen) return age > SAMPLE_EVERY_AFTER_JUMP
-      const best = shortest(samples)
-      if (isSlow(best)) return samples.length < SLOW_SAMPLES || age > SLOW_SAMPLE_EVERY
-      const isStarting =
-        machine.performance.now() - (firstSampledAt ?? sampledAt) < INEXACT_REPEATED_FOR
-      return age > (isStarting && roundTrip(best) > INEXACT ? INEXACT_SAMPLE_EVERY : SAMPLE_EVERY)
+      if (clockJumps.isPending) return age > JUMP_SAMPLE_INTERVAL_MS
+      const best = bestSample(samples)
+      if (isSlow(best)) return samples.length < MIN_SLOW_SAMPLES || age > SLOW_SAMPLE_INTERVAL_MS
+      const isStarting = machine.performance.now() - (firstSampledAt ?? sampledAt) < WARM_UP_MS
+      return (
+        age >
+        (isStarting && roundTrip(best) > INEXACT_ROUND_TRIP_MS
+          ? WARM_UP_SAMPLE_INTERVAL_MS
+          : SAMPLE_INTERVAL_MS)
+      )
     },
-    distrust,
+    distrust: invalidate,
     // Other timers may fire before the tick after a suspension, and read this. So it checks for
     // itself.
     get clockJumps() {
-      if (trusted && wasSuspended()) distrust()
+      if (trusted && wasSuspended()) invalidate()
       return jumpCount
     },
     get errorMs() {
-      return errors.behind
+      return errorBounds.behind
     },
     get aheadMs() {
       return (
-        errors.ahead + clockJumps.lead + Math.max(0, latest - (machine.performance.now() + offset))
+        errorBounds.ahead +
+        clockJumps.lead +
+        Math.max(0, latest - (machine.performance.now() + offset))
       )
     },
     monotonic: () => machine.performance.now(),
@@ -228,7 +233,7 @@ function slept(): number {
 }
 
 /** The most exact sample, which is the one with the shortest round trip (Cristian's algorithm). */
-export function shortest(samples: readonly ClockSample[]): ClockSample {
+export function bestSample(samples: readonly ClockSample[]): ClockSample {
   return samples.reduce((best, sample) => (roundTrip(sample) < roundTrip(best) ? sample : best))
 }
 
@@ -250,20 +255,20 @@ function nearest(offset: number, sample: ClockSample): number {
 }
 
 /** How far a clock that was set by a sample may be behind the database's clock, and ahead of it. */
-interface Errors {
+interface ErrorBounds {
   readonly behind: number
   readonly ahead: number
 }
 
-const NO_ERRORS: Errors = { behind: 0, ahead: 0 }
+const NO_ERROR_BOUNDS: ErrorBounds = { behind: 0, ahead: 0 }
 
-function errorsOf(best: ClockSample): Errors {
+function errorBoundsOf(best: ClockSample): ErrorBounds {
   const took = roundTrip(best)
   return isSlow(best) ? { behind: took, ahead: 0 } : { behind: took / 2, ahead: took / 2 }
 }
 
 function isSlow(sample: ClockSample): boolean {
-  return roundTrip(sample) > SLOW
+  return roundTrip(sample) > SLOW_ROUND_TRIP_MS
 }
 
 function roundTrip(sample: ClockSample): number {

@@ -16,7 +16,7 @@ export const BUCKET_COUNT: number = DURATION_BUCKETS.length + 1
 /** The index of the bucket of a duration. This runs twice for every job, so that of a short one is looked up. */
 export function bucketOf(milliseconds: number): number {
   return milliseconds <= SECOND && milliseconds >= 0
-    ? (BUCKETS_OF_SHORT[Math.ceil(milliseconds)] ?? 0)
+    ? (SHORT_BUCKET_INDEXES[Math.ceil(milliseconds)] ?? 0)
     : searchBucket(milliseconds)
 }
 
@@ -27,7 +27,7 @@ function searchBucket(milliseconds: number): number {
 }
 
 /** The buckets of 0 to 1 000 whole milliseconds. */
-const BUCKETS_OF_SHORT: Uint8Array = Uint8Array.from(
+const SHORT_BUCKET_INDEXES: Uint8Array = Uint8Array.from(
   { length: SECOND + 1 },
   (_each, milliseconds) => searchBucket(milliseconds),
 )
@@ -50,10 +50,10 @@ export function percentilesOf(counts: readonly number[]): Percentiles | null {
 function durationAt(counts: readonly number[], rank: number): number {
   let before = 0
   for (const [bucket, count] of counts.entries()) {
-    const shortest = DURATION_BUCKETS[bucket - 1] ?? 0
-    const longest = DURATION_BUCKETS[bucket] ?? shortest
+    const lower = DURATION_BUCKETS[bucket - 1] ?? 0
+    const upper = DURATION_BUCKETS[bucket] ?? lower
     if (count > 0 && before + count >= rank) {
-      return Math.round(shortest + ((longest - shortest) * (rank - before)) / count)
+      return Math.round(lower + ((upper - lower) * (rank - before)) / count)
     }
     before += count
   }

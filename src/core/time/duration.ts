@@ -37,7 +37,7 @@ export function duration(text: string): number {
 
 // A shorter lease would end before its holder knows that it has it, and would be taken again and
 // again.
-const SHORTEST_LEASE = 10
+const MIN_LEASE_MS = 10
 
 /** Checks the length of a lease: of a job, a lock, or the name of a consumer. */
 export function leaseMilliseconds(
@@ -46,17 +46,17 @@ export function leaseMilliseconds(
   limits: Pick<DurationLimits, 'max'> = {},
 ): number {
   const found = milliseconds(option, value, limits)
-  if (found >= SHORTEST_LEASE) return found
+  if (found >= MIN_LEASE_MS) return found
   throw new InvalidOptionError(
     option,
     value,
-    `it is too short: it would end before its holder knows of it. Give at least ${SHORTEST_LEASE} ms, better some seconds: '30s'.`,
+    `it is too short: it would end before its holder knows of it. Give at least ${MIN_LEASE_MS} ms, better some seconds: '30s'.`,
   )
 }
 
 /** Checks the value of `option`, and returns it in milliseconds. */
 export function milliseconds(option: string, value: unknown, limits: DurationLimits = {}): number {
-  const found = typeof value === 'string' ? parsed(value) : value
+  const found = typeof value === 'string' ? parseDurationText(value) : value
   if (typeof found !== 'number' || Number.isNaN(found)) {
     throw new InvalidOptionError(option, value, GRAMMAR)
   }
@@ -80,12 +80,12 @@ function isDurationText(text: string): text is DurationText {
   return /^-?\d{1,16}(?:\.\d{1,16})?(?:ms|s|m|h|d|w)$/.test(text)
 }
 
-function parsed(text: string): number | undefined {
+function parseDurationText(text: string): number | undefined {
   if (!isDurationText(text)) return undefined
   const exact = ms(text)
   // In binary '1.005s' is 1004.9999999999999. An error in the last digit is rounded away.
-  const whole = Math.round(exact)
-  return Math.abs(exact - whole) <= Math.abs(exact) * 2 * Number.EPSILON ? whole : exact
+  const rounded = Math.round(exact)
+  return Math.abs(exact - rounded) <= Math.abs(exact) * 2 * Number.EPSILON ? rounded : exact
 }
 
 function problemOf(found: number, limits: DurationLimits): string | undefined {

@@ -5,17 +5,17 @@
 
 // The last time that `Date` can hold, in the year 275760. PostgreSQL reads that year, but not the
 // plus sign before it.
-const LAST = 8.64e15
+const MAX_TIME_MS = 8.64e15
 // PostgreSQL reads no ISO text for a year before 1. A time that early only ever means "long ago".
-const FIRST = -62_135_596_800_000
+const MIN_TIME_MS = -62_135_596_800_000
 
 /**
  * Writes milliseconds since the Unix epoch as text for `timestamptz`. Times beyond the limits become
  * the limit.
  */
 export function instantText(milliseconds: number): string {
-  const within = Math.min(LAST, Math.max(FIRST, Math.round(milliseconds)))
-  const text = new Date(within).toISOString()
+  const clamped = Math.min(MAX_TIME_MS, Math.max(MIN_TIME_MS, Math.round(milliseconds)))
+  const text = new Date(clamped).toISOString()
   return text.startsWith('+') ? text.slice(1) : text
 }
 
@@ -24,5 +24,5 @@ export function instantText(milliseconds: number): string {
  * can hold.
  */
 export function dateFrom(milliseconds: number): Date {
-  return new Date(Math.min(LAST, Math.max(-LAST, milliseconds)))
+  return new Date(Math.min(MAX_TIME_MS, Math.max(-MAX_TIME_MS, milliseconds)))
 }

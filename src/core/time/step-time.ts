@@ -1,19 +1,19 @@
 import type { Clock } from './clock.ts'
 
 /** Bounds the time of a loop whose steps take about the same time each. */
-export interface StepTime {
+export interface TimeBudget {
   /** Called after each step: whether the time is over, or would be after one more step. */
   isOver(): boolean
 }
 
-export function createStepTime(clock: Clock, withinMs: number): StepTime {
-  let begin = clock.elapsed()
-  const end = begin + withinMs
+export function createStepTime(clock: Clock, budgetMs: number): TimeBudget {
+  let stepStart = clock.elapsed()
+  const end = stepStart + budgetMs
   return {
     isOver() {
       const now = clock.elapsed()
-      const took = now - begin
-      begin = now
+      const took = now - stepStart
+      stepStart = now
       return now >= end || now + took > end
     },
   }

@@ -4,7 +4,7 @@ import type { Lane } from '../../database/connections/executor.ts'
 import { bisectBatch } from '../../database/connections/bisect-batch.ts'
 import type { Notifier } from '../../database/notifier/notifier.ts'
 import { certainNow, dueFire, firePlain } from './fire.ts'
-import type { BatchFiring } from './fire.ts'
+import type { BatchFireContext } from './fire.ts'
 import type { FireRow } from './fire-statements.ts'
 import { createKeyedFires } from './keyed-fires.ts'
 import { soonestSchedules } from '../statements.ts'
@@ -30,22 +30,22 @@ export interface PolledFire {
   readonly validUntil: number
 }
 
-export interface FireLoopOptions extends BatchFiring {
+export interface FireLoopOptions extends BatchFireContext {
   readonly lane: Lane
   readonly notifier: Pick<Notifier, 'subscribe' | 'isListening'>
   readonly onFailure: (error: unknown) => void
 }
 
-const MOST = 100
+const MAX_SCHEDULES = 100
 // How many jobs one statement enqueues at most.
-const MOST_JOBS = 1_000
-const LISTENING_EVERY = 30_000
+const MAX_JOBS = 1_000
+const LISTENING_POLL_INTERVAL_MS = 30_000
 // While there is no schedule, the worker waits for the notification of the first one.
-const WHILE_NONE = 120_000
-const POLL_EVERY = 1_000
+const IDLE_POLL_INTERVAL_MS = 120_000
+const POLL_INTERVAL_MS = 1_000
 // Another worker has the schedule locked because it is firing it. A moment later it has done so, or
 // has died.
-const WHILE_HELD = 50
+const LOCKED_RETRY_DELAY_MS = 50
 
 export function createFireLoop(options: FireLoopOptions): FireLoop {
   const { executor, lane, notifier, kinds, onFailure } = options
@@ -59,7 +59,7 @@ export function createFireLoop(options: FireLoopOptions): FireLoop {
     ...options,
     onDone: loop.wake,
     onFailure: reportFailure,
-    pauseMs: { held: WHILE_HELD, failed: POLL_EVERY },
+    pauseMs: { held: LOCKED_RETRY_DELAY_MS, failed: POLL_INTERVAL_MS },
   })
   let polled: PolledFire | undefined
 
@@ -87,13 +87,16 @@ export function createFireLoop(options: FireLoopOptions): FireLoop {
     const now = certainNow(executor)
     const due = rows.filter((row) => isDue(row, now))
     const later = rows.filter((row) => !isDue(row, now))
-    if (rows.length === 0) return longestSleep(WHILE_NONE)
-    const untilKeyed = keyed.begin(due.filter(hasKey), now)
+    if (rows.length === 0) return maxSleepMs(IDLE_POLL_INTERVAL_MS)
+    const untilKeyed = keyed.start(due.filter(hasKey), now)
     const plain = due.filter((row) => !hasKey(row))
-    if (plain.length === 0) return Math.min(untilSoonest(later, now), untilKeyed, longestSleep())
+    if (plain.length === 0) return Math.min(untilSoonest(later, now), untilKeyed, maxSleepMs())
     const { fired, failures } = await fire(plain, now)
     if (fired === plain.length) return 0
-    return Math.min(untilSoonest(later, now), failures === 0 ? WHILE_HELD : POLL_EVERY)
+    return Math.min(
+      untilSoonest(later, now),
+      failures === 0 ? LOCKED_RETRY_DELAY_MS : POLL_INTERVAL_MS,
+    )
   }
 
   /**
@@ -101,11 +104,11 @@ export function createFireLoop(options: FireLoopOptions): FireLoop {
    * they fill the whole answer, the others are read separately, so that they need not wait too.
    */
   async function soonest(): Promise<readonly ScheduleRow[]> {
-    const params = { kinds: names, most: MOST }
+    const params = { kinds: names, most: MAX_SCHEDULES }
     const rows = await lane.run(soonestSchedules, { ...params, are_plain: false })
     const now = certainNow(executor)
     const keyed = rows.filter(hasKey)
-    const isCrowded = rows.length === MOST && keyed.length > 0
+    const isCrowded = rows.length === MAX_SCHEDULES && keyed.length > 0
     if (!isCrowded || !rows.every((row) => isDue(row, now))) return rows
     return [...keyed, ...(await lane.run(soonestSchedules, { ...params, are_plain: true }))]
   }
@@ -118,8 +121,8 @@ export function createFireLoop(options: FireLoopOptions): FireLoop {
       done.failures += 1
       reportFailure(schedule, error)
     }
-    for (const some of batchesOf(plannedFires(rows, now, onFailed))) {
-      done.fired += await fireBatch(some, onFailed)
+    for (const batch of batchesOf(plannedFires(rows, now, onFailed))) {
+      done.fired += await fireBatch(batch, onFailed)
     }
     return done
   }
@@ -131,16 +134,16 @@ export function createFireLoop(options: FireLoopOptions): FireLoop {
     const moved = new Set<string>()
     await bisectBatch(
       fires,
-      async (some) => {
-        for (const { schedule } of await firePlain(some, lane, options)) moved.add(schedule)
+      async (batch) => {
+        for (const { schedule } of await firePlain(batch, lane, options)) moved.add(schedule)
       },
       ({ schedule }, error) => onFailed(schedule, error),
     )
     return moved.size
   }
 
-  function longestSleep(whileListening: number = LISTENING_EVERY): number {
-    return notifier.isListening ? whileListening : POLL_EVERY
+  function maxSleepMs(whileListening: number = LISTENING_POLL_INTERVAL_MS): number {
+    return notifier.isListening ? whileListening : POLL_INTERVAL_MS
   }
 
   function reportFailure(schedule: string, error: unknown): void {
@@ -149,7 +152,7 @@ export function createFireLoop(options: FireLoopOptions): FireLoop {
 
   function pauseAfterFailure(error: unknown): number {
     onFailure(error)
-    return POLL_EVERY
+    return POLL_INTERVAL_MS
   }
 
   return {
@@ -188,14 +191,14 @@ function* plannedFires(
 
 function* batchesOf(fires: Iterable<FireRow>): Generator<readonly FireRow[], void> {
   let batch: FireRow[] = []
-  let asks = 0
+  let jobs = 0
   for (const fire of fires) {
     batch.push(fire)
-    asks += fire.asks.length
-    if (asks < MOST_JOBS) continue
+    jobs += fire.asks.length
+    if (jobs < MAX_JOBS) continue
     yield batch
     batch = []
-    asks = 0
+    jobs = 0
   }
   if (batch.length > 0) yield batch
 }

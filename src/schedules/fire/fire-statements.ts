@@ -130,7 +130,7 @@ where (select sent from hints) is not null`,
 )
 
 /** A job to enqueue for a schedule with a dedup key. */
-export interface BegunRow {
+export interface BeginFireRow {
   readonly schedule: string
   readonly kind: string
   readonly queue: string
@@ -152,7 +152,7 @@ export interface BegunRow {
 
 // The first statement of the transaction that fires a schedule with a dedup key. The jobs are
 // written after it, because each may have to merge with another.
-export const beginFire: Statement<{ fires: string }, BegunRow> = statement(
+export const beginFire: Statement<{ fires: string }, BeginFireRow> = statement(
   'begin_fire',
   `
 with ${FIRES},

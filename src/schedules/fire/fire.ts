@@ -8,7 +8,7 @@ import type { EnqueueResult } from '../../jobs/job.ts'
 import { firedJob } from './fired-job.ts'
 import type { KnownKinds } from './fired-job.ts'
 import { beginFire, fireSchedules, markFires } from './fire-statements.ts'
-import type { BegunRow, FiredRow, FireRow, MarkRow } from './fire-statements.ts'
+import type { BeginFireRow, FiredRow, FireRow, MarkRow } from './fire-statements.ts'
 import { planFire } from './plan-fire.ts'
 import { timingOf } from '../record.ts'
 import type { ScheduleRow } from '../statements.ts'
@@ -18,7 +18,7 @@ import type { ScheduleRow } from '../statements.ts'
  * try at once. The write checks that the row has not changed since it was read, so only the first
  * one has an effect.
  */
-export interface Firing {
+export interface FireContext {
   readonly executor: Executor
   readonly hintUntil: () => string
   /** Enqueues a job with a dedup key in a transaction. */
@@ -59,7 +59,7 @@ export function dueFire(row: ScheduleRow, now: number): FireRow {
 export async function firePlain(
   fires: readonly FireRow[],
   lane: Lane,
-  { executor, hintUntil }: Firing,
+  { executor, hintUntil }: FireContext,
 ): Promise<readonly FiredRow[]> {
   const rows = await lane.run(fireSchedules, {
     fires: JSON.stringify(fires),
@@ -77,14 +77,14 @@ export async function firePlain(
  */
 export function fireKeyed(
   fire: FireRow,
-  firing: Firing,
+  context: FireContext,
 ): Promise<readonly EnqueueResult[] | undefined> {
-  return withShortLocks(firing.executor.lane('fire keyed'), async (runner) => {
+  return withShortLocks(context.executor.lane('fire keyed'), async (runner) => {
     const rows = await runner.run(beginFire, { fires: JSON.stringify([fire]) })
     if (rows.length === 0) return undefined
     const jobs = jobsOf(rows)
     const results: EnqueueResult[] = []
-    for (const row of jobs) results.push(await writeJob(row, runner, firing))
+    for (const row of jobs) results.push(await writeJob(row, runner, context))
     const { is_manual, by = null, why = null } = fire
     if (jobs.length > 0)
       await runner.run(markFires, { marks: marksOf(jobs, results), is_manual, by, why })
@@ -92,7 +92,7 @@ export function fireKeyed(
   })
 }
 
-export interface BatchFiring extends Firing {
+export interface BatchFireContext extends FireContext {
   /** Enqueues many jobs in a transaction, all or none. */
   readonly writeMany: (runner: Runner, jobs: readonly NewJob[]) => Promise<readonly EnqueueResult[]>
 }
@@ -101,14 +101,17 @@ export interface BatchFiring extends Firing {
  * Fires several schedules with dedup keys in one transaction, and returns how many. The others are being fired
  * by another worker. Rejects if any of them fails.
  */
-export function fireKeyedBatch(fires: readonly FireRow[], firing: BatchFiring): Promise<number> {
-  return withShortLocks(firing.executor.lane('fire keyed'), async (runner) => {
+export function fireKeyedBatch(
+  fires: readonly FireRow[],
+  context: BatchFireContext,
+): Promise<number> {
+  return withShortLocks(context.executor.lane('fire keyed'), async (runner) => {
     const rows = await runner.run(beginFire, { fires: JSON.stringify(fires) })
     const jobs = jobsOf(rows)
     if (jobs.length > 0) {
-      const results = await firing.writeMany(
+      const results = await context.writeMany(
         runner,
-        await Promise.all(jobs.map((row) => firedJob(row, firing.kinds))),
+        await Promise.all(jobs.map((row) => firedJob(row, context.kinds))),
       )
       await runner.run(markFires, {
         marks: marksOf(jobs, results),
@@ -121,7 +124,7 @@ export function fireKeyedBatch(fires: readonly FireRow[], firing: BatchFiring): 
   })
 }
 
-function jobsOf(rows: readonly BegunRow[]): readonly FiredJobRow[] {
+function jobsOf(rows: readonly BeginFireRow[]): readonly FiredJobRow[] {
   return rows.filter(hasJob).toSorted((a, b) => a.boundary - b.boundary)
 }
 
@@ -137,19 +140,23 @@ function marksOf(jobs: readonly FiredJobRow[], results: readonly EnqueueResult[]
 
 // If the merge function throws, there is no caller who could handle it. The job is enqueued without
 // a merge, so that none is lost.
-async function writeJob(row: FiredJobRow, runner: Runner, firing: Firing): Promise<EnqueueResult> {
-  const { write, kinds, onRefused } = firing
+async function writeJob(
+  row: FiredJobRow,
+  runner: Runner,
+  context: FireContext,
+): Promise<EnqueueResult> {
+  const { write, kinds, onRefused: onMergeError } = context
   try {
     return await write(runner, await firedJob(row, kinds))
   } catch (error) {
-    if (error instanceof DatabaseError || onRefused === undefined) throw error
-    onRefused(error)
+    if (error instanceof DatabaseError || onMergeError === undefined) throw error
+    onMergeError(error)
     return write(runner, await firedJob({ ...row, merge: 'independent' }, kinds))
   }
 }
 
-type FiredJobRow = BegunRow & { readonly id: string; readonly boundary: number }
+type FiredJobRow = BeginFireRow & { readonly id: string; readonly boundary: number }
 
-function hasJob(row: BegunRow): row is FiredJobRow {
+function hasJob(row: BeginFireRow): row is FiredJobRow {
   return row.id !== null && row.boundary !== null
 }

@@ -7,7 +7,7 @@ import { readInput } from '../../jobs/define/input.ts'
 import { defineJob } from '../../jobs/define/kind.ts'
 import type { JobKind } from '../../jobs/define/kind.ts'
 import { decodePolicy } from '../../jobs/define/policy.ts'
-import type { BegunRow } from './fire-statements.ts'
+import type { BeginFireRow } from './fire-statements.ts'
 
 /** The kinds that are defined here, by name. */
 export type KnownKinds = ReadonlyMap<string, JobKind>
@@ -20,7 +20,7 @@ export type KnownKinds = ReadonlyMap<string, JobKind>
  * kind that can no longer read the input. Then the job is not merged, so that it is not lost.
  */
 export async function firedJob(
-  row: BegunRow & { readonly id: string },
+  row: BeginFireRow & { readonly id: string },
   kinds: KnownKinds,
 ): Promise<NewJob> {
   const policy = decodePolicy(row.options)
@@ -50,21 +50,21 @@ interface Merging {
   readonly parsed: unknown
 }
 
-async function mergingOf(row: BegunRow, kinds: KnownKinds): Promise<Merging> {
+async function mergingOf(row: BeginFireRow, kinds: KnownKinds): Promise<Merging> {
   const { merge } = row
-  if (merge === 'keep' || merge === 'replace') return byWord(row.kind, merge)
+  if (merge === 'keep' || merge === 'replace') return withMergeMode(row.kind, merge)
   const kind = kinds.get(row.kind)
-  if (merge !== 'function' || kind === undefined) return byWord(row.kind, 'independent')
+  if (merge !== 'function' || kind === undefined) return withMergeMode(row.kind, 'independent')
   try {
     const definition = definitionOf(kind)
     const parsed: unknown = await readInput(definition, row.payload)
     return { definition, parsed }
   } catch {
-    return byWord(row.kind, 'independent')
+    return withMergeMode(row.kind, 'independent')
   }
 }
 
-function byWord(kind: string, merge: 'keep' | 'replace' | 'independent'): Merging {
+function withMergeMode(kind: string, merge: 'keep' | 'replace' | 'independent'): Merging {
   return { definition: definitionOf(defineJob(kind, { merge })), parsed: undefined }
 }
 

@@ -1,6 +1,6 @@
 import { DatabaseError } from '../../errors.ts'
 import { certainNow, dueFire, fireKeyed, fireKeyedBatch } from './fire.ts'
-import type { BatchFiring } from './fire.ts'
+import type { BatchFireContext } from './fire.ts'
 import type { FireRow } from './fire-statements.ts'
 import type { ScheduleRow } from '../statements.ts'
 
@@ -17,13 +17,13 @@ export interface KeyedFires {
    * Starts to fire these schedules, which are due at `now`. Does nothing if it is still running or
    * pausing. Returns after how many milliseconds to call it again.
    */
-  begin(due: readonly ScheduleRow[], now: number): number
+  start(due: readonly ScheduleRow[], now: number): number
   /** Resolves when no fire is running. */
   idle(): Promise<void>
   stop(): void
 }
 
-export interface KeyedFiresOptions extends BatchFiring {
+export interface KeyedFiresOptions extends BatchFireContext {
   /** Called when all have been tried. */
   readonly onDone: () => void
   readonly onFailure: (schedule: string, error: unknown) => void
@@ -38,7 +38,7 @@ interface Batch {
 }
 
 const MAX_JOBS = 1_000
-const MANY = 50
+const BACKOFF_THRESHOLD = 50
 
 export function createKeyedFires(options: KeyedFiresOptions): KeyedFires {
   const { executor, onDone, onFailure, pauseMs } = options
@@ -81,7 +81,7 @@ export function createKeyedFires(options: KeyedFiresOptions): KeyedFires {
     }
     suspects = failed
     // While another worker goes through many schedules, this one would only read the same rows again.
-    heldMs = held >= MANY ? Math.min(pauseMs.failed, heldMs * 4) : pauseMs.held
+    heldMs = held >= BACKOFF_THRESHOLD ? Math.min(pauseMs.failed, heldMs * 4) : pauseMs.held
     pausesUntil = clock.elapsed() + (failed.size > 0 ? pauseMs.failed : held > 0 ? heldMs : 0)
   }
 
@@ -106,7 +106,7 @@ export function createKeyedFires(options: KeyedFiresOptions): KeyedFires {
   }
 
   return {
-    begin(due, now) {
+    start(due, now) {
       if (due.length === 0 || running !== undefined) return Number.POSITIVE_INFINITY
       const rest = pausesUntil - clock.elapsed()
       if (rest > 0) return rest

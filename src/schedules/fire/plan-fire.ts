@@ -31,23 +31,23 @@ export interface DueSchedule {
 export function planFire(due: DueSchedule, now: number): FirePlan {
   const { timing, nextFireAt, catchUp, skipsOverlap } = due
   const next = boundaryAfter(timing, now, nextFireAt)
-  const most = skipsOverlap ? Math.min(1, catchUp) : catchUp
-  const latest = latestBoundaries(due, now, Math.max(1, most))
-  const isLate = now - (latest.at(-1) ?? now) > ON_TIME
+  const limit = skipsOverlap ? Math.min(1, catchUp) : catchUp
+  const latest = latestBoundaries(due, now, Math.max(1, limit))
+  const isLate = now - (latest.at(-1) ?? now) > MAX_LATENESS_MS
   return { boundaries: catchUp === 0 && isLate ? [] : latest, next }
 }
 
 // Without notifications a schedule fires up to a second late, and later on a busy machine.
-const ON_TIME = 10_000
+const MAX_LATENESS_MS = 10_000
 
 function latestBoundaries(
   { timing, nextFireAt }: DueSchedule,
   now: number,
-  most: number,
+  limit: number,
 ): readonly number[] {
   const found: number[] = []
   let at = boundaryUntil(timing, now, nextFireAt)
-  while (at !== null && at >= nextFireAt && found.length < most) {
+  while (at !== null && at >= nextFireAt && found.length < limit) {
     found.push(at)
     at = boundaryUntil(timing, at - 1, nextFireAt)
   }

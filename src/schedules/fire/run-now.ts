@@ -4,7 +4,7 @@ import { DatabaseError } from '../../errors.ts'
 import type { EnqueueResult } from '../../jobs/job.ts'
 import type { DecisionParams } from '../../journal/decisions.ts'
 import { fireKeyed, firePlain } from './fire.ts'
-import type { Firing } from './fire.ts'
+import type { FireContext } from './fire.ts'
 import { awaitSchedule, fireSchedules } from './fire-statements.ts'
 import type { FireRow } from './fire-statements.ts'
 import { timingOf } from '../record.ts'
@@ -19,14 +19,14 @@ import { boundaryUntil } from '../time/timing.ts'
 export async function runNow(
   getRow: () => Promise<ScheduleRow>,
   decision: DecisionParams,
-  firing: Firing,
+  context: FireContext,
 ): Promise<EnqueueResult> {
-  const { executor } = firing
+  const { executor } = context
   let at = executor.clock.now()
-  for (let tries = 0; tries < MOST_TRIES; tries += 1) {
+  for (let tries = 0; tries < MAX_ATTEMPTS; tries += 1) {
     const row = await getRow()
-    at = besideBoundaries(row, at)
-    const results = await fire(row, { ...manualFire(row, at), ...decision }, firing)
+    at = nextNonBoundary(row, at)
+    const results = await fire(row, { ...manualFire(row, at), ...decision }, context)
     if (results?.[0] !== undefined) return results[0]
     // Either another call of the same millisecond has this time, or a worker is firing or changing
     // the schedule.
@@ -39,7 +39,7 @@ export async function runNow(
   )
 }
 
-const MOST_TRIES = 100
+const MAX_ATTEMPTS = 100
 
 function manualFire({ schedule, revision }: ScheduleRow, at: number): FireRow {
   const asks = [{ id: makeId(at), boundary: instantText(at) }]
@@ -53,16 +53,16 @@ function manualFire({ schedule, revision }: ScheduleRow, at: number): FireRow {
 async function fire(
   row: ScheduleRow,
   manual: FireRow,
-  firing: Firing,
+  context: FireContext,
 ): Promise<readonly EnqueueResult[] | undefined> {
-  if (row.dedup_key !== null) return fireKeyed(manual, firing)
-  const [fired] = await firePlain([manual], firing.executor.lane('read'), firing)
+  if (row.dedup_key !== null) return fireKeyed(manual, context)
+  const [fired] = await firePlain([manual], context.executor.lane('read'), context)
   if (fired === undefined) return undefined
   const { id } = fired
   return id === null ? [] : [{ id, outcome: 'inserted', asked: id }]
 }
 
-function besideBoundaries(row: ScheduleRow, from: number): number {
+function nextNonBoundary(row: ScheduleRow, from: number): number {
   const timing = timingOf(row)
   let at = from
   while (boundaryUntil(timing, at, row.next_fire_at ?? from - 1) === at) at += 1

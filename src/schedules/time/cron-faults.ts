@@ -5,41 +5,41 @@
  */
 interface Field {
   readonly name: string
-  readonly takes: string
+  readonly allowed: string
 }
 
 const FIELDS: readonly Field[] = [
-  { name: 'second', takes: '0 to 59' },
-  { name: 'minute', takes: '0 to 59' },
-  { name: 'hour', takes: '0 to 23' },
-  { name: 'day of the month', takes: '1 to 31, L for the last, 15W for the working day nearest' },
-  { name: 'month', takes: '1 to 12, or JAN to DEC' },
-  { name: 'weekday', takes: '0 to 7, or SUN to SAT, FRI#2 for the second, FRIL for the last' },
+  { name: 'second', allowed: '0 to 59' },
+  { name: 'minute', allowed: '0 to 59' },
+  { name: 'hour', allowed: '0 to 23' },
+  { name: 'day of the month', allowed: '1 to 31, L for the last, 15W for the working day nearest' },
+  { name: 'month', allowed: '1 to 12, or JAN to DEC' },
+  { name: 'weekday', allowed: '0 to 7, or SUN to SAT, FRI#2 for the second, FRIL for the last' },
 ]
 
 /**
  * Finds the first part that cannot be read, and says what is allowed there. `isReadable` checks a
  * whole pattern.
  */
-export function faultIn(
+export function describeCronError(
   fields: readonly string[],
-  isReadable: (pattern: string) => boolean,
+  canParse: (pattern: string) => boolean,
 ): string | undefined {
   const skipped = FIELDS.length - fields.length
-  for (const [place, { name, takes }] of FIELDS.entries()) {
-    const field = fields[place - skipped]
+  for (const [index, { name, allowed }] of FIELDS.entries()) {
+    const field = fields[index - skipped]
     if (field === undefined) continue
-    const fits = (part: string): boolean =>
-      isReadable(FIELDS.map((_each, other) => (other === place ? part : '*')).join(' '))
-    if (fits(field)) continue
-    const part = field.split(',').find((each) => !fits(each)) ?? field
-    return `${JSON.stringify(part)} is no ${name}: it takes ${takes}${formOf(part)}`
+    const isValid = (part: string): boolean =>
+      canParse(FIELDS.map((_each, other) => (other === index ? part : '*')).join(' '))
+    if (isValid(field)) continue
+    const part = field.split(',').find((each) => !isValid(each)) ?? field
+    return `${JSON.stringify(part)} is no ${name}: it takes ${allowed}${syntaxHintFor(part)}`
   }
   return undefined
 }
 
 /** How to write a step or a range, if the part has one. */
-function formOf(part: string): string {
+function syntaxHintFor(part: string): string {
   if (part.includes('/')) return '; steps are written */5 or 0-30/5'
   return /^\w{1,3}-\w{1,3}$/.test(part) ? '; a range goes up, so write 22-23,0-2 for 22-2' : ''
 }

@@ -1,6 +1,6 @@
 import { Cron } from 'croner'
 import { InvalidOptionError } from '../../errors.ts'
-import { faultIn } from './cron-faults.ts'
+import { describeCronError } from './cron-faults.ts'
 import { CRON_NAMES, fieldsOf } from './cron-names.ts'
 
 /**
@@ -19,9 +19,9 @@ export interface CronPattern {
 
 /** Reads a pattern that was checked before. Throws the errors of croner. */
 export function cronPattern(text: string): CronPattern {
-  const known = patterns.get(text)
-  if (known !== undefined) return known
-  const cron = read(text)
+  const cached = patterns.get(text)
+  if (cached !== undefined) return cached
+  const cron = parse(text)
   const created: CronPattern = {
     isHourly: isHourly(text),
     after: (wall) => cron.nextRun(new Date(wall))?.getTime() ?? null,
@@ -32,7 +32,7 @@ export function cronPattern(text: string): CronPattern {
       return cron.previousRuns(1, new Date(second))[0]?.getTime() ?? null
     },
   }
-  if (patterns.size >= MOST_KEPT) patterns.clear()
+  if (patterns.size >= MAX_CACHE_SIZE) patterns.clear()
   patterns.set(text, created)
   return created
 }
@@ -41,60 +41,67 @@ export function cronPattern(text: string): CronPattern {
  * Checks a pattern from a user. The length is limited first, so that bad input cannot take long.
  * Throws `InvalidOptionError`.
  */
-export function checkCron(given: unknown): string {
-  if (typeof given !== 'string') throw refused(given, 'a pattern is text. ')
-  if (given.length > LONGEST) throw refused(given, `it is longer than ${LONGEST} characters. `)
-  const fields = fieldsOf(given)
-  if (fields[0]?.startsWith('@') === true) throw refused(given, `the words are ${CRON_NAMES}. `)
+export function checkCron(value: unknown): string {
+  if (typeof value !== 'string') throw invalidCronError(value, 'a pattern is text. ')
+  if (value.length > MAX_PATTERN_LENGTH)
+    throw invalidCronError(value, `it is longer than ${MAX_PATTERN_LENGTH} characters. `)
+  const fields = fieldsOf(value)
+  if (fields[0]?.startsWith('@') === true)
+    throw invalidCronError(value, `the words are ${CRON_NAMES}. `)
   const count = fields.length
-  if (count !== 5 && count !== 6) throw refused(given, `it has ${count} fields. `)
-  const pattern = readable(given)
-  const first = pattern.after(SOME_TIME)
-  if (first === null) throw refused(given, 'no date is like that, so it would never fire. ')
+  if (count !== 5 && count !== 6) throw invalidCronError(value, `it has ${count} fields. `)
+  const pattern = parseOrThrow(value)
+  const first = pattern.after(REFERENCE_TIME)
+  if (first === null)
+    throw invalidCronError(value, 'no date is like that, so it would never fire. ')
   if (firesEachSecond(pattern)) {
     throw new InvalidOptionError(
       'cron',
-      given,
+      value,
       "it fires in every second. For each minute leave the first field out; if you mean each second, write every: '1s'.",
     )
   }
-  return given
+  return value
 }
 
 const SECOND = 1_000
-const LONGEST = 1_000
-const MOST_KEPT = 500
+const MAX_PATTERN_LENGTH = 1_000
+const MAX_CACHE_SIZE = 500
 // 2024-01-01T00:00:00Z. A fixed date, because whether a pattern ever fires does not depend on the
 // present.
-const SOME_TIME = 1_704_067_200_000
+const REFERENCE_TIME = 1_704_067_200_000
 // To see whether a pattern fires each second, it is tried at 500 times that are a day, an hour, a
 // minute and seven seconds apart. They cover every hour, minute, second, weekday and month.
-const STRIDE = 90_067_000
-const STRIDES = 500
+const PROBE_STEP_MS = 90_067_000
+const PROBE_COUNT = 500
 const GRAMMAR =
   "Write 5 fields (minute hour day month weekday), or 6 with seconds first, like '30 2 * * MON-FRI'."
 
 const patterns = new Map<string, CronPattern>()
 
-function readable(text: string): CronPattern {
+function parseOrThrow(text: string): CronPattern {
   try {
     return cronPattern(text)
   } catch (cause) {
-    const fault = faultIn(fieldsOf(text), isReadable)
-    throw refused(text, `it cannot be read${fault === undefined ? '' : `: ${fault}`}. `, cause)
+    const problem = describeCronError(fieldsOf(text), canParse)
+    throw invalidCronError(
+      text,
+      `it cannot be read${problem === undefined ? '' : `: ${problem}`}. `,
+      cause,
+    )
   }
 }
 
-function isReadable(text: string): boolean {
+function canParse(text: string): boolean {
   try {
-    read(text)
+    parse(text)
     return true
   } catch {
     return false
   }
 }
 
-function read(text: string): Cron {
+function parse(text: string): Cron {
   const fields = fieldsOf(text).join(' ')
   return new Cron(fields, { timezone: 'UTC', mode: '5-or-6-parts', paused: true })
 }
@@ -102,20 +109,20 @@ function read(text: string): Cron {
 /** Whether the hour field allows all hours, in whatever form it is written. */
 function isHourly(text: string): boolean {
   const hours = fieldsOf(text).at(-4) ?? '*'
-  const runs = read(`0 ${hours} * * *`).nextRuns(24, new Date(SOME_TIME))
+  const runs = parse(`0 ${hours} * * *`).nextRuns(24, new Date(REFERENCE_TIME))
   const [first, last] = [runs[0], runs[23]]
   if (first === undefined || last === undefined) return false
   return last.getTime() - first.getTime() === 23 * 3_600 * SECOND
 }
 
 function firesEachSecond(pattern: CronPattern): boolean {
-  for (let step = 0; step < STRIDES; step += 1) {
-    const wall = SOME_TIME + step * STRIDE
+  for (let step = 0; step < PROBE_COUNT; step += 1) {
+    const wall = REFERENCE_TIME + step * PROBE_STEP_MS
     if (pattern.after(wall) !== wall + SECOND) return false
   }
   return true
 }
 
-function refused(given: unknown, why: string, cause?: unknown): InvalidOptionError {
-  return new InvalidOptionError('cron', given, { text: why + GRAMMAR, cause })
+function invalidCronError(value: unknown, why: string, cause?: unknown): InvalidOptionError {
+  return new InvalidOptionError('cron', value, { text: why + GRAMMAR, cause })
 }

@@ -59,16 +59,16 @@ export function firstBoundary(timing: Timing, now: number): number | null {
 }
 
 // Work that must run more often belongs into a loop in a handler.
-const SHORTEST = 100
+const MIN_INTERVAL_MS = 100
 export const UTC = 'UTC'
 
 function readEvery(every: unknown): number {
   const everyMs = milliseconds('every', every)
-  if (everyMs >= SHORTEST) return everyMs
+  if (everyMs >= MIN_INTERVAL_MS) return everyMs
   throw new InvalidOptionError(
     'every',
     every,
-    `it fires more often than each ${SHORTEST} ms. Numbers are milliseconds: for seconds write '30s'.`,
+    `it fires more often than each ${MIN_INTERVAL_MS} ms. Numbers are milliseconds: for seconds write '30s'.`,
   )
 }
 
@@ -81,13 +81,13 @@ function readInterval(cron: unknown, interval: string): number {
     throw new InvalidOptionError('cron', cron, "a duration follows, like '@every 5m' or '1h30m'.")
   }
   const everyMs = parts.reduce((sum, part) => sum + duration(part), 0)
-  if (everyMs >= SHORTEST) return milliseconds('cron', everyMs)
-  throw new InvalidOptionError('cron', cron, `it fires more often than each ${SHORTEST} ms.`)
+  if (everyMs >= MIN_INTERVAL_MS) return milliseconds('cron', everyMs)
+  throw new InvalidOptionError('cron', cron, `it fires more often than each ${MIN_INTERVAL_MS} ms.`)
 }
 
 function readZone(timezone: unknown): string {
   if (timezone === undefined) return UTC
-  if (typeof timezone === 'string' && timezone.length <= LONGEST_ZONE && isZone(timezone)) {
+  if (typeof timezone === 'string' && timezone.length <= MAX_ZONE_LENGTH && isZone(timezone)) {
     return timezone
   }
   throw new InvalidOptionError(
@@ -97,4 +97,4 @@ function readZone(timezone: unknown): string {
   )
 }
 
-const LONGEST_ZONE = 100
+const MAX_ZONE_LENGTH = 100

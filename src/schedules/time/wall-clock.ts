@@ -1,6 +1,6 @@
 import type { CronPattern } from './cron.ts'
-import { changesBetween, offsetAt, stretchesOf } from './zone.ts'
-import type { Stretch } from './zone.ts'
+import { changesBetween, offsetAt, periodsOf } from './zone.ts'
+import type { OffsetPeriod } from './zone.ts'
 
 /**
  * When a cron pattern fires in a time zone whose clocks change.
@@ -28,8 +28,8 @@ export function lastUntil(zoned: ZonedPattern, at: number): number | null {
 }
 
 // Samoa once skipped a whole day. No zone is more than 14 hours from UTC.
-const LONGEST_CHANGE = 26 * 3_600_000
-const FURTHEST_OFFSET = 40 * 3_600_000
+const MAX_CLOCK_CHANGE_MS = 26 * 3_600_000
+const MAX_OFFSET_MS = 40 * 3_600_000
 
 function firstTimeAfter({ pattern, zone }: ZonedPattern, at: number): number | null {
   const wall = pattern.after(wallReached(zone, at))
@@ -46,14 +46,16 @@ function lastTimeUntil({ pattern, zone }: ZonedPattern, at: number): number | nu
  * is more than it shows now.
  */
 function wallReached(zone: string, at: number): number {
-  const shown = changesBetween(zone, at - LONGEST_CHANGE, at).map((one) => one.at + one.before - 1)
+  const shown = changesBetween(zone, at - MAX_CLOCK_CHANGE_MS, at).map(
+    (one) => one.at + one.before - 1,
+  )
   return Math.max(at + offsetAt(zone, at), ...shown)
 }
 
 /** When the zone's clock first shows this time, or, if it skips it, when the gap ends. */
 function firstInstantOf(zone: string, wall: number): number {
-  const stretches = stretchesOf(zone, wall - FURTHEST_OFFSET, wall + FURTHEST_OFFSET)
-  for (const { from, until, offset } of stretches) {
+  const periods = periodsOf(zone, wall - MAX_OFFSET_MS, wall + MAX_OFFSET_MS)
+  for (const { from, until, offset } of periods) {
     if (wall - offset < until) return Math.max(wall - offset, from)
   }
   return wall
@@ -75,16 +77,16 @@ function firstRealAfter({ pattern, zone }: ZonedPattern, at: number): number | n
 function lastRealUntil({ pattern, zone }: ZonedPattern, at: number): number | null {
   let until = at
   for (;;) {
-    const stretch = stretchWith(zone, until)
-    const wall = pattern.before(until + stretch.offset + 1)
+    const period = periodContaining(zone, until)
+    const wall = pattern.before(until + period.offset + 1)
     if (wall === null) return null
-    if (wall - stretch.offset >= stretch.from) return wall - stretch.offset
-    until = stretch.from - 1
+    if (wall - period.offset >= period.from) return wall - period.offset
+    until = period.from - 1
   }
 }
 
 /** The stretch with this instant. Goes back a year at most; the caller continues from there. */
-function stretchWith(zone: string, at: number): Stretch {
+function periodContaining(zone: string, at: number): OffsetPeriod {
   const [change] = changesBetween(zone, at - YEAR, at).slice(-1)
   const from = change?.at ?? at - YEAR
   return { from, until: at, offset: change?.after ?? offsetAt(zone, at) }

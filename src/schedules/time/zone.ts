@@ -11,7 +11,7 @@ export interface Change {
 }
 
 /** A period in which the zone's offset does not change. */
-export interface Stretch {
+export interface OffsetPeriod {
   readonly from: number
   /** Not included. */
   readonly until: number
@@ -31,17 +31,17 @@ export function isZone(name: string): boolean {
  * The stretches that cover the time from `from` to `to`, in order. The first and the last may reach
  * further.
  */
-export function stretchesOf(zone: string, from: number, to: number): readonly Stretch[] {
+export function periodsOf(zone: string, from: number, to: number): readonly OffsetPeriod[] {
   const changes = changesBetween(zone, from, to)
   const [first] = changes
   const offset = first === undefined ? offsetAt(zone, from) : first.before
-  const begins = [
+  const starts = [
     { at: Number.NEGATIVE_INFINITY, after: offset },
     ...changes.map(({ at, after }) => ({ at, after })),
   ]
-  return begins.map(({ at, after }, index) => ({
+  return starts.map(({ at, after }, index) => ({
     from: at,
-    until: begins[index + 1]?.at ?? Number.POSITIVE_INFINITY,
+    until: starts[index + 1]?.at ?? Number.POSITIVE_INFINITY,
     offset: after,
   }))
 }
@@ -70,18 +70,18 @@ const DAY = 86_400_000
 const OFFSET = /GMT([+-])(\d\d):(\d\d)(?::(\d\d))?$/
 
 // More than one process needs. If a cache gets larger, it is emptied.
-const MOST_KEPT = 500
+const MAX_CACHE_SIZE = 500
 const formatters = new Map<string, Intl.DateTimeFormat>()
 const years = new Map<string, readonly Change[]>()
 
 function formatterOf(zone: string): Intl.DateTimeFormat {
-  return kept(formatters, zone, () => {
+  return getOrCreate(formatters, zone, () => {
     return new Intl.DateTimeFormat('en-US', { timeZone: zone, timeZoneName: 'longOffset' })
   })
 }
 
 function changesIn(zone: string, year: number): readonly Change[] {
-  return kept(years, `${year} ${zone}`, () => {
+  return getOrCreate(years, `${year} ${zone}`, () => {
     const changes: Change[] = []
     const end = Date.UTC(year + 1, 0)
     let before = offsetAt(zone, Date.UTC(year, 0))
@@ -106,11 +106,11 @@ function changeWithin(zone: string, early: number, late: number): number {
   return after
 }
 
-function kept<T>(cache: Map<string, T>, key: string, make: () => T): T {
-  const known = cache.get(key)
-  if (known !== undefined) return known
-  const created = make()
-  if (cache.size >= MOST_KEPT) cache.clear()
+function getOrCreate<T>(cache: Map<string, T>, key: string, create: () => T): T {
+  const cached = cache.get(key)
+  if (cached !== undefined) return cached
+  const created = create()
+  if (cache.size >= MAX_CACHE_SIZE) cache.clear()
   cache.set(key, created)
   return created
 }

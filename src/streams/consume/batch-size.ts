@@ -9,12 +9,12 @@ export interface BatchSize {
   read(events: readonly StoredEvent[]): void
 }
 
-const MOST_BYTES = 4_000_000
+const MAX_BATCH_BYTES = 4_000_000
 // For the first batch, because the events may be of any size.
-const FIRST = 100
+const INITIAL_SIZE = 100
 
-export function createBatchSize(most: number): BatchSize {
-  let next = Math.min(FIRST, most)
+export function createBatchSize(maxSize: number): BatchSize {
+  let next = Math.min(INITIAL_SIZE, maxSize)
   return {
     get next() {
       return next
@@ -22,8 +22,8 @@ export function createBatchSize(most: number): BatchSize {
     read(events) {
       if (events.length === 0) return
       const bytes = events.reduce((sum, { data }) => sum + data.length, 0)
-      const fitting = Math.floor(MOST_BYTES / Math.max(1, bytes / events.length))
-      next = Math.max(1, Math.min(most, fitting))
+      const fitting = Math.floor(MAX_BATCH_BYTES / Math.max(1, bytes / events.length))
+      next = Math.max(1, Math.min(maxSize, fitting))
     },
   }
 }

@@ -2,7 +2,7 @@ import type { Runner } from '../../database/connections/executor.ts'
 import { forever, isOutage, withRetries } from '../../database/connections/with-retries.ts'
 import { DatabaseError, InvalidOptionError, LeaseLostError } from '../../errors.ts'
 import { moveConsumer } from './consumer-statements.ts'
-import type { ConsumerPlace, MoveParams } from './consumer-statements.ts'
+import type { ConsumerKey, MoveParams } from './consumer-statements.ts'
 import type { StreamEvent } from '../event.ts'
 import { openConsumerReader, readOrSkip } from './consumer-reader.ts'
 import type {
@@ -69,9 +69,9 @@ async function consumeWhileHeld(work: Work): Promise<void> {
   if (reader === null) return
   // Made once for all batches, because some versions of Node do not collect combined signals of
   // long-lived ones.
-  const doom = AbortSignal.any([reader.lease.lost, setup.cutOff])
+  const rollbackSignal = AbortSignal.any([reader.lease.lost, setup.cutOff])
   try {
-    await consumeBatches(reader, { ...work, doom })
+    await consumeBatches(reader, { ...work, rollbackSignal })
   } catch (error) {
     if (!reader.lease.lost.aborted) throw error
     parts.onFailure(setup.stream.name, error)
@@ -88,25 +88,25 @@ interface Work {
 
 interface HeldWork extends Work {
   /** Aborts when the transaction of a batch must be rolled back. */
-  readonly doom: AbortSignal
+  readonly rollbackSignal: AbortSignal
 }
 
 interface Batch {
   readonly events: readonly StreamEvent[]
-  readonly beganAt: number
+  readonly startOffset: number
   /** The offset after the batch. */
   readonly offset: number
 }
 
 async function consumeBatches(reader: ConsumerReader, work: HeldWork): Promise<void> {
-  let beganAt = reader.lease.savedOffset ?? reader.position
+  let startOffset = reader.lease.savedOffset ?? reader.position
   for (;;) {
     reader.lease.lost.throwIfAborted()
     if (work.setup.signal.aborted) return
-    const batch = await nextBatch(reader, beganAt, work.setup)
+    const batch = await nextBatch(reader, startOffset, work.setup)
     if (batch === null) continue
-    beganAt = await processBatch(batch, { reader, ...work })
-    if (beganAt !== batch.offset) reader.rewind(beganAt)
+    startOffset = await processBatch(batch, { reader, ...work })
+    if (startOffset !== batch.offset) reader.rewind(startOffset)
   }
 }
 
@@ -116,12 +116,12 @@ async function consumeBatches(reader: ConsumerReader, work: HeldWork): Promise<v
  */
 async function nextBatch(
   reader: ConsumerReader,
-  beganAt: number,
+  startOffset: number,
   setup: ConsumeSetup,
 ): Promise<Batch | null> {
   const stored = await reader.next(setup.limit)
   const events: StreamEvent[] = []
-  let offset = beganAt
+  let offset = startOffset
   for (const each of stored) {
     try {
       const event = await readOrSkip(setup, each)
@@ -133,7 +133,7 @@ async function nextBatch(
     }
     offset = each.event_offset
   }
-  return stored.length === 0 ? null : { events, beganAt, offset }
+  return stored.length === 0 ? null : { events, startOffset, offset }
 }
 
 interface BatchWork extends HeldWork {
@@ -145,19 +145,19 @@ async function processBatch(batch: Batch, work: BatchWork): Promise<number> {
   const { reader, setup, parts } = work
   const { clock } = parts.executor
   const onFailure = (error: unknown): void => parts.onFailure(setup.stream.name, error)
-  let timesLong = 0
+  let overruns = 0
   return withRetries(
     { clock, until: forever, isTransient: isOutage, signal: setup.signal, onFailure },
     async (isUncertain) => {
-      if (reader.lease.isLapsed) await reader.lease.confirm()
-      const savedOffset = isUncertain ? await reader.lease.readSavedOffset() : batch.beganAt
-      if (savedOffset !== batch.beganAt) return savedOffset
-      const began = clock.now()
+      if (reader.lease.isExpired) await reader.lease.confirm()
+      const savedOffset = isUncertain ? await reader.lease.readSavedOffset() : batch.startOffset
+      if (savedOffset !== batch.startOffset) return savedOffset
+      const startedAt = clock.now()
       return tryBatch(batch, work).catch((error: unknown) => {
-        const isLong = isConnectionLost(error) && clock.now() - began >= setup.leaseMs
+        const isLong = isConnectionLost(error) && clock.now() - startedAt >= setup.leaseMs
         // The first time, the server may have restarted, or this process was suspended. The second
         // time, `fn` takes too long.
-        if (isLong && (timesLong += 1) > 1) throw tooLong(setup, error)
+        if (isLong && (overruns += 1) > 1) throw batchTooLongError(setup, error)
         throw error
       })
     },
@@ -165,33 +165,39 @@ async function processBatch(batch: Batch, work: BatchWork): Promise<number> {
 }
 
 async function tryBatch(batch: Batch, work: BatchWork): Promise<number> {
-  const { reader, setup, fn, doom } = work
+  const { reader, setup, fn, rollbackSignal } = work
   const { lease } = reader
-  const place = { stream: setup.stream.name, consumer: setup.as }
-  let hasBegun = false
+  const consumerKey = { stream: setup.stream.name, consumer: setup.as }
+  let hasStarted = false
   let isMoved = false
   let isMissed = false
   try {
-    const bounds = { leaseMs: setup.leaseMs, rollbackSignal: doom, stop: setup.signal }
+    const bounds = { leaseMs: setup.leaseMs, rollbackSignal, stop: setup.signal }
     await setup.transactions.run(bounds, async (tx, runner) => {
-      hasBegun = true
+      hasStarted = true
       if (batch.events.length > 0) await fn(batch.events, tx)
       lease.lost.throwIfAborted()
-      const move = { ...place, token: lease.token, began_at: batch.beganAt, offset: batch.offset }
+      const move = {
+        ...consumerKey,
+        token: lease.token,
+        began_at: batch.startOffset,
+        offset: batch.offset,
+      }
       isMoved = await moveOffset(runner, move, setup.transactions)
       isMissed = !isMoved
-      if (isMissed) throw new LeaseLostError(setup.as, lease.token, { text: movedElsewhere(place) })
+      if (isMissed)
+        throw new LeaseLostError(setup.as, lease.token, { text: offsetMovedMessage(consumerKey) })
     })
   } catch (error) {
-    if (!hasBegun) throw beginError(error)
+    if (!hasStarted) throw beginError(error)
     if (isMissed) return offsetAfterMiss(batch, work, error)
     if (!isMoved || !mayHaveCommitted(error, setup.transactions)) throw error
     const savedOffset = await lease.readSavedOffset()
-    if (savedOffset === batch.beganAt) throw error
+    if (savedOffset === batch.startOffset) throw error
     return savedOffset
   }
   // The caller's library has resolved although its function rejected.
-  if (!isMoved) throw notMoved()
+  if (!isMoved) throw swallowedRejectionError()
   return batch.offset
 }
 
@@ -211,13 +217,14 @@ async function moveOffset(
   try {
     return (await runner.run(moveConsumer, move)).length > 0
   } catch (error) {
-    if (isForeign && error instanceof DatabaseError && NOT_THERE.has(error.sqlstate)) return false
+    if (isForeign && error instanceof DatabaseError && MISSING_TABLE_CODES.has(error.sqlstate))
+      return false
     throw error
   }
 }
 
 // The table or its schema does not exist: this database is without Millrace.
-const NOT_THERE: ReadonlySet<string | null> = new Set(['42P01', '3F000'])
+const MISSING_TABLE_CODES: ReadonlySet<string | null> = new Set(['42P01', '3F000'])
 
 function mayHaveCommitted(error: unknown, { isForeign }: ConsumeTransactions): boolean {
   return isForeign || (error instanceof DatabaseError && error.outcomeUnknown)
@@ -227,15 +234,17 @@ function isConnectionLost(error: unknown): boolean {
   if (!(error instanceof DatabaseError) || !error.retryable) return false
   // If connecting or `begin` has failed, there was no transaction yet.
   return (
-    error.statement !== null && error.statement !== 'begin' && (error.sqlstate ?? IDLED) === IDLED
+    error.statement !== null &&
+    error.statement !== 'begin' &&
+    (error.sqlstate ?? IDLE_TIMEOUT_CODE) === IDLE_TIMEOUT_CODE
   )
 }
 
 // The server ends a transaction that is idle for as long as the lease. Usually the client sees only
 // a closed connection.
-const IDLED = '25P03'
+const IDLE_TIMEOUT_CODE = '25P03'
 
-function tooLong({ as, leaseMs }: ConsumeSetup, cause: unknown): InvalidOptionError {
+function batchTooLongError({ as, leaseMs }: ConsumeSetup, cause: unknown): InvalidOptionError {
   return new InvalidOptionError('lease', leaseMs, {
     text:
       `a batch of consumer ${JSON.stringify(as)} took longer, twice, and its transaction was lost: the server ends ` +
@@ -250,7 +259,7 @@ function tooLong({ as, leaseMs }: ConsumeSetup, cause: unknown): InvalidOptionEr
  */
 async function offsetAfterMiss(batch: Batch, work: BatchWork, cause: unknown): Promise<number> {
   const savedOffset = await work.reader.lease.readSavedOffset()
-  if (savedOffset !== batch.beganAt) return savedOffset
+  if (savedOffset !== batch.startOffset) return savedOffset
   if (!work.setup.transactions.isForeign) throw cause
   throw new InvalidOptionError('transaction', 'another database', {
     text:
@@ -260,14 +269,14 @@ async function offsetAfterMiss(batch: Batch, work: BatchWork, cause: unknown): P
   })
 }
 
-function movedElsewhere({ stream, consumer }: ConsumerPlace): string {
+function offsetMovedMessage({ stream, consumer }: ConsumerKey): string {
   return (
     `consumer ${JSON.stringify(consumer)} of stream ${JSON.stringify(stream)} was moved by another process while this batch was ` +
     'running. The batch is rolled back: let this error reach consume().'
   )
 }
 
-function notMoved(): InvalidOptionError {
+function swallowedRejectionError(): InvalidOptionError {
   return new InvalidOptionError(
     'transaction',
     'a transaction that ended without its work',

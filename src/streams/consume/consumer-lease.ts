@@ -13,7 +13,7 @@ import {
   releaseConsumer,
   takeConsumer,
 } from './consumer-statements.ts'
-import type { ConsumerPlace, ConsumerRow } from './consumer-statements.ts'
+import type { ConsumerKey, ConsumerRow } from './consumer-statements.ts'
 
 /**
  * A lease on the name of a consumer, so that one process at a time reads with it. Each new lease
@@ -33,7 +33,7 @@ export interface ConsumerLease {
    * Whether the lease has ended by our clock, or is lost. In the first case it may still be ours:
    * see `confirm`.
    */
-  readonly isLapsed: boolean
+  readonly isExpired: boolean
   acknowledge(offset: number): void
   /**
    * Renews a lease that has lapsed, if no other process has taken the name. Rejects with
@@ -52,7 +52,7 @@ export interface ConsumerLease {
 }
 
 export interface ConsumerOptions {
-  readonly place: ConsumerPlace
+  readonly consumerKey: ConsumerKey
   /** A unique and readable name of this reader. */
   readonly holder: string
   readonly leaseMs: number
@@ -63,26 +63,27 @@ export interface ConsumerOptions {
    */
   readonly lane: () => Lane
   /** For statements that may have to wait. */
-  readonly patientLane: () => Lane
+  readonly blockingLane: () => Lane
   readonly streamWakeups: StreamWakeups
   readonly isAnnounced: boolean
   readonly onFailure: (error: unknown) => void
 }
 
-const SAVE_WITHIN = 100
-const SHORTEST_WAIT = 50
-const RENEW_AGAIN = 1_000
+const SAVE_DELAY_MS = 100
+const MIN_WAIT_MS = 50
+const RENEW_RETRY_DELAY_MS = 1_000
 // How long to keep trying to release the lease.
-const RELEASE_WITHIN = 2_000
+const RELEASE_TIMEOUT_MS = 2_000
 
 /** Takes the name as soon as it is free. Null if the signal aborts first. */
 export async function takeWhenFree(
   options: ConsumerOptions,
   signal: AbortSignal,
 ): Promise<ConsumerLease | null> {
-  const { place, holder, leaseMs, clock, lane, onFailure } = options
+  const { consumerKey, holder, leaseMs, clock, lane, onFailure } = options
   using wakeup = options.streamWakeups.subscribe(
-    (hint) => hint.type === 'resync' || (hint.type === 'consumer' && hint.stream === place.stream),
+    (hint) =>
+      hint.type === 'resync' || (hint.type === 'consumer' && hint.stream === consumerKey.stream),
   )
   signal.addEventListener('abort', wakeup.wake)
   try {
@@ -90,8 +91,12 @@ export async function takeWhenFree(
       const { taken, row } = await withRetries(
         { clock, until: forever, isTransient: isOutage, signal, onFailure },
         async () => {
-          const [taken] = await lane().run(takeConsumer, { ...place, holder, lease_ms: leaseMs })
-          const [row] = await lane().run(lookAtConsumer, place)
+          const [taken] = await lane().run(takeConsumer, {
+            ...consumerKey,
+            holder,
+            lease_ms: leaseMs,
+          })
+          const [row] = await lane().run(lookAtConsumer, consumerKey)
           if (row === undefined) await createConsumer(options)
           return { taken, row }
         },
@@ -112,12 +117,12 @@ export async function takeWhenFree(
  * Creates the consumer's row. An open transaction may have saved an offset for the same name; this
  * waits for it, up to a second at a time.
  */
-async function createConsumer({ place, patientLane }: ConsumerOptions): Promise<void> {
-  await withShortLocks(patientLane(), (runner) => runner.run(makeConsumer, place))
+async function createConsumer({ consumerKey, blockingLane }: ConsumerOptions): Promise<void> {
+  await withShortLocks(blockingLane(), (runner) => runner.run(makeConsumer, consumerKey))
 }
 
 function untilFree(row: ConsumerRow, now: number): number {
-  return Math.max(SHORTEST_WAIT, (row.lease_ends_at ?? now) - now + 1)
+  return Math.max(MIN_WAIT_MS, (row.lease_ends_at ?? now) - now + 1)
 }
 
 /** After `signal` has aborted, it waits neither for the database nor for a locked row. */
@@ -127,7 +132,7 @@ function createLease(
   signal: AbortSignal,
 ): ConsumerLease {
   const { token } = row
-  const { place, leaseMs, clock, lane, isAnnounced, onFailure } = options
+  const { consumerKey, leaseMs, clock, lane, isAnnounced, onFailure } = options
   const lost = new AbortController()
   const ended = new AbortController()
   const sleeper = createSleeper(clock)
@@ -135,16 +140,18 @@ function createLease(
   let acknowledged: number | null = null
   let saved: number | null = null
   let saving: Promise<void> | undefined
-  const keeping = runDetached(keep)
+  const renewing = runDetached(renewLoop)
 
-  async function keep(): Promise<void> {
+  async function renewLoop(): Promise<void> {
     while (!isOver()) {
       // If it is still due, the last renewal has failed or was skipped.
-      await sleeper.sleep(Math.min(leaseMs / 3, isDue() ? RENEW_AGAIN : Number.POSITIVE_INFINITY))
+      await sleeper.sleep(
+        Math.min(leaseMs / 3, isDue() ? RENEW_RETRY_DELAY_MS : Number.POSITIVE_INFINITY),
+      )
       if (isOver() || (acknowledged === saved && !isDue())) continue
       // Waits a little, so that several acknowledged events are saved together.
       if (acknowledged !== saved)
-        await wait(clock, Math.min(SAVE_WITHIN, leaseMs / 3), ended.signal)
+        await wait(clock, Math.min(SAVE_DELAY_MS, leaseMs / 3), ended.signal)
       if (!isOver()) await save().catch(onFailure)
       // If it failed or was skipped, try again soon.
       if (acknowledged !== saved) sleeper.wake()
@@ -155,7 +162,7 @@ function createLease(
     return clock.now() >= leaseEndsAt - (leaseMs * 2) / 3
   }
 
-  function isLapsed(): boolean {
+  function isExpired(): boolean {
     return clock.now() >= leaseEndsAt
   }
 
@@ -172,23 +179,23 @@ function createLease(
 
   async function saveOnce(): Promise<void> {
     const offset = acknowledged
-    const kept = { ...place, token, offset, lease_ms: leaseMs }
-    const [row] = await lane().run(keepConsumer, kept)
+    const params = { ...consumerKey, token, offset, lease_ms: leaseMs }
+    const [row] = await lane().run(keepConsumer, params)
     if (row !== undefined) {
       leaseEndsAt = row.lease_ends_at
       saved = offset
       return
     }
     // The row was locked, or the lease is lost.
-    const [now] = await lane().run(lookAtConsumer, place)
+    const [now] = await lane().run(lookAtConsumer, consumerKey)
     if (now === undefined || now.token !== token || now.holder === null) lose()
   }
 
   function lose(): void {
     const text =
-      `consumer ${JSON.stringify(place.consumer)} of stream ${JSON.stringify(place.stream)} was taken by ` +
+      `consumer ${JSON.stringify(consumerKey.consumer)} of stream ${JSON.stringify(consumerKey.stream)} was taken by ` +
       'another process after its lease had ended. That process reads what was not acknowledged. To wait for your turn, subscribe again.'
-    lost.abort(new LeaseLostError(place.consumer, token, { text }))
+    lost.abort(new LeaseLostError(consumerKey.consumer, token, { text }))
   }
 
   async function flush(): Promise<void> {
@@ -199,16 +206,16 @@ function createLease(
       const end = leaseEndsAt
       await withRetries({ clock, until: () => end, isTransient: isOutage, signal, onFailure }, save)
       lost.signal.throwIfAborted()
-      if (acknowledged !== saved) await wait(clock, SHORTEST_WAIT)
+      if (acknowledged !== saved) await wait(clock, MIN_WAIT_MS)
     }
   }
 
-  async function isFreed(): Promise<boolean> {
-    const last = { ...place, token, offset: acknowledged, is_announced: isAnnounced }
+  async function tryRelease(): Promise<boolean> {
+    const last = { ...consumerKey, token, offset: acknowledged, is_announced: isAnnounced }
     const [row] = await lane().run(releaseConsumer, last)
     if (row !== undefined && row.freed > 0) return true
     // The row was locked, or the name is free already, or another process has it.
-    const [now] = await lane().run(lookAtConsumer, place)
+    const [now] = await lane().run(lookAtConsumer, consumerKey)
     return now?.token !== token || now.holder === null
   }
 
@@ -216,8 +223,8 @@ function createLease(
     token,
     savedOffset: row.saved_offset,
     lost: lost.signal,
-    get isLapsed() {
-      return lost.signal.aborted || isLapsed()
+    get isExpired() {
+      return lost.signal.aborted || isExpired()
     },
     acknowledge(offset) {
       if (acknowledged !== null && offset <= acknowledged) return
@@ -225,10 +232,10 @@ function createLease(
       sleeper.wake()
     },
     async confirm() {
-      for (let pause = SHORTEST_WAIT; isLapsed() && !signal.aborted; pause = SHORTEST_WAIT * 4) {
+      for (let pause = MIN_WAIT_MS; isExpired() && !signal.aborted; pause = MIN_WAIT_MS * 4) {
         await withRetries({ clock, until: forever, isTransient: isOutage, signal, onFailure }, save)
         lost.signal.throwIfAborted()
-        if (isLapsed()) await wait(clock, pause, AbortSignal.any([signal, lost.signal]))
+        if (isExpired()) await wait(clock, pause, AbortSignal.any([signal, lost.signal]))
       }
       lost.signal.throwIfAborted()
     },
@@ -236,7 +243,7 @@ function createLease(
     async readSavedOffset() {
       const [now] = await withRetries(
         { clock, until: forever, isTransient: isOutage, signal, onFailure },
-        () => lane().run(lookAtConsumer, place),
+        () => lane().run(lookAtConsumer, consumerKey),
       )
       if (now?.token !== token) lose()
       lost.signal.throwIfAborted()
@@ -245,11 +252,11 @@ function createLease(
     async release() {
       ended.abort()
       sleeper.wake()
-      await keeping
+      await renewing
       if (lost.signal.aborted) return
-      const end = clock.now() + RELEASE_WITHIN
+      const end = clock.now() + RELEASE_TIMEOUT_MS
       await withRetries({ clock, until: () => end, isTransient: isOutage }, async () => {
-        while (!(await isFreed()) && clock.now() < end) await wait(clock, SHORTEST_WAIT)
+        while (!(await tryRelease()) && clock.now() < end) await wait(clock, MIN_WAIT_MS)
       }).catch(onFailure)
     },
   }

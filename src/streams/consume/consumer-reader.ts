@@ -27,7 +27,7 @@ export interface ConsumerReader {
    * The next events, not parsed yet. Waits until there are some. Empty when the signal aborts or
    * the lease is lost.
    */
-  next(most: number): Promise<readonly StoredEvent[]>
+  next(limit: number): Promise<readonly StoredEvent[]>
   /** Continues after this offset. Events after it are read again. */
   rewind(position: number): void
   close(): Promise<void>
@@ -63,24 +63,24 @@ export async function openConsumerReader(
   const stream = options.stream.name
   const sequencer = sequencers.of(stream)
   const onFailure = (error: unknown): void => parts.onFailure(stream, error)
-  const place = { stream, consumer: options.as }
+  const consumerKey = { stream, consumer: options.as }
   const consumer = {
-    place,
+    consumerKey,
     holder: parts.newHolder(),
     leaseMs: options.leaseMs,
     clock: executor.clock,
     lane: () => executor.lane('consumers'),
-    patientLane: () => executor.lane('save offset'),
+    blockingLane: () => executor.lane('save offset'),
     streamWakeups,
     isAnnounced,
     onFailure,
   }
   const lease = await takeWhenFree(consumer, signal)
   if (lease === null) return null
-  const either = AbortSignal.any([signal, lease.lost])
+  const combinedSignal = AbortSignal.any([signal, lease.lost])
   const runner = (): ReturnType<Executor['lane']> => executor.lane('read events')
   try {
-    const repeated = {
+    const retryOptions = {
       clock: executor.clock,
       until: forever,
       isTransient: isOutage,
@@ -88,15 +88,22 @@ export async function openConsumerReader(
       onFailure,
     }
     const position = await startPosition(lease, () =>
-      withRetries(repeated, () =>
+      withRetries(retryOptions, () =>
         positionOf(options.from, { stream, runner: runner(), sequencer }),
       ),
     )
-    const given = { stream, clock: executor.clock, runner, sequencer, streamWakeups, onFailure }
+    const feedOptions = {
+      stream,
+      clock: executor.clock,
+      runner,
+      sequencer,
+      streamWakeups,
+      onFailure,
+    }
     return createReader({
       lease,
       options,
-      events: createFeed({ ...given, signal: either }),
+      events: createFeed({ ...feedOptions, signal: combinedSignal }),
       position,
     })
   } catch (error) {
@@ -121,24 +128,24 @@ async function startPosition(
   return position
 }
 
-interface Opened {
+interface ReaderState {
   readonly lease: ConsumerLease
   readonly options: ConsumerReaderOptions
   readonly events: Feed
   readonly position: number | null
 }
 
-function createReader({ lease, options, events, position: begun }: Opened): ConsumerReader {
+function createReader({ lease, options, events, position: start }: ReaderState): ConsumerReader {
   // A consumer that begins at the first existing event has missed none.
-  let isFresh = begun === null
-  let position = begun ?? 0
+  let isFresh = start === null
+  let position = start ?? 0
   return {
     lease,
     get position() {
       return position
     },
-    async next(most) {
-      const found = await events.next(position, most)
+    async next(limit) {
+      const found = await events.next(position, limit)
       const gap = isFresh ? null : gapBefore(position, found)
       if (gap !== null && options.onTrimmed === 'throw') {
         throw new EventsTrimmedError(options.stream.name, gap.from, gap.to)

@@ -3,10 +3,10 @@ import { statement } from '../../database/statement.ts'
 import type { Statement } from '../../database/statement.ts'
 
 /** A consumer of a stream. */
-export type ConsumerPlace = { readonly stream: string; readonly consumer: string }
+export type ConsumerKey = { readonly stream: string; readonly consumer: string }
 
 // Creates the row of a new consumer. Waits for an open transaction that creates the same one.
-export const makeConsumer: Statement<ConsumerPlace, { consumer: string }> = statement(
+export const makeConsumer: Statement<ConsumerKey, { consumer: string }> = statement(
   'make_consumer',
   `
 insert into millrace.consumers (stream, consumer, token)
@@ -21,7 +21,7 @@ returning consumer`,
  * wait.
  */
 export const takeConsumer: Statement<
-  ConsumerPlace & { holder: string; lease_ms: number },
+  ConsumerKey & { holder: string; lease_ms: number },
   { token: number }
 > = statement(
   'take_consumer',
@@ -58,7 +58,7 @@ export interface ConsumerRow {
 
 // Reads the row after `take_consumer`. That must be a separate statement, because a batch of the
 // previous holder may have been committed between the snapshot and the lock of `take_consumer`.
-export const lookAtConsumer: Statement<ConsumerPlace, ConsumerRow> = statement(
+export const lookAtConsumer: Statement<ConsumerKey, ConsumerRow> = statement(
   'look_at_consumer',
   `
 select
@@ -79,7 +79,7 @@ const GUARD = `
 // Renews the lease and saves the acknowledged offset, if it is greater. A locked row is skipped.
 // `look_at_consumer` then tells whether the lease is lost.
 export const keepConsumer: Statement<
-  ConsumerPlace & { token: number; offset: number | null; lease_ms: number },
+  ConsumerKey & { token: number; offset: number | null; lease_ms: number },
   { lease_ends_at: number }
 > = statement(
   'keep_consumer',
@@ -105,7 +105,7 @@ returning (extract(epoch from c.lease_ends_at) * 1000)::float8 as lease_ends_at`
 // Saves the last offset, frees the name, and notifies those that wait for it. A locked row is
 // skipped.
 export const releaseConsumer: Statement<
-  ConsumerPlace & { token: number; offset: number | null; is_announced: boolean },
+  ConsumerKey & { token: number; offset: number | null; is_announced: boolean },
   { freed: number }
 > = statement(
   'release_consumer',
@@ -136,7 +136,7 @@ from hints
 where sent is not null`,
 )
 
-export type MoveParams = ConsumerPlace & {
+export type MoveParams = ConsumerKey & {
   readonly token: number
   readonly began_at: number
   readonly offset: number
@@ -157,7 +157,7 @@ returning c.token::float8 as token`,
 
 // Saves an offset without a lease. It never goes back, and never beyond the last event.
 export const saveOffset: Statement<
-  ConsumerPlace & { offset: number },
+  ConsumerKey & { offset: number },
   { head: number; is_saved: boolean }
 > = statement(
   'save_offset',

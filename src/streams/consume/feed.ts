@@ -5,7 +5,7 @@ import { forever, isOutage, withRetries } from '../../database/connections/with-
 import type { StreamWakeups } from './stream-wakeups.ts'
 import { readEvents } from '../inspect/read-statements.ts'
 import type { StoredEvent } from '../inspect/read-statements.ts'
-import type { Look, Sequencer } from '../publish/sequence.ts'
+import type { LateScanResult, Sequencer } from '../publish/sequence.ts'
 
 /**
  * Reads the events of a stream after an offset, and waits for new ones. Before it reads, it gives
@@ -20,7 +20,7 @@ export interface Feed extends Disposable {
    * Up to `most` events after the offset `after`. Waits until there are some. Empty when the signal
    * aborts.
    */
-  next(after: number, most: number): Promise<readonly StoredEvent[]>
+  next(after: number, limit: number): Promise<readonly StoredEvent[]>
 }
 
 export interface FeedOptions {
@@ -33,10 +33,10 @@ export interface FeedOptions {
   readonly onFailure: (error: unknown) => void
 }
 
-const FIRST_PAUSE = 5
-const LONGEST_PAUSE = 50
+const MIN_PAUSE_MS = 5
+const MAX_PAUSE_MS = 50
 // How long it may take, in milliseconds, until an event that was committed late is looked for.
-const LOOK_WITHIN = 1_000
+const LATE_SCAN_INTERVAL_MS = 1_000
 
 export function createFeed(options: FeedOptions): Feed {
   const { stream, clock, runner, sequencer, signal } = options
@@ -55,9 +55,9 @@ export function createFeed(options: FeedOptions): Feed {
   let readTo = 0
   let wasFull = true
   /** Since when a look for late events has been put off. */
-  let putOffAt: number | null = null
-  let lookedAt = clock.elapsed()
-  let pause = FIRST_PAUSE
+  let deferredAt: number | null = null
+  let scannedAt = clock.elapsed()
+  let pause = MIN_PAUSE_MS
 
   function onHint(hint: WakeHint): boolean {
     if (hint.type === 'resync') isNotified = true
@@ -67,64 +67,64 @@ export function createFeed(options: FeedOptions): Feed {
     return true
   }
 
-  async function read(after: number, most: number): Promise<readonly StoredEvent[]> {
-    const events = await runner().run(readEvents, { stream, after, most })
+  async function read(after: number, limit: number): Promise<readonly StoredEvent[]> {
+    const events = await runner().run(readEvents, { stream, after, most: limit })
     readTo = events.at(-1)?.event_offset ?? after
-    wasFull = events.length === most
+    wasFull = events.length === limit
     return events
   }
 
-  async function attempt(after: number, most: number): Promise<readonly StoredEvent[]> {
-    const ahead = wasFull ? await read(after, most) : []
-    return ahead.length > 0 ? ahead : round(after, most)
+  async function attempt(after: number, limit: number): Promise<readonly StoredEvent[]> {
+    const ahead = wasFull ? await read(after, limit) : []
+    return ahead.length > 0 ? ahead : round(after, limit)
   }
 
   /** Gives offsets, then reads. Sleeps if neither had events. */
-  async function round(after: number, most: number): Promise<readonly StoredEvent[]> {
+  async function round(after: number, limit: number): Promise<readonly StoredEvent[]> {
     // What was announced before is included in the next read. `head` is reset too, because any role
     // may send notifications, and a false one must not keep this loop awake.
     isNotified = false
     head = 0
     const passed = await sequencer.pass()
-    const events = await read(after, most)
+    const events = await read(after, limit)
     const isIdle = events.length === 0 && passed.moved === 0
     if (isIdle) await (passed.isSkipped ? pauseForOther() : sleepUntilNotified())
     else {
-      pause = FIRST_PAUSE
-      lookForLate()
+      pause = MIN_PAUSE_MS
+      scanForLateIfDue()
     }
     return events
   }
 
   // While events arrive all the time, it never sleeps, so late events are also looked for here. The
   // next pass moves them.
-  function lookForLate(): void {
-    if (clock.elapsed() - lookedAt < LOOK_WITHIN) return
-    lookedAt = clock.elapsed()
-    sequencer.look(false).catch(() => undefined)
+  function scanForLateIfDue(): void {
+    if (clock.elapsed() - scannedAt < LATE_SCAN_INTERVAL_MS) return
+    scannedAt = clock.elapsed()
+    sequencer.scanForLate(false).catch(() => undefined)
   }
 
   async function pauseForOther(): Promise<void> {
     const end = clock.elapsed() + pause
     await sleepTo(() => end)
-    pause = Math.min(LONGEST_PAUSE, pause * 2)
+    pause = Math.min(MAX_PAUSE_MS, pause * 2)
   }
 
   // The look runs during the sleep, because it may take long and must not delay new events.
   async function sleepUntilNotified(): Promise<void> {
-    pause = FIRST_PAUSE
-    const began = clock.elapsed()
-    lookedAt = began
-    let end = began + wakeup.pollMs
-    const seen = (look: Look): void => {
-      putOffAt = look === 'put off' ? (putOffAt ?? began) : null
-      if (putOffAt !== null) end = Math.min(end, putOffAt + LOOK_WITHIN)
-      if (look === 'found') isNotified = true
+    pause = MIN_PAUSE_MS
+    const startedAt = clock.elapsed()
+    scannedAt = startedAt
+    let end = startedAt + wakeup.pollMs
+    const onScanned = (result: LateScanResult): void => {
+      deferredAt = result === 'put off' ? (deferredAt ?? startedAt) : null
+      if (deferredAt !== null) end = Math.min(end, deferredAt + LATE_SCAN_INTERVAL_MS)
+      if (result === 'found') isNotified = true
       wakeup.wake()
     }
     // A look that failed counts as put off, and is repeated after the next round.
-    const isOwed = putOffAt !== null && began - putOffAt >= LOOK_WITHIN
-    sequencer.look(isOwed).then(seen, () => seen('put off'))
+    const isOverdue = deferredAt !== null && startedAt - deferredAt >= LATE_SCAN_INTERVAL_MS
+    sequencer.scanForLate(isOverdue).then(onScanned, () => onScanned('put off'))
     await sleepTo(() => end)
   }
 
@@ -136,9 +136,9 @@ export function createFeed(options: FeedOptions): Feed {
   }
 
   return {
-    async next(after, most) {
+    async next(after, limit) {
       while (!signal.aborted) {
-        const events = await withRetries(retryOptions, () => attempt(after, most))
+        const events = await withRetries(retryOptions, () => attempt(after, limit))
         if (events.length > 0) return events
       }
       return []

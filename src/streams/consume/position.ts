@@ -4,7 +4,7 @@ import type { Runner } from '../../database/connections/executor.ts'
 import { InvalidOptionError } from '../../errors.ts'
 import { firstEventSince, streamEnds } from './position-statements.ts'
 import type { StoredEvent } from '../inspect/read-statements.ts'
-import { beyond, offsetOption } from './save-offset.ts'
+import { offsetBeyondEndError, checkOffset } from './save-offset.ts'
 import type { Sequencer } from '../publish/sequence.ts'
 
 /**
@@ -21,7 +21,7 @@ export type From = 'saved' | 'start' | 'end' | number | Date
 export function checkFrom(from: unknown): From {
   if (from === undefined || from === 'saved') return 'saved'
   if (from === 'start' || from === 'end') return from
-  if (typeof from === 'number') return offsetOption('from', from, 1)
+  if (typeof from === 'number') return checkOffset('from', from, 1)
   if (from instanceof Date) return new Date(instant('from', from))
   throw new InvalidOptionError('from', from, "pass 'saved', 'start', 'end', an offset or a Date")
 }
@@ -32,18 +32,18 @@ export interface PositionOptions {
   readonly sequencer: Sequencer
 }
 
-const PIECE = 100_000
+const SCAN_BATCH_SIZE = 100_000
 
 /** The offset after which to read. Null: begin at the first event that exists. */
 export async function positionOf(from: From, options: PositionOptions): Promise<number | null> {
   if (from === 'saved' || from === 'start') return null
   // Gives offsets to all events that were published before the call.
-  await options.sequencer.look(true)
+  await options.sequencer.scanForLate(true)
   await options.sequencer.catchUp()
   const [{ head } = { head: 0 }] = await options.runner.run(streamEnds, { stream: options.stream })
   if (from === 'end') return head
   if (from instanceof Date) return (await firstSince(from.getTime(), options)) ?? head
-  if (from > head + 1) throw beyond('from', from, { stream: options.stream, head })
+  if (from > head + 1) throw offsetBeyondEndError('from', from, { stream: options.stream, head })
   return from - 1
 }
 
@@ -65,8 +65,8 @@ async function firstSince(
 ): Promise<number | null> {
   let after = 0
   for (;;) {
-    const piece = { stream, after, most: PIECE, since: instantText(since) }
-    const [row] = await runner.run(firstEventSince, piece)
+    const params = { stream, after, most: SCAN_BATCH_SIZE, since: instantText(since) }
+    const [row] = await runner.run(firstEventSince, params)
     if (row?.looked_until === undefined || row.looked_until === null) return null
     if (row.event_offset !== null) return row.event_offset - 1
     after = row.looked_until

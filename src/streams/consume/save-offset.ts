@@ -3,7 +3,7 @@ import { withRetries } from '../../database/connections/with-retries.ts'
 import { InvalidOptionError } from '../../errors.ts'
 import type { DatabaseError } from '../../errors.ts'
 import { saveOffset } from './consumer-statements.ts'
-import type { ConsumerPlace } from './consumer-statements.ts'
+import type { ConsumerKey } from './consumer-statements.ts'
 
 /**
  * Saves an offset, if it is greater than the saved one. Returns whether it has moved. Throws
@@ -11,18 +11,18 @@ import type { ConsumerPlace } from './consumer-statements.ts'
  */
 export async function saveForward(
   runner: Runner,
-  place: ConsumerPlace,
+  consumerKey: ConsumerKey,
   offset: number,
 ): Promise<boolean> {
-  const [row] = await runner.run(saveOffset, { ...place, offset })
+  const [row] = await runner.run(saveOffset, { ...consumerKey, offset })
   const head = row?.head ?? 0
   if (offset <= head) return row?.is_saved === true
-  throw beyond('offset', offset, { stream: place.stream, head })
+  throw offsetBeyondEndError('offset', offset, { stream: consumerKey.stream, head })
 }
 
 // How long to try again while the database cannot be reached, or another transaction has saved for
 // the same name.
-const OUTLAST = 10_000
+const RETRY_TIMEOUT_MS = 10_000
 
 /**
  * Runs the work on a connection of its own, because it may have to wait for an application's open
@@ -33,21 +33,21 @@ export function createSaveRunner(
   isTransient?: (error: DatabaseError) => boolean,
 ): <T>(work: (runner: Runner) => Promise<T>) => Promise<T> {
   return (work) => {
-    const end = clock.now() + OUTLAST
+    const end = clock.now() + RETRY_TIMEOUT_MS
     return withRetries({ clock, until: () => end, isTransient }, () => work(lane('save offset')))
   }
 }
 
 /** Checks an offset that a caller gave. Throws `InvalidOptionError`. */
-export function offsetOption(option: string, value: unknown, least: 0 | 1): number {
-  if (typeof value === 'number' && Number.isSafeInteger(value) && value >= least) return value
-  throw new InvalidOptionError(option, value, `an offset is a whole number from ${least} up`)
+export function checkOffset(option: string, value: unknown, min: 0 | 1): number {
+  if (typeof value === 'number' && Number.isSafeInteger(value) && value >= min) return value
+  throw new InvalidOptionError(option, value, `an offset is a whole number from ${min} up`)
 }
 
 /**
  * The error for an offset after the end of the stream. Most likely it belongs to another stream.
  */
-export function beyond(
+export function offsetBeyondEndError(
   option: string,
   value: number,
   { stream, head }: { readonly stream: string; readonly head: number },

@@ -13,7 +13,7 @@ export interface StreamWakeups {
    * Creates a sleeper that wakes up for each notification for which `concerns` returns true. After
    * lost notifications it gets one of type `resync`.
    */
-  subscribe(concerns: (hint: WakeHint) => boolean): StreamWakeup
+  subscribe(isRelevant: (hint: WakeHint) => boolean): StreamWakeup
 }
 
 export interface StreamWakeup extends Sleeper, Disposable {
@@ -21,21 +21,21 @@ export interface StreamWakeup extends Sleeper, Disposable {
   readonly pollMs: number
 }
 
-const LISTENING_POLL = 30_000
-const BLIND_POLL = 1_000
+const LISTENING_POLL_INTERVAL_MS = 30_000
+const POLL_INTERVAL_MS = 1_000
 
 export function createStreamWakeups(clock: Clock, notifier: () => Notifier): StreamWakeups {
   return {
-    subscribe(concerns) {
+    subscribe(isRelevant) {
       const source = notifier()
       const sleeper = createSleeper(clock)
       const unsubscribe = source.subscribe((hint) => {
-        if (concerns(hint)) sleeper.wake()
+        if (isRelevant(hint)) sleeper.wake()
       })
       return {
         ...sleeper,
         get pollMs() {
-          return source.isListening ? LISTENING_POLL : BLIND_POLL
+          return source.isListening ? LISTENING_POLL_INTERVAL_MS : POLL_INTERVAL_MS
         },
         [Symbol.dispose]: unsubscribe,
       }

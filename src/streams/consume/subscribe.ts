@@ -32,7 +32,7 @@ export interface SubscriptionSetup extends ConsumerReaderOptions {
   readonly signal: AbortSignal | undefined
 }
 
-const BATCH = 1_000
+const MAX_BATCH_SIZE = 1_000
 
 export function createSubscription(
   setup: SubscriptionSetup,
@@ -49,18 +49,18 @@ class OpenSubscription implements Subscription<unknown>, AsyncIterator<StreamEve
   readonly #parts: ConsumerReaderParts
   readonly #onClosed: () => void
   readonly #stop = new AbortController()
-  readonly #size = createBatchSize(BATCH)
+  readonly #size = createBatchSize(MAX_BATCH_SIZE)
   #opening: Promise<ConsumerReader | null> | undefined
   #buffer: StoredEvent[] = []
-  #at = 0
+  #index = 0
   #filling: Promise<void> | undefined
   /** The offset of the event that the loop is working on. */
   #current: number | undefined
-  #turn: Promise<unknown> = Promise.resolve()
-  #stepping = 0
+  #lastStep: Promise<unknown> = Promise.resolve()
+  #pendingSteps = 0
   #reader: ConsumerReader | undefined
   /** Whether the schema has been synchronous so far. */
-  #isImmediate = true
+  #isSchemaSync = true
   #closing: Promise<void> | undefined
   readonly #removeListener: () => void
 
@@ -81,15 +81,15 @@ class OpenSubscription implements Subscription<unknown>, AsyncIterator<StreamEve
 
   /** Concurrent calls get one event after another. */
   next(): Promise<Step> {
-    const ready = this.#stepping === 0 ? this.#ready() : undefined
+    const ready = this.#pendingSteps === 0 ? this.#ready() : undefined
     if (ready !== undefined) return Promise.resolve({ done: false, value: ready })
-    this.#stepping += 1
-    const step = this.#turn
+    this.#pendingSteps += 1
+    const step = this.#lastStep
       .then(() => this.#step())
       .finally(() => {
-        this.#stepping -= 1
+        this.#pendingSteps -= 1
       })
-    this.#turn = step.catch(() => undefined)
+    this.#lastStep = step.catch(() => undefined)
     return step
   }
 
@@ -129,12 +129,12 @@ class OpenSubscription implements Subscription<unknown>, AsyncIterator<StreamEve
    */
   #ready(): StreamEvent | undefined {
     const reader = this.#reader
-    const stored = this.#buffer[this.#at]
-    if (reader === undefined || stored === undefined || !this.#isImmediate) return undefined
-    if (this.#stop.signal.aborted || reader.lease.isLapsed) return undefined
-    const event = readAtOnce(this.#setup.stream, stored)
+    const stored = this.#buffer[this.#index]
+    if (reader === undefined || stored === undefined || !this.#isSchemaSync) return undefined
+    if (this.#stop.signal.aborted || reader.lease.isExpired) return undefined
+    const event = tryReadSync(this.#setup.stream, stored)
     if (event === undefined) {
-      this.#isImmediate = false
+      this.#isSchemaSync = false
       return undefined
     }
     if (this.#current !== undefined) reader.lease.acknowledge(this.#current)
@@ -168,7 +168,7 @@ class OpenSubscription implements Subscription<unknown>, AsyncIterator<StreamEve
 
   /** The next stored event. Waits until there is one. */
   async #take(reader: ConsumerReader): Promise<StoredEvent | undefined> {
-    while (this.#at === this.#buffer.length) {
+    while (this.#index === this.#buffer.length) {
       // Kept as a promise, so that `close` can wait for it.
       this.#filling ??= this.#fill(reader)
       await this.#filling
@@ -176,15 +176,15 @@ class OpenSubscription implements Subscription<unknown>, AsyncIterator<StreamEve
       if (this.#stop.signal.aborted) return undefined
     }
     // The process may have been suspended, and another one may be reading these events.
-    if (reader.lease.isLapsed) await reader.lease.confirm()
-    const stored = this.#buffer[this.#at]
+    if (reader.lease.isExpired) await reader.lease.confirm()
+    const stored = this.#buffer[this.#index]
     this.#advancePosition(reader)
     return stored
   }
 
   #advancePosition(reader: ConsumerReader): void {
-    this.#at += 1
-    const left = this.#buffer.length - this.#at
+    this.#index += 1
+    const left = this.#buffer.length - this.#index
     if (left < this.#size.next) this.#fillAhead(reader)
   }
 
@@ -199,8 +199,8 @@ class OpenSubscription implements Subscription<unknown>, AsyncIterator<StreamEve
   async #fill(reader: ConsumerReader): Promise<void> {
     const events = await reader.next(this.#size.next)
     this.#size.read(events)
-    this.#buffer = [...this.#buffer.slice(this.#at), ...events]
-    this.#at = 0
+    this.#buffer = [...this.#buffer.slice(this.#index), ...events]
+    this.#index = 0
     this.#filling = undefined
   }
 
@@ -218,7 +218,7 @@ class OpenSubscription implements Subscription<unknown>, AsyncIterator<StreamEve
  * Undefined if the schema is asynchronous, or does not accept the event. `readOrSkip` then parses
  * it again.
  */
-function readAtOnce(
+function tryReadSync(
   stream: SubscriptionSetup['stream'],
   stored: StoredEvent,
 ): StreamEvent | undefined {

@@ -10,7 +10,7 @@ import { gapBefore } from '../consume/position.ts'
 import { streamEnds } from '../consume/position-statements.ts'
 import { readEvents, readEventsOfKey } from './read-statements.ts'
 import type { StoredEvent } from './read-statements.ts'
-import { offsetOption } from '../consume/save-offset.ts'
+import { checkOffset } from '../consume/save-offset.ts'
 import type { Sequencers } from '../publish/sequence.ts'
 import { sourceOf } from '../stream.ts'
 import { EventsTrimmedError } from '../stream-errors.ts'
@@ -40,14 +40,14 @@ export interface ReadOptions {
   sequence?: boolean | undefined
 }
 
-interface Reading {
+interface ReadContext {
   readonly runner: Runner
   readonly sequencers: Sequencers
   readonly documents: Documents
 }
 
-const LIMIT = 100
-const LARGEST = 10_000
+const DEFAULT_LIMIT = 100
+const MAX_LIMIT = 10_000
 
 /**
  * Reads part of a stream. Unless `sequence` is false, events that have no offset get one first, so
@@ -56,23 +56,23 @@ const LARGEST = 10_000
 export async function readStream(
   stream: StreamDefinition,
   options: ReadOptions,
-  { runner, sequencers, documents }: Reading,
+  { runner, sequencers, documents }: ReadContext,
 ): Promise<readonly StreamEvent[]> {
   const { name } = sourceOf(stream)
   const { after, key, sequence = true } = options
-  const most = limitOf(options.limit)
-  const from = after === undefined ? null : offsetOption('after', after, 0)
+  const limit = limitOf(options.limit)
+  const from = after === undefined ? null : checkOffset('after', after, 0)
   const onTrimmed = onTrimmedOption(options.onTrimmed)
   const onInvalid = onInvalidOption(options.onInvalid)
-  if (most === 0) return []
-  const place = { stream: name, after: from ?? 0, most }
-  let stored = await readOnce(runner, place, key)
+  if (limit === 0) return []
+  const params = { stream: name, after: from ?? 0, most: limit }
+  let stored = await readOnce(runner, params, key)
   // If there are as many events as asked for, new ones cannot change the result: they come later in
   // the stream.
-  if (sequence && stored.length < most) {
-    await sequencers.of(name).look(false)
+  if (sequence && stored.length < limit) {
+    await sequencers.of(name).scanForLate(false)
     await sequencers.of(name).catchUp()
-    stored = await readOnce(runner, place, key)
+    stored = await readOnce(runner, params, key)
   }
   if (from !== null && onTrimmed === 'throw') {
     const found = key === undefined ? stored : await firstOf(name, runner)
@@ -89,11 +89,11 @@ export async function readStream(
 
 function readOnce(
   runner: Runner,
-  place: { readonly stream: string; readonly after: number; readonly most: number },
+  params: { readonly stream: string; readonly after: number; readonly most: number },
   key: string | undefined,
 ): Promise<readonly StoredEvent[]> {
-  if (key === undefined) return runner.run(readEvents, place)
-  return runner.run(readEventsOfKey, { ...place, key })
+  if (key === undefined) return runner.run(readEvents, params)
+  return runner.run(readEventsOfKey, { ...params, key })
 }
 
 function checkGap(
@@ -114,9 +114,9 @@ async function firstOf(
   return first === null ? [] : [{ event_offset: first }]
 }
 
-function limitOf(limit: unknown = LIMIT): number {
-  if (typeof limit === 'number' && Number.isInteger(limit) && limit <= LARGEST) {
+function limitOf(limit: unknown = DEFAULT_LIMIT): number {
+  if (typeof limit === 'number' && Number.isInteger(limit) && limit <= MAX_LIMIT) {
     return Math.max(0, limit)
   }
-  throw new InvalidOptionError('limit', limit, `pass a whole number up to ${LARGEST}`)
+  throw new InvalidOptionError('limit', limit, `pass a whole number up to ${MAX_LIMIT}`)
 }

@@ -11,7 +11,7 @@ import type { StreamWakeups } from '../consume/stream-wakeups.ts'
 import type { StreamEvent } from '../event.ts'
 import { readStream } from './read.ts'
 import type { ReadOptions } from './read.ts'
-import { createSaveRunner, offsetOption, saveForward } from '../consume/save-offset.ts'
+import { createSaveRunner, checkOffset, saveForward } from '../consume/save-offset.ts'
 import type { Sequencers } from '../publish/sequence.ts'
 import { sourceOf } from '../stream.ts'
 import { trimStream } from './trim.ts'
@@ -134,9 +134,9 @@ export function createStreams(parts: StreamsOptions): Streams {
       })
     },
     async save(stream, as, offset) {
-      const place = { stream: sourceOf(stream).name, consumer: checkName('consumer', as) }
-      const given = offsetOption('offset', offset, 0)
-      return parts.track(runSave((runner) => saveForward(runner, place, given)))
+      const consumerKey = { stream: sourceOf(stream).name, consumer: checkName('consumer', as) }
+      const checked = checkOffset('offset', offset, 0)
+      return parts.track(runSave((runner) => saveForward(runner, consumerKey, checked)))
     },
     async trim(stream, options) {
       const { name } = sourceOf(stream)

@@ -7,7 +7,7 @@ import type { Runner } from '../../database/connections/executor.ts'
 import { InvalidOptionError } from '../../errors.ts'
 import { trimEvents } from './admin-statements.ts'
 import { streamEnds } from '../consume/position-statements.ts'
-import { offsetOption } from '../consume/save-offset.ts'
+import { checkOffset } from '../consume/save-offset.ts'
 
 /** Options of `mill.streams.trim`. */
 export interface TrimOptions {
@@ -24,7 +24,7 @@ export interface Trimmed {
   readonly removed: number
 }
 
-const BATCH = 10_000
+const BATCH_SIZE = 10_000
 
 /** Deletes the front of a stream, 10 000 events a statement. */
 export async function trimStream(
@@ -37,7 +37,7 @@ export async function trimStream(
   let removed = 0
   let after = 0
   for (;;) {
-    const [row] = await runner.run(trimEvents, { stream, after, ...limit, most: BATCH })
+    const [row] = await runner.run(trimEvents, { stream, after, ...limit, most: BATCH_SIZE })
     removed += row?.removed ?? 0
     if (row === undefined || row.looked_until === null) return { removed }
     after = row.looked_until
@@ -51,7 +51,7 @@ interface Limit {
 
 function limitOf(options: TrimOptions, now: number): Limit {
   const { before } = checkOptions('trim()', options, ['before'])
-  if (typeof before === 'number') return { before: offsetOption('before', before, 1), since: null }
+  if (typeof before === 'number') return { before: checkOffset('before', before, 1), since: null }
   const since =
     before instanceof Date ? instant('before', before) : now - milliseconds('before', before)
   return { before: null, since: instantText(since) }

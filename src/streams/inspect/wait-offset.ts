@@ -14,8 +14,8 @@ export interface WaitOffsetParts {
 }
 
 // How often to look, in case a notification was lost.
-const POLL = 1_000
-const OUTLAST = 10_000
+const POLL_INTERVAL_MS = 1_000
+const RETRY_TIMEOUT_MS = 10_000
 
 /** Returns the offset of an event, once its transaction is committed. */
 export async function waitForOffset(
@@ -28,23 +28,23 @@ export async function waitForOffset(
   using wakeup = streamWakeups.subscribe((hint) => {
     return hint.type === 'resync' || ('stream' in hint && hint.stream === event.stream)
   })
-  const either = signal === undefined ? closed : AbortSignal.any([signal, closed])
-  either.addEventListener('abort', wakeup.wake)
+  const combinedSignal = signal === undefined ? closed : AbortSignal.any([signal, closed])
+  combinedSignal.addEventListener('abort', wakeup.wake)
   try {
     for (;;) {
       signal?.throwIfAborted()
       if (closed.aborted) return await rejectClosed()
       const offset = await findOffset()
       if (offset !== undefined) return offset
-      await wakeup.sleep(POLL)
+      await wakeup.sleep(POLL_INTERVAL_MS)
     }
   } finally {
-    either.removeEventListener('abort', wakeup.wake)
+    combinedSignal.removeEventListener('abort', wakeup.wake)
   }
 
   async function findOffset(): Promise<number | undefined> {
-    return withRetries({ clock, until: outlasting(clock), isTransient: isOutage }, async () => {
-      await sequencer.look(true)
+    return withRetries({ clock, until: retryDeadline(clock), isTransient: isOutage }, async () => {
+      await sequencer.scanForLate(true)
       await sequencer.catchUp()
       const [row] = await executor.lane('read').run(eventOffsetOf, event)
       return row?.event_offset
@@ -52,7 +52,7 @@ export async function waitForOffset(
   }
 }
 
-function outlasting(clock: Clock): () => number {
-  const end = clock.now() + OUTLAST
+function retryDeadline(clock: Clock): () => number {
+  const end = clock.now() + RETRY_TIMEOUT_MS
   return () => end
 }

@@ -13,7 +13,7 @@ export interface InboxPosition {
    * Call it after a pass. It has moved all events after `from`, or, if it was full, those up to
    * `headPlace`.
    */
-  passed(pass: InboxPass): void
+  recordPass(pass: InboxPass): void
   /** An event before the position has no offset yet. The next scan begins there, once. */
   lower(place: number): void
 }
@@ -28,7 +28,7 @@ export interface InboxPass {
 
 // In milliseconds. Publishers that are just committing have places slightly before the newest one.
 // They stay in reach for this long.
-const COMMIT_MARGIN = 250
+const COMMIT_MARGIN_MS = 250
 
 export function createInboxPosition(): InboxPosition {
   let position = 0
@@ -38,11 +38,11 @@ export function createInboxPosition(): InboxPosition {
     get at() {
       return low ?? position
     },
-    passed({ from, headPlace, isFull, now }) {
+    recordPass({ from, headPlace, isFull, now }) {
       if (low !== null && from <= low) low = isFull && headPlace < position ? headPlace : null
       else if (isFull) position = Math.max(position, headPlace)
-      const isRipe = candidate === null || now - candidate.since >= COMMIT_MARGIN
-      if (!isRipe) return
+      const isOldEnough = candidate === null || now - candidate.since >= COMMIT_MARGIN_MS
+      if (!isOldEnough) return
       position = Math.max(position, candidate?.place ?? 0)
       candidate = { place: headPlace, since: now }
     },

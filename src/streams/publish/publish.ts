@@ -18,7 +18,7 @@ import { InvalidOptionError } from '../../errors.ts'
 import { eventOf, prepareEvent } from '../event.ts'
 import { publishEvents } from './publish-statements.ts'
 import type { EventRow } from './publish-statements.ts'
-import { createSaveRunner, offsetOption, saveForward } from '../consume/save-offset.ts'
+import { createSaveRunner, checkOffset, saveForward } from '../consume/save-offset.ts'
 import { sourceOf } from '../stream.ts'
 
 /**
@@ -35,14 +35,14 @@ export interface Publisher {
    * The same methods in the caller's transaction. `inside` runs the calls one after another on its
    * connection.
    */
-  on(inside: Inside): EventProducer
+  on(withRunner: WithRunner): EventProducer
   /** Adds work that `idle` waits for. */
   readonly track: PendingWork['track']
   /** Resolves when all events published so far are written or have failed. */
   idle(): Promise<void>
 }
 
-export type Inside = <R>(work: (runner: Runner) => Promise<R>) => Promise<R>
+export type WithRunner = <R>(work: (runner: Runner) => Promise<R>) => Promise<R>
 
 export interface PublisherOptions {
   readonly executor: Executor
@@ -55,13 +55,13 @@ export interface PublisherOptions {
 interface Destination {
   readonly one: (row: EventRow) => Promise<unknown>
   readonly many: (chunks: Chunks) => Promise<readonly Published[]>
-  readonly inside: Inside
+  readonly withRunner: WithRunner
 }
 
 type Chunks = AsyncGenerator<readonly EventRow[], void>
 
 // How long a publish is tried again while the database cannot be reached.
-const OUTLAST = 10_000
+const RETRY_TIMEOUT_MS = 10_000
 const EVENT_OPTIONS = ['data', 'key', 'id']
 
 export function createPublisher({
@@ -86,7 +86,7 @@ export function createPublisher({
   })
 
   function retrying<T>(work: () => Promise<T>): Promise<T> {
-    const end = clock.now() + OUTLAST
+    const end = clock.now() + RETRY_TIMEOUT_MS
     return withRetries({ clock, until: () => end }, work)
   }
 
@@ -106,19 +106,19 @@ export function createPublisher({
    * `publishMany` outside of a transaction. Events that fit one statement can be sent again after a
    * failure. A longer call cannot, because its events were read already.
    */
-  async function manyAlone(given: Chunks): Promise<readonly Published[]> {
-    const read = iterateUntilAborted(given, executor.closing.cutOff)
+  async function publishManyOwn(source: Chunks): Promise<readonly Published[]> {
+    const read = iterateUntilAborted(source, executor.closing.cutOff)
     // On a single connection, an open transaction would block the source of the events, if that
     // reads from the same database.
     const chunks = executor.engine.isSingleConnection ? readAhead(read) : read
     try {
-      return await manyChunks(chunks)
+      return await publishChunks(chunks)
     } finally {
       await chunks.return()
     }
   }
 
-  async function manyChunks(chunks: Chunks): Promise<readonly Published[]> {
+  async function publishChunks(chunks: Chunks): Promise<readonly Published[]> {
     const first = await chunks.next()
     if (first.done === true) return []
     const second = await chunks.next()
@@ -127,7 +127,7 @@ export function createPublisher({
     }
     const all = chain([first.value, second.value], chunks)
     return openLane.run(async (lane, isShared) =>
-      writeApart(lane, isShared ? await buffered(all) : all),
+      writeOnOwnConnection(lane, isShared ? await buffered(all) : all),
     )
   }
 
@@ -135,7 +135,7 @@ export function createPublisher({
    * Uses a connection of its own, because the caller's iterable is read while the transaction is
    * open, and may wait for another call of this client.
    */
-  async function writeApart(lane: Lane, chunks: Chunks): Promise<readonly Published[]> {
+  async function writeOnOwnConnection(lane: Lane, chunks: Chunks): Promise<readonly Published[]> {
     await retrying(() => lane.ready())
     return lane.transaction(async (runner) => {
       await runner.run(allowIdling, {})
@@ -150,7 +150,7 @@ export function createPublisher({
     return prepareEvent(stream, event, { now: clock.now(), maxPayload })
   }
 
-  function verbs({ one, many, inside }: Destination): EventProducer {
+  function createMethods({ one, many, withRunner }: Destination): EventProducer {
     return {
       async publish(stream, data, options = {}) {
         const prepared = prepare(stream, eventOf(data, options))
@@ -170,24 +170,25 @@ export function createPublisher({
           ),
         ),
       async saveOffset(stream, as, offset) {
-        const place = { stream: sourceOf(stream).name, consumer: checkName('consumer', as) }
-        const given = offsetOption('offset', offset, 0)
-        await inside((runner) => saveForward(runner, place, given))
+        const consumerKey = { stream: sourceOf(stream).name, consumer: checkName('consumer', as) }
+        const checked = checkOffset('offset', offset, 0)
+        await withRunner((runner) => saveForward(runner, consumerKey, checked))
       },
     }
   }
 
   return {
-    own: verbs({
+    own: createMethods({
       one: (row) => batches.add(row),
-      many: (chunks) => writing.track(manyAlone(chunks)),
-      inside: (work) => writing.track(runSave(work)),
+      many: (chunks) => writing.track(publishManyOwn(chunks)),
+      withRunner: (work) => writing.track(runSave(work)),
     }),
-    on: (inside) =>
-      verbs({
-        inside,
-        one: (row) => inside((runner) => write(runner, [row])),
-        many: (chunks) => inside((runner) => withSavepoint(runner, () => writeAll(runner, chunks))),
+    on: (withRunner) =>
+      createMethods({
+        withRunner,
+        one: (row) => withRunner((runner) => write(runner, [row])),
+        many: (chunks) =>
+          withRunner((runner) => withSavepoint(runner, () => writeAll(runner, chunks))),
       }),
     track: writing.track,
     async idle() {
@@ -208,7 +209,7 @@ async function* chunksOf<T>(
   prepare: (event: T) => EventRow | Promise<EventRow>,
 ): Chunks {
   const chunks = createChunkBuilder()
-  if (!isIterable(events)) throw new InvalidOptionError('events', events, ITERABLE)
+  if (!isIterable(events)) throw new InvalidOptionError('events', events, ITERABLE_RULE)
   if (Symbol.asyncIterator in events) {
     for await (const event of events) yield* chunks.add(await prepare(event))
   } else {
@@ -222,7 +223,7 @@ async function* chunksOf<T>(
   if (chunks.rest.length > 0) yield chunks.rest
 }
 
-const ITERABLE = 'pass an array of { data, key, id }, or another iterable of them.'
+const ITERABLE_RULE = 'pass an array of { data, key, id }, or another iterable of them.'
 
 interface ChunkBuilder {
   /** Adds a row. Returns the chunk that is full without it, if there is one. */

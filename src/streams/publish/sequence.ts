@@ -25,7 +25,7 @@ export interface Sequencer {
   /**
    * Runs one pass that begins after the call. Calls that arrive during a pass share the next one.
    */
-  pass(): Promise<Passed>
+  pass(): Promise<PassResult>
   /**
    * Runs passes until all events that were committed before the call have offsets. If another
    * session is stuck, it gives up after a second.
@@ -35,12 +35,12 @@ export interface Sequencer {
    * Looks for events that were committed late, before the place where passes begin. The next pass
    * moves them. If such scans take long, it may be put off, unless `isForced`.
    */
-  look(isForced: boolean): Promise<Look>
+  scanForLate(isForced: boolean): Promise<LateScanResult>
 }
 
-export type Look = 'found' | 'nothing' | 'put off'
+export type LateScanResult = 'found' | 'nothing' | 'put off'
 
-export interface Passed {
+export interface PassResult {
   /** How many events have left the inbox. */
   readonly moved: number
   /** Another session was giving offsets, so this pass did nothing. */
@@ -55,40 +55,40 @@ export interface SequencersOptions {
   readonly clock: Clock
   readonly lane: () => Lane
   /** For looks. They may take long, and must not delay a pass. */
-  readonly lookLane: () => Lane
+  readonly scanLane: () => Lane
   readonly isAnnounced: boolean
 }
 
 // How many events a pass moves at most. Fewer if they are so large that a pass takes longer than
 // `LONG_PASS` milliseconds, because the stream's other readers wait for it.
-const MOST = 10_000
+const MAX_PASS_SIZE = 10_000
 // For the first pass, when the size of the events is not known yet.
-const FIRST = 1_000
-const FEWEST = 100
-const LONG_PASS = 1_000
+const INITIAL_PASS_SIZE = 1_000
+const MIN_PASS_SIZE = 100
+const SLOW_PASS_MS = 1_000
 // The pause between two looks is at least this many times as long as a look.
-const LOOK_APART = 20
-const LOOKS_KEPT = 3
+const SCAN_PAUSE_FACTOR = 20
+const SCAN_SAMPLES = 3
 // In milliseconds. Normally a pass scans the whole inbox. Then an event that was committed before
 // another one was published also gets the smaller offset, however long its transaction was open. If
 // dead index entries make a scan longer than this, passes begin later in the inbox.
-const LONG_WALK = 10
-const SKIP_PAUSE = 20
-const MOST_TRIES = 50
+const SLOW_SCAN_MS = 10
+const SKIP_PAUSE_MS = 20
+const MAX_ATTEMPTS = 50
 
 export function createSequencers(options: SequencersOptions): Sequencers {
-  const known = new Map<string, Sequencer>()
+  const byStream = new Map<string, Sequencer>()
 
   function of(stream: string): Sequencer {
-    let found = known.get(stream)
-    if (found === undefined) known.set(stream, (found = createSequencer(stream, options)))
+    let found = byStream.get(stream)
+    if (found === undefined) byStream.set(stream, (found = createSequencer(stream, options)))
     return found
   }
 
   return {
     of,
     async all(isStopped = () => false) {
-      for (const { stream } of await options.lookLane().run(waitingStreams, {})) {
+      for (const { stream } of await options.scanLane().run(waitingStreams, {})) {
         if (!isStopped()) await drain(of(stream), isStopped)
       }
     },
@@ -97,50 +97,50 @@ export function createSequencers(options: SequencersOptions): Sequencers {
 
 // If another session is giving offsets in the stream, this one leaves it to that session.
 async function drain(each: Sequencer, isStopped: () => boolean): Promise<void> {
-  await each.look(true)
+  await each.scanForLate(true)
   let passed = await each.pass()
   while (passed.isFull && !isStopped()) passed = await each.pass()
 }
 
 function createSequencer(stream: string, options: SequencersOptions): Sequencer {
-  const { clock, lane, lookLane, isAnnounced } = options
+  const { clock, lane, scanLane, isAnnounced } = options
   const position = createInboxPosition()
-  let current: Promise<Passed> | undefined
-  let next: Promise<Passed> | undefined
-  let most = FIRST
-  let looking: Promise<Look> | undefined
-  let nextLook: Promise<Look> | undefined
+  let current: Promise<PassResult> | undefined
+  let next: Promise<PassResult> | undefined
+  let passSize = INITIAL_PASS_SIZE
+  let scanning: Promise<LateScanResult> | undefined
+  let nextScan: Promise<LateScanResult> | undefined
   let isNextForced = false
-  let lookedAt = Number.NEGATIVE_INFINITY
+  let scannedAt = Number.NEGATIVE_INFINITY
   /** How long the server worked for each of the last looks, in milliseconds. */
-  let looks: readonly number[] = []
+  let scanDurations: readonly number[] = []
 
-  async function passOnce(): Promise<Passed> {
-    const from = lookTakes() > LONG_WALK ? position.at : 0
-    const given = { stream, mark: from, most, is_announced: isAnnounced }
-    const began = clock.elapsed()
+  async function passOnce(): Promise<PassResult> {
+    const from = scanDurationMs() > SLOW_SCAN_MS ? position.at : 0
+    const params = { stream, mark: from, most: passSize, is_announced: isAnnounced }
+    const startedAt = clock.elapsed()
     const [row] = await lane()
-      .run(sequenceEvents, given)
+      .run(sequenceEvents, params)
       .catch((error: unknown) => {
-        moveFewer()
+        shrinkPassSize()
         throw error
       })
     const { moved = 0, skipped: isSkipped = false, head = 0, head_place: headPlace = 0 } = row ?? {}
-    const isFull = moved >= given.most
-    if (costOf(row, began) > LONG_PASS) moveFewer()
-    else most = Math.min(MOST, most * 2)
-    if (!isSkipped) position.passed({ from, headPlace, isFull, now: clock.elapsed() })
+    const isFull = moved >= params.most
+    if (costOf(row, startedAt) > SLOW_PASS_MS) shrinkPassSize()
+    else passSize = Math.min(MAX_PASS_SIZE, passSize * 2)
+    if (!isSkipped) position.recordPass({ from, headPlace, isFull, now: clock.elapsed() })
     // The pass leaves dead index entries, which make the next scan longer. A look measures that.
-    if (isFull) look(false).catch(() => undefined)
+    if (isFull) scanForLate(false).catch(() => undefined)
     return { moved, isSkipped, isFull, head }
   }
 
-  async function lookOnce(): Promise<Look> {
-    const began = clock.elapsed()
-    const [look] = await lookLane().run(lookBeforeMark, { stream, mark: position.at })
-    lookedAt = clock.elapsed()
-    looks = [costOf(look, began), ...looks].slice(0, LOOKS_KEPT)
-    const place = look?.place ?? null
+  async function scanOnce(): Promise<LateScanResult> {
+    const startedAt = clock.elapsed()
+    const [scanForLate] = await scanLane().run(lookBeforeMark, { stream, mark: position.at })
+    scannedAt = clock.elapsed()
+    scanDurations = [costOf(scanForLate, startedAt), ...scanDurations].slice(0, SCAN_SAMPLES)
+    const place = scanForLate?.place ?? null
     if (place === null) return 'nothing'
     position.lower(place)
     return 'found'
@@ -150,38 +150,38 @@ function createSequencer(stream: string, options: SequencersOptions): Sequencer 
    * How long the server worked. Excludes the wait for a connection. Limited by our own clock, in
    * case the server's clock was changed.
    */
-  function costOf(row: { readonly worked: number } | undefined, began: number): number {
-    return Math.min(clock.elapsed() - began, row?.worked ?? 0)
+  function costOf(row: { readonly worked: number } | undefined, startedAt: number): number {
+    return Math.min(clock.elapsed() - startedAt, row?.worked ?? 0)
   }
 
   // The shortest of several, because a busy server may delay one of them.
-  function lookTakes(): number {
-    return looks.length < LOOKS_KEPT ? 0 : Math.min(...looks)
+  function scanDurationMs(): number {
+    return scanDurations.length < SCAN_SAMPLES ? 0 : Math.min(...scanDurations)
   }
 
-  function beginLook(isForced: boolean): Promise<Look> {
-    const isTooSoon = clock.elapsed() - lookedAt < lookTakes() * LOOK_APART
+  function startScan(isForced: boolean): Promise<LateScanResult> {
+    const isTooSoon = clock.elapsed() - scannedAt < scanDurationMs() * SCAN_PAUSE_FACTOR
     if (isTooSoon && !isForced) return Promise.resolve('put off')
-    looking = lookOnce().finally(() => {
-      looking = undefined
+    scanning = scanOnce().finally(() => {
+      scanning = undefined
     })
-    return looking
+    return scanning
   }
 
-  async function lookAfter(current: Promise<Look> | undefined): Promise<Look> {
+  async function scanAfter(current: Promise<LateScanResult> | undefined): Promise<LateScanResult> {
     const before = await current?.catch(() => undefined)
     const isForced = isNextForced
-    nextLook = undefined
+    nextScan = undefined
     isNextForced = false
-    const now = await beginLook(isForced)
+    const now = await startScan(isForced)
     return before === 'found' ? before : now
   }
 
-  function moveFewer(): void {
-    most = Math.max(FEWEST, Math.floor(most / 4))
+  function shrinkPassSize(): void {
+    passSize = Math.max(MIN_PASS_SIZE, Math.floor(passSize / 4))
   }
 
-  function begin(): Promise<Passed> {
+  function startPass(): Promise<PassResult> {
     const pass = passOnce().finally(() => {
       if (current === pass) current = undefined
     })
@@ -189,40 +189,40 @@ function createSequencer(stream: string, options: SequencersOptions): Sequencer 
     return pass
   }
 
-  function pass(): Promise<Passed> {
-    if (current === undefined) return begin()
+  function pass(): Promise<PassResult> {
+    if (current === undefined) return startPass()
     next ??= current
       .catch(() => undefined)
       .then(() => {
         next = undefined
-        return begin()
+        return startPass()
       })
     return next
   }
 
-  function look(isForced: boolean): Promise<Look> {
+  function scanForLate(isForced: boolean): Promise<LateScanResult> {
     if (position.at === 0) return Promise.resolve('nothing')
-    if (looking === undefined && nextLook === undefined) return beginLook(isForced)
+    if (scanning === undefined && nextScan === undefined) return startScan(isForced)
     // Only one look runs at a time. It may have begun before the commit that this caller wants to
     // see, so all who call meanwhile share the next one.
     isNextForced ||= isForced
-    nextLook ??= lookAfter(looking)
-    return nextLook
+    nextScan ??= scanAfter(scanning)
+    return nextScan
   }
 
   return {
     pass,
     async catchUp() {
       let head = 0
-      for (let tries = 0; tries < MOST_TRIES; tries += 1) {
+      for (let tries = 0; tries < MAX_ATTEMPTS; tries += 1) {
         const passed = await pass()
         if (!passed.isSkipped && !passed.isFull) return
         // The other session makes progress, so keep waiting.
         if (passed.isFull || passed.head > head) tries = 0
         head = passed.head
-        if (passed.isSkipped) await wait(clock, SKIP_PAUSE)
+        if (passed.isSkipped) await wait(clock, SKIP_PAUSE_MS)
       }
     },
-    look,
+    scanForLate,
   }
 }

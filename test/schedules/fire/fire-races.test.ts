@@ -14,7 +14,7 @@ import { databaseOfFile } from '../../support/file-database.ts'
 import { assertOnePlace, manualSetup, NOON, places, setup } from '../../support/mill.ts'
 import { proxyTo } from '../../support/proxy.ts'
 import { until } from '../../support/until.ts'
-import { boundariesOf, nextOf, startStranger } from './fired.ts'
+import { boundariesOf, nextOf, startUnrelatedWorker } from './fired.ts'
 
 const SECOND = 1_000
 const MINUTE = 60 * SECOND
@@ -25,7 +25,7 @@ test('a fire whose commit succeeded but whose response was lost is not repeated'
   await using proxy = await proxyTo(await databaseOfFile())
   await using t = await manualSetup({ database: proxy.url })
   await t.mill.schedule('s', { every: '1m', kind: sweep })
-  await startStranger(t.mill)
+  await startUnrelatedWorker(t.mill)
   const lost = proxy.loseAnswer('on conflict (schedule, boundary)')
   t.clock.advance(MINUTE)
   await lost
@@ -43,7 +43,7 @@ test('if a worker dies after updating a schedule and before enqueueing its job, 
   const other = await t.session()
   await other.query('begin')
   await t.mill.in(other).enqueue(keyed, { n: 0 })
-  await startStranger(t.mill)
+  await startUnrelatedWorker(t.mill)
   t.clock.advance(MINUTE)
   // The worker has updated the schedule, and its transaction waits for the job of another.
   await untilBlocked(t.sql)
@@ -72,7 +72,7 @@ test.each([
     const spec = { cron: '* * * * *', kind, ...(input === undefined ? {} : { input }) }
     await t.mill.enqueue(keyed, { n: 0 })
     await t.mill.schedule('s', spec)
-    await startStranger(t.mill)
+    await startUnrelatedWorker(t.mill)
     t.clock.advance(MINUTE)
     await until(async () => (await nextOf(t.mill, 's')) === NOON + 2 * MINUTE)
     behind.clock.advance(MINUTE - 5 * SECOND)
@@ -94,7 +94,7 @@ test('if a pause is not committed yet, the worker skips that schedule and fires 
   await using t = await manualSetup()
   await t.mill.schedule('s', { every: '1m', kind: sweep })
   await t.mill.schedule('beside', { every: '1m', kind: sweep })
-  await startStranger(t.mill)
+  await startUnrelatedWorker(t.mill)
   const holder = await t.session()
   await holder.query(
     `begin; update schedules set paused_at = now(), revision = 9 where schedule = 's'`,
@@ -163,19 +163,19 @@ test('a schedule resumed after a month fires at its next time, and does not make
   await t.mill.schedule('s', { cron: '*/5 * * * * *', kind: sweep, catchUp: { all: 3 } })
   await t.mill.schedules.pause('s')
   t.clock.advance(30 * 86_400_000)
-  await startStranger(t.mill)
-  const began = performance.now()
+  await startUnrelatedWorker(t.mill)
+  const startedAt = performance.now()
   await t.mill.schedules.resume('s')
   t.clock.advance(5 * SECOND)
   await until(async () => (await boundariesOf(t.mill, 's')).length === 1)
-  expect(performance.now() - began).toBeLessThan(5_000)
+  expect(performance.now() - startedAt).toBeLessThan(5_000)
   expect((await places(t.sql, t.schema)).jobs).toBe(1)
 })
 
 test('if two workers fire a schedule at once, only one job is enqueued', async () => {
   await using t = await setup()
   await using other = await setup({ schema: t.schema })
-  const workers = [t, other].map(({ mill }) => startStranger(mill))
+  const workers = [t, other].map(({ mill }) => startUnrelatedWorker(mill))
   await Promise.all(workers)
   await t.mill.schedule('s', { every: '100ms', kind: sweep })
   await until(async () => (await boundariesOf(t.mill, 's')).length >= 20)

@@ -17,7 +17,7 @@ export async function nextOf(mill: Mill, schedule: string): Promise<number | und
 }
 
 /** A worker that handles none of the kinds that are scheduled: any worker fires. */
-export async function startStranger(mill: Mill): Promise<Worker> {
+export async function startUnrelatedWorker(mill: Mill): Promise<Worker> {
   const worker = mill.worker().handle(defineJob('stranger'), () => undefined)
   await worker.start()
   return worker

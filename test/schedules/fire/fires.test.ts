@@ -3,7 +3,7 @@ import { defineJob, typed } from '../../../src/index.ts'
 import { manualSetup, NOON, places, setup } from '../../support/mill.ts'
 import { notices } from '../../support/notices.ts'
 import { until } from '../../support/until.ts'
-import { boundariesOf, nextOf, startStranger } from './fired.ts'
+import { boundariesOf, nextOf, startUnrelatedWorker } from './fired.ts'
 
 const report = defineJob('report', { input: typed<{ of: string }>(), queue: 'reports' })
 const input = { of: 'totals' }
@@ -34,7 +34,7 @@ test('a cron schedule fires at its time, not earlier, with its input and options
     lastJobId: null,
     paused: false,
   })
-  await startStranger(t.mill)
+  await startUnrelatedWorker(t.mill)
   t.clock.advance(HOUR - 1)
   expect(await boundariesOf(t.mill, 'hourly')).toEqual([])
   t.clock.advance(1)
@@ -60,7 +60,7 @@ test('a cron schedule fires at its time, not earlier, with its input and options
 
 test('ten workers together fire each time once', async () => {
   await using t = await manualSetup()
-  for (let each = 0; each < 10; each += 1) await startStranger(t.mill)
+  for (let each = 0; each < 10; each += 1) await startUnrelatedWorker(t.mill)
   await t.mill.schedule('seconds', { every: '1s', kind: report, input })
   for (let second = 1; second <= 30; second += 1) {
     t.clock.advance(SECOND)
@@ -74,7 +74,7 @@ test('ten workers together fire each time once', async () => {
 test('a worker that wakes up too early finds nothing due, and the schedule fires once', async () => {
   await using t = await manualSetup()
   await t.mill.schedule('early', { every: '1m', kind: report, input })
-  await startStranger(t.mill)
+  await startUnrelatedWorker(t.mill)
   t.clock.advance(60 * SECOND - 3)
   // Announces a change, so that the worker looks three milliseconds too early.
   await t.mill.schedule('other', { every: '1h', kind: report, input })
@@ -97,7 +97,7 @@ test.each([
     await using t = await manualSetup()
     await t.mill.schedule('hourly', { every: '1h', kind: report, input, catchUp })
     t.clock.advance(3 * HOUR + 20 * 60 * SECOND)
-    await startStranger(t.mill)
+    await startUnrelatedWorker(t.mill)
     await until(async () => (await nextOf(t.mill, 'hourly')) === NOON + 4 * HOUR)
     expect(await boundariesOf(t.mill, 'hourly')).toEqual(hours.map((hour) => NOON + hour * HOUR))
   },
@@ -107,7 +107,7 @@ test("with catchUp: 'skip' a schedule still fires if it is only slightly late", 
   await using t = await manualSetup()
   await t.mill.schedule('hourly', { every: '1h', kind: report, input, catchUp: 'skip' })
   t.clock.advance(2 * HOUR + 9 * SECOND)
-  await startStranger(t.mill)
+  await startUnrelatedWorker(t.mill)
   await until(async () => (await boundariesOf(t.mill, 'hourly')).length > 0)
   expect(await boundariesOf(t.mill, 'hourly')).toEqual([NOON + 2 * HOUR])
 })
@@ -115,7 +115,7 @@ test("with catchUp: 'skip' a schedule still fires if it is only slightly late", 
 test("with overlap: 'skip' a schedule fires again only when its last job has ended", async () => {
   await using t = await manualSetup()
   await t.mill.schedule('minutes', { every: '1m', kind: report, input, overlap: 'skip' })
-  await startStranger(t.mill)
+  await startUnrelatedWorker(t.mill)
   const next = (): Promise<number | undefined> => nextOf(t.mill, 'minutes')
   for (let minute = 1; minute <= 3; minute += 1) {
     t.clock.advance(60 * SECOND)
@@ -140,7 +140,7 @@ test('more due schedules than one query returns are all fired', async () => {
   for (let each = 0; each < 130; each += 1) {
     await t.mill.schedule(`schedule ${each}`, { cron: '0 13 * * *', kind: report, input })
   }
-  await startStranger(t.mill)
+  await startUnrelatedWorker(t.mill)
   t.clock.advance(HOUR)
   await until(async () => (await places(t.sql, t.schema)).ready === 130)
 })
@@ -151,8 +151,8 @@ test.each(['listen', 'poll'] as const)(
     await using t = await setup({ wake })
     await using other = await setup({ schema: t.schema, wake })
     const runs: number[] = []
-    const worker = t.mill.worker().handle(report, (given) => {
-      expect(given).toEqual(input)
+    const worker = t.mill.worker().handle(report, (received) => {
+      expect(received).toEqual(input)
       runs.push(performance.now())
     })
     await worker.start()
@@ -170,7 +170,7 @@ test('a schedule with a cron pattern that this release cannot read is logged, an
   await t.sql.query(
     `update schedules set cron = '0 * * * * of a later release' where schedule = 'odd'`,
   )
-  await startStranger(t.mill)
+  await startUnrelatedWorker(t.mill)
   t.clock.advance(HOUR)
   await until(async () => (await boundariesOf(t.mill, 'even')).length === 1)
   expect(logged.facts.some((facts) => JSON.stringify(facts).includes('odd'))).toBe(true)

@@ -9,7 +9,7 @@ import { assertOnePlace, manualSetup, NOON, places } from '../../support/mill.ts
 import type { ManualSetup } from '../../support/mill.ts'
 import { notices } from '../../support/notices.ts'
 import { until } from '../../support/until.ts'
-import { boundariesOf, nextOf, startStranger } from './fired.ts'
+import { boundariesOf, nextOf, startUnrelatedWorker } from './fired.ts'
 
 const MINUTE = 60_000
 const hintUntil = (): string => '-infinity'
@@ -34,7 +34,7 @@ test('fires with a dedup key are merged into the waiting job, and its journal sa
   const sum = defineJob('sum', { input, dedup: 'k' })
   const { id } = await t.mill.enqueue(sum, { n: 1 })
   await t.mill.schedule('s', { every: '1m', kind: sum, input: { n: 2 } })
-  await startStranger(t.mill)
+  await startUnrelatedWorker(t.mill)
   await advanceTo(t, 1)
   await advanceTo(t, 2)
   expect(await t.mill.jobs.get(id)).toMatchObject({ input: { n: 2 }, schedule: null })
@@ -52,7 +52,7 @@ test('the first fire with a dedup key makes a job, and later ones are merged int
   await using t = await manualSetup()
   const keep = defineJob('keep', { input, merge: 'keep' })
   await t.mill.schedule('s', { every: '1m', kind: keep, input: { n: 1 }, dedup: 'k' })
-  await startStranger(t.mill)
+  await startUnrelatedWorker(t.mill)
   for (const minute of [1, 2, 3]) await advanceTo(t, minute)
   expect(await boundariesOf(t.mill, 's')).toEqual([NOON + MINUTE])
   expect(await mergedFires(t)).toMatchObject([{ decision: 'keep' }, { decision: 'keep' }])
@@ -87,7 +87,7 @@ test('a kind with a merge function is only fired by workers that handle it', asy
   const { id } = await t.mill.enqueue(sum, { n: 1 })
   await t.mill.schedule('s', { every: '1m', kind: sum, input: { n: 2 } })
   await t.mill.schedule('beside', { every: '1m', kind: defineJob('beside') })
-  await startStranger(t.mill)
+  await startUnrelatedWorker(t.mill)
   t.clock.advance(MINUTE)
   await until(async () => (await boundariesOf(t.mill, 'beside')).length === 1)
   expect(await nextOf(t.mill, 's')).toBe(NOON + MINUTE)
@@ -129,7 +129,7 @@ test("with scope: 'live' a schedule makes no second job while the first one runs
   await using t = await manualSetup()
   const live = defineJob('live', { input, dedup: { key: 'k', scope: 'live' } })
   await t.mill.schedule('s', { every: '1m', kind: live, input: { n: 1 } })
-  await startStranger(t.mill)
+  await startUnrelatedWorker(t.mill)
   await advanceTo(t, 1)
   const [running] = await t.mill.claim({ kinds: [live] })
   await advanceTo(t, 2)
@@ -146,7 +146,7 @@ test('throttle and debounce apply to fires as to enqueued jobs', async () => {
   const debounced = defineJob('debounced', { input, dedup: { key: 'k', debounce: '10m' } })
   await t.mill.schedule('t', { every: '1m', kind: throttled, input: { n: 1 } })
   await t.mill.schedule('s', { every: '1m', kind: debounced, input: { n: 1 } })
-  await startStranger(t.mill)
+  await startUnrelatedWorker(t.mill)
   for (const minute of [1, 2, 3, 4]) {
     await advanceTo(t, minute)
     await until(async () => (await nextOf(t.mill, 't')) === NOON + (minute + 1) * MINUTE)
@@ -165,7 +165,7 @@ test('a dedup key that is locked by an open transaction delays only its own sche
   const other = await t.session()
   await other.query('begin')
   await t.mill.in(other).enqueue(sum, { n: 0 })
-  await startStranger(t.mill)
+  await startUnrelatedWorker(t.mill)
   t.clock.advance(MINUTE)
   await untilBlocked(t.sql)
   await until(async () => (await boundariesOf(t.mill, 'plain')).length === 1)
@@ -191,7 +191,7 @@ test('while an open transaction locks the key of many schedules, those without a
   const other = await t.session()
   await other.query('begin')
   await t.mill.in(other).enqueue(sum, { n: 0 })
-  await startStranger(t.mill)
+  await startUnrelatedWorker(t.mill)
   t.clock.advance(MINUTE)
   await untilBlocked(t.sql)
   t.clock.advance(MINUTE)
@@ -210,7 +210,7 @@ test('a keyed schedule with a cron pattern that this release cannot read delays 
   await t.mill.schedule('odd', { cron: '1 * * * *', kind: sum, input: { n: 1 } })
   await t.mill.schedule('even', { cron: '2 * * * *', kind: sum, input: { n: 1 } })
   await t.sql.query(`update schedules set cron = 'of a later release' where schedule = 'odd'`)
-  await startStranger(t.mill)
+  await startUnrelatedWorker(t.mill)
   t.clock.advance(MINUTE)
   await until(async () => {
     t.clock.advance(1_000)
@@ -230,7 +230,7 @@ test('a hundred schedules with a locked key do not keep others from firing', asy
   const held = await t.session()
   await held.query('begin')
   await t.mill.in(held).enqueue(sum, { n: 0 })
-  const worker = await startStranger(t.mill)
+  const worker = await startUnrelatedWorker(t.mill)
   t.clock.advance(MINUTE)
   await until(async () => (await boundariesOf(t.mill, 's')).length === 1)
   await held.query('rollback')

@@ -28,10 +28,10 @@ function firesBack(timing: Timing, from: number, to: number): readonly number[] 
 
 test.each(CLOCK_CHANGES)('$cron in $zone ($change)', ({ zone, cron, from, to, fires }) => {
   const timing: Timing = { type: 'cron', cron, timezone: zone }
-  const [begin, end] = [Date.parse(from), Date.parse(to)]
+  const [start, end] = [Date.parse(from), Date.parse(to)]
   const expected = fires.map((at) => Date.parse(at))
-  expect(firesBetween(timing, begin, end)).toEqual(expected)
-  expect(firesBack(timing, begin, end)).toEqual(expected)
+  expect(firesBetween(timing, start, end)).toEqual(expected)
+  expect(firesBack(timing, start, end)).toEqual(expected)
 })
 
 /** The rules again, minute by minute, from what a wall clock shows: a slow second implementation. */

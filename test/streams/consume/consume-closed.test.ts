@@ -7,7 +7,7 @@ import { numbered, orders, range, savedOffset } from '../../support/streams.ts'
 import { until } from '../../support/until.ts'
 
 // In milliseconds. How long a closing client waits for the end of a batch.
-const PATIENCE = 1_000
+const ROLLBACK_TIMEOUT_MS = 1_000
 
 test('a batch that closes its client is rolled back after the time limit, and is delivered again', async () => {
   await using bench = await manualSetup()
@@ -52,7 +52,7 @@ test('if that batch uses the caller’s own library, it commits with its offset 
   await until(() => isClosing)
   clock.advance(GRACE)
   await until(() => {
-    clock.advance(PATIENCE)
+    clock.advance(ROLLBACK_TIMEOUT_MS)
     return isClosed
   })
   await consuming

@@ -11,15 +11,15 @@ import { orders, publishOn, range } from '../../support/streams.ts'
 test('an event that was committed late is read within seconds, even if scans are slow and new events keep coming', async () => {
   await using bench = await manualSetup()
   const { mill, sql, clock } = bench
-  await using statements = await executorOn(bench, clock)
-  const lane = () => statements.lane('sequence')
+  await using executor = await executorOn(bench, clock)
+  const lane = () => executor.lane('sequence')
   // As with many dead index entries. Passes then begin at the stored position.
-  const lookLane = () => beforeEach(workingFor(lane(), 30), async () => clock.advance(30))
-  const sequencer = createSequencers({ clock, lane, lookLane, isAnnounced: false }).of(orders.name)
+  const scanLane = () => beforeEach(workingFor(lane(), 30), async () => clock.advance(30))
+  const sequencer = createSequencers({ clock, lane, scanLane, isAnnounced: false }).of(orders.name)
   using events = createFeed({
     stream: orders.name,
     clock,
-    runner: () => statements.lane('read events'),
+    runner: () => executor.lane('read events'),
     sequencer,
     streamWakeups: createStreamWakeups(clock, createDisabledNotifier),
     signal: new AbortController().signal,
@@ -36,7 +36,7 @@ test('an event that was committed late is read within seconds, even if scans are
   await sql.query('begin')
   await publishOn(mill, sql, 0)
   for (const n of range(1, 5)) await publishAndRead(n)
-  for (let looks = 0; looks < 3; looks += 1) await sequencer.look(true)
+  for (let scans = 0; scans < 3; scans += 1) await sequencer.scanForLate(true)
   await sql.query('commit')
   for (const n of range(6, 11)) await publishAndRead(n)
   expect(read).toContain('{"n":0}')

@@ -12,12 +12,12 @@ test('a consumer waits for a name created in an application’s open transaction
   await held.next()
   await sql.query('begin')
   await mill.in(sql).saveOffset(orders, 'new', 4)
-  const made = mill.subscribe(orders, { as: 'new' })[Symbol.asyncIterator]().next()
+  const created = mill.subscribe(orders, { as: 'new' })[Symbol.asyncIterator]().next()
   await untilBlocked(await session())
   await held.next()
   await until(async () => (await savedOffset(mill, 'held')) === 1)
   await sql.query('commit')
-  expect(await made).toMatchObject({ value: { offset: 5 } })
+  expect(await created).toMatchObject({ value: { offset: 5 } })
 })
 
 test('a consumer releases its name without waiting for an application’s open transaction', async () => {

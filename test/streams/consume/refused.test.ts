@@ -21,7 +21,7 @@ test.each<[string, () => unknown, new (...values: never[]) => Error]>([
 test('publishing refuses a name in place of a stream, an empty key, an invalid id and unknown options', async () => {
   await using bench = await setup()
   const { mill, sql } = bench
-  const refused = [
+  const rejected = [
     mill.publish(anyOf('orders'), anyOf(1)),
     mill.publish(orders, { n: 1 }, { key: '' }),
     mill.publish(orders, { n: 1 }, { key: 'x'.repeat(1_001) }),
@@ -31,7 +31,7 @@ test('publishing refuses a name in place of a stream, an empty key, an invalid i
     mill.publishMany(orders, anyOf({ data: { n: 1 } })),
     mill.publishMany(orders, anyOf([{ data: { n: 1 }, at: 1 }])),
   ]
-  for (const result of await Promise.allSettled(refused)) {
+  for (const result of await Promise.allSettled(rejected)) {
     expect(result).toMatchObject({
       status: 'rejected',
       reason: { code: expect.stringMatching(/^INVALID_(OPTION|NAME)$/) },
@@ -43,7 +43,7 @@ test('publishing refuses a name in place of a stream, an empty key, an invalid i
 test('readers refuse invalid names, leases, positions and limits before doing anything', async () => {
   await using bench = await setup()
   const { mill } = bench
-  const mistakes: readonly object[] = [
+  const invalidOptions: readonly object[] = [
     { as: '' },
     { as: 'millrace.x' },
     {},
@@ -58,7 +58,7 @@ test('readers refuse invalid names, leases, positions and limits before doing an
     { as: 'a', limit: 5 },
     { as: 'a', consumer: 'b' },
   ]
-  for (const options of mistakes) {
+  for (const options of invalidOptions) {
     const subscribe = (): unknown => mill.subscribe(orders, anyOf(options))
     expect(subscribe).toThrow(
       expect.objectContaining({ code: expect.stringMatching(/^INVALID_(OPTION|NAME)$/) }),

@@ -140,26 +140,26 @@ test('a process that was suspended while taking a name becomes a standby if anot
   await using bench = await setup()
   const { mill, sql } = bench
   const clock = createManualClock(NOON)
-  await using statements = await executorOn(bench, clock)
+  await using executor = await executorOn(bench, clock)
   await mill.publish(orders, { n: 1 })
   await mill.streams.read(orders)
   await mill.streams.save(orders, 'a', 0)
   const stop = new AbortController()
-  let looks = 0
-  const lane = beforeEach(statements.lane('consumers'), async (statement) => {
+  let reads = 0
+  const lane = beforeEach(executor.lane('consumers'), async (statement) => {
     if (statement !== 'look_at_consumer') return
-    looks += 1
-    if (looks > 1) stop.abort()
+    reads += 1
+    if (reads > 1) stop.abort()
     await sql.query(`update consumers set token = token + 1, holder = 'another'`)
   })
   const taking = takeWhenFree(
     {
-      place: { stream: orders.name, consumer: 'a' },
+      consumerKey: { stream: orders.name, consumer: 'a' },
       holder: 'me',
       leaseMs: 1_000,
       clock,
       lane: () => lane,
-      patientLane: () => lane,
+      blockingLane: () => lane,
       streamWakeups: createStreamWakeups(clock, createDisabledNotifier),
       isAnnounced: false,
       onFailure: () => undefined,
@@ -178,14 +178,14 @@ test('a process that was suspended finds that another has taken its name', async
   const { mill } = bench
   await mill.publishMany(orders, numbered(1, 200))
   const program = new URL('../../processes/stream-consumer.mjs', import.meta.url).pathname
-  const given = JSON.stringify({
+  const config = JSON.stringify({
     url: bench.url,
     schema: bench.schema,
     as: 'a',
     lease: 1_000,
     ms: 20,
   })
-  const child = fork(program, [given], { stdio: ['ignore', 'inherit', 'inherit', 'ipc'] })
+  const child = fork(program, [config], { stdio: ['ignore', 'inherit', 'inherit', 'ipc'] })
   const messages: { what: string; offset?: number; code?: string }[] = []
   child.on('message', (message: { what: string; offset?: number; code?: string }) => {
     messages.push(message)

@@ -117,12 +117,12 @@ test('data that the schema or JSON refuses is refused before anything is written
   await using bench = await setup({ maxPayload: 100 })
   const { mill, sql } = bench
   const strict = defineStream('strict', { data: z.object({ n: z.number().positive() }) })
-  const mistakes = [
+  const invalid = [
     mill.publish(strict, { n: -1 }),
     mill.publishMany(strict, [{ data: { n: 1 } }, { data: { n: -1 } }]),
     mill.publish(anything, { a: [1, Number.NaN] }),
   ]
-  for (const result of await Promise.allSettled(mistakes)) {
+  for (const result of await Promise.allSettled(invalid)) {
     expect(result).toMatchObject({ status: 'rejected', reason: expect.any(InvalidInputError) })
   }
   await expect(mill.publish(anything, 'x'.repeat(200))).rejects.toThrow(PayloadTooLargeError)

@@ -41,13 +41,13 @@ test('an event that was committed long after the scan position had passed it is 
 test('a read right after the commit of a long transaction finds its event, however busy the stream is', async () => {
   await using bench = await setup()
   const { mill, sql } = bench
-  const began = performance.now()
+  const startedAt = performance.now()
   await sql.query('begin')
   await publishOn(mill, sql, 0)
   await until(async () => {
     await mill.publish(orders, { n: 1 })
     await mill.streams.read(orders)
-    return performance.now() - began > 800
+    return performance.now() - startedAt > 800
   })
   for (let times = 0; times < 5; times += 1) await mill.streams.read(orders, { limit: 10_000 })
   await sql.query('commit')
@@ -58,9 +58,9 @@ test('a read right after the commit of a long transaction finds its event, howev
 test('an event published after a commit comes after the committed ones, however long their transaction took', async () => {
   await using bench = await manualSetup()
   const { mill, sql, clock } = bench
-  await using statements = await executorOn(bench, clock)
-  const lane = () => statements.lane('sequence')
-  const sequencer = createSequencers({ clock, lane, lookLane: lane, isAnnounced: false }).of(
+  await using executor = await executorOn(bench, clock)
+  const lane = () => executor.lane('sequence')
+  const sequencer = createSequencers({ clock, lane, scanLane: lane, isAnnounced: false }).of(
     orders.name,
   )
   await sql.query('begin')
@@ -79,10 +79,10 @@ test('an event published after a commit comes after the committed ones, however 
 test('if looks had to wait for a connection, a normal pass still finds late events', async () => {
   await using bench = await manualSetup()
   const { mill, sql, clock } = bench
-  await using statements = await executorOn(bench, clock)
-  const lane = () => statements.lane('sequence')
-  const lookLane = () => beforeEach(lane(), async () => clock.advance(900))
-  const sequencer = createSequencers({ clock, lane, lookLane, isAnnounced: false }).of(orders.name)
+  await using executor = await executorOn(bench, clock)
+  const lane = () => executor.lane('sequence')
+  const scanLane = () => beforeEach(lane(), async () => clock.advance(900))
+  const sequencer = createSequencers({ clock, lane, scanLane, isAnnounced: false }).of(orders.name)
   await sql.query('begin')
   await publishOn(mill, sql, 0)
   for (const n of range(1, 4)) {
@@ -90,7 +90,8 @@ test('if looks had to wait for a connection, a normal pass still finds late even
     await mill.publish(orders, { n })
     await sequencer.pass()
   }
-  for (let looks = 0; looks < 3; looks += 1) expect(await sequencer.look(true)).toBe('nothing')
+  for (let scans = 0; scans < 3; scans += 1)
+    expect(await sequencer.scanForLate(true)).toBe('nothing')
   await sql.query('commit')
   expect(await sequencer.pass()).toMatchObject({ moved: 1 })
 })
@@ -98,17 +99,17 @@ test('if looks had to wait for a connection, a normal pass still finds late even
 test('a look requested while another one is running sees events committed in between', async () => {
   await using bench = await manualSetup()
   const { mill, sql, clock } = bench
-  await using statements = await executorOn(bench, clock)
-  using answered = gate()
-  const maintenance = statements.lane('maintenance')
+  await using executor = await executorOn(bench, clock)
+  using responses = gate()
+  const maintenance = executor.lane('maintenance')
   const sequencer = createSequencers({
     clock,
-    lane: () => statements.lane('sequence'),
-    lookLane: () => ({
+    lane: () => executor.lane('sequence'),
+    scanLane: () => ({
       ...maintenance,
       async run(statement, params) {
         const rows = await maintenance.run(statement, params)
-        await answered.enter('answer')
+        await responses.enter('answer')
         return rows
       },
     }),
@@ -121,11 +122,11 @@ test('a look requested while another one is running sees events committed in bet
     await sequencer.pass()
     clock.advance(300)
   }
-  const first = sequencer.look(false)
-  await until(() => answered.now === 1)
+  const first = sequencer.scanForLate(false)
+  await until(() => responses.now === 1)
   await sql.query('commit')
-  const second = sequencer.look(false)
-  answered.open()
+  const second = sequencer.scanForLate(false)
+  responses.open()
   expect(await first).toBe('nothing')
   expect(await second).toBe('found')
 })
