@@ -58,7 +58,7 @@ import type { Worker } from './worker/api.ts'
 import { workerId } from './worker/worker-context.ts'
 import type { WorkerContext } from './worker/worker-context.ts'
 
-/** What a client is made of. */
+/** The dependencies of a client. */
 export interface ClientParts {
   readonly engine: Engine
   readonly executor: Executor
@@ -68,7 +68,7 @@ export interface ClientParts {
   readonly onClosed: () => void
 }
 
-/** A client: puts all domains together. */
+/** The client, which wires all domains together. */
 export class Client implements Mill {
   readonly jobs: Jobs
   readonly queues: Queues
@@ -250,7 +250,7 @@ export class Client implements Mill {
     try {
       await closeInOrder([
         () => [this.#streams.close(), ...workers.map((each) => each[Symbol.asyncDispose]())],
-        // Limited, because the network may be gone. Locks expire, and hints may get lost.
+        // With a timeout, because the network may be down. Locks expire, and hints may get lost.
         () => [executor.closing.waitFor(this.#locking.close())],
         () => (this.#manualClaims === undefined ? [] : [this.#manualClaims.close()]),
         () => [this.#producers.idle()],
@@ -291,7 +291,7 @@ export class Client implements Mill {
     hintUntil(this.#parts.settings.wake, this.#parts.executor.clock.now())
 }
 
-/** Makes a client: checks the tables and opens the connections. */
+/** Creates a client: checks the tables and opens the connections. */
 export function connect(
   engine: Engine,
   settings: OpenSettings,

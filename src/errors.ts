@@ -10,13 +10,16 @@ export abstract class MillraceError extends Error {
   }
 }
 
-/** What a schema says about one value. */
+/** A validation issue that a schema reports for one value. */
 export interface InputIssue {
   readonly message: string
   readonly path: readonly PropertyKey[]
 }
 
-/** The input does not match the schema of its kind, or JSON cannot hold it. Nothing was written. */
+/**
+ * The input does not match the schema of its kind, or cannot be stored as JSON. Nothing was
+ * written.
+ */
 export class InvalidInputError extends MillraceError {
   readonly code = 'INVALID_INPUT'
   readonly kind: string
@@ -33,7 +36,10 @@ export class InvalidInputError extends MillraceError {
   }
 }
 
-/** This text cannot be the name of a queue, a kind or a schema, or a dedup key. The message has the rule. */
+/**
+ * The string is not a valid name for a queue, a kind or a schema, or not a valid dedup key. The
+ * message states the rule.
+ */
 export class InvalidNameError extends MillraceError {
   readonly code = 'INVALID_NAME'
   /** What the name is for: `queue`, `kind` and so on. */
@@ -47,7 +53,7 @@ export class InvalidNameError extends MillraceError {
   }
 }
 
-/** What an option must be, and the error that its value threw when it was read. */
+/** The rule that an option violates, and the error that was thrown while its value was parsed. */
 export interface BrokenRule extends ErrorOptions {
   readonly text: string
 }
@@ -87,7 +93,7 @@ export interface MigrationProblem {
   readonly command: string
 }
 
-/** The tables are not as this release needs them. Each problem has the command that solves it. */
+/** The tables do not match what this release needs. Each problem has the command that solves it. */
 export class NotMigratedError extends MillraceError {
   readonly code = 'NOT_MIGRATED'
   readonly schema: string
@@ -113,8 +119,8 @@ export class MigrationError extends MillraceError {
 }
 
 /**
- * The run has lost its job: its lease ran out, and another worker may run the job. Stop the work; its
- * result is not recorded. For a consumer of a stream, `id` is its name and `run` its token.
+ * The run has lost its job: its lease expired, and another worker may run the job. Stop the work;
+ * its result is not recorded. For a consumer of a stream, `id` is its name and `run` its token.
  */
 export class LeaseLostError extends MillraceError {
   readonly code = 'LEASE_LOST'
@@ -124,7 +130,7 @@ export class LeaseLostError extends MillraceError {
   constructor(id: string, run: number, options?: ErrorOptions & { readonly text?: string }) {
     super(
       options?.text ??
-        `run ${run} of job ${id} lost its lease; another run may be under way. Stop its work: nothing it returns is recorded.`,
+        `run ${run} of job ${id} lost its lease; another run may be in progress. Stop its work: nothing it returns is recorded.`,
       options,
     )
     this.id = id
@@ -154,7 +160,7 @@ export class RunTimeoutError extends MillraceError {
 export class CancelledError extends MillraceError {
   readonly code = 'CANCELLED'
   readonly id: string
-  /** The option `by` of the cancel. Null: none was given. */
+  /** The option `by` of the cancel. Null if none was passed. */
   readonly by: string | null
 
   constructor(id: string, by: string | null) {
@@ -206,23 +212,23 @@ export class WaitTimeoutError extends MillraceError {
   constructor(id: string, timeoutMs: number, text?: string) {
     super(
       text ??
-        `job ${id} had not ended after ${timeoutMs} ms; it goes on. Wait again, give a longer \`timeout\`, or see why with jobs.get() and jobs.journal().`,
+        `job ${id} had not ended after ${timeoutMs} ms, and was not stopped. Wait again, pass a longer \`timeout\`, or see why with jobs.get() and jobs.journal().`,
     )
     this.id = id
     this.timeoutMs = timeoutMs
   }
 }
 
-/** PostgreSQL reported an error or did not answer. */
+/** PostgreSQL reported an error or did not respond. */
 export class DatabaseError extends MillraceError {
   readonly code = 'DATABASE'
-  /** PostgreSQL's error code, five characters. Null: the server did not answer. */
+  /** PostgreSQL's error code, five characters. Null: the server did not respond. */
   readonly sqlstate: string | null
   /** The name of the statement. `millrace statements <name>` prints its text. */
   readonly statement: string | null
   /** The same call may succeed later. */
   readonly retryable: boolean
-  /** The connection was lost before the answer: the statement may have taken effect, or not. */
+  /** The connection was lost before the response: the statement may have taken effect, or not. */
   readonly outcomeUnknown: boolean
   /** There was no connection, so the statement was not sent. */
   readonly unsent: boolean
@@ -274,7 +280,7 @@ recogniseInAllCopies({
   WaitTimeoutError,
 })
 
-/** The value as text for a message, shortened to 120 characters. */
+/** Formats a value for an error message, truncated to 120 characters. */
 export function shown(value: unknown): string {
   const text =
     typeof value === 'string'

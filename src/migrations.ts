@@ -16,7 +16,7 @@ import type { Namespace } from './database/namespace.ts'
 export interface MigrationsOptions {
   /** Default: `millrace`. */
   schema?: string | undefined
-  /** The beginning of the names of all tables. Default: none. */
+  /** The prefix of all table names. Default: none. */
   prefix?: string | undefined
 }
 
@@ -56,11 +56,11 @@ export interface Migrations extends AsyncDisposable {
   /**
    * Applies missing migrations, each in its own transaction. If another process does the same, this
    * one waits for it. Throws `MigrationError` if a migration fails; then this one and all later ones
-   * are not applied. Throws `NotMigratedError` if the history of migrations does not fit this
+   * are not applied. Throws `NotMigratedError` if the history of migrations does not match this
    * release.
    *
-   * Roles that got `grants` get the same rights on new objects. Sequences that are behind their
-   * tables are advanced, and lost rows of the history are restored.
+   * Roles that were passed to `grants` get the same privileges on new objects. Sequences that are
+   * behind their tables are advanced, and lost rows of the history are restored.
    */
   up(options?: UpOptions): Promise<Migrated>
   /** Returns the version, and every problem with the command that solves it. Changes nothing. */
@@ -70,7 +70,7 @@ export interface Migrations extends AsyncDisposable {
    */
   export(directory: string): Promise<readonly string[]>
   /**
-   * Gives a role the rights that an application needs, and returns the statements. Throws
+   * Grants a role the privileges that an application needs, and returns the statements. Throws
    * `InvalidNameError` if there is no such role.
    */
   grants(role: string, options?: GrantOptions): Promise<readonly string[]>

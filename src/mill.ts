@@ -50,8 +50,9 @@ export interface Mill extends Producer, LockVerbs, AsyncDisposable {
    * Creates or changes a schedule, which enqueues a job by a cron pattern or at fixed intervals. Any
    * worker of the same schema and prefix fires it, whatever kinds it handles.
    *
-   * Call it each time your application starts. The same options change nothing. Other options apply
-   * to later jobs, and another timing also sets the next time. A paused schedule stays paused.
+   * Call it each time your application starts. The same options change nothing. Changed options
+   * apply to later jobs, and a changed timing also resets the next fire time. A paused schedule
+   * stays paused.
    *
    * The input and the options of the kind are checked and stored now. Later changes of the kind or
    * its queue apply when you call this again. If the `merge` of the kind is a function, only workers
@@ -69,9 +70,10 @@ export interface Mill extends Producer, LockVerbs, AsyncDisposable {
   worker(options?: WorkerOptions): Worker
   /**
    * Claims jobs that your own code runs, without a worker. Each handle is one run, and you end it
-   * with one of its methods. Renew its lease with `handle.heartbeat`; that does not happen by itself.
+   * with one of its methods. Renew its lease with `handle.heartbeat`; it is not renewed
+   * automatically.
    *
-   * Resolves at once, with an empty list if no job is due. Throws `InvalidOptionError`, and
+   * Resolves at once, with an empty array if no job is due. Throws `InvalidOptionError`, and
    * `DatabaseError` if the database is not available for 10 seconds.
    *
    * @example
@@ -87,7 +89,7 @@ export interface Mill extends Producer, LockVerbs, AsyncDisposable {
    * share one connection. Messages are not stored, so some may get lost: a `resync` tells you when.
    *
    * Throws `InvalidNameError`, and `InvalidOptionError` if the client was opened with `wake: 'poll'`.
-   * The loop throws `DatabaseError` behind a pooler that passes no notifications on.
+   * The loop throws `DatabaseError` behind a pooler that does not forward notifications.
    *
    * @example
    * for await (const message of mill.listen('prices', { signal })) {
@@ -97,9 +99,9 @@ export interface Mill extends Producer, LockVerbs, AsyncDisposable {
    */
   listen(channel: string, options?: ListenOptions): Listener
   /**
-   * Reads the events of a stream one by one, as the consumer `as`. When the loop asks for the next
-   * event, the last one is acknowledged. `break` or an error does not acknowledge it, so each event
-   * is handled at least once.
+   * Reads the events of a stream one by one, as the consumer `as`. When the loop requests the next
+   * event, the previous one is acknowledged. `break` or an error does not acknowledge it, so each
+   * event is handled at least once.
    *
    * Only one process at a time reads for a consumer. Others wait, and take over when it closes or its
    * lease ends.
@@ -117,7 +119,7 @@ export interface Mill extends Producer, LockVerbs, AsyncDisposable {
     options: SubscribeOptions,
   ): Subscription<DataOf<S>>
   /**
-   * Reads events in batches, with effects exactly once: what `fn` writes on `tx` is committed
+   * Reads events in batches, with exactly-once effects: what `fn` writes on `tx` is committed
    * together with the offset of the consumer. `tx` is a transaction on a connection of Millrace. With
    * `transaction: db`, your own library opens it on the same database.
    *

@@ -8,7 +8,7 @@ import type { Logger } from './telemetry/logger.ts'
 export interface OpenOptions {
   /** The schema of the tables. Default `millrace`. */
   schema?: string | undefined
-  /** The beginning of the names of all tables. Default none. */
+  /** The prefix of all table names. Default none. */
   prefix?: string | undefined
   /**
    * What to do if the tables are not at the version that this release needs. `check` throws
@@ -17,9 +17,9 @@ export interface OpenOptions {
   migrate?: 'check' | 'auto' | undefined
   /**
    * The environment of this client, such as `'production'` or `'staging'`. The first client that sets
-   * it labels the data. Then clients with another environment are refused (`WrongEnvironmentError`),
-   * so that staging does not run the jobs in a copy of production. Default none: no label and no
-   * check.
+   * it labels the data. Then clients with another environment are rejected
+   * (`WrongEnvironmentError`), so that staging does not run the jobs in a copy of production.
+   * Default none: no label and no check.
    */
   environment?: string | undefined
   /**
@@ -29,9 +29,9 @@ export interface OpenOptions {
    */
   wake?: 'listen' | 'poll' | undefined
   /**
-   * The max number of connections of this client, with all its workers: at least 4. `run.transaction` and
-   * consumers use up to `connections - 3` at once; further ones wait. No effect on an embedded database.
-   * Default: no limit, and idle connections close.
+   * The maximum number of connections of this client, with all its workers: at least 4.
+   * `run.transaction` and consumers use up to `connections - 3` at once; further ones wait. No
+   * effect on an embedded database. Default: no limit, and idle connections close.
    */
   connections?: number | undefined
   /**
@@ -53,11 +53,12 @@ export interface OpenOptions {
    */
   documents?: 'values' | 'text' | undefined
   /**
-   * Gets messages for operators. Default: warnings and errors go to standard error. False: no log.
+   * Receives log messages for operators. Default: warnings and errors go to standard error. False:
+   * no log.
    */
   logger?: Logger | false | undefined
   /**
-   * Makes spans of enqueues and runs: `tracing()` of `millrace/otel`. Default: none.
+   * Creates spans for enqueues and runs: `tracing()` of `millrace/otel`. Default: none.
    *
    * @example
    * import { tracing } from 'millrace/otel'
@@ -131,7 +132,7 @@ export function environmentName(name: string | undefined): string | undefined {
 
 function shareEvents({ events = false, wake }: OpenOptions): boolean {
   if (typeof events !== 'boolean')
-    throw new InvalidOptionError('events', events, 'give true or false.')
+    throw new InvalidOptionError('events', events, 'expected true or false.')
   if (events && wake === 'poll') {
     throw new InvalidOptionError(
       'events',
@@ -142,14 +143,14 @@ function shareEvents({ events = false, wake }: OpenOptions): boolean {
   return events
 }
 
-// Checked now, so that a mistake shows before the first message is logged.
+// Checked now, so that an invalid logger is reported before the first message is logged.
 function loggerFrom(logger: Logger | false): Logger | false {
   if (logger === false || LEVELS.every((level) => typeof logger[level] === 'function'))
     return logger
   throw new InvalidOptionError(
     'logger',
     logger,
-    `give an object with the methods ${LEVELS.join(', ')}, or false.`,
+    `expected an object with the methods ${LEVELS.join(', ')}, or false.`,
   )
 }
 
@@ -158,7 +159,7 @@ function tracingFrom(tracing: Tracing | undefined): Tracing | undefined {
   throw new InvalidOptionError(
     'tracing',
     tracing,
-    "give what tracing() of 'millrace/otel' returns, or leave it out.",
+    "pass the result of tracing() from 'millrace/otel', or leave it out.",
   )
 }
 
@@ -166,7 +167,7 @@ const LEVELS: readonly (keyof Logger)[] = ['error', 'warn', 'info', 'debug']
 
 function oneOf<T extends string>(option: string, value: T, known: readonly T[]): T {
   if (known.includes(value)) return value
-  throw new InvalidOptionError(option, value, `give one of ${known.join(', ')}.`)
+  throw new InvalidOptionError(option, value, `expected one of ${known.join(', ')}.`)
 }
 
 function connectionLimit(value: number | undefined): number | undefined {
@@ -178,11 +179,15 @@ function connectionLimit(value: number | undefined): number | undefined {
   throw new InvalidOptionError(
     'connections',
     value,
-    `give a whole number, from ${MIN_CONNECTIONS} to ${MAX_CONNECTIONS}: one connection each listens, renews leases, runs other statements and holds a transaction.`,
+    `expected an integer from ${MIN_CONNECTIONS} to ${MAX_CONNECTIONS}: one connection each listens, renews leases, runs other statements and holds a transaction.`,
   )
 }
 
 function payloadLimit(value: number): number {
   if (Number.isInteger(value) && value > 0) return value
-  throw new InvalidOptionError('maxPayload', value, 'give a whole number of bytes, at least 1.')
+  throw new InvalidOptionError(
+    'maxPayload',
+    value,
+    'expected an integer number of bytes, at least 1.',
+  )
 }

@@ -24,7 +24,7 @@ export async function open(
   const [database, options = {}] = given
   const isOurs = given.length === 0 || typeof database === 'string' || isVariable(database)
   // Checks the options before opening anything. Only the engine knows whether the database is
-  // embedded, so the settings are made afterwards.
+  // embedded, so the settings are resolved afterwards.
   openSettings(options, false)
   const engine = await (given.length === 0 ? createEngine() : createEngine(given[0]))
   return connect(engine, openSettings(options, isOurs && engine.driver === 'pglite'))

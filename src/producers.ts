@@ -21,7 +21,7 @@ import { createSendSignal } from './jobs/workflow/send-signal.ts'
 import type { SendSignal } from './jobs/workflow/send-signal.ts'
 
 /**
- * Puts together the methods that write (`Producer`), from all domains: for the client's own
+ * Assembles the methods that write (`Producer`), from all domains: for the client's own
  * connections, for a transaction of the caller, and for a transaction of a run.
  */
 export interface Producers {
@@ -50,8 +50,8 @@ export interface ProducersOptions {
   readonly streams: () => StreamService
   readonly tracing: JobTracing | undefined
   /**
-   * Returns a rejection if the client is closed, otherwise undefined. Transactions of runs do not
-   * ask, so that they can finish while the client closes.
+   * Returns a rejection if the client is closed, otherwise undefined. Transactions of runs skip
+   * this check, so that they can finish while the client closes.
    */
   readonly rejectIfClosed: () => Promise<never> | undefined
 }

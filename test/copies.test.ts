@@ -83,7 +83,7 @@ test("instanceof with an application's subclass accepts only that subclass", () 
   expect(null).not.toBeInstanceOf(here.GiveUp)
 })
 
-test('an embedded directory that another copy has open is refused, not opened twice', () => {
+test('an embedded directory that another copy has open is rejected, not opened twice', () => {
   const directory = mkdtempSync(join(tmpdir(), 'millrace-copies-'))
   try {
     const release = locksThere.lockDirectory(directory)

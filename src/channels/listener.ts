@@ -19,8 +19,8 @@ export type ChannelMessage =
 export interface Listener extends AsyncIterable<ChannelMessage>, AsyncDisposable {
   /**
    * Resolves when the server has confirmed the subscription: later messages arrive. Waits as long as
-   * the database is not available. Rejects with `DatabaseError` behind a pooler that passes no
-   * notifications on, and with `ClosedError` if the listener or its client is closed.
+   * the database is not available. Rejects with `DatabaseError` behind a pooler that does not
+   * forward notifications, and with `ClosedError` if the listener or its client is closed.
    */
   ready(): Promise<void>
   /** Stops listening. A loop over the messages ends when it has read those that had arrived. */
@@ -118,7 +118,7 @@ class OpenListener implements Listener, ChannelListener {
     return this.#hasStarted && !this.#isInterrupted && !this.#isClosed
   }
 
-  // Two resyncs in a row say no more than one. If there are too many messages, a resync replaces the
+  // Two resyncs in a row are merged into one. If there are too many messages, a resync replaces the
   // oldest.
   #add(message: ChannelMessage): void {
     if (message.type === 'resync' && this.#unread.at(-1)?.type === 'resync') return

@@ -28,14 +28,14 @@ export const MAX_NOTIFY_PAYLOAD_BYTES = 7_999
 
 function checkPayload(payload: unknown): string {
   if (typeof payload !== 'string') {
-    throw new InvalidOptionError('payload', payload, 'it must be text. Pass JSON.stringify(…).')
+    throw new InvalidOptionError('payload', payload, 'expected a string. Pass JSON.stringify(…).')
   }
   if (payload.includes('\0') || !payload.isWellFormed()) {
     throw new InvalidOptionError(
       'payload',
       // Not the text itself: errors are logged, and messages should not be.
-      `(text of ${payload.length} characters)`,
-      'it contains U+0000 or half of a surrogate pair, which PostgreSQL refuses. Pass JSON.stringify(…), which escapes both.',
+      `(a string of ${payload.length} characters)`,
+      'it contains U+0000 or half of a surrogate pair, which PostgreSQL rejects. Pass JSON.stringify(…), which escapes both.',
     )
   }
   const bytes = byteLength(payload)

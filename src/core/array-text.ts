@@ -1,6 +1,6 @@
 /**
- * Writes texts as an array literal for `text[]`. PostgreSQL cannot store U+0000, so a text with it
- * can match nothing and is left out.
+ * Formats strings as an array literal for `text[]`. PostgreSQL cannot store U+0000, so a string
+ * that contains it can match nothing and is left out.
  */
 export function arrayText(values: readonly string[]): string {
   const quoted = values.map((text) => `"${text.replaceAll(/["\\]/g, String.raw`\$&`)}"`)

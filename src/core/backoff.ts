@@ -7,7 +7,8 @@ import { checkOptions } from './names.ts'
 /**
  * How long a job waits after its n-th failure: `fixed` base · `linear` base × n · `exponential` base
  * × factorⁿ⁻¹ · `fibonacci` base × (fib(n) − 1), which retries at once after the first two failures.
- * `cap` is the longest wait. Then a random part of the wait is taken off, at most the share `jitter`.
+ * `cap` is the longest wait. Then a random part of the wait is subtracted, at most the fraction
+ * `jitter`.
  *
  * Defaults: base `'1s'`, factor 2, cap `'1h'` (or the base, if that is longer), jitter 0.5.
  *
@@ -83,9 +84,9 @@ export function resolveBackoff(backoff: unknown): Curve {
 }
 
 /**
- * The milliseconds to wait after failure number `failures` (1, 2, …) of the job `id`; they need not
- * be whole. The jitter is computed from both, not drawn. So every process computes the same delay,
- * and jobs that failed together get different ones.
+ * The milliseconds to wait after failure number `failures` (1, 2, …) of the job `id`; not
+ * necessarily an integer. The jitter is derived from both, and is not random. So every process
+ * computes the same delay, and jobs that failed together get different ones.
  */
 export function retryDelay(curve: Curve, id: string, failures: number): number {
   const full = Math.min(fullDelay(curve, failures), curve.capMs)
@@ -106,7 +107,7 @@ function fullDelay(curve: Curve, failures: number): number {
 }
 
 /**
- * fib(n), with fib(1) = fib(2) = 1. Stops counting above `enough`, because `cap` limits the delay
+ * fib(n), with fib(1) = fib(2) = 1. Stops counting above `limit`, because `cap` limits the delay
  * anyway.
  */
 function fibonacci(n: number, limit: number): number {
@@ -118,8 +119,8 @@ function fibonacci(n: number, limit: number): number {
 }
 
 /**
- * A number in [0, 1), made from the id and n: the top 53 bits of sm(hi ⊕ sm(lo ⊕ n)), where sm is
- * SplitMix64.
+ * A number in [0, 1), derived from the id and n: the top 53 bits of sm(hi ⊕ sm(lo ⊕ n)), where sm
+ * is SplitMix64.
  */
 function fraction(id: string, n: number): number {
   const { hi, lo } = halvesOf(id)
@@ -159,7 +160,7 @@ function checkFactor(type: BackoffType, value: unknown): number {
     )
   }
   if (typeof value === 'number' && value >= 1 && Number.isFinite(value)) return value
-  throw new InvalidOptionError('retry.backoff.factor', value, 'give a number, 1 or more.')
+  throw new InvalidOptionError('retry.backoff.factor', value, 'expected a number, 1 or more.')
 }
 
 function checkJitter(value: unknown): number {
@@ -168,6 +169,6 @@ function checkJitter(value: unknown): number {
   throw new InvalidOptionError(
     'retry.backoff.jitter',
     value,
-    'it is the share of the delay that may be taken off. Give a number from 0 (none) to 1.',
+    'it is the fraction of the delay that may be subtracted. Pass a number from 0 (none) to 1.',
   )
 }

@@ -1,6 +1,6 @@
 /**
  * A process may load several copies of this package, for example two versions in a monorepo. An
- * object made by one copy may be passed to another, which has its own classes and its own module
+ * object created by one copy may be passed to another, which has its own classes and its own module
  * state. So objects are recognised by a symbol from the global registry, which all copies share.
  */
 
@@ -8,8 +8,8 @@ type Type = abstract new (...values: never[]) => object
 
 /**
  * Makes `instanceof` true for objects of the same class from any copy. Classes are matched by the
- * names given here, because bundlers rename them. The name is also set on the class: errors show it,
- * and the journal stores it.
+ * names passed here, because bundlers rename them. The name is also set on the class: errors show
+ * it, and the journal stores it.
  */
 export function recogniseInAllCopies(types: Readonly<Record<string, Type>>): void {
   for (const [name, type] of Object.entries(types)) {
@@ -26,7 +26,7 @@ export function recogniseInAllCopies(types: Readonly<Record<string, Type>>): voi
   }
 }
 
-/** A value that all copies in this process share. The first copy that needs it makes it. */
+/** A value that all copies in this process share. The first copy that needs it creates it. */
 export function shareWithAllCopies<T extends object>(name: string, create: () => T): T {
   const key = Symbol.for(`millrace.${name}`)
   const found: T | undefined = Reflect.get(globalThis, key)

@@ -1,4 +1,4 @@
-// One failure in three runs is no reason to act.
+// One failure in three runs is too few to act on.
 const MIN_FAILURES = 50
 const MIN_FAILURE_RATE = 0.05
 

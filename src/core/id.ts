@@ -2,7 +2,7 @@ import { decodeTime, encodeTime, incrementBase32, TIME_MAX, ulid } from 'ulid'
 import { DIGITS } from './id-halves.ts'
 
 /**
- * Makes a new id: a ULID with the time `now`, in milliseconds since the Unix epoch. Each id is
+ * Creates a new id: a ULID with the time `now`, in milliseconds since the Unix epoch. Each id is
  * greater than the one before in this process, even if the clock stands still or goes back. So jobs
  * of one producer sort in the order in which they were enqueued.
  */
@@ -30,7 +30,7 @@ export function isId(text: unknown): text is string {
 }
 
 /**
- * The common beginning of all ids of this millisecond. It sorts before them, and after all earlier
+ * The common prefix of all ids of this millisecond. It sorts before them, and after all earlier
  * ids.
  */
 export function idTime(milliseconds: number): string {
@@ -61,9 +61,9 @@ function startFrom(id: string): void {
   suffixIndex = SUFFIXES.indexOf(id.slice(-2))
 }
 
-// Two processes that start in the same way must not make the same ids, so the bytes come from the
-// system. They are fetched in blocks, because the package asks for them one by one, and a call for
-// each is slow.
+// Two processes that start in the same way must not generate the same ids, so the bytes come from
+// the system. They are fetched in blocks, because the package requests them one by one, and a call
+// for each is slow.
 const randomBytes = new Uint8Array(256)
 let used = randomBytes.length
 

@@ -2,11 +2,11 @@ import { depthOf, JsonText } from './json-text.ts'
 
 /**
  * Values that JSON can store without a change. `JSON.stringify` alone changes some silently: NaN
- * becomes null, a Map becomes `{}`, a Date becomes text. Millrace rejects such values with an error
- * that names the path. Only members that are `undefined` are left out, as always in JSON.
+ * becomes null, a Map becomes `{}`, a Date becomes a string. Millrace rejects such values with an
+ * error that names the path. Only properties that are `undefined` are left out, as always in JSON.
  *
  * Objects with a `toJSON` method are rejected too, because the handler would get the result of the
- * method and not the object. Instances of other classes are stored by their own members.
+ * method and not the object. Instances of other classes are stored as their own properties.
  */
 export type Json =
   | string
@@ -34,7 +34,7 @@ export type JsonSafe<T> = unknown extends T
 
 /**
  * Add it to the type of a parameter with `&`. It changes nothing if T survives JSON, and otherwise
- * gives a readable compile error.
+ * produces a readable compile error.
  */
 export type MustBeJson<T, Where extends string> = [T] extends [Json]
   ? unknown
@@ -91,7 +91,7 @@ function checkedText(json: JsonText): string {
     json.toJSON()
   } catch (error) {
     const why = error instanceof Error ? error.message : String(error)
-    throw new UnencodableError([], `the text is not JSON (${why})`, { cause: error })
+    throw new UnencodableError([], `the text is not valid JSON (${why})`, { cause: error })
   }
   if (depthOf(text) > MAX_DEPTH) throw new UnencodableError([], TOO_DEEP)
   // Half of a surrogate pair cannot be written in UTF-8. Its escape means the same in JSON.
@@ -152,7 +152,7 @@ function problemIn(value: unknown, parent: Ancestors | undefined): Problem | und
     case 'undefined':
       return problem('undefined in an array would be stored as null. Pass null, or leave it out')
     case 'bigint':
-      return problem('JSON has no bigint. Pass it as text')
+      return problem('JSON has no bigint. Pass it as a string')
     default:
       return problem(`JSON has no ${typeof value}. Leave it out`)
   }
@@ -186,7 +186,7 @@ function problemInProperties(value: object, parent: Ancestors): Problem | undefi
   return undefined
 }
 
-/** Whether the object consists only of its own members. */
+/** Whether the object consists only of its own properties. */
 function isPlain(value: object): value is Readonly<Record<string, unknown>> {
   const prototype: unknown = Object.getPrototypeOf(value)
   if (prototype === Object.prototype || prototype === null) return true
@@ -204,15 +204,15 @@ function hasToJson(value: object): boolean {
 
 function reasonFor(value: object): string {
   const tag = tagOf(value)
-  if (tag === 'Date') return 'a Date would come back as text. Pass date.toISOString()'
+  if (tag === 'Date') return 'a Date would come back as a string. Pass date.toISOString()'
   if (tag === 'Map') return 'a Map would be stored empty. Pass Object.fromEntries(map)'
   if (tag === 'Set') return 'a Set would be stored empty. Pass [...set]'
   if (ArrayBuffer.isView(value) || tag.endsWith('ArrayBuffer')) {
-    return 'JSON has no bytes. Pass them as base64 text'
+    return 'JSON has no bytes. Pass them as a base64 string'
   }
   return hasToJson(value)
     ? 'an object with a toJSON() would come back as something else. Pass what toJSON() returns'
-    : `the object (${tag}) would not come back as it is. Pass a plain object or text`
+    : `the object (${tag}) would not come back as it is. Pass a plain object or a string`
 }
 
 function problem(reason: string): Problem {

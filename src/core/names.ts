@@ -7,29 +7,29 @@ const MAX_NAME_BYTES = 200
 const MAX_KEY_BYTES = 1_000
 const MAX_OPTION_LENGTH = 100
 
-/** Names with this beginning are reserved for Millrace. */
+/** Names with this prefix are reserved for Millrace. */
 const RESERVED_PREFIX = 'millrace.'
 
 /**
- * Checks the name of a queue, a kind, a stream and so on. Any text is allowed, also with spaces, if
- * it is not blank, has at most 200 bytes and can be stored unchanged. Throws `InvalidNameError`.
+ * Checks the name of a queue, a kind, a stream and so on. Any string is allowed, also with spaces,
+ * if it is not blank, has at most 200 bytes and can be stored unchanged. Throws `InvalidNameError`.
  */
 export function checkName(what: string, value: unknown): string {
   const name = checkString(what, value, MAX_NAME_BYTES)
   if (name.trim() === '') {
-    throw new InvalidNameError(what, name, 'it is blank. Give it a name that people can read.')
+    throw new InvalidNameError(what, name, 'it is blank. Pass a readable name.')
   }
   if (name.startsWith(RESERVED_PREFIX)) {
     throw new InvalidNameError(
       what,
       name,
-      `names that begin with "${RESERVED_PREFIX}" belong to Millrace. Take another name.`,
+      `names that begin with "${RESERVED_PREFIX}" are reserved for Millrace. Choose another name.`,
     )
   }
   return name
 }
 
-/** Checks a key: any text of 1 to 1 000 bytes. Throws `InvalidNameError`. */
+/** Checks a key: any string of 1 to 1 000 bytes. Throws `InvalidNameError`. */
 export function checkKey(what: string, value: unknown): string {
   const key = checkString(what, value, MAX_KEY_BYTES)
   if (key === '') {
@@ -39,8 +39,8 @@ export function checkKey(what: string, value: unknown): string {
 }
 
 /**
- * Checks that `given` is an object with known options only, and returns it. For an unknown option the
- * error suggests the right one.
+ * Checks that `options` is an object with known options only, and returns it. For an unknown option
+ * the error suggests the right one.
  */
 export function checkOptions(
   where: string,
@@ -48,7 +48,11 @@ export function checkOptions(
   known: readonly string[],
 ): OptionsRead {
   if (!isObject(options)) {
-    throw new InvalidOptionError(where, options, `it takes an object of: ${known.join(', ')}.`)
+    throw new InvalidOptionError(
+      where,
+      options,
+      `expected an object with the options: ${known.join(', ')}.`,
+    )
   }
   for (const option of Object.keys(options)) {
     if (known.includes(option)) continue
@@ -67,25 +71,25 @@ export type OptionsRead = Readonly<Record<string, unknown>>
 
 function checkString(what: string, value: unknown, limit: number): string {
   if (typeof value !== 'string') {
-    throw new InvalidNameError(what, typeNameOf(value), 'it is not text. Pass a string.')
+    throw new InvalidNameError(what, typeNameOf(value), 'expected a string.')
   }
   if (value.includes('\u0000')) {
     throw new InvalidNameError(
       what,
       value,
-      'it holds U+0000, which PostgreSQL refuses. Take it out.',
+      'it contains U+0000, which PostgreSQL cannot store. Remove it.',
     )
   }
   // Encoding would replace each half by the same character, so different names could become equal.
   if (!value.isWellFormed()) {
-    throw new InvalidNameError(what, value, 'it holds half of a surrogate pair. Take it out.')
+    throw new InvalidNameError(what, value, 'it contains half of a surrogate pair. Remove it.')
   }
   const bytes = byteLength(value)
   if (bytes > limit) {
     throw new InvalidNameError(
       what,
       value,
-      `it is ${bytes} bytes in UTF-8, at most ${limit} fit. Shorten it.`,
+      `it is ${bytes} bytes in UTF-8, at most ${limit} are allowed. Shorten it.`,
     )
   }
   return value
@@ -107,11 +111,11 @@ function suggestionFor(option: string, known: readonly string[]): string {
   const equivalent = findEquivalentOption(option, known)
   if (equivalent !== undefined) return `Use ${equivalent}.`
   // A comparison takes time in proportion to the length, and the name may come from a request.
-  if (option.length > MAX_OPTION_LENGTH) return `It has: ${known.join(', ')}.`
+  if (option.length > MAX_OPTION_LENGTH) return `Valid options: ${known.join(', ')}.`
   const nearest = closest(option, known)
-  // If the names differ by more than a typing mistake, a suggestion would mislead.
+  // If the names differ by more than a typo, a suggestion would mislead.
   if (distance(option, nearest) <= Math.max(2, option.length / 4)) {
     return `Did you mean ${nearest}?`
   }
-  return `It has: ${known.join(', ')}.`
+  return `Valid options: ${known.join(', ')}.`
 }

@@ -3,7 +3,7 @@
  * suggests the right one. A guess by spelling would sometimes be wrong: `expireInSeconds` limits a
  * run elsewhere, while `expires` here means "never started by then".
  *
- * If there are several names, the first that is known at that place is suggested.
+ * If there are several names, the first that is valid in that call is suggested.
  */
 const OUR_NAMES: ReadonlyMap<string, readonly string[]> = new Map(
   Object.entries({

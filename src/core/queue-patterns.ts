@@ -1,7 +1,7 @@
 /**
- * The queues of a worker are given as names or as patterns. In a pattern `*` stands for any text, also for
- * none, and `[*]` for a star. A pattern also matches its own text, so a queue whose name is really
- * `tenant-*` is served by that text too.
+ * The queues of a worker are specified as names or as patterns. In a pattern `*` matches any
+ * characters, or none, and `[*]` matches a literal star. A pattern also matches its own text, so a
+ * queue whose name is really `tenant-*` is matched by that pattern too.
  */
 export type QueueMatcher = (queue: string) => boolean
 
@@ -11,22 +11,24 @@ export function isPattern(text: string): boolean {
   return ANY_STAR.test(text)
 }
 
-/** The name of the queue that a text without a pattern stands for. */
+/** The queue name that a pattern without wildcards matches. */
 export function queueNamed(text: string): string {
   return text.replaceAll('[*]', '*')
 }
 
-/** The text that stands for this queue only. */
+/** The pattern that matches only this queue. */
 export function textFor(queue: string): string {
   return queue.replaceAll('*', '[*]')
 }
 
-/** What the names of all queues begin with that the text stands for. */
+/** The prefix of all queue names that the pattern matches. */
 export function beginningOf(text: string): string {
   return queueNamed(text.split(ANY_STAR, 1)[0] ?? '')
 }
 
-/** Compares part by part. A regular expression could take very long for a text with many stars. */
+/**
+ * Compares part by part. A regular expression could take very long for a pattern with many stars.
+ */
 export function testOf(text: string): QueueMatcher {
   const parts = text.split(ANY_STAR).map(queueNamed)
   const first = parts.shift() ?? ''

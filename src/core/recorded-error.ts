@@ -13,7 +13,7 @@ export interface RecordedError {
    * `AggregateError`.
    */
   readonly stack: string | null
-  /** Whether a text was shortened. A mark shows where. */
+  /** Whether a field was truncated. A marker shows where. */
   readonly truncated: boolean
   /** Only in the error of a dead workflow: the `entry` of each step whose failure ended it. */
   readonly failedSteps?: readonly number[]
@@ -56,7 +56,7 @@ function recordOf(error: unknown): RecordedError {
   }
 }
 
-// In total below 32 000 bytes, including the names of the members.
+// In total below 32 000 bytes, including the field names.
 const MAX_NAME_BYTES = 400
 const MAX_MESSAGE_BYTES = 8_000
 const MAX_STACK_BYTES = 22_000
@@ -138,7 +138,7 @@ function inspectValue(value: unknown): string {
   try {
     const keyCount = typeof value === 'object' && value !== null ? Object.keys(value).length : 0
     if (keyCount > MAX_INSPECTED_KEYS && !Array.isArray(value))
-      return `an object of ${keyCount} members`
+      return `an object of ${keyCount} properties`
     return inspect(value, INSPECT_OPTIONS)
   } catch {
     return `an unreadable ${typeof value}`

@@ -5,18 +5,18 @@ import { AsyncLocalStorage } from 'node:async_hooks'
  * releases the locks of its handler, and has to know them.
  *
  * Before Node 24 an `AsyncLocalStorage` slows down every promise of the process while it is enabled.
- * So only workflows get a scope, and kinds that have not shown yet that they are none.
+ * So only workflows get a scope, and kinds that may still turn out to be workflows.
  */
 export interface RunScope {
   readonly locks: Set<ScopedLock>
-  /** The handler will not go on, and none of its steps is running. */
+  /** The handler will not continue, and none of its steps is running. */
   isAbandoned: boolean
   /** Called for the first lock after that. Later ones may be those of a timer that the handler has left. */
   onLateLock?: (() => void) | undefined
 }
 
 export interface ScopedLock {
-  /** Tells the holder that the lock is lost, and releases it. */
+  /** Notifies the holder that the lock is lost, and releases it. */
   revoke(): void
 }
 
@@ -51,7 +51,10 @@ export function markAsWorkflow(kind: object): void {
   hasWorkflows = true
 }
 
-/** To be called when a run with a scope has ended. A run that failed may not have come to its first step. */
+/**
+ * To be called when a run with a scope has ended. A run that failed may not have reached its first
+ * step.
+ */
 export function closeScope(kind: object, hasReturned: boolean): void {
   if (hasReturned && !isWorkflow.has(kind)) isWorkflow.set(kind, false)
   openScopes -= 1
@@ -100,20 +103,20 @@ export function registerLock(lock: ScopedLock, now: number): () => void {
   }
   scope.locks.add(lock)
   if (scope.isAbandoned) {
-    // The caller has to finish making the lock first.
+    // The caller has to finish creating the lock first.
     void Promise.resolve().then(scope.onLateLock)
     scope.onLateLock = undefined
   }
   return () => void scope.locks.delete(lock)
 }
 
-/** Releases the locks of a handler that will not go on. */
+/** Releases the locks of a handler that will not continue. */
 export function abandonScope(scope: RunScope): void {
   scope.isAbandoned = true
   for (const lock of scope.locks) lock.revoke()
 }
 
-/** Whether a lock is held that a run without a scope may have taken, if it began at this time. */
+/** Whether a lock is held that a run without a scope may have taken, if it started at this time. */
 export function hasUnscopedLock(since: number): boolean {
   return [...unscopedLocks.values()].some((takenAt) => takenAt >= since)
 }

@@ -11,7 +11,7 @@ export function byteLength(text: string): number {
 
 /**
  * Returns `text` as a column can store it, with at most `maxBytes` bytes of UTF-8. If it is
- * shortened, it ends with a mark.
+ * truncated, it ends with a marker.
  */
 export function storableText(text: string, maxBytes: number): StorableText {
   const limit = Math.max(0, maxBytes)
@@ -42,6 +42,6 @@ const MARK = '… [truncated]'
 const MARK_BYTES = 15
 
 function fits(text: string, maxBytes: number): boolean {
-  // A UTF-16 unit takes at most three bytes, so short texts need no counting.
+  // A UTF-16 unit takes at most three bytes, so short strings need no counting.
   return text.length * 3 <= maxBytes || byteLength(text) <= maxBytes
 }

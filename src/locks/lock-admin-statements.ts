@@ -83,7 +83,7 @@ select count(*)::int4 as pruned
 from gone`,
 )
 
-// Places of clients that died while they waited, for locks that no client has taken since.
+// Rows of clients that died while they waited, for locks that no client has taken since.
 export const pruneLockWaiters: Statement<{ most: number }, { pruned: number }> = statement(
   'prune_lock_waiters',
   `

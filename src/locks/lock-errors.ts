@@ -2,7 +2,7 @@ import { recogniseInAllCopies } from '../core/copies.ts'
 import { MillraceError, shown } from '../errors.ts'
 
 /**
- * The lock is no longer held: it ended before it was renewed, a user released it by hand, or its
+ * The lock is no longer held: it expired before it was renewed, a user released it manually, or its
  * client was closed. Stop the work that it guards.
  */
 export class LockLostError extends MillraceError {
@@ -13,7 +13,7 @@ export class LockLostError extends MillraceError {
 
   constructor(lock: string, token: number, options?: ErrorOptions) {
     super(
-      `lock ${shown(lock)} with token ${token} is lost, and another process may have it. Stop the work that it guards, and refuse writes with older tokens. If the process was paused, choose a longer \`ttl\`.`,
+      `lock ${shown(lock)} with token ${token} is lost, and another process may have it. Stop the work that it guards, and reject writes with older tokens. If the process was paused, choose a longer \`ttl\`.`,
       options,
     )
     this.lock = lock
@@ -29,7 +29,7 @@ export class LockWaitError extends MillraceError {
 
   constructor(lock: string, waitMs: number) {
     super(
-      `lock ${shown(lock)} was not free within ${waitMs} ms. Give a longer \`wait\`, or see who holds it with mill.locks.list().`,
+      `lock ${shown(lock)} was not free within ${waitMs} ms. Pass a longer \`wait\`, or see who holds it with mill.locks.list().`,
     )
     this.lock = lock
     this.waitMs = waitMs

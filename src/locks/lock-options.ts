@@ -44,7 +44,7 @@ export function lockSettings(where: string, name: string, options: LockOptions):
   return settingsOf(name, options)
 }
 
-/** As `lockSettings`, for verbs that wait. */
+/** As `lockSettings`, for methods that wait. */
 export function lockWaitSettings(
   where: string,
   name: string,
@@ -61,7 +61,7 @@ export function lockWaitSettings(
 
 function settingsOf(name: string, { ttl, renew = true }: LockOptions): LockSettings {
   if (typeof renew !== 'boolean') {
-    throw new InvalidOptionError('renew', renew, 'give true or false')
+    throw new InvalidOptionError('renew', renew, 'expected true or false')
   }
   // A lock that is not renewed may be as short as the caller likes: some need only its token.
   const ttlMs = renew ? leaseMilliseconds('ttl', ttl) : milliseconds('ttl', ttl)

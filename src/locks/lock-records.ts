@@ -26,7 +26,7 @@ export interface LockListOptions {
   limit?: number | undefined
 }
 
-/** Shows the locks that are held, and releases one by hand. */
+/** Shows the locks that are held, and releases one manually. */
 export interface Locks {
   /** The locks that are held, sorted by name. Throws `InvalidOptionError`. */
   list(options?: LockListOptions): Promise<readonly LockRecord[]>
@@ -86,5 +86,5 @@ function checkLimit(limit: unknown): number {
   if (typeof limit === 'number' && Number.isInteger(limit) && limit <= MAX_LIMIT) {
     return Math.max(0, limit)
   }
-  throw new InvalidOptionError('limit', limit, `give a whole number up to ${MAX_LIMIT}`)
+  throw new InvalidOptionError('limit', limit, `expected an integer up to ${MAX_LIMIT}`)
 }

@@ -9,20 +9,20 @@ import type { HeldLockRow } from './lock-statements.ts'
  * Renews the locks that this client holds, each after a third of its `ttl`. One statement renews
  * all that are due. It uses the connection that renews leases.
  *
- * A lock that ends is lost, even if no other client takes it. A timer tells its holder, not the
- * statement, which may hang. It fires a little early, by as much as the clock may be behind.
+ * A lock that expires is lost, even if no other client takes it. A timer notifies its holder, not
+ * the statement, which may hang. It fires a little early, by as much as the clock may be behind.
  */
 export interface LockRenewal {
   add(lock: RenewableLock): void
-  /** Call it when the lock was released or has ended. */
+  /** Call it when the lock was released or has expired. */
   remove(lock: RenewableLock): void
   /** Renews the lock now. Returns whether it was still held. */
   renew(lock: RenewableLock, ttlMs: number): Promise<boolean>
   /**
-   * A user released a lock of this name by hand: checks whether it was the one that is held here.
+   * A user released a lock of this name manually: checks whether it was the one that is held here.
    */
   check(name: string): void
-  /** Resolves when no renewal is under way. Call it when there are no locks any more. */
+  /** Resolves when no renewal is in progress. Call it when there are no locks any more. */
   idle(): Promise<void>
 }
 
@@ -32,10 +32,10 @@ export interface RenewableLock {
   readonly holder: string
   readonly renews: boolean
   ttlMs: number
-  /** When the lock ends, by the database's clock. */
+  /** When the lock expires, by the database's clock. */
   endsAt: number
   renewAt: number
-  /** Tells the holder that the lock is lost. */
+  /** Notifies the holder that the lock is lost. */
   lose(): void
 }
 
@@ -55,7 +55,7 @@ export interface LockRenewalOptions {
 }
 
 const RETRY_DELAY_MS = 1_000
-// Renews locks that are almost due with those that are due: within this share of their `ttl`.
+// Renews locks that are almost due with those that are due: within this fraction of their `ttl`.
 const EARLY_RENEWAL_FRACTION = 0.05
 // Wakes up this often while a lock is held, because timers fire late after the machine was
 // suspended.
@@ -88,7 +88,7 @@ export function createLockRenewal(options: LockRenewalOptions): LockRenewal {
   }
 
   /**
-   * If the machine was suspended, its clock stood still, and locks have ended by the clocks of
+   * If the machine was suspended, its clock stood still, and locks have expired by the clocks of
    * others.
    */
   async function setClockAfterJump(): Promise<void> {
@@ -144,7 +144,7 @@ export function createLockRenewal(options: LockRenewalOptions): LockRenewal {
     return held.has(lock)
   }
 
-  /** Sets the new ends. Returns the locks that were not renewed. */
+  /** Sets the new expiry times. Returns the locks that were not renewed. */
   function applyRenewals(
     due: readonly RenewableLock[],
     rows: readonly HeldLockRow[],
@@ -206,7 +206,7 @@ export function createLockRenewal(options: LockRenewalOptions): LockRenewal {
   return {
     add(lock) {
       held.add(lock)
-      // The response may have come after the end of the lock. If there is no other lock, nothing is
+      // The response may have come after the lock expired. If there is no other lock, nothing is
       // left to do.
       loseEnded()
       if (held.size === 0) return

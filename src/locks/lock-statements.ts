@@ -3,8 +3,8 @@ import { statement } from '../database/statement.ts'
 import type { Statement } from '../database/statement.ts'
 
 /**
- * The result of one try: the token and the end if the lock was taken; otherwise until when it is
- * held, and how many wait before this holder.
+ * The result of one attempt: the token and the expiry time if the lock was taken; otherwise until
+ * when it is held, and how many wait before this holder.
  */
 export interface TakeRow {
   readonly token: number | null
@@ -18,7 +18,7 @@ export type TakeParams = {
   readonly holder: string
   readonly owner: string
   readonly ttl_ms: number
-  /** Locks that ended before this time have ended by the clock of every client. */
+  /** Locks that expired before this time have expired by the clock of every client. */
   readonly lapsed_before: string
   /** When the clock last jumped; `-infinity` if it never did. */
   readonly doubted_at: string
@@ -31,10 +31,10 @@ export type TakeParams = {
 //
 // - `where not exists` reads the snapshot. If the lock is held there, the statement does not try to
 //   take it, so waiters do not queue for the row lock.
-// - `line` counts the waiters before this one. It gives an order, not safety. With n before it, a
-//   waiter may take the lock n half seconds after it became free, so a dead waiter delays the
+// - `line` counts the waiters before this one. It provides fairness, not safety. With n before it,
+//   a waiter may take the lock n half seconds after it became free, so a dead waiter delays the
 //   others by no more than that.
-// - If the same holder asks again, because the response was lost, it gets the lock that it has.
+// - If the same holder retries, because the response was lost, it gets the lock that it has.
 // - `joined` writes waiters in the order of their ids, to avoid deadlocks. `gone` leaves out those
 //   of this client, because one statement must not write a row twice.
 export const takeLock: Statement<TakeParams, TakeRow> = statement(
@@ -151,8 +151,8 @@ x as materialized (
 // new table such an index seems as cheap as the primary key; once it has dead entries, a scan reads
 // them all.
 
-// A lock that has ended is not renewed, even if no client has taken it. A locked row is skipped, so
-// that it does not keep the other locks from being renewed; the client tries it again within a
+// A lock that has expired is not renewed, even if no client has taken it. A locked row is skipped,
+// so that it does not keep the other locks from being renewed; the client tries it again within a
 // second.
 export const renewLocks: Statement<{ locks: string }, HeldLockRow> = statement(
   'renew_locks',
@@ -191,8 +191,8 @@ where l.name = any (array(select name from x))
 )
 
 // Notifies for every lock, also if no client seems to wait: one may be joining, unseen by this
-// statement's snapshot, and would otherwise find out only at its next try. The notifications are
-// sent with the commit.
+// statement's snapshot, and would otherwise find out only at its next attempt. The notifications
+// are sent with the commit.
 export const releaseLocks: Statement<
   { locks: string; announce: boolean },
   { name: string; holder: string }

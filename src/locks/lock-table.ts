@@ -12,12 +12,13 @@ import type { TakeRow } from './lock-statements.ts'
  */
 export interface LockTable {
   /**
-   * Tries to take the lock once. `waiting` are the waiters of this client that keep their places.
+   * Tries to take the lock once. `waiting` are the waiters of this client that keep their positions
+   * in the queue.
    */
   take(request: TakeRequest, waiting: readonly string[]): Promise<TakeRow>
   /** Releases the locks and returns the holders that still had theirs. */
   release(locks: readonly Pick<RenewableLock, 'name' | 'holder'>[]): Promise<ReadonlySet<string>>
-  /** Gives up the places of these waiters. */
+  /** Removes these waiters from the queue. */
   leave(name: string, holders: readonly string[]): Promise<unknown>
 }
 

@@ -9,7 +9,7 @@ import { isOutage } from '../database/connections/with-retries.ts'
 /**
  * The callers of this client that wait for one lock, in the order of their calls. Each has a row in
  * `lock_waiters`, which all clients see. Only the first one tries to take the lock: when a
- * notification says that it was released, when its holder's time is over, when this client's turn
+ * notification says that it was released, when it expires, when this client's turn
  * has come, and every two seconds to keep the rows fresh.
  *
  * A row that is not fresh is skipped (`take_lock`). So a client that dies while it waits blocks no
@@ -18,11 +18,11 @@ import { isOutage } from '../database/connections/with-retries.ts'
 export interface LockWaiters {
   /** Starts to wait. `waiter.resolve` is called once the lock is taken for it. */
   join(waiter: Waiter): void
-  /** Gives up. If a try is under way and takes the lock, it is released again. */
+  /** Gives up. If an attempt is in flight and takes the lock, it is released again. */
   leave(waiter: Waiter): void
   /** Tries again now, because the lock may have become free. */
   retryNow(): void
-  /** Rejects all waiters, and resolves when no try is under way. */
+  /** Rejects all waiters, and resolves when no attempt is in flight. */
   close(): Promise<void>
 }
 
@@ -33,7 +33,7 @@ export interface Waiter {
   readonly reject: (error: unknown) => void
 }
 
-/** The row of a try that took the lock. */
+/** The row of an attempt that took the lock. */
 export interface TakenRow {
   readonly token: number
   readonly expires_at: number
@@ -42,7 +42,7 @@ export interface TakenRow {
 export interface LockWaitersOptions {
   readonly clock: Clock
   readonly warn: Warn
-  /** Tries to take the lock for this waiter, and renews the places of all `holders`. */
+  /** Tries to take the lock for this waiter, and refreshes the rows of all `holders`. */
   readonly take: (waiter: Waiter, holders: readonly string[]) => Promise<TakeRow>
   readonly release: (waiter: Waiter) => Promise<unknown>
   readonly removeWaiterRows: (holders: readonly string[]) => Promise<unknown>
@@ -63,7 +63,10 @@ export interface LockWaitersOptions {
  */
 const DELAY_PER_WAITER_MS = 500
 const MAX_COUNTED_WAITERS = 8
-/** The longest pause between two tries: other clients skip a waiter that they have not seen for five seconds. */
+/**
+ * The longest pause between two attempts: other clients skip a waiter that they have not seen for
+ * five seconds.
+ */
 const HEARTBEAT_INTERVAL_MS = 2_000
 // Without notifications the first waiter polls more often than those behind it.
 const FIRST_WAITER_POLL_INTERVAL_MS = 200
@@ -74,7 +77,7 @@ const RETRY_DELAY_MS = 1_000
 export function createLockWaiters(options: LockWaitersOptions): LockWaiters {
   const { clock, release, removeWaiterRows, track } = options
   const waiters: Waiter[] = []
-  // Waiters that may have the lock already, because the response of a try was lost.
+  // Waiters that may have the lock already, because the response of an attempt was lost.
   const uncertain = new Set<Waiter>()
   const sleeper = createSleeper(clock)
   let hasConnected = false
@@ -93,7 +96,7 @@ export function createLockWaiters(options: LockWaitersOptions): LockWaiters {
     options.onEmpty()
   }
 
-  /** Tries to take the lock for the first waiter. Returns the pause until the next try. */
+  /** Tries to take the lock for the first waiter. Returns the pause until the next attempt. */
   async function takeFor(first: Waiter): Promise<number> {
     try {
       const row = await options.take(
@@ -108,7 +111,7 @@ export function createLockWaiters(options: LockWaitersOptions): LockWaiters {
       return 0
     } catch (error) {
       onLostResponse(first, error)
-      // A login that is refused at the first try is reported at once, as for any other call.
+      // A login that is refused at the first attempt is reported at once, as for any other call.
       if (isTransient(error) || (hasConnected && isOutage(error))) {
         options.warn('a lock could not be requested. Millrace tries again.', {
           error: String(error),
@@ -180,7 +183,7 @@ function isTaken(row: TakeRow): row is TakeRow & TakenRow {
   return row.token !== null && row.expires_at !== null
 }
 
-// Another try follows these errors.
+// These errors are retried.
 function isTransient(error: unknown): boolean {
   return error instanceof DatabaseError && (error.retryable || error.sqlstate === null)
 }

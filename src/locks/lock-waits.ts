@@ -28,7 +28,7 @@ export interface LockWaitsOptions {
   /** How far the clock may be ahead, in milliseconds. */
   readonly aheadMs: () => number
   readonly notifier: () => Notifier
-  /** Called when a user released a lock by hand; this client may have held it. */
+  /** Called when a user released a lock manually; this client may have held it. */
   readonly onUnlocked: (name: string) => void
 }
 
@@ -69,12 +69,12 @@ export function createLockWaits(options: LockWaitsOptions): LockWaits {
       byName.get(hint.name)?.retryNow()
       if (hint.type === 'unlock') options.onUnlocked(hint.name)
     })
-    // The lock may have been released between the first try and the start of listening.
+    // The lock may have been released between the first attempt and the start of listening.
     for (const each of byName.values()) each.retryNow()
   }
 
-  // Failures are ignored: a place that is not renewed is skipped, and a lock that is not renewed
-  // ends.
+  // Failures are ignored: a waiter's row that is not refreshed is skipped, and a lock that is not
+  // renewed expires.
   function track(work: Promise<unknown>): void {
     const done = work.catch(() => undefined).finally(() => background.delete(done))
     background.add(done)

@@ -10,9 +10,9 @@ import type { RenewableLock, LockRenewal } from './lock-renewal.ts'
 /**
  * A lock that this process holds, until it is released or lost.
  *
- * A process can be suspended for longer than its lock lasts, and go on without knowing that another
- * one has it. So pass `signal` to the work that the lock guards. Store `token` with the data, and
- * refuse writes with an older one.
+ * A process can be suspended for longer than its lock lasts, and continue without knowing that
+ * another one has it. So pass `signal` to the work that the lock guards. Store `token` with the
+ * data, and reject writes with an older one.
  *
  * @example
  * await using lock = await mill.tryLock('nightly report', { ttl: '30s' })
@@ -21,7 +21,7 @@ import type { RenewableLock, LockRenewal } from './lock-renewal.ts'
 export interface Lock extends AsyncDisposable {
   readonly name: string
   /**
-   * A whole number, far below 2^53. Each holder's token is greater than those of all earlier
+   * An integer, far below 2^53. Each holder's token is greater than those of all earlier
    * holders of this name.
    */
   readonly token: number
@@ -30,28 +30,28 @@ export interface Lock extends AsyncDisposable {
    * does not abort it.
    */
   readonly signal: AbortSignal
-  /** When the lock ends if it is not renewed, by the database's clock. */
+  /** When the lock expires if it is not renewed, by the database's clock. */
   readonly expiresAt: Date
   /**
    * Renews the lock now, for its `ttl` or for a new one, which later renewals keep. Never shortens
    * it.
    *
-   * Returns false if the lock was lost; a lock that has ended is lost even if no other process took
-   * it. Throws `InvalidOptionError`, and `DatabaseError` if the database cannot be reached until
-   * the lock ends.
+   * Returns false if the lock was lost; a lock that has expired is lost even if no other process
+   * took it. Throws `InvalidOptionError`, and `DatabaseError` if the database cannot be reached
+   * until the lock expires.
    */
   renew(ttl?: Duration): Promise<boolean>
   /**
    * Releases the lock, and wakes the next one that waits for it. Returns false if the lock was lost
    * before.
    *
-   * Throws `DatabaseError` if the database cannot be reached until the lock ends. The end of an
-   * `await using` block does not throw; the lock then ends by itself.
+   * Throws `DatabaseError` if the database cannot be reached until the lock expires. The end of an
+   * `await using` block does not throw; the lock then expires by itself.
    */
   release(): Promise<boolean>
 }
 
-/** A lock that the database has given to this client. */
+/** A lock that the database has granted to this client. */
 export interface Acquired {
   readonly name: string
   readonly holder: string
@@ -79,7 +79,7 @@ export interface HeldLock extends Lock, RenewableLock {
   abandon(cause: unknown): void
 }
 
-// A refused login may be permanent, and the caller must not wait for the end of a long lock.
+// A refused login may be permanent, and the caller must not wait for a long lock to expire.
 const RETRY_LOGIN_MS = 10_000
 
 export function createLock(acquired: Acquired, context: LockContext): HeldLock {
@@ -168,8 +168,8 @@ class OwnLock implements HeldLock {
     this.#end(false)
     return withRetries(this.#retryOptions(), async (isUncertain) => {
       const released = await release([this])
-      // No other client can take the lock before it ends. So if this try releases nothing, an
-      // earlier one did, and its response was lost.
+      // No other client can take the lock before it expires. So if this attempt releases nothing,
+      // an earlier one did, and its response was lost.
       return released.has(this.holder) || (isUncertain && clock.now() < this.endsAt)
     })
   }

@@ -21,11 +21,11 @@ import { createWarn } from '../core/warn.ts'
 
 /**
  * Locks: one process at a time. A lock is a row in the table `locks`. One statement takes it,
- * renewals keep it, and it ends by itself if its holder dies. Each holder gets a greater token, so
- * that the guarded data can refuse a late writer.
+ * renewals keep it, and it expires by itself if its holder dies. Each holder gets a greater token,
+ * so that the guarded data can reject a stale writer.
  */
 export interface LockVerbs {
-  /** Lists the locks that are held, and releases one by hand. */
+  /** Lists the locks that are held, and releases one manually. */
   readonly locks: Locks
   /**
    * Takes the lock if it is free. Returns null at once if it is held, or if others wait for it.
@@ -70,7 +70,7 @@ export interface LockVerbs {
 /** The locks of one client. */
 export interface Locking {
   readonly methods: LockVerbs
-  /** Rejects all waits, tells the holders that their locks are lost, and releases them. */
+  /** Rejects all waits, notifies the holders that their locks are lost, and releases them. */
   close(): Promise<void>
 }
 
@@ -142,7 +142,7 @@ export function createLocking(options: LockingOptions): Locking {
       return await createHeldLock({ ...request, token, expiresAt })
     } catch (error) {
       // We may hold it although the response was lost: release it, so that others need not wait for
-      // its end.
+      // it to expire.
       if (error instanceof DatabaseError && error.outcomeUnknown) releaseInBackground(request)
       throw error
     }
@@ -169,7 +169,7 @@ export function createLocking(options: LockingOptions): Locking {
     const taken = await lock(name, options, 'withLock()')
     try {
       const value = await inSection(LOCK_SECTION, () => fn(taken))
-      // If the lock could not be released, it was held as far as this client knows, and ends by
+      // If the lock could not be released, it was held as far as this client knows, and expires by
       // itself.
       const wasHeld = await taken.release().catch(() => !taken.signal.aborted)
       if (wasHeld) return value
@@ -179,11 +179,11 @@ export function createLocking(options: LockingOptions): Locking {
     }
   }
 
-  /** Creates the lock that the database has given, unless the client was closed meanwhile. */
+  /** Creates the lock that the database has granted, unless the client was closed meanwhile. */
   async function createHeldLock(acquired: Acquired): Promise<Lock> {
     if (!isClosed) {
       const created = createLock(acquired, context)
-      // If the response came after the end, the lock is lost already.
+      // If the response came after the lock expired, it is lost already.
       if (!created.signal.aborted) hold(created)
       return created
     }
@@ -240,7 +240,7 @@ export function createLocking(options: LockingOptions): Locking {
     const locks = [...held.keys()]
     const cause = new ClosedError()
     for (const each of locks) each.abandon(cause)
-    // If this fails, the locks end by themselves.
+    // If this fails, the locks expire by themselves.
     if (locks.length > 0) await table.release(locks).catch(() => undefined)
     await Promise.all(pending)
     await renewal.idle()

@@ -2,8 +2,8 @@ import type { Runner } from '../database/connections/executor.ts'
 import { pruneLocks, pruneLockWaiters } from './lock-admin-statements.ts'
 
 /**
- * Deletes locks that have been free for a day, and abandoned places of waiters, at most `most` of
- * each. Returns the greater of the two counts: if it is `most`, there may be more to delete.
+ * Deletes locks that have been free for a day, and abandoned rows of waiters, at most `limit` of
+ * each. Returns the greater of the two counts: if it is `limit`, there may be more to delete.
  *
  * A deleted lock loses its last token. The next one is still greater, because new tokens begin at
  * the clock's microseconds.

@@ -5,9 +5,9 @@ import { instantText } from '../core/time/instant-text.ts'
  * When this client's clock last jumped, because the process was stopped, the machine was suspended,
  * or the client reconnected. The holders of locks on the same machine may have been stopped too,
  * and could not renew. So for one renewal period of a lock after the jump, this client does not
- * take it merely because it has ended.
+ * take it merely because it has expired.
  *
- * A process that blocks for seconds again and again would never get such a lock, so jumps that soon
+ * A process that repeatedly blocks for seconds would never get such a lock, so jumps that soon
  * follow another one are ignored.
  */
 export interface RecentClockJump {

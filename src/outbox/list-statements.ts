@@ -1,7 +1,7 @@
 import { statement } from '../database/statement.ts'
 import type { Statement } from '../database/statement.ts'
 
-/** The messages of an outbox that have a key and are not over. */
+/** The messages of an outbox that have a key and have not finished. */
 export interface OutboxRow {
   readonly outbox: string
   readonly waiting: number

@@ -88,8 +88,8 @@ from passed
 where (select sent from hints) is not null`,
 )
 
-// Deletes the places of dead and cancelled messages whose record is gone. Until then they keep
-// their place, for a redrive.
+// Deletes the `outbox_line` rows of dead and cancelled messages whose record is gone. Until then
+// they keep their position, for a redrive.
 export const forgetMessages: Statement<
   { after: string; most: number },
   { looked_at: number; last: string | null }

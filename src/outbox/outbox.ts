@@ -25,7 +25,7 @@ export interface OutboxOptions<S extends Schema> extends Pick<
   message: S & MustBeJson<SchemaIn<S>, 'message'>
   /**
    * Gets the parsed message and returns its key. Messages with the same key are delivered one after
-   * another, in the order of their commits. If it returns undefined, or is not given, the message
+   * another, in the order of their commits. If it returns undefined, or is omitted, the message
    * has no key and no order.
    */
   key?: ((message: SchemaOut<S>) => string | undefined) | undefined
@@ -104,7 +104,7 @@ interface Defined {
   readonly [source]: OutboxSource
 }
 
-/** Whether `defineOutbox` made the value. */
+/** Whether `defineOutbox` created the value. */
 export function isOutbox(outbox: unknown): outbox is Defined {
   return typeof outbox === 'object' && outbox !== null && source in outbox
 }
@@ -128,7 +128,7 @@ function checkMessageSchema(schema: unknown): Schema {
   throw new InvalidOptionError(
     'message',
     schema,
-    'it is no Standard Schema. Give one of zod, valibot or arktype, or typed<T>().',
+    'it is not a Standard Schema. Pass a zod, valibot or arktype schema, or typed<T>().',
   )
 }
 
@@ -139,7 +139,7 @@ function checkKeyFunction(key: unknown): KeyFunction | undefined {
   throw new InvalidOptionError(
     'key',
     key,
-    'give a function of the message that returns a text, or undefined for no key.',
+    'expected a function of the message that returns a string, or undefined for no key.',
   )
 }
 
@@ -153,7 +153,7 @@ function checkOnDead(onDead: unknown): boolean {
   throw new InvalidOptionError(
     'onDead',
     onDead,
-    "give 'continue' (later messages of the key are delivered, the default) or 'halt' (they wait).",
+    "expected 'continue' (later messages of the key are delivered, the default) or 'halt' (they wait).",
   )
 }
 

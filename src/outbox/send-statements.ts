@@ -6,7 +6,7 @@ import type { NewJobRow } from '../jobs/enqueue/enqueue-statements.ts'
 
 /** One message with a key, as `send_messages` reads it from `$messages`. */
 export interface MessageRow extends NewJobRow {
-  /** Its place in the call. Messages of one commit keep this order. */
+  /** Its index in the call. Messages of one commit keep this order. */
   readonly nth: number
   readonly key: string
   readonly halts: boolean
@@ -15,7 +15,7 @@ export interface MessageRow extends NewJobRow {
 /**
  * Writes messages that have a key. Each is a job in `ready` that is not due, because it waits for
  * its turn, and a row in `outbox_inbox`. When the transaction commits, a deferred trigger gives the
- * message its place in the order of the key.
+ * message its position in the order of the key.
  *
  * - No row of the key is locked, so a sender never waits for another, and a transaction that stays
  *   open delays only its own messages.

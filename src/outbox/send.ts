@@ -15,7 +15,7 @@ import { sendMessages } from './send-statements.ts'
 
 /**
  * Sends messages. One without a key is enqueued as a plain job. Those with a key are written by
- * `send_messages`; calls that arrive while it is running go together into the next one, in the
+ * `send_messages`; calls that arrive while it is running are batched into the next one, in the
  * order of the calls.
  *
  * After a lost response the same statement is sent again. It skips the messages that it has already
@@ -24,7 +24,7 @@ import { sendMessages } from './send-statements.ts'
 export interface Sender {
   readonly own: MessageProducer
   /**
-   * `send` in the caller's transaction. `inside` runs the calls one after another on its
+   * `send` in the caller's transaction. `withRunner` runs the calls one after another on its
    * connection.
    */
   on(withRunner: WithRunner): MessageProducer
@@ -95,8 +95,8 @@ export function createSender(options: SenderOptions): Sender {
       async send(outbox: OutboxDefinition, message, sendOptions = {}) {
         const context = { now: clock.now(), maxPayload, queues, warn: options.warn }
         const prepared = prepareMessage(outbox, { message, options: sendOptions }, context)
-        // Awaited only if it is a promise, so that calls of the same tick stay in order and go
-        // together.
+        // Awaited only if it is a promise, so that calls of the same tick stay in order and are
+        // batched together.
         return sendOne(prepared instanceof Promise ? await preparing(prepared) : prepared)
       },
     }

@@ -5,7 +5,7 @@ import { hintsOf } from '../jobs/enqueue/enqueue-statements.ts'
 export type TurnParams = {
   /** JSON: keys whose head has ended, each `{ kind, key }`. */
   readonly keys: string
-  /** How many new messages to look at, at most. */
+  /** How many new messages to scan at most. */
   readonly most: number
   readonly hint_until: string
 }
@@ -26,7 +26,7 @@ export interface TurnRow {
   readonly is_busy: boolean
 }
 
-// How many messages of a key are looked at. More are needed only if all of these have ended.
+// How many messages of a key are scanned. More are needed only if all of these have ended.
 const MAX_SCANNED_PER_KEY = 10
 
 /**

@@ -14,7 +14,7 @@ import type { EndedHeadsRow, TurnRow } from './turn-statements.ts'
  * It runs when a notification announces new messages, and when this worker has settled a message.
  * Some events are not announced: a notification gets lost, or a message ends by a cancel, an
  * expiry, a recovery, or in a worker that dies. So while messages are being delivered, each second
- * it also looks for keys whose message has ended.
+ * it also scans for keys whose message has ended.
  */
 export interface OutboxTurns {
   run(): Promise<void>
@@ -36,7 +36,7 @@ export interface TurnsOptions {
   /** The names of the outboxes that this worker delivers. */
   readonly outboxes: ReadonlySet<string>
   readonly isListening: () => boolean
-  /** How often to look for messages that were not announced, while notifications arrive. */
+  /** How often to poll for messages that were not announced, while notifications arrive. */
   readonly pollMs: number
   readonly hintUntil: () => string
   /**
@@ -72,7 +72,7 @@ export function createOutboxTurns(options: TurnsOptions): OutboxTurns {
 
   async function run(): Promise<void> {
     await loop.run()
-    // Keys of the messages that were settled last: there may be no other worker that looks for
+    // Keys of the messages that were settled last: there may be no other worker that scans for
     // them.
     if (freeKeys.size > 0) await giveTurns().catch(options.onFailure)
   }
@@ -90,8 +90,8 @@ export function createOutboxTurns(options: TurnsOptions): OutboxTurns {
   }
 
   /**
-   * Looks for keys whose head has ended, and once a minute deletes places that are no longer
-   * needed.
+   * Scans for keys whose head has ended, and once a minute deletes rows of `outbox_line` that are
+   * no longer needed.
    */
   async function findEndedHeads(): Promise<void> {
     markFree(await endedHeadScan.next())
@@ -119,7 +119,7 @@ export function createOutboxTurns(options: TurnsOptions): OutboxTurns {
 
   /**
    * Calls again at once as long as that has an effect. If other sessions have the rows locked, it
-   * pauses longer each time, and looks for ended heads again.
+   * pauses longer each time, and scans for ended heads again.
    */
   function pauseBeforeRepeat({ given, cleared }: TurnRow): number {
     if (given + cleared > 0) {
@@ -149,7 +149,7 @@ export function createOutboxTurns(options: TurnsOptions): OutboxTurns {
     for (const key of keys) freeKeys.delete(idOf(key))
   }
 
-  /** Without notifications, new messages are found only by looking. */
+  /** Without notifications, new messages are found only by polling. */
   function scanInterval(): number {
     return isBusy || !options.isListening() ? BUSY_POLL_INTERVAL_MS : options.pollMs
   }
@@ -179,7 +179,10 @@ function idOf({ kind, key }: Key): string {
   return `${kind.length} ${kind}${key}`
 }
 
-/** Scans all heads, `SLICE` at a time, then starts again. Returns the keys whose head has ended. */
+/**
+ * Scans all heads, `SCAN_BATCH_SIZE` at a time, then starts again. Returns the keys whose head has
+ * ended.
+ */
 function createEndedHeadScan(lane: Lane): { next(): Promise<readonly Key[]> } {
   let after = { after_kind: '', after_key: '' }
   return {
@@ -195,14 +198,17 @@ function createEndedHeadScan(lane: Lane): { next(): Promise<readonly Key[]> } {
   }
 }
 
-/** The only cast: the statement makes this JSON. */
+/** The only cast: the statement builds this JSON. */
 function keysOf(row: EndedHeadsRow | undefined): readonly Key[] {
   if (row === undefined || row.keys === null) return []
   // oxlint-disable-next-line typescript/no-unsafe-type-assertion -- the only cast
   return decodeJson(row.keys) as readonly Key[]
 }
 
-/** Scans the places of dead and cancelled messages, and deletes those whose record is gone. */
+/**
+ * Scans the `outbox_line` rows of dead and cancelled messages, and deletes those whose record is
+ * gone.
+ */
 function createLineCleaner(lane: Lane): { next(): Promise<void> } {
   let after = '0'
   return {

@@ -28,13 +28,13 @@ export interface QueueSettings extends KnownDefaults {
    */
   ready(runner: Runner): Promise<void>
   /**
-   * Returns a promise if the settings are older than `oldest` milliseconds and the caller must wait
+   * Returns a promise if the settings are older than `maxAgeMs` and the caller must wait
    * for new ones. Default 5 000, as for new jobs.
    */
   fresh(maxAgeMs?: number): Promise<void> | undefined
   /**
    * Reads the settings that the caller has just changed. It waits for no other read: that of a worker
-   * may stand behind a claim that waits for a lock.
+   * may be queued behind a claim that waits for a lock.
    */
   readChange(runner: Runner): Promise<void>
   /** Takes the settings from the caller's statement. No poll is needed until that time, by `Clock.elapsed`. */
@@ -95,7 +95,7 @@ export function createQueueSettings(options: QueueSettingsOptions): QueueSetting
     const number = reads
     const startedAt = clock.elapsed()
     const rows = await fetch()
-    // A read that began later has its response already, so this one may be older.
+    // A read that started later has its response already, so this one may be older.
     if (number < lastRead) return
     lastRead = number
     readAt = startedAt
@@ -182,7 +182,7 @@ export function createQueueSettings(options: QueueSettingsOptions): QueueSetting
     }
   }
 
-  /** The settings may be out of date. Waits for the read that is under way, but not for long. */
+  /** The settings may be out of date. Waits for the read that is in flight, but not for long. */
   async function waitForReading(): Promise<void> {
     const current = reading
     const finished = new AbortController()

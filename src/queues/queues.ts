@@ -17,7 +17,7 @@ export interface QueueRecord {
   readonly queue: string
   readonly paused: boolean
   readonly pausedSince: Date | null
-  /** Who paused it. Null: it is not paused, or the caller did not say. */
+  /** Who paused it. Null: it is not paused, or the caller passed no `by`. */
   readonly pausedBy: string | null
   readonly pausedWhy: string | null
   /** The defaults for its new jobs. Null: none are set. */
@@ -42,10 +42,11 @@ export interface Queues {
   /**
    * Lists the due jobs of a queue in the order in which workers take them: by priority, then by due
    * time, then by id. It is fast, however many jobs are due. A paused queue lists those that a
-   * resume would let go.
+   * resume would release.
    *
    * A worker runs only the kinds that it handles. While several priorities wait, it also keeps every
-   * fourth slot for a lower one (`fairness`), so some jobs start earlier than their place says.
+   * fourth slot for a lower one (`fairness`), so some jobs start earlier than their position
+   * suggests.
    *
    * @example
    * const [first] = await mill.queues.next('mail', { limit: 1 })
@@ -148,7 +149,7 @@ function limitOf(limit: unknown = 50): number {
   ) {
     return limit
   }
-  throw new InvalidOptionError('limit', limit, `give a whole number from 1 to ${MAX_NEXT_LIMIT}`)
+  throw new InvalidOptionError('limit', limit, `expected an integer from 1 to ${MAX_NEXT_LIMIT}`)
 }
 
 function isPending(job: JobSummary): job is NextJob {

@@ -13,7 +13,7 @@ import type { Timing } from './time/timing.ts'
 
 /**
  * Options of `mill.schedule`: when it fires, which job it enqueues, and options of the job as for
- * `enqueue`. Give `cron` or `every`.
+ * `enqueue`. Pass `cron` or `every`.
  *
  * - `cron`: 5 fields (minute, hour, day, month, weekday), or 6 with seconds first. Fields take
  *   lists, ranges, steps, names, `L`, `W` and `#`. Or one of `@hourly`, `@daily`, `@weekly`,
@@ -47,7 +47,7 @@ export type ScheduleOptions<K extends JobKind> = OneOf<
     ? { input?: NoInfer<InputOf<K>> }
     : { input: NoInfer<InputOf<K>> })
 
-/** The options after their check. Those of the job are checked with the job. */
+/** The validated options. Those of the job are checked with the job. */
 export interface ScheduleSettings {
   readonly timing: Timing
   /** Checked later, when the job is prepared. */
@@ -96,7 +96,7 @@ export function expiresDateError(value: unknown): InvalidOptionError {
   return new InvalidOptionError(
     'expires',
     value,
-    'give a duration: how long each job may wait. After a date, all later jobs would expire at once.',
+    'expected a duration: how long each job may wait. After a date, all later jobs would expire at once.',
   )
 }
 
@@ -106,7 +106,7 @@ function readCatchUp(catchUp: unknown): number {
   if (typeof catchUp === 'object' && catchUp !== null) {
     return readAll(checkOptions('catchUp', catchUp, ['all'])['all'])
   }
-  throw new InvalidOptionError('catchUp', catchUp, "give 'skip', 'last' or { all: 10 }")
+  throw new InvalidOptionError('catchUp', catchUp, "expected 'skip', 'last' or { all: 10 }")
 }
 
 function readAll(all: unknown): number {
@@ -116,12 +116,12 @@ function readAll(all: unknown): number {
   throw new InvalidOptionError(
     'catchUp.all',
     all,
-    `give a whole number from 1 to ${MAX_CATCH_UP}, or 'skip' for none.`,
+    `expected an integer from 1 to ${MAX_CATCH_UP}, or 'skip' for none.`,
   )
 }
 
 function readOverlap(overlap: unknown): boolean {
   if (overlap === undefined || overlap === 'allow') return false
   if (overlap === 'skip') return true
-  throw new InvalidOptionError('overlap', overlap, "give 'allow' or 'skip'")
+  throw new InvalidOptionError('overlap', overlap, "expected 'allow' or 'skip'")
 }

@@ -14,7 +14,7 @@ export interface ScheduleRecord {
   readonly name: string
   readonly kind: string
   readonly queue: string
-  /** The pattern, as it was given. Null for a schedule with `every`. */
+  /** The pattern, as passed. Null for a schedule with `every`. */
   readonly cron: string | null
   /** The interval in milliseconds. Null for a schedule with `cron`. */
   readonly everyMs: number | null

@@ -32,8 +32,8 @@ export type Registration = Omit<RegisterParams, 'next_fire_at'> & {
 }
 
 /**
- * Checks everything before it writes. May read the settings of the queues, if the known ones are
- * old.
+ * Checks everything before it writes. May read the settings of the queues, if the cached ones are
+ * stale.
  */
 export async function prepareSchedule(
   name: string,
@@ -100,6 +100,6 @@ function neverFiresError({ cron }: Pick<RegisterParams, 'cron'>): InvalidOptionE
   return new InvalidOptionError(
     'cron',
     cron,
-    'it never fires again. Give a pattern with a later date.',
+    'it never fires again. Pass a pattern with a later date.',
   )
 }

@@ -30,7 +30,7 @@ import type { JobSummary } from '../jobs/inspect/list-options.ts'
 import { summaryOf } from '../jobs/inspect/records.ts'
 import { warnOfUndefined } from '../jobs/inspect/filter.ts'
 
-// A schedule enqueues a job again and again. It is a row that says when it is due next. Any worker
+// A schedule enqueues a job repeatedly. It is a row that says when it is due next. Any worker
 // that finds a due row fires it: it enqueues the job and sets the next time, in one commit
 // (`fire/`). `time/` computes the times, also where clocks change.
 
@@ -59,8 +59,8 @@ export interface Schedules {
   /** The same, and records who does it and why: see `mill.decisions`. */
   pause(name: string, options?: DecisionOptions): Promise<void>
   /**
-   * Ends a pause. The schedule fires at its next time from now on; what it missed is not made up
-   * for. Throws `UnknownScheduleError`.
+   * Ends a pause. The schedule fires at its next time from now on; missed times are not caught up.
+   * Throws `UnknownScheduleError`.
    */
   resume(name: string): Promise<void>
   /** The same, and records who does it and why: see `mill.decisions`. */
@@ -108,7 +108,7 @@ export interface ScheduleOverview extends ScheduleRecord {
 
 /** Options of `mill.schedules.prune`. */
 export interface PruneOptions {
-  /** Only schedules whose names begin with this text, which must not be empty. Default: all. */
+  /** Only schedules whose names begin with this string, which must not be empty. Default: all. */
   prefix?: string | undefined
   /** Removes nothing, and returns the names only. Default false. */
   dryRun?: boolean | undefined
@@ -135,7 +135,8 @@ export function createSchedules(options: SchedulesOptions): SchedulesParts {
   }
 
   async function overview(names: readonly string[]): Promise<readonly ScheduleOverview[]> {
-    if (!Array.isArray(names)) throw new InvalidOptionError('names', names, 'pass a list of names.')
+    if (!Array.isArray(names))
+      throw new InvalidOptionError('names', names, 'expected an array of names.')
     const requested = new Set(names.map((name) => checkName('schedule', name)))
     const rows = (await runner().run(listSchedules, {})).filter((row) =>
       requested.has(row.schedule),
@@ -204,7 +205,7 @@ export function createSchedules(options: SchedulesOptions): SchedulesParts {
   }
 }
 
-/** The next boundaries. The first one may be over, if no worker has fired it yet. */
+/** The next boundaries. The first one may be in the past, if no worker has fired it yet. */
 function nextBoundaries(row: ScheduleRow, count: number, now: number): readonly Date[] {
   const timing = timingOf(row)
   const phase = row.next_fire_at ?? now
@@ -224,7 +225,7 @@ function readCount(count: unknown): number {
   if (typeof count === 'number' && Number.isInteger(count) && count <= MAX_NEXT_COUNT) {
     return Math.max(0, count)
   }
-  throw new InvalidOptionError('count', count, `give a whole number up to ${MAX_NEXT_COUNT}.`)
+  throw new InvalidOptionError('count', count, `expected an integer up to ${MAX_NEXT_COUNT}.`)
 }
 
 function readPrune(
@@ -234,7 +235,7 @@ function readPrune(
   checkOptions('prune()', options, ['prefix', 'dryRun'])
   const { prefix = '', dryRun = false } = options
   if (typeof prefix !== 'string' || prefix.includes('\u0000')) {
-    throw new InvalidOptionError('prefix', prefix, 'give the text that the names begin with.')
+    throw new InvalidOptionError('prefix', prefix, 'expected the string that the names begin with.')
   }
   if (options.prefix === '') {
     throw new InvalidOptionError(
@@ -245,7 +246,11 @@ function readPrune(
   }
   // A string is iterable too: its letters would count as names, and all schedules would be removed.
   if (typeof declared === 'string') {
-    throw new InvalidOptionError('declared', declared, 'give a list of all names, like [name].')
+    throw new InvalidOptionError(
+      'declared',
+      declared,
+      'expected an array of all names, like [name].',
+    )
   }
   const names = [...declared].map((name) => checkName('schedule', name))
   return { declared: arrayText(names), prefix, dryRun }

@@ -175,7 +175,8 @@ ${decided('pause-schedule', { name: 'schedule', changed: 'changed where paused_a
 ${ANNOUNCED}`,
 )
 
-// The new `next_fire_at` is in the future: what was missed during the pause is not made up for.
+// The new `next_fire_at` is in the future: times that were missed during the pause are not caught
+// up.
 export const resumeSchedule: Statement<
   Named & DecisionParams & { readonly revision: number; readonly next_fire_at: string | null },
   Named

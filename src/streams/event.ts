@@ -14,8 +14,8 @@ import { InvalidEventError } from './stream-errors.ts'
 /** An event, as `subscribe`, `consume` and `mill.streams.read` return it. */
 export interface StreamEvent<Data = unknown> {
   /**
-   * Its place in the stream: 1, 2, 3 and so on, without gaps. It never changes, and no other event
-   * ever gets it.
+   * Its position in the stream: 1, 2, 3 and so on, without gaps. It never changes, and no other
+   * event ever gets it.
    */
   readonly offset: number
   readonly id: string
@@ -35,9 +35,9 @@ export interface EventContext {
 }
 
 /**
- * Checks a call of `publish` and makes its row, before anything is written. Returns a promise only
- * if the schema is asynchronous, so that events of the same tick stay in order and go together. The
- * data is stored as it was given; readers parse it again.
+ * Checks a call of `publish` and creates its row, before anything is written. Returns a promise
+ * only if the schema is asynchronous, so that events of the same tick stay in order and are batched
+ * together. The data is stored as passed; readers parse it again.
  */
 export function prepareEvent(
   stream: StreamDefinition,
@@ -89,11 +89,11 @@ export function readEvent(
 }
 
 const ULID_RULE =
-  'an id is a ULID in canonical text, 26 characters in upper case. Leave it out to have one made.'
+  'an id is a ULID in canonical form, 26 characters in upper case. Leave it out to have one generated.'
 
 function encodeData(stream: string, data: unknown, maxBytes: number): string {
   const text = jsonOf(stream, data)
-  // A UTF-16 unit has at most three bytes, so short texts need not be counted.
+  // A UTF-16 unit has at most three bytes, so short strings need not be counted.
   const bytes = text.length * 3 <= maxBytes ? text.length : byteLength(text)
   if (bytes > maxBytes) {
     throw new PayloadTooLargeError(`the data of an event of "${stream}"`, bytes, maxBytes)

@@ -44,7 +44,7 @@ export interface ConsumeOptions extends SubscribeOptions {
   limit?: number | undefined
 }
 
-/** The options after their check. */
+/** The validated options. */
 export interface ReaderSetup {
   readonly stream: StreamDefinition
   readonly as: string
@@ -56,7 +56,7 @@ export interface ReaderSetup {
 }
 
 const DEFAULT_LEASE_MS = 30_000
-// The longest time that a timer of Node can wait is a little more.
+// Slightly less than the maximum delay of a Node timer.
 const MAX_LEASE_MS = 24 * 86_400_000
 const DEFAULT_LIMIT = 100
 const MAX_LIMIT = 10_000
@@ -108,5 +108,5 @@ function throwOrSkip(option: string, value: unknown = 'throw'): 'throw' | 'skip'
 function limitOption(limit: unknown = DEFAULT_LIMIT): number {
   const isCount = typeof limit === 'number' && Number.isInteger(limit)
   if (isCount && limit > 0 && limit <= MAX_LIMIT) return limit
-  throw new InvalidOptionError('limit', limit, `pass a whole number from 1 to ${MAX_LIMIT}`)
+  throw new InvalidOptionError('limit', limit, `expected an integer from 1 to ${MAX_LIMIT}`)
 }

@@ -21,7 +21,7 @@ import type { Subscription } from './consume/subscribe.ts'
 
 /**
  * The streams of one client: append-only lists of events. A publisher writes an event to the inbox
- * (`publish/`). After the commit, the next reader gives it its offset (`publish/sequence.ts`). A
+ * (`publish/`). After the commit, the next reader assigns its offset (`publish/sequence.ts`). A
  * consumer reads the events in the order of their offsets, and saves how far it has come
  * (`consume/`).
  */
@@ -36,7 +36,7 @@ export interface StreamService {
     options: ConsumeOptions & { readonly transaction?: unknown },
     fn: unknown,
   ): Promise<void>
-  /** Gives offsets to all events that have none. Needed for streams that are not read. */
+  /** Assigns offsets to all events that have none. Needed for streams that are not read. */
   sequenceAll(isStopped?: () => boolean): Promise<void>
   /** Stops all readers. A running batch may finish, or is rolled back and read again later. */
   close(): Promise<void>
@@ -49,7 +49,7 @@ export interface StreamServiceOptions {
   readonly documents: Documents
   /** Whether to send notifications. */
   readonly isAnnounced: boolean
-  /** Makes a unique name for a reader: `host:pid:random`. */
+  /** Creates a unique name for a reader: `host:pid:random`. */
   readonly newHolder: () => string
   /**
    * Opens the transaction of a batch: on a connection of Millrace, or through the library that the

@@ -13,7 +13,7 @@ export interface StreamOptions<S extends Schema> {
 
 /**
  * Defines a stream of events. Export it, and use it both to publish and to read. The data of an
- * event is checked when it is published, stored as it was given, and parsed again by the reader's
+ * event is checked when it is published, stored as passed, and parsed again by the reader's
  * schema.
  *
  * Throws `InvalidNameError` for a name that is blank, longer than 200 bytes or begins with
@@ -66,6 +66,6 @@ function schemaOf(schema: unknown): Schema {
   throw new InvalidOptionError(
     'data',
     schema,
-    'it is no Standard Schema. Give one of zod, valibot or arktype, or typed<T>().',
+    'it is not a Standard Schema. Pass a zod, valibot or arktype schema, or typed<T>().',
   )
 }

@@ -20,7 +20,7 @@ import { until } from '../support/until.ts'
 const messageOf = (payload: string): ChannelMessage => ({ type: 'message', payload })
 const RESYNC: ChannelMessage = { type: 'resync' }
 
-/** The next so many messages. */
+/** The next `count` messages. */
 async function next(listener: Listener, count: number): Promise<readonly ChannelMessage[]> {
   const received: ChannelMessage[] = []
   for await (const message of listener) {
@@ -90,7 +90,7 @@ test('a message sent in the transaction of a run is delivered when that transact
   expect(await next(listener, 1)).toEqual([messageOf('done')])
 })
 
-test('the size of a payload is counted in bytes of UTF-8, and a larger one is refused before anything is sent', async () => {
+test('the size of a payload is counted in bytes of UTF-8, and a larger one is rejected before anything is sent', async () => {
   await using t = await setup()
   using statements = watchStatements(t.schema)
   const tooLarge = t.mill.notify('a', 'ü'.repeat(4_000))
@@ -100,12 +100,12 @@ test('the size of a payload is counted in bytes of UTF-8, and a larger one is re
   await expect(t.mill.notify('a', '\ud83d')).rejects.toThrow(InvalidOptionError)
   // oxlint-disable-next-line typescript/no-unsafe-type-assertion -- wrong on purpose
   const wrong = { a: 1 } as unknown as string
-  await expect(t.mill.notify('a', wrong)).rejects.toThrow('it must be text')
+  await expect(t.mill.notify('a', wrong)).rejects.toThrow('expected a string')
   expect(statements.names).toEqual([])
 })
 
 test.each(['', ' ', 'a\0b', '\ud800', 'millrace.own', 'x'.repeat(201)])(
-  '%j is refused as the name of a channel',
+  '%j is rejected as the name of a channel',
   async (name) => {
     await using t = await setup()
     await expect(t.mill.notify(name)).rejects.toThrow(InvalidNameError)
@@ -239,7 +239,7 @@ test('an aborted signal, the end of the loop and mill.close() each close a liste
   await expect(t.mill.notify('a')).rejects.toThrow(ClosedError)
 })
 
-test('an aborted signal and unknown options are refused', async () => {
+test('an aborted signal and unknown options are rejected', async () => {
   await using t = await setup()
   expect(await next(t.mill.listen('a', { signal: AbortSignal.abort() }), 1)).toEqual([])
   const wrong: object = { signals: undefined }

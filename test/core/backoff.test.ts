@@ -19,7 +19,7 @@ const VECTORS = [
 ]
 
 test.each(VECTORS.map((nanoseconds, index) => [index + 1, nanoseconds] as const))(
-  'after failure %d the fibonacci curve gives %d whole ns',
+  'after failure %d the fibonacci curve returns %d whole ns',
   (failures, nanoseconds) => {
     const curve = resolveBackoff({ type: 'fibonacci', base: 500, cap: '120s', jitter: 0.5 })
     expect(Math.floor(retryDelay(curve, ID, failures) * 1e6)).toBe(nanoseconds)
@@ -64,7 +64,7 @@ describe('for every curve, job and number of failures', () => {
     )
   })
 
-  test('jitter spreads jobs that failed together over the whole share', () => {
+  test('jitter spreads jobs that failed together over the whole range', () => {
     const curve = resolveBackoff({ type: 'fixed', base: 1_000, jitter: 0.5 })
     const nextId = monotonicFactory()
     const delays = Array.from({ length: 2_000 }, () => retryDelay(curve, nextId(1), 1))
@@ -93,7 +93,7 @@ describe('resolveBackoff', () => {
     })
   })
 
-  test('a word is the curve with the other defaults', () => {
+  test('a type name selects the curve with the other defaults', () => {
     expect(resolveBackoff('linear')).toEqual({ ...DEFAULT_CURVE, type: 'linear' })
   })
 
@@ -104,7 +104,7 @@ describe('resolveBackoff', () => {
   test.each([
     ['slow', '"retry.backoff" got "slow"'],
     [5, '"retry.backoff" got 5'],
-    [null, 'it takes an object of: type, base'],
+    [null, 'expected an object with the options: type, base'],
     [{}, '"retry.backoff.type" got undefined'],
     [{ type: 'constant' }, 'it must be one of fixed, linear, exponential, fibonacci.'],
     [{ type: 'fixed', base: 0 }, '"retry.backoff.base" got 0'],
@@ -116,7 +116,7 @@ describe('resolveBackoff', () => {
     [{ type: 'fixed', jitter: 1.1 }, 'from 0 (none) to 1'],
     [{ type: 'fixed', jitter: -0.1 }, 'from 0 (none) to 1'],
     [{ type: 'exponential', delay: 1_000 }, 'Use base.'],
-  ])('refuses %j', (backoff, message) => {
+  ])('rejects %j', (backoff, message) => {
     expect(() => resolveBackoff(backoff)).toThrow(InvalidOptionError)
     expect(() => resolveBackoff(backoff)).toThrow(message)
   })

@@ -5,7 +5,7 @@ const HOURS = 2 * 3_600_000
 
 const here = machine()
 
-/** A server that is ahead of the machine answers at once. */
+/** A server that is ahead of the machine responds at once. */
 function sample(ahead: number): void {
   here.clock.observe({
     sentAt: here.monotonic,
@@ -14,7 +14,7 @@ function sample(ahead: number): void {
   })
 }
 
-/** The server says it every five seconds, from now on for so long. */
+/** The server reports this offset every five seconds, for `ms`. */
 function reportFor(ms: number, ahead: number): void {
   for (let left = ms; left > 0; left -= 5_000) {
     expect(here.clock.needsSample()).toBe(false)
@@ -25,7 +25,7 @@ function reportFor(ms: number, ahead: number): void {
 }
 
 describe('a jump of the server clock', () => {
-  test.each([HOURS, -HOURS])('by %d ms, is not followed while it may be a mistake', (leap) => {
+  test.each([HOURS, -HOURS])('by %d ms, is not followed while it may be an error', (leap) => {
     sample(0)
     sample(leap)
     reportFor(25_000, leap)

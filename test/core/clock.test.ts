@@ -101,7 +101,7 @@ describe('now', () => {
   })
 
   test.each([-3_500, 0, 3_500])(
-    'is never set ahead by a sample from a stalled network: database answered %d ms from the middle',
+    'is never set ahead by a sample from a stalled network: database responded %d ms from the middle',
     (where) => {
       sample(where, 7_000)
       expect(here.clock.aheadMs).toBe(0)
@@ -206,7 +206,7 @@ describe('a sample is needed', () => {
     expect(here.clock.clockJumps).toBe(0)
   })
 
-  test('when the process was stopped for more than a second: both clocks went on, the timer did not', () => {
+  test('when the process was stopped for more than a second: both clocks advanced, the timer did not', () => {
     sample(0)
     here.pass(1_300)
     expect(here.clock.needsSample()).toBe(true)
@@ -237,7 +237,7 @@ describe('a sample is needed', () => {
     expect(here.clock.clockJumps).toBe(1)
   })
 
-  test("when a stopped process goes on, even before the clock's own timer fires", () => {
+  test("when a stopped process resumes, even before the clock's own timer fires", () => {
     sample(0)
     here.pass(1_300)
     expect(here.clock.clockJumps).toBe(1)
@@ -254,7 +254,7 @@ describe('after', () => {
     expect(called).toEqual(['once'])
   })
 
-  test('cuts waits that are too long for a timer to its maximum, never to zero', () => {
+  test('clamps waits that are too long for a timer to its maximum, never to zero', () => {
     const called: string[] = []
     // Its tick would fire two million times.
     here.clock.close()

@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest'
 import { bucketOf, DURATION_BUCKETS } from '../../src/core/time/duration-buckets.ts'
 
-test('the longest duration of a bucket is in it, and anything longer in the next', () => {
+test('the upper bound of a bucket is in it, and anything longer in the next', () => {
   for (const [bucket, upperBound] of DURATION_BUCKETS.entries()) {
     expect([upperBound - 0.5, upperBound, upperBound + 0.5].map(bucketOf)).toEqual([
       bucket,

@@ -17,7 +17,7 @@ test.each([
 })
 
 test.each(['', ' ', '30', '5 m', '5M', '5 minutes', '1e3s', '.5s', '5y', '30s ', '0x10s', '١s'])(
-  'duration refuses the text %j and quotes it',
+  'duration rejects the string %j and quotes it',
   (text) => {
     expect(() => duration(text)).toThrow(InvalidOptionError)
     expect(() => duration(text)).toThrow(JSON.stringify(text))
@@ -25,7 +25,7 @@ test.each(['', ' ', '30', '5 m', '5M', '5 minutes', '1e3s', '.5s', '5y', '30s ',
   },
 )
 
-test('duration refuses values that are not text, which plain JavaScript may pass', () => {
+test('duration rejects values that are not strings, which plain JavaScript may pass', () => {
   for (const value of [30, null, undefined, {}]) {
     expect(() => Reflect.apply(duration, undefined, [value])).toThrow('30s')
   }
@@ -61,7 +61,7 @@ describe('an option of a duration', () => {
     expect(() => milliseconds('delay', '0.0001s')).toThrow('Round it.')
   })
 
-  test.each([[NaN], [5n], [true], [null], [{}], [['5m']], [new Date(0)]])('refuses %s', (value) => {
+  test.each([[NaN], [5n], [true], [null], [{}], [['5m']], [new Date(0)]])('rejects %s', (value) => {
     expect(() => milliseconds('delay', value)).toThrow(InvalidOptionError)
   })
 })

@@ -27,7 +27,7 @@ test('each id of the same millisecond is the previous one plus one', () => {
   expect(numbers).toEqual(numbers.map((_, index) => first + BigInt(index)))
 })
 
-test('an id contains the time at which it was made', () => {
+test('an id contains the time at which it was created', () => {
   const later = NOW + 86_400_000
   expect(decodeTime(makeId(later))).toBe(later)
 })

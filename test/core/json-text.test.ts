@@ -12,10 +12,10 @@ test('a lone surrogate, which UTF-8 cannot encode, becomes its escape', () => {
 })
 
 test.each([
-  ['{"a":', 'the text is not JSON'],
-  ['', 'the text is not JSON'],
+  ['{"a":', 'the text is not valid JSON'],
+  ['', 'the text is not valid JSON'],
   [`${'['.repeat(1_001)}${']'.repeat(1_001)}`, 'deeper than 1000 levels'],
-])('%.10s is refused', (text, why) => {
+])('%.10s is rejected', (text, why) => {
   expect(() => encodeJson(new JsonText(text))).toThrow(why)
 })
 
@@ -24,6 +24,6 @@ test('brackets in strings do not count as nesting, even after escaped quotes', (
   expect(encodeJson(new JsonText(text))).toBe(text)
 })
 
-test('a JSON text inside another value is refused, since it would come back as something else', () => {
+test('a JSON text inside another value is rejected, since it would come back as something else', () => {
   expect(() => encodeJson({ a: new JsonText('1.0') })).toThrow('a: an object with a toJSON()')
 })

@@ -37,7 +37,7 @@ test('every JSON value is read as it was written', () => {
   )
 })
 
-test('only members that are undefined are dropped', () => {
+test('only properties that are undefined are dropped', () => {
   expect(encodeJson({ a: undefined, b: { c: undefined, d: null } })).toBe('{"b":{"d":null}}')
 })
 
@@ -67,10 +67,10 @@ test.each([
   ['an invalid Date', new Date(NaN), 'Pass date.toISOString()'],
   ['a Map', new Map([[1, 2]]), 'Pass Object.fromEntries(map)'],
   ['a Set', new Set([1]), 'Pass [...set]'],
-  ['bytes', new Uint8Array(2), 'Pass them as base64 text'],
-  ['a Buffer', Buffer.from('x'), 'Pass them as base64 text'],
-  ['an ArrayBuffer', new ArrayBuffer(2), 'Pass them as base64 text'],
-  ['a DataView', new DataView(new ArrayBuffer(2)), 'Pass them as base64 text'],
+  ['bytes', new Uint8Array(2), 'Pass them as a base64 string'],
+  ['a Buffer', Buffer.from('x'), 'Pass them as a base64 string'],
+  ['an ArrayBuffer', new ArrayBuffer(2), 'Pass them as a base64 string'],
+  ['a DataView', new DataView(new ArrayBuffer(2)), 'Pass them as a base64 string'],
   ['a RegExp', /x/, 'the object (RegExp)'],
   ['an Error', new TypeError('x'), 'the object (Error)'],
   ['a Promise', Promise.resolve(1), 'the object (Promise)'],
@@ -104,14 +104,14 @@ test('a patched BigInt.prototype does not change that', () => {
   }
 })
 
-test('instances of plain classes are stored by their own members', () => {
+test('instances of plain classes are stored as their own properties', () => {
   expect(encodeJson(new Point())).toBe('{"x":1,"y":2}')
   expect(encodeJson(Object.assign(Object.create(null), { a: 1 }))).toBe('{"a":1}')
   expect(encodeJson(runInNewContext('({ a: [1] })'))).toBe('{"a":[1]}')
 })
 
 describe('cycles and depth', () => {
-  test('an object that contains itself is an error that names the place', () => {
+  test('an object that contains itself is an error that names the path', () => {
     const order: { lines: unknown[] } = { lines: [] }
     order.lines.push({ order })
     expect(encodingErrorOf(order).path).toBe('lines[0].order')
@@ -173,6 +173,6 @@ test('a revoked proxy is an error', () => {
   expect(encodingErrorOf(proxy).cause).toBeInstanceOf(TypeError)
 })
 
-test('decodeJson throws SyntaxError for what is not JSON', () => {
+test('decodeJson throws SyntaxError for invalid JSON', () => {
   expect(() => decodeJson('{')).toThrow(SyntaxError)
 })

@@ -23,11 +23,11 @@ test.each([
   ['€'.repeat(67), '201 bytes'],
   ['a\u0000b', 'U+0000'],
   ['a\uD800', 'half of a surrogate pair'],
-  ['millrace.internal', 'belong to Millrace'],
-  [7, 'it is not text'],
-  [null, 'it is not text'],
-  [Symbol('x'), 'it is not text'],
-])('%j is refused as a name, and the error says why', (name, why) => {
+  ['millrace.internal', 'reserved for Millrace'],
+  [7, 'expected a string'],
+  [null, 'expected a string'],
+  [Symbol('x'), 'expected a string'],
+])('%j is rejected as a name, and the error says why', (name, why) => {
   expect(() => checkName('queue', name)).toThrow(InvalidNameError)
   expect(() => checkName('queue', name)).toThrow('cannot be a queue')
   expect(() => checkName('queue', name)).toThrow(why)
@@ -67,9 +67,9 @@ describe('checkOptions', () => {
     ['queueName', 'Use queue.'],
     ['jobId', 'Use dedup.'],
     ['removeOnComplete', 'Use keep.completed.'],
-    ['toString', 'It has: queue, priority'],
-    ['wholly different', 'It has: queue, priority'],
-  ])('refuses the unknown option %s: %s', (option, suggestion) => {
+    ['toString', 'Valid options: queue, priority'],
+    ['wholly different', 'Valid options: queue, priority'],
+  ])('rejects the unknown option %s: %s', (option, suggestion) => {
     const check = (): unknown => checkOptions('enqueue()', { [option]: 1 }, known)
     expect(check).toThrow(InvalidOptionError)
     expect(check).toThrow(`option "${option}" got 1: enqueue() has no such option. ${suggestion}`)
@@ -77,7 +77,7 @@ describe('checkOptions', () => {
 
   test('never suggests an option that does not exist there', () => {
     expect(() => checkOptions('retry', { jobKey: 1 }, ['failures', 'backoff'])).toThrow(
-      'It has: failures, backoff.',
+      'Valid options: failures, backoff.',
     )
   })
 
@@ -88,9 +88,11 @@ describe('checkOptions', () => {
   })
 
   test.each([[undefined], [null], [5], ['x'], [[]]])(
-    'refuses %j in place of options',
+    'rejects %j in place of options',
     (options) => {
-      expect(() => checkOptions('retry', options, ['failures'])).toThrow('an object of: failures')
+      expect(() => checkOptions('retry', options, ['failures'])).toThrow(
+        'an object with the options: failures',
+      )
     },
   )
 })

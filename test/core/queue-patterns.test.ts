@@ -49,7 +49,7 @@ test('a few queues are looked up by name, many by a scan over their common prefi
   expect(servedQueues([...tenants, '💧', '💨']).beginnings).toEqual([''])
 })
 
-test('the cap of a queue goes before that of a pattern, and the first matching pattern before others', () => {
+test('the cap of a queue overrides that of a pattern, and the first matching pattern overrides later ones', () => {
   const { get } = queueCapsOf(
     new Map([
       ['a*', 2],

@@ -21,7 +21,7 @@ test('an error is recorded with name, message, code and stack', () => {
   })
 })
 
-test('a numeric code is kept as text, codes of other types are dropped', () => {
+test('a numeric code is kept as a string, codes of other types are dropped', () => {
   expect(recordError(Object.assign(new Error('x'), { code: 404 })).code).toBe('404')
   expect(recordError(Object.assign(new Error('x'), { code: { a: 1 } })).code).toBeNull()
 })
@@ -119,7 +119,7 @@ test('an AggregateError of 1 000 lists the first five and the count', () => {
   expect(stack).not.toContain('part 5')
 })
 
-describe('large errors are cut', () => {
+describe('large errors are truncated', () => {
   test('a stack of 5 MB', () => {
     const error = new Error('big')
     error.stack = `Error: big\n${'    at frame (file.js:1:1)\n'.repeat(200_000)}`
@@ -154,7 +154,7 @@ describe('large errors are cut', () => {
     expect(bytesOf(recordError(error))).toBeLessThanOrEqual(LIMIT)
   })
 
-  test('any text in any place', () => {
+  test('any string in any field', () => {
     const text = fc.string({ unit: 'binary', maxLength: 40_000, size: 'max' })
     fc.assert(
       fc.property(text, text, text, (message, stack, code) => {
@@ -168,7 +168,7 @@ describe('large errors are cut', () => {
     )
   })
 
-  test('an object with a million members is not slow', () => {
+  test('an object with a million properties is not slow', () => {
     const wide = Object.fromEntries(Array.from({ length: 1_000_000 }, (_, index) => [index, index]))
     const startedAt = performance.now()
     expect(bytesOf(recordError(wide))).toBeLessThanOrEqual(LIMIT)
@@ -188,7 +188,7 @@ describe('no thrown value can make recording fail', () => {
     expect(recordError(hostile(property))).toMatchObject({ name: 'Error', message })
   })
 
-  test('a hostile cause and hostile members', () => {
+  test('a hostile cause and hostile aggregated errors', () => {
     const error = new AggregateError([hostile('message')], 'some', { cause: hostile('name') })
     expect(recordError(error).message).toBe('some')
   })

@@ -30,7 +30,7 @@ describe.each(schemas)('a schema of %s', (_name, schema) => {
     })
   })
 
-  test('refuses input with its issues, the kind and the path', () => {
+  test('rejects input with its issues, the kind and the path', () => {
     const error = inputErrorOf(() => validate(schema, 'resize', { user: { id: 7 }, size: '5' }))
     expect(error.kind).toBe('resize')
     expect(error.issues.map((issue) => issue.path)).toEqual([['user', 'id']])
@@ -65,7 +65,7 @@ function inputErrorOf(call: () => unknown): InvalidInputError {
   } catch (error) {
     if (error instanceof InvalidInputError) return error
   }
-  throw new Error('it was not refused')
+  throw new Error('it was not rejected')
 }
 
 function schemaOf(check: Schema['~standard']['validate']): Schema {

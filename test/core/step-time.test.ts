@@ -2,7 +2,7 @@ import { expect, test } from 'vitest'
 import { createManualClock } from '../../src/core/time/manual-clock.ts'
 import { createStepTime } from '../../src/core/time/step-time.ts'
 
-test('no step begins that would end too late, if it takes as long as the last one', () => {
+test('no step starts that would end too late, if it takes as long as the last one', () => {
   const clock = createManualClock(0)
   const time = createStepTime(clock, 1_000)
   clock.advance(300)

@@ -8,7 +8,7 @@ import { beforeEach } from '../support/lane.ts'
 import { manualSetup } from '../support/mill.ts'
 import { until } from '../support/until.ts'
 
-test('a lock whose renewal was answered after its end is lost, and later locks are renewed as usual', async () => {
+test('a lock whose response arrived after it expired is lost, and later locks are renewed as usual', async () => {
   await using t = await manualSetup()
   const { clock } = t
   await using executor = await executorOn(t, clock)

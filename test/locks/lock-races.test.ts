@@ -38,7 +38,7 @@ test('lock() retries after a lost response, and gets the same token', async () =
   expect(await lock.release()).toBe(true)
 })
 
-test('a holder that takes its lock again keeps the token, but gets a new one after the end', async () => {
+test('a holder that takes its lock again keeps the token, but gets a new one after it expired', async () => {
   await using t = await setup()
   const clock = createManualClock(NOON)
   await using executor = await executorOn(t, clock)
@@ -96,7 +96,7 @@ test('if a renewal meets another client that takes the expired lock, exactly one
   await using t = await manualSetup()
   await using other = await manualSetup({ schema: t.schema })
   for (let round = 0; round < 20; round += 1) {
-    // The clocks are apart, so that the lock has ended for one and not for the other.
+    // The clocks are apart, so that the lock has expired for one and not for the other.
     other.clock.advance(t.clock.now() + 100 - other.clock.now())
     const name = `lock ${round}`
     const lock = await t.mill.tryLock(name, { ttl: 1_000, renew: false })
@@ -152,13 +152,13 @@ test('after a possible clock jump an expired lock is not taken for one renewal p
   clock.advance(9_999)
   expect(await methods.tryLock('ended', { ttl: '30s' })).toBeNull()
   clock.advance(1)
-  // The clock jumps again and again: it must not wait for ever.
+  // The clock jumps repeatedly: it must not wait forever.
   jumps += 1
   expect(await methods.tryLock('ended', { ttl: '30s' })).not.toBeNull()
   await locking.close()
 })
 
-test('with an uncertain clock a lock ends earlier for its holder and later for other clients, by the possible error', async () => {
+test('with an uncertain clock a lock expires earlier for its holder and later for other clients, by the possible error', async () => {
   await using t = await setup()
   const clock = createManualClock(NOON)
   await using executor = await executorOn(t, clock)

@@ -66,7 +66,7 @@ test('all locks of a client are renewed in one statement', async () => {
   expect(statements.count('held_locks')).toBe(0)
 })
 
-test('a lock that is not renewed is lost at its end, even if no other client took it', async () => {
+test('a lock that is not renewed is lost when it expires, even if no other client took it', async () => {
   await using t = await manualSetup()
   const lock = await t.mill.tryLock('short', { ttl: '30s', renew: false })
   if (lock === null) throw new Error('it is free')
@@ -98,9 +98,9 @@ test('if renewals fail, the holder is notified before another client can take th
   expect(await lock?.release()).toBe(false)
 })
 
-test('renew() moves the end, never to an earlier time, and later renewals use its ttl', async () => {
+test('renew() moves the expiry, never to an earlier time, and later renewals use its ttl', async () => {
   await using t = await manualSetup()
-  const lock = await t.mill.tryLock('by hand', { ttl: '30s', renew: false })
+  const lock = await t.mill.tryLock('manual', { ttl: '30s', renew: false })
   if (lock === null) throw new Error('it is free')
   const start = t.clock.now()
   t.clock.advance(5_000)
@@ -139,10 +139,10 @@ test.each<readonly [options: object, text: string]>([
   [{ ttl: 1.5 }, 'whole milliseconds'],
   [{ ttl: Infinity }, 'days'],
   [{}, 'a duration is'],
-  [{ ttl: '1s', renew: 'no' }, 'give true or false'],
+  [{ ttl: '1s', renew: 'no' }, 'expected true or false'],
   [{ ttl: '1s', wait: '1s' }, 'no such option'],
   [{ ttl: '1s', renews: true }, 'Did you mean renew?'],
-])('%j is refused as the options of a lock', async (options, text) => {
+])('%j is rejected as the options of a lock', async (options, text) => {
   await using t = await setup()
   // oxlint-disable-next-line typescript/no-unsafe-type-assertion -- wrong on purpose
   const tried = t.mill.tryLock('x', options as { ttl: number })
@@ -151,7 +151,7 @@ test.each<readonly [options: object, text: string]>([
 })
 
 test.each(['', ' ', 'a\0b', '\ud800', 'millrace.own', 'x'.repeat(201), 'ü'.repeat(101)])(
-  '%j is refused as the name of a lock',
+  '%j is rejected as the name of a lock',
   async (name) => {
     await using t = await setup()
     await expect(t.mill.tryLock(name, { ttl: '1s' })).rejects.toThrow(InvalidNameError)

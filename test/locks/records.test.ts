@@ -10,7 +10,7 @@ import { until } from '../support/until.ts'
 
 const DAY = 86_400_000
 
-test('locks.list() shows the holder and end of each lock, and how many clients wait', async () => {
+test('locks.list() shows the holder and expiry of each lock, and how many clients wait', async () => {
   await using t = await manualSetup()
   const a = await t.mill.tryLock('a', { ttl: '1m' })
   await t.mill.tryLock('b', { ttl: '2m' })
@@ -35,7 +35,7 @@ test('locks.list() shows the holder and end of each lock, and how many clients w
   expect(await t.mill.locks.list({ limit: 1 })).toHaveLength(1)
   expect(await t.mill.locks.list({ limit: 0 })).toEqual([])
   await expect(t.mill.locks.list({ limit: 1_001 })).rejects.toThrow('up to 1000')
-  await expect(t.mill.locks.list({ limit: 0.5 })).rejects.toThrow('whole number')
+  await expect(t.mill.locks.list({ limit: 0.5 })).rejects.toThrow('an integer')
   await t.mill.close()
   await waited
 })

@@ -197,7 +197,7 @@ test('withLock rejects if the lock was lost before its function ended', async ()
   await expect(late).rejects.toThrow('lock "x" with token')
 })
 
-test('withLock without a function is refused and takes no lock', async () => {
+test('withLock without a function is rejected and takes no lock', async () => {
   await using t = await setup()
   // As from JavaScript.
   const call = Reflect.apply(t.mill.withLock, t.mill, ['x', { ttl: '1s' }])
@@ -211,7 +211,7 @@ test.each<readonly [options: object, text: string]>([
   [{ ttl: '1s', wait: 'soon' }, 'a duration is'],
   [{ ttl: 0, wait: '1s' }, 'more than 0'],
   [{ ttl: '1s', timeout: '1s' }, 'no such option'],
-])('%j is refused as the options of a wait', async (options, text) => {
+])('%j is rejected as the options of a wait', async (options, text) => {
   await using t = await setup()
   // oxlint-disable-next-line typescript/no-unsafe-type-assertion -- wrong on purpose
   const wrong = options as { ttl: number }
@@ -242,7 +242,7 @@ async function waitersOf({ sql }: Pick<Setup, 'sql'>): Promise<number> {
   return (await sql.query<Lock>('select 1 from lock_waiters')).rows.length
 }
 
-/** A place in the queue as a killed process leaves it. */
+/** Inserts a waiter's row, as a killed process leaves it behind. */
 async function insertDeadWaiter(
   { sql, clock }: Awaited<ReturnType<typeof manualSetup>>,
   ...row: string[]

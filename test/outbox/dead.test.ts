@@ -12,18 +12,20 @@ const halting = defineOutbox('halting', { message, key: () => 'k', onDead: 'halt
 
 interface Bench extends Setup {
   readonly names: string[]
-  /** Messages that are refused. */
+  /** Messages that the handler rejects. */
   readonly rejected: Set<string>
   readonly ids: Map<string, string>
 }
 
-/** A worker for both outboxes that records its deliveries, and rejects some messages for good. */
+/**
+ * A worker for both outboxes that records its deliveries, and rejects some messages permanently.
+ */
 async function bench(options: SetupOptions = {}): Promise<Bench> {
   const t = await setup(options)
   const names: string[] = []
   const rejected = new Set<string>()
   const deliver = (name: string): void => {
-    if (rejected.has(name)) throw new GiveUp(`${name} is refused`)
+    if (rejected.has(name)) throw new GiveUp(`${name} is rejected`)
     names.push(name)
   }
   const worker = t.mill.worker().deliver(continuing, deliver).deliver(halting, deliver)

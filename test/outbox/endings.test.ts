@@ -228,7 +228,7 @@ test('many cancelled messages in a row are skipped without pauses', async () => 
   await using worker = t.mill.worker().deliver(mails, (name) => void names.push(name))
   await worker.start()
   await until(() => names.includes('last'))
-  // One that was made in the same millisecond may not have been cancelled.
+  // One that was created in the same millisecond may not have been cancelled.
   expect(names.length).toBeLessThan(10)
 })
 

@@ -13,7 +13,7 @@ import { until } from '../support/until.ts'
 
 const mails = defineOutbox('mails', { message: typed<string>() })
 
-/** A schema that refuses the text "bad". */
+/** A schema that rejects the string "bad". */
 const strict: Schema<string, string> = {
   '~standard': {
     version: 1,
@@ -28,15 +28,15 @@ const strict: Schema<string, string> = {
 const INVALID_OPTIONS: readonly (readonly [what: string, options: object, text: RegExp])[] = [
   ['an empty key', { key: '' }, /key.*empty/],
   ['a key of 1 001 bytes', { key: 'ä'.repeat(500) + 'x' }, /1001 bytes.*at most 1000/],
-  ['a key that is no text', { key: 7 }, /not text/],
+  ['a key that is not a string', { key: 7 }, /expected a string/],
   ['a key with U+0000', { key: 'a\u0000' }, /U\+0000/],
   ['half of a surrogate pair', { key: '\ud800' }, /surrogate/],
   ['an option of jobs', { priority: 'high' }, /send\(\) has no such option.*key, delay/],
-  ['a delay that is none', { delay: 'soon' }, /soon/],
+  ['an invalid delay', { delay: 'soon' }, /soon/],
 ]
 
 test.each(INVALID_OPTIONS)(
-  '%s is refused before any statement is sent',
+  '%s is rejected before any statement is sent',
   async (_what, options, text) => {
     await using t = await setup()
     using watched = watchStatements(t.schema)
@@ -46,7 +46,7 @@ test.each(INVALID_OPTIONS)(
   },
 )
 
-test('a message that the schema refuses, or that is too large, is refused before any statement is sent', async () => {
+test('a message that does not match the schema, or that is too large, is rejected before any statement is sent', async () => {
   await using t = await setup({ maxPayload: 1_000 })
   const checked = defineOutbox('checked', { message: strict })
   await expect(t.mill.send(checked, 'bad')).rejects.toMatchObject({ code: 'INVALID_INPUT' })
@@ -56,7 +56,7 @@ test('a message that the schema refuses, or that is too large, is refused before
   expect((await places(t.sql, t.schema)).jobs).toBe(0)
 })
 
-test('anything but an outbox is refused with an error that says so', async () => {
+test('anything but an outbox is rejected with an error that says so', async () => {
   await using t = await setup()
   const job = defineJob('job', { input: typed<string>() })
   const pretended: object = job
@@ -81,16 +81,21 @@ const INVALID_DEFINITIONS: readonly (readonly [
     'a reserved name',
     'millrace.mails',
     { message: typed() },
-    /cannot be an outbox.*belong to Millrace/,
+    /cannot be an outbox.*reserved for Millrace/,
   ],
-  ['no schema', 'x', {}, /no Standard Schema/],
-  ['an option of jobs that it has not', 'x', { message: typed(), merge: 'keep' }, /no such option/],
-  ['a key that is no function', 'x', { message: typed(), key: 'k' }, /function of the message/],
-  ['a policy for the dead that there is not', 'x', { message: typed(), onDead: 'stop' }, /'halt'/],
-  ['a function where a value is due', 'x', { message: typed(), keep: () => 0 }, /not a function/],
+  ['no schema', 'x', {}, /not a Standard Schema/],
+  ['an option that only jobs have', 'x', { message: typed(), merge: 'keep' }, /no such option/],
+  ['a key that is not a function', 'x', { message: typed(), key: 'k' }, /function of the message/],
+  ['an unknown onDead', 'x', { message: typed(), onDead: 'stop' }, /'halt'/],
+  [
+    'a function where a value is expected',
+    'x',
+    { message: typed(), keep: () => 0 },
+    /not a function/,
+  ],
 ]
 
-test.each(INVALID_DEFINITIONS)('defineOutbox refuses %s', (_what, name, options, text) => {
+test.each(INVALID_DEFINITIONS)('defineOutbox rejects %s', (_what, name, options, text) => {
   expect(() => Reflect.apply(defineOutbox, undefined, [name, options])).toThrow(text)
 })
 

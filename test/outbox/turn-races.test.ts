@@ -215,7 +215,7 @@ test('a dead message that is retried just as it is skipped is not lost', async (
   await assertOnePlace(t.sql, t.schema)
 })
 
-test('a waiting message that is rescheduled keeps its place in its key', async () => {
+test('a waiting message that is rescheduled keeps its position in its key', async () => {
   await using t = await setup()
   const [a = '', b = ''] = await send(t, 'a', 'b')
   await runTakeTurns(t, t.sql)

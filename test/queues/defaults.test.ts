@@ -133,8 +133,8 @@ test.each([
   [{ queue: 'mail' }, 'queues.set() has no such option'],
   [{ lease: '-1s' }, '"lease" got "-1s"'],
   [{ expires: new Date(1e12) }, 'for a queue, give a duration'],
-  [null, 'it takes an object of'],
-])('queues.set() refuses %j before any statement is sent', async (defaults, message) => {
+  [null, 'expected an object with the options'],
+])('queues.set() rejects %j before any statement is sent', async (defaults, message) => {
   await using t = await setup()
   // @ts-expect-error -- from JavaScript anything may come
   await expect(t.mill.queues.set('mail', defaults)).rejects.toThrow(message)

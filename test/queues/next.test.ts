@@ -42,13 +42,13 @@ test('leaves out expired jobs, and lists those of a paused queue', async () => {
   expect((await mill.queues.next('default')).map(({ id }) => id)).toEqual([kept.id])
 })
 
-test.each([0, 1.5, 1_001, '5'])('refuses the limit %s', async (limit) => {
+test.each([0, 1.5, 1_001, '5'])('rejects the limit %s', async (limit) => {
   await using t = await setup()
   // @ts-expect-error -- JavaScript callers may pass any value
   await expect(t.mill.queues.next('default', { limit })).rejects.toThrow(InvalidOptionError)
 })
 
-test('is fast beside many due jobs', async () => {
+test('is fast with many due jobs', async () => {
   await using t = await setup()
   await t.sql.query(`
     insert into ready (job_id, queue, kind, due_at, lease_ms, run, failures, priority)

@@ -196,7 +196,7 @@ test('queues.list shows queues with waiting jobs, paused queues and those that w
   ])
 })
 
-test('pausing twice keeps the first time, and resuming a queue that is not paused is no error', async () => {
+test('pausing twice keeps the first time, and resuming a queue that is not paused is not an error', async () => {
   await using t = await setup()
   const { mill } = t
   await mill.queues.pause('mail')
@@ -215,7 +215,7 @@ test('pausing twice keeps the first time, and resuming a queue that is not pause
 })
 
 test.each(['', ' ', 'a\0b', 'millrace.own', 'x'.repeat(201)])(
-  '%j is refused as the name of a queue',
+  '%j is rejected as the name of a queue',
   async (name) => {
     await using t = await setup()
     for (const verb of ['pause', 'resume'] as const) {
@@ -225,7 +225,7 @@ test.each(['', ' ', 'a\0b', 'millrace.own', 'x'.repeat(201)])(
   },
 )
 
-/** A connection that answers every statement with this row. */
+/** A connection that returns this row for every statement. */
 function runnerReturning(row: object): Runner {
   // oxlint-disable-next-line typescript/no-unsafe-type-assertion -- the row is that of the one statement here
   return { run: () => Promise.resolve([row]) } as unknown as Runner

@@ -5,7 +5,7 @@ import { manualSetup } from '../support/mill.ts'
 import { notices } from '../support/notices.ts'
 import { until } from '../support/until.ts'
 
-test('a pause of a pattern is refused, and names queues to pause instead', async () => {
+test('a pause of a pattern is rejected, and names queues to pause instead', async () => {
   await using t = await manualSetup()
   const { queues } = t.mill
   await expect(queues.pause('*')).rejects.toThrow('not a wildcard')
@@ -14,7 +14,7 @@ test('a pause of a pattern is refused, and names queues to pause instead', async
   expect(await queues.list()).toMatchObject([{ queue: 'tenant-1', paused: false }])
 })
 
-test('a pattern that an earlier release paused is still refused, and can be resumed', async () => {
+test('a pattern that an earlier release paused is still rejected, and can be resumed', async () => {
   await using t = await manualSetup()
   await t.sql.query(`insert into queues (queue, paused_at) values ('*', now())`)
   await expect(t.mill.queues.pause('*')).rejects.toThrow('not a wildcard')

@@ -9,7 +9,7 @@ const MINUTE = 60 * SECOND
 const DAY = 1_440 * MINUTE
 const sweep = defineJob('sweep')
 
-test('a paused schedule does not fire; when resumed it continues at its usual times and makes up for no missed ones', async () => {
+test('a paused schedule does not fire; when resumed it continues at its usual times and does not catch up on missed ones', async () => {
   await using t = await manualSetup()
   const { mill, clock } = t
   await mill.schedule('s', { every: '10m', kind: sweep, catchUp: { all: 1_000 } })
@@ -64,7 +64,7 @@ test('next returns the coming fire times', async () => {
   expect(await t.mill.schedules.next('s', -1)).toEqual([])
   expect(await t.mill.schedules.next('s', 1_000)).toHaveLength(1_000)
   await expect(t.mill.schedules.next('s', 1_001)).rejects.toThrow('up to 1000')
-  await expect(t.mill.schedules.next('s', 1.5)).rejects.toThrow('whole number')
+  await expect(t.mill.schedules.next('s', 1.5)).rejects.toThrow('an integer')
 })
 
 test('runNow enqueues a job besides the regular fires, even if paused or twice in a millisecond', async () => {
@@ -136,7 +136,7 @@ test('prune removes all schedules that are not listed, or only those with a pref
   expect(await schedules.prune(['a/new'], { prefix: 'a/' })).toEqual(['a/old'])
   expect(await schedules.prune(new Set(['B%_\\"{},', 'a/new', 'b/old']))).toEqual([])
   expect(await schedules.prune([])).toEqual(['B%_\\"{},', 'a/new', 'b/old'])
-  await expect(schedules.prune('a/new')).rejects.toThrow('give a list of all names')
+  await expect(schedules.prune('a/new')).rejects.toThrow('expected an array of all names')
   // @ts-expect-error: no such option
   await expect(schedules.prune([], { prefx: 'a' })).rejects.toThrow('Did you mean prefix?')
 })
@@ -163,7 +163,7 @@ test.concurrent.each([
     await other.mill.schedule('s', { every: '100ms', kind: sweep })
     await until(async () => (await fired()) >= 2, { ms: 2_500 })
     await other.mill.schedules.pause('s')
-    // From then on: a fire that was under way is over when the pause is answered.
+    // From then on: a fire that was in flight has finished when pause() resolves.
     await nothingFor(1_200)
     await other.mill.schedules.resume('s')
     const resumed = await fired()

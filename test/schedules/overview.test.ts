@@ -2,7 +2,7 @@ import { expect, test } from 'vitest'
 import { defineJob } from 'millrace'
 import { manualSetup } from '../support/mill.ts'
 
-test('the overview has the next times and the last job of each schedule that was asked for', async () => {
+test('the overview has the next times and the last job of each requested schedule', async () => {
   await using at = await manualSetup()
   const { schedules } = at.mill
   const kind = defineJob('sweep')

@@ -110,46 +110,46 @@ test('a schedule gets the options of its kind and queue when it is registered', 
 const odd = JSON.parse('{"kind":1}')
 
 test.each<readonly [what: string, options: object, message: string]>([
-  ['cron and every', { cron: '0 0 * * *', every: '1h' }, 'there is a `cron` too'],
-  ['neither', {}, 'give `cron`'],
+  ['cron and every', { cron: '0 0 * * *', every: '1h' }, '`cron` is set too'],
+  ['neither', {}, 'pass `cron`'],
   ['a cron that never fires', { cron: '0 0 31 2 *' }, 'it would never fire'],
   ['a cron of 10 kB', { cron: `${'0,'.repeat(5_000)}0 * * * *` }, 'longer than 1000 characters'],
   ['a cron for each second', { cron: '* * * * * *' }, "write every: '1s'"],
   ['the same in other words', { cron: '*/1 0-59 0-23 * 1-12 0-6' }, "write every: '1s'"],
   ['too few fields', { cron: '0 0 * *' }, 'it has 4 fields'],
   ['a year', { cron: '0 0 0 1 1 * 2030' }, 'it has 7 fields'],
-  ['an unknown word', { cron: '@reboot' }, 'the words are @yearly'],
-  ['@every of nothing', { cron: '@every' }, "like '@every 5m'"],
+  ['an unknown name', { cron: '@reboot' }, 'the supported names are @yearly'],
+  ['@every without a duration', { cron: '@every' }, "like '@every 5m'"],
   ['@every without a unit', { cron: '@every 5' }, "like '@every 5m'"],
-  ['@every moment', { cron: '@every 10ms' }, 'more often than each 100 ms'],
+  ['@every with too short an interval', { cron: '@every 10ms' }, 'more often than every 100 ms'],
   ['@every in a zone', { cron: '@every 5m', timezone: 'UTC' }, 'Leave it out'],
   ['an instant', { cron: '2030-01-01T00:00:00' }, 'it has 1 fields'],
-  ['no text', { cron: 5 }, 'a pattern is text'],
-  ['a minute that is not', { cron: '61 * * * *' }, '"61" is no minute'],
-  ['steps of nothing', { cron: '*/0 * * * *' }, '"*/0" is no minute'],
-  ['words', { cron: 'every day at noon please' }, 'it cannot be read'],
+  ['a cron that is not a string', { cron: 5 }, 'expected a string'],
+  ['a minute out of range', { cron: '61 * * * *' }, '"61" is not a valid minute'],
+  ['a step of 0', { cron: '*/0 * * * *' }, '"*/0" is not a valid minute'],
+  ['words', { cron: 'every day at noon please' }, 'it cannot be parsed'],
   ['an unknown zone', { cron: '0 0 * * *', timezone: 'Mars/Base' }, 'IANA names'],
   ['an empty zone', { cron: '0 0 * * *', timezone: '' }, 'IANA names'],
-  ['a zone that is no text', { cron: '0 0 * * *', timezone: 1 }, 'IANA names'],
-  ['a zone for every', { every: '1h', timezone: 'UTC' }, 'goes with `cron`'],
-  ['every nothing', { every: 0 }, 'more than 0'],
-  ['every less than nothing', { every: -5 }, 'cannot be negative'],
-  ['every moment', { every: 5 }, 'more often than each 100 ms'],
-  ['every for ever', { every: Number.POSITIVE_INFINITY }, 'at most 36525 days'],
-  ['an odd catchUp', { every: '1h', catchUp: 'all' }, "give 'skip', 'last'"],
-  ['catchUp of none', { every: '1h', catchUp: { all: 0 } }, 'from 1 to 1000'],
-  ['catchUp of less', { every: '1h', catchUp: { all: -1 } }, 'from 1 to 1000'],
-  ['catchUp of parts', { every: '1h', catchUp: { all: 1.5 } }, 'from 1 to 1000'],
-  ['catchUp of everything', { every: '1h', catchUp: { all: 1e9 } }, 'from 1 to 1000'],
-  ['a slip in catchUp', { every: '1h', catchUp: { al: 2 } }, 'Did you mean all?'],
-  ['an odd overlap', { every: '1h', overlap: 'queue' }, "give 'allow' or 'skip'"],
-  ['an option that is none', { every: '1h', catchup: 'last' }, 'Did you mean catchUp?'],
+  ['a zone that is not a string', { cron: '0 0 * * *', timezone: 1 }, 'IANA names'],
+  ['a zone for every', { every: '1h', timezone: 'UTC' }, 'applies only to `cron`'],
+  ['an interval of 0', { every: 0 }, 'more than 0'],
+  ['a negative interval', { every: -5 }, 'cannot be negative'],
+  ['too short an interval', { every: 5 }, 'more often than every 100 ms'],
+  ['an infinite interval', { every: Number.POSITIVE_INFINITY }, 'at most 36525 days'],
+  ['an invalid catchUp', { every: '1h', catchUp: 'all' }, "expected 'skip', 'last'"],
+  ['a catchUp of 0', { every: '1h', catchUp: { all: 0 } }, 'from 1 to 1000'],
+  ['a negative catchUp', { every: '1h', catchUp: { all: -1 } }, 'from 1 to 1000'],
+  ['a fractional catchUp', { every: '1h', catchUp: { all: 1.5 } }, 'from 1 to 1000'],
+  ['too large a catchUp', { every: '1h', catchUp: { all: 1e9 } }, 'from 1 to 1000'],
+  ['a typo in catchUp', { every: '1h', catchUp: { al: 2 } }, 'Did you mean all?'],
+  ['an invalid overlap', { every: '1h', overlap: 'queue' }, "expected 'allow' or 'skip'"],
+  ['an unknown option', { every: '1h', catchup: 'last' }, 'Did you mean catchUp?'],
   ['a delay', { every: '1h', delay: '1m' }, 'no such option'],
   ['no kind', { every: '1h', kind: 'sweep' }, 'not a kind of job'],
-  ['an odd kind', { every: '1h', ...odd }, 'not a kind of job'],
+  ['an invalid kind', { every: '1h', ...odd }, 'not a kind of job'],
   ['an instant to expire at', { every: '1h', expires: new Date(0) }, 'all later jobs would expire'],
   ['a bad option of the job', { every: '1h', priority: 11 }, 'priority'],
-])('%s is refused before any statement is sent', async (_what, options, message) => {
+])('%s is rejected before any statement is sent', async (_what, options, message) => {
   await using t = await setup()
   using statements = watchStatements(t.schema)
   const startedAt = performance.now()
@@ -160,7 +160,7 @@ test.each<readonly [what: string, options: object, message: string]>([
   expect(statements.names).toEqual([])
 })
 
-test('an input that its kind refuses is refused when it is registered', async () => {
+test('an input that does not match the schema of its kind is rejected when it is registered', async () => {
   await using t = await setup()
   const strict = defineJob('strict', { input: z.object({ n: z.number() }) })
   const bad: { n: number } = JSON.parse('{"n":"1"}')
@@ -170,7 +170,7 @@ test('an input that its kind refuses is refused when it is registered', async ()
 })
 
 test.each(['', ' ', 'a\0b', 'millrace.own', 'x'.repeat(201)])(
-  '%j is refused as the name of a schedule',
+  '%j is rejected as the name of a schedule',
   async (name) => {
     await using t = await setup()
     const rejected = t.mill.schedule(name, { every: '1h', kind: sweep })

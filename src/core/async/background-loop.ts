@@ -1,17 +1,20 @@
 import type { Clock } from '../time/clock.ts'
 import { createSleeper } from './wait.ts'
 
-/** Work that goes on beside everything else, until it is stopped. */
+/** A loop that runs in the background until it is stopped. */
 export interface BackgroundLoop {
-  /** Resolves after `stop`, when the work under way has ended. */
+  /** Resolves after `stop`, when the work in progress has ended. */
   run(): Promise<void>
-  /** Ends the pause under way, or the next one. */
+  /** Ends the current pause, or the next one. */
   wake(): void
   stop(): void
   readonly isStopped: boolean
 }
 
-/** Calls `work` again and again, after the pause in milliseconds that it answers, or sooner when woken. */
+/**
+ * Calls `work` repeatedly. Between calls it sleeps for the milliseconds that `work` returned, or
+ * until it is woken.
+ */
 export function createBackgroundLoop(clock: Clock, work: () => Promise<number>): BackgroundLoop {
   const sleeper = createSleeper(clock)
   let isStopped = false

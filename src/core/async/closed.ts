@@ -19,7 +19,7 @@ export async function pauseBriefly(): Promise<void> {
 
 /**
  * Throws `ClosedError`, for methods that return no promise. After 100 calls in one turn of the event
- * loop it does nothing, so that a loop of such calls gets to a method that pauses as above.
+ * loop it does nothing, so that a loop of such calls reaches a method that pauses as above.
  */
 export function throwClosed(): void {
   thrown += 1

@@ -5,9 +5,9 @@ import { wait } from './wait.ts'
 
 /**
  * Limits how long a closing client waits for the application's own code: a handler of a batch, an
- * input that is still read, a schema that has not answered. That code has as long as runs have when
- * their worker stops. Then it is cut off. Without this, code that closes the client from inside such
- * work would wait for itself.
+ * input that is still being read, an asynchronous schema that has not resolved. That code gets the
+ * same grace period as runs do when their worker stops. Then it is cut off. Without this, code that
+ * closes the client from inside such work would wait for itself.
  */
 export interface Closing {
   /** Aborts when the time is up. */
@@ -19,9 +19,9 @@ export interface Closing {
 }
 
 /**
- * How long the application's code may continue after it was told to stop, in milliseconds.
- * Kubernetes, ECS and Heroku kill a process 30 seconds after they ask it to stop. The remaining time
- * is for handing jobs back.
+ * How long the application's code may continue after a stop was requested, in milliseconds.
+ * Kubernetes, ECS and Heroku kill a process 30 seconds after they signal it to stop. The remaining
+ * time is for handing jobs back.
  */
 export const GRACE = 25_000
 /**
@@ -29,7 +29,7 @@ export const GRACE = 25_000
  * them.
  */
 export const stopping: PendingWork = createPendingWork()
-// Time for a rollback after the cut. Work that only the application can end is left behind.
+// Time for a rollback after the cut-off. Work that only the application can end is left behind.
 const ROLLBACK_TIMEOUT_MS = 1_000
 
 export function createClosing(clock: Clock, reason: () => Error): Closing {
@@ -62,9 +62,9 @@ export function createClosing(clock: Clock, reason: () => Error): Closing {
 }
 
 /**
- * Closes parts step by step, and the parts of one step together. If one fails, the others are closed
- * all the same: an open connection would keep the process alive. Rejects with the first failure at
- * the end.
+ * Closes parts step by step, and the parts of one step together. If one fails, the others are still
+ * closed: an open connection would keep the process alive. Rejects with the first failure at the
+ * end.
  */
 export async function closeInOrder(
   steps: readonly (() => readonly PromiseLike<unknown>[])[],

@@ -1,8 +1,8 @@
 import { untilAborted } from './wait.ts'
 
 /**
- * Whether `for await` can iterate over the value. JavaScript callers may pass a single thing where a
- * list is expected.
+ * Whether `for await` can iterate over the value. JavaScript callers may pass a single value where
+ * an iterable is expected.
  */
 export function isIterable(value: unknown): boolean {
   if (typeof value !== 'object' || value === null) return false

@@ -1,9 +1,9 @@
 import type { Schema } from '../schema.ts'
 
 /**
- * The types and methods of streams that every producer has. They stand here, below `jobs` and
- * `worker`, so that `run.transaction` can offer them without importing `streams/`, where they are
- * implemented.
+ * The types and methods of streams that every producer has. They are declared here, below `jobs`
+ * and `worker`, so that `run.transaction` can offer them without importing `streams/`, where they
+ * are implemented.
  */
 export interface StreamTypes {
   name: string
@@ -11,7 +11,7 @@ export interface StreamTypes {
   data: unknown
 }
 
-/** A stream: its name and the type of its events. Made by `defineStream`. */
+/** A stream: its name and the type of its events. Created by `defineStream`. */
 export interface StreamDefinition<T extends StreamTypes = StreamTypes> {
   readonly name: T['name']
   readonly '~stream'?: T | undefined
@@ -32,7 +32,7 @@ export interface StreamSource {
 }
 
 export interface PublishOptions {
-  /** What the event is about, for example an order: text of 1 to 1 000 bytes. Default none. */
+  /** What the event is about, for example an order: a string of 1 to 1 000 bytes. Default none. */
   key?: string | undefined
   /**
    * Your own id, a ULID. Publishing the same id to the same stream again has no effect. Default a new

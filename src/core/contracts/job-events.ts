@@ -41,13 +41,13 @@ export interface JobEvent {
    */
   readonly worker: string | null
   /**
-   * For `merged`: the id that `enqueue` had made for the job that was merged into this one. Otherwise
-   * null.
+   * For `merged`: the id that `enqueue` had generated for the job that was merged into this one.
+   * Otherwise null.
    */
   readonly asked: string | null
   /**
-   * The event was written in a transaction that was still open. If that rolls back, no other event
-   * says so.
+   * The event was written in a transaction that was still open. If that rolls back, no event
+   * reports it.
    */
   readonly inTransaction: boolean
   /** When the event was published, by the client's clock. */

@@ -1,8 +1,8 @@
 import type { Duration } from '../time/duration.ts'
 
 /**
- * The types and methods of outboxes that every producer has. They stand here, below `jobs`, so that
- * every producer can offer them without importing `outbox/`, where they are implemented.
+ * The types and methods of outboxes that every producer has. They are declared here, below `jobs`,
+ * so that every producer can offer them without importing `outbox/`, where they are implemented.
  */
 export interface MessageTypes {
   name: string
@@ -10,7 +10,7 @@ export interface MessageTypes {
   message: unknown
 }
 
-/** An outbox: its name and the type of its messages. Made by `defineOutbox`. */
+/** An outbox: its name and the type of its messages. Created by `defineOutbox`. */
 export interface OutboxDefinition<T extends MessageTypes = MessageTypes> {
   readonly name: T['name']
   readonly '~outbox'?: T | undefined
@@ -26,8 +26,8 @@ export type MessageOf<O extends OutboxDefinition> = TypesOf<O>['message']
 
 export interface SendOptions {
   /**
-   * Messages with the same key are delivered one after another, in the order of their commits. Text
-   * of 1 to 1 000 bytes. Default: the key that the outbox defines, or none.
+   * Messages with the same key are delivered one after another, in the order of their commits. A
+   * string of 1 to 1 000 bytes. Default: the key that the outbox defines, or none.
    */
   key?: string | undefined
   /**

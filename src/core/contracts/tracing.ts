@@ -1,8 +1,8 @@
 import type { RecordedError } from '../recorded-error.ts'
 
 /**
- * The value of the option `tracing` of `open`. It makes a span for each enqueue and each run. `tracing()` of
- * `millrace/otel` returns one for OpenTelemetry.
+ * The value of the option `tracing` of `open`. It creates a span for each enqueue and each run.
+ * `tracing()` of `millrace/otel` returns one for OpenTelemetry.
  */
 export interface Tracing {
   /** Called by `open`. `elapsed` returns milliseconds, as `performance.now()` does. */
@@ -10,7 +10,7 @@ export interface Tracing {
 }
 
 /**
- * Names the span in which a job was enqueued, as W3C Trace Context writes it. Both members can be
+ * Identifies the span in which a job was enqueued, in W3C Trace Context format. Both fields can be
  * sent as HTTP headers.
  */
 export interface TraceContext {
@@ -54,7 +54,7 @@ export interface TracedRun extends TracedJob {
   readonly context: TraceContext | null
 }
 
-/** Calls `work` so that the spans which it makes are children of this one. */
+/** Calls `work` so that the spans which it creates are children of this one. */
 type Within = <T>(work: () => T) => T
 
 export interface SendSpan {

@@ -1,8 +1,8 @@
 /**
  * Decides when a client follows a jump of the server's clock. The clock may be wrong for a while, for
- * example if it was set by hand, and times that were written by a wrong clock do harm for as long as
- * it was wrong by. So the client keeps asking, and follows once the server has repeated the new time
- * for 30 seconds.
+ * example if it was set manually, and timestamps from a wrong clock do harm for as long as the
+ * clock was off by. So the client keeps sampling, and follows once the server has repeated the new
+ * time for 30 seconds.
  *
  * It follows at once if something else confirms the jump: the machine has slept for that long, or its
  * own clock shows the same time.
@@ -31,7 +31,7 @@ export const MIN_CLOCK_JUMP_MS = 10_000
 /** How long the server must repeat a new time before the client follows it. */
 export const JUMP_CONFIRMATION_MS = 30_000
 // Clocks of hosts are often wrong by minutes. If a server's clock is ahead by more than this, it is
-// probably a mistake.
+// probably misconfigured.
 const MAX_PLAUSIBLE_LEAD_MS = 600_000
 
 /**

@@ -77,7 +77,9 @@ export interface DatabaseClock extends Clock {
 // setTimeout fires at once if the delay is longer than this.
 const MAX_TIMER_MS = 2 ** 31 - 1
 
-/** Where the time comes from. Tests of this clock pass `globalThis`, whose members they replace. */
+/**
+ * Where the time comes from. Tests of this clock pass `globalThis`, whose properties they replace.
+ */
 type Machine = Pick<
   typeof globalThis,
   'Date' | 'performance' | 'setTimeout' | 'clearTimeout' | 'setInterval' | 'clearInterval'
@@ -88,14 +90,14 @@ const MACHINE: Machine = { Date, performance, setTimeout, clearTimeout, setInter
 const MAX_SAMPLES = 8
 const SAMPLE_INTERVAL_MS = 60_000
 // A sample may be wrong by half of its round trip, since either way may have taken all of the time.
-// If even the best round trip was longer than SLOW, the clock takes more samples, and sooner. Until a
-// better one arrives it assumes the earliest possible time: a clock that was set ahead could not go
-// back.
+// If even the best round trip was longer than SLOW_ROUND_TRIP_MS, the clock takes more samples, and
+// sooner. Until a better one arrives it assumes the earliest possible time: a clock that was set
+// ahead could not go back.
 const SLOW_ROUND_TRIP_MS = 500
 const MIN_SLOW_SAMPLES = 3
 const SLOW_SAMPLE_INTERVAL_MS = 5_000
 // A process that is starting reads the response late, so its first samples are often inexact. The clock would be
-// wrong by that for a minute, and the worker would start every job so much later.
+// wrong by that for a minute, and the worker would start every job that much later.
 const INEXACT_ROUND_TRIP_MS = 10
 const WARM_UP_MS = 20_000
 const WARM_UP_SAMPLE_INTERVAL_MS = 1_000
@@ -103,8 +105,8 @@ const JUMP_SAMPLE_INTERVAL_MS = 5_000
 const SUSPENSION_THRESHOLD_MS = 200
 const TICK_MS = 1_000
 
-// Taken when the package is loaded. Later, the same mistake that changes the server's clock may also
-// change the machine's, and tests replace it.
+// Read when the package is loaded. Later, the same misconfiguration that changes the server's clock
+// may also change the machine's, and tests replace it.
 const ORIGIN = Date.now() - performance.now()
 
 /** What the clock of this machine shows, for comparing it with the server's. */
@@ -157,7 +159,7 @@ export function createDatabaseClock(
   }
 
   /**
-   * Sets the clock anew after a jump of the server's clock. `now` may go back here: waiting until the
+   * Resets the clock after a jump of the server's clock. `now` may go back here: waiting until the
    * time is right would take as long as the clock was wrong by.
    */
   function jumpTo(databaseOffset: number): void {
@@ -276,8 +278,8 @@ function roundTrip(sample: ClockSample): number {
 }
 
 /**
- * Like `Clock.after`, but by the machine's time, also where a test holds the clock still. For the time
- * that code of the application gets to go on.
+ * Like `Clock.after`, but by the machine's time, also where a test holds the clock still. Used for
+ * the time that application code is given to continue.
  */
 export function afterRealTime(ms: number, callback: () => void): () => void {
   const timer = setTimeout(callback, ms)

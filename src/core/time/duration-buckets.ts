@@ -5,15 +5,18 @@
 
 const SECOND = 1_000
 
-/** The longest duration of each bucket, in milliseconds. */
+/** The upper bound of each bucket, in milliseconds. */
 export const DURATION_BUCKETS: readonly number[] = [
   0.005, 0.01, 0.025, 0.05, 0.1, 0.25, 0.5, 1, 2.5, 5, 10, 30, 60, 300, 900, 3_600,
 ].map((seconds) => seconds * SECOND)
 
-/** How many counts a histogram has. The last one has no longest duration. */
+/** How many counts a histogram has. The last one has no upper bound. */
 export const BUCKET_COUNT: number = DURATION_BUCKETS.length + 1
 
-/** The index of the bucket of a duration. This runs twice for every job, so that of a short one is looked up. */
+/**
+ * The index of the bucket of a duration. This runs twice for every job, so short durations use a
+ * lookup table.
+ */
 export function bucketOf(milliseconds: number): number {
   return milliseconds <= SECOND && milliseconds >= 0
     ? (SHORT_BUCKET_INDEXES[Math.ceil(milliseconds)] ?? 0)

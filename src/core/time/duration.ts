@@ -22,8 +22,8 @@ export interface DurationLimits {
 }
 
 /**
- * Converts text, for example from a configuration, to milliseconds. The text is a number and one of
- * the units `ms s m h d w`. `'0s'` is 0, which not every option accepts.
+ * Converts a string, for example from a configuration, to milliseconds. The string is a number and
+ * one of the units `ms s m h d w`. `'0s'` is 0, which not every option accepts.
  *
  * Throws `InvalidOptionError` for anything else, also for a number without a unit.
  *
@@ -35,8 +35,8 @@ export function duration(text: string): number {
   return milliseconds('duration', text, { zero: true })
 }
 
-// A shorter lease would end before its holder knows that it has it, and would be taken again and
-// again.
+// A shorter lease would end before its holder knows that it has it, and would be taken over
+// repeatedly.
 const MIN_LEASE_MS = 10
 
 /** Checks the length of a lease: of a job, a lock, or the name of a consumer. */
@@ -50,7 +50,7 @@ export function leaseMilliseconds(
   throw new InvalidOptionError(
     option,
     value,
-    `it is too short: it would end before its holder knows of it. Give at least ${MIN_LEASE_MS} ms, better some seconds: '30s'.`,
+    `it is too short: it would end before its holder knows of it. Pass at least ${MIN_LEASE_MS} ms, preferably several seconds: '30s'.`,
   )
 }
 
@@ -89,10 +89,10 @@ function parseDurationText(text: string): number | undefined {
 }
 
 function problemOf(found: number, limits: DurationLimits): string | undefined {
-  if (found < 0) return 'a duration cannot be negative. Give a positive one.'
+  if (found < 0) return 'a duration cannot be negative. Pass a positive one.'
   if (found === 0) return limits.zero === true ? undefined : 'it must be more than 0.'
   const max = limits.max ?? LONGEST
   if (found > max)
-    return `it can be at most ${max < DAY ? ms(max) : `${max / DAY} days`}. Give a shorter one.`
+    return `it can be at most ${max < DAY ? ms(max) : `${max / DAY} days`}. Pass a shorter one.`
   return Number.isInteger(found) ? undefined : 'it must be whole milliseconds. Round it.'
 }

@@ -10,8 +10,8 @@ const MAX_TIME_MS = 8.64e15
 const MIN_TIME_MS = -62_135_596_800_000
 
 /**
- * Writes milliseconds since the Unix epoch as text for `timestamptz`. Times beyond the limits become
- * the limit.
+ * Writes milliseconds since the Unix epoch as text for `timestamptz`. Times out of range are
+ * clamped.
  */
 export function instantText(milliseconds: number): string {
   const clamped = Math.min(MAX_TIME_MS, Math.max(MIN_TIME_MS, Math.round(milliseconds)))

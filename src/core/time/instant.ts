@@ -13,7 +13,7 @@ export function instant(option: string, value: unknown): number {
     throw new InvalidOptionError(
       option,
       'Invalid Date',
-      'the Date is invalid. Check the text or number it was made from.',
+      'the Date is invalid. Check the string or number it was created from.',
     )
   }
   return time

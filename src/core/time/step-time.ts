@@ -1,8 +1,8 @@
 import type { Clock } from './clock.ts'
 
-/** Bounds the time of a loop whose steps take about the same time each. */
+/** The time budget of a loop whose steps take about the same time each. */
 export interface TimeBudget {
-  /** Called after each step: whether the time is over, or would be after one more step. */
+  /** Called after each step: whether the budget is used up, or would be after one more step. */
   isOver(): boolean
 }
 

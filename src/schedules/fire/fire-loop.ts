@@ -101,7 +101,7 @@ export function createFireLoop(options: FireLoopOptions): FireLoop {
 
   /**
    * The schedules that are due next. Those with a dedup key may have to wait for a transaction. If
-   * they fill the whole answer, the others are read separately, so that they need not wait too.
+   * they fill the whole result, the others are read separately, so that they need not wait too.
    */
   async function soonest(): Promise<readonly ScheduleRow[]> {
     const params = { kinds: names, most: MAX_SCHEDULES }
@@ -113,7 +113,7 @@ export function createFireLoop(options: FireLoopOptions): FireLoop {
     return [...keyed, ...(await lane.run(soonestSchedules, { ...params, are_plain: true }))]
   }
 
-  // Plans and writes one batch after another. To find a thousand missed times takes long, and the
+  // Plans and writes one batch after another. Computing a thousand missed times is slow, and the
   // handlers of this process must be able to run in between.
   async function fire(rows: readonly ScheduleRow[], now: number): Promise<Fired> {
     const done = { fired: 0, failures: 0 }

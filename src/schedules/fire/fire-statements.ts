@@ -18,7 +18,7 @@ export interface FireRow {
    * change.
    */
   readonly is_manual: boolean
-  /** Who fired it by hand, and why. */
+  /** Who fired it manually, and why. */
   readonly by?: string | null
   readonly why?: string | null
   /** The jobs to enqueue. */

@@ -13,11 +13,11 @@ import type { BeginFireRow } from './fire-statements.ts'
 export type KnownKinds = ReadonlyMap<string, JobKind>
 
 /**
- * The job of a schedule with a dedup key, made from its row.
+ * The job of a schedule with a dedup key, built from its row.
  *
- * If `merge` is a word, the row has it. A function is only in the code, so such a schedule is fired
- * by workers that handle its kind. There are two exceptions: `runNow` in another process, and a
- * kind that can no longer read the input. Then the job is not merged, so that it is not lost.
+ * If `merge` is a string, the row has it. A function is only in the code, so such a schedule is
+ * fired by workers that handle its kind. There are two exceptions: `runNow` in another process, and
+ * a kind that can no longer read the input. Then the job is not merged, so that it is not lost.
  */
 export async function firedJob(
   row: BeginFireRow & { readonly id: string },

@@ -6,8 +6,8 @@ import type { ScheduleRow } from '../statements.ts'
 
 /**
  * Fires schedules that have a dedup key, in one transaction. It may have to wait up to a second
- * for an application's open transaction that has enqueued one of the keys. So this runs beside the
- * loop, and schedules without a key do not wait.
+ * for an application's open transaction that has enqueued one of the keys. So this runs
+ * concurrently with the loop, and schedules without a key do not wait.
  *
  * If the transaction fails, they are fired one after another. After a wait, other schedules of the same
  * key are left for the next time.

@@ -14,8 +14,8 @@ export interface DueSchedule {
   /** The time that is due. */
   readonly nextFireAt: number
   /**
-   * How many missed times get a job, the latest ones. 0: none, except one that is at most `ON_TIME`
-   * late.
+   * How many missed times get a job, the latest ones. 0: none, except one that is at most
+   * `MAX_LATENESS_MS` late.
    */
   readonly catchUp: number
   /** At most one job is enqueued, because the next one would already overlap with it. */

@@ -47,7 +47,7 @@ function manualFire({ schedule, revision }: ScheduleRow, at: number): FireRow {
 }
 
 /**
- * Returns undefined if the schedule is locked or has changed, and an empty list if the time is
+ * Returns undefined if the schedule is locked or has changed, and an empty array if the time is
  * taken.
  */
 async function fire(

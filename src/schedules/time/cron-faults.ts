@@ -1,5 +1,5 @@
 /**
- * Explains what is wrong with a cron pattern, in the words of the user. The messages of croner
+ * Explains what is wrong with a cron pattern, quoting what the user typed. The messages of croner
  * cannot be used: it counts months from 0 and replaces names by numbers, so it may complain about a
  * 12 where the user wrote 13.
  */
@@ -18,7 +18,7 @@ const FIELDS: readonly Field[] = [
 ]
 
 /**
- * Finds the first part that cannot be read, and says what is allowed there. `isReadable` checks a
+ * Finds the first part that cannot be parsed, and says what is allowed there. `canParse` checks a
  * whole pattern.
  */
 export function describeCronError(
@@ -33,7 +33,7 @@ export function describeCronError(
       canParse(FIELDS.map((_each, other) => (other === index ? part : '*')).join(' '))
     if (isValid(field)) continue
     const part = field.split(',').find((each) => !isValid(each)) ?? field
-    return `${JSON.stringify(part)} is no ${name}: it takes ${allowed}${syntaxHintFor(part)}`
+    return `${JSON.stringify(part)} is not a valid ${name}: expected ${allowed}${syntaxHintFor(part)}`
   }
   return undefined
 }
@@ -41,5 +41,5 @@ export function describeCronError(
 /** How to write a step or a range, if the part has one. */
 function syntaxHintFor(part: string): string {
   if (part.includes('/')) return '; steps are written */5 or 0-30/5'
-  return /^\w{1,3}-\w{1,3}$/.test(part) ? '; a range goes up, so write 22-23,0-2 for 22-2' : ''
+  return /^\w{1,3}-\w{1,3}$/.test(part) ? '; a range must ascend, so write 22-23,0-2 for 22-2' : ''
 }

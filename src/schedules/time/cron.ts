@@ -4,7 +4,7 @@ import { describeCronError } from './cron-faults.ts'
 import { CRON_NAMES, fieldsOf } from './cron-names.ts'
 
 /**
- * A cron pattern, read by croner. It works with wall-clock times, which know no time zone and no
+ * A cron pattern, parsed by croner. It works with wall-clock times, which know no time zone and no
  * clock changes; `wall-clock.ts` turns them into instants. A wall time is a number: the
  * milliseconds since the epoch if it were UTC.
  */
@@ -17,7 +17,7 @@ export interface CronPattern {
   before(wall: number): number | null
 }
 
-/** Reads a pattern that was checked before. Throws the errors of croner. */
+/** Parses a pattern that was checked before. Throws the errors of croner. */
 export function cronPattern(text: string): CronPattern {
   const cached = patterns.get(text)
   if (cached !== undefined) return cached
@@ -26,7 +26,7 @@ export function cronPattern(text: string): CronPattern {
     isHourly: isHourly(text),
     after: (wall) => cron.nextRun(new Date(wall))?.getTime() ?? null,
     before: (wall) => {
-      // Croner looks at whole seconds. Rounded up, so that a time in the second of `wall` counts
+      // Croner works with whole seconds. Rounded up, so that a time in the second of `wall` counts
       // too.
       const second = Math.ceil(wall / SECOND) * SECOND
       return cron.previousRuns(1, new Date(second))[0]?.getTime() ?? null
@@ -42,18 +42,17 @@ export function cronPattern(text: string): CronPattern {
  * Throws `InvalidOptionError`.
  */
 export function checkCron(value: unknown): string {
-  if (typeof value !== 'string') throw invalidCronError(value, 'a pattern is text. ')
+  if (typeof value !== 'string') throw invalidCronError(value, 'expected a string. ')
   if (value.length > MAX_PATTERN_LENGTH)
     throw invalidCronError(value, `it is longer than ${MAX_PATTERN_LENGTH} characters. `)
   const fields = fieldsOf(value)
   if (fields[0]?.startsWith('@') === true)
-    throw invalidCronError(value, `the words are ${CRON_NAMES}. `)
+    throw invalidCronError(value, `the supported names are ${CRON_NAMES}. `)
   const count = fields.length
   if (count !== 5 && count !== 6) throw invalidCronError(value, `it has ${count} fields. `)
   const pattern = parseOrThrow(value)
   const first = pattern.after(REFERENCE_TIME)
-  if (first === null)
-    throw invalidCronError(value, 'no date is like that, so it would never fire. ')
+  if (first === null) throw invalidCronError(value, 'no date matches it, so it would never fire. ')
   if (firesEachSecond(pattern)) {
     throw new InvalidOptionError(
       'cron',
@@ -86,7 +85,7 @@ function parseOrThrow(text: string): CronPattern {
     const problem = describeCronError(fieldsOf(text), canParse)
     throw invalidCronError(
       text,
-      `it cannot be read${problem === undefined ? '' : `: ${problem}`}. `,
+      `it cannot be parsed${problem === undefined ? '' : `: ${problem}`}. `,
       cause,
     )
   }

@@ -20,21 +20,25 @@ export type Timing =
  */
 export function readTiming({ cron, every, timezone }: OptionsRead): Timing {
   if (cron !== undefined && every !== undefined) {
-    throw new InvalidOptionError('every', every, 'there is a `cron` too. Give one of them.')
+    throw new InvalidOptionError('every', every, '`cron` is set too. Pass only one of them.')
   }
   if (every !== undefined) {
     if (timezone === undefined) return { type: 'every', everyMs: readEvery(every) }
-    throw new InvalidOptionError('timezone', timezone, 'it goes with `cron`. Leave it out.')
+    throw new InvalidOptionError('timezone', timezone, 'it applies only to `cron`. Leave it out.')
   }
   if (cron === undefined) {
-    throw new InvalidOptionError('cron', cron, "give `cron`, like '0 6 * * *', or `every`.")
+    throw new InvalidOptionError('cron', cron, "pass `cron`, like '0 6 * * *', or `every`.")
   }
   const interval = intervalIn(cron)
   if (interval === undefined) {
     return { type: 'cron', cron: checkCron(cron), timezone: readZone(timezone) }
   }
   if (timezone === undefined) return { type: 'every', everyMs: readInterval(cron, interval) }
-  throw new InvalidOptionError('timezone', timezone, '`@every` is the same in all. Leave it out.')
+  throw new InvalidOptionError(
+    'timezone',
+    timezone,
+    '`@every` does not depend on a time zone. Leave it out.',
+  )
 }
 
 /** The first boundary after `at`. Null if the schedule never fires again. */
@@ -58,7 +62,7 @@ export function firstBoundary(timing: Timing, now: number): number | null {
   return boundaryAfter(timing, now, now)
 }
 
-// Work that must run more often belongs into a loop in a handler.
+// Work that must run more often belongs in a loop in a handler.
 const MIN_INTERVAL_MS = 100
 export const UTC = 'UTC'
 
@@ -68,7 +72,7 @@ function readEvery(every: unknown): number {
   throw new InvalidOptionError(
     'every',
     every,
-    `it fires more often than each ${MIN_INTERVAL_MS} ms. Numbers are milliseconds: for seconds write '30s'.`,
+    `it fires more often than every ${MIN_INTERVAL_MS} ms. Numbers are milliseconds: for seconds write '30s'.`,
   )
 }
 
@@ -78,11 +82,15 @@ function readEvery(every: unknown): number {
 function readInterval(cron: unknown, interval: string): number {
   const parts = interval.match(/[\d.]+[a-z]+/g) ?? []
   if (parts.length === 0 || parts.join('') !== interval) {
-    throw new InvalidOptionError('cron', cron, "a duration follows, like '@every 5m' or '1h30m'.")
+    throw new InvalidOptionError('cron', cron, "expected a duration, like '@every 5m' or '1h30m'.")
   }
   const everyMs = parts.reduce((sum, part) => sum + duration(part), 0)
   if (everyMs >= MIN_INTERVAL_MS) return milliseconds('cron', everyMs)
-  throw new InvalidOptionError('cron', cron, `it fires more often than each ${MIN_INTERVAL_MS} ms.`)
+  throw new InvalidOptionError(
+    'cron',
+    cron,
+    `it fires more often than every ${MIN_INTERVAL_MS} ms.`,
+  )
 }
 
 function readZone(timezone: unknown): string {
@@ -93,7 +101,7 @@ function readZone(timezone: unknown): string {
   throw new InvalidOptionError(
     'timezone',
     timezone,
-    "it is no time zone that this machine knows. Give one of the IANA names, like 'Europe/Berlin'.",
+    "this machine does not know the time zone. Pass one of the IANA names, like 'Europe/Berlin'.",
   )
 }
 

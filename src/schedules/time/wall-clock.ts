@@ -85,7 +85,9 @@ function lastRealUntil({ pattern, zone }: ZonedPattern, at: number): number | nu
   }
 }
 
-/** The stretch with this instant. Goes back a year at most; the caller continues from there. */
+/**
+ * The period that contains this instant. Goes back a year at most; the caller continues from there.
+ */
 function periodContaining(zone: string, at: number): OffsetPeriod {
   const [change] = changesBetween(zone, at - YEAR, at).slice(-1)
   const from = change?.at ?? at - YEAR

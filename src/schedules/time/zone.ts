@@ -28,7 +28,7 @@ export function isZone(name: string): boolean {
 }
 
 /**
- * The stretches that cover the time from `from` to `to`, in order. The first and the last may reach
+ * The periods that cover the time from `from` to `to`, in order. The first and the last may reach
  * further.
  */
 export function periodsOf(zone: string, from: number, to: number): readonly OffsetPeriod[] {

@@ -1,8 +1,8 @@
 import type { StoredEvent } from '../inspect/read-statements.ts'
 
 /**
- * Decides how many events to read at once. Normally that is `most`. After large events it is less,
- * so that about 4 MB are read ahead.
+ * Decides how many events to read at once. Normally that is `maxSize`. After large events it is
+ * less, so that about 4 MB are read ahead.
  */
 export interface BatchSize {
   readonly next: number

@@ -14,7 +14,8 @@ import { InvalidEventError } from '../stream-errors.ts'
 import { translateError } from '../../database/drivers/translate-error.ts'
 
 /**
- * Consumes events in batches, each in a transaction, so that their effects are there exactly once.
+ * Consumes events in batches, each in a transaction, so that their effects are applied exactly
+ * once.
  *
  * `fn` writes in the transaction. Its last statement then moves the consumer's offset. That
  * statement checks the lease's token and the offset at which the batch began. If it does not match,
@@ -67,7 +68,7 @@ async function consumeWhileHeld(work: Work): Promise<void> {
   const { setup, parts } = work
   const reader = await openConsumerReader(setup, parts, setup.signal)
   if (reader === null) return
-  // Made once for all batches, because some versions of Node do not collect combined signals of
+  // Created once for all batches, because some versions of Node do not collect combined signals of
   // long-lived ones.
   const rollbackSignal = AbortSignal.any([reader.lease.lost, setup.cutOff])
   try {
@@ -223,7 +224,7 @@ async function moveOffset(
   }
 }
 
-// The table or its schema does not exist: this database is without Millrace.
+// The table or its schema does not exist: Millrace is not installed in this database.
 const MISSING_TABLE_CODES: ReadonlySet<string | null> = new Set(['42P01', '3F000'])
 
 function mayHaveCommitted(error: unknown, { isForeign }: ConsumeTransactions): boolean {
@@ -263,7 +264,7 @@ async function offsetAfterMiss(batch: Batch, work: BatchWork, cause: unknown): P
   if (!work.setup.transactions.isForeign) throw cause
   throw new InvalidOptionError('transaction', 'another database', {
     text:
-      `consumer ${JSON.stringify(work.setup.as)} has another offset in this transaction than where it is read. Pass ` +
+      `consumer ${JSON.stringify(work.setup.as)} has a different offset in this transaction than in the database that it reads from. Pass ` +
       'a function that opens transactions on the database of this client.',
     cause,
   })
@@ -280,6 +281,6 @@ function swallowedRejectionError(): InvalidOptionError {
   return new InvalidOptionError(
     'transaction',
     'a transaction that ended without its work',
-    'it must call the function that it is given, and reject if that rejects. Nothing was saved.',
+    'it must call the function that it receives, and reject if that rejects. Nothing was saved.',
   )
 }

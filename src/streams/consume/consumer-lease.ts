@@ -30,13 +30,13 @@ export interface ConsumerLease {
   /** Aborts with `LeaseLostError` when another process has taken the name. */
   readonly lost: AbortSignal
   /**
-   * Whether the lease has ended by our clock, or is lost. In the first case it may still be ours:
+   * Whether the lease has expired by our clock, or is lost. In the first case it may still be ours:
    * see `confirm`.
    */
   readonly isExpired: boolean
   acknowledge(offset: number): void
   /**
-   * Renews a lease that has lapsed, if no other process has taken the name. Rejects with
+   * Renews a lease that has expired, if no other process has taken the name. Rejects with
    * `LeaseLostError`.
    */
   confirm(): Promise<void>
@@ -45,7 +45,7 @@ export interface ConsumerLease {
   /** Reads the saved offset from the database. Rejects with `LeaseLostError`. */
   readSavedOffset(): Promise<number>
   /**
-   * Saves the last offset and frees the name at once. Never rejects, because the lease ends by
+   * Saves the last offset and frees the name at once. Never rejects, because the lease expires by
    * itself.
    */
   release(): Promise<void>

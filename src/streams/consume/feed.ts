@@ -8,17 +8,17 @@ import type { StoredEvent } from '../inspect/read-statements.ts'
 import type { LateScanResult, Sequencer } from '../publish/sequence.ts'
 
 /**
- * Reads the events of a stream after an offset, and waits for new ones. Before it reads, it gives
- * offsets to new events (`sequence.ts`); it skips that while there are more events than fit one
- * answer.
+ * Reads the events of a stream after an offset, and waits for new ones. Before it reads, it assigns
+ * offsets to new events (`sequence.ts`); it skips that while there are more events than one read
+ * returns.
  *
  * It sleeps when there were no events in the inbox and none to read. A notification or the poll
- * ends the sleep. If another session was giving offsets, it tries again after 5 to 50 ms.
+ * ends the sleep. If another session was assigning offsets, it tries again after 5 to 50 ms.
  */
 export interface Feed extends Disposable {
   /**
-   * Up to `most` events after the offset `after`. Waits until there are some. Empty when the signal
-   * aborts.
+   * Up to `limit` events after the offset `after`. Waits until there are some. Empty when the
+   * signal aborts.
    */
   next(after: number, limit: number): Promise<readonly StoredEvent[]>
 }
@@ -35,7 +35,7 @@ export interface FeedOptions {
 
 const MIN_PAUSE_MS = 5
 const MAX_PAUSE_MS = 50
-// How long it may take, in milliseconds, until an event that was committed late is looked for.
+// The longest time until the next scan for events that were committed late.
 const LATE_SCAN_INTERVAL_MS = 1_000
 
 export function createFeed(options: FeedOptions): Feed {
@@ -54,7 +54,7 @@ export function createFeed(options: FeedOptions): Feed {
   let head = 0
   let readTo = 0
   let wasFull = true
-  /** Since when a look for late events has been put off. */
+  /** Since when a scan for late events has been deferred. */
   let deferredAt: number | null = null
   let scannedAt = clock.elapsed()
   let pause = MIN_PAUSE_MS
@@ -79,7 +79,7 @@ export function createFeed(options: FeedOptions): Feed {
     return ahead.length > 0 ? ahead : round(after, limit)
   }
 
-  /** Gives offsets, then reads. Sleeps if neither had events. */
+  /** Assigns offsets, then reads. Sleeps if neither had events. */
   async function round(after: number, limit: number): Promise<readonly StoredEvent[]> {
     // What was announced before is included in the next read. `head` is reset too, because any role
     // may send notifications, and a false one must not keep this loop awake.
@@ -96,7 +96,7 @@ export function createFeed(options: FeedOptions): Feed {
     return events
   }
 
-  // While events arrive all the time, it never sleeps, so late events are also looked for here. The
+  // While events arrive all the time, it never sleeps, so it also scans for late events here. The
   // next pass moves them.
   function scanForLateIfDue(): void {
     if (clock.elapsed() - scannedAt < LATE_SCAN_INTERVAL_MS) return
@@ -110,25 +110,25 @@ export function createFeed(options: FeedOptions): Feed {
     pause = Math.min(MAX_PAUSE_MS, pause * 2)
   }
 
-  // The look runs during the sleep, because it may take long and must not delay new events.
+  // The scan runs during the sleep, because it may take long and must not delay new events.
   async function sleepUntilNotified(): Promise<void> {
     pause = MIN_PAUSE_MS
     const startedAt = clock.elapsed()
     scannedAt = startedAt
     let end = startedAt + wakeup.pollMs
     const onScanned = (result: LateScanResult): void => {
-      deferredAt = result === 'put off' ? (deferredAt ?? startedAt) : null
+      deferredAt = result === 'deferred' ? (deferredAt ?? startedAt) : null
       if (deferredAt !== null) end = Math.min(end, deferredAt + LATE_SCAN_INTERVAL_MS)
       if (result === 'found') isNotified = true
       wakeup.wake()
     }
-    // A look that failed counts as put off, and is repeated after the next round.
+    // A scan that failed counts as deferred, and is repeated after the next round.
     const isOverdue = deferredAt !== null && startedAt - deferredAt >= LATE_SCAN_INTERVAL_MS
-    sequencer.scanForLate(isOverdue).then(onScanned, () => onScanned('put off'))
+    sequencer.scanForLate(isOverdue).then(onScanned, () => onScanned('deferred'))
     await sleepTo(() => end)
   }
 
-  // A notification may also be about offsets that this reader has given or read already.
+  // A notification may also be about offsets that this reader has assigned or read already.
   async function sleepTo(end: () => number): Promise<void> {
     while (!isNotified && head <= readTo && !signal.aborted && clock.elapsed() < end()) {
       await wakeup.sleep(Math.min(end() - clock.elapsed(), wakeup.pollMs))

@@ -37,7 +37,7 @@ const SCAN_BATCH_SIZE = 100_000
 /** The offset after which to read. Null: begin at the first event that exists. */
 export async function positionOf(from: From, options: PositionOptions): Promise<number | null> {
   if (from === 'saved' || from === 'start') return null
-  // Gives offsets to all events that were published before the call.
+  // Assigns offsets to all events that were published before the call.
   await options.sequencer.scanForLate(true)
   await options.sequencer.catchUp()
   const [{ head } = { head: 0 }] = await options.runner.run(streamEnds, { stream: options.stream })

@@ -20,7 +20,7 @@ export async function saveForward(
   throw offsetBeyondEndError('offset', offset, { stream: consumerKey.stream, head })
 }
 
-// How long to try again while the database cannot be reached, or another transaction has saved for
+// How long to retry while the database cannot be reached, or another transaction has saved for
 // the same name.
 const RETRY_TIMEOUT_MS = 10_000
 
@@ -38,10 +38,10 @@ export function createSaveRunner(
   }
 }
 
-/** Checks an offset that a caller gave. Throws `InvalidOptionError`. */
+/** Checks an offset that a caller passed. Throws `InvalidOptionError`. */
 export function checkOffset(option: string, value: unknown, min: 0 | 1): number {
   if (typeof value === 'number' && Number.isSafeInteger(value) && value >= min) return value
-  throw new InvalidOptionError(option, value, `an offset is a whole number from ${min} up`)
+  throw new InvalidOptionError(option, value, `an offset is an integer from ${min} up`)
 }
 
 /**

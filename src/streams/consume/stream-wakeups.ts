@@ -10,8 +10,8 @@ import type { Notifier } from '../../database/notifier/notifier.ts'
  */
 export interface StreamWakeups {
   /**
-   * Creates a sleeper that wakes up for each notification for which `concerns` returns true. After
-   * lost notifications it gets one of type `resync`.
+   * Creates a sleeper that wakes up for each notification for which `isRelevant` returns true.
+   * After lost notifications it gets one of type `resync`.
    */
   subscribe(isRelevant: (hint: WakeHint) => boolean): StreamWakeup
 }

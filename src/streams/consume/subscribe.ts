@@ -14,11 +14,11 @@ import { isOutage } from '../../database/connections/with-retries.ts'
 /**
  * The events of a stream, one by one, in the order of their offsets. Use it in a `for await` loop.
  *
- * When the loop asks for the next event, the last one is acknowledged. If the loop ends by `break`
- * or an error, the last event is not acknowledged, and is read again next time. Meanwhile the next
- * events are read ahead, two batches at most.
+ * When the loop requests the next event, the previous one is acknowledged. If the loop ends by
+ * `break` or an error, the last event is not acknowledged, and is read again next time. Meanwhile
+ * the next events are read ahead, two batches at most.
  *
- * Reading starts when the loop asks for the first event.
+ * Reading starts when the loop requests the first event.
  */
 export interface Subscription<Data> extends AsyncIterable<StreamEvent<Data>>, AsyncDisposable {
   /**

@@ -67,7 +67,7 @@ export async function readStream(
   if (limit === 0) return []
   const params = { stream: name, after: from ?? 0, most: limit }
   let stored = await readOnce(runner, params, key)
-  // If there are as many events as asked for, new ones cannot change the result: they come later in
+  // If there are as many events as requested, new ones cannot change the result: they come later in
   // the stream.
   if (sequence && stored.length < limit) {
     await sequencers.of(name).scanForLate(false)
@@ -118,5 +118,5 @@ function limitOf(limit: unknown = DEFAULT_LIMIT): number {
   if (typeof limit === 'number' && Number.isInteger(limit) && limit <= MAX_LIMIT) {
     return Math.max(0, limit)
   }
-  throw new InvalidOptionError('limit', limit, `pass a whole number up to ${MAX_LIMIT}`)
+  throw new InvalidOptionError('limit', limit, `expected an integer up to ${MAX_LIMIT}`)
 }

@@ -63,6 +63,6 @@ async function checkBefore(stream: string, before: number, runner: Runner): Prom
   throw new InvalidOptionError(
     'before',
     before,
-    `stream ${JSON.stringify(stream)} ends at ${head}, so give at most ${head + 1}. Is it the offset of another stream? An age is a text: '7d'.`,
+    `stream ${JSON.stringify(stream)} ends at ${head}, so pass at most ${head + 1}. Is it the offset of another stream? An age is a string: '7d'.`,
   )
 }

@@ -13,7 +13,7 @@ export interface WaitOffsetParts {
   readonly closed: AbortSignal
 }
 
-// How often to look, in case a notification was lost.
+// How often to poll, in case a notification was lost.
 const POLL_INTERVAL_MS = 1_000
 const RETRY_TIMEOUT_MS = 10_000
 

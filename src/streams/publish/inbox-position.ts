@@ -7,7 +7,7 @@
  * late may lie before it; a separate scan finds those.
  */
 export interface InboxPosition {
-  /** Places up to this one are skipped. */
+  /** Rows up to this value of the column `place` are skipped. */
   readonly at: number
   /**
    * Call it after a pass. It has moved all events after `from`, or, if it was full, those up to
@@ -20,14 +20,14 @@ export interface InboxPosition {
 
 export interface InboxPass {
   readonly from: number
-  /** The place of the newest event with an offset. */
+  /** The `place` of the newest event with an offset. */
   readonly headPlace: number
   readonly isFull: boolean
   readonly now: number
 }
 
-// In milliseconds. Publishers that are just committing have places slightly before the newest one.
-// They stay in reach for this long.
+// Events that are just being committed have a `place` slightly before the newest one. Scans still
+// cover them for this long.
 const COMMIT_MARGIN_MS = 250
 
 export function createInboxPosition(): InboxPosition {

@@ -32,8 +32,8 @@ import { sourceOf } from '../stream.ts'
 export interface Publisher {
   readonly own: EventProducer
   /**
-   * The same methods in the caller's transaction. `inside` runs the calls one after another on its
-   * connection.
+   * The same methods in the caller's transaction. `withRunner` runs the calls one after another on
+   * its connection.
    */
   on(withRunner: WithRunner): EventProducer
   /** Adds work that `idle` waits for. */
@@ -60,7 +60,7 @@ interface Destination {
 
 type Chunks = AsyncGenerator<readonly EventRow[], void>
 
-// How long a publish is tried again while the database cannot be reached.
+// How long a publish is retried while the database cannot be reached.
 const RETRY_TIMEOUT_MS = 10_000
 const EVENT_OPTIONS = ['data', 'key', 'id']
 
@@ -154,8 +154,8 @@ export function createPublisher({
     return {
       async publish(stream, data, options = {}) {
         const prepared = prepare(stream, eventOf(data, options))
-        // Awaited only if it is a promise, so that calls of the same tick stay in order and go
-        // together.
+        // Awaited only if it is a promise, so that calls of the same tick stay in order and are
+        // batched together.
         const row = prepared instanceof Promise ? await preparing.track(prepared) : prepared
         await one(row)
         return { id: row.id }

@@ -5,16 +5,16 @@ import type { Statement } from '../../database/statement.ts'
 export interface SequencedRow {
   /** How many events have left the inbox, including duplicates. */
   readonly moved: number
-  /** Another session is giving offsets in this stream, so this call did nothing. */
+  /** Another session is assigning offsets in this stream, so this call did nothing. */
   readonly skipped: boolean
-  /** The largest offset, and the place in the inbox that this event had. 0 if there is none. */
+  /** The largest offset, and the `place` in the inbox that this event had. 0 if there is none. */
   readonly head: number
   readonly head_place: number
   /** How long the server has worked, in milliseconds. */
   readonly worked: number
 }
 
-// Gives offsets. Runs outside of transactions, so that the stream's row is locked no longer than
+// Assigns offsets. Runs outside of transactions, so that the stream's row is locked no longer than
 // this takes. Running it twice changes nothing, so it is sent again after a lost response.
 export const sequenceEvents: Statement<
   { stream: string; mark: number; most: number; is_announced: boolean },
@@ -34,15 +34,15 @@ from millrace.sequence_events(
 ) s`,
 )
 
-/** The place of an event that was committed late. Null if there is none. */
+/** The `place` of an event that was committed late. Null if there is none. */
 export interface LateRow {
   readonly place: number | null
   /** How long the server has worked, in milliseconds. */
   readonly worked: number
 }
 
-// Looks for events before `mark` that were committed late. It changes nothing. `count` makes the
-// server finish the scan before it answers, so that `worked` is its whole time.
+// Scans for events before `mark` that were committed late. It changes nothing. `count` makes the
+// server finish the scan before it responds, so that `worked` is its whole time.
 export const lookBeforeMark: Statement<{ stream: string; mark: number }, LateRow> = statement(
   'look_before_mark',
   `

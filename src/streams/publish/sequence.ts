@@ -5,18 +5,18 @@ import { createInboxPosition } from './inbox-position.ts'
 import { lookBeforeMark, sequenceEvents, waitingStreams } from './sequence-statements.ts'
 
 /**
- * Gives events their offsets. That happens after the commit: each reader first calls
+ * Assigns offsets to events. That happens after the commit: each reader first calls
  * `sequence_events`, which moves up to 10 000 events out of the inbox and numbers them. If another
  * session is doing that for the stream, the call returns at once.
  *
  * So offsets have no gaps, and no reader misses an event, in whatever order transactions commit. No
- * publisher and no reader is made to wait. See docs/adr/0011.
+ * publisher and no reader has to wait. See docs/adr/0011.
  */
 export interface Sequencers {
   of(stream: string): Sequencer
   /**
-   * Gives offsets in all streams that have events in the inbox, until `isStopped`. For streams that
-   * are not read.
+   * Assigns offsets in all streams that have events in the inbox, until `isStopped`. For streams
+   * that are not read.
    */
   all(isStopped?: () => boolean): Promise<void>
 }
@@ -32,18 +32,18 @@ export interface Sequencer {
    */
   catchUp(): Promise<void>
   /**
-   * Looks for events that were committed late, before the place where passes begin. The next pass
-   * moves them. If such scans take long, it may be put off, unless `isForced`.
+   * Scans for events that were committed late, before the position where passes begin. The next
+   * pass moves them. If such scans take long, it may be deferred, unless `isForced`.
    */
   scanForLate(isForced: boolean): Promise<LateScanResult>
 }
 
-export type LateScanResult = 'found' | 'nothing' | 'put off'
+export type LateScanResult = 'found' | 'nothing' | 'deferred'
 
 export interface PassResult {
   /** How many events have left the inbox. */
   readonly moved: number
-  /** Another session was giving offsets, so this pass did nothing. */
+  /** Another session was assigning offsets, so this pass did nothing. */
   readonly isSkipped: boolean
   /** There are more events than one pass moves. */
   readonly isFull: boolean
@@ -54,22 +54,22 @@ export interface PassResult {
 export interface SequencersOptions {
   readonly clock: Clock
   readonly lane: () => Lane
-  /** For looks. They may take long, and must not delay a pass. */
+  /** For scans for late events. They may take long, and must not delay a pass. */
   readonly scanLane: () => Lane
   readonly isAnnounced: boolean
 }
 
 // How many events a pass moves at most. Fewer if they are so large that a pass takes longer than
-// `LONG_PASS` milliseconds, because the stream's other readers wait for it.
+// `SLOW_PASS_MS`, because the stream's other readers wait for it.
 const MAX_PASS_SIZE = 10_000
 // For the first pass, when the size of the events is not known yet.
 const INITIAL_PASS_SIZE = 1_000
 const MIN_PASS_SIZE = 100
 const SLOW_PASS_MS = 1_000
-// The pause between two looks is at least this many times as long as a look.
+// The pause between two scans for late events is at least this many times as long as a scan.
 const SCAN_PAUSE_FACTOR = 20
 const SCAN_SAMPLES = 3
-// In milliseconds. Normally a pass scans the whole inbox. Then an event that was committed before
+// Normally a pass scans the whole inbox. Then an event that was committed before
 // another one was published also gets the smaller offset, however long its transaction was open. If
 // dead index entries make a scan longer than this, passes begin later in the inbox.
 const SLOW_SCAN_MS = 10
@@ -95,7 +95,7 @@ export function createSequencers(options: SequencersOptions): Sequencers {
   }
 }
 
-// If another session is giving offsets in the stream, this one leaves it to that session.
+// If another session is assigning offsets in the stream, this one leaves it to that session.
 async function drain(each: Sequencer, isStopped: () => boolean): Promise<void> {
   await each.scanForLate(true)
   let passed = await each.pass()
@@ -112,7 +112,7 @@ function createSequencer(stream: string, options: SequencersOptions): Sequencer 
   let nextScan: Promise<LateScanResult> | undefined
   let isNextForced = false
   let scannedAt = Number.NEGATIVE_INFINITY
-  /** How long the server worked for each of the last looks, in milliseconds. */
+  /** How long the server worked for each of the last scans, in milliseconds. */
   let scanDurations: readonly number[] = []
 
   async function passOnce(): Promise<PassResult> {
@@ -130,17 +130,18 @@ function createSequencer(stream: string, options: SequencersOptions): Sequencer 
     if (costOf(row, startedAt) > SLOW_PASS_MS) shrinkPassSize()
     else passSize = Math.min(MAX_PASS_SIZE, passSize * 2)
     if (!isSkipped) position.recordPass({ from, headPlace, isFull, now: clock.elapsed() })
-    // The pass leaves dead index entries, which make the next scan longer. A look measures that.
+    // The pass leaves dead index entries, which make the next scan longer. A scan for late events
+    // measures that.
     if (isFull) scanForLate(false).catch(() => undefined)
     return { moved, isSkipped, isFull, head }
   }
 
   async function scanOnce(): Promise<LateScanResult> {
     const startedAt = clock.elapsed()
-    const [scanForLate] = await scanLane().run(lookBeforeMark, { stream, mark: position.at })
+    const [row] = await scanLane().run(lookBeforeMark, { stream, mark: position.at })
     scannedAt = clock.elapsed()
-    scanDurations = [costOf(scanForLate, startedAt), ...scanDurations].slice(0, SCAN_SAMPLES)
-    const place = scanForLate?.place ?? null
+    scanDurations = [costOf(row, startedAt), ...scanDurations].slice(0, SCAN_SAMPLES)
+    const place = row?.place ?? null
     if (place === null) return 'nothing'
     position.lower(place)
     return 'found'
@@ -161,7 +162,7 @@ function createSequencer(stream: string, options: SequencersOptions): Sequencer 
 
   function startScan(isForced: boolean): Promise<LateScanResult> {
     const isTooSoon = clock.elapsed() - scannedAt < scanDurationMs() * SCAN_PAUSE_FACTOR
-    if (isTooSoon && !isForced) return Promise.resolve('put off')
+    if (isTooSoon && !isForced) return Promise.resolve('deferred')
     scanning = scanOnce().finally(() => {
       scanning = undefined
     })
@@ -203,7 +204,7 @@ function createSequencer(stream: string, options: SequencersOptions): Sequencer 
   function scanForLate(isForced: boolean): Promise<LateScanResult> {
     if (position.at === 0) return Promise.resolve('nothing')
     if (scanning === undefined && nextScan === undefined) return startScan(isForced)
-    // Only one look runs at a time. It may have begun before the commit that this caller wants to
+    // Only one scan runs at a time. It may have started before the commit that this caller wants to
     // see, so all who call meanwhile share the next one.
     isNextForced ||= isForced
     nextScan ??= scanAfter(scanning)

@@ -158,7 +158,7 @@ test('of two fires with the same snapshot the second one does nothing', async ()
   expect(await nextOf(t.mill, 's')).toBe(NOON + 2 * MINUTE)
 })
 
-test('a schedule resumed after a month fires at its next time, and does not make up for the month', async () => {
+test('a schedule resumed after a month fires at its next time, and does not catch up on the month', async () => {
   await using t = await manualSetup()
   await t.mill.schedule('s', { cron: '*/5 * * * * *', kind: sweep, catchUp: { all: 3 } })
   await t.mill.schedules.pause('s')

@@ -76,7 +76,7 @@ test('a worker that wakes up too early finds nothing due, and the schedule fires
   await t.mill.schedule('early', { every: '1m', kind: report, input })
   await startUnrelatedWorker(t.mill)
   t.clock.advance(60 * SECOND - 3)
-  // Announces a change, so that the worker looks three milliseconds too early.
+  // Announces a change, so that the worker polls three milliseconds too early.
   await t.mill.schedule('other', { every: '1h', kind: report, input })
   t.clock.advance(2)
   expect(await boundariesOf(t.mill, 'early')).toEqual([])

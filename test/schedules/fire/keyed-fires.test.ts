@@ -48,7 +48,7 @@ test('fires with a dedup key are merged into the waiting job, and its journal sa
   expect((await places(t.sql, t.schema)).jobs).toBe(1)
 })
 
-test('the first fire with a dedup key makes a job, and later ones are merged into it', async () => {
+test('the first fire with a dedup key creates a job, and later ones are merged into it', async () => {
   await using t = await manualSetup()
   const keep = defineJob('keep', { input, merge: 'keep' })
   await t.mill.schedule('s', { every: '1m', kind: keep, input: { n: 1 }, dedup: 'k' })
@@ -95,7 +95,7 @@ test('a kind with a merge function is only fired by workers that handle it', asy
   await worker.start()
   await until(async () => (await nextOf(t.mill, 's')) === NOON + 2 * MINUTE)
   expect(await t.mill.jobs.get(id)).toMatchObject({ input: { n: 3 } })
-  // By hand it is merged by the client that registered it.
+  // With runNow it is merged by the client that registered it.
   expect(await t.mill.schedules.runNow('s')).toMatchObject({ id, outcome: 'merged' })
   expect(await t.mill.jobs.get(id)).toMatchObject({ input: { n: 5 } })
   await using elsewhere = await manualSetup({ schema: t.schema })
@@ -103,7 +103,7 @@ test('a kind with a merge function is only fired by workers that handle it', asy
   expect(alone).toMatchObject({ outcome: 'inserted', id: alone.asked })
 })
 
-test('if a merge function throws, the fire makes a job of its own, and the error is logged', async () => {
+test('if a merge function throws, the fire creates a job of its own, and the error is logged', async () => {
   await using t = await manualSetup()
   using logged = notices(t.schema)
   const picky = defineJob('picky', {
@@ -125,7 +125,7 @@ test('if a merge function throws, the fire makes a job of its own, and the error
   await assertOnePlace(t.sql, t.schema)
 })
 
-test("with scope: 'live' a schedule makes no second job while the first one runs", async () => {
+test("with scope: 'live' a schedule creates no second job while the first one runs", async () => {
   await using t = await manualSetup()
   const live = defineJob('live', { input, dedup: { key: 'k', scope: 'live' } })
   await t.mill.schedule('s', { every: '1m', kind: live, input: { n: 1 } })

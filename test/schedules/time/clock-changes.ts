@@ -1,6 +1,6 @@
 /**
  * What schedules do where clocks change, as a table: the first fires after an instant. The guide
- * shows it, and the test beside it holds the code to it. Local times are for readers.
+ * shows it, and the test beside it checks the code against it. Local times are for readers.
  */
 export interface ClockChange {
   readonly zone: string

@@ -57,15 +57,15 @@ test.each([
 })
 
 test.each([
-  ['0 0 * 13 *', '"13" is no month: it takes 1 to 12'],
-  ['0 0 * jan,13 *', '"13" is no month'],
-  ['0 0 0 * *', '"0" is no day of the month'],
-  ['0 24 * * *', '"24" is no hour'],
-  ['0 22-2 * * *', '"22-2" is no hour: it takes 0 to 23; a range goes up'],
-  ['5/15 * * * *', '"5/15" is no minute: it takes 0 to 59; steps are written */5'],
-  ['0 0 * * MONDAY', '"MONDAY" is no weekday'],
-  ['0 0 * * FRI-MON', '"FRI-MON" is no weekday'],
-  ['70 0 0 * * *', '"70" is no second'],
+  ['0 0 * 13 *', '"13" is not a valid month: expected 1 to 12'],
+  ['0 0 * jan,13 *', '"13" is not a valid month'],
+  ['0 0 0 * *', '"0" is not a valid day of the month'],
+  ['0 24 * * *', '"24" is not a valid hour'],
+  ['0 22-2 * * *', '"22-2" is not a valid hour: expected 0 to 23; a range must ascend'],
+  ['5/15 * * * *', '"5/15" is not a valid minute: expected 0 to 59; steps are written */5'],
+  ['0 0 * * MONDAY', '"MONDAY" is not a valid weekday'],
+  ['0 0 * * FRI-MON', '"FRI-MON" is not a valid weekday'],
+  ['70 0 0 * * *', '"70" is not a valid second'],
 ])('the error about %s quotes what was typed', (cron, message) => {
   expect(() => readTiming({ cron })).toThrow(message)
 })

@@ -6,7 +6,7 @@ import { projection } from '../../support/projection.ts'
 import { numbered, orders, range, savedOffset } from '../../support/streams.ts'
 import { until } from '../../support/until.ts'
 
-// In milliseconds. How long a closing client waits for the end of a batch.
+// How long a closing client waits for the end of a batch.
 const ROLLBACK_TIMEOUT_MS = 1_000
 
 test('a batch that closes its client is rolled back after the time limit, and is delivered again', async () => {

@@ -10,7 +10,7 @@ import { proxyTo } from '../../support/proxy.ts'
 import { numbered, orders, range, takeUntil } from '../../support/streams.ts'
 import { until } from '../../support/until.ts'
 
-test('if a consumer stalls in a batch and another takes over, its commit is refused, and each event has its effect once', async () => {
+test('if a consumer stalls in a batch and another takes over, its commit is rejected, and each event has its effect once', async () => {
   await using bench = await manualSetup()
   const { mill, clock } = bench
   const seen = await projection(bench)
@@ -93,7 +93,7 @@ test('if the offset cannot be saved, LeaseLostError is thrown inside the transac
   }
 })
 
-test('if the offset is changed by hand during a batch, the batch is rolled back, and consuming continues from there', async () => {
+test('if the offset is changed manually during a batch, the batch is rolled back, and consuming continues from there', async () => {
   await using bench = await setup()
   const { mill } = bench
   const seen = await projection(bench)
@@ -147,7 +147,7 @@ test('a batch whose connection is lost before the commit is repeated', async () 
   expect(await seen.events()).toEqual([1, 2])
 })
 
-test('a batch that always idles longer than the lease fails with an error that says so, and is not repeated for ever', async () => {
+test('a batch that always idles longer than the lease fails with an error that says so, and is not repeated forever', async () => {
   await using bench = await setup()
   const { mill, sql } = bench
   await mill.publish(orders, { n: 1 })

@@ -78,7 +78,7 @@ test.each([
   ['with the same tables', 'auto'],
   ['without any', null],
 ] as const)(
-  'a transaction on another database, %s, is refused and nothing is saved',
+  'a transaction on another database, %s, is rejected and nothing is saved',
   async (_what, migrate) => {
     await using bench = await setup()
     const { mill, schema } = bench

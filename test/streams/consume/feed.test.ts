@@ -30,7 +30,8 @@ test('an event that was committed late is read within seconds, even if scans are
     clock.advance(500)
     await mill.publish(orders, { n })
     read.push(...(await events.next(read.length, 100)).map(({ data }) => data))
-    // It uses the same lane and so waits for a running look, which then takes no time on this clock.
+    // It uses the same lane and so waits for a running scan, which then takes no time on this
+    // clock.
     await sequencer.pass()
   }
   await sql.query('begin')

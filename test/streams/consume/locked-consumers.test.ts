@@ -70,7 +70,7 @@ test('an offset that is being saved when the client closes is saved', async () =
   const waiting = Promise.all([mill.saveOffset(orders, 'a', 7), mill.streams.save(orders, 'a', 8)])
   await untilBlocked(sql)
   const closed = mill.close()
-  // So long that one of the tries is over, and the next begins.
+  // Long enough for one attempt to time out and the next to start.
   await sql.query('select pg_sleep(1.2)')
   await held.query('commit')
   await waiting

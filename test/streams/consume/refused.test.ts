@@ -13,12 +13,12 @@ test.each<[string, () => unknown, new (...values: never[]) => Error]>([
   ['a name of 201 bytes', () => defineStream('x'.repeat(201), { data }), InvalidNameError],
   ['no schema', () => defineStream('x', { data: anyOf({}) }), InvalidOptionError],
   ['no options', () => defineStream('x', anyOf(undefined)), InvalidOptionError],
-  ['an option of elsewhere', () => defineStream('x', anyOf({ data, key: 1 })), InvalidOptionError],
-])('a stream with %s is refused', (_what, define, error) => {
+  ['an unknown option', () => defineStream('x', anyOf({ data, key: 1 })), InvalidOptionError],
+])('a stream with %s is rejected', (_what, define, error) => {
   expect(define).toThrow(error)
 })
 
-test('publishing refuses a name in place of a stream, an empty key, an invalid id and unknown options', async () => {
+test('publishing rejects a name in place of a stream, an empty key, an invalid id and unknown options', async () => {
   await using bench = await setup()
   const { mill, sql } = bench
   const rejected = [
@@ -40,7 +40,7 @@ test('publishing refuses a name in place of a stream, an empty key, an invalid i
   expect((await sql.query('select from event_inbox')).rows).toEqual([])
 })
 
-test('readers refuse invalid names, leases, positions and limits before doing anything', async () => {
+test('readers reject invalid names, leases, positions and limits before doing anything', async () => {
   await using bench = await setup()
   const { mill } = bench
   const invalidOptions: readonly object[] = [
@@ -66,7 +66,7 @@ test('readers refuse invalid names, leases, positions and limits before doing an
   }
   for (const limit of [0, -1, 1.5, 10_001, '5']) {
     const consuming = mill.consume(orders, { as: 'a', limit: anyOf(limit) }, async () => undefined)
-    await expect(consuming).rejects.toThrow('pass a whole number from 1 to 10000')
+    await expect(consuming).rejects.toThrow('expected an integer from 1 to 10000')
   }
   await expect(mill.consume(orders, { as: 'a' }, anyOf(undefined))).rejects.toThrow(
     'pass a function',
@@ -91,7 +91,7 @@ test('a limit of 0 or less returns nothing, one above 10 000 is an error', async
   }
 })
 
-test('an offset beyond the end of the stream, maybe of another stream, is refused where it would be stored', async () => {
+test('an offset beyond the end of the stream, maybe of another stream, is rejected where it would be stored', async () => {
   await using bench = await setup()
   const { mill, sql } = bench
   await mill.publishMany(orders, numbered(1, 3))
@@ -109,7 +109,7 @@ test('an offset beyond the end of the stream, maybe of another stream, is refuse
   expect((await mill.streams.consumers(orders)).map(({ offset }) => offset)).toEqual([0])
 })
 
-test('a trim refuses invalid positions', async () => {
+test('a trim rejects invalid positions', async () => {
   await using bench = await setup()
   const { mill } = bench
   await mill.publishMany(orders, numbered(1, 3))

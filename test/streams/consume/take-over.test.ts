@@ -69,7 +69,7 @@ test('a subscriber whose connections die silently renews its lease on a new one 
   clock.advance(10_000)
   await until(() => logged.facts.some(({ error }) => String(error).includes('keep_consumer')))
   const later = 'select from consumers where lease_ends_at > $1'
-  // Slowly, because the next try comes one second of this clock after the last one failed.
+  // Slowly, because the next attempt comes one second of this clock after the last one failed.
   await until(
     async () => {
       if (clock.now() < NOON + 29_000) clock.advance(1_000)

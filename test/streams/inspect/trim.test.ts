@@ -88,7 +88,7 @@ test('the lag counts unread events, with those that have no offset yet, but with
   ])
 })
 
-test('an offset can be saved by hand, only forwards, also in a transaction', async () => {
+test('an offset can be saved manually, only forwards, also in a transaction', async () => {
   await using bench = await setup()
   const { mill, sql } = bench
   await mill.publishMany(orders, numbered(1, 10))

@@ -113,7 +113,7 @@ test('a run publishes in its transaction, together with its completion', async (
   expect((await mill.streams.read(orders)).map(({ data }) => data.n)).toEqual([5])
 })
 
-test('data that the schema or JSON refuses is refused before anything is written', async () => {
+test('data that does not match the schema or cannot be stored as JSON is rejected before anything is written', async () => {
   await using bench = await setup({ maxPayload: 100 })
   const { mill, sql } = bench
   const strict = defineStream('strict', { data: z.object({ n: z.number().positive() }) })

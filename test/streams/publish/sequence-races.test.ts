@@ -24,7 +24,7 @@ test('an event that was written first and committed last is read after those tha
   expect(read.map(({ data }) => data.n)).toEqual([2, 1, 3])
 })
 
-test('an event that was committed long after the scan position had passed it is found by a separate look', async () => {
+test('an event that was committed long after the scan position had passed it is found by a separate scan', async () => {
   await using bench = await manualSetup()
   const { mill, sql, clock } = bench
   await sql.query('begin')
@@ -76,7 +76,7 @@ test('an event published after a commit comes after the committed ones, however 
   expect((await mill.streams.read(orders)).map(({ data }) => data.n)).toEqual([1, 2, 3, 4, 0, 5])
 })
 
-test('if looks had to wait for a connection, a normal pass still finds late events', async () => {
+test('if scans for late events had to wait for a connection, a normal pass still finds late events', async () => {
   await using bench = await manualSetup()
   const { mill, sql, clock } = bench
   await using executor = await executorOn(bench, clock)
@@ -96,7 +96,7 @@ test('if looks had to wait for a connection, a normal pass still finds late even
   expect(await sequencer.pass()).toMatchObject({ moved: 1 })
 })
 
-test('a look requested while another one is running sees events committed in between', async () => {
+test('a scan for late events requested while another one is running sees events committed in between', async () => {
   await using bench = await manualSetup()
   const { mill, sql, clock } = bench
   await using executor = await executorOn(bench, clock)
@@ -109,7 +109,7 @@ test('a look requested while another one is running sees events committed in bet
       ...maintenance,
       async run(statement, params) {
         const rows = await maintenance.run(statement, params)
-        await responses.enter('answer')
+        await responses.enter('response')
         return rows
       },
     }),
