@@ -7,7 +7,8 @@ import { checkOptions } from './names.ts'
 /**
  * How long a job waits after its n-th failure: `fixed` base · `linear` base × n · `exponential` base
  * × factorⁿ⁻¹ · `fibonacci` base × (fib(n) − 1), which retries at once after the first two failures.
- * `cap` is the longest wait. Then a random part of the wait is taken off, at most the share `jitter`.
+ * `cap` is the longest wait. Then a random part of the wait is subtracted, at most the fraction
+ * `jitter`.
  *
  * Defaults: base `'1s'`, factor 2, cap `'1h'` (or the base, if that is longer), jitter 0.5.
  *
@@ -56,30 +57,36 @@ export const DEFAULT_CURVE: Curve = Object.freeze({
 export function resolveBackoff(backoff: unknown): Curve {
   if (backoff === undefined) return DEFAULT_CURVE
   if (typeof backoff === 'string') return { ...DEFAULT_CURVE, type: checkType('', backoff) }
-  const given = checkOptions('retry.backoff', backoff, ['type', 'base', 'factor', 'cap', 'jitter'])
-  const type = checkType('.type', given['type'])
-  const baseMs = millisecondsOr('base', given['base'], DEFAULT_CURVE.baseMs)
-  const capMs = millisecondsOr('cap', given['cap'], Math.max(baseMs, DEFAULT_CURVE.capMs))
+  const options = checkOptions('retry.backoff', backoff, [
+    'type',
+    'base',
+    'factor',
+    'cap',
+    'jitter',
+  ])
+  const type = checkType('.type', options['type'])
+  const baseMs = millisecondsOr('base', options['base'], DEFAULT_CURVE.baseMs)
+  const capMs = millisecondsOr('cap', options['cap'], Math.max(baseMs, DEFAULT_CURVE.capMs))
   if (capMs < baseMs) {
     throw new InvalidOptionError(
       'retry.backoff.cap',
-      given['cap'],
+      options['cap'],
       `it is shorter than the base of ${baseMs} ms. Raise it, or lower the base.`,
     )
   }
   return {
     type,
     baseMs,
-    factor: checkFactor(type, given['factor']),
+    factor: checkFactor(type, options['factor']),
     capMs,
-    jitter: checkJitter(given['jitter']),
+    jitter: checkJitter(options['jitter']),
   }
 }
 
 /**
- * The milliseconds to wait after failure number `failures` (1, 2, …) of the job `id`; they need not
- * be whole. The jitter is computed from both, not drawn. So every process computes the same delay,
- * and jobs that failed together get different ones.
+ * The milliseconds to wait after failure number `failures` (1, 2, …) of the job `id`; not
+ * necessarily an integer. The jitter is derived from both, and is not random. So every process
+ * computes the same delay, and jobs that failed together get different ones.
  */
 export function retryDelay(curve: Curve, id: string, failures: number): number {
   const full = Math.min(fullDelay(curve, failures), curve.capMs)
@@ -100,20 +107,20 @@ function fullDelay(curve: Curve, failures: number): number {
 }
 
 /**
- * fib(n), with fib(1) = fib(2) = 1. Stops counting above `enough`, because `cap` limits the delay
+ * fib(n), with fib(1) = fib(2) = 1. Stops counting above `limit`, because `cap` limits the delay
  * anyway.
  */
-function fibonacci(n: number, enough: number): number {
+function fibonacci(n: number, limit: number): number {
   let [previous, current] = [0, 1]
-  for (let step = 1; step < n && current <= enough; step += 1) {
+  for (let step = 1; step < n && current <= limit; step += 1) {
     ;[previous, current] = [current, previous + current]
   }
   return current
 }
 
 /**
- * A number in [0, 1), made from the id and n: the top 53 bits of sm(hi ⊕ sm(lo ⊕ n)), where sm is
- * SplitMix64.
+ * A number in [0, 1), derived from the id and n: the top 53 bits of sm(hi ⊕ sm(lo ⊕ n)), where sm
+ * is SplitMix64.
  */
 function fraction(id: string, n: number): number {
   const { hi, lo } = halvesOf(id)
@@ -129,18 +136,18 @@ export function splitMix64(x: bigint): bigint {
   return z ^ (z >> 31n)
 }
 
-function checkType(member: '' | '.type', value: unknown): BackoffType {
+function checkType(field: '' | '.type', value: unknown): BackoffType {
   const type = BACKOFF_TYPES.find((each) => each === value)
   if (type !== undefined) return type
   throw new InvalidOptionError(
-    `retry.backoff${member}`,
+    `retry.backoff${field}`,
     value,
     `it must be one of ${BACKOFF_TYPES.join(', ')}.`,
   )
 }
 
-function millisecondsOr(member: string, value: unknown, fallback: number): number {
-  return value === undefined ? fallback : milliseconds(`retry.backoff.${member}`, value)
+function millisecondsOr(field: string, value: unknown, fallback: number): number {
+  return value === undefined ? fallback : milliseconds(`retry.backoff.${field}`, value)
 }
 
 function checkFactor(type: BackoffType, value: unknown): number {
@@ -153,7 +160,7 @@ function checkFactor(type: BackoffType, value: unknown): number {
     )
   }
   if (typeof value === 'number' && value >= 1 && Number.isFinite(value)) return value
-  throw new InvalidOptionError('retry.backoff.factor', value, 'give a number, 1 or more.')
+  throw new InvalidOptionError('retry.backoff.factor', value, 'expected a number, 1 or more.')
 }
 
 function checkJitter(value: unknown): number {
@@ -162,6 +169,6 @@ function checkJitter(value: unknown): number {
   throw new InvalidOptionError(
     'retry.backoff.jitter',
     value,
-    'it is the share of the delay that may be taken off. Give a number from 0 (none) to 1.',
+    'it is the fraction of the delay that may be subtracted. Pass a number from 0 (none) to 1.',
   )
 }

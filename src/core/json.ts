@@ -2,11 +2,11 @@ import { depthOf, JsonText } from './json-text.ts'
 
 /**
  * Values that JSON can store without a change. `JSON.stringify` alone changes some silently: NaN
- * becomes null, a Map becomes `{}`, a Date becomes text. Millrace rejects such values with an error
- * that names the path. Only members that are `undefined` are left out, as always in JSON.
+ * becomes null, a Map becomes `{}`, a Date becomes a string. Millrace rejects such values with an
+ * error that names the path. Only properties that are `undefined` are left out, as always in JSON.
  *
  * Objects with a `toJSON` method are rejected too, because the handler would get the result of the
- * method and not the object. Instances of other classes are stored by their own members.
+ * method and not the object. Instances of other classes are stored as their own properties.
  */
 export type Json =
   | string
@@ -34,7 +34,7 @@ export type JsonSafe<T> = unknown extends T
 
 /**
  * Add it to the type of a parameter with `&`. It changes nothing if T survives JSON, and otherwise
- * gives a readable compile error.
+ * produces a readable compile error.
  */
 export type MustBeJson<T, Where extends string> = [T] extends [Json]
   ? unknown
@@ -85,15 +85,15 @@ export function encodeJson(value: unknown): string {
 }
 
 /** Returns the text, after a check that it is JSON and that the server can read it. */
-function checkedText(given: JsonText): string {
-  const { text } = given
+function checkedText(json: JsonText): string {
+  const { text } = json
   try {
-    given.toJSON()
+    json.toJSON()
   } catch (error) {
     const why = error instanceof Error ? error.message : String(error)
-    throw new UnencodableError([], `the text is not JSON (${why})`, { cause: error })
+    throw new UnencodableError([], `the text is not valid JSON (${why})`, { cause: error })
   }
-  if (depthOf(text) > DEEPEST) throw new UnencodableError([], TOO_DEEP)
+  if (depthOf(text) > MAX_DEPTH) throw new UnencodableError([], TOO_DEEP)
   // Half of a surrogate pair cannot be written in UTF-8. Its escape means the same in JSON.
   return text.replaceAll(/\p{Surrogate}/gu, (half) => `\\u${half.charCodeAt(0).toString(16)}`)
 }
@@ -127,20 +127,20 @@ interface Problem {
 
 // PostgreSQL's parser fails near 6 000 levels with its default stack. Real payloads have fewer than
 // 20.
-const DEEPEST = 1_000
-const TOO_DEEP = `it is nested deeper than ${DEEPEST} levels`
+const MAX_DEPTH = 1_000
+const TOO_DEEP = `it is nested deeper than ${MAX_DEPTH} levels`
 
 /**
  * The objects that contain a value, innermost first. A linked list is cheaper than an array for small
  * payloads.
  */
-interface Around {
+interface Ancestors {
   readonly value: object
-  readonly around: Around | undefined
+  readonly parent: Ancestors | undefined
   readonly depth: number
 }
 
-function problemIn(value: unknown, around: Around | undefined): Problem | undefined {
+function problemIn(value: unknown, parent: Ancestors | undefined): Problem | undefined {
   switch (typeof value) {
     case 'string':
     case 'boolean':
@@ -148,45 +148,45 @@ function problemIn(value: unknown, around: Around | undefined): Problem | undefi
     case 'number':
       return Number.isFinite(value) ? undefined : problem(`${value} would be stored as null`)
     case 'object':
-      return value === null ? undefined : problemInside(value, around)
+      return value === null ? undefined : problemInside(value, parent)
     case 'undefined':
       return problem('undefined in an array would be stored as null. Pass null, or leave it out')
     case 'bigint':
-      return problem('JSON has no bigint. Pass it as text')
+      return problem('JSON has no bigint. Pass it as a string')
     default:
       return problem(`JSON has no ${typeof value}. Leave it out`)
   }
 }
 
-function problemInside(value: object, around: Around | undefined): Problem | undefined {
-  const depth = (around?.depth ?? 0) + 1
-  for (let outer = around; outer !== undefined; outer = outer.around) {
+function problemInside(value: object, parent: Ancestors | undefined): Problem | undefined {
+  const depth = (parent?.depth ?? 0) + 1
+  for (let outer = parent; outer !== undefined; outer = outer.parent) {
     if (outer.value === value) return problem('it contains itself. Pass a value without cycles')
   }
-  if (depth > DEEPEST) return problem(TOO_DEEP)
-  const here = { value, around, depth }
-  return Array.isArray(value) ? problemInItems(value, here) : problemInMembers(value, here)
+  if (depth > MAX_DEPTH) return problem(TOO_DEEP)
+  const here = { value, parent, depth }
+  return Array.isArray(value) ? problemInItems(value, here) : problemInProperties(value, here)
 }
 
-function problemInItems(items: readonly unknown[], around: Around): Problem | undefined {
+function problemInItems(items: readonly unknown[], parent: Ancestors): Problem | undefined {
   for (let index = 0; index < items.length; index += 1) {
-    const found = problemIn(items[index], around)
-    if (found !== undefined) return under(index, found)
+    const found = problemIn(items[index], parent)
+    if (found !== undefined) return prependSegment(index, found)
   }
   return undefined
 }
 
-function problemInMembers(value: object, around: Around): Problem | undefined {
+function problemInProperties(value: object, parent: Ancestors): Problem | undefined {
   if (!isPlain(value)) return problem(reasonFor(value))
   for (const key of Object.keys(value)) {
-    const member = value[key]
-    const found = member === undefined ? undefined : problemIn(member, around)
-    if (found !== undefined) return under(key, found)
+    const property = value[key]
+    const found = property === undefined ? undefined : problemIn(property, parent)
+    if (found !== undefined) return prependSegment(key, found)
   }
   return undefined
 }
 
-/** Whether the object consists only of its own members. */
+/** Whether the object consists only of its own properties. */
 function isPlain(value: object): value is Readonly<Record<string, unknown>> {
   const prototype: unknown = Object.getPrototypeOf(value)
   if (prototype === Object.prototype || prototype === null) return true
@@ -204,22 +204,22 @@ function hasToJson(value: object): boolean {
 
 function reasonFor(value: object): string {
   const tag = tagOf(value)
-  if (tag === 'Date') return 'a Date would come back as text. Pass date.toISOString()'
+  if (tag === 'Date') return 'a Date would come back as a string. Pass date.toISOString()'
   if (tag === 'Map') return 'a Map would be stored empty. Pass Object.fromEntries(map)'
   if (tag === 'Set') return 'a Set would be stored empty. Pass [...set]'
   if (ArrayBuffer.isView(value) || tag.endsWith('ArrayBuffer')) {
-    return 'JSON has no bytes. Pass them as base64 text'
+    return 'JSON has no bytes. Pass them as a base64 string'
   }
   return hasToJson(value)
     ? 'an object with a toJSON() would come back as something else. Pass what toJSON() returns'
-    : `the object (${tag}) would not come back as it is. Pass a plain object or text`
+    : `the object (${tag}) would not come back as it is. Pass a plain object or a string`
 }
 
 function problem(reason: string): Problem {
   return { segments: [], reason }
 }
 
-function under(segment: string | number, found: Problem): Problem {
+function prependSegment(segment: string | number, found: Problem): Problem {
   found.segments.push(segment)
   return found
 }

@@ -1,37 +1,37 @@
 import { closest, distance } from 'fastest-levenshtein'
 import { InvalidNameError, InvalidOptionError } from '../errors.ts'
-import { findOurOption } from './other-queues-options.ts'
+import { findEquivalentOption } from './other-queues-options.ts'
 import { byteLength } from './text.ts'
 
-const LONGEST_NAME = 200
-const LONGEST_KEY = 1_000
-const LONGEST_OPTION = 100
+const MAX_NAME_BYTES = 200
+const MAX_KEY_BYTES = 1_000
+const MAX_OPTION_LENGTH = 100
 
-/** Names with this beginning are reserved for Millrace. */
-const RESERVED = 'millrace.'
+/** Names with this prefix are reserved for Millrace. */
+const RESERVED_PREFIX = 'millrace.'
 
 /**
- * Checks the name of a queue, a kind, a stream and so on. Any text is allowed, also with spaces, if
- * it is not blank, has at most 200 bytes and can be stored unchanged. Throws `InvalidNameError`.
+ * Checks the name of a queue, a kind, a stream and so on. Any string is allowed, also with spaces,
+ * if it is not blank, has at most 200 bytes and can be stored unchanged. Throws `InvalidNameError`.
  */
 export function checkName(what: string, value: unknown): string {
-  const name = checkText(what, value, LONGEST_NAME)
+  const name = checkString(what, value, MAX_NAME_BYTES)
   if (name.trim() === '') {
-    throw new InvalidNameError(what, name, 'it is blank. Give it a name that people can read.')
+    throw new InvalidNameError(what, name, 'it is blank. Pass a readable name.')
   }
-  if (name.startsWith(RESERVED)) {
+  if (name.startsWith(RESERVED_PREFIX)) {
     throw new InvalidNameError(
       what,
       name,
-      `names that begin with "${RESERVED}" belong to Millrace. Take another name.`,
+      `names that begin with "${RESERVED_PREFIX}" are reserved for Millrace. Choose another name.`,
     )
   }
   return name
 }
 
-/** Checks a key: any text of 1 to 1 000 bytes. Throws `InvalidNameError`. */
+/** Checks a key: any string of 1 to 1 000 bytes. Throws `InvalidNameError`. */
 export function checkKey(what: string, value: unknown): string {
-  const key = checkText(what, value, LONGEST_KEY)
+  const key = checkString(what, value, MAX_KEY_BYTES)
   if (key === '') {
     throw new InvalidNameError(what, key, 'it is empty. Leave the key out (undefined) for none.')
   }
@@ -39,45 +39,57 @@ export function checkKey(what: string, value: unknown): string {
 }
 
 /**
- * Checks that `given` is an object with known options only, and returns it. For an unknown option the
- * error suggests the right one.
+ * Checks that `options` is an object with known options only, and returns it. For an unknown option
+ * the error suggests the right one.
  */
-export function checkOptions(where: string, given: unknown, known: readonly string[]): OptionsRead {
-  if (!isObject(given)) {
-    throw new InvalidOptionError(where, given, `it takes an object of: ${known.join(', ')}.`)
+export function checkOptions(
+  where: string,
+  options: unknown,
+  known: readonly string[],
+): OptionsRead {
+  if (!isObject(options)) {
+    throw new InvalidOptionError(
+      where,
+      options,
+      `expected an object with the options: ${known.join(', ')}.`,
+    )
   }
-  for (const option of Object.keys(given)) {
+  for (const option of Object.keys(options)) {
     if (known.includes(option)) continue
-    const cure = cureFor(option, known)
-    throw new InvalidOptionError(cut(option), given[option], `${where} has no such option. ${cure}`)
+    const suggestion = suggestionFor(option, known)
+    throw new InvalidOptionError(
+      truncate(option),
+      options[option],
+      `${where} has no such option. ${suggestion}`,
+    )
   }
-  return given
+  return options
 }
 
 /** Options whose names are checked, but not their values. */
 export type OptionsRead = Readonly<Record<string, unknown>>
 
-function checkText(what: string, value: unknown, limit: number): string {
+function checkString(what: string, value: unknown, limit: number): string {
   if (typeof value !== 'string') {
-    throw new InvalidNameError(what, typeNameOf(value), 'it is not text. Pass a string.')
+    throw new InvalidNameError(what, typeNameOf(value), 'expected a string.')
   }
   if (value.includes('\u0000')) {
     throw new InvalidNameError(
       what,
       value,
-      'it holds U+0000, which PostgreSQL refuses. Take it out.',
+      'it contains U+0000, which PostgreSQL cannot store. Remove it.',
     )
   }
   // Encoding would replace each half by the same character, so different names could become equal.
   if (!value.isWellFormed()) {
-    throw new InvalidNameError(what, value, 'it holds half of a surrogate pair. Take it out.')
+    throw new InvalidNameError(what, value, 'it contains half of a surrogate pair. Remove it.')
   }
   const bytes = byteLength(value)
   if (bytes > limit) {
     throw new InvalidNameError(
       what,
       value,
-      `it is ${bytes} bytes in UTF-8, at most ${limit} fit. Shorten it.`,
+      `it is ${bytes} bytes in UTF-8, at most ${limit} are allowed. Shorten it.`,
     )
   }
   return value
@@ -91,19 +103,19 @@ function isObject(value: unknown): value is OptionsRead {
   return typeof value === 'object' && value !== null && !Array.isArray(value)
 }
 
-function cut(option: string): string {
-  return option.length > LONGEST_OPTION ? `${option.slice(0, LONGEST_OPTION)}...` : option
+function truncate(option: string): string {
+  return option.length > MAX_OPTION_LENGTH ? `${option.slice(0, MAX_OPTION_LENGTH)}...` : option
 }
 
-function cureFor(option: string, known: readonly string[]): string {
-  const word = findOurOption(option, known)
-  if (word !== undefined) return `Use ${word}.`
+function suggestionFor(option: string, known: readonly string[]): string {
+  const equivalent = findEquivalentOption(option, known)
+  if (equivalent !== undefined) return `Use ${equivalent}.`
   // A comparison takes time in proportion to the length, and the name may come from a request.
-  if (option.length > LONGEST_OPTION) return `It has: ${known.join(', ')}.`
+  if (option.length > MAX_OPTION_LENGTH) return `Valid options: ${known.join(', ')}.`
   const nearest = closest(option, known)
-  // If the names differ by more than a typing mistake, a suggestion would mislead.
+  // If the names differ by more than a typo, a suggestion would mislead.
   if (distance(option, nearest) <= Math.max(2, option.length / 4)) {
     return `Did you mean ${nearest}?`
   }
-  return `It has: ${known.join(', ')}.`
+  return `Valid options: ${known.join(', ')}.`
 }

@@ -5,22 +5,22 @@ import { AsyncLocalStorage } from 'node:async_hooks'
  * releases the locks of its handler, and has to know them.
  *
  * Before Node 24 an `AsyncLocalStorage` slows down every promise of the process while it is enabled.
- * So only workflows get a scope, and kinds that have not shown yet that they are none.
+ * So only workflows get a scope, and kinds that may still turn out to be workflows.
  */
 export interface RunScope {
   readonly locks: Set<ScopedLock>
-  /** The handler will not go on, and none of its steps is running. */
+  /** The handler will not continue, and none of its steps is running. */
   isAbandoned: boolean
   /** Called for the first lock after that. Later ones may be those of a timer that the handler has left. */
   onLateLock?: (() => void) | undefined
 }
 
 export interface ScopedLock {
-  /** Tells the holder that the lock is lost, and releases it. */
+  /** Notifies the holder that the lock is lost, and releases it. */
   revoke(): void
 }
 
-interface Place {
+interface ScopeFrame {
   readonly scope: RunScope
   /** The function that the code is in, such as a step. Null: the handler itself. */
   readonly inside: string | null
@@ -28,7 +28,7 @@ interface Place {
   hasEnded: boolean
 }
 
-const places = new AsyncLocalStorage<Place>()
+const frames = new AsyncLocalStorage<ScopeFrame>()
 const isWorkflow = new WeakMap<object, boolean>()
 /** Locks that were taken outside of any scope, and when. */
 const unscopedLocks = new Map<ScopedLock, number>()
@@ -51,20 +51,23 @@ export function markAsWorkflow(kind: object): void {
   hasWorkflows = true
 }
 
-/** To be called when a run with a scope has ended. A run that failed may not have come to its first step. */
+/**
+ * To be called when a run with a scope has ended. A run that failed may not have reached its first
+ * step.
+ */
 export function closeScope(kind: object, hasReturned: boolean): void {
   if (hasReturned && !isWorkflow.has(kind)) isWorkflow.set(kind, false)
   openScopes -= 1
-  if (openScopes === 0 && !hasWorkflows) places.disable()
+  if (openScopes === 0 && !hasWorkflows) frames.disable()
 }
 
 export function inScope<T>(scope: RunScope, work: () => T): T {
-  return places.run({ scope, inside: null, hasEnded: false }, work)
+  return frames.run({ scope, inside: null, hasEnded: false }, work)
 }
 
 function currentScope(): RunScope | undefined {
-  const place = places.getStore()
-  return place?.hasEnded === false ? place.scope : undefined
+  const frame = frames.getStore()
+  return frame?.hasEnded === false ? frame.scope : undefined
 }
 
 /** The one section that every run goes through again. */
@@ -77,18 +80,18 @@ export async function inSection<T>(
   scope: RunScope | undefined = currentScope(),
 ): Promise<T> {
   if (scope === undefined || sectionOf(scope) !== null) return work()
-  const place: Place = { scope, inside, hasEnded: false }
+  const frame: ScopeFrame = { scope, inside, hasEnded: false }
   try {
-    return await places.run(place, async () => work())
+    return await frames.run(frame, async () => work())
   } finally {
-    place.hasEnded = true
+    frame.hasEnded = true
   }
 }
 
 /** The outermost section of this scope that the current code is in, or null. */
 export function sectionOf(scope: RunScope): string | null {
-  const place = places.getStore()
-  return place?.scope === scope && !place.hasEnded ? place.inside : null
+  const frame = frames.getStore()
+  return frame?.scope === scope && !frame.hasEnded ? frame.inside : null
 }
 
 /** Registers a lock with the current run, until the returned function is called. */
@@ -100,20 +103,20 @@ export function registerLock(lock: ScopedLock, now: number): () => void {
   }
   scope.locks.add(lock)
   if (scope.isAbandoned) {
-    // The caller has to finish making the lock first.
+    // The caller has to finish creating the lock first.
     void Promise.resolve().then(scope.onLateLock)
     scope.onLateLock = undefined
   }
   return () => void scope.locks.delete(lock)
 }
 
-/** Releases the locks of a handler that will not go on. */
+/** Releases the locks of a handler that will not continue. */
 export function abandonScope(scope: RunScope): void {
   scope.isAbandoned = true
   for (const lock of scope.locks) lock.revoke()
 }
 
-/** Whether a lock is held that a run without a scope may have taken, if it began at this time. */
+/** Whether a lock is held that a run without a scope may have taken, if it started at this time. */
 export function hasUnscopedLock(since: number): boolean {
   return [...unscopedLocks.values()].some((takenAt) => takenAt >= since)
 }

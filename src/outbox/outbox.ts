@@ -25,7 +25,7 @@ export interface OutboxOptions<S extends Schema> extends Pick<
   message: S & MustBeJson<SchemaIn<S>, 'message'>
   /**
    * Gets the parsed message and returns its key. Messages with the same key are delivered one after
-   * another, in the order of their commits. If it returns undefined, or is not given, the message
+   * another, in the order of their commits. If it returns undefined, or is omitted, the message
    * has no key and no order.
    */
   key?: ((message: SchemaOut<S>) => string | undefined) | undefined
@@ -104,63 +104,63 @@ interface Defined {
   readonly [source]: OutboxSource
 }
 
-/** Whether `defineOutbox` made the value. */
+/** Whether `defineOutbox` created the value. */
 export function isOutbox(outbox: unknown): outbox is Defined {
   return typeof outbox === 'object' && outbox !== null && source in outbox
 }
 
 function sourceFrom(name: string, options: object): OutboxSource {
   const where = `defineOutbox(${JSON.stringify(name)})`
-  const given = checkOptions(where, options, ['message', 'key', 'onDead', ...KIND_OPTIONS])
-  const settings = Object.fromEntries(KIND_OPTIONS.map((option) => [option, given[option]]))
-  for (const option of KIND_OPTIONS) mustBeValue(option, given[option])
+  const checked = checkOptions(where, options, ['message', 'key', 'onDead', ...KIND_OPTIONS])
+  const settings = Object.fromEntries(KIND_OPTIONS.map((option) => [option, checked[option]]))
+  for (const option of KIND_OPTIONS) checkNotFunction(option, checked[option])
   const kind = defineJob(name, {
     ...settings,
-    input: messageIn(given['message']),
-    dedup: keyIn(given['key']),
+    input: checkMessageSchema(checked['message']),
+    dedup: checkKeyFunction(checked['key']),
   })
   outboxKinds.add(kind)
-  return Object.freeze({ kind, halts: haltsIn(given['onDead']) })
+  return Object.freeze({ kind, halts: checkOnDead(checked['onDead']) })
 }
 
-function messageIn(schema: unknown): Schema {
+function checkMessageSchema(schema: unknown): Schema {
   if (isSchema(schema)) return schema
   throw new InvalidOptionError(
     'message',
     schema,
-    'it is no Standard Schema. Give one of zod, valibot or arktype, or typed<T>().',
+    'it is not a Standard Schema. Pass a zod, valibot or arktype schema, or typed<T>().',
   )
 }
 
-type KeyFrom = (message: unknown) => string | undefined
+type KeyFunction = (message: unknown) => string | undefined
 
-function keyIn(key: unknown): KeyFrom | undefined {
-  if (key === undefined || isKeyFrom(key)) return key
+function checkKeyFunction(key: unknown): KeyFunction | undefined {
+  if (key === undefined || isKeyFunction(key)) return key
   throw new InvalidOptionError(
     'key',
     key,
-    'give a function of the message that returns a text, or undefined for no key.',
+    'expected a function of the message that returns a string, or undefined for no key.',
   )
 }
 
-function isKeyFrom(key: unknown): key is KeyFrom {
+function isKeyFunction(key: unknown): key is KeyFunction {
   return typeof key === 'function'
 }
 
-function haltsIn(onDead: unknown): boolean {
+function checkOnDead(onDead: unknown): boolean {
   if (onDead === undefined || onDead === 'continue') return false
   if (onDead === 'halt') return true
   throw new InvalidOptionError(
     'onDead',
     onDead,
-    "give 'continue' (later messages of the key are delivered, the default) or 'halt' (they wait).",
+    "expected 'continue' (later messages of the key are delivered, the default) or 'halt' (they wait).",
   )
 }
 
 /**
  * For a job these options may be functions of its input. An outbox has one value for all messages.
  */
-function mustBeValue(option: string, value: unknown): void {
+function checkNotFunction(option: string, value: unknown): void {
   if (typeof value !== 'function') return
   throw new InvalidOptionError(option, value, 'an outbox takes a value here, not a function.')
 }

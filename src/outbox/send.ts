@@ -15,7 +15,7 @@ import { sendMessages } from './send-statements.ts'
 
 /**
  * Sends messages. One without a key is enqueued as a plain job. Those with a key are written by
- * `send_messages`; calls that arrive while it is running go together into the next one, in the
+ * `send_messages`; calls that arrive while it is running are batched into the next one, in the
  * order of the calls.
  *
  * After a lost response the same statement is sent again. It skips the messages that it has already
@@ -24,15 +24,15 @@ import { sendMessages } from './send-statements.ts'
 export interface Sender {
   readonly own: MessageProducer
   /**
-   * `send` in the caller's transaction. `inside` runs the calls one after another on its
+   * `send` in the caller's transaction. `withRunner` runs the calls one after another on its
    * connection.
    */
-  on(inside: Inside): MessageProducer
+  on(withRunner: WithRunner): MessageProducer
   /** Resolves when all messages sent so far are written or have failed. */
   idle(): Promise<void>
 }
 
-export type Inside = <R>(work: (runner: Runner) => Promise<R>) => Promise<R>
+export type WithRunner = <R>(work: (runner: Runner) => Promise<R>) => Promise<R>
 
 export interface SenderOptions {
   readonly executor: Executor
@@ -85,26 +85,27 @@ export function createSender(options: SenderOptions): Sender {
     return emitCreated(message, true)
   }
 
-  function verb(send: (message: Message) => Promise<Sent>): MessageProducer {
+  function createMessageProducer(send: (message: Message) => Promise<Sent>): MessageProducer {
     const sendOne =
       tracing === undefined
         ? send
         : (message: Message): Promise<Sent> =>
             writeTraced(tracing, message.job, (job) => send({ ...message, job }))
     return {
-      async send(outbox: OutboxDefinition, message, given = {}) {
+      async send(outbox: OutboxDefinition, message, sendOptions = {}) {
         const context = { now: clock.now(), maxPayload, queues, warn: options.warn }
-        const prepared = prepareMessage(outbox, { message, options: given }, context)
-        // Awaited only if it is a promise, so that calls of the same tick stay in order and go
-        // together.
+        const prepared = prepareMessage(outbox, { message, options: sendOptions }, context)
+        // Awaited only if it is a promise, so that calls of the same tick stay in order and are
+        // batched together.
         return sendOne(prepared instanceof Promise ? await preparing(prepared) : prepared)
       },
     }
   }
 
   return {
-    own: verb(sendOwn),
-    on: (inside) => verb((message) => inside((runner) => sendOn(runner, message))),
+    own: createMessageProducer(sendOwn),
+    on: (withRunner) =>
+      createMessageProducer((message) => withRunner((runner) => sendOn(runner, message))),
     idle: batches.idle,
   }
 }

@@ -14,7 +14,7 @@ import type { EndedHeadsRow, TurnRow } from './turn-statements.ts'
  * It runs when a notification announces new messages, and when this worker has settled a message.
  * Some events are not announced: a notification gets lost, or a message ends by a cancel, an
  * expiry, a recovery, or in a worker that dies. So while messages are being delivered, each second
- * it also looks for keys whose message has ended.
+ * it also scans for keys whose message has ended.
  */
 export interface OutboxTurns {
   run(): Promise<void>
@@ -36,7 +36,7 @@ export interface TurnsOptions {
   /** The names of the outboxes that this worker delivers. */
   readonly outboxes: ReadonlySet<string>
   readonly isListening: () => boolean
-  /** How often to look for messages that were not announced, while notifications arrive. */
+  /** How often to poll for messages that were not announced, while notifications arrive. */
   readonly pollMs: number
   readonly hintUntil: () => string
   /**
@@ -52,27 +52,27 @@ interface Key {
   readonly key: string
 }
 
-const WHILE_BUSY = 1_000
-const CLEAN_EVERY = 60_000
-const FIRST_RETRY = 5
-const MOST_KEYS = 200
+const BUSY_POLL_INTERVAL_MS = 1_000
+const CLEANUP_INTERVAL_MS = 60_000
+const MIN_RETRY_DELAY_MS = 5
+const MAX_KEYS = 200
 // How many heads are checked each second.
-const SLICE = 5_000
+const SCAN_BATCH_SIZE = 5_000
 
 export function createOutboxTurns(options: TurnsOptions): OutboxTurns {
   const { clock, lane, outboxes, hintUntil } = options
   const loop = createBackgroundLoop(clock, runOnce)
   const freeKeys = new Map<string, Key>()
   const endedHeadScan = createEndedHeadScan(lane)
-  const placeCleaner = createPlaceCleaner(lane)
+  const lineCleaner = createLineCleaner(lane)
   let isBusy = false
-  let retry = FIRST_RETRY
-  let nextLookAt = Number.NEGATIVE_INFINITY
+  let retryDelayMs = MIN_RETRY_DELAY_MS
+  let nextScanAt = Number.NEGATIVE_INFINITY
   let nextCleanAt = Number.NEGATIVE_INFINITY
 
   async function run(): Promise<void> {
     await loop.run()
-    // Keys of the messages that were settled last: there may be no other worker that looks for
+    // Keys of the messages that were settled last: there may be no other worker that scans for
     // them.
     if (freeKeys.size > 0) await giveTurns().catch(options.onFailure)
   }
@@ -80,65 +80,65 @@ export function createOutboxTurns(options: TurnsOptions): OutboxTurns {
   /** Gives turns once. Returns how long to sleep. */
   async function runOnce(): Promise<number> {
     try {
-      if (clock.elapsed() >= nextLookAt) await findEndedHeads()
+      if (clock.elapsed() >= nextScanAt) await findEndedHeads()
       return await giveTurns()
     } catch (error) {
       isBusy = true
       options.onFailure(error)
-      return WHILE_BUSY
+      return BUSY_POLL_INTERVAL_MS
     }
   }
 
   /**
-   * Looks for keys whose head has ended, and once a minute deletes places that are no longer
-   * needed.
+   * Scans for keys whose head has ended, and once a minute deletes rows of `outbox_line` that are
+   * no longer needed.
    */
   async function findEndedHeads(): Promise<void> {
     markFree(await endedHeadScan.next())
     if (clock.elapsed() >= nextCleanAt) {
-      await placeCleaner.next()
-      nextCleanAt = clock.elapsed() + CLEAN_EVERY
+      await lineCleaner.next()
+      nextCleanAt = clock.elapsed() + CLEANUP_INTERVAL_MS
     }
-    nextLookAt = clock.elapsed() + lookInterval()
+    nextScanAt = clock.elapsed() + scanInterval()
   }
 
   async function giveTurns(): Promise<number> {
-    const keys = [...freeKeys.values()].slice(0, MOST_KEYS)
+    const keys = [...freeKeys.values()].slice(0, MAX_KEYS)
     unmark(keys)
-    const params = { keys: JSON.stringify(keys), most: MOST_KEYS, hint_until: hintUntil() }
+    const params = { keys: JSON.stringify(keys), most: MAX_KEYS, hint_until: hintUntil() }
     const [row] = await lane.run(takeTurns, params).catch((error: unknown) => {
       markFree(keys)
       throw error
     })
-    if (row === undefined) return WHILE_BUSY
+    if (row === undefined) return BUSY_POLL_INTERVAL_MS
     setBusy(row.is_busy)
     if (row.given > 0) options.onGiven()
     if (row.is_more) markFree(keys)
-    return row.is_more ? pauseBeforeRepeat(row) : pauseUntilNextLook()
+    return row.is_more ? pauseBeforeRepeat(row) : pauseUntilNextScan()
   }
 
   /**
    * Calls again at once as long as that has an effect. If other sessions have the rows locked, it
-   * pauses longer each time, and looks for ended heads again.
+   * pauses longer each time, and scans for ended heads again.
    */
   function pauseBeforeRepeat({ given, cleared }: TurnRow): number {
     if (given + cleared > 0) {
-      retry = FIRST_RETRY
+      retryDelayMs = MIN_RETRY_DELAY_MS
       return 0
     }
-    nextLookAt = clock.elapsed()
-    retry = Math.min(WHILE_BUSY, retry * 2)
-    return retry
+    nextScanAt = clock.elapsed()
+    retryDelayMs = Math.min(BUSY_POLL_INTERVAL_MS, retryDelayMs * 2)
+    return retryDelayMs
   }
 
-  function pauseUntilNextLook(): number {
-    retry = FIRST_RETRY
-    return freeKeys.size > 0 ? 0 : Math.max(0, nextLookAt - clock.elapsed())
+  function pauseUntilNextScan(): number {
+    retryDelayMs = MIN_RETRY_DELAY_MS
+    return freeKeys.size > 0 ? 0 : Math.max(0, nextScanAt - clock.elapsed())
   }
 
   function setBusy(now: boolean): void {
     isBusy = now
-    nextLookAt = Math.min(nextLookAt, clock.elapsed() + lookInterval())
+    nextScanAt = Math.min(nextScanAt, clock.elapsed() + scanInterval())
   }
 
   function markFree(keys: readonly Key[]): void {
@@ -149,21 +149,21 @@ export function createOutboxTurns(options: TurnsOptions): OutboxTurns {
     for (const key of keys) freeKeys.delete(idOf(key))
   }
 
-  /** Without notifications, new messages are found only by looking. */
-  function lookInterval(): number {
-    return isBusy || !options.isListening() ? WHILE_BUSY : options.pollMs
+  /** Without notifications, new messages are found only by polling. */
+  function scanInterval(): number {
+    return isBusy || !options.isListening() ? BUSY_POLL_INTERVAL_MS : options.pollMs
   }
 
   return {
     run,
     onHint({ type }) {
-      if (type === 'resync') nextLookAt = Number.NEGATIVE_INFINITY
+      if (type === 'resync') nextScanAt = Number.NEGATIVE_INFINITY
       if (type === 'outbox' || type === 'resync') loop.wake()
     },
     ended(runs) {
       if (outboxes.size === 0) return
       const keys = runs.flatMap(({ kind, dedup_key: key, outcome }) =>
-        key !== null && outboxes.has(kind) && ENDINGS.has(outcome) ? [{ kind, key }] : [],
+        key !== null && outboxes.has(kind) && FINAL_OUTCOMES.has(outcome) ? [{ kind, key }] : [],
       )
       if (keys.length === 0) return
       markFree(keys)
@@ -173,19 +173,22 @@ export function createOutboxTurns(options: TurnsOptions): OutboxTurns {
   }
 }
 
-const ENDINGS: ReadonlySet<string> = new Set(['completed', 'dead', 'cancelled'])
+const FINAL_OUTCOMES: ReadonlySet<string> = new Set(['completed', 'dead', 'cancelled'])
 
 function idOf({ kind, key }: Key): string {
   return `${kind.length} ${kind}${key}`
 }
 
-/** Scans all heads, `SLICE` at a time, then starts again. Returns the keys whose head has ended. */
+/**
+ * Scans all heads, `SCAN_BATCH_SIZE` at a time, then starts again. Returns the keys whose head has
+ * ended.
+ */
 function createEndedHeadScan(lane: Lane): { next(): Promise<readonly Key[]> } {
   let after = { after_kind: '', after_key: '' }
   return {
     async next() {
-      const [row] = await lane.run(endedHeads, { ...after, most: SLICE })
-      const isLast = row === undefined || row.looked_at < SLICE
+      const [row] = await lane.run(endedHeads, { ...after, most: SCAN_BATCH_SIZE })
+      const isLast = row === undefined || row.looked_at < SCAN_BATCH_SIZE
       after = {
         after_kind: isLast ? '' : (row.last_kind ?? ''),
         after_key: isLast ? '' : (row.last_key ?? ''),
@@ -195,20 +198,23 @@ function createEndedHeadScan(lane: Lane): { next(): Promise<readonly Key[]> } {
   }
 }
 
-/** The only cast: the statement makes this JSON. */
+/** The only cast: the statement builds this JSON. */
 function keysOf(row: EndedHeadsRow | undefined): readonly Key[] {
   if (row === undefined || row.keys === null) return []
   // oxlint-disable-next-line typescript/no-unsafe-type-assertion -- the only cast
   return decodeJson(row.keys) as readonly Key[]
 }
 
-/** Scans the places of dead and cancelled messages, and deletes those whose record is gone. */
-function createPlaceCleaner(lane: Lane): { next(): Promise<void> } {
+/**
+ * Scans the `outbox_line` rows of dead and cancelled messages, and deletes those whose record is
+ * gone.
+ */
+function createLineCleaner(lane: Lane): { next(): Promise<void> } {
   let after = '0'
   return {
     async next() {
-      const [row] = await lane.run(forgetMessages, { after, most: SLICE })
-      after = row === undefined || row.looked_at < SLICE ? '0' : (row.last ?? '0')
+      const [row] = await lane.run(forgetMessages, { after, most: SCAN_BATCH_SIZE })
+      after = row === undefined || row.looked_at < SCAN_BATCH_SIZE ? '0' : (row.last ?? '0')
     },
   }
 }

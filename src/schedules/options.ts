@@ -13,7 +13,7 @@ import type { Timing } from './time/timing.ts'
 
 /**
  * Options of `mill.schedule`: when it fires, which job it enqueues, and options of the job as for
- * `enqueue`. Give `cron` or `every`.
+ * `enqueue`. Pass `cron` or `every`.
  *
  * - `cron`: 5 fields (minute, hour, day, month, weekday), or 6 with seconds first. Fields take
  *   lists, ranges, steps, names, `L`, `W` and `#`. Or one of `@hourly`, `@daily`, `@weekly`,
@@ -47,7 +47,7 @@ export type ScheduleOptions<K extends JobKind> = OneOf<
     ? { input?: NoInfer<InputOf<K>> }
     : { input: NoInfer<InputOf<K>> })
 
-/** The options after their check. Those of the job are checked with the job. */
+/** The validated options. Those of the job are checked with the job. */
 export interface ScheduleSettings {
   readonly timing: Timing
   /** Checked later, when the job is prepared. */
@@ -62,18 +62,18 @@ export interface ScheduleSettings {
  * slow.
  */
 export function readScheduleOptions(options: object): ScheduleSettings {
-  const given = checkOptions('schedule()', options, KNOWN)
+  const checked = checkOptions('schedule()', options, KNOWN_OPTIONS)
   return {
-    timing: readTiming(given),
-    input: given['input'],
-    stamped: stampedIn(given),
-    catchUp: readCatchUp(given['catchUp']),
-    skipsOverlap: readOverlap(given['overlap']),
+    timing: readTiming(checked),
+    input: checked['input'],
+    stamped: stampedIn(checked),
+    catchUp: readCatchUp(checked['catchUp']),
+    skipsOverlap: readOverlap(checked['overlap']),
   }
 }
 
-const OF_JOBS: readonly string[] = ['dedup', ...STAMPED_OPTIONS]
-const KNOWN: readonly string[] = [
+const JOB_OPTIONS: readonly string[] = ['dedup', ...STAMPED_OPTIONS]
+const KNOWN_OPTIONS: readonly string[] = [
   'cron',
   'every',
   'timezone',
@@ -81,22 +81,22 @@ const KNOWN: readonly string[] = [
   'input',
   'catchUp',
   'overlap',
-  ...OF_JOBS,
+  ...JOB_OPTIONS,
 ]
-const MOST_CAUGHT_UP = 1_000
+const MAX_CATCH_UP = 1_000
 
-function stampedIn(given: OptionsRead): EnqueueOptions {
-  if (given['expires'] instanceof Date) throw noInstant(given['expires'])
+function stampedIn(checked: OptionsRead): EnqueueOptions {
+  if (checked['expires'] instanceof Date) throw expiresDateError(checked['expires'])
   // Checked when the job is prepared, like the options of `enqueue`.
-  return Object.fromEntries(OF_JOBS.map((option) => [option, given[option]]))
+  return Object.fromEntries(JOB_OPTIONS.map((option) => [option, checked[option]]))
 }
 
 /** Also thrown when the kind itself has a date in `expires`. */
-export function noInstant(value: unknown): InvalidOptionError {
+export function expiresDateError(value: unknown): InvalidOptionError {
   return new InvalidOptionError(
     'expires',
     value,
-    'give a duration: how long each job may wait. After a date, all later jobs would expire at once.',
+    'expected a duration: how long each job may wait. After a date, all later jobs would expire at once.',
   )
 }
 
@@ -106,22 +106,22 @@ function readCatchUp(catchUp: unknown): number {
   if (typeof catchUp === 'object' && catchUp !== null) {
     return readAll(checkOptions('catchUp', catchUp, ['all'])['all'])
   }
-  throw new InvalidOptionError('catchUp', catchUp, "give 'skip', 'last' or { all: 10 }")
+  throw new InvalidOptionError('catchUp', catchUp, "expected 'skip', 'last' or { all: 10 }")
 }
 
 function readAll(all: unknown): number {
-  if (typeof all === 'number' && Number.isInteger(all) && all >= 1 && all <= MOST_CAUGHT_UP) {
+  if (typeof all === 'number' && Number.isInteger(all) && all >= 1 && all <= MAX_CATCH_UP) {
     return all
   }
   throw new InvalidOptionError(
     'catchUp.all',
     all,
-    `give a whole number from 1 to ${MOST_CAUGHT_UP}, or 'skip' for none.`,
+    `expected an integer from 1 to ${MAX_CATCH_UP}, or 'skip' for none.`,
   )
 }
 
 function readOverlap(overlap: unknown): boolean {
   if (overlap === undefined || overlap === 'allow') return false
   if (overlap === 'skip') return true
-  throw new InvalidOptionError('overlap', overlap, "give 'allow' or 'skip'")
+  throw new InvalidOptionError('overlap', overlap, "expected 'allow' or 'skip'")
 }

@@ -14,7 +14,7 @@ export interface ScheduleRecord {
   readonly name: string
   readonly kind: string
   readonly queue: string
-  /** The pattern, as it was given. Null for a schedule with `every`. */
+  /** The pattern, as passed. Null for a schedule with `every`. */
   readonly cron: string | null
   /** The interval in milliseconds. Null for a schedule with `cron`. */
   readonly everyMs: number | null
@@ -53,9 +53,9 @@ export function timingOf({ cron, timezone, every_ms: everyMs }: ScheduleRow): Ti
     : { type: 'cron', cron, timezone: timezone ?? UTC }
 }
 
-function catchUpOf(most: number): CatchUp {
-  if (most === 0) return 'skip'
-  return most === 1 ? 'last' : { all: most }
+function catchUpOf(count: number): CatchUp {
+  if (count === 0) return 'skip'
+  return count === 1 ? 'last' : { all: count }
 }
 
 function dateOrNull(at: number | null): Date | null {

@@ -12,7 +12,7 @@ import type { ConsumerReaderParts } from './consume/consumer-reader.ts'
 import { consumeSetup, subscribeSetup } from './options.ts'
 import type { ConsumeOptions, SubscribeOptions } from './options.ts'
 import { createPublisher } from './publish/publish.ts'
-import type { Inside } from './publish/publish.ts'
+import type { WithRunner } from './publish/publish.ts'
 import { createSequencers } from './publish/sequence.ts'
 import { createStreams } from './inspect/streams.ts'
 import type { Streams } from './inspect/streams.ts'
@@ -21,7 +21,7 @@ import type { Subscription } from './consume/subscribe.ts'
 
 /**
  * The streams of one client: append-only lists of events. A publisher writes an event to the inbox
- * (`publish/`). After the commit, the next reader gives it its offset (`publish/sequence.ts`). A
+ * (`publish/`). After the commit, the next reader assigns its offset (`publish/sequence.ts`). A
  * consumer reads the events in the order of their offsets, and saves how far it has come
  * (`consume/`).
  */
@@ -29,14 +29,14 @@ export interface StreamService {
   readonly streams: Streams
   readonly own: EventProducer
   /** `publish` and its variants in the caller's transaction. */
-  on(inside: Inside): EventProducer
+  on(inside: WithRunner): EventProducer
   subscribe(stream: StreamDefinition, options: SubscribeOptions): Subscription<unknown>
   consume(
     stream: StreamDefinition,
     options: ConsumeOptions & { readonly transaction?: unknown },
     fn: unknown,
   ): Promise<void>
-  /** Gives offsets to all events that have none. Needed for streams that are not read. */
+  /** Assigns offsets to all events that have none. Needed for streams that are not read. */
   sequenceAll(isStopped?: () => boolean): Promise<void>
   /** Stops all readers. A running batch may finish, or is rolled back and read again later. */
   close(): Promise<void>
@@ -49,7 +49,7 @@ export interface StreamServiceOptions {
   readonly documents: Documents
   /** Whether to send notifications. */
   readonly isAnnounced: boolean
-  /** Makes a unique name for a reader: `host:pid:random`. */
+  /** Creates a unique name for a reader: `host:pid:random`. */
   readonly newHolder: () => string
   /**
    * Opens the transaction of a batch: on a connection of Millrace, or through the library that the
@@ -70,7 +70,7 @@ export function createStreamService(options: StreamServiceOptions): StreamServic
   const sequencing = createSequencers({
     clock: executor.clock,
     lane: () => executor.lane('sequence'),
-    lookLane: () => executor.lane('maintenance'),
+    scanLane: () => executor.lane('maintenance'),
     isAnnounced,
   })
   const publishing = createPublisher({ executor, maxPayload, isAnnounced })
@@ -84,17 +84,22 @@ export function createStreamService(options: StreamServiceOptions): StreamServic
   }
 
   async function consume(
-    ...[stream, given, fn]: Parameters<StreamService['consume']>
+    ...[stream, readerOptions, fn]: Parameters<StreamService['consume']>
   ): Promise<void> {
-    const setup = consumeSetup(stream, given)
+    const setup = consumeSetup(stream, readerOptions)
     if (!isConsume(fn)) throw new InvalidOptionError('fn', fn, 'pass a function of (events, tx).')
     if (closed.signal.aborted) return rejectClosed()
     const { signal } = setup
     if (signal?.aborted === true) await pauseBriefly()
-    const either = signal === undefined ? closed.signal : AbortSignal.any([signal, closed.signal])
-    const transactions = options.transactions.of(given.transaction)
+    const combinedSignal =
+      signal === undefined ? closed.signal : AbortSignal.any([signal, closed.signal])
+    const transactions = options.transactions.of(readerOptions.transaction)
     const { cutOff } = executor.closing
-    const work = consumeEvents({ ...setup, signal: either, cutOff, transactions }, fn, readerParts)
+    const work = consumeEvents(
+      { ...setup, signal: combinedSignal, cutOff, transactions },
+      fn,
+      readerParts,
+    )
     consuming.add(work)
     await work.finally(() => consuming.delete(work))
   }
@@ -108,8 +113,8 @@ export function createStreamService(options: StreamServiceOptions): StreamServic
     }),
     own: publishing.own,
     on: publishing.on,
-    subscribe(stream, given) {
-      const setup = subscribeSetup(stream, given)
+    subscribe(stream, readerOptions) {
+      const setup = subscribeSetup(stream, readerOptions)
       if (closed.signal.aborted) throwClosed()
       const subscription = createSubscription(setup, readerParts, () => open.delete(subscription))
       open.add(subscription)

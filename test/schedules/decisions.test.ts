@@ -2,19 +2,19 @@ import { expect, test } from 'vitest'
 import { defineJob, UnknownScheduleError } from '../../src/index.ts'
 import { manualSetup, NOON, setup } from '../support/mill.ts'
 import { until } from '../support/until.ts'
-import { boundariesOf, nextOf, startStranger } from './fire/fired.ts'
+import { boundariesOf, nextOf, startUnrelatedWorker } from './fire/fired.ts'
 
 const SECOND = 1_000
 const MINUTE = 60 * SECOND
 const DAY = 1_440 * MINUTE
 const sweep = defineJob('sweep')
 
-test('a paused schedule does not fire; when resumed it continues at its usual times and makes up for no missed ones', async () => {
+test('a paused schedule does not fire; when resumed it continues at its usual times and does not catch up on missed ones', async () => {
   await using t = await manualSetup()
   const { mill, clock } = t
   await mill.schedule('s', { every: '10m', kind: sweep, catchUp: { all: 1_000 } })
   await mill.schedule('beside', { every: '1d', kind: sweep })
-  await startStranger(mill)
+  await startUnrelatedWorker(mill)
   await mill.schedules.pause('s')
   await mill.schedules.pause('s')
   expect(await mill.schedules.list()).toMatchObject([
@@ -64,7 +64,7 @@ test('next returns the coming fire times', async () => {
   expect(await t.mill.schedules.next('s', -1)).toEqual([])
   expect(await t.mill.schedules.next('s', 1_000)).toHaveLength(1_000)
   await expect(t.mill.schedules.next('s', 1_001)).rejects.toThrow('up to 1000')
-  await expect(t.mill.schedules.next('s', 1.5)).rejects.toThrow('whole number')
+  await expect(t.mill.schedules.next('s', 1.5)).rejects.toThrow('an integer')
 })
 
 test('runNow enqueues a job besides the regular fires, even if paused or twice in a millisecond', async () => {
@@ -85,7 +85,7 @@ test('runNow enqueues a job besides the regular fires, even if paused or twice i
   await mill.schedules.pause('minutes')
   await Promise.all([1, 2, 3].map(() => mill.schedules.runNow('minutes')))
   expect(await boundariesOf(mill, 'minutes')).toEqual([NOON + 1, NOON + 2, NOON + 3])
-  await startStranger(mill)
+  await startUnrelatedWorker(mill)
   clock.advance(SECOND)
   await until(async () => (await boundariesOf(mill, 's')).length === 2)
   expect(await boundariesOf(mill, 's')).toEqual([NOON + 1, NOON + SECOND])
@@ -97,7 +97,7 @@ test('runNow enqueues even if the last job has not ended, and its job then count
   await mill.schedule('s', { every: '1m', kind: sweep, overlap: 'skip' })
   await mill.schedules.runNow('s')
   await mill.schedules.runNow('s')
-  await startStranger(mill)
+  await startUnrelatedWorker(mill)
   clock.advance(MINUTE)
   await until(async () => (await nextOf(mill, 's')) === NOON + 2 * MINUTE)
   expect(await boundariesOf(mill, 's')).toEqual([NOON + 1, NOON + 2])
@@ -107,9 +107,9 @@ test('changing an unknown schedule is an error that says so', async () => {
   await using t = await setup()
   const { schedules } = t.mill
   for (const verb of ['next', 'pause', 'resume', 'runNow'] as const) {
-    const refused = schedules[verb]('nobody')
-    await expect(refused).rejects.toThrow(UnknownScheduleError)
-    await expect(refused).rejects.toMatchObject({ code: 'UNKNOWN_SCHEDULE', schedule: 'nobody' })
+    const rejected = schedules[verb]('nobody')
+    await expect(rejected).rejects.toThrow(UnknownScheduleError)
+    await expect(rejected).rejects.toMatchObject({ code: 'UNKNOWN_SCHEDULE', schedule: 'nobody' })
   }
   expect(await schedules.remove('nobody')).toBe(false)
 })
@@ -120,7 +120,7 @@ test('a removed schedule does not fire again, and its jobs stay', async () => {
   await t.mill.schedule('beside', { every: '1m', kind: sweep })
   await t.mill.schedules.runNow('s')
   expect(await t.mill.schedules.remove('s')).toBe(true)
-  await startStranger(t.mill)
+  await startUnrelatedWorker(t.mill)
   t.clock.advance(MINUTE)
   await until(async () => (await boundariesOf(t.mill, 'beside')).length === 1)
   expect(await boundariesOf(t.mill, 's')).toEqual([NOON + 1])
@@ -136,7 +136,7 @@ test('prune removes all schedules that are not listed, or only those with a pref
   expect(await schedules.prune(['a/new'], { prefix: 'a/' })).toEqual(['a/old'])
   expect(await schedules.prune(new Set(['B%_\\"{},', 'a/new', 'b/old']))).toEqual([])
   expect(await schedules.prune([])).toEqual(['B%_\\"{},', 'a/new', 'b/old'])
-  await expect(schedules.prune('a/new')).rejects.toThrow('give a list of all names')
+  await expect(schedules.prune('a/new')).rejects.toThrow('expected an array of all names')
   // @ts-expect-error: no such option
   await expect(schedules.prune([], { prefx: 'a' })).rejects.toThrow('Did you mean prefix?')
 })
@@ -151,7 +151,7 @@ test.concurrent.each([
   async (wake, others) => {
     await using t = await setup({ wake })
     await using other = await setup({ schema: t.schema, wake: others })
-    await startStranger(t.mill)
+    await startUnrelatedWorker(t.mill)
     const fired = async (): Promise<number> => (await boundariesOf(t.mill, 's')).length
     const nothingFor = async (ms: number): Promise<void> => {
       const before = await fired()
@@ -163,7 +163,7 @@ test.concurrent.each([
     await other.mill.schedule('s', { every: '100ms', kind: sweep })
     await until(async () => (await fired()) >= 2, { ms: 2_500 })
     await other.mill.schedules.pause('s')
-    // From then on: a fire that was under way is over when the pause is answered.
+    // From then on: a fire that was in flight has finished when pause() resolves.
     await nothingFor(1_200)
     await other.mill.schedules.resume('s')
     const resumed = await fired()

@@ -14,20 +14,20 @@ export async function rejectClosed(what?: string): Promise<never> {
 
 /** The same pause for iterations that end at once, without an error. */
 export async function pauseBriefly(): Promise<void> {
-  await pause(PAUSE)
+  await pause(PAUSE_MS)
 }
 
 /**
  * Throws `ClosedError`, for methods that return no promise. After 100 calls in one turn of the event
- * loop it does nothing, so that a loop of such calls gets to a method that pauses as above.
+ * loop it does nothing, so that a loop of such calls reaches a method that pauses as above.
  */
 export function throwClosed(): void {
   thrown += 1
   if (thrown === 1) setImmediate(() => (thrown = 0))
-  if (thrown <= MOST_IN_A_TURN) throw new ClosedError()
+  if (thrown <= MAX_THROWS_PER_TURN) throw new ClosedError()
 }
 
 // Milliseconds.
-const PAUSE = 10
-const MOST_IN_A_TURN = 100
+const PAUSE_MS = 10
+const MAX_THROWS_PER_TURN = 100
 let thrown = 0

@@ -5,23 +5,23 @@ import { wait } from './wait.ts'
 
 /**
  * Limits how long a closing client waits for the application's own code: a handler of a batch, an
- * input that is still read, a schema that has not answered. That code has as long as runs have when
- * their worker stops. Then it is cut off. Without this, code that closes the client from inside such
- * work would wait for itself.
+ * input that is still being read, an asynchronous schema that has not resolved. That code gets the
+ * same grace period as runs do when their worker stops. Then it is cut off. Without this, code that
+ * closes the client from inside such work would wait for itself.
  */
 export interface Closing {
   /** Aborts when the time is up. */
   readonly cutOff: AbortSignal
-  begin(): void
+  start(): void
   /** Resolves when the work has ended or failed, or a second after it was cut off. */
   waitFor(work: Promise<unknown>): Promise<void>
   end(): void
 }
 
 /**
- * How long the application's code may continue after it was told to stop, in milliseconds.
- * Kubernetes, ECS and Heroku kill a process 30 seconds after they ask it to stop. The remaining time
- * is for handing jobs back.
+ * How long the application's code may continue after a stop was requested, in milliseconds.
+ * Kubernetes, ECS and Heroku kill a process 30 seconds after they signal it to stop. The remaining
+ * time is for handing jobs back.
  */
 export const GRACE = 25_000
 /**
@@ -29,42 +29,42 @@ export const GRACE = 25_000
  * them.
  */
 export const stopping: PendingWork = createPendingWork()
-// Time for a rollback after the cut. Work that only the application can end is left behind.
-const PATIENCE = 1_000
+// Time for a rollback after the cut-off. Work that only the application can end is left behind.
+const ROLLBACK_TIMEOUT_MS = 1_000
 
 export function createClosing(clock: Clock, reason: () => Error): Closing {
   const cut = new AbortController()
   let cancel: (() => void) | undefined
-  let whenOver: (() => void) | undefined
+  let onEnd: (() => void) | undefined
 
-  async function afterCut(over: AbortSignal): Promise<void> {
-    await aborted(AbortSignal.any([cut.signal, over]))
-    await wait(clock, PATIENCE, over)
+  async function waitAfterCutOff(finished: AbortSignal): Promise<void> {
+    await aborted(AbortSignal.any([cut.signal, finished]))
+    await wait(clock, ROLLBACK_TIMEOUT_MS, finished)
   }
 
   return {
     cutOff: cut.signal,
-    begin() {
+    start() {
       if (cancel !== undefined) return
       cancel = clock.after(GRACE, () => cut.abort(reason()))
-      void stopping.track(new Promise<void>((resolve) => void (whenOver = resolve)))
+      void stopping.track(new Promise<void>((resolve) => void (onEnd = resolve)))
     },
     async waitFor(work) {
-      const over = new AbortController()
-      const ended = Promise.allSettled([work]).then(() => over.abort())
-      await Promise.race([ended, afterCut(over.signal)])
+      const finished = new AbortController()
+      const ended = Promise.allSettled([work]).then(() => finished.abort())
+      await Promise.race([ended, waitAfterCutOff(finished.signal)])
     },
     end() {
       cancel?.()
-      whenOver?.()
+      onEnd?.()
     },
   }
 }
 
 /**
- * Closes parts step by step, and the parts of one step together. If one fails, the others are closed
- * all the same: an open connection would keep the process alive. Rejects with the first failure at
- * the end.
+ * Closes parts step by step, and the parts of one step together. If one fails, the others are still
+ * closed: an open connection would keep the process alive. Rejects with the first failure at the
+ * end.
  */
 export async function closeInOrder(
   steps: readonly (() => readonly PromiseLike<unknown>[])[],

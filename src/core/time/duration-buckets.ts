@@ -5,18 +5,21 @@
 
 const SECOND = 1_000
 
-/** The longest duration of each bucket, in milliseconds. */
+/** The upper bound of each bucket, in milliseconds. */
 export const DURATION_BUCKETS: readonly number[] = [
   0.005, 0.01, 0.025, 0.05, 0.1, 0.25, 0.5, 1, 2.5, 5, 10, 30, 60, 300, 900, 3_600,
 ].map((seconds) => seconds * SECOND)
 
-/** How many counts a histogram has. The last one has no longest duration. */
+/** How many counts a histogram has. The last one has no upper bound. */
 export const BUCKET_COUNT: number = DURATION_BUCKETS.length + 1
 
-/** The index of the bucket of a duration. This runs twice for every job, so that of a short one is looked up. */
+/**
+ * The index of the bucket of a duration. This runs twice for every job, so short durations use a
+ * lookup table.
+ */
 export function bucketOf(milliseconds: number): number {
   return milliseconds <= SECOND && milliseconds >= 0
-    ? (BUCKETS_OF_SHORT[Math.ceil(milliseconds)] ?? 0)
+    ? (SHORT_BUCKET_INDEXES[Math.ceil(milliseconds)] ?? 0)
     : searchBucket(milliseconds)
 }
 
@@ -27,7 +30,7 @@ function searchBucket(milliseconds: number): number {
 }
 
 /** The buckets of 0 to 1 000 whole milliseconds. */
-const BUCKETS_OF_SHORT: Uint8Array = Uint8Array.from(
+const SHORT_BUCKET_INDEXES: Uint8Array = Uint8Array.from(
   { length: SECOND + 1 },
   (_each, milliseconds) => searchBucket(milliseconds),
 )
@@ -50,10 +53,10 @@ export function percentilesOf(counts: readonly number[]): Percentiles | null {
 function durationAt(counts: readonly number[], rank: number): number {
   let before = 0
   for (const [bucket, count] of counts.entries()) {
-    const shortest = DURATION_BUCKETS[bucket - 1] ?? 0
-    const longest = DURATION_BUCKETS[bucket] ?? shortest
+    const lower = DURATION_BUCKETS[bucket - 1] ?? 0
+    const upper = DURATION_BUCKETS[bucket] ?? lower
     if (count > 0 && before + count >= rank) {
-      return Math.round(shortest + ((longest - shortest) * (rank - before)) / count)
+      return Math.round(lower + ((upper - lower) * (rank - before)) / count)
     }
     before += count
   }

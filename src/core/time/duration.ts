@@ -22,8 +22,8 @@ export interface DurationLimits {
 }
 
 /**
- * Converts text, for example from a configuration, to milliseconds. The text is a number and one of
- * the units `ms s m h d w`. `'0s'` is 0, which not every option accepts.
+ * Converts a string, for example from a configuration, to milliseconds. The string is a number and
+ * one of the units `ms s m h d w`. `'0s'` is 0, which not every option accepts.
  *
  * Throws `InvalidOptionError` for anything else, also for a number without a unit.
  *
@@ -35,9 +35,9 @@ export function duration(text: string): number {
   return milliseconds('duration', text, { zero: true })
 }
 
-// A shorter lease would end before its holder knows that it has it, and would be taken again and
-// again.
-const SHORTEST_LEASE = 10
+// A shorter lease would end before its holder knows that it has it, and would be taken over
+// repeatedly.
+const MIN_LEASE_MS = 10
 
 /** Checks the length of a lease: of a job, a lock, or the name of a consumer. */
 export function leaseMilliseconds(
@@ -46,17 +46,17 @@ export function leaseMilliseconds(
   limits: Pick<DurationLimits, 'max'> = {},
 ): number {
   const found = milliseconds(option, value, limits)
-  if (found >= SHORTEST_LEASE) return found
+  if (found >= MIN_LEASE_MS) return found
   throw new InvalidOptionError(
     option,
     value,
-    `it is too short: it would end before its holder knows of it. Give at least ${SHORTEST_LEASE} ms, better some seconds: '30s'.`,
+    `it is too short: it would end before its holder knows of it. Pass at least ${MIN_LEASE_MS} ms, preferably several seconds: '30s'.`,
   )
 }
 
 /** Checks the value of `option`, and returns it in milliseconds. */
 export function milliseconds(option: string, value: unknown, limits: DurationLimits = {}): number {
-  const found = typeof value === 'string' ? parsed(value) : value
+  const found = typeof value === 'string' ? parseDurationText(value) : value
   if (typeof found !== 'number' || Number.isNaN(found)) {
     throw new InvalidOptionError(option, value, GRAMMAR)
   }
@@ -80,19 +80,19 @@ function isDurationText(text: string): text is DurationText {
   return /^-?\d{1,16}(?:\.\d{1,16})?(?:ms|s|m|h|d|w)$/.test(text)
 }
 
-function parsed(text: string): number | undefined {
+function parseDurationText(text: string): number | undefined {
   if (!isDurationText(text)) return undefined
   const exact = ms(text)
   // In binary '1.005s' is 1004.9999999999999. An error in the last digit is rounded away.
-  const whole = Math.round(exact)
-  return Math.abs(exact - whole) <= Math.abs(exact) * 2 * Number.EPSILON ? whole : exact
+  const rounded = Math.round(exact)
+  return Math.abs(exact - rounded) <= Math.abs(exact) * 2 * Number.EPSILON ? rounded : exact
 }
 
 function problemOf(found: number, limits: DurationLimits): string | undefined {
-  if (found < 0) return 'a duration cannot be negative. Give a positive one.'
+  if (found < 0) return 'a duration cannot be negative. Pass a positive one.'
   if (found === 0) return limits.zero === true ? undefined : 'it must be more than 0.'
   const max = limits.max ?? LONGEST
   if (found > max)
-    return `it can be at most ${max < DAY ? ms(max) : `${max / DAY} days`}. Give a shorter one.`
+    return `it can be at most ${max < DAY ? ms(max) : `${max / DAY} days`}. Pass a shorter one.`
   return Number.isInteger(found) ? undefined : 'it must be whole milliseconds. Round it.'
 }

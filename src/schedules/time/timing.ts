@@ -20,21 +20,25 @@ export type Timing =
  */
 export function readTiming({ cron, every, timezone }: OptionsRead): Timing {
   if (cron !== undefined && every !== undefined) {
-    throw new InvalidOptionError('every', every, 'there is a `cron` too. Give one of them.')
+    throw new InvalidOptionError('every', every, '`cron` is set too. Pass only one of them.')
   }
   if (every !== undefined) {
     if (timezone === undefined) return { type: 'every', everyMs: readEvery(every) }
-    throw new InvalidOptionError('timezone', timezone, 'it goes with `cron`. Leave it out.')
+    throw new InvalidOptionError('timezone', timezone, 'it applies only to `cron`. Leave it out.')
   }
   if (cron === undefined) {
-    throw new InvalidOptionError('cron', cron, "give `cron`, like '0 6 * * *', or `every`.")
+    throw new InvalidOptionError('cron', cron, "pass `cron`, like '0 6 * * *', or `every`.")
   }
   const interval = intervalIn(cron)
   if (interval === undefined) {
     return { type: 'cron', cron: checkCron(cron), timezone: readZone(timezone) }
   }
   if (timezone === undefined) return { type: 'every', everyMs: readInterval(cron, interval) }
-  throw new InvalidOptionError('timezone', timezone, '`@every` is the same in all. Leave it out.')
+  throw new InvalidOptionError(
+    'timezone',
+    timezone,
+    '`@every` does not depend on a time zone. Leave it out.',
+  )
 }
 
 /** The first boundary after `at`. Null if the schedule never fires again. */
@@ -58,17 +62,17 @@ export function firstBoundary(timing: Timing, now: number): number | null {
   return boundaryAfter(timing, now, now)
 }
 
-// Work that must run more often belongs into a loop in a handler.
-const SHORTEST = 100
+// Work that must run more often belongs in a loop in a handler.
+const MIN_INTERVAL_MS = 100
 export const UTC = 'UTC'
 
 function readEvery(every: unknown): number {
   const everyMs = milliseconds('every', every)
-  if (everyMs >= SHORTEST) return everyMs
+  if (everyMs >= MIN_INTERVAL_MS) return everyMs
   throw new InvalidOptionError(
     'every',
     every,
-    `it fires more often than each ${SHORTEST} ms. Numbers are milliseconds: for seconds write '30s'.`,
+    `it fires more often than every ${MIN_INTERVAL_MS} ms. Numbers are milliseconds: for seconds write '30s'.`,
   )
 }
 
@@ -78,23 +82,27 @@ function readEvery(every: unknown): number {
 function readInterval(cron: unknown, interval: string): number {
   const parts = interval.match(/[\d.]+[a-z]+/g) ?? []
   if (parts.length === 0 || parts.join('') !== interval) {
-    throw new InvalidOptionError('cron', cron, "a duration follows, like '@every 5m' or '1h30m'.")
+    throw new InvalidOptionError('cron', cron, "expected a duration, like '@every 5m' or '1h30m'.")
   }
   const everyMs = parts.reduce((sum, part) => sum + duration(part), 0)
-  if (everyMs >= SHORTEST) return milliseconds('cron', everyMs)
-  throw new InvalidOptionError('cron', cron, `it fires more often than each ${SHORTEST} ms.`)
+  if (everyMs >= MIN_INTERVAL_MS) return milliseconds('cron', everyMs)
+  throw new InvalidOptionError(
+    'cron',
+    cron,
+    `it fires more often than every ${MIN_INTERVAL_MS} ms.`,
+  )
 }
 
 function readZone(timezone: unknown): string {
   if (timezone === undefined) return UTC
-  if (typeof timezone === 'string' && timezone.length <= LONGEST_ZONE && isZone(timezone)) {
+  if (typeof timezone === 'string' && timezone.length <= MAX_ZONE_LENGTH && isZone(timezone)) {
     return timezone
   }
   throw new InvalidOptionError(
     'timezone',
     timezone,
-    "it is no time zone that this machine knows. Give one of the IANA names, like 'Europe/Berlin'.",
+    "this machine does not know the time zone. Pass one of the IANA names, like 'Europe/Berlin'.",
   )
 }
 
-const LONGEST_ZONE = 100
+const MAX_ZONE_LENGTH = 100

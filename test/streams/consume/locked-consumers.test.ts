@@ -12,12 +12,12 @@ test('a consumer waits for a name created in an application’s open transaction
   await held.next()
   await sql.query('begin')
   await mill.in(sql).saveOffset(orders, 'new', 4)
-  const made = mill.subscribe(orders, { as: 'new' })[Symbol.asyncIterator]().next()
+  const created = mill.subscribe(orders, { as: 'new' })[Symbol.asyncIterator]().next()
   await untilBlocked(await session())
   await held.next()
   await until(async () => (await savedOffset(mill, 'held')) === 1)
   await sql.query('commit')
-  expect(await made).toMatchObject({ value: { offset: 5 } })
+  expect(await created).toMatchObject({ value: { offset: 5 } })
 })
 
 test('a consumer releases its name without waiting for an application’s open transaction', async () => {
@@ -70,7 +70,7 @@ test('an offset that is being saved when the client closes is saved', async () =
   const waiting = Promise.all([mill.saveOffset(orders, 'a', 7), mill.streams.save(orders, 'a', 8)])
   await untilBlocked(sql)
   const closed = mill.close()
-  // So long that one of the tries is over, and the next begins.
+  // Long enough for one attempt to time out and the next to start.
   await sql.query('select pg_sleep(1.2)')
   await held.query('commit')
   await waiting
