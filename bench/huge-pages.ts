@@ -13,7 +13,7 @@ const KERNEL: KernelFiles = { pool: '/proc/sys/vm/nr_hugepages', memory: '/proc/
 // A shell that waits for the end of a pipe which only this process holds open: however this process
 // ends, even by SIGKILL, the machine has its memory back. Just what was added is taken off, since
 // another run may have added pages of its own.
-const GIVE_BACK = 'read -r line; echo $(($(cat "$2") - $1)) > "$2"'
+const RELEASE_SCRIPT = 'read -r line; echo $(($(cat "$2") - $1)) > "$2"'
 
 /**
  * Reserves huge pages for so many bytes until this process ends. That works only as root on Linux.
@@ -24,21 +24,21 @@ export function reserveHugePages(bytes: number, from: KernelFiles = KERNEL): voi
   if (freemem() < 3 * bytes) return
   try {
     const memory = readFileSync(path, 'utf8')
-    const needed = Math.ceil(bytes / 1_024 / figure(memory, 'Hugepagesize'))
+    const needed = Math.ceil(bytes / 1_024 / readField(memory, 'Hugepagesize'))
     // Pages that another server has reserved but not used yet are not free.
-    const free = figure(memory, 'HugePages_Free') - figure(memory, 'HugePages_Rsvd')
+    const free = readField(memory, 'HugePages_Free') - readField(memory, 'HugePages_Rsvd')
     const missing = needed - free
     if (missing <= 0) return
     const before = poolSize(pool)
     writeFileSync(pool, String(before + missing))
     // The kernel may have found fewer.
     const added = poolSize(pool) - before
-    const keeper = spawn('/bin/sh', ['-c', GIVE_BACK, 'sh', String(added), pool], {
+    const watchdog = spawn('/bin/sh', ['-c', RELEASE_SCRIPT, 'sh', String(added), pool], {
       // Out of the terminal's process group: Ctrl-C ends this process, and that ends the pipe.
       detached: true,
       stdio: ['pipe', 'ignore', 'ignore'],
     })
-    keeper.unref()
+    watchdog.unref()
   } catch {
     // The server then runs without them.
   }
@@ -48,6 +48,6 @@ function poolSize(pool: string): number {
   return Number(readFileSync(pool, 'utf8'))
 }
 
-function figure(memory: string, name: string): number {
+function readField(memory: string, name: string): number {
   return Number(new RegExp(`^${name}: *(\\d+)`, 'm').exec(memory)?.[1])
 }

@@ -43,7 +43,7 @@ const stream: StreamDefinition<BodyTypes> = defineStream('bench', { data: typed<
 const job: JobKind<NumberTypes> = defineJob('bench', { input: typed<{ number: number }>() })
 const TEXT = 'x'.repeat(150)
 const BATCH = 1_000
-const EVERY_MS = 20
+const INTERVAL_MS = 20
 const SINGLES = 300
 // Waits until the listener works and the statements are prepared.
 const WARM_UP = 25
@@ -128,14 +128,14 @@ async function ratesOf(
     const [last] = await mill.publishMany(stream, [{ data: { number: -1, text: TEXT } }])
     took.sequence += await timed(() => mill.streams.offset(stream, last?.id ?? ''))
     took.read += await timed(async () => {
-      read = await readOn(mill, read)
+      read = await readToEnd(mill, read)
     })
     took.plainSelect += await timed(async () => {
-      selected = await selectOn(plain, selected)
+      selected = await selectToEnd(plain, selected)
     })
   }
   // One subscription reads everything, and so does a loop of selects.
-  took.plainSelect += await timed(() => selectOn(plain, 0))
+  took.plainSelect += await timed(() => selectToEnd(plain, 0))
   took.subscribe = await timed(() => subscribeTo(mill, turns * 10_000))
   took.plainSelect /= 2
   const rate = (ms: number): number => (turns * 10_000 * 1_000) / ms
@@ -166,7 +166,7 @@ async function insert(plain: Client, batch: readonly Body[]): Promise<void> {
   })
 }
 
-async function readOn(mill: Mill, from: number): Promise<number> {
+async function readToEnd(mill: Mill, from: number): Promise<number> {
   let after = from
   for (;;) {
     const events = await mill.streams.read(stream, { after, limit: BATCH })
@@ -175,7 +175,7 @@ async function readOn(mill: Mill, from: number): Promise<number> {
   }
 }
 
-async function selectOn(plain: Client, from: number): Promise<number> {
+async function selectToEnd(plain: Client, from: number): Promise<number> {
   let after = from
   for (;;) {
     const { rows } = await plain.query<{ n: number; data: string }>({
@@ -205,10 +205,10 @@ async function timed(work: () => Promise<unknown>): Promise<number> {
 async function delivery(
   mill: Mill,
 ): Promise<Pick<StreamsResult, 'eventP50' | 'eventP99' | 'jobP50' | 'jobP99'>> {
-  const asked = new Map<string, number>()
+  const sentAt = new Map<string, number>()
   const waits = { event: new Array<number>(), job: new Array<number>() }
   const count = SINGLES + WARM_UP
-  const since = (what: string): number => performance.now() - (asked.get(what) ?? Number.NaN)
+  const since = (what: string): number => performance.now() - (sentAt.get(what) ?? Number.NaN)
   const worker = mill.worker().handle(job, ({ number }) => {
     waits.job.push(since(`job ${number}`))
   })
@@ -219,12 +219,12 @@ async function delivery(
   })()
   await pause(1_000)
   for (let number = 0; number < count; number += 1) {
-    asked.set(`event ${number}`, performance.now())
-    await Promise.all([mill.publish(stream, { number, text: TEXT }), pause(EVERY_MS)])
-    asked.set(`job ${number}`, performance.now())
-    await Promise.all([mill.enqueue(job, { number }), pause(EVERY_MS)])
+    sentAt.set(`event ${number}`, performance.now())
+    await Promise.all([mill.publish(stream, { number, text: TEXT }), pause(INTERVAL_MS)])
+    sentAt.set(`job ${number}`, performance.now())
+    await Promise.all([mill.enqueue(job, { number }), pause(INTERVAL_MS)])
   }
-  while (waits.event.length < count || waits.job.length < count) await pause(EVERY_MS)
+  while (waits.event.length < count || waits.job.length < count) await pause(INTERVAL_MS)
   await events.close()
   await taking
   await worker.stop()

@@ -22,7 +22,7 @@ try {
 }
 
 async function finish() {
-  const doors = [
+  const entryPoints = [
     'index',
     'define',
     'dashboard/index',
@@ -31,9 +31,9 @@ async function finish() {
     'nestjs/index',
     'metrics/index',
   ]
-  keepPublicTypes(next, doors)
+  keepPublicTypes(next, entryPoints)
   await buildPage()
-  await bundleCode(next, doors)
+  await bundleCode(next, entryPoints)
   chmodSync(join(next, 'cli', 'main.js'), 0o755)
   await packNewDatabase(next, dist)
   rmSync(dist, { recursive: true, force: true })

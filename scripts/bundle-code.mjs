@@ -12,18 +12,18 @@ import { packageFolder } from './tools.mjs'
  * @param {string} dist
  * @param {readonly string[]} doors
  */
-export async function bundleCode(dist, doors) {
-  const sources = doors.map((door) => `src/${door}.ts`)
-  await bundle([...sources, 'src/cli/main.ts'], { dir: dist, format: 'es', ending: 'js' })
-  await bundle(sources, { dir: dist, format: 'cjs', ending: 'cjs' })
-  await bundle(['scripts/internals.ts'], { dir: dist, format: 'es', ending: 'js' })
+export async function bundleCode(dist, entryPoints) {
+  const sources = entryPoints.map((entryPoint) => `src/${entryPoint}.ts`)
+  await bundle([...sources, 'src/cli/main.ts'], { dir: dist, format: 'es', extension: 'js' })
+  await bundle(sources, { dir: dist, format: 'cjs', extension: 'cjs' })
+  await bundle(['scripts/internals.ts'], { dir: dist, format: 'es', extension: 'js' })
 }
 
 /**
  * @param {readonly string[]} sources
  * @param {{ dir: string, format: 'es' | 'cjs', ending: string }} options
  */
-async function bundle(sources, { dir, format, ending }) {
+async function bundle(sources, { dir, format, extension }) {
   const names = sources.map((path) => [
     path.replace(/^\w+\/|\.ts$/g, ''),
     join(packageFolder, path),
@@ -35,13 +35,13 @@ async function bundle(sources, { dir, format, ending }) {
     external: /^(?!@oxc-project\/|[a-z]:)[@a-z]/,
     tsconfig: false,
     transform: { target: 'es2022' },
-    plugins: [packedModules, ignoredByAll],
+    plugins: [packedModules, ignoreInAllBundlers],
   })
   await bundler.write({
     dir,
     format,
-    entryFileNames: `[name].${ending}`,
-    chunkFileNames: `parts/[name].${ending}`,
+    entryFileNames: `[name].${extension}`,
+    chunkFileNames: `parts/[name].${extension}`,
     codeSplitting: sources.length > 1,
     comments: format === 'es',
     dynamicImportInCjs: false,
@@ -55,7 +55,7 @@ async function bundle(sources, { dir, format, ending }) {
  *
  * @type {import('rolldown').Plugin}
  */
-const ignoredByAll = {
+const ignoreInAllBundlers = {
   name: 'ignored-by-all',
   renderChunk: (code) =>
     code.replaceAll(

@@ -10,7 +10,7 @@ import { gzipSync } from 'node:zlib'
 import { packageFolder, tryRun } from './tools.mjs'
 
 /** With gzip. */
-const MOST_PAGE_BYTES = 60_000
+const MAX_PAGE_BYTES = 60_000
 
 const folder = mkdtempSync(join(tmpdir(), 'millrace-package-'))
 try {
@@ -32,13 +32,13 @@ async function checkPage() {
   const { HTML, FILES } = await import(pathToFileURL(path).href)
   const sizes = Object.values(FILES).map(({ gzip }) => Buffer.byteLength(gzip, 'base64'))
   const pageBytes = sizes.reduce((sum, size) => sum + size, gzipSync(HTML).length)
-  process.stdout.write(`The page of the dashboard has ${pageBytes} of ${MOST_PAGE_BYTES} bytes.\n`)
-  return pageBytes > MOST_PAGE_BYTES ? 1 : 0
+  process.stdout.write(`The page of the dashboard has ${pageBytes} of ${MAX_PAGE_BYTES} bytes.\n`)
+  return pageBytes > MAX_PAGE_BYTES ? 1 : 0
 }
 
 /** @returns {string} The tarball's name. */
 function pack() {
-  const done = spawnSync(
+  const result = spawnSync(
     'npm',
     ['pack', '--json', '--ignore-scripts', '--pack-destination', folder],
     {
@@ -47,6 +47,6 @@ function pack() {
       shell: process.platform === 'win32',
     },
   )
-  if (done.status !== 0) throw new Error(`npm pack failed: ${done.stderr}`)
-  return JSON.parse(done.stdout)[0].filename
+  if (result.status !== 0) throw new Error(`npm pack failed: ${result.stderr}`)
+  return JSON.parse(result.stdout)[0].filename
 }

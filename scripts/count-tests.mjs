@@ -7,7 +7,7 @@ import { join, relative } from 'node:path'
 import { packageFolder } from './tools.mjs'
 
 // Of a failure's text the message and the first frames; a whole diff of thousands of lines helps nobody.
-const MOST_LINES = 30
+const MAX_LINES = 30
 
 const folder = process.argv[2] ?? join(packageFolder, 'build', 'test-results')
 const reports = existsSync(folder)
@@ -18,9 +18,11 @@ const reports = existsSync(folder)
 const sum = (field) => reports.reduce((total, report) => total + report[field], 0)
 
 // A file that breaks before its first test counts no failed test, only a run without success.
-const unrun = reports.filter((report) => !report.success && report.numFailedTests === 0).length
+const brokenFiles = reports.filter(
+  (report) => !report.success && report.numFailedTests === 0,
+).length
 const passed = sum('numPassedTests')
-const failed = Math.max(sum('numFailedTests') + unrun, Number(process.argv[3] ?? 0))
+const failed = Math.max(sum('numFailedTests') + brokenFiles, Number(process.argv[3] ?? 0))
 const skipped = sum('numPendingTests') + sum('numTodoTests')
 
 for (const failure of reports.flatMap(failuresOf)) process.stdout.write(`${failure}\n\n`)
@@ -38,9 +40,9 @@ function failuresOf({ testResults }) {
   return testResults.flatMap(({ name, status, message, assertionResults }) => {
     const file = relative(packageFolder, name)
     const failed = assertionResults.filter((result) => result.status === 'failed')
-    if (failed.length === 0) return status === 'failed' ? [told(file, message)] : []
+    if (failed.length === 0) return status === 'failed' ? [formatFailure(file, message)] : []
     return failed.map((result) =>
-      told(`${file} > ${result.fullName}`, result.failureMessages.join('\n')),
+      formatFailure(`${file} > ${result.fullName}`, result.failureMessages.join('\n')),
     )
   })
 }
@@ -49,7 +51,7 @@ function failuresOf({ testResults }) {
  * @param {string} where
  * @param {string} why
  */
-function told(where, why) {
-  const lines = why.split('\n')
-  return [`FAILED ${where}`, ...lines.slice(0, MOST_LINES).map((line) => `  ${line}`)].join('\n')
+function formatFailure(title, details) {
+  const lines = details.split('\n')
+  return [`FAILED ${title}`, ...lines.slice(0, MAX_LINES).map((line) => `  ${line}`)].join('\n')
 }

@@ -29,10 +29,10 @@ const DATA = 'new-database.br'
  * @param {string} dist
  * @param {string} former
  */
-export async function packNewDatabase(dist, former) {
-  const made = { key: key(), migrations: checksums() }
-  if (existsSync(join(former, DATA)) && isOf(join(former, MODULE), made)) {
-    for (const name of [MODULE, DATA]) cpSync(join(former, name), join(dist, name))
+export async function packNewDatabase(dist, previousDist) {
+  const metadata = { key: key(), migrations: checksums() }
+  if (existsSync(join(previousDist, DATA)) && isUpToDate(join(previousDist, MODULE), metadata)) {
+    for (const name of [MODULE, DATA]) cpSync(join(previousDist, name), join(dist, name))
     return
   }
   const folder = mkdtempSync(join(tmpdir(), 'millrace-new-database-'))
@@ -48,8 +48,8 @@ export async function packNewDatabase(dist, former) {
     writeFileSync(join(dist, DATA), pack({ bare, migrated }))
     writeFileSync(
       join(dist, MODULE),
-      `exports.key = '${made.key}'
-exports.migrations = ${JSON.stringify(made.migrations, null, 2)}
+      `exports.key = '${metadata.key}'
+exports.migrations = ${JSON.stringify(metadata.migrations, null, 2)}
 exports.path = require('node:path').join(__dirname, '${DATA}')
 `,
     )
@@ -73,7 +73,7 @@ async function inDatabase(directory, work) {
 
 /** @param {Record<string, string>} directories */
 function pack(directories) {
-  const read = Object.entries(directories).flatMap(([state, directory]) =>
+  const fileEntries = Object.entries(directories).flatMap(([state, directory]) =>
     readdirSync(directory, { recursive: true, withFileTypes: true }).map((entry) => {
       const path = join(entry.parentPath, entry.name)
       const name = relative(directory, path).split(sep).join('/')
@@ -85,20 +85,20 @@ function pack(directories) {
     Object.keys(directories).map((state) => [state, { folders: [], files: [] }]),
   )
   /** @type {Map<string, number>} */
-  const places = new Map()
+  const offsets = new Map()
   const contents = []
   let end = 0
   // Versions of one file beside each other, where the compression finds what they share.
-  for (const { state, name, bytes } of read.toSorted(byFile)) {
+  for (const { state, name, bytes } of fileEntries.toSorted(byFile)) {
     if (bytes === undefined) index[state]?.folders.push(name)
     // PostgreSQL makes this cache anew at each start.
     if (bytes === undefined || basename(name) === 'pg_internal.init') continue
-    const content = withoutZeros(bytes)
+    const content = trimTrailingZeros(bytes)
     const hash = createHash('sha256').update(content).digest('hex')
-    const from = places.get(hash) ?? end
+    const from = offsets.get(hash) ?? end
     index[state]?.files.push([name, bytes.length, from, content.length])
-    if (places.has(hash)) continue
-    places.set(hash, from)
+    if (offsets.has(hash)) continue
+    offsets.set(hash, from)
     contents.push(content)
     end += content.length
   }
@@ -106,12 +106,12 @@ function pack(directories) {
     folders.sort()
     files.sort(([one], [other]) => Number(one === 'PG_VERSION') - Number(other === 'PG_VERSION'))
   }
-  const whole = Buffer.concat([Buffer.from(`${JSON.stringify(index)}\n`), ...contents])
-  return brotliCompressSync(whole, {
+  const archive = Buffer.concat([Buffer.from(`${JSON.stringify(index)}\n`), ...contents])
+  return brotliCompressSync(archive, {
     params: {
       [constants.BROTLI_PARAM_QUALITY]: 9,
       [constants.BROTLI_PARAM_LGWIN]: constants.BROTLI_MAX_WINDOW_BITS,
-      [constants.BROTLI_PARAM_SIZE_HINT]: whole.length,
+      [constants.BROTLI_PARAM_SIZE_HINT]: archive.length,
     },
   })
 }
@@ -128,7 +128,7 @@ function byFile(one, other) {
 }
 
 /** @param {Buffer} bytes */
-function withoutZeros(bytes) {
+function trimTrailingZeros(bytes) {
   let end = bytes.length
   while (end > 0 && bytes[end - 1] === 0) end -= 1
   return bytes.subarray(0, end)
@@ -138,10 +138,10 @@ function withoutZeros(bytes) {
  * @param {string} path
  * @param {{ key: string, migrations: readonly string[] }} made
  */
-function isOf(path, made) {
+function isUpToDate(path, metadata) {
   try {
     const { key, migrations } = createRequire(import.meta.url)(path)
-    return JSON.stringify({ key, migrations }) === JSON.stringify(made)
+    return JSON.stringify({ key, migrations }) === JSON.stringify(metadata)
   } catch {
     return false
   }

@@ -7,21 +7,22 @@ import { basename, dirname, join } from 'node:path'
  * @param {string} dist
  * @param {readonly string[]} doors
  */
-export function keepPublicTypes(dist, doors) {
-  const kept = new Set(doors.map((door) => join(dist, `${door}.d.ts`)))
+export function keepPublicTypes(dist, entryPoints) {
+  const reachable = new Set(entryPoints.map((entryPoint) => join(dist, `${entryPoint}.d.ts`)))
   // A set goes on to what is added while it is walked.
-  for (const path of kept) {
+  for (const path of reachable) {
     const text = readFileSync(path, 'utf8').replaceAll(RELATIVE, '$1.js$2')
     writeFileSync(path, text)
     for (const [, , imported = ''] of text.matchAll(IMPORT)) {
-      kept.add(join(dirname(path), `${imported}.d.ts`))
+      reachable.add(join(dirname(path), `${imported}.d.ts`))
     }
   }
   for (const name of readdirSync(dist, { recursive: true, encoding: 'utf8' })) {
     const path = join(dist, name)
-    if (name.endsWith('.d.ts') && !kept.has(path)) rmSync(path)
+    if (name.endsWith('.d.ts') && !reachable.has(path)) rmSync(path)
   }
-  for (const door of doors) writeFileSync(join(dist, `${door}.d.cts`), typesForRequire(dist, door))
+  for (const entryPoint of entryPoints)
+    writeFileSync(join(dist, `${entryPoint}.d.cts`), typesForRequire(dist, entryPoint))
 }
 
 // `tsc` leaves `.ts` in declarations, where not every compiler finds them.
@@ -37,12 +38,12 @@ const VALUES = /export \{([^}]*)\} from '(.+)\.js';/g
  * @param {string} door
  * @returns {string}
  */
-function typesForRequire(dist, door) {
-  const esm = `'./${basename(door)}.js' with { 'resolution-mode': 'import' };`
+function typesForRequire(dist, entryPoint) {
+  const esm = `'./${basename(entryPoint)}.js' with { 'resolution-mode': 'import' };`
   const lines = [`import type * as esm from ${esm}`, `export type * from ${esm}`]
-  const text = readFileSync(join(dist, `${door}.d.ts`), 'utf8')
+  const text = readFileSync(join(dist, `${entryPoint}.d.ts`), 'utf8')
   for (const [, list = '', from = ''] of text.matchAll(VALUES)) {
-    const source = readFileSync(join(dist, dirname(door), `${from}.d.ts`), 'utf8')
+    const source = readFileSync(join(dist, dirname(entryPoint), `${from}.d.ts`), 'utf8')
     for (const name of list.match(/\w+/g) ?? []) {
       lines.push(`export declare const ${name}: typeof esm.${name};`)
       // A class is a type as well.

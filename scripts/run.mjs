@@ -4,12 +4,12 @@
 import { resolve } from 'node:path'
 import { runnerImport } from 'vite'
 
-const [, , program, ...values] = process.argv
+const [, , program, ...args] = process.argv
 if (program === undefined) {
   process.stderr.write('usage: node scripts/run.mjs <program.ts> [values]\n')
   process.exit(2)
 }
-process.argv.splice(1, process.argv.length - 1, resolve(program), ...values)
+process.argv.splice(1, process.argv.length - 1, resolve(program), ...args)
 // Node 20 has no `using`: vite lowers it to what es2022 knows.
 await runnerImport(resolve(program), {
   configFile: false,

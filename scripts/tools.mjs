@@ -14,8 +14,8 @@ export const packageFolder = fileURLToPath(new URL('..', import.meta.url))
  * @param {readonly string[]} values
  * @param {{ cwd?: string, env?: NodeJS.ProcessEnv }} [options]
  */
-export function run(command, values, options = {}) {
-  const code = tryRun(command, values, options)
+export function run(command, args, options = {}) {
+  const code = tryRun(command, args, options)
   if (code !== 0) process.exit(code)
 }
 
@@ -27,14 +27,14 @@ export function run(command, values, options = {}) {
  * @param {{ cwd?: string, env?: NodeJS.ProcessEnv }} [options]
  * @returns {number}
  */
-export function tryRun(command, values, options = {}) {
-  const done = spawnSync(...withoutShell(command, values), {
+export function tryRun(command, args, options = {}) {
+  const result = spawnSync(...withoutShell(command, args), {
     cwd: options.cwd ?? packageFolder,
     env: options.env ?? process.env,
     stdio: 'inherit',
   })
-  if (done.error !== undefined) throw done.error
-  return done.status ?? 1
+  if (result.error !== undefined) throw result.error
+  return result.status ?? 1
 }
 
 /**
@@ -45,8 +45,8 @@ export function tryRun(command, values, options = {}) {
  * @param {readonly string[]} values
  * @returns {[string, readonly string[]]}
  */
-export function withoutShell(command, values) {
-  if (process.platform !== 'win32' || !['npm', 'npx'].includes(command)) return [command, values]
+export function withoutShell(command, args) {
+  if (process.platform !== 'win32' || !['npm', 'npx'].includes(command)) return [command, args]
   const { npm_execpath: npm, PATH = '' } = process.env
   const installed = [dirname(process.execPath), ...PATH.split(delimiter)].map((folder) =>
     join(folder, 'node_modules', 'npm', 'bin'),
@@ -55,5 +55,5 @@ export function withoutShell(command, values) {
     .map((folder) => join(folder, `${command}-cli.js`))
     .find((path) => existsSync(path))
   if (script === undefined) throw new Error(`${command} was not found. Start this with npm run.`)
-  return [process.execPath, [script, ...values]]
+  return [process.execPath, [script, ...args]]
 }

@@ -2,7 +2,7 @@ import { readdirSync, readFileSync } from 'node:fs'
 import { join, sep } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { expect, test } from 'vitest'
-import { architectureFaults, layerOf, type LayerTable } from './support/architecture.ts'
+import { architectureViolations, layerOf, type LayerTable } from './support/architecture.ts'
 import { readSource, type SourceFile } from './support/source-file.ts'
 
 /**
@@ -79,7 +79,7 @@ const LAYERS: LayerTable = {
 test('the source keeps to the layers, and has no misplaced file', () => {
   const files = sourceFiles()
   expect(files.map((file) => file.path)).toContain('database/database.ts')
-  expect(architectureFaults(files, LAYERS)).toEqual([])
+  expect(architectureViolations(files, LAYERS)).toEqual([])
 })
 
 const LIBRARIES = new Set(['pg', 'postgres', '@electric-sql/pglite'])
@@ -91,7 +91,7 @@ test('only the database folder and the command line load a database library', ()
   expect(loaders.filter((layer) => layer !== 'database' && layer !== 'cli')).toEqual([])
 })
 
-test.each<readonly [what: string, path: string, text: string, fault: string]>([
+test.each<readonly [what: string, path: string, text: string, violation: string]>([
   ['an upward import', 'core/a.ts', "import { b } from '../jobs/b.ts'", 'core may not import jobs'],
   ['an upward type', 'core/a.ts', "import type { B } from '../jobs/b.ts'", 'core may not import'],
   ['an upward re-export', 'jobs/a.ts', "export { b } from '../worker/b.ts'\nlet a", 'jobs may not'],
@@ -133,8 +133,8 @@ test.each<readonly [what: string, path: string, text: string, fault: string]>([
   ['Date()', 'jobs/a.ts', 'let a = Date()', 'uses Date()'],
   ['Math.random()', 'jobs/a.ts', 'let a = Math.random()', 'uses Math.random'],
   ['performance.now()', 'jobs/a.ts', 'let a = performance.now()', 'uses performance.now'],
-])('a fault is reported: %s', (_what, path, text, fault) => {
-  expect(architectureFaults([readSource(path, text)], LAYERS).join('\n')).toContain(fault)
+])('a fault is reported: %s', (_what, path, text, violation) => {
+  expect(architectureViolations([readSource(path, text)], LAYERS).join('\n')).toContain(violation)
 })
 
 test.each<readonly [what: string, path: string, text: string]>([
@@ -152,7 +152,7 @@ test.each<readonly [what: string, path: string, text: string]>([
   ],
   ['a package', 'core/a.ts', "import { b } from 'ulid'"],
 ])('%s is allowed', (_what, path, text) => {
-  expect(architectureFaults([readSource(path, text)], LAYERS)).toEqual([])
+  expect(architectureViolations([readSource(path, text)], LAYERS)).toEqual([])
 })
 
 function sourceFiles(): readonly SourceFile[] {

@@ -19,16 +19,16 @@ export type ChildResult = Readonly<Record<string, number | null>>
 export interface Child {
   readonly result: Promise<ChildResult>
   /** Resolves when the child is at the beginning of the measured window and continues. */
-  readonly begun: Promise<void>
-  tell(message: { readonly told: string; readonly [fact: string]: number | string }): void
+  readonly started: Promise<void>
+  send(message: { readonly type: string; readonly [field: string]: number | string }): void
 }
 
 /** What the parent reads while the child waits at either end of the measured window. */
 export type AtMark = (mark: 'begin' | 'end') => Promise<void>
 
 /** Runs one task in a fresh process, which ends with it. */
-export function startChild(given: ChildTask, atMark: AtMark = async () => {}): Child {
-  const { contender, url, task, options } = given
+export function startChild(spec: ChildTask, atMark: AtMark = async () => {}): Child {
+  const { contender, url, task, options } = spec
   const { module } = SYSTEMS[contender.system]
   const values = { module, mode: contender.mode, url, task, options }
   return startProcess({ what: `${contenderName(contender)}, ${task}`, values }, atMark)
@@ -48,19 +48,19 @@ export function startProcess({ what, values, ...options }: ProcessOptions, atMar
     stdio: ['ignore', 'inherit', 'pipe', 'ipc'],
     ...options,
   })
-  const tell: Child['tell'] = (message) => {
+  const send: Child['send'] = (message) => {
     child.send(message)
   }
   let begin: (() => void) | undefined
-  const begun = new Promise<void>((resolve) => {
+  const started = new Promise<void>((resolve) => {
     begin = resolve
   })
   const result = resultOf(child, what, async (mark) => {
     await atMark(mark)
-    tell({ told: 'go' })
+    send({ type: 'go' })
     if (mark === 'begin') begin?.()
   })
-  return { result, begun, tell }
+  return { result, started, send }
 }
 
 function resultOf(child: ChildProcess, what: string, atMark: AtMark): Promise<ChildResult> {

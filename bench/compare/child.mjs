@@ -24,9 +24,9 @@ const inbox = []
 process.on('message', (message) => inbox.push(message))
 
 /** The next message of the parent with this name. */
-async function told(name) {
+async function receive(name) {
   for (;;) {
-    const index = inbox.findIndex((message) => message.told === name)
+    const index = inbox.findIndex((message) => message.type === name)
     if (index !== -1) return inbox.splice(index, 1)[0]
     await once(process, 'message')
   }
@@ -39,16 +39,16 @@ let nodeMs = 0
 const measured = {
   async begin() {
     process.send({ mark: 'begin' })
-    await told('go')
+    await receive('go')
     cpuAtBegin = process.cpuUsage()
   },
   async end() {
     const { user, system } = process.cpuUsage(cpuAtBegin)
     nodeMs = (user + system) / 1_000
     process.send({ mark: 'end' })
-    await told('go')
+    await receive('go')
   },
-  told,
+  receive,
 }
 
 const { open } = await import(module)

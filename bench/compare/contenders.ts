@@ -12,7 +12,7 @@ export interface Contender {
 export type System = (typeof SYSTEM_NAMES)[number]
 export type Mode = 'best' | 'lean' | 'steady' | 'prompt' | 'apart' | 'concurrent' | 'defaults'
 
-export interface SystemFacts {
+export interface SystemInfo {
   /** A file URL. */
   readonly module: string
   readonly store: 'postgres' | 'redis'
@@ -24,7 +24,7 @@ export interface SystemFacts {
 
 const at = (path: string): string => new URL(`../${path}`, import.meta.url).href
 
-export const SYSTEMS: Readonly<Record<System, SystemFacts>> = {
+export const SYSTEMS: Readonly<Record<System, SystemInfo>> = {
   millrace: {
     module: at('compare/millrace.mjs'),
     store: 'postgres',

@@ -5,8 +5,8 @@ import { startMeasuredServer } from '../measured-server.ts'
 import { SYSTEMS } from './contenders.ts'
 import { goalsText } from './goals.ts'
 import { installPeers } from './install.ts'
-import type { ContestOptions } from './options.ts'
-import { runContest, SHARE } from './run.ts'
+import type { CompareOptions } from './options.ts'
+import { runComparison, SHARE } from './run.ts'
 import type { Sample } from './samples.ts'
 import { environmentText, tablesText } from './tables.ts'
 
@@ -14,14 +14,14 @@ import { environmentText, tablesText } from './tables.ts'
  * `npm run bench -- peers` and `-- limit`: the same jobs on the same server for Millrace and for
  * others, each measurement in a new process on an empty database. Only ratios within one run count.
  */
-export async function contest(options: ContestOptions): Promise<void> {
+export async function benchCompare(options: CompareOptions): Promise<void> {
   if (options.systems.some((system) => SYSTEMS[system].isPeer)) installPeers()
   const server = await startMeasuredServer()
   try {
     const environment = await environmentOf(server)
     const failures: string[] = []
-    const samples = await runContest(server, options, {
-      sample: tellProgress,
+    const samples = await runComparison(server, options, {
+      sample: printProgress,
       failure(what, error) {
         failures.push(`${what}: ${error instanceof Error ? error.message : String(error)}`)
         process.stderr.write(`failed: ${failures.at(-1)}\n`)
@@ -31,7 +31,7 @@ export async function contest(options: ContestOptions): Promise<void> {
     const text = options.json
       ? JSON.stringify({ environment, options, samples, failures })
       : [
-          environmentText(environment, contestLines(options)),
+          environmentText(environment, headerLines(options)),
           tablesText(samples),
           NOTES,
           ...failures.map((failure) => `FAILED: ${failure}`),
@@ -55,7 +55,7 @@ const NOTES = `### How it was measured
 - A steady load is ${SHARE * 100} % of what the contender can do of both at once, 1 / (1 / drain + 1 / bulk), or what --rate says. Waits begin at the instant a job was meant to be enqueued.
 - RSS is the peak of a process that only drains. Machines are noisy: compare within one run only.`
 
-function contestLines(options: ContestOptions): readonly string[] {
+function headerLines(options: CompareOptions): readonly string[] {
   const { jobs, rounds, systems } = options
   const redis = systems.includes('bullmq') ? [redisLine()] : []
   return [
@@ -71,7 +71,7 @@ export function redisLine(): string {
   return `Redis ${version}, nothing on disk (save "", appendonly no)`
 }
 
-function versionsLine({ systems }: ContestOptions): string {
+function versionsLine({ systems }: CompareOptions): string {
   const text = readFileSync(new URL('../peers/package.json', import.meta.url), 'utf8')
   const versions = systems.flatMap((system) => {
     const version = new RegExp(`"${system}": "(.+?)"`).exec(text)?.[1]
@@ -80,9 +80,9 @@ function versionsLine({ systems }: ContestOptions): string {
   return ['Millrace from dist', ...versions].join(', ')
 }
 
-function tellProgress({ phase, contender, figures }: Sample): void {
-  const words = Object.entries(figures).map(([name, value]) => `${name} ${short(value)}`)
-  process.stderr.write(`${phase}: ${contender}: ${words.join(', ')}\n`)
+function printProgress({ phase, contender, figures }: Sample): void {
+  const fields = Object.entries(figures).map(([name, value]) => `${name} ${short(value)}`)
+  process.stderr.write(`${phase}: ${contender}: ${fields.join(', ')}\n`)
 }
 
 function short(value: number | null): string {

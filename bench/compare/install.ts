@@ -10,12 +10,12 @@ export function installPeers(): void {
 
 /** Installs what the lock file of a folder lists. */
 export function install(folder: string): void {
-  const words = ['ci', '--ignore-scripts', '--no-audit', '--no-fund', '--loglevel=error']
-  const done = spawnSync('npm', words, {
+  const args = ['ci', '--ignore-scripts', '--no-audit', '--no-fund', '--loglevel=error']
+  const result = spawnSync('npm', args, {
     cwd: folder,
     stdio: ['ignore', 'ignore', 'inherit'],
     shell: process.platform === 'win32',
   })
-  if (done.status === 0) return
+  if (result.status === 0) return
   throw new Error(`npm ci in ${folder} failed. Run it by hand and see, or: --peers millrace`)
 }

@@ -2,21 +2,21 @@ import type { TestServer } from '../../test/support/postgres-server.ts'
 import { startChild } from './child-process.ts'
 import type { AtMark, ChildResult, ChildTask } from './child-process.ts'
 import type { Contender } from './contenders.ts'
-import { placeFor } from './places.ts'
-import type { StorePlace, StoreUsage } from './places.ts'
+import { createStore } from './places.ts'
+import type { Store, StoreUsage } from './places.ts'
 import type { Figures } from './samples.ts'
 
 /** Measures on an empty database, which is dropped afterwards. */
-export async function atPlace<T>(
+export async function withStore<T>(
   contender: Contender,
   server: TestServer,
-  work: (place: StorePlace) => Promise<T>,
+  work: (store: Store) => Promise<T>,
 ): Promise<T> {
-  const place = await placeFor(contender.system, server)
+  const store = await createStore(contender.system, server)
   try {
-    return await work(place)
+    return await work(store)
   } finally {
-    await place.close()
+    await store.close()
   }
 }
 
@@ -27,7 +27,7 @@ export interface Watch {
   cost(result: ChildResult): Figures
 }
 
-export function watch(place: StorePlace): Watch {
+export function watch(store: Store): Watch {
   const readings: StoreUsage[] = []
   const spent = (figure: keyof StoreUsage): number | null => {
     const [before, after] = [readings[0]?.[figure] ?? null, readings[1]?.[figure] ?? null]
@@ -35,7 +35,7 @@ export function watch(place: StorePlace): Watch {
   }
   return {
     async atMark() {
-      readings.push(await place.usage())
+      readings.push(await store.usage())
     },
     cost(result) {
       const jobs = result['jobs'] ?? 0
@@ -51,11 +51,11 @@ export function watch(place: StorePlace): Watch {
 
 /** One child from beginning to end, and what its window cost. */
 export async function runTask(
-  place: StorePlace,
-  given: Omit<ChildTask, 'url'>,
+  store: Store,
+  spec: Omit<ChildTask, 'url'>,
 ): Promise<{ readonly result: ChildResult; readonly cost: Figures }> {
-  const watched = watch(place)
-  const result = await startChild({ ...given, url: place.url }, watched.atMark).result
+  const watched = watch(store)
+  const result = await startChild({ ...spec, url: store.url }, watched.atMark).result
   return { result, cost: watched.cost(result) }
 }
 

@@ -2,7 +2,7 @@ import { parseArgs } from 'node:util'
 import { SYSTEM_NAMES } from './contenders.ts'
 import type { System } from './contenders.ts'
 
-export interface ContestOptions {
+export interface CompareOptions {
   readonly systems: readonly System[]
   readonly parts: readonly Part[]
   /** How many jobs a drain has; enqueueing scales with it. */
@@ -42,7 +42,7 @@ export const PARTS: readonly Part[] = [
 ]
 const LIMIT_PARTS: readonly Part[] = ['enqueue', 'drain', 'latency']
 
-export const CONTEST_USAGE: string = `usage: npm run bench -- peers [options]    against graphile-worker, pg-boss and BullMQ
+export const COMPARE_USAGE: string = `usage: npm run bench -- peers [options]    against graphile-worker, pg-boss and BullMQ
        npm run bench -- limit [options]    against a bare loop over the same statements
 
   --peers <name,name>     of ${SYSTEM_NAMES.join(', ')}
@@ -60,14 +60,14 @@ Everything, with the peers, takes about three hours; --only drain,latency --roun
 `
 
 /** By default `limit` has other systems and parts than `peers`. */
-export function contestOptions(
+export function parseCompareOptions(
   command: 'peers' | 'limit',
-  words: readonly string[],
-): ContestOptions {
+  args: readonly string[],
+): CompareOptions {
   const isLimit = command === 'limit'
   const systems = isLimit ? ['millrace', 'bare-loop'] : SYSTEM_NAMES.slice(0, -1)
   const { values } = parseArgs({
-    args: [...words],
+    args: [...args],
     options: {
       peers: { type: 'string', default: systems.join(',') },
       only: { type: 'string', default: (isLimit ? LIMIT_PARTS : PARTS).join(',') },
@@ -80,50 +80,50 @@ export function contestOptions(
       json: { type: 'boolean', default: false },
     },
   })
-  const parts = list('--only', values.only, PARTS)
+  const parts = parseChoices('--only', values.only, PARTS)
   if (values.rate === undefined) requireRates(parts, values.only)
   return {
-    systems: list('--peers', values.peers, SYSTEM_NAMES),
+    systems: parseChoices('--peers', values.peers, SYSTEM_NAMES),
     parts,
-    jobs: count('--jobs', values.jobs),
-    rounds: count('--rounds', values.rounds),
-    minutes: positive('--minutes', values.minutes),
-    rate: values.rate === undefined ? null : count('--rate', values.rate),
-    backlog: count('--backlog', values.backlog),
-    idleSeconds: positive('--idle-seconds', values['idle-seconds']),
+    jobs: parseCount('--jobs', values.jobs),
+    rounds: parseCount('--rounds', values.rounds),
+    minutes: parsePositive('--minutes', values.minutes),
+    rate: values.rate === undefined ? null : parseCount('--rate', values.rate),
+    backlog: parseCount('--backlog', values.backlog),
+    idleSeconds: parsePositive('--idle-seconds', values['idle-seconds']),
     json: values.json,
   }
 }
 
 /** The default rate of the steady load is computed from two other parts of the same run. */
-function requireRates(parts: readonly Part[], word: string): void {
+function requireRates(parts: readonly Part[], raw: string): void {
   const isSteady = parts.includes('steady') || parts.includes('snapshot')
   if (!isSteady || (parts.includes('enqueue') && parts.includes('drain'))) return
   throw new RangeError(
-    `--only got "${word}": add enqueue and drain, which tell the rate of a steady load, or give --rate`,
+    `--only got "${raw}": add enqueue and drain, which tell the rate of a steady load, or give --rate`,
   )
 }
 
-export function list<Word extends string>(
+export function parseChoices<Choice extends string>(
   option: string,
   text: string,
-  known: readonly Word[],
-): readonly Word[] {
-  return text.split(',').map((word) => {
-    const found = known.find((each) => each === word)
+  known: readonly Choice[],
+): readonly Choice[] {
+  return text.split(',').map((raw) => {
+    const found = known.find((each) => each === raw)
     if (found !== undefined) return found
-    throw new RangeError(`${option} got "${word}": take from ${known.join(', ')}`)
+    throw new RangeError(`${option} got "${raw}": take from ${known.join(', ')}`)
   })
 }
 
-export function count(option: string, word: string): number {
-  const value = Number(word)
+export function parseCount(option: string, raw: string): number {
+  const value = Number(raw)
   if (Number.isInteger(value) && value > 0) return value
-  throw new RangeError(`${option} got "${word}": give a whole number from 1 up`)
+  throw new RangeError(`${option} got "${raw}": give a whole number from 1 up`)
 }
 
-export function positive(option: string, word: string): number {
-  const value = Number(word)
+export function parsePositive(option: string, raw: string): number {
+  const value = Number(raw)
   if (Number.isFinite(value) && value > 0) return value
-  throw new RangeError(`${option} got "${word}": give a number above 0`)
+  throw new RangeError(`${option} got "${raw}": give a number above 0`)
 }

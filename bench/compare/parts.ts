@@ -1,6 +1,6 @@
 import { contenderIn, SYSTEMS } from './contenders.ts'
 import type { Contender, Mode } from './contenders.ts'
-import type { ContestOptions, Part } from './options.ts'
+import type { CompareOptions, Part } from './options.ts'
 
 /** Takes minutes, so it runs only once. */
 export function isLong(part: Part): boolean {
@@ -12,7 +12,7 @@ export function isShort(part: Part): boolean {
 }
 
 /** The contenders of this part, each in its best configuration for it. */
-export function contendersOf(part: Part, options: ContestOptions): readonly Contender[] {
+export function contendersOf(part: Part, options: CompareOptions): readonly Contender[] {
   const systems = POSTGRES_ONLY.has(part)
     ? options.systems.filter((system) => SYSTEMS[system].store === 'postgres')
     : options.systems
@@ -21,8 +21,8 @@ export function contendersOf(part: Part, options: ContestOptions): readonly Cont
       .map((system) => contenderIn(system, mode))
       .filter((contender) => contender.mode === mode || !STRICT_PARTS.has(part)),
   )
-  const beside = BESIDE[part] ?? []
-  return [...inModes, ...beside.filter(({ system }) => systems.includes(system))]
+  const extra = EXTRA_CONTENDERS[part] ?? []
+  return [...inModes, ...extra.filter(({ system }) => systems.includes(system))]
 }
 
 const LONG_PARTS: ReadonlySet<Part> = new Set(['steady', 'backlog', 'snapshot', 'idle'])
@@ -41,7 +41,7 @@ const MODES: Readonly<Record<Part, readonly Mode[]>> = {
 
 // With a separate producer a worker cannot start jobs directly. The other configurations are those for a
 // backlog and as installed, because few users configure a queue for single jobs.
-const BESIDE: Readonly<Partial<Record<Part, readonly Contender[]>>> = {
+const EXTRA_CONTENDERS: Readonly<Partial<Record<Part, readonly Contender[]>>> = {
   latency: [
     { system: 'millrace', mode: 'apart' },
     { system: 'graphile-worker', mode: 'best' },

@@ -6,7 +6,7 @@ import type { System } from './contenders.ts'
 import { startRedis } from './redis-server.ts'
 
 /** An empty database for one measurement, and what its server has used so far. */
-export interface StorePlace {
+export interface Store {
   readonly url: string
   /** The processor's time of the server in milliseconds, and the log it wrote; null where there is none. */
   usage(): Promise<StoreUsage>
@@ -20,15 +20,15 @@ export interface StoreUsage {
   readonly walBytes: number | null
 }
 
-let places = 0
+let databaseCount = 0
 
-export function placeFor(system: System, server: TestServer): Promise<StorePlace> {
-  return SYSTEMS[system].store === 'redis' ? redisPlace() : postgresPlace(server)
+export function createStore(system: System, server: TestServer): Promise<Store> {
+  return SYSTEMS[system].store === 'redis' ? createRedisStore() : createPostgresStore(server)
 }
 
-export async function postgresPlace(server: TestServer): Promise<StorePlace> {
-  places += 1
-  const name = `contest_${places}`
+export async function createPostgresStore(server: TestServer): Promise<Store> {
+  databaseCount += 1
+  const name = `contest_${databaseCount}`
   const url = await server.createDatabase(name)
   // The first change of each page after a checkpoint logs the whole page, so all measurements begin with one.
   await runSql(server.url(), 'checkpoint')
@@ -42,7 +42,7 @@ export async function postgresPlace(server: TestServer): Promise<StorePlace> {
   }
 }
 
-export async function redisPlace(): Promise<StorePlace> {
+export async function createRedisStore(): Promise<Store> {
   const redis = await startRedis()
   return {
     url: redis.url,

@@ -13,22 +13,22 @@ export interface Pair extends Contender {
 
 /** Millrace's figure over that of another system, both as they are best in this phase or as they are named. */
 export function ratio(phase: Phase, figure: Figure, other: System | Pair): Measure {
-  const asked = { phase, figure }
+  const selector = { phase, figure }
   const pair = typeof other === 'string' ? null : other
-  const own = pair === null ? asked : { ...asked, mode: pair.own }
-  const theirs = pair === null ? asked : { ...asked, mode: pair.mode }
+  const own = pair === null ? selector : { ...selector, mode: pair.own }
+  const theirs = pair === null ? selector : { ...selector, mode: pair.mode }
   const system = typeof other === 'string' ? other : other.system
-  return (samples) => divided(figureOf(samples, 'millrace', own), figureOf(samples, system, theirs))
+  return (samples) => divide(figureOf(samples, 'millrace', own), figureOf(samples, system, theirs))
 }
 
 /** Millrace's rate over that of the fastest peer that was measured. */
 export function againstBest(phase: Phase, among: 'postgres' | 'any'): Measure {
   const peers = among === 'any' ? PEERS : POSTGRES_PEERS
-  const asked = { phase, figure: 'rate' } as const
+  const selector = { phase, figure: 'rate' } as const
   return (samples) => {
-    const rates = peers.flatMap((system) => figureOf(samples, system, asked) ?? [])
+    const rates = peers.flatMap((system) => figureOf(samples, system, selector) ?? [])
     const fastest = rates.length === 0 ? null : Math.max(...rates)
-    return divided(figureOf(samples, 'millrace', asked), fastest)
+    return divide(figureOf(samples, 'millrace', selector), fastest)
   }
 }
 
@@ -37,7 +37,7 @@ export function own(phase: Phase, figure: Figure): Measure {
 }
 
 export function walAgainst(bytes: number): Measure {
-  return (samples) => divided(own('drain', 'walBytes')(samples), bytes)
+  return (samples) => divide(own('drain', 'walBytes')(samples), bytes)
 }
 
 /** The processor's time of node and server together, in a drain. */
@@ -47,22 +47,22 @@ export function cpuRatio(samples: readonly Sample[]): number | null {
     const server = figureOf(samples, system, { phase: 'drain', figure: 'serverMicros' })
     return node === null || server === null ? null : node + server
   }
-  return divided(total('millrace'), total('graphile-worker'))
+  return divide(total('millrace'), total('graphile-worker'))
 }
 
 export function defaultsRatio(samples: readonly Sample[]): number | null {
-  const asked = { phase: 'drain defaults', figure: 'rate' } as const
-  return divided(
-    figureOf(samples, 'millrace', { ...asked, mode: 'defaults' }),
-    figureOf(samples, 'graphile-worker', { ...asked, mode: 'concurrent' }),
+  const selector = { phase: 'drain defaults', figure: 'rate' } as const
+  return divide(
+    figureOf(samples, 'millrace', { ...selector, mode: 'defaults' }),
+    figureOf(samples, 'graphile-worker', { ...selector, mode: 'concurrent' }),
   )
 }
 
 export function memoryRatio(samples: readonly Sample[]): number | null {
-  const asked = { phase: 'drain', figure: 'rssBytes' } as const
-  const all = POSTGRES_PEERS.flatMap((system) => figureOf(samples, system, asked) ?? [])
+  const selector = { phase: 'drain', figure: 'rssBytes' } as const
+  const all = POSTGRES_PEERS.flatMap((system) => figureOf(samples, system, selector) ?? [])
   const leanest = all.length === 0 ? null : Math.min(...all)
-  return divided(figureOf(samples, 'millrace', asked), leanest)
+  return divide(figureOf(samples, 'millrace', selector), leanest)
 }
 
 const PEERS = SYSTEM_NAMES.filter((system) => SYSTEMS[system].isPeer)
@@ -74,12 +74,12 @@ const MODE_OF: Readonly<Partial<Record<Phase, Mode>>> = { latency: 'prompt', idl
 function figureOf(
   samples: readonly Sample[],
   system: System,
-  asked: { readonly phase: Phase; readonly figure: Figure; readonly mode?: Mode },
+  selector: { readonly phase: Phase; readonly figure: Figure; readonly mode?: Mode },
 ): number | null {
-  const { phase, figure, mode = MODE_OF[phase] ?? 'best' } = asked
+  const { phase, figure, mode = MODE_OF[phase] ?? 'best' } = selector
   return medianOf(samples, { phase, contender: contenderIn(system, mode) }, figure)
 }
 
-function divided(one: number | null, other: number | null): number | null {
+function divide(one: number | null, other: number | null): number | null {
   return one === null || other === null || other === 0 ? null : one / other
 }

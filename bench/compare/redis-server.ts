@@ -27,10 +27,10 @@ export async function startRedis(): Promise<RedisServer> {
     await exit
     throw new Error(HINT)
   }
-  const callOff = endWithThisProcess(pid)
-  await Promise.race([untilAnswering(port), exit])
+  const cancelWatchdog = startWatchdog(pid)
+  await Promise.race([untilListening(port), exit])
   async function close(): Promise<void> {
-    callOff()
+    cancelWatchdog()
     server.kill('SIGKILL')
     await exit
   }
@@ -38,7 +38,7 @@ export async function startRedis(): Promise<RedisServer> {
 }
 
 /** A shell that waits for the end of a pipe which only this process holds, however this process ends. */
-function endWithThisProcess(pid: number): () => void {
+function startWatchdog(pid: number): () => void {
   const command = ['-c', 'read -r line || kill -KILL "$1"', 'sh', `${pid}`]
   const watchdog = spawn('/bin/sh', command, {
     detached: true,
@@ -49,7 +49,7 @@ function endWithThisProcess(pid: number): () => void {
   return () => watchdog.stdin.end('stopped\n')
 }
 
-async function untilAnswering(port: number): Promise<void> {
+async function untilListening(port: number): Promise<void> {
   for (;;) {
     const socket = connect(port, '127.0.0.1')
     const [event] = await Promise.race([

@@ -1,7 +1,7 @@
 import type { TestServer } from '../../test/support/postgres-server.ts'
 import { contenderIn, contenderName } from './contenders.ts'
 import type { Contender } from './contenders.ts'
-import type { ContestOptions, Part } from './options.ts'
+import type { CompareOptions, Part } from './options.ts'
 import { contendersOf, isLong, isShort } from './parts.ts'
 import { measureDrain } from './phases/drain.ts'
 import type { DrainSize } from './phases/drain.ts'
@@ -23,46 +23,46 @@ export interface Listener {
  * machine affects all of them. Parts of minutes come once, after the rounds, whose medians give
  * them their rates.
  */
-export async function runContest(
+export async function runComparison(
   server: TestServer,
-  options: ContestOptions,
-  tell: Listener,
+  options: CompareOptions,
+  listener: Listener,
 ): Promise<readonly Sample[]> {
   const samples: Sample[] = []
-  async function take(part: Part, contender: Contender): Promise<void> {
+  async function measurePart(part: Part, contender: Contender): Promise<void> {
     try {
       const measured = await measure({ server, options, samples }, part, contender)
       samples.push(...measured)
-      for (const sample of measured) tell.sample(sample)
+      for (const sample of measured) listener.sample(sample)
     } catch (error) {
-      tell.failure(`${part}: ${contenderName(contender)}`, error)
+      listener.failure(`${part}: ${contenderName(contender)}`, error)
     }
   }
   for (let round = 0; round < options.rounds; round += 1) {
     for (const part of options.parts.filter(isShort)) {
-      for (const each of turn(contendersOf(part, options), round)) await take(part, each)
+      for (const each of rotate(contendersOf(part, options), round)) await measurePart(part, each)
     }
   }
   for (const part of options.parts.filter(isLong)) {
-    for (const each of contendersOf(part, options)) await take(part, each)
+    for (const each of contendersOf(part, options)) await measurePart(part, each)
   }
   return samples
 }
 
 /** Each round begins with another contender. */
-export function turn<T>(all: readonly T[], round: number): readonly T[] {
+export function rotate<T>(all: readonly T[], round: number): readonly T[] {
   const first = all.length === 0 ? 0 : round % all.length
   return [...all.slice(first), ...all.slice(0, first)]
 }
 
-interface Contest {
+interface Comparison {
   readonly server: TestServer
-  readonly options: ContestOptions
+  readonly options: CompareOptions
   readonly samples: readonly Sample[]
 }
 
 async function measure(
-  contest: Contest,
+  comparison: Comparison,
   part: Part,
   contender: Contender,
 ): Promise<readonly Sample[]> {
@@ -70,7 +70,7 @@ async function measure(
   const one = (phase: Phase, figures: Figures): readonly Sample[] => [
     { phase, contender: name, figures },
   ]
-  const { server, options } = contest
+  const { server, options } = comparison
   const { jobs } = options
   switch (part) {
     case 'enqueue': {
@@ -88,12 +88,12 @@ async function measure(
     case 'steady':
       return one(
         'steady',
-        await measureSteady(server, contender, loadOf(contest, contender, false)),
+        await measureSteady(server, contender, loadOf(comparison, contender, false)),
       )
     case 'snapshot':
       return one(
         'snapshot',
-        await measureSteady(server, contender, loadOf(contest, contender, true)),
+        await measureSteady(server, contender, loadOf(comparison, contender, true)),
       )
     case 'backlog':
       return one('backlog', await measureDrain(server, contender, backlogOf(options)))
@@ -122,7 +122,7 @@ const defaultsOf = (jobs: number): DrainSize => ({
   limitMs: DEFAULTS_LIMIT_MS,
 })
 
-function backlogOf({ backlog, jobs }: ContestOptions): DrainSize {
+function backlogOf({ backlog, jobs }: CompareOptions): DrainSize {
   const size = allOf(Math.min(backlog, jobs))
   return { ...size, waiting: Math.max(backlog, size.waiting) }
 }
@@ -135,16 +135,16 @@ export const SHARE = 0.7
  * Seventy per cent of the rate at which a contender can enqueue and run jobs at once. Both share the
  * machine, so a job costs the time of both.
  */
-function loadOf({ options, samples }: Contest, { system }: Contender, isHeld: boolean) {
+function loadOf({ options, samples }: Comparison, { system }: Contender, isHeld: boolean) {
   const contender = contenderIn(system, 'best')
   const drain = medianOf(samples, { phase: 'drain', contender }, 'rate')
   const bulk = medianOf(samples, { phase: 'bulk', contender }, 'rate')
-  const forMs = options.minutes * 60_000
-  if (options.rate !== null) return { rate: options.rate, forMs, isHeld }
+  const durationMs = options.minutes * 60_000
+  if (options.rate !== null) return { rate: options.rate, durationMs, isHeld }
   if (drain === null || bulk === null) {
     throw new Error(
       `the rate of ${system} is not known: add enqueue and drain to --only, or give --rate`,
     )
   }
-  return { rate: Math.floor((SHARE * drain * bulk) / (drain + bulk)), forMs, isHeld }
+  return { rate: Math.floor((SHARE * drain * bulk) / (drain + bulk)), durationMs, isHeld }
 }

@@ -59,7 +59,7 @@ const PHASES: readonly Layout[] = [
   { phase: 'idle', title: 'Idle worker with defaults', figures: ['statements'] },
 ]
 
-const HEADS: Readonly<Record<Figure, string>> = {
+const HEADINGS: Readonly<Record<Figure, string>> = {
   rate: 'jobs/s',
   p50: 'p50 ms',
   p99: 'p99 ms',
@@ -88,9 +88,13 @@ function tableText(
     const cells = values.map((value, column) => cell(value, figures[column] ?? main))
     return [contender, ...cells, ratioText(own, values[0] ?? null)]
   })
-  const heads = ['', ...figures.map((figure) => HEADS[figure]), `${HEADS[main]}: Millrace ÷ this`]
+  const headings = [
+    '',
+    ...figures.map((figure) => HEADINGS[figure]),
+    `${HEADINGS[main]}: Millrace ÷ this`,
+  ]
   const rounds = samples.filter((each) => each.phase === phase && each.contender === names[0])
-  return [`### ${title} (${countedRounds(rounds.length)})`, '', ...markdown(heads, lines)].join(
+  return [`### ${title} (${countedRounds(rounds.length)})`, '', ...markdown(headings, lines)].join(
     '\n',
   )
 }
@@ -101,10 +105,10 @@ export function countedRounds(count: number): string {
 
 /** Columns as wide as what is in them, so that the source reads as well as the page. */
 export function markdown(
-  heads: readonly string[],
+  headings: readonly string[],
   lines: readonly (readonly string[])[],
 ): readonly string[] {
-  const widths = heads.map((head, column) =>
+  const widths = headings.map((head, column) =>
     Math.max(head.length, ...lines.map((line) => (line[column] ?? '').length), 3),
   )
   const row = (cells: readonly string[]): string => {
@@ -117,7 +121,7 @@ export function markdown(
   const rule = widths.map((width, column) =>
     column === 0 ? '-'.repeat(width) : `${'-'.repeat(width - 1)}:`,
   )
-  return [row(heads), row(rule), ...lines.map(row)]
+  return [row(headings), row(rule), ...lines.map(row)]
 }
 
 export function ratioText(one: number | null, other: number | null): string {
@@ -127,10 +131,11 @@ export function ratioText(one: number | null, other: number | null): string {
 export function cell(value: number | null, figure: Figure): string {
   if (value === null) return '–'
   if (figure === 'rssBytes') return (value / 1e6).toFixed(0)
-  if (Math.abs(value) < SMALL && !WHOLE.has(figure)) return value.toFixed(FINE.has(figure) ? 2 : 1)
+  if (Math.abs(value) < SMALL && !INTEGER_FIGURES.has(figure))
+    return value.toFixed(PRECISE_FIGURES.has(figure) ? 2 : 1)
   return Math.round(value).toLocaleString('en-US').replaceAll(',', ' ')
 }
 
 const SMALL = 100
-const WHOLE: ReadonlySet<Figure> = new Set(['dead', 'backlog', 'missing'])
-const FINE: ReadonlySet<Figure> = new Set(['p50', 'p99', 'early', 'late', 'statements'])
+const INTEGER_FIGURES: ReadonlySet<Figure> = new Set(['dead', 'backlog', 'missing'])
+const PRECISE_FIGURES: ReadonlySet<Figure> = new Set(['p50', 'p99', 'early', 'late', 'statements'])

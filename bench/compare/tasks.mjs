@@ -1,21 +1,21 @@
 // The tasks of a child. They are the same for all contenders.
 import { setTimeout as pause } from 'node:timers/promises'
-import { waitsInSlices } from './waits.mjs'
+import { createWaitHistogram } from './waits.mjs'
 
 const TICK_MS = 10
 // How long a consumer goes on after the last job was enqueued.
-const DRAIN_WITHIN = 20_000
+const DRAIN_TIMEOUT_MS = 20_000
 const SLICES = 5
 // Long enough for a worker to be idle again.
-const BRIEF_MS = 1
+const WARM_UP_INTERVAL_MS = 1
 // V8 compiles what a process does again and again, for some ten thousand times, and it does so on a
 // thread of its own: milliseconds in which the server waits for that processor.
-const COMPILED_AFTER = 5_000
+const JIT_WARM_UP_MS = 5_000
 const WARM_UP_SHARE = 0.2
 // Otherwise a fast contender would be measured for a tenth of a second only.
-const LEAST_MS = 1_500
+const MIN_DURATION_MS = 1_500
 // With fewer jobs, as in tests, speed does not matter.
-const MANY = 100
+const MIN_TIMED_JOBS = 100
 
 export const tasks = { bulk, singles, drain, latency, produce, consume, idle }
 
@@ -42,11 +42,11 @@ async function singles(contender, { count, inFlight }, measured) {
   await untilCompiled(contender, { count, inFlight })
   await measured.begin()
   const start = performance.now()
-  const least = start + (count < MANY ? 0 : LEAST_MS)
+  const minEnd = start + (count < MIN_TIMED_JOBS ? 0 : MIN_DURATION_MS)
   const jobs = await callers(
     contender,
     inFlight,
-    (called) => called >= count && performance.now() > least,
+    (called) => called >= count && performance.now() > minEnd,
   )
   const elapsedMs = performance.now() - start
   await measured.end()
@@ -66,7 +66,7 @@ async function callers(contender, inFlight, isOver) {
   return called
 }
 
-const endOfWarmUp = (count) => performance.now() + (count < MANY ? 0 : COMPILED_AFTER)
+const endOfWarmUp = (count) => performance.now() + (count < MIN_TIMED_JOBS ? 0 : JIT_WARM_UP_MS)
 
 function untilCompiled(contender, { count, inFlight }) {
   const end = endOfWarmUp(count)
@@ -99,25 +99,25 @@ async function drain(contender, { count, warmUp, limitMs }, measured) {
 }
 
 /** Enqueue and worker in one process, so that one clock times both; almost always idle. */
-async function latency(contender, { count, everyMs }, measured) {
-  const waits = waitsInSlices(1)
-  let asked = 0
+async function latency(contender, { count, intervalMs }, measured) {
+  const waits = createWaitHistogram(1)
+  let enqueued = 0
   let handled = 0
   const stop = await contender.work(({ number, at }) => {
     handled += 1
     if (number >= 0) waits.add(now() - at, 0)
   })
-  async function ask(number, forMs) {
-    asked += 1
-    await Promise.all([contender.enqueue({ number, at: now() }), pause(forMs)])
+  async function enqueueOne(number, durationMs) {
+    enqueued += 1
+    await Promise.all([contender.enqueue({ number, at: now() }), pause(durationMs)])
   }
   const end = endOfWarmUp(count)
-  do await ask(-1, BRIEF_MS)
+  do await enqueueOne(-1, WARM_UP_INTERVAL_MS)
   while (performance.now() < end)
-  while (handled < asked) await pause(everyMs)
+  while (handled < enqueued) await pause(intervalMs)
   await measured.begin()
-  for (let number = 0; number < count; number += 1) await ask(number, everyMs)
-  while (handled < asked) await pause(everyMs)
+  for (let number = 0; number < count; number += 1) await enqueueOne(number, intervalMs)
+  while (handled < enqueued) await pause(intervalMs)
   await measured.end()
   await stop()
   return { jobs: count, p50: waits.at(0.5), p99: waits.at(0.99) }
@@ -127,12 +127,12 @@ async function latency(contender, { count, everyMs }, measured) {
  * A steady rate in small batches. A job's instant is the one it should have had: a producer that
  * was delayed does not hide the waits of its jobs.
  */
-async function produce(contender, { rate, forMs }, measured) {
-  await measured.told('start')
+async function produce(contender, { rate, durationMs }, measured) {
+  await measured.receive('start')
   const start = now()
   let sent = 0
-  for (let elapsed = 0; elapsed < forMs; elapsed = now() - start) {
-    const due = Math.floor((Math.min(elapsed, forMs) * rate) / 1_000) - sent
+  for (let elapsed = 0; elapsed < durationMs; elapsed = now() - start) {
+    const due = Math.floor((Math.min(elapsed, durationMs) * rate) / 1_000) - sent
     const first = sent
     const batch = listOf(due, first).map(({ number }) => ({
       number,
@@ -144,8 +144,8 @@ async function produce(contender, { rate, forMs }, measured) {
   return { jobs: sent, elapsedMs: now() - start }
 }
 
-async function consume(contender, { forMs }, measured) {
-  const waits = waitsInSlices(SLICES)
+async function consume(contender, { durationMs }, measured) {
+  const waits = createWaitHistogram(SLICES)
   let handled = 0
   let start = 0
   const stop = await contender.work(({ at }) => {
@@ -153,13 +153,13 @@ async function consume(contender, { forMs }, measured) {
     // The jobs that created the tables.
     if (at === 0) return
     if (start === 0) start = at
-    waits.add(now() - at, Math.floor(((at - start) / forMs) * SLICES))
+    waits.add(now() - at, Math.floor(((at - start) / durationMs) * SLICES))
   })
   await measured.begin()
-  const { produced } = await measured.told('produced')
+  const { produced } = await measured.receive('produced')
   const backlog = produced - handled
   const end = performance.now()
-  while (handled < produced && performance.now() < end + DRAIN_WITHIN) await pause(TICK_MS)
+  while (handled < produced && performance.now() < end + DRAIN_TIMEOUT_MS) await pause(TICK_MS)
   await measured.end()
   await stop()
   const early = waits.at(0.5, 0)
@@ -168,13 +168,13 @@ async function consume(contender, { forMs }, measured) {
   return { jobs: handled, p50: waits.at(0.5), p99: waits.at(0.99), early, late, backlog, missing }
 }
 
-async function idle(contender, { forMs, settleMs }, measured) {
+async function idle(contender, { durationMs, settleMs }, measured) {
   const stop = await contender.work(() => {})
   // By then the start is complete.
   await pause(settleMs)
   await measured.begin()
-  await pause(forMs)
+  await pause(durationMs)
   await measured.end()
   await stop()
-  return { jobs: 0, elapsedMs: forMs }
+  return { jobs: 0, elapsedMs: durationMs }
 }

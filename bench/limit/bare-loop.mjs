@@ -19,7 +19,7 @@ import {
 } from '../../dist/internals.js'
 
 const ulid = monotonicFactory()
-const PLACE = namespace()
+const NAMESPACE = namespace()
 const KIND = 'noop'
 const QUEUE = 'default'
 const LEVEL = 5
@@ -43,10 +43,10 @@ const USUAL = {
 }
 const KEEP_MS = 7 * 24 * 3_600_000
 const WORKER = 'bare-loop'
-const CLAIM = 1_000
-const ENQUEUE = 1_000
+const CLAIM_SIZE = 1_000
+const ENQUEUE_SIZE = 1_000
 // Runs without a response to their settlement, as many as both connections can have in flight.
-const LARGEST_BACKLOG = 2_000
+const MAX_UNSETTLED = 2_000
 const FROM_THE_START = { mark_due: '-infinity', mark_id: '' }
 const POLL_MS = 1_000
 
@@ -54,14 +54,14 @@ export async function open({ url }) {
   const tables = migrations(url)
   await tables.up()
   await tables.close()
-  const asks = await connect(url)
-  const enqueueMany = bulkEnqueue(asks)
+  const producer = await connect(url)
+  const enqueueMany = bulkEnqueue(producer)
   return {
     enqueue: (data) =>
-      run(asks, enqueueJob, { ...common(), id: ulid(), payload: JSON.stringify(data) }),
+      run(producer, enqueueJob, { ...common(), id: ulid(), payload: JSON.stringify(data) }),
     enqueueMany,
     work: (onJob) => startLoops(url, onJob),
-    close: () => asks.end(),
+    close: () => producer.end(),
   }
 }
 
@@ -74,7 +74,7 @@ async function connect(url) {
 
 async function run(client, statement, params) {
   const now = instant()
-  const { name, text, values } = bind(statement, { now, due_before: now, ...params }, PLACE)
+  const { name, text, values } = bind(statement, { now, due_before: now, ...params }, NAMESPACE)
   const { rows } = await client.query({ name, text, values })
   return rows
 }
@@ -84,9 +84,9 @@ const instant = () => new Date().toISOString()
 function bulkEnqueue(client) {
   return async (list) => {
     let sent = Promise.resolve()
-    for (let start = 0; start < list.length; start += ENQUEUE) {
+    for (let start = 0; start < list.length; start += ENQUEUE_SIZE) {
       // The next text is made while the last statement is in flight.
-      const params = askParams(list.slice(start, start + ENQUEUE))
+      const params = enqueueParams(list.slice(start, start + ENQUEUE_SIZE))
       await sent
       sent = run(client, enqueueAlikeJobs, params)
     }
@@ -94,7 +94,7 @@ function bulkEnqueue(client) {
   }
 }
 
-function askParams(list) {
+function enqueueParams(list) {
   const ids = `{${list.map(() => ulid()).join(',')}}`
   return { ...common(), ids, payloads: list.map((data) => JSON.stringify(data)).join(SEPARATOR) }
 }
@@ -117,7 +117,7 @@ async function startLoops(url, onJob) {
     onSettled: () => {},
   }
   listener.on('notification', () => state.wake())
-  await listener.query(`listen "${PLACE.channel}"`)
+  await listener.query(`listen "${NAMESPACE.channel}"`)
   await claims.query(KEEP_MEMORY.text)
   const claiming = claimLoop(claims, state, onJob)
   const settling = settleLoop(settles, state)
@@ -136,16 +136,16 @@ async function claimLoop(client, state, onJob) {
   let mark = FROM_THE_START
   while (!state.isStopped) {
     // Created before the claim, so that a notification during it is not missed.
-    const woken = wakening(state)
-    const [answer] = await run(client, claimJobs, claimParams(mark))
-    const ids = answer.ids === null ? [] : answer.ids.split(',')
-    const payloads = answer.payloads === null ? [] : answer.payloads.split(SEPARATOR)
+    const woken = nextWakeUp(state)
+    const [row] = await run(client, claimJobs, claimParams(mark))
+    const ids = row.ids === null ? [] : row.ids.split(',')
+    const payloads = row.payloads === null ? [] : row.payloads.split(SEPARATOR)
     for (const payload of payloads) onJob(JSON.parse(payload))
     for (const id of ids) state.ran.push(id)
     state.onRan()
-    mark = markAfter(ids, answer.due)
+    mark = markAfter(ids, row.due)
     if (ids.length === 0) await woken
-    while (state.ran.length > LARGEST_BACKLOG) {
+    while (state.ran.length > MAX_UNSETTLED) {
       await new Promise((resolve) => {
         state.onSettled = resolve
       })
@@ -161,13 +161,13 @@ async function settleLoop(client, state) {
       })
       continue
     }
-    const ids = `{${state.ran.splice(0, CLAIM).join(',')}}`
+    const ids = `{${state.ran.splice(0, CLAIM_SIZE).join(',')}}`
     await run(client, completeAlikeRuns, { ids, run: 1, keep_ms: KEEP_MS, worker: WORKER })
     state.onSettled()
   }
 }
 
-function wakening(state) {
+function nextWakeUp(state) {
   return new Promise((resolve) => {
     const timer = setTimeout(resolve, POLL_MS)
     state.wake = () => {
@@ -179,7 +179,7 @@ function wakening(state) {
 
 /** Only this worker claims, so all jobs before the last one of a full claim are taken. */
 function markAfter(ids, due) {
-  if (ids.length < CLAIM) return FROM_THE_START
+  if (ids.length < CLAIM_SIZE) return FROM_THE_START
   const last = due.split(',').reduce((latest, each) => Math.max(latest, Number(each)), 0)
   return { mark_due: new Date(Math.floor(last / 1_000)).toISOString(), mark_id: '' }
 }
@@ -192,9 +192,9 @@ function claimParams(mark) {
     lane: 0,
     kinds: [KIND],
     ...mark,
-    most: CLAIM,
-    lane_most: CLAIM,
-    queue_most: CLAIM,
+    most: CLAIM_SIZE,
+    lane_most: CLAIM_SIZE,
+    queue_most: CLAIM_SIZE,
   }
-  return { ...probeParams([probe]), most: CLAIM, worker: WORKER, ...USUAL }
+  return { ...probeParams([probe]), most: CLAIM_SIZE, worker: WORKER, ...USUAL }
 }

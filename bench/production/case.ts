@@ -4,7 +4,7 @@ export const SYSTEMS = ['millrace', 'graphile-worker', 'pg-boss'] as const
 export type System = (typeof SYSTEMS)[number]
 
 /** The columns of the tables. Those up to `nodeMs` are per job, except for the connections. */
-export const HEADS = {
+export const HEADINGS = {
   statements: 'statements',
   rows: 'rows read',
   bytes: 'bytes sent',
@@ -28,7 +28,7 @@ export const HEADS = {
   tableMb: 'tables MB',
   heapMb: 'heap MB',
 } as const
-export type Figure = keyof typeof HEADS
+export type Figure = keyof typeof HEADINGS
 
 /** One scenario, and the goals that Millrace has in it. */
 export interface Case {
@@ -80,7 +80,7 @@ export function divide(one: number | null, other: number | null): number | null 
 }
 
 export function absolute(variant: string, figure: Figure, bound: Bound): Goal {
-  return { what: `${variant}: ${HEADS[figure]}`, bound, measure: (at) => at(variant, figure) }
+  return { what: `${variant}: ${HEADINGS[figure]}`, bound, measure: (at) => at(variant, figure) }
 }
 
 /** A variant against a peer in the same variant, or against another variant of Millrace. */
@@ -91,7 +91,7 @@ export function ratio(
 ): Goal {
   const peer = SYSTEMS.find((system) => system === other)
   return {
-    what: `${variant} ÷ ${other}: ${HEADS[figure]}`,
+    what: `${variant} ÷ ${other}: ${HEADINGS[figure]}`,
     bound,
     measure(at) {
       const [own, base] = [

@@ -3,14 +3,14 @@ import type { Case } from './case.ts'
 
 const GRAPHILE = 'graphile-worker'
 
-const SERIAL = { callers: 1, maxCalls: 600, forMs: 1_500 }
-const CONCURRENT = { callers: 50, forMs: 1_200 }
+const SERIAL = { callers: 1, maxCalls: 600, durationMs: 1_500 }
+const CONCURRENT = { callers: 50, durationMs: 1_200 }
 const KEYS = { 'new keys': undefined, '50 keys': 50, 'one key': 1 }
-const TWENTY_A_SECOND = { count: 40, everyMs: 50 }
+const TWENTY_A_SECOND = { count: 40, intervalMs: 50 }
 const FLEET = { ...TWENTY_A_SECOND, isPolling: true }
 const MANY_KINDS = { ...TWENTY_A_SECOND, queues: 10, caps: 10 }
-const SCHEDULES = { count: 1_000, forMs: 2_000 }
-const CLEANER = { records: 100_000, forMs: 1_500 }
+const SCHEDULES = { count: 1_000, durationMs: 2_000 }
+const CLEANER = { records: 100_000, durationMs: 1_500 }
 
 /** The cases of the default run. */
 export const CASES: readonly Case[] = [
@@ -123,7 +123,7 @@ export const CASES: readonly Case[] = [
       {
         name: '3 of 4 frozen',
         task: 'frozen',
-        options: { workers: 3, count: 5, everyMs: 1_300 },
+        options: { workers: 3, count: 5, intervalMs: 1_300 },
         isMillraceOnly: true,
         isOnce: true,
       },
@@ -144,7 +144,7 @@ export const CASES: readonly Case[] = [
       {
         name: '100 jobs/s',
         task: 'paced',
-        options: { count: 400, everyMs: 10, warmUp: { count: 500, everyMs: 3 } },
+        options: { count: 400, intervalMs: 10, warmUp: { count: 500, intervalMs: 3 } },
       },
     ],
     goals: [
@@ -181,7 +181,7 @@ export const CASES: readonly Case[] = [
           concurrency: 10,
           jobMs: 5,
           slow: { every: 20, ms: 500 },
-          forMs: 3_000,
+          durationMs: 3_000,
         },
         route: 20,
       },
@@ -196,7 +196,7 @@ export const CASES: readonly Case[] = [
       {
         name: 'cap of 5',
         task: 'drain',
-        options: { jobs: 4_000, concurrency: 10, cap: 5, jobMs: 5, forMs: 1_500 },
+        options: { jobs: 4_000, concurrency: 10, cap: 5, jobMs: 5, durationMs: 1_500 },
         route: 2,
       },
     ],
@@ -210,7 +210,7 @@ export const CASES: readonly Case[] = [
       {
         name: '10 slots',
         task: 'drain',
-        options: { jobs: 5_000, concurrency: 10, isTransactional: true, forMs: 2_000 },
+        options: { jobs: 5_000, concurrency: 10, isTransactional: true, durationMs: 2_000 },
         route: 2,
       },
     ],
@@ -240,14 +240,23 @@ export const CASES: readonly Case[] = [
     title: 'Behind PgBouncer in transaction mode',
     figures: ['rate', 'statementRate'],
     variants: [
-      { name: 'drain', task: 'drain', options: { jobs: 80_000, concurrency: 100, forMs: 1_500 } },
+      {
+        name: 'drain',
+        task: 'drain',
+        options: { jobs: 80_000, concurrency: 100, durationMs: 1_500 },
+      },
       { name: 'cleaner', task: 'cleaner', options: { ...CLEANER, isAnalyzed: true } },
       {
         name: 'cleaner, no statistics',
         task: 'cleaner',
         options: { ...CLEANER, isAnalyzed: false },
       },
-      { name: 'idle', task: 'idle', options: { settleMs: 6_000, forMs: 30_000 }, isOnce: true },
+      {
+        name: 'idle',
+        task: 'idle',
+        options: { settleMs: 6_000, durationMs: 30_000 },
+        isOnce: true,
+      },
     ].map((variant) => ({ ...variant, route: 'pgbouncer', isMillraceOnly: true })),
     goals: [
       ratio(['cleaner', 'drain'], 'rate', atLeast(1)),

@@ -2,7 +2,7 @@ import { existsSync } from 'node:fs'
 import { resolve } from 'node:path'
 import { pathToFileURL } from 'node:url'
 import { parseArgs } from 'node:util'
-import { count, list, positive } from '../compare/options.ts'
+import { parseCount, parseChoices, parsePositive } from '../compare/options.ts'
 import { SYSTEMS } from './case.ts'
 import type { Case, System } from './case.ts'
 import { CASES } from './cases.ts'
@@ -39,9 +39,9 @@ export const PRODUCTION_USAGE: string = `usage: npm run bench -- production [opt
 ${[...CASES, createSoakCase(20)].map(({ name, title }) => `  ${name.padEnd(24)}${title}`).join('\n')}
 `
 
-export function productionOptions(words: readonly string[]): ProductionOptions {
+export function productionOptions(args: readonly string[]): ProductionOptions {
   const { values } = parseArgs({
-    args: [...words],
+    args: [...args],
     options: {
       only: { type: 'string', default: NAMES.join(',') },
       peers: { type: 'string', default: SYSTEMS.join(',') },
@@ -52,17 +52,17 @@ export function productionOptions(words: readonly string[]): ProductionOptions {
       json: { type: 'boolean', default: false },
     },
   })
-  const only = list('--only', values.only, [...NAMES, 'soak'])
-  const all = [...CASES, createSoakCase(positive('--minutes', values.minutes))]
-  const systems = list('--peers', values.peers, SYSTEMS)
+  const only = parseChoices('--only', values.only, [...NAMES, 'soak'])
+  const all = [...CASES, createSoakCase(parsePositive('--minutes', values.minutes))]
+  const systems = parseChoices('--peers', values.peers, SYSTEMS)
   return {
     cases: all.filter(({ name }) => only.includes(name)),
     contenders: [
       ...(values.before === undefined ? [] : [contenderAt(values.before)]),
       ...systems.map((system) => ({ name: system, system, build: 'millrace' })),
     ],
-    rounds: count('--rounds', values.rounds),
-    backlog: count('--backlog', values.backlog),
+    rounds: parseCount('--rounds', values.rounds),
+    backlog: parseCount('--backlog', values.backlog),
     json: values.json,
   }
 }

@@ -2,7 +2,7 @@ import { verdictOn } from '../compare/goals.ts'
 import type { Bound, Verdict } from '../compare/goals.ts'
 import { markdown } from '../compare/tables.ts'
 import { median } from '../median.ts'
-import { HEADS } from './case.ts'
+import { HEADINGS } from './case.ts'
 import type { Case, Figure, Lookup, Sample } from './case.ts'
 import { BEFORE } from './options.ts'
 
@@ -43,8 +43,8 @@ export function goalsText(results: readonly GoalResult[]): string {
     cell(result.measured),
     result.verdict,
   ])
-  const heads = ['', 'goal', ...(hasBefore ? ['before'] : []), 'measured', '']
-  return ['### Goals', '', ...markdown(heads, lines)].join('\n')
+  const headings = ['', 'goal', ...(hasBefore ? ['before'] : []), 'measured', '']
+  return ['### Goals', '', ...markdown(headings, lines)].join('\n')
 }
 
 /** The medians of one case, as a table in Markdown. */
@@ -56,8 +56,8 @@ export function caseText({ name, title, figures }: Case, samples: readonly Sampl
     const label = `${variant}, ${contender}`
     lines.set(label, [label, ...columns.map((figure) => cell(at(variant, figure)))])
   }
-  const heads = ['', ...columns.map((figure) => HEADS[figure])]
-  return [`### ${name}: ${title}`, '', ...markdown(heads, [...lines.values()])].join('\n')
+  const headings = ['', ...columns.map((figure) => HEADINGS[figure])]
+  return [`### ${name}: ${title}`, '', ...markdown(headings, [...lines.values()])].join('\n')
 }
 
 function createLookup(samples: readonly Sample[], name: string, own: string): Lookup {

@@ -1,9 +1,9 @@
 import type { TestServer } from '../../test/support/postgres-server.ts'
 import { startProcess } from '../compare/child-process.ts'
 import type { ChildResult } from '../compare/child-process.ts'
-import { postgresPlace } from '../compare/places.ts'
-import type { StorePlace } from '../compare/places.ts'
-import { turn } from '../compare/run.ts'
+import { createPostgresStore } from '../compare/places.ts'
+import type { Store } from '../compare/places.ts'
+import { rotate } from '../compare/run.ts'
 import { serverCpuMs } from '../server-cpu.ts'
 import { divide } from './case.ts'
 import type { Case, Sample, System, Variant } from './case.ts'
@@ -44,21 +44,21 @@ export async function runProduction(
   listener: Listener,
 ): Promise<readonly Sample[]> {
   const samples: Sample[] = []
-  const largePlaces = new Map<Contender, StorePlace>()
+  const largeStores = new Map<Contender, Store>()
 
   async function take(step: Step): Promise<ChildResult> {
     const { variant, contender } = step
     if (variant.isLarge === true) {
-      const place = largePlaces.get(contender) ?? (await postgresPlace(server))
-      largePlaces.set(contender, place)
+      const store = largeStores.get(contender) ?? (await createPostgresStore(server))
+      largeStores.set(contender, store)
       const large = { ...variant, options: { ...variant.options, waiting: options.backlog } }
-      return measure(server, place, { ...step, variant: large })
+      return measure(server, store, { ...step, variant: large })
     }
-    const place = await postgresPlace(server)
+    const store = await createPostgresStore(server)
     try {
-      return await measure(server, place, step)
+      return await measure(server, store, step)
     } finally {
-      await place.close()
+      await store.close()
     }
   }
 
@@ -73,7 +73,7 @@ export async function runProduction(
       listener.failure(Object.values(labels).join(', '), error)
     }
   }
-  for (const place of largePlaces.values()) await place.close()
+  for (const store of largeStores.values()) await store.close()
   return samples
 }
 
@@ -87,14 +87,14 @@ function stepsOf({ name, variants }: Case, { contenders, rounds }: ProductionOpt
           if (name === 'soak') return contender.name === 'millrace'
           return contender.system === 'millrace' || variant.isMillraceOnly !== true
         })
-        return turn(able, round).map((contender) => ({ name, variant, contender }))
+        return rotate(able, round).map((contender) => ({ name, variant, contender }))
       })
   return Array.from({ length: rounds }, (_, round) => stepsIn(round)).flat()
 }
 
-async function measure(server: TestServer, place: StorePlace, step: Step): Promise<ChildResult> {
+async function measure(server: TestServer, store: Store, step: Step): Promise<ChildResult> {
   const { variant, contender } = step
-  await using route = await openRoute(place.url, variant.route)
+  await using route = await openRoute(store.url, variant.route)
   const values = {
     module: at('session.mjs'),
     taskModule: at('tasks/index.mjs'),
@@ -104,7 +104,7 @@ async function measure(server: TestServer, place: StorePlace, step: Step): Promi
       ...variant.options,
       system: CLIENTS[contender.system],
       build: contender.build,
-      directUrl: place.url,
+      directUrl: store.url,
     },
   }
   const readings: (number | null)[] = []

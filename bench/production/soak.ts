@@ -1,5 +1,5 @@
 import { median } from '../median.ts'
-import { atMost, divide, HEADS } from './case.ts'
+import { atMost, divide, HEADINGS } from './case.ts'
 import type { Case, Figure, Goal, Lookup, Sample } from './case.ts'
 
 const SLICES = 9
@@ -8,7 +8,7 @@ const LAST = [7, 8, 9]
 
 /** The first third does not count: the cleaner may delete its first records only after five minutes. */
 export function createSoakCase(minutes: number): Case {
-  const options = { forMs: minutes * 60_000, slices: SLICES }
+  const options = { durationMs: minutes * 60_000, slices: SLICES }
   return {
     name: 'soak',
     title: `${minutes} minutes of mixed load on two workers, with retention deleting`,
@@ -41,7 +41,7 @@ function flat(figure: Figure, tolerance: number): Goal {
     return values.length < slices.length ? null : median(values)
   }
   return {
-    what: `flat, last third ÷ middle third: ${HEADS[figure]}`,
+    what: `flat, last third ÷ middle third: ${HEADINGS[figure]}`,
     bound: atMost(tolerance),
     measure: (at) => divide(medianOf(LAST, at), medianOf(MIDDLE, at)),
   }

@@ -53,14 +53,14 @@ function titlesOf({
   }
 }
 
-const HEADS = ['', 'against', 'Millrace', 'other', 'ratio', 'rounds', 'goal', '']
+const HEADINGS = ['', 'against', 'Millrace', 'other', 'ratio', 'rounds', 'goal', '']
 
 /** The goals of the chosen parts: both medians, their ratio, its range over the rounds, and the verdict. */
 export function goalsText(results: Results, options: WorkflowOptions): string {
   const titles = titlesOf(sizesOf(options))
   const goals = GOALS.filter(({ part }) => options.parts.includes(part))
   const lines = goals.map((goal) => [titles[goal.part], goal.against, ...cellsOf(goal, results)])
-  return markdown(HEADS, lines).join('\n')
+  return markdown(HEADINGS, lines).join('\n')
 }
 
 function cellsOf({ part, peer, bound }: Goal, { samples, gaps }: Results): readonly string[] {

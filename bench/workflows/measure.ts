@@ -1,7 +1,7 @@
 import type { TestServer } from '../../test/support/postgres-server.ts'
 import { startProcess } from '../compare/child-process.ts'
 import { watch } from '../compare/measure.ts'
-import { postgresPlace, redisPlace } from '../compare/places.ts'
+import { createPostgresStore, createRedisStore } from '../compare/places.ts'
 import type { WorkflowOptions } from './options.ts'
 import { sizesOf } from './plan.ts'
 import type { Turn } from './plan.ts'
@@ -33,14 +33,14 @@ export async function measure(
   { server, options, execPath }: Bench,
   { part, system }: Turn,
 ): Promise<Sample> {
-  const place = await (system === 'bullmq' ? redisPlace() : postgresPlace(server))
-  const second = part === 'sleepers' ? await postgresPlace(server) : null
+  const store = await (system === 'bullmq' ? createRedisStore() : createPostgresStore(server))
+  const second = part === 'sleepers' ? await createPostgresStore(server) : null
   try {
     const values = {
       module: at(system === 'millrace' ? 'millrace.mjs' : `peers/${system}.mjs`),
       taskModule: at('tasks/index.mjs'),
       task: part,
-      url: place.url,
+      url: store.url,
       options: { ...sizesOf(options), absurdSql: options.absurdSql, secondUrl: second?.url },
     }
     const signal = AbortSignal.timeout(
@@ -48,7 +48,7 @@ export async function measure(
         Math.ceil(options.scale) *
         (second === null && part !== 'restart' ? 1 : Math.max(3, options.rounds)),
     )
-    const watched = watch(place)
+    const watched = watch(store)
     const result = await startProcess(
       // Peers write their logs to stdout, which is for the report.
       {
@@ -65,7 +65,7 @@ export async function measure(
     const { nodeMicros = null, serverMicros = null } = watched.cost(result)
     return { part, system, value, baseline, nodeMicros, serverMicros }
   } finally {
-    await place.close()
+    await store.close()
     await second?.close()
   }
 }

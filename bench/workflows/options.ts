@@ -1,7 +1,7 @@
 import { statSync } from 'node:fs'
 import { resolve } from 'node:path'
 import { parseArgs } from 'node:util'
-import { count, list, positive } from '../compare/options.ts'
+import { parseCount, parseChoices, parsePositive } from '../compare/options.ts'
 import { PARTS, SYSTEMS } from './parts.ts'
 import type { Part, System } from './parts.ts'
 
@@ -26,9 +26,9 @@ export const WORKFLOWS_USAGE: string = `usage: npm run bench -- workflows [optio
   --json                  every sample as one JSON document
 `
 
-export function workflowOptions(words: readonly string[]): WorkflowOptions {
+export function workflowOptions(args: readonly string[]): WorkflowOptions {
   const { values } = parseArgs({
-    args: [...words],
+    args: [...args],
     options: {
       only: { type: 'string', default: PARTS.join(',') },
       peers: { type: 'string', default: SYSTEMS.join(',') },
@@ -39,16 +39,16 @@ export function workflowOptions(words: readonly string[]): WorkflowOptions {
     },
   })
   return {
-    parts: list('--only', values.only, PARTS),
-    systems: list('--peers', values.peers, SYSTEMS),
-    rounds: count('--rounds', values.rounds),
-    scale: positive('--scale', values.scale),
+    parts: parseChoices('--only', values.only, PARTS),
+    systems: parseChoices('--peers', values.peers, SYSTEMS),
+    rounds: parseCount('--rounds', values.rounds),
+    scale: parsePositive('--scale', values.scale),
     absurdSql: values['absurd-sql'] === undefined ? null : schemaPath(values['absurd-sql']),
     json: values.json,
   }
 }
 
-function schemaPath(word: string): string {
-  if (statSync(word, { throwIfNoEntry: false })?.isFile()) return resolve(word)
-  throw new RangeError(`--absurd-sql got "${word}", which is no file: give the path of absurd.sql`)
+function schemaPath(raw: string): string {
+  if (statSync(raw, { throwIfNoEntry: false })?.isFile()) return resolve(raw)
+  throw new RangeError(`--absurd-sql got "${raw}", which is no file: give the path of absurd.sql`)
 }

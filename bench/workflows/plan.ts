@@ -1,4 +1,4 @@
-import { turn } from '../compare/run.ts'
+import { rotate } from '../compare/run.ts'
 import type { WorkflowOptions } from './options.ts'
 import { systemsIn } from './parts.ts'
 import type { Part, System } from './parts.ts'
@@ -17,14 +17,16 @@ export function planOf({ parts, systems, rounds }: WorkflowOptions): readonly Tu
   return Array.from({ length: rounds }, (_, round) =>
     parts
       .filter((part) => (part !== 'sleepers' && part !== 'restart') || round === rounds - 1)
-      .flatMap((part) => turn(systemsIn(part, systems), round).map((system) => ({ part, system }))),
+      .flatMap((part) =>
+        rotate(systemsIn(part, systems), round).map((system) => ({ part, system })),
+      ),
   ).flat()
 }
 
 export interface Sizes {
   readonly atOnce: number
   /** How long workflows of three steps are started: once to warm up, and once timed. */
-  readonly forMs: number
+  readonly durationMs: number
   readonly commits: number
   readonly signals: number
   readonly children: number
@@ -39,7 +41,7 @@ export function sizesOf({ scale, rounds }: WorkflowOptions): Sizes {
   const scaled = (count: number): number => Math.max(1, Math.round(count * scale))
   return {
     atOnce: 100,
-    forMs: scaled(2_500),
+    durationMs: scaled(2_500),
     commits: scaled(1_000),
     signals: scaled(100),
     children: scaled(10_000),

@@ -47,7 +47,7 @@ async function takeTurns(bench: Bench & Setup): Promise<Results> {
       const start = performance.now()
       const sample = await measure(bench, turn)
       samples.push(sample)
-      tellProgress(sample, performance.now() - start)
+      printProgress(sample, performance.now() - start)
     } catch (error) {
       gaps.push({ ...turn, reason: `${turn.system} failed, see above` })
       process.stderr.write(`${String(error)}\n`)
@@ -57,12 +57,12 @@ async function takeTurns(bench: Bench & Setup): Promise<Results> {
   return { samples, gaps }
 }
 
-function tellProgress({ part, system, ...figures }: Sample, elapsedMs: number): void {
-  const words = Object.entries(figures).flatMap(([name, value]) =>
+function printProgress({ part, system, ...figures }: Sample, elapsedMs: number): void {
+  const fields = Object.entries(figures).flatMap(([name, value]) =>
     value === null ? [] : `${name} ${cell(value, 'p50')}`,
   )
   process.stderr.write(
-    `${part}: ${system}: ${words.join(', ')} (${(elapsedMs / 1_000).toFixed(1)} s)\n`,
+    `${part}: ${system}: ${fields.join(', ')} (${(elapsedMs / 1_000).toFixed(1)} s)\n`,
   )
 }
 

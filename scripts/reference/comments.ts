@@ -1,14 +1,14 @@
 import { parseSync } from 'vite'
 
 /** A source file with its syntax tree and a way to ask for the comment above a declaration. */
-export interface Parsed {
+export interface ParsedSource {
   readonly text: string
   readonly program: ReturnType<typeof parseSync>['program']
   /** The words of the comment that ends right above `start`, without its marks; empty without one. */
   commentAbove(start: number): string
 }
 
-export function parseSource(path: string, text: string): Parsed {
+export function parseSource(path: string, text: string): ParsedSource {
   const { program, comments } = parseSync(path, text, { lang: 'ts' })
   return {
     text,
@@ -22,7 +22,7 @@ export function parseSource(path: string, text: string): Parsed {
         lines.unshift(comment.value)
         below = comment.start
       }
-      return plain(lines.join('\n'))
+      return stripCommentSyntax(lines.join('\n'))
     },
   }
 }
@@ -32,7 +32,7 @@ function isOnLineAbove(between: string): boolean {
 }
 
 /** Without the stars and indents of a doc comment, and without its tags: an example is for the editor. */
-function plain(comment: string): string {
+function stripCommentSyntax(comment: string): string {
   const lines = comment.split('\n').map((line) => line.replace(/^\s*\*?\s?/, '').trimEnd())
   const tag = lines.findIndex((line) => line.startsWith('@'))
   return lines

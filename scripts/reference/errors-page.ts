@@ -1,5 +1,5 @@
 import { Visitor, type ESTree } from 'vite'
-import { parseSource, type Parsed } from './comments.ts'
+import { parseSource, type ParsedSource } from './comments.ts'
 
 /** The source texts of error classes. */
 export interface ErrorSources {
@@ -67,7 +67,7 @@ function section(error: ErrorClass): string {
   return [title, '', error.comment, ...(fields.length === 0 ? [] : ['', ...fields]), ''].join('\n')
 }
 
-function classesOf(parsed: Parsed): readonly ErrorClass[] {
+function classesOf(parsed: ParsedSource): readonly ErrorClass[] {
   const found: ErrorClass[] = []
   new Visitor({
     ExportNamedDeclaration(node) {
@@ -85,7 +85,7 @@ function classesOf(parsed: Parsed): readonly ErrorClass[] {
   return found
 }
 
-function fieldOf(parsed: Parsed, member: ESTree.ClassElement): readonly Field[] {
+function fieldOf(parsed: ParsedSource, member: ESTree.ClassElement): readonly Field[] {
   if (member.type !== 'PropertyDefinition' || member.key.type !== 'Identifier') return []
   const typed = member.typeAnnotation?.typeAnnotation ?? member.value
   if (typed === null || typed === undefined) return []

@@ -1,40 +1,47 @@
 import { JOB_TABLES } from './schema/jobs.ts'
 import { OTHER_TABLES } from './schema/other-tables.ts'
-import type { RelationTexts } from './schema/text.ts'
+import type { RelationDescriptions } from './schema/text.ts'
 import { FUNCTIONS, VIEWS } from './schema/views.ts'
 import { WORKFLOW_TABLES } from './schema/workflows.ts'
 
 /** Runs a query without values and returns its rows; every column of the queries here is text. */
-export type Ask = (text: string) => Promise<readonly Readonly<Record<string, unknown>>[]>
+export type RunQuery = (text: string) => Promise<readonly Readonly<Record<string, unknown>>[]>
 
-const TEXTS: RelationTexts = { ...VIEWS, ...JOB_TABLES, ...WORKFLOW_TABLES, ...OTHER_TABLES }
+const DESCRIPTIONS: RelationDescriptions = {
+  ...VIEWS,
+  ...JOB_TABLES,
+  ...WORKFLOW_TABLES,
+  ...OTHER_TABLES,
+}
 
 /**
  * `docs/reference/schema.md`: names and types come from a migrated database, the words from the
  * files in `schema/`. Throws if one of them has something that the other lacks.
  */
-export async function schemaPage(ask: Ask): Promise<string> {
-  const columns = await texts(ask, COLUMNS)
-  const indexes = await texts(ask, INDEXES)
-  const checks = await texts(ask, CHECKS)
-  const functions = await texts(ask, FUNCTION_SIGNATURES)
+export async function schemaPage(runQuery: RunQuery): Promise<string> {
+  const columns = await queryStrings(runQuery, COLUMNS)
+  const indexes = await queryStrings(runQuery, INDEXES)
+  const checks = await queryStrings(runQuery, CHECKS)
+  const functions = await queryStrings(runQuery, FUNCTION_SIGNATURES)
   const described = [
-    ...Object.entries(TEXTS).flatMap(([relation, text]) =>
+    ...Object.entries(DESCRIPTIONS).flatMap(([relation, text]) =>
       Object.keys({ ...text.columns, ...text.indexes }).map((name) => `${relation}.${name}`),
     ),
     ...Object.keys(FUNCTIONS),
   ]
   const present = [
-    ...[...columns, ...indexes.filter(isNoKey)].map((row) => `${row['relation']}.${row['name']}`),
+    ...[...columns, ...indexes.filter(isSecondaryIndex)].map(
+      (row) => `${row['relation']}.${row['name']}`,
+    ),
     ...functions.map((row) => `${row['name']}`),
   ]
-  checkSame(described, present)
+  assertAllDescribed(described, present)
 
   const section = (relation: string): string => {
-    const own = (row: Texts): boolean => row['relation'] === relation
+    const own = (row: StringRow): boolean => row['relation'] === relation
     return [
       `### ${relation}`,
-      TEXTS[relation]?.about ?? '',
+      DESCRIPTIONS[relation]?.about ?? '',
       columnTable(relation, columns.filter(own)),
       ...indexList(relation, indexes.filter(own)),
       ...checkList(checks.filter(own)),
@@ -70,10 +77,10 @@ command \`millrace\` can change jobs.
 
 A job has one row in \`jobs\` and one in exactly one of \`ready\` (pending), \`leases\` (running) and \`finished\` (ended).`
 
-type Texts = Readonly<Record<string, string>>
+type StringRow = Readonly<Record<string, string>>
 
-async function texts(ask: Ask, query: string): Promise<readonly Texts[]> {
-  const rows = await ask(query)
+async function queryStrings(runQuery: RunQuery, query: string): Promise<readonly StringRow[]> {
+  const rows = await runQuery(query)
   return rows.map((row) =>
     Object.fromEntries(
       Object.entries(row).map(([name, value]) => [name, typeof value === 'string' ? value : '']),
@@ -81,34 +88,36 @@ async function texts(ask: Ask, query: string): Promise<readonly Texts[]> {
   )
 }
 
-function checkSame(described: readonly string[], present: readonly string[]): void {
+function assertAllDescribed(described: readonly string[], present: readonly string[]): void {
   const missing = present.filter((name) => !described.includes(name))
-  const left = described.filter((name) => !present.includes(name))
-  if (missing.length + left.length === 0) return
+  const obsolete = described.filter((name) => !present.includes(name))
+  if (missing.length + obsolete.length === 0) return
   throw new Error(
-    `scripts/reference/schema lacks a text for [${missing.join(', ')}], and describes what is not there: [${left.join(', ')}]`,
+    `scripts/reference/schema lacks a text for [${missing.join(', ')}], and describes what is not there: [${obsolete.join(', ')}]`,
   )
 }
 
-function columnTable(relation: string, columns: readonly Texts[]): string {
+function columnTable(relation: string, columns: readonly StringRow[]): string {
   const rows = columns.map(({ name = '', type, nullable }) => {
-    const text = TEXTS[relation]?.columns[name] ?? ''
+    const text = DESCRIPTIONS[relation]?.columns[name] ?? ''
     return `| \`${name}\` | ${type}${nullable} | ${text.replaceAll('|', '\\|')} |`
   })
   return ['| column | type | |', '| --- | --- | --- |', ...rows].join('\n')
 }
 
-function indexList(relation: string, indexes: readonly Texts[]): readonly string[] {
+function indexList(relation: string, indexes: readonly StringRow[]): readonly string[] {
   if (indexes.length === 0) return []
   const lines = indexes.map((row) => {
     const { name = '', definition } = row
-    const text = isNoKey(row) ? ` ${TEXTS[relation]?.indexes?.[name]}` : ' Primary key.'
+    const text = isSecondaryIndex(row)
+      ? ` ${DESCRIPTIONS[relation]?.indexes?.[name]}`
+      : ' Primary key.'
     return `- \`${name}\`: \`${definition}\`.${text}`
   })
   return ['Indexes:', lines.join('\n')]
 }
 
-function checkList(checks: readonly Texts[]): readonly string[] {
+function checkList(checks: readonly StringRow[]): readonly string[] {
   if (checks.length === 0) return []
   return [
     'Checks:',
@@ -116,12 +125,12 @@ function checkList(checks: readonly Texts[]): readonly string[] {
   ]
 }
 
-function functionSection({ name = '', parameters = '', returns }: Texts): string {
+function functionSection({ name = '', parameters = '', returns }: StringRow): string {
   const list = parameters === '' ? '' : `\n  ${parameters.replaceAll(', ', ',\n  ')}\n`
   return `### ${name}\n\n${FUNCTIONS[name]}\n\n\`\`\`sql\n${name}(${list}) returns ${returns}\n\`\`\``
 }
 
-function isNoKey(index: Texts): boolean {
+function isSecondaryIndex(index: StringRow): boolean {
   return index['is_key'] !== 'true'
 }
 

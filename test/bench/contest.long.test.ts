@@ -1,9 +1,9 @@
 import { startServer } from '../support/postgres-server.ts'
 import { afterAll, beforeAll, expect, test } from 'vitest'
 import type { TestServer } from '../support/postgres-server.ts'
-import { contestOptions } from '../../bench/compare/options.ts'
+import { parseCompareOptions } from '../../bench/compare/options.ts'
 import { measureIdle } from '../../bench/compare/phases/idle.ts'
-import { runContest } from '../../bench/compare/run.ts'
+import { runComparison } from '../../bench/compare/run.ts'
 import { medianOf } from '../../bench/compare/samples.ts'
 import type { Sample } from '../../bench/compare/samples.ts'
 
@@ -19,12 +19,12 @@ afterAll(async () => {
 })
 
 // A process per measurement, on a machine that may be busy.
-const PATIENCE = 180_000
+const TIMEOUT_MS = 180_000
 
 const SMALL = ['--jobs', '600', '--rounds', '1', '--backlog', '900', '--minutes', '0.02']
 
-function run(command: 'peers' | 'limit', words: readonly string[]): Promise<readonly Sample[]> {
-  return runContest(server, contestOptions(command, [...SMALL, ...words]), {
+function run(command: 'peers' | 'limit', args: readonly string[]): Promise<readonly Sample[]> {
+  return runComparison(server, parseCompareOptions(command, [...SMALL, ...args]), {
     sample: () => {},
     failure(what, error) {
       throw new Error(what, { cause: error })
@@ -32,7 +32,7 @@ function run(command: 'peers' | 'limit', words: readonly string[]): Promise<read
   })
 }
 
-test('each part of the contest measures Millrace', { timeout: PATIENCE }, async () => {
+test('each part of the contest measures Millrace', { timeout: TIMEOUT_MS }, async () => {
   const parts = 'enqueue,drain,lean,defaults,steady,backlog,snapshot'
   const samples = await run('peers', ['--peers', 'millrace', '--only', parts, '--rate', '300'])
   expect(samples.map(({ phase, contender }) => `${phase}: ${contender}`)).toEqual([
@@ -63,7 +63,7 @@ test('each part of the contest measures Millrace', { timeout: PATIENCE }, async 
 
 test(
   'the bare loop drains the same jobs by the statements of the package',
-  { timeout: PATIENCE },
+  { timeout: TIMEOUT_MS },
   async () => {
     const samples = await run('limit', ['--only', 'drain'])
     for (const contender of ['millrace best', 'bare-loop best']) {
@@ -76,7 +76,7 @@ test(
 
 test(
   'the idle phase counts the statements that an idle worker sends',
-  { timeout: PATIENCE },
+  { timeout: TIMEOUT_MS },
   async () => {
     const figures = await measureIdle({ system: 'millrace', mode: 'defaults' }, 1)
     // In its first seconds a worker still sets things up; a busy loop would send hundreds of statements.

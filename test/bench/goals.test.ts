@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest'
-import { contestOptions } from '../../bench/compare/options.ts'
+import { parseCompareOptions } from '../../bench/compare/options.ts'
 import type { Part } from '../../bench/compare/options.ts'
 import { GOALS, goalsText, verdictOn } from '../../bench/compare/goals.ts'
 import { contendersOf } from '../../bench/compare/parts.ts'
@@ -46,9 +46,9 @@ test('a median covers the samples of one contender in one phase and skips missin
     sample('bulk', 'pg-boss best', { rate: 1 }),
     sample('drain', 'bullmq best', { rate: 2 }),
   ]
-  const wanted = { phase: 'drain', contender: 'pg-boss best' } as const
-  expect(medianOf([...rates, ...others], wanted, 'rate')).toBe(20)
-  expect(medianOf(others, wanted, 'rate')).toBeNull()
+  const selector = { phase: 'drain', contender: 'pg-boss best' } as const
+  expect(medianOf([...rates, ...others], selector, 'rate')).toBe(20)
+  expect(medianOf(others, selector, 'rate')).toBeNull()
 })
 
 test.each([
@@ -111,7 +111,7 @@ test('each table shows the contenders, their medians and the ratio of Millrace t
 })
 
 function namesIn(part: Part): readonly string[] {
-  return contendersOf(part, contestOptions('peers', [])).map(contenderName)
+  return contendersOf(part, parseCompareOptions('peers', [])).map(contenderName)
 }
 
 test('each part is run only by the contenders that support it', () => {
@@ -137,7 +137,7 @@ test.each([
   ['--peers', 'other', 'take from millrace'],
   ['--only', 'drian', 'take from enqueue'],
   ['--only', 'drain,steady', 'add enqueue and drain'],
-])('%s %s is refused, and the error lists what is allowed', (option, word, cure) => {
-  expect(() => contestOptions('peers', [`${option}=${word}`])).toThrow(`${option} got "${word}"`)
-  expect(() => contestOptions('peers', [`${option}=${word}`])).toThrow(cure)
+])('%s %s is refused, and the error lists what is allowed', (option, raw, hint) => {
+  expect(() => parseCompareOptions('peers', [`${option}=${raw}`])).toThrow(`${option} got "${raw}"`)
+  expect(() => parseCompareOptions('peers', [`${option}=${raw}`])).toThrow(hint)
 })

@@ -68,6 +68,6 @@ test.each([
   ['--rounds', '0'],
   ['--scale', 'half'],
   ['--absurd-sql', 'missing.sql'],
-])('%s %s is refused with its value', (option, word) => {
-  expect(() => workflowOptions([option, word])).toThrow(`${option} got "${word}"`)
+])('%s %s is refused with its value', (option, raw) => {
+  expect(() => workflowOptions([option, raw])).toThrow(`${option} got "${raw}"`)
 })

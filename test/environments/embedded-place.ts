@@ -1,18 +1,18 @@
 import { open } from 'millrace'
 import type { Database, OpenOptions } from 'millrace'
 import { quoted } from '../../src/database/namespace.ts'
-import type { Look, Place } from './place.ts'
+import type { RunQuery, Environment } from './place.ts'
 
-export function embedded(
+export function embeddedEnvironment(
   database: Database,
   options: OpenOptions = {},
-  look: Look | null = null,
-): Place {
+  query: RunQuery | null = null,
+): Environment {
   const { schema = 'millrace', prefix = '' } = options
   return {
     open: () => open(database, { logger: false, migrate: 'auto', ...options }),
     table: (name) => `${quoted(schema)}.${quoted(prefix + name)}`,
-    look,
+    query,
     hasNotifications: true,
     transaction: null,
   }

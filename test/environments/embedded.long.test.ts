@@ -1,15 +1,15 @@
 import { expect, test } from 'vitest'
 import { startPglite } from '../support/pglite.ts'
-import { embedded } from './embedded-place.ts'
-import { inFull } from './extent.ts'
-import { live } from './life.ts'
-import type { Look } from './place.ts'
+import { embeddedEnvironment } from './embedded-place.ts'
+import { onlyInFullMatrix } from './extent.ts'
+import { checkAllFeatures } from './life.ts'
+import type { RunQuery } from './place.ts'
 
-test.each(inFull(['memory:']))(
+test.each(onlyInFullMatrix(['memory:']))(
   'every feature works in %s',
   { timeout: 120_000 },
   async (memory) => {
-    await live(embedded(memory))
+    await checkAllFeatures(embeddedEnvironment(memory))
     expect.assertions(0)
   },
 )
@@ -20,10 +20,10 @@ test(
   async () => {
     const instance = await startPglite()
     const names = { schema: 'Say "hé"; --', prefix: "it's " }
-    const look: Look = async (text) =>
+    const query: RunQuery = async (text) =>
       (await instance.query<Readonly<Record<string, unknown>>>(text)).rows
-    await live({
-      ...embedded(instance, names, look),
+    await checkAllFeatures({
+      ...embeddedEnvironment(instance, names, query),
       transaction: (work) => instance.transaction((tx) => work(tx)),
     })
     await instance.close()

@@ -4,8 +4,8 @@ import { join } from 'node:path'
 import { expect, test } from 'vitest'
 import { open } from 'millrace'
 import { collect } from '../support/collect.ts'
-import { embedded } from './embedded-place.ts'
-import { live } from './life.ts'
+import { embeddedEnvironment } from './embedded-place.ts'
+import { checkAllFeatures } from './life.ts'
 
 test(
   'every feature works in a directory, and its data is there when it is opened again',
@@ -13,7 +13,7 @@ test(
   async () => {
     const directory = mkdtempSync(join(tmpdir(), 'millrace-place-'))
     try {
-      await live(embedded(`file:${directory}/data`))
+      await checkAllFeatures(embeddedEnvironment(`file:${directory}/data`))
       await using mill = await open(`file:${directory}/data`, { logger: false })
       const jobs = await collect(mill.jobs.list({ kind: 'echo', state: 'completed' }))
       expect(jobs.length).toBeGreaterThan(5)

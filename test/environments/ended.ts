@@ -3,7 +3,7 @@ import type { FinishedJob, JobKind, Mill } from 'millrace'
 import { collect } from '../support/collect.ts'
 
 /** Waits for the job and returns its end. If it does not end, the error has all that is known of it. */
-export async function ended<K extends JobKind>(
+export async function waitForEnd<K extends JobKind>(
   mill: Mill,
   kind: K,
   id: string,
@@ -12,11 +12,11 @@ export async function ended<K extends JobKind>(
     return await mill.jobs.wait(kind, id, { timeout: '20s' })
   } catch (error) {
     if (!(error instanceof WaitTimeoutError)) throw error
-    const facts = {
+    const details = {
       job: await mill.jobs.get(id),
       explained: await mill.jobs.explain(id),
       journal: await collect(mill.jobs.journal(id)),
     }
-    throw new Error(`a job did not end: ${JSON.stringify(facts)}`, { cause: error })
+    throw new Error(`a job did not end: ${JSON.stringify(details)}`, { cause: error })
   }
 }

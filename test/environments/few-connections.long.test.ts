@@ -1,26 +1,29 @@
 import { expect, test } from 'vitest'
 import { setup } from '../support/mill.ts'
 import { smallRole } from '../support/small-role.ts'
-import { jobsLive } from './life-of-jobs.ts'
-import { keysLive } from './life-of-keys.ts'
-import { locksLive } from './life-of-locks.ts'
-import { outboxLives } from './life-of-an-outbox.ts'
-import { schedulesLive } from './life-of-schedules.ts'
-import { streamsLive } from './life-of-streams.ts'
-import { serverPlace } from './server-place.ts'
+import { checkJobs } from './life-of-jobs.ts'
+import { checkKeys } from './life-of-keys.ts'
+import { checkLocks } from './life-of-locks.ts'
+import { checkOutbox } from './life-of-an-outbox.ts'
+import { checkSchedules } from './life-of-schedules.ts'
+import { checkStreams } from './life-of-streams.ts'
+import { serverEnvironment } from './server-place.ts'
 
-test.each([jobsLive, keysLive, schedulesLive, outboxLives, streamsLive, locksLive])(
+test.each([checkJobs, checkKeys, checkSchedules, checkOutbox, checkStreams, checkLocks])(
   'every feature works for a role with two connections: %o',
-  async (lives) => {
+  async (check) => {
     await using bench = await setup()
     await using role = await smallRole(bench, 2)
     const { schema, url } = bench
     // The application has connections of its own.
-    const { transaction } = serverPlace({ url, schema })
-    const place = { ...serverPlace({ url: role.url, direct: url, schema }), transaction }
-    const mill = await place.open()
+    const { transaction } = serverEnvironment({ url, schema })
+    const environment = {
+      ...serverEnvironment({ url: role.url, direct: url, schema }),
+      transaction,
+    }
+    const mill = await environment.open()
     try {
-      await lives(mill, place)
+      await check(mill, environment)
     } finally {
       await mill.close()
     }

@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict'
 import { defineOutbox, typed } from 'millrace'
 import type { Mill } from 'millrace'
-import { shortly } from './shortly.ts'
+import { eventually } from './shortly.ts'
 
 const webhooks = defineOutbox('webhooks', {
   message: typed<{ to: string; n: number }>(),
@@ -10,7 +10,7 @@ const webhooks = defineOutbox('webhooks', {
 })
 
 /** An outbox: messages are delivered in order per key, even if a try fails. */
-export async function outboxLives(mill: Mill): Promise<void> {
+export async function checkOutbox(mill: Mill): Promise<void> {
   const delivered: string[] = []
   let hasFailed = false
   const worker = mill.worker().deliver(webhooks, ({ to, n }) => {
@@ -26,15 +26,15 @@ export async function outboxLives(mill: Mill): Promise<void> {
       await mill.send(webhooks, { to: 'ada', n })
       await mill.send(webhooks, { to: 'bob', n: n + 10 })
     }
-    await shortly('all are delivered', () => assert.equal(delivered.length, 6))
-    assert.deepEqual(of(delivered, 'ada'), ['ada 1', 'ada 2', 'ada 3'])
-    assert.deepEqual(of(delivered, 'bob'), ['bob 11', 'bob 12', 'bob 13'])
+    await eventually('all are delivered', () => assert.equal(delivered.length, 6))
+    assert.deepEqual(deliveredTo(delivered, 'ada'), ['ada 1', 'ada 2', 'ada 3'])
+    assert.deepEqual(deliveredTo(delivered, 'bob'), ['bob 11', 'bob 12', 'bob 13'])
     assert.deepEqual(await mill.outboxes.halted(), [])
   } finally {
     await worker.stop()
   }
 }
 
-function of(delivered: readonly string[], to: string): readonly string[] {
+function deliveredTo(delivered: readonly string[], to: string): readonly string[] {
   return delivered.filter((each) => each.startsWith(to))
 }

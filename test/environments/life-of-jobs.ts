@@ -3,9 +3,9 @@ import { setTimeout as pause } from 'node:timers/promises'
 import { defineJob, GiveUp, typed } from 'millrace'
 import type { Mill, Worker } from 'millrace'
 import { collect } from '../support/collect.ts'
-import { ended } from './ended.ts'
-import { shortly } from './shortly.ts'
-import type { Place } from './place.ts'
+import { waitForEnd } from './ended.ts'
+import { eventually } from './shortly.ts'
+import type { Environment } from './place.ts'
 
 const TEXT = 'Grüße, 世界 👋 \\ \' " \u0000 \\u0000'
 
@@ -22,36 +22,36 @@ const long = defineJob('long', { lease: '3s' })
 const booked = defineJob('booked', { input: typed<string>() })
 const endless = defineJob('endless')
 const merged = defineJob('merged', { input: typed<number>(), dedup: 'one' })
-const byHand = defineJob('by hand', { result: typed<number>() })
+const manual = defineJob('by hand', { result: typed<number>() })
 const calm = defineJob('calm', { queue: 'calm' })
 
 /** Enqueue, claim, renewal, retry, pause, checkpoint, transaction, cancel, merge, handles, queues, reports. */
-export async function jobsLive(mill: Mill, place: Place): Promise<void> {
+export async function checkJobs(mill: Mill, environment: Environment): Promise<void> {
   const numbers: number[] = []
-  const worker = workerOf(mill, numbers)
+  const worker = createWorker(mill, numbers)
   await mill.queues.pause('calm')
   await worker.start()
   try {
     await Promise.all([
-      echoes(mill),
-      retried(mill),
-      paged(mill),
-      killed(mill),
-      renewed(mill),
-      inOneTransaction(mill),
-      cancelled(mill),
-      mergedInto(mill, numbers),
-      handled(mill),
-      resumed(mill),
-      inYourTransaction(mill, place),
+      checkEnqueue(mill),
+      checkRetry(mill),
+      checkPause(mill),
+      checkDeath(mill),
+      checkRenewal(mill),
+      checkRunTransaction(mill),
+      checkCancel(mill),
+      checkMerge(mill, numbers),
+      checkManualClaim(mill),
+      checkQueueResume(mill),
+      checkCallerTransaction(mill, environment),
     ])
-    await reported(mill)
+    await checkInspection(mill)
   } finally {
     await worker.stop()
   }
 }
 
-function workerOf(mill: Mill, numbers: number[]): Worker {
+function createWorker(mill: Mill, numbers: number[]): Worker {
   return mill
     .worker({ concurrency: 20 })
     .handle(echo, ({ text }) => ({ text }))
@@ -79,7 +79,7 @@ function workerOf(mill: Mill, numbers: number[]): Worker {
     .handle(calm, () => undefined)
 }
 
-async function echoes(mill: Mill): Promise<void> {
+async function checkEnqueue(mill: Mill): Promise<void> {
   const one = await mill.enqueue(echo, { text: TEXT, n: 0 })
   const many = await mill.enqueueMany(
     echo,
@@ -87,20 +87,20 @@ async function echoes(mill: Mill): Promise<void> {
   )
   const later = await mill.enqueue(echo, { text: 'later', n: 4 }, { delay: 300 })
   for (const { id } of [one, ...many]) {
-    const end = await ended(mill, echo, id)
+    const end = await waitForEnd(mill, echo, id)
     assert.equal(end.state, 'completed')
     assert.deepEqual(end.state === 'completed' && end.result, { text: TEXT })
     assert.equal(end.input.text, TEXT)
   }
-  const last = await ended(mill, echo, later.id)
+  const last = await waitForEnd(mill, echo, later.id)
   assert.ok((last.startedAt?.getTime() ?? 0) - last.createdAt.getTime() >= 300)
   const again = await mill.enqueue(echo, { text: 'x', n: 5 }, { id: one.id })
   assert.equal(again.outcome, 'kept')
 }
 
-async function retried(mill: Mill): Promise<void> {
+async function checkRetry(mill: Mill): Promise<void> {
   const { id } = await mill.enqueue(flaky)
-  const end = await ended(mill, flaky, id)
+  const end = await waitForEnd(mill, flaky, id)
   assert.deepEqual([end.state, end.run, end.failures], ['completed', 2, 1])
   const entries = await collect(mill.jobs.journal(id))
   assert.deepEqual(
@@ -112,44 +112,44 @@ async function retried(mill: Mill): Promise<void> {
   assert.ok(first.note?.includes('\ufffd'))
 }
 
-async function paged(mill: Mill): Promise<void> {
+async function checkPause(mill: Mill): Promise<void> {
   const { id } = await mill.enqueue(pager)
-  const end = await ended(mill, pager, id)
+  const end = await waitForEnd(mill, pager, id)
   assert.deepEqual([end.state, end.run, end.failures], ['completed', 3, 0])
 }
 
-async function killed(mill: Mill): Promise<void> {
+async function checkDeath(mill: Mill): Promise<void> {
   const { id } = await mill.enqueue(doomed)
-  const first = await ended(mill, doomed, id)
+  const first = await waitForEnd(mill, doomed, id)
   assert.ok(first.state === 'dead' && first.reason === 'gave-up')
   assert.deepEqual(await mill.jobs.retry(id, { by: 'me' }), { matched: 1, applied: 1, next: null })
-  const second = await ended(mill, doomed, id)
+  const second = await waitForEnd(mill, doomed, id)
   assert.deepEqual([second.state, second.run], ['dead', 2])
 }
 
 /** A run longer than its lease: the lease is renewed, and no other worker takes the job. */
-async function renewed(mill: Mill): Promise<void> {
+async function checkRenewal(mill: Mill): Promise<void> {
   const { id } = await mill.enqueue(long)
-  const end = await ended(mill, long, id)
+  const end = await waitForEnd(mill, long, id)
   assert.deepEqual([end.state, end.run], ['completed', 1])
 }
 
-async function inOneTransaction(mill: Mill): Promise<void> {
+async function checkRunTransaction(mill: Mill): Promise<void> {
   const { id } = await mill.enqueue(booked, 'booked')
-  const end = await ended(mill, booked, id)
+  const end = await waitForEnd(mill, booked, id)
   assert.deepEqual([end.state, end.run], ['completed', 1])
-  await shortly('the follow-up ran once', async () => {
+  await eventually('the follow-up ran once', async () => {
     const jobs = await collect(mill.jobs.list({ kind: echo, state: 'completed' }))
     assert.equal(jobs.filter(({ input }) => input.text === 'booked').length, 1)
   })
 }
 
-async function cancelled(mill: Mill): Promise<void> {
+async function checkCancel(mill: Mill): Promise<void> {
   const { id } = await mill.enqueue(endless)
-  await shortly('it runs', async () => assert.equal((await mill.jobs.get(id))?.state, 'running'))
+  await eventually('it runs', async () => assert.equal((await mill.jobs.get(id))?.state, 'running'))
   const changed = await mill.jobs.cancel(id, { by: 'me', why: TEXT })
   assert.deepEqual(changed, { matched: 1, applied: 1, next: null })
-  const end = await ended(mill, endless, id)
+  const end = await waitForEnd(mill, endless, id)
   assert.ok(end.state === 'cancelled' && end.by === 'me')
   const waiting = await mill.enqueue(endless, undefined, { delay: '1h' })
   await mill.jobs.reschedule(waiting.id, { delay: '2h', priority: 'high' })
@@ -157,49 +157,49 @@ async function cancelled(mill: Mill): Promise<void> {
   assert.equal((await mill.jobs.cancel({ kind: endless })).applied, 1)
 }
 
-async function mergedInto(mill: Mill, numbers: readonly number[]): Promise<void> {
+async function checkMerge(mill: Mill, numbers: readonly number[]): Promise<void> {
   const first = await mill.enqueue(merged, 1, { delay: '1h' })
   const second = await mill.enqueue(merged, 2, { delay: '1h' })
   assert.deepEqual([second.id, second.outcome], [first.id, 'replaced'])
   const third = await mill.enqueue(merged, 3)
   assert.equal(third.id, first.id)
-  await ended(mill, merged, first.id)
+  await waitForEnd(mill, merged, first.id)
   assert.deepEqual(numbers, [3])
 }
 
-async function handled(mill: Mill): Promise<void> {
-  const { id } = await mill.enqueue(byHand)
-  const [handle] = await mill.claim({ kinds: [byHand], lease: '10s' })
+async function checkManualClaim(mill: Mill): Promise<void> {
+  const { id } = await mill.enqueue(manual)
+  const [handle] = await mill.claim({ kinds: [manual], lease: '10s' })
   assert.equal(handle?.id, id)
   assert.ok(await handle?.heartbeat('20s'))
   assert.ok(await handle?.complete(7))
-  const end = await mill.jobs.get(byHand, id)
+  const end = await mill.jobs.get(manual, id)
   assert.equal(end?.state === 'completed' && end.result, 7)
 }
 
-async function resumed(mill: Mill): Promise<void> {
+async function checkQueueResume(mill: Mill): Promise<void> {
   const { id } = await mill.enqueue(calm)
   assert.equal((await mill.jobs.explain(id)).reasons[0]?.code, 'queue-paused')
   await mill.queues.resume('calm')
-  assert.equal((await ended(mill, calm, id)).state, 'completed')
+  assert.equal((await waitForEnd(mill, calm, id)).state, 'completed')
 }
 
-async function inYourTransaction(mill: Mill, { transaction }: Place): Promise<void> {
+async function checkCallerTransaction(mill: Mill, { transaction }: Environment): Promise<void> {
   if (transaction === null) return
   const ids: string[] = []
-  const add = (n: number, isDoubtful: boolean) =>
+  const add = (n: number, shouldRollBack: boolean) =>
     transaction(async (tx) => {
       ids.push((await mill.in(tx).enqueue(echo, { text: 'yours', n })).id)
-      if (isDoubtful) throw new Error('changed my mind')
+      if (shouldRollBack) throw new Error('changed my mind')
     })
   await add(6, false)
   await assert.rejects(add(7, true), /changed my mind/)
   const [committed = '', rolledBack = ''] = ids
-  assert.equal((await ended(mill, echo, committed)).state, 'completed')
+  assert.equal((await waitForEnd(mill, echo, committed)).state, 'completed')
   assert.equal(await mill.jobs.get(rolledBack), null)
 }
 
-async function reported(mill: Mill): Promise<void> {
+async function checkInspection(mill: Mill): Promise<void> {
   const page = await mill.jobs.list({ state: ['completed', 'dead'] }, { limit: 2 }).page()
   assert.equal(page.items.length, 2)
   assert.ok(page.next !== null)

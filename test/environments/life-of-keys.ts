@@ -5,16 +5,16 @@ import type { Mill } from 'millrace'
 import { collect } from '../support/collect.ts'
 import { gate } from '../support/gate.ts'
 import type { Gate } from '../support/gate.ts'
-import { ended } from './ended.ts'
-import { shortly } from './shortly.ts'
-import type { Place } from './place.ts'
+import { waitForEnd } from './ended.ts'
+import { eventually } from './shortly.ts'
+import type { Environment } from './place.ts'
 
 const live = defineJob('live', { dedup: { key: 'k', scope: 'live', rerun: true } })
-const seldom = defineJob('seldom', {
+const throttled = defineJob('seldom', {
   input: typed<number>(),
   dedup: { key: 'k', throttle: '1h' },
 })
-const quiet = defineJob('quiet', {
+const debounced = defineJob('quiet', {
   input: typed<number>(),
   dedup: { key: 'k', debounce: '4s' },
 })
@@ -27,7 +27,7 @@ const stale = defineJob('stale', { expires: '50ms' })
 const foreign = defineJob('foreign', { input: typed<{ text: string }>() })
 
 /** All kinds of dedup keys, a run whose worker died, a job that expires, and one enqueued by SQL. */
-export async function keysLive(mill: Mill, place: Place): Promise<void> {
+export async function checkKeys(mill: Mill, environment: Environment): Promise<void> {
   const runs: string[] = []
   using first = gate()
   const { id: expired } = await mill.enqueue(stale)
@@ -40,8 +40,8 @@ export async function keysLive(mill: Mill, place: Place): Promise<void> {
       runs.push('live')
       await first.enter('live')
     })
-    .handle(seldom, (n) => void runs.push(`seldom ${n}`))
-    .handle(quiet, (n) => void runs.push(`quiet ${n}`))
+    .handle(throttled, (n) => void runs.push(`seldom ${n}`))
+    .handle(debounced, (n) => void runs.push(`quiet ${n}`))
     .handle(lost, () => undefined)
     .handle(stale, () => undefined)
     .handle(foreign, ({ text }) => void runs.push(text))
@@ -49,12 +49,12 @@ export async function keysLive(mill: Mill, place: Place): Promise<void> {
   await worker.start()
   try {
     await Promise.all([
-      again(mill, runs, first),
-      once(mill, runs),
-      recovered(mill, abandoned),
-      enqueuedBySql(place, runs),
+      checkRerun(mill, runs, first),
+      checkThrottleAndDebounce(mill, runs),
+      checkRecovery(mill, abandoned),
+      checkSqlEnqueue(environment, runs),
     ])
-    const end = await ended(mill, stale, expired)
+    const end = await waitForEnd(mill, stale, expired)
     assert.ok(end.state === 'dead' && end.reason === 'expired')
   } finally {
     await worker.stop()
@@ -62,25 +62,25 @@ export async function keysLive(mill: Mill, place: Place): Promise<void> {
 }
 
 /** Enqueued again while it runs: it runs exactly once more. */
-async function again(mill: Mill, runs: readonly string[], first: Gate): Promise<void> {
+async function checkRerun(mill: Mill, runs: readonly string[], first: Gate): Promise<void> {
   const { id } = await mill.enqueue(live)
-  await shortly('it runs', async () => assert.equal((await mill.jobs.get(id))?.state, 'running'))
+  await eventually('it runs', async () => assert.equal((await mill.jobs.get(id))?.state, 'running'))
   const second = await mill.enqueue(live)
   const third = await mill.enqueue(live)
   assert.equal(second.id, third.id)
   assert.notEqual(second.id, id)
   first.open()
-  await ended(mill, live, second.id)
+  await waitForEnd(mill, live, second.id)
   assert.equal(runs.filter((each) => each === 'live').length, 2)
 }
 
-async function once(mill: Mill, runs: readonly string[]): Promise<void> {
-  const [first] = await Promise.all([1, 2, 3].map((n) => mill.enqueue(quiet, n)))
-  const { id } = await mill.enqueue(seldom, 1)
-  const kept = await mill.enqueue(seldom, 2)
+async function checkThrottleAndDebounce(mill: Mill, runs: readonly string[]): Promise<void> {
+  const [first] = await Promise.all([1, 2, 3].map((n) => mill.enqueue(debounced, n)))
+  const { id } = await mill.enqueue(throttled, 1)
+  const kept = await mill.enqueue(throttled, 2)
   assert.deepEqual([kept.id, kept.outcome], [id, 'kept'])
-  await ended(mill, quiet, first?.id ?? '')
-  await ended(mill, seldom, id)
+  await waitForEnd(mill, debounced, first?.id ?? '')
+  await waitForEnd(mill, throttled, id)
   assert.deepEqual(runs.filter((each) => /quiet|seldom/.test(each)).toSorted(), [
     'quiet 3',
     'seldom 1',
@@ -91,20 +91,23 @@ async function once(mill: Mill, runs: readonly string[]): Promise<void> {
  * Its lease ended, so it runs again. More than once on a busy machine, where a claim may come back later
  * than its short lease ends: the worker then releases it.
  */
-async function recovered(mill: Mill, id: string): Promise<void> {
-  const end = await ended(mill, lost, id)
+async function checkRecovery(mill: Mill, id: string): Promise<void> {
+  const end = await waitForEnd(mill, lost, id)
   assert.equal(end.state, 'completed')
   const [first] = await collect(mill.jobs.journal(id))
   assert.equal(first?.outcome, 'stale-recovered')
 }
 
 /** Enqueued by the SQL function for triggers. */
-async function enqueuedBySql({ look, table }: Place, runs: readonly string[]): Promise<void> {
-  if (look === null) return
-  await look(`select ${table('enqueue')}('foreign', '{"text":"by SQL"}') as id`)
-  await shortly('it ran', () => assert.ok(runs.includes('by SQL')))
-  await shortly('it is completed', async () => {
-    const rows = await look(`select state from ${table('all_jobs')} where kind = 'foreign'`)
+async function checkSqlEnqueue(
+  { query, table }: Environment,
+  runs: readonly string[],
+): Promise<void> {
+  if (query === null) return
+  await query(`select ${table('enqueue')}('foreign', '{"text":"by SQL"}') as id`)
+  await eventually('it ran', () => assert.ok(runs.includes('by SQL')))
+  await eventually('it is completed', async () => {
+    const rows = await query(`select state from ${table('all_jobs')} where kind = 'foreign'`)
     assert.deepEqual(rows, [{ state: 'completed' }])
   })
 }

@@ -1,36 +1,36 @@
 import assert from 'node:assert/strict'
-import { shortly } from './shortly.ts'
-import { jobsLive } from './life-of-jobs.ts'
-import { keysLive } from './life-of-keys.ts'
-import { locksLive } from './life-of-locks.ts'
-import { outboxLives } from './life-of-an-outbox.ts'
-import { schedulesLive } from './life-of-schedules.ts'
-import { streamsLive } from './life-of-streams.ts'
-import type { Place } from './place.ts'
+import { eventually } from './shortly.ts'
+import { checkJobs } from './life-of-jobs.ts'
+import { checkKeys } from './life-of-keys.ts'
+import { checkLocks } from './life-of-locks.ts'
+import { checkOutbox } from './life-of-an-outbox.ts'
+import { checkSchedules } from './life-of-schedules.ts'
+import { checkStreams } from './life-of-streams.ts'
+import type { Environment } from './place.ts'
 
 /**
  * Uses every feature of Millrace once, in one place. What works on a server with default settings must
  * work in every place that Millrace supports. It throws if something is wrong. It needs no test
  * runner, so it also runs on the built package, in any version of Node.
  */
-export async function live(place: Place): Promise<void> {
-  const mill = await place.open()
+export async function checkAllFeatures(environment: Environment): Promise<void> {
+  const mill = await environment.open()
   try {
-    const lives = [jobsLive, keysLive, schedulesLive, outboxLives, streamsLive, locksLive]
+    const checks = [checkJobs, checkKeys, checkSchedules, checkOutbox, checkStreams, checkLocks]
     // All end before the client is closed, also where one fails.
-    const ends = await Promise.allSettled(lives.map((each) => each(mill, place)))
-    const faults = ends.flatMap((end) => (end.status === 'rejected' ? [end.reason] : []))
-    if (faults.length > 0) throw new AggregateError(faults, faults.map(String).join('\n'))
+    const results = await Promise.allSettled(checks.map((each) => each(mill, environment)))
+    const errors = results.flatMap((end) => (end.status === 'rejected' ? [end.reason] : []))
+    if (errors.length > 0) throw new AggregateError(errors, errors.map(String).join('\n'))
   } finally {
     await mill.close()
   }
-  await assertSound(place)
+  await assertTableInvariants(environment)
 }
 
 /** The invariants of the layout, read from the tables. */
-async function assertSound({ look, table }: Place): Promise<void> {
-  if (look === null) return
-  const misplaced = await look(
+async function assertTableInvariants({ query, table }: Environment): Promise<void> {
+  if (query === null) return
+  const misplaced = await query(
     `with place as (
        select job_id from ${table('ready')}
        union all select job_id from ${table('leases')}
@@ -43,7 +43,7 @@ async function assertSound({ look, table }: Place): Promise<void> {
      having count(p.job_id) <> 1 or count(j.id) = 0`,
   )
   assert.deepEqual(misplaced, [], 'jobs that are not in one place')
-  await shortly('the leases are gone', async () => {
-    assert.deepEqual(await look(`select job_id from ${table('leases')}`), [])
+  await eventually('the leases are gone', async () => {
+    assert.deepEqual(await query(`select job_id from ${table('leases')}`), [])
   })
 }

@@ -37,10 +37,10 @@ test('a namespace moves to another server as docs/guide/production.md says', asy
   await using source = await startServer({ settings: { wal_level: 'logical' } })
   await using target = await startServer()
   /** Runs the statement of the guide that contains these words, on the server that it names. */
-  async function psql(words: string): Promise<unknown> {
+  async function psql(fragment: string): Promise<unknown> {
     const commands = [...guide.matchAll(/psql "\$(OLD|NEW)_URL" -c "([^"]+)"/g)]
-    const [, server, sql] = commands.find(([text]) => text.includes(words)) ?? []
-    if (sql === undefined) throw new Error(`the guide has no statement with "${words}"`)
+    const [, server, sql] = commands.find(([text]) => text.includes(fragment)) ?? []
+    if (sql === undefined) throw new Error(`the guide has no statement with "${fragment}"`)
     const [row] = await runSql(
       (server === 'OLD' ? source : target).url(),
       sql.replace('$OLD_URL', source.url()),
@@ -59,7 +59,8 @@ test('a namespace moves to another server as docs/guide/production.md says', asy
   await publishAndRead(before, 1)
   await before.send(hooks, 'placed')
 
-  for (const words of ['truncate', 'create publication', 'create subscription']) await psql(words)
+  for (const fragment of ['truncate', 'create publication', 'create subscription'])
+    await psql(fragment)
   await until(() => psql('pg_subscription_rel'), { every: 200 })
   await failOnce(before)
   await publishAndRead(before, 2)

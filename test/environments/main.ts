@@ -3,14 +3,14 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { open } from 'millrace'
 import { startServer } from '../support/postgres-server.ts'
-import { live } from './life.ts'
-import type { Place } from './place.ts'
-import { serverPlace } from './server-place.ts'
+import { checkAllFeatures } from './life.ts'
+import type { Environment } from './place.ts'
+import { serverEnvironment } from './server-place.ts'
 
 /** Runs all features of the built package in this version of Node, without a test runner: on a server and embedded. */
 async function main(): Promise<void> {
   await using server = await startServer()
-  await timed('PostgreSQL', serverPlace({ url: server.url(), migrate: 'auto' }))
+  await timed('PostgreSQL', serverEnvironment({ url: server.url(), migrate: 'auto' }))
   const directory = mkdtempSync(join(tmpdir(), 'millrace-place-'))
   try {
     await timed('PGlite', inDirectory(join(directory, 'data')))
@@ -19,20 +19,20 @@ async function main(): Promise<void> {
   }
 }
 
-function inDirectory(directory: string): Place {
+function inDirectory(directory: string): Environment {
   return {
     open: () => open(`file:${directory}`, { logger: false }),
     table: (name) => `millrace."${name}"`,
-    look: null,
+    query: null,
     hasNotifications: true,
     transaction: null,
   }
 }
 
-async function timed(what: string, place: Place): Promise<void> {
-  const begun = performance.now()
-  await live(place)
-  const ms = Math.round(performance.now() - begun)
+async function timed(what: string, environment: Environment): Promise<void> {
+  const startedAt = performance.now()
+  await checkAllFeatures(environment)
+  const ms = Math.round(performance.now() - startedAt)
   process.stdout.write(
     `node ${process.versions.node}: every feature works on ${what} in ${ms} ms\n`,
   )

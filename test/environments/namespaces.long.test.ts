@@ -2,15 +2,15 @@ import { expect, test } from 'vitest'
 import { open } from 'millrace'
 import { freshDatabase } from '../support/database.ts'
 import { runSql } from '../support/sql.ts'
-import { inFull } from './extent.ts'
-import { live } from './life.ts'
-import { serverPlace } from './server-place.ts'
-import { UGLY_NAMES } from './ugly-names.ts'
+import { onlyInFullMatrix } from './extent.ts'
+import { checkAllFeatures } from './life.ts'
+import { serverEnvironment } from './server-place.ts'
+import { UNUSUAL_NAMES } from './ugly-names.ts'
 import type { Name } from './ugly-names.ts'
 
 const NAMES: readonly Name[] = [
-  ...UGLY_NAMES,
-  ...inFull<Name>([
+  ...UNUSUAL_NAMES,
+  ...onlyInFullMatrix<Name>([
     ["it's $body$ \\ {{schema}} millrace.jobs", '$1 %s `x`'],
     ['public', 'pg_'],
     ['public', ''],
@@ -20,12 +20,14 @@ const NAMES: readonly Name[] = [
 
 test('every feature works at once in namespaces with all kinds of names in one database', async () => {
   await using database = await freshDatabase()
-  const place = { url: database.url, migrate: 'auto' } as const
+  const environment = { url: database.url, migrate: 'auto' } as const
   // Two at a time, whose names are alike.
   for (let first = 0; first < NAMES.length; first += 2) {
     const two = NAMES.slice(first, first + 2)
     await Promise.all(
-      two.map(([schema, prefix]) => live(serverPlace({ ...place, schema, prefix }))),
+      two.map(([schema, prefix]) =>
+        checkAllFeatures(serverEnvironment({ ...environment, schema, prefix })),
+      ),
     )
   }
 

@@ -2,11 +2,11 @@ import { expect, test } from 'vitest'
 import { defineJob, open } from 'millrace'
 import { millrace } from '../support/command-line.ts'
 import { freshDatabase } from '../support/database.ts'
-import { UGLY_NAMES } from './ugly-names.ts'
+import { UNUSUAL_NAMES } from './ugly-names.ts'
 
 test('the command line works in namespaces with unusual names, and sees only its own', async () => {
   await using database = await freshDatabase()
-  const [first, second] = [UGLY_NAMES[0], UGLY_NAMES[1]].map(
+  const [first, second] = [UNUSUAL_NAMES[0], UNUSUAL_NAMES[1]].map(
     ([schema = '', prefix = ''] = ['', '']) => [
       '--database',
       database.url,
@@ -16,10 +16,12 @@ test('the command line works in namespaces with unusual names, and sees only its
       prefix,
     ],
   )
-  for (const place of [first ?? [], second ?? []]) {
-    expect(await millrace(['migrate', 'up', ...place])).toMatchObject({ code: 0, err: '' })
-    expect(await millrace(['migrate', 'status', '--check', ...place])).toMatchObject({ code: 0 })
-    expect(await millrace(['verify', ...place])).toMatchObject({ code: 0, err: '' })
+  for (const environment of [first ?? [], second ?? []]) {
+    expect(await millrace(['migrate', 'up', ...environment])).toMatchObject({ code: 0, err: '' })
+    expect(await millrace(['migrate', 'status', '--check', ...environment])).toMatchObject({
+      code: 0,
+    })
+    expect(await millrace(['verify', ...environment])).toMatchObject({ code: 0, err: '' })
   }
   const result = await millrace(['enqueue', 'hello', '{"n":1}', ...(first ?? [])])
   expect(result).toMatchObject({ code: 0, err: '' })

@@ -4,12 +4,12 @@ import { migrations, open } from 'millrace'
 import { freshDatabase } from '../support/database.ts'
 import type { FreshDatabase } from '../support/database.ts'
 import { runSql } from '../support/sql.ts'
-import { inFull } from './extent.ts'
-import { live } from './life.ts'
-import { DECOYS, ODD_SETTINGS } from './odd-settings.ts'
-import { serverPlace } from './server-place.ts'
+import { onlyInFullMatrix } from './extent.ts'
+import { checkAllFeatures } from './life.ts'
+import { DECOYS, UNUSUAL_SETTINGS } from './odd-settings.ts'
+import { serverEnvironment } from './server-place.ts'
 
-const LEVELS = inFull([
+const LEVELS = onlyInFullMatrix([
   `default_transaction_isolation = 'repeatable read'`,
   `default_transaction_isolation = 'serializable'`,
 ])
@@ -32,21 +32,25 @@ describe('every feature works for', () => {
     await database.drop()
   })
 
-  async function becomes(settings: readonly string[]): Promise<void> {
+  async function setRoleSettings(settings: readonly string[]): Promise<void> {
     const all = settings.map((each) => `alter role ${role} set ${each};`)
     await runSql(database.url, [`alter role ${role} reset all;`, ...all].join('\n'))
   }
 
   test("a role with every unusual setting at once, and functions that shadow PostgreSQL's", async () => {
-    await becomes(ODD_SETTINGS)
-    await live(serverPlace({ url, direct: database.url, schema: 'odd', migrate: 'auto' }))
+    await setRoleSettings(UNUSUAL_SETTINGS)
+    await checkAllFeatures(
+      serverEnvironment({ url, direct: database.url, schema: 'odd', migrate: 'auto' }),
+    )
     expect.assertions(0)
   })
 
   test.each(LEVELS)('a role with %s alone', async (setting) => {
-    await becomes([setting])
+    await setRoleSettings([setting])
     const schema = `own ${setting}`.slice(0, 60)
-    await live(serverPlace({ url, direct: database.url, schema, migrate: 'auto' }))
+    await checkAllFeatures(
+      serverEnvironment({ url, direct: database.url, schema, migrate: 'auto' }),
+    )
     expect.assertions(0)
   })
 
@@ -58,7 +62,9 @@ describe('every feature works for', () => {
     await tables.grants(runtime)
     const own = new URL(database.url)
     own.username = runtime
-    await live(serverPlace({ url: own.href, direct: database.url, schema: 'granted' }))
+    await checkAllFeatures(
+      serverEnvironment({ url: own.href, direct: database.url, schema: 'granted' }),
+    )
     await runSql(database.url, `drop owned by ${runtime}; drop role ${runtime}`)
     expect.assertions(0)
   })
@@ -66,7 +72,7 @@ describe('every feature works for', () => {
   test('a role that may only read gets a clear error for writes, and can read', async () => {
     await using tables = migrations(database.url, { schema: 'read only' })
     await tables.up()
-    await becomes(['default_transaction_read_only = on'])
+    await setRoleSettings(['default_transaction_read_only = on'])
     await using mill = await open(url, { schema: 'read only', logger: false })
     expect((await mill.jobs.list().page()).items).toEqual([])
     await expect(mill.queues.pause('mail')).rejects.toMatchObject({

@@ -1,5 +1,5 @@
 /** Settings that a role or a database may have, and that break code which relies on defaults. */
-export const ODD_SETTINGS: readonly string[] = [
+export const UNUSUAL_SETTINGS: readonly string[] = [
   `default_transaction_isolation = 'serializable'`,
   `default_transaction_deferrable = on`,
   `datestyle = 'German, DMY'`,

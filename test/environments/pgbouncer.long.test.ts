@@ -8,10 +8,10 @@ import type { PgBouncerOptions } from '../support/pgbouncer.ts'
 import { runSql } from '../support/sql.ts'
 import { until } from '../support/until.ts'
 import { warningsInto } from '../support/warnings.ts'
-import { ODD_SETTINGS } from './odd-settings.ts'
-import { inFull } from './extent.ts'
-import { live } from './life.ts'
-import { serverPlace } from './server-place.ts'
+import { UNUSUAL_SETTINGS } from './odd-settings.ts'
+import { onlyInFullMatrix } from './extent.ts'
+import { checkAllFeatures } from './life.ts'
+import { serverEnvironment } from './server-place.ts'
 
 const version = pgBouncerVersion()
 if (version === undefined) {
@@ -19,7 +19,7 @@ if (version === undefined) {
 }
 const keepsPrepared = version !== undefined && (version[0] > 1 || version[1] >= 21)
 
-const KEEPING: PgBouncerOptions = {
+const WITH_PREPARED_STATEMENTS: PgBouncerOptions = {
   mode: 'transaction',
   settings: { max_prepared_statements: '100' },
 }
@@ -30,8 +30,8 @@ const POOLERS: readonly Pooler[] = [
   ['in transaction mode', { mode: 'transaction' }],
   // In session mode each connection of a client keeps one server connection.
   ['in session mode', { mode: 'session', settings: { default_pool_size: '60' } }],
-  ...(keepsPrepared ? [['that keeps prepared statements', KEEPING] as const] : []),
-  ...inFull<Pooler>([
+  ...(keepsPrepared ? [['that keeps prepared statements', WITH_PREPARED_STATEMENTS] as const] : []),
+  ...onlyInFullMatrix<Pooler>([
     [
       'that swallows our settings',
       { mode: 'transaction', settings: { ignore_startup_parameters: 'options' } },
@@ -46,13 +46,13 @@ test.skipIf(version === undefined).each(POOLERS)(
     await using database = await freshDatabase()
     await using pooler = await startPgBouncer(database.url, options)
     const hasNotifications = options.mode === 'session'
-    const place = {
+    const environment = {
       url: pooler.url,
       direct: database.url,
       hasNotifications,
       migrate: 'auto',
     } as const
-    await live(serverPlace(place))
+    await checkAllFeatures(serverEnvironment(environment))
     expect((await verify(pooler.url)).disagreements).toEqual([])
   },
 )
@@ -65,21 +65,21 @@ test.skipIf(version === undefined)(
     await runSql(database.url, `create role ${role} login superuser`)
     await runSql(
       database.url,
-      ODD_SETTINGS.map((each) => `alter role ${role} set ${each};`).join('\n'),
+      UNUSUAL_SETTINGS.map((each) => `alter role ${role} set ${each};`).join('\n'),
     )
     const options = { mode: 'transaction', roles: [role] } as const
     await using pooler = await startPgBouncer(database.url, options)
     const url = new URL(pooler.url)
     url.username = role
     const sql = postgres(url.href, { onnotice: () => {}, max: 1 })
-    const place = {
+    const environment = {
       database: sql,
       url: url.href,
       direct: database.url,
       hasNotifications: false,
     } as const
     try {
-      await live(serverPlace({ ...place, migrate: 'auto' }))
+      await checkAllFeatures(serverEnvironment({ ...environment, migrate: 'auto' }))
     } finally {
       await sql.end()
       await runSql(database.url, `drop owned by ${role} cascade; drop role ${role}`)

@@ -1,22 +1,22 @@
 import type { Mill } from 'millrace'
 
 /** Where Millrace runs: a kind of server, a pooler, a namespace, a role. */
-export interface Place {
+export interface Environment {
   /** Opens a client; its tables are there. */
   open(): Promise<Mill>
   /** The quoted name of a table there, for statements of the test. */
   table(name: string): string
   /** A statement on a session apart from Millrace; null where only the client can reach the data. */
-  readonly look: Look | null
+  readonly query: RunQuery | null
   /** Notifications arrive. */
   readonly hasNotifications: boolean
   /** Runs a function in a transaction of the application, committed unless it throws. Null if there is none. */
-  readonly transaction: ((work: (tx: Asking) => Promise<void>) => Promise<void>) | null
+  readonly transaction: ((work: (tx: Queryable) => Promise<void>) => Promise<void>) | null
 }
 
-export type Look = (text: string) => Promise<readonly Readonly<Record<string, unknown>>[]>
+export type RunQuery = (text: string) => Promise<readonly Readonly<Record<string, unknown>>[]>
 
 /** The members that clients of node-postgres and transactions of PGlite share. */
-export interface Asking {
+export interface Queryable {
   query(text: string, values: unknown[]): Promise<{ rows: unknown[] }>
 }

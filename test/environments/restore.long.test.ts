@@ -11,8 +11,8 @@ import { until } from '../support/until.ts'
 
 // `pg_dump` refuses servers that are newer than itself, so both come from one installation.
 const NATIVE = '/usr/lib/postgresql/15'
-const pgTool = (name: string, ...words: readonly string[]) =>
-  execFileSync(join(NATIVE, 'bin', name), words, { stdio: 'pipe' })
+const pgTool = (name: string, ...args: readonly string[]) =>
+  execFileSync(join(NATIVE, 'bin', name), args, { stdio: 'pipe' })
 
 const slow = defineJob('slow', { input: typed<string>(), lease: '3s' })
 const quick = defineJob('quick', { input: typed<string>() })
@@ -34,11 +34,11 @@ async function start(url: string): Promise<{ readonly mill: Mill; readonly ran: 
 }
 
 /** The offsets of the next events that a consumer gets. */
-async function offsets(mill: Mill, most: number): Promise<readonly (readonly [string, number])[]> {
+async function offsets(mill: Mill, limit: number): Promise<readonly (readonly [string, number])[]> {
   const seen: (readonly [string, number])[] = []
   for await (const { data, offset } of mill.subscribe(orders, { as: 'totals', lease: '1s' })) {
     seen.push([data, offset])
-    if (seen.length === most) break
+    if (seen.length === limit) break
   }
   return seen
 }

@@ -3,9 +3,9 @@ import { open } from 'millrace'
 import type { Database, OpenOptions } from 'millrace'
 import { quoted } from '../../src/database/namespace.ts'
 import { runSql } from '../support/sql.ts'
-import type { Asking, Place } from './place.ts'
+import type { Queryable, Environment } from './place.ts'
 
-export interface ServerPlace extends OpenOptions {
+export interface ServerEnvironmentOptions extends OpenOptions {
   /** What the client is opened on: a pool, a `sql`. Default: `url`. */
   readonly database?: Database
   /** For the application's transactions, through the pooler if there is one. */
@@ -16,19 +16,19 @@ export interface ServerPlace extends OpenOptions {
 }
 
 /** A namespace on a server. */
-export function serverPlace(given: ServerPlace): Place {
-  const { database, url, direct = url, hasNotifications = true, ...options } = given
+export function serverEnvironment(config: ServerEnvironmentOptions): Environment {
+  const { database, url, direct = url, hasNotifications = true, ...options } = config
   const { schema = 'millrace', prefix = '' } = options
   return {
     open: () => open(database ?? url, { logger: false, ...options }),
     table: (name) => `${quoted(schema)}.${quoted(prefix + name)}`,
-    look: (text) => runSql(direct, text),
+    query: (text) => runSql(direct, text),
     hasNotifications,
     transaction: (work) => inTransaction(url, work),
   }
 }
 
-async function inTransaction(url: string, work: (tx: Asking) => Promise<void>): Promise<void> {
+async function inTransaction(url: string, work: (tx: Queryable) => Promise<void>): Promise<void> {
   const client = new Client({ connectionString: url })
   client.on('error', () => undefined)
   await client.connect()

@@ -1,17 +1,17 @@
 import { setTimeout as pause } from 'node:timers/promises'
 
 /** Calls a function until it does not throw, and returns its result. Without notifications that takes seconds. */
-export async function shortly<T>(what: string, look: () => Promise<T> | T): Promise<T> {
-  const end = performance.now() + WITHIN
+export async function eventually<T>(what: string, query: () => Promise<T> | T): Promise<T> {
+  const end = performance.now() + TIMEOUT_MS
   for (;;) {
     try {
-      return await look()
+      return await query()
     } catch (error) {
       if (performance.now() > end)
-        throw new Error(`not within ${WITHIN} ms: ${what}`, { cause: error })
+        throw new Error(`not within ${TIMEOUT_MS} ms: ${what}`, { cause: error })
     }
     await pause(20)
   }
 }
 
-const WITHIN = 20_000
+const TIMEOUT_MS = 20_000

@@ -18,7 +18,7 @@ test.each([
   'claim',
   'run of a worker',
 ])('a client closes although a loop keeps retrying whatever fails: %s', async (verb) => {
-  const words = [program, await databaseOfFile(), freshSchema(), verb]
-  const child = spawn(process.execPath, words, { stdio: 'inherit', timeout: 30_000 })
+  const args = [program, await databaseOfFile(), freshSchema(), verb]
+  const child = spawn(process.execPath, args, { stdio: 'inherit', timeout: 30_000 })
   expect(await once(child, 'exit')).toEqual([0, null])
 })

@@ -8,21 +8,21 @@ import { processes } from '../torture/processes/processes.ts'
 
 const JOBS = 20_000
 // A tenth of the enqueues is rolled back.
-const ASKS = 23_000
+const ENQUEUES = 23_000
 // Short, so that the test need not wait long for the killed worker's jobs.
 const LEASE_MS = 3_000
 // A job is recovered a second after its lease expired; the rest is for a slow machine.
-const TAKEN_WITHIN = LEASE_MS + 1_000 + 4_000
+const MAX_RECOVERY_MS = LEASE_MS + 1_000 + 4_000
 
 test('when a worker is killed none of 20 000 jobs is lost, and only those it was running run twice', async () => {
   await using database = await freshDatabase()
   const all = await processes(database.url, { concurrency: 50 })
   try {
-    const production = { seed: 1, first: 0, jobs: ASKS, perSecond: null, leaseMs: LEASE_MS }
+    const production = { seed: 1, first: 0, jobs: ENQUEUES, perSecond: null, leaseMs: LEASE_MS }
     const producer = await all.startProducer({ ...production, tasks: 'plain' })
     const doomed = await all.startWorker()
     const survivor = await all.startWorker()
-    const isInTheMiddle = () => isAtWork(database.url, doomed.name)
+    const isInTheMiddle = () => isBusy(database.url, doomed.name)
     await until(isInTheMiddle, { ms: 60_000, every: 20 })
     await all.killWorker(doomed)
     await producer.ended
@@ -41,7 +41,7 @@ test('when a worker is killed none of 20 000 jobs is lost, and only those it was
     expect(taken.every(({ worker }) => worker === doomed.name)).toBe(true)
     expect(taken.every(({ recoveredBy }) => recoveredBy === survivor.name)).toBe(true)
     const killedAt = interruptions.find(({ what }) => what === 'kill')?.from ?? Number.NaN
-    expect(Math.max(...taken.map(({ at }) => at)) - killedAt).toBeLessThan(TAKEN_WITHIN)
+    expect(Math.max(...taken.map(({ at }) => at)) - killedAt).toBeLessThan(MAX_RECOVERY_MS)
     const runAgain = records.filter(({ run }) => run > 1).map(({ job }) => job)
     expect(runAgain.toSorted()).toEqual(taken.map(({ job }) => job).toSorted())
   } finally {
@@ -50,7 +50,7 @@ test('when a worker is killed none of 20 000 jobs is lost, and only those it was
 })
 
 /** A good part of the jobs is done, and this worker has its hands full. */
-async function isAtWork(url: string, worker: string): Promise<boolean> {
+async function isBusy(url: string, worker: string): Promise<boolean> {
   const [row] = await runSql(
     url,
     `select

@@ -3,24 +3,24 @@
 import { open } from 'millrace'
 
 const { url, schema, name, ttl } = JSON.parse(process.argv[2])
-const tell = (what, facts = {}) => process.send?.({ what, ...facts })
+const send = (what, facts = {}) => process.send?.({ what, ...facts })
 
 process.on('disconnect', () => process.exit())
 const mill = await open(url, { schema, logger: false })
 let lock
 
-process.on('message', (word) => void act(word))
+process.on('message', (command) => void handleCommand(command))
 
-async function act(word) {
-  if (word === 'lock') {
-    tell('waiting')
+async function handleCommand(command) {
+  if (command === 'lock') {
+    send('waiting')
     lock = await mill.lock(name, { ttl })
     const { token, signal } = lock
-    signal.addEventListener('abort', () => tell('lost', { code: signal.reason.code }))
-    tell('held', { token })
+    signal.addEventListener('abort', () => send('lost', { code: signal.reason.code }))
+    send('held', { token })
   }
-  if (word === 'renew') tell('renewed', { applied: await lock.renew() })
-  if (word === 'release') tell('released', { applied: await lock.release() })
+  if (command === 'renew') send('renewed', { applied: await lock.renew() })
+  if (command === 'release') send('released', { applied: await lock.release() })
 }
 
-tell('ready')
+send('ready')

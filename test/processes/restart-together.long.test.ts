@@ -20,7 +20,7 @@ const JOBS = 12_000
 const TASK_MS = 60
 // One each to claim, to settle, to renew, to maintain, to append counts and to listen; for a moment one
 // that checks the tables and one that proves that notifications arrive. However many slots there are.
-const MOST_OF_A_PROCESS = 8
+const MAX_CONNECTIONS_PER_PROCESS = 8
 
 const first = Array.from({ length: PROCESSES }, (_, number) => `first_${number}`)
 const second = Array.from({ length: PROCESSES }, (_, number) => `second_${number}`)
@@ -35,9 +35,9 @@ test('six processes of 50 slots that restart together on 100 connections use a f
 
   // All at the same moment, each with a role of its own.
   async function start(roles: readonly string[]): Promise<readonly TortureProcess[]> {
-    const crew = await Promise.all(roles.map((role) => startProcess(PROGRAM, settings(role))))
-    started.push(...crew)
-    return crew
+    const fleet = await Promise.all(roles.map((role) => startProcess(PROGRAM, settings(role))))
+    started.push(...fleet)
+    return fleet
   }
   function settings(role: string): WorkerSettings {
     const own = new URL(url)
@@ -54,7 +54,7 @@ test('six processes of 50 slots that restart together on 100 connections use a f
       })),
     )
     const before = await start(first)
-    await until(async () => (await workersAtWork(url)) === PROCESSES, { ms: 60_000 })
+    await until(async () => (await countActiveWorkers(url)) === PROCESSES, { ms: 60_000 })
     await Promise.all(before.map((worker) => worker.terminate()))
     expect(await left(url)).toBeGreaterThan(0)
     const after = await start(second)
@@ -62,11 +62,11 @@ test('six processes of 50 slots that restart together on 100 connections use a f
     await Promise.all(after.map((worker) => worker.terminate()))
     await watch.end()
 
-    expect([...watch.most.keys()].toSorted()).toEqual([...first, ...second].toSorted())
-    for (const connections of watch.most.values()) {
-      expect(connections).toBeLessThanOrEqual(MOST_OF_A_PROCESS)
+    expect([...watch.peaks.keys()].toSorted()).toEqual([...first, ...second].toSorted())
+    for (const connections of watch.peaks.values()) {
+      expect(connections).toBeLessThanOrEqual(MAX_CONNECTIONS_PER_PROCESS)
     }
-    expect(watch.mostTogether).toBeLessThanOrEqual(PROCESSES * MOST_OF_A_PROCESS)
+    expect(watch.totalPeak).toBeLessThanOrEqual(PROCESSES * MAX_CONNECTIONS_PER_PROCESS)
   } finally {
     await Promise.all(started.map((worker) => worker.kill()))
     await watch.end()
@@ -78,7 +78,7 @@ test('six processes of 50 slots that restart together on 100 connections use a f
 const PROGRAM = 'processes/worker-process.ts'
 
 /** How many workers have ended a job. */
-async function workersAtWork(url: string): Promise<number> {
+async function countActiveWorkers(url: string): Promise<number> {
   const [row] = await runSql(
     url,
     'select count(distinct worker)::int as workers from millrace.finished',

@@ -3,22 +3,22 @@ import { shutdownSignal } from 'millrace'
 
 // Prints the signals it receives, and ends 1.5 seconds after the stop.
 const [, , role] = process.argv
-const say = (text) => process.stdout.write(`${text}\n`)
+const print = (text) => process.stdout.write(`${text}\n`)
 const signal = shutdownSignal()
 const busy = setInterval(() => undefined, 1_000)
 signal.addEventListener('abort', () => void stop())
 
 async function stop() {
-  say(signal.reason)
+  print(signal.reason)
   if (role === 'lingers') return
   if (role === 'insists') {
     setInterval(() => process.kill(process.pid, 'SIGTERM'), 200)
     return
   }
   await pause(1_500)
-  say('clean')
+  print('clean')
   clearInterval(busy)
 }
 
-if (role === 'reloads') process.on('SIGHUP', () => say('reload'))
-say('ready')
+if (role === 'reloads') process.on('SIGHUP', () => print('reload'))
+print('ready')

@@ -9,7 +9,7 @@ import { until } from '../support/until.ts'
 import { workerProcess } from '../support/worker-process.ts'
 
 const visit = defineJob('visit', {
-  input: typed<{ waitMs?: number; blockedBy?: string; untilTold?: boolean }>(),
+  input: typed<{ waitMs?: number; blockedBy?: string; untilAborted?: boolean }>(),
   result: typed<string>(),
   lease: '2s',
   retry: { backoff: { type: 'fixed', base: 100, jitter: 0 } },
@@ -19,7 +19,7 @@ test('a worker suspended past its leases first checks the clock, aborts its lost
   await using bench = await setup()
   const { mill, sql, schema } = bench
   await using first = await workerProcess(bench)
-  const enqueued = await mill.enqueueMany(visit, [{ untilTold: true }, { untilTold: true }])
+  const enqueued = await mill.enqueueMany(visit, [{ untilAborted: true }, { untilAborted: true }])
   await until(() => first.of('began').length === 2)
   first.signal('SIGSTOP')
   await sql.query(`update jobs set payload = '{}'`)
@@ -28,10 +28,10 @@ test('a worker suspended past its leases first checks the clock, aborts its lost
   await until(() => second.of('returned').length === 2, { ms: 60_000 })
   await until(async () => (await places(sql, schema)).finished === 2)
 
-  const before = first.told.length
+  const before = first.messages.length
   first.signal('SIGCONT')
   await until(() => first.of('told').length === 2)
-  const since = first.told.slice(before).flatMap(({ statement }) => statement ?? [])
+  const since = first.messages.slice(before).flatMap(({ statement }) => statement ?? [])
   // It first sends what it was about to send when it was suspended: queries, at most.
   const sampled = since.indexOf('sample_clock')
   expect(['next_due', 'lapsed_leases']).toEqual(

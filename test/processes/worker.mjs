@@ -7,10 +7,10 @@ import { setTimeout as pause } from 'node:timers/promises'
 import { defineJob, open, shutdownSignal, typed } from 'millrace'
 
 const { url, schema } = JSON.parse(process.argv[2])
-const tell = (what, facts = {}) => process.send?.({ what, ...facts })
+const send = (what, facts = {}) => process.send?.({ what, ...facts })
 
-subscribe('tracing:millrace:statement:start', ({ statement }) => tell('statement', { statement }))
-subscribe('millrace:notice', ({ message }) => tell('notice', { message }))
+subscribe('tracing:millrace:statement:start', ({ statement }) => send('statement', { statement }))
+subscribe('millrace:notice', ({ message }) => send('notice', { message }))
 // Without its parent it has no reason to be.
 process.on('disconnect', () => process.exit())
 
@@ -18,17 +18,17 @@ const visit = defineJob('visit', { input: typed(), result: typed() })
 const mill = await open(url, { schema, logger: false })
 const worker = mill.worker({ concurrency: 20 }).handle(visit, async (input, run) => {
   const facts = { job: run.id, run: run.number }
-  tell('began', { ...facts, at: Date.now() })
+  send('began', { ...facts, at: Date.now() })
   run.signal.addEventListener('abort', () =>
-    tell('told', { ...facts, code: run.signal.reason.code }),
+    send('told', { ...facts, code: run.signal.reason.code }),
   )
   if (input.blockedBy !== undefined) blockWhile(input.blockedBy)
-  if (input.untilTold) await once(run.signal, 'abort')
+  if (input.untilAborted) await once(run.signal, 'abort')
   await pause(input.waitMs ?? 0)
-  tell('returned', facts)
+  send('returned', facts)
   return worker.id
 })
-tell('ready', { worker: worker.id })
+send('ready', { worker: worker.id })
 await worker.run({ signal: shutdownSignal() })
 await mill.close()
 process.disconnect()

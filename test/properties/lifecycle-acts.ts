@@ -1,28 +1,28 @@
 import * as fc from 'fast-check'
 import type { NewJob } from './lifecycle-enqueue.ts'
 import type { KindName } from './lifecycle-kinds.ts'
-import type { Fate, Run } from './lifecycle-model.ts'
+import type { RunEnd, Run } from './lifecycle-model.ts'
 
 /** What can be done to a mill, in whole: each names its jobs and runs, so that it can be read as a script. */
-export type Act =
+export type Action =
   | { readonly do: 'enqueue'; readonly newJob: NewJob }
   /** `once`: one statement; else all there is room for, in as many as it takes. */
   | { readonly do: 'claim'; readonly worker: WorkerName; readonly once: boolean }
   | {
       readonly do: 'settle'
       readonly run: Run
-      readonly fate: Fate
+      readonly runEnd: RunEnd
       readonly follow: NewJob | null
     }
   | { readonly do: 'checkpoint'; readonly run: Run; readonly carry: number }
   | { readonly do: 'renew'; readonly worker: WorkerName }
   | { readonly do: 'crash'; readonly worker: WorkerName }
   | { readonly do: 'recover'; readonly worker: WorkerName }
-  | { readonly do: 'cancel'; readonly which: Which; readonly force: boolean }
-  | { readonly do: 'redrive'; readonly which: Which }
+  | { readonly do: 'cancel'; readonly target: Target; readonly force: boolean }
+  | { readonly do: 'redrive'; readonly target: Target }
   | {
       readonly do: 'reschedule'
-      readonly which: Which
+      readonly target: Target
       readonly delay: number | null
       readonly priority: number | null
     }
@@ -32,18 +32,25 @@ export type Act =
   | { readonly do: 'wait'; readonly ms: number }
 
 /** One job, or all of a kind. */
-export type Which = { readonly id: string } | { readonly kind: KindName }
+export type Target = { readonly id: string } | { readonly kind: KindName }
 
 export type WorkerName = 'ada' | 'bob' | 'cyd'
 
 /** What is drawn: jobs and runs by number, since which there are is known when it is their turn. */
-export type Draw = Alone | { readonly do: 'together'; readonly draws: readonly Alone[] }
+export type ActionSpec =
+  | SingleSpec
+  | { readonly do: 'together'; readonly actionSpecs: readonly SingleSpec[] }
 
-type Alone =
+type SingleSpec =
   | { readonly do: 'enqueue'; readonly newJob: Omit<NewJob, 'id'> }
   | { readonly do: 'repeat'; readonly nth: number }
-  | { readonly do: 'settle'; readonly nth: number; readonly fate: Fate; readonly follow: boolean }
-  | { readonly do: 'settle late'; readonly nth: number; readonly fate: Fate }
+  | {
+      readonly do: 'settle'
+      readonly nth: number
+      readonly runEnd: RunEnd
+      readonly follow: boolean
+    }
+  | { readonly do: 'settle late'; readonly nth: number; readonly runEnd: RunEnd }
   | { readonly do: 'checkpoint'; readonly nth: number; readonly carry: number }
   | {
       readonly do: 'cancel' | 'redrive' | 'reschedule'
@@ -54,7 +61,7 @@ type Alone =
       readonly priority: number | null
     }
   | Exclude<
-      Act,
+      Action,
       { readonly do: 'enqueue' | 'settle' | 'checkpoint' | 'cancel' | 'redrive' | 'reschedule' }
     >
 
@@ -86,7 +93,7 @@ const newJob: fc.Arbitrary<Omit<NewJob, 'id'>> = fc.record({
   expires: fc.constantFrom(null, null, null, null, 5_000, 40_000),
 })
 
-const fate: fc.Arbitrary<Fate> = fc.record({
+const runEnd: fc.Arbitrary<RunEnd> = fc.record({
   how: fc.constantFrom('complete', 'pause', 'retry', 'retry', 'give-up', 'undecodable', 'release'),
   ms: fc.constantFrom(null, 1_000, 25_000),
   carry: fc.option(fc.integer({ min: 1, max: 9 })),
@@ -106,13 +113,13 @@ const claim = fc.record({ do: fc.constant('claim'), worker, once: fc.constant(fa
 const settle = fc.record({
   do: fc.constant('settle'),
   nth,
-  fate,
+  runEnd,
   follow: fc.constantFrom(false, false, false, true),
 })
 
 // Of these any two may meet, and are as if one came after the other. Not so what skips rows that are
 // held and does the rest later (recovery, renewal), nor a filter, which is walked in steps.
-const meeting = fc.oneof(
+const concurrent = fc.oneof(
   enqueue,
   claim.map((each) => ({ ...each, once: true })),
   settle,
@@ -120,17 +127,17 @@ const meeting = fc.oneof(
 )
 const together = fc.record({
   do: fc.constant('together'),
-  draws: fc.tuple(meeting, meeting),
+  actionSpecs: fc.tuple(concurrent, concurrent),
 })
 
 /** Weighed so that most jobs get on with their lives. */
-export const draws: fc.Arbitrary<Draw> = fc.oneof(
+export const actionSpecs: fc.Arbitrary<ActionSpec> = fc.oneof(
   { weight: 14, arbitrary: together },
   { weight: 10, arbitrary: enqueue },
   { weight: 1, arbitrary: fc.record({ do: fc.constant('repeat'), nth }) },
   { weight: 8, arbitrary: claim },
   { weight: 16, arbitrary: settle },
-  { weight: 1, arbitrary: fc.record({ do: fc.constant('settle late'), nth, fate }) },
+  { weight: 1, arbitrary: fc.record({ do: fc.constant('settle late'), nth, runEnd }) },
   {
     weight: 1,
     arbitrary: fc.record({

@@ -1,5 +1,5 @@
 import type { NewJob } from './lifecycle-enqueue.ts'
-import type { Done } from './lifecycle-follow.ts'
+import type { CompletedAction } from './lifecycle-follow.ts'
 import type { KindName } from './lifecycle-kinds.ts'
 
 /**
@@ -9,45 +9,45 @@ import type { KindName } from './lifecycle-kinds.ts'
  * - `look`: jobs that waited for a run of their key are due when none is running.
  */
 export type Step =
-  | { readonly step: 'act'; readonly done: Done }
+  | { readonly step: 'action'; readonly done: CompletedAction }
   | { readonly step: 'sweep'; readonly newJob: NewJob }
-  | { readonly step: 'look' }
+  | { readonly step: 'poll' }
 
-export type Course = readonly Step[]
+export type Interleaving = readonly Step[]
 
-const LOOK: Step = { step: 'look' }
+const POLL: Step = { step: 'poll' }
 
 /**
  * The courses that acts may have taken which were done at once: as if one came after the other, but
  * for what goes in a statement of its own, since the other act may come between the two. Each ends
  * with a look, as workers look each second.
  */
-export function coursesOf(acts: readonly Done[]): readonly Course[] {
-  const [one, other] = acts
+export function interleavingsOf(actions: readonly CompletedAction[]): readonly Interleaving[] {
+  const [one, other] = actions
   if (one === undefined) return []
-  if (other === undefined) return [[stepOf(one), LOOK]]
+  if (other === undefined) return [[stepOf(one), POLL]]
   return [
     { first: one, second: other },
     { first: other, second: one },
   ].flatMap(({ first, second }) =>
-    sweepsBefore(acts).flatMap((sweeps) =>
-      looksAfter(first).map((looks) => [...sweeps, stepOf(first), ...looks, stepOf(second), LOOK]),
+    sweepsBefore(actions).flatMap((sweeps) =>
+      pollsAfter(first).map((polls) => [...sweeps, stepOf(first), ...polls, stepOf(second), POLL]),
     ),
   )
 }
 
-function stepOf(done: Done): Step {
-  return { step: 'act', done }
+function stepOf(done: CompletedAction): Step {
+  return { step: 'action', done }
 }
 
 /**
  * An enqueue that finds its slot taken again starts over (its write is guarded by the row it looked at),
  * and what it swept stays swept: so it may be that the sweeps come before both acts.
  */
-function sweepsBefore(acts: readonly Done[]): readonly Course[] {
-  const sweeps = acts.flatMap(({ act }): Course =>
-    act.do === 'enqueue' && SWEEPING.has(act.newJob.kind)
-      ? [{ step: 'sweep', newJob: act.newJob }]
+function sweepsBefore(actions: readonly CompletedAction[]): readonly Interleaving[] {
+  const sweeps = actions.flatMap(({ action }): Interleaving =>
+    action.do === 'enqueue' && SWEEPING.has(action.newJob.kind)
+      ? [{ step: 'sweep', newJob: action.newJob }]
       : [],
   )
   return sweeps.length === 0 ? [[]] : [[], sweeps]
@@ -60,7 +60,7 @@ const SWEEPING: ReadonlySet<KindName> = new Set(['folds', 'debounced', 'live', '
  * in between may claim the job that just returned, or another one of its key: then they go on waiting,
  * for the new run.
  */
-function looksAfter({ act }: Done): readonly Course[] {
-  const endsRun = act.do === 'settle' || (act.do === 'cancel' && act.force)
-  return endsRun ? [[], [LOOK]] : [[]]
+function pollsAfter({ action }: CompletedAction): readonly Interleaving[] {
+  const endsRun = action.do === 'settle' || (action.do === 'cancel' && action.force)
+  return endsRun ? [[], [POLL]] : [[]]
 }

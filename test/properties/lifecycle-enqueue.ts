@@ -1,4 +1,4 @@
-import { AT_MOST, decisionOf, FIRST_CARRY, WINDOW } from './lifecycle-kinds.ts'
+import { MAX_DEBOUNCE_MS, decisionOf, FIRST_CARRY, WINDOW_MS } from './lifecycle-kinds.ts'
 import type { KindName } from './lifecycle-kinds.ts'
 import {
   entry,
@@ -25,13 +25,13 @@ export interface NewJob {
   readonly expires: number | null
 }
 
-export interface EnqueueAnswer {
+export interface EnqueueResult {
   readonly id: string
   readonly outcome: 'inserted' | 'kept' | 'replaced' | 'merged'
 }
 
 /** What becomes of a job that is enqueued. */
-export function enqueue(model: Model, newJob: NewJob): EnqueueAnswer {
+export function enqueue(model: Model, newJob: NewJob): EnqueueResult {
   switch (newJob.kind) {
     case 'plain':
       return repeated(model, newJob) ?? insert(model, newJob, {})
@@ -39,49 +39,51 @@ export function enqueue(model: Model, newJob: NewJob): EnqueueAnswer {
       return throttled(model, newJob)
     case 'folds':
     case 'debounced':
-      return placed(model, newJob) ?? repeated(model, newJob) ?? met(model, newJob)
+      return (
+        insertIfFirst(model, newJob) ?? repeated(model, newJob) ?? resolveDuplicate(model, newJob)
+      )
     case 'live':
     case 'rerun':
       return repeated(model, newJob) ?? live(model, newJob)
   }
 }
 
-function live(model: Model, newJob: NewJob): EnqueueAnswer {
+function live(model: Model, newJob: NewJob): EnqueueResult {
   const running = jobsOf(model)
     .filter(isRunning)
-    .find((job) => keyText(job) === keyText(newJob) && !job.place.isCancelled)
+    .find((job) => keyText(job) === keyText(newJob) && !job.status.isCancelled)
   if (running !== undefined && newJob.kind === 'live') return { id: running.id, outcome: 'kept' }
   // Decided by a look: what expired is moved only where its slot is needed.
-  if (candidate(model, newJob) !== undefined) return met(model, newJob)
-  return placed(model, newJob, running !== undefined) ?? met(model, newJob)
+  if (candidate(model, newJob) !== undefined) return resolveDuplicate(model, newJob)
+  return insertIfFirst(model, newJob, running !== undefined) ?? resolveDuplicate(model, newJob)
 }
 
 /** One job a window, which outlives it. */
-function throttled(model: Model, newJob: NewJob): EnqueueAnswer {
+function throttled(model: Model, newJob: NewJob): EnqueueResult {
   if (model.jobs.has(newJob.id)) return { id: newJob.id, outcome: 'kept' }
   const window = model.windows.get(newJob.key)
   const isOpen = window !== undefined && window.until > model.now
-  if (isOpen && !cameToNothing(model, window.id)) return { id: window.id, outcome: 'kept' }
-  model.windows.set(newJob.key, { until: model.now + WINDOW, id: newJob.id })
+  if (isOpen && !isVoid(model, window.id)) return { id: window.id, outcome: 'kept' }
+  model.windows.set(newJob.key, { until: model.now + WINDOW_MS, id: newJob.id })
   return insert(model, newJob, { isSibling: true })
 }
 
 /** The job died, expired, was cancelled or is to be: then its window is void. */
-function cameToNothing(model: Model, id: string): boolean {
+function isVoid(model: Model, id: string): boolean {
   const job = model.jobs.get(id)
   if (job === undefined) return false
   if (isPending(job)) return isExpired(job, model.now)
-  return isRunning(job) ? job.place.isCancelled : job.place.state !== 'completed'
+  return isRunning(job) ? job.status.isCancelled : job.status.state !== 'completed'
 }
 
 /** An id of which there is a record. */
-function repeated(model: Model, { id }: NewJob): EnqueueAnswer | null {
+function repeated(model: Model, { id }: NewJob): EnqueueResult | null {
   const own = model.jobs.get(id) ?? jobsOf(model).find((job) => job.mergedIds.includes(id))
   return own === undefined ? null : { id: own.id, outcome: 'kept' }
 }
 
 /** The first job of its key; an expired job that held its slot moves to its end. */
-function placed(model: Model, newJob: NewJob, isRerun = false): EnqueueAnswer | null {
+function insertIfFirst(model: Model, newJob: NewJob, isRerun = false): EnqueueResult | null {
   sweep(model, newJob)
   if (candidate(model, newJob) !== undefined || repeated(model, newJob) !== null) return null
   return insert(model, newJob, { isRerun })
@@ -89,12 +91,12 @@ function placed(model: Model, newJob: NewJob, isRerun = false): EnqueueAnswer | 
 
 /** The first step of an enqueue. Statements of others may come between it and the decision. */
 export function sweep(model: Model, newJob: NewJob): void {
-  const holder = ofKey(model, newJob).find((job) => !job.place.isSibling)
+  const holder = ofKey(model, newJob).find((job) => !job.status.isSibling)
   if (holder !== undefined && isExpired(holder, model.now)) expire(model, holder)
 }
 
 /** The oldest pending job of the key, and what becomes of the two. */
-function met(model: Model, newJob: NewJob): EnqueueAnswer {
+function resolveDuplicate(model: Model, newJob: NewJob): EnqueueResult {
   const job = candidate(model, newJob)
   if (job === undefined) throw new Error(`the model has no job that ${newJob.id} could meet`)
   const decision = newJob.kind === 'folds' ? decisionOf(newJob.v) : 'replace'
@@ -106,8 +108,8 @@ function met(model: Model, newJob: NewJob): EnqueueAnswer {
   if (decision === 'merge') {
     Object.assign(job, { v: job.v + newJob.v, carry: (job.carry ?? FIRST_CARRY) + 1 })
   }
-  if (decision === 'replace' && job.place.reason !== 'rerun') {
-    job.place = { ...job.place, reason: null }
+  if (decision === 'replace' && job.status.reason !== 'rerun') {
+    job.status = { ...job.status, reason: null }
   }
   job.journal.push(entry('merged', job, ` ${decision} ${newJob.id}`))
   job.mergedIds.push(newJob.id)
@@ -117,22 +119,27 @@ function met(model: Model, newJob: NewJob): EnqueueAnswer {
 const OUTCOMES = { keep: 'kept', replace: 'replaced', merge: 'merged' } as const
 
 function fold(model: Model, job: PendingJob, newJob: NewJob): void {
-  const { place } = job
+  const { status } = job
   const incoming = newJob.expires === null ? null : model.now + newJob.expires
   job.queue = newJob.queue
   job.leaseMs = newJob.leaseMs
   job.priority = Math.min(job.priority, newJob.priority)
-  job.place = {
-    ...place,
+  job.status = {
+    ...status,
     due: dueTogether(model, job, newJob),
-    expires: place.expires === null || incoming === null ? null : Math.max(place.expires, incoming),
+    expires:
+      status.expires === null || incoming === null ? null : Math.max(status.expires, incoming),
   }
 }
 
-function dueTogether(model: Model, { place, kind, createdAt }: PendingJob, newJob: NewJob): number {
-  if (place.reason === 'rerun') return place.due
-  if (kind === 'debounced') return Math.min(createdAt + AT_MOST, model.now + WINDOW)
-  return Math.min(place.due, model.now + (newJob.delay ?? 0))
+function dueTogether(
+  model: Model,
+  { status, kind, createdAt }: PendingJob,
+  newJob: NewJob,
+): number {
+  if (status.reason === 'rerun') return status.due
+  if (kind === 'debounced') return Math.min(createdAt + MAX_DEBOUNCE_MS, model.now + WINDOW_MS)
+  return Math.min(status.due, model.now + (newJob.delay ?? 0))
 }
 
 function candidate(model: Model, newJob: NewJob): PendingJob | undefined {
@@ -149,9 +156,9 @@ function insert(
   model: Model,
   newJob: NewJob,
   { isRerun = false, isSibling = false }: { isRerun?: boolean; isSibling?: boolean },
-): EnqueueAnswer {
+): EnqueueResult {
   const { id, kind, v, queue, priority, leaseMs, expires } = newJob
-  const delay = kind === 'debounced' ? WINDOW : (newJob.delay ?? 0)
+  const delay = kind === 'debounced' ? WINDOW_MS : (newJob.delay ?? 0)
   const job: Job = {
     id,
     kind,
@@ -164,7 +171,7 @@ function insert(
     carry: null,
     run: 0,
     failures: 0,
-    place: {
+    status: {
       state: 'pending',
       due: isRerun ? Number.POSITIVE_INFINITY : model.now + delay,
       expires: expires === null ? null : model.now + expires,

@@ -1,7 +1,7 @@
 import { isDeepStrictEqual } from 'node:util'
-import type { Act, Which, WorkerName } from './lifecycle-acts.ts'
+import type { Action, Target, WorkerName } from './lifecycle-acts.ts'
 import { enqueue } from './lifecycle-enqueue.ts'
-import type { EnqueueAnswer } from './lifecycle-enqueue.ts'
+import type { EnqueueResult } from './lifecycle-enqueue.ts'
 import {
   cancel,
   claim,
@@ -19,7 +19,7 @@ import { recover } from './lifecycle-losses.ts'
 import type { Job, Model, PendingJob, Run } from './lifecycle-model.ts'
 
 /** What a mill answered to an act; null where there is nothing to answer. */
-export type Answer = null | boolean | number | EnqueueAnswer | Changed | readonly Claimed[]
+export type ActionResult = null | boolean | number | EnqueueResult | Changed | readonly Claimed[]
 
 interface Changed {
   readonly matched: number
@@ -29,9 +29,9 @@ interface Changed {
 }
 
 /** What was done, and what the mill said to it. */
-export interface Done {
-  readonly act: Act
-  readonly answer: Answer
+export interface CompletedAction {
+  readonly action: Action
+  readonly result: ActionResult
   /** Nothing else was done at the same time. */
   readonly isAlone: boolean
 }
@@ -77,7 +77,7 @@ export interface Slot extends Run {
 export interface Runs {
   readonly held: Slot[]
   /** All there ever were. */
-  readonly begun: Slot[]
+  readonly started: Slot[]
 }
 
 export function isSame(a: Run, b: Run): boolean {
@@ -88,70 +88,83 @@ export function isSame(a: Run, b: Run): boolean {
  * Does the act to the model, and says what of the mill's answer the model does not agree with; null
  * where it agrees. What a claim takes is the mill's to choose, within the rules.
  */
-export function follow(model: Model, runs: Runs, { act, answer, isAlone }: Done): string | null {
-  switch (act.do) {
+export function follow(
+  model: Model,
+  runs: Runs,
+  { action, result, isAlone }: CompletedAction,
+): string | null {
+  switch (action.do) {
     case 'enqueue':
-      return expected(enqueue(model, act.newJob), answer)
+      return compareResult(enqueue(model, action.newJob), result)
     case 'claim':
-      return claimed(model, runs, { worker: act.worker, answer, isAlone: isAlone && !act.once })
+      return claimed(model, runs, {
+        worker: action.worker,
+        result,
+        isAlone: isAlone && !action.once,
+      })
     case 'settle':
-      return expected(settled(model, runs, act), answer)
+      return compareResult(settled(model, runs, action), result)
     case 'checkpoint':
-      return expected(checkpointed(model, act.run, act.carry), answer)
+      return compareResult(checkpointed(model, action.run, action.carry), result)
     case 'renew':
-      return expected(renewed(model, runs, act.worker), answer)
+      return compareResult(renewed(model, runs, action.worker), result)
     case 'crash':
-      forget(runs, ({ worker }) => worker === act.worker)
-      return expected(null, answer)
+      forget(runs, ({ worker }) => worker === action.worker)
+      return compareResult(null, result)
     case 'recover':
-      recover(model, act.worker, (run) => runs.held.some((each) => isSame(each, run)))
-      return expected(null, answer)
+      recover(model, action.worker, (run) => runs.held.some((each) => isSame(each, run)))
+      return compareResult(null, result)
     case 'cancel':
-      return changed(model, (job) => cancel(model, job, act.force), {
-        which: act.which,
-        answer,
+      return changed(model, (job) => cancel(model, job, action.force), {
+        target: action.target,
+        result,
         isAlone,
       })
     case 'redrive':
-      return changed(model, (job) => redrive(model, job), { which: act.which, answer, isAlone })
+      return changed(model, (job) => redrive(model, job), {
+        target: action.target,
+        result,
+        isAlone,
+      })
     case 'reschedule':
-      return changed(model, (job) => reschedule(model, job, act), {
-        which: act.which,
-        answer,
+      return changed(model, (job) => reschedule(model, job, action), {
+        target: action.target,
+        result,
         isAlone,
       })
     case 'pause':
-      model.paused.add(act.queue)
-      return expected(null, answer)
+      model.paused.add(action.queue)
+      return compareResult(null, result)
     case 'resume':
-      model.paused.delete(act.queue)
-      return expected(null, answer)
+      model.paused.delete(action.queue)
+      return compareResult(null, result)
     case 'housekeep':
       housekeep(model)
-      return expected(null, answer)
+      return compareResult(null, result)
     case 'clean up':
-      return expected(cleanUp(model, act.olderThan), answer)
+      return compareResult(cleanUp(model, action.olderThan), result)
     case 'wait':
-      model.now += act.ms
-      return expected(null, answer)
+      model.now += action.ms
+      return compareResult(null, result)
   }
 }
 
-function expected(wanted: Answer, answer: Answer): string | null {
-  if (isDeepStrictEqual(wanted, answer)) return null
-  return `the model expects ${JSON.stringify(wanted)}, the mill answered ${JSON.stringify(answer)}`
+function compareResult(expected: ActionResult, result: ActionResult): string | null {
+  if (isDeepStrictEqual(expected, result)) return null
+  return `the model expects ${JSON.stringify(expected)}, the mill answered ${JSON.stringify(result)}`
 }
 
-function forget(runs: Runs, which: (run: Run) => boolean): void {
-  runs.held.splice(0, runs.held.length, ...runs.held.filter((run) => !which(run)))
+function forget(runs: Runs, target: (run: Run) => boolean): void {
+  runs.held.splice(0, runs.held.length, ...runs.held.filter((run) => !target(run)))
 }
 
-function settled(model: Model, runs: Runs, act: Extract<Act, { do: 'settle' }>): boolean {
-  forget(runs, (run) => isSame(run, act.run))
-  const job = held(model, act.run)
+function settled(model: Model, runs: Runs, action: Extract<Action, { do: 'settle' }>): boolean {
+  forget(runs, (run) => isSame(run, action.run))
+  const job = held(model, action.run)
   if (job === null) return false
-  const isAsSaid = settle(model, job, act.fate)
-  if (act.follow !== null && isAsSaid && FOLLOWED.has(act.fate.how)) enqueue(model, act.follow)
+  const isApplied = settle(model, job, action.runEnd)
+  if (action.follow !== null && isApplied && FOLLOWED.has(action.runEnd.how))
+    enqueue(model, action.follow)
   return true
 }
 
@@ -170,7 +183,7 @@ function renewed(model: Model, runs: Runs, worker: string): number {
     .filter((run) => run.worker === worker)
     .flatMap((run) => held(model, run) ?? [])
   for (const job of jobs) {
-    job.place = { ...job.place, ends: Math.max(job.place.ends, model.now + job.leaseMs) }
+    job.status = { ...job.status, ends: Math.max(job.status.ends, model.now + job.leaseMs) }
   }
   return jobs.length
 }
@@ -178,31 +191,31 @@ function renewed(model: Model, runs: Runs, worker: string): number {
 function changed(
   model: Model,
   change: (job: Job) => boolean,
-  { which, answer, isAlone }: Omit<Done, 'act'> & { readonly which: Which },
+  { target, result, isAlone }: Omit<CompletedAction, 'action'> & { readonly target: Target },
 ): string | null {
-  const meant = jobsOf(model).filter((job) =>
-    'id' in which ? job.id === which.id : job.kind === which.kind,
+  const targets = jobsOf(model).filter((job) =>
+    'id' in target ? job.id === target.id : job.kind === target.kind,
   )
-  const applied = meant.filter((job) => change(job)).length
-  if ('id' in which) return expected({ matched: meant.length, applied, next: null }, answer)
+  const applied = targets.filter((job) => change(job)).length
+  if ('id' in target) return compareResult({ matched: targets.length, applied, next: null }, result)
   // A filter means those only that can be changed; one of them may move before it is.
-  const isLess = !isAlone && isChanged(answer) && answer.matched > applied
-  return expected({ matched: isLess ? answer.matched : applied, applied, next: null }, answer)
+  const isLess = !isAlone && isChanged(result) && result.matched > applied
+  return compareResult({ matched: isLess ? result.matched : applied, applied, next: null }, result)
 }
 
-function isChanged(answer: Answer): answer is Changed {
-  return typeof answer === 'object' && answer !== null && 'matched' in answer
+function isChanged(result: ActionResult): result is Changed {
+  return typeof result === 'object' && result !== null && 'matched' in result
 }
 
 /** What was taken could be, in the right order, and nothing is left that had room. */
 function claimed(
   model: Model,
   runs: Runs,
-  { worker, answer, isAlone }: Omit<Done, 'act'> & { readonly worker: WorkerName },
+  { worker, result, isAlone }: Omit<CompletedAction, 'action'> & { readonly worker: WorkerName },
 ): string | null {
-  if (!Array.isArray(answer)) return 'a claim answers rows'
+  if (!Array.isArray(result)) return 'a claim answers rows'
   const plan = WORKERS[worker]
-  for (const row of answer) {
+  for (const row of result) {
     const before = model.jobs.get(row.id)
     if (before !== undefined && !roomOf(runs, worker)(before)) return `${row.id} had no slot`
     const problem = took(model, row, { worker, isAlone })
@@ -210,7 +223,7 @@ function claimed(
     const { kind, queue } = model.jobs.get(row.id) ?? never(row.id)
     const slot: Slot = { id: row.id, run: row.run, worker, kind, queue }
     runs.held.push(slot)
-    runs.begun.push(slot)
+    runs.started.push(slot)
   }
   // Rows that another session has locked are skipped.
   if (!isAlone) return null
@@ -235,7 +248,7 @@ function took(
   }
   claim(job, worker, row.at)
   const { id, kind, run, failures, v, carry } = job
-  const wanted = {
+  const expected = {
     id,
     kind,
     run,
@@ -246,16 +259,16 @@ function took(
     v,
     carry,
   }
-  return isDeepStrictEqual(wanted, { ...row })
+  return isDeepStrictEqual(expected, { ...row })
     ? null
-    : `claimed as ${JSON.stringify(row)}, not ${JSON.stringify(wanted)}`
+    : `claimed as ${JSON.stringify(row)}, not ${JSON.stringify(expected)}`
 }
 
 function isBetter(a: PendingJob, b: PendingJob): boolean {
   if (a.queue !== b.queue) return false
   return (
     (a.priority - b.priority ||
-      a.place.due - b.place.due ||
+      a.status.due - b.status.due ||
       (a.id < b.id ? -1 : Number(a.id > b.id))) < 0
   )
 }

@@ -14,7 +14,7 @@ export interface Carry {
   readonly n: number
 }
 
-export type LifeKind = JobKind<{
+export type LifecycleKind = JobKind<{
   name: string
   input: Input
   parsed: Input
@@ -23,11 +23,11 @@ export type LifeKind = JobKind<{
 }>
 
 /** What all of them are stamped with, in the model and in their definitions. */
-export const LIMIT = 3
+export const MAX_FAILURES = 3
 export const BACKOFF_BASE = 7_000
 export const KEEP = { completed: 120_000, cancelled: 180_000, dead: 240_000 } as const
-export const WINDOW = 40_000
-export const AT_MOST = 90_000
+export const WINDOW_MS = 40_000
+export const MAX_DEBOUNCE_MS = 90_000
 /** The carry of a first run. */
 export const FIRST_CARRY = 0
 
@@ -39,13 +39,13 @@ export function decisionOf(v: number): 'keep' | 'replace' | 'independent' | 'mer
 const STAMPED = {
   input: typed<Input>(),
   carry: { n: FIRST_CARRY },
-  retry: { failures: LIMIT, backoff: { type: 'linear', base: BACKOFF_BASE, jitter: 0 } },
+  retry: { failures: MAX_FAILURES, backoff: { type: 'linear', base: BACKOFF_BASE, jitter: 0 } },
   keep: KEEP,
 } satisfies JobOptions<ReturnType<typeof typed<Input>>, Carry, never>
 
 const key = (input: Input): string => input.key
 
-export const KINDS: Readonly<Record<KindName, LifeKind>> = {
+export const KINDS: Readonly<Record<KindName, LifecycleKind>> = {
   plain: defineJob('plain', STAMPED),
   folds: defineJob('folds', {
     ...STAMPED,
@@ -61,9 +61,9 @@ export const KINDS: Readonly<Record<KindName, LifeKind>> = {
   }),
   live: defineJob('live', { ...STAMPED, dedup: { key, scope: 'live' } }),
   rerun: defineJob('rerun', { ...STAMPED, dedup: { key, scope: 'live', rerun: true } }),
-  throttled: defineJob('throttled', { ...STAMPED, dedup: { key, throttle: WINDOW } }),
+  throttled: defineJob('throttled', { ...STAMPED, dedup: { key, throttle: WINDOW_MS } }),
   debounced: defineJob('debounced', {
     ...STAMPED,
-    dedup: { key, debounce: WINDOW, atMost: AT_MOST },
+    dedup: { key, debounce: WINDOW_MS, atMost: MAX_DEBOUNCE_MS },
   }),
 }

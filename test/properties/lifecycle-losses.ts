@@ -1,7 +1,7 @@
 import { judgeLapse, lossesOf } from '../../src/worker/maintenance/expired-leases.ts'
 import type { Lapse } from '../../src/worker/maintenance/expired-leases.ts'
 import type { LostRow } from '../../src/worker/lease/lease-statements.ts'
-import { LIMIT } from './lifecycle-kinds.ts'
+import { MAX_FAILURES } from './lifecycle-kinds.ts'
 import { isRunning, jobsOf, settle } from './lifecycle-model.ts'
 import type { Job, Model, Run, RunningJob } from './lifecycle-model.ts'
 
@@ -9,10 +9,10 @@ import type { Job, Model, Run, RunningJob } from './lifecycle-model.ts'
 export function recover(model: Model, sweeper: string, runs: (run: Run) => boolean): void {
   const lapsed = jobsOf(model)
     .filter(isRunning)
-    .filter(({ place }) => place.ends < model.now - 1_000)
+    .filter(({ status }) => status.ends < model.now - 1_000)
   const lapses = judged(model, lapsed)
   for (const job of lapsed) {
-    const { worker } = job.place
+    const { worker } = job.status
     if (worker === sweeper && runs({ id: job.id, run: job.run, worker })) continue
     const how = worker === sweeper ? 'release' : 'lapse'
     settle(model, job, { how, ms: null, carry: null, lapse: lapses.get(job.id) })
@@ -24,14 +24,14 @@ function judged(model: Model, lapsed: readonly RunningJob[]): ReadonlyMap<string
   const losses = lossesOf(jobsOf(model).flatMap(rowsOf))
   return new Map(
     lapsed.map((job) => {
-      const { worker, ends, began } = job.place
+      const { worker, ends, began } = job.status
       const row = { job_id: job.id, run: job.run, worker, kind: job.kind, failures: job.failures }
       const times = { started_at: began, lease_ends_at: ends }
       return [
         job.id,
         judgeLapse(
           { ...row, ...times, claim: 1, has_last_attempt: false, options: null },
-          LIMIT,
+          MAX_FAILURES,
           losses,
         ),
       ]
@@ -45,7 +45,7 @@ function rowsOf(job: Job): readonly LostRow[] {
     return { worker, job_id, is_held: false, at, ...countBefore(job, run) }
   })
   if (!isRunning(job)) return before
-  const { worker, ends } = job.place
+  const { worker, ends } = job.status
   const held = { worker, job_id, is_held: true, at: ends - job.leaseMs }
   return [{ ...held, ...countBefore(job, job.run) }, ...before]
 }

@@ -10,43 +10,43 @@ import { prepareJob } from '../../src/jobs/enqueue/new-job.ts'
 import { releaseReruns } from '../../src/jobs/dedup/rerun-statements.ts'
 import { openSettings } from '../../src/open-options.ts'
 import { createCleaner } from '../../src/worker/maintenance/cleaner.ts'
-import type { Act, Which } from './lifecycle-acts.ts'
+import type { Action, Target } from './lifecycle-acts.ts'
 import type { NewJob } from './lifecycle-enqueue.ts'
-import type { Answer } from './lifecycle-follow.ts'
+import type { ActionResult } from './lifecycle-follow.ts'
 import { KINDS } from './lifecycle-kinds.ts'
 import { violationsIn } from './lifecycle-tables.ts'
 import { onFailure, workerParts } from './lifecycle-worker.ts'
 import type { WorkerParts } from './lifecycle-worker.ts'
 
 /** The real thing: a mill on PostgreSQL, and workers whose parts are moved one by one. */
-export interface LifeMill extends AsyncDisposable {
+export interface LifecycleMill extends AsyncDisposable {
   readonly sql: Client
   /** What the mill's clock shows; a sequence moves it. */
   now: number
   /** Does them at once. */
-  perform(acts: readonly Act[]): Promise<readonly Answer[]>
+  perform(actions: readonly Action[]): Promise<readonly ActionResult[]>
   /** What does not hold of the tables by themselves: the invariants of the tables. */
   violations(): Promise<readonly string[]>
   /** Empties the tables, and forgets what the workers knew. */
-  begin(now: number): Promise<void>
+  reset(now: number): Promise<void>
   close(): Promise<void>
 }
 
 /** In a schema of its own, `life`, of an empty database. */
-export async function lifeMill(url: string): Promise<LifeMill> {
+export async function createLifecycleMill(url: string): Promise<LifecycleMill> {
   const time = { now: 0 }
   // Instants are the sequence's; what waits (a lock that is held) waits in earnest.
   const clock: Clock = {
     now: () => time.now,
     elapsed: () => time.now,
     after(ms, callback) {
-      const timer = setTimeout(callback, Math.max(0, Math.min(ms, LONGEST_WAIT)))
+      const timer = setTimeout(callback, Math.max(0, Math.min(ms, MAX_WAIT_MS)))
       return () => clearTimeout(timer)
     },
   }
   const options = { schema: SCHEMA, migrate: 'auto', wake: 'poll', logger: false } as const
   const mill = await connect(await createEngine(url), openSettings(options, false), clock)
-  const statements = createExecutor({
+  const executor = createExecutor({
     engine: await createEngine(url),
     namespace: createNamespace(SCHEMA),
     origin: { schema: SCHEMA, prefix: '' },
@@ -58,76 +58,76 @@ export async function lifeMill(url: string): Promise<LifeMill> {
   const sql = new Client({ connectionString: url })
   await sql.connect()
   await sql.query(`set search_path to ${SCHEMA}`)
-  return theMill({ mill, statements, sql, time })
+  return assembleMill({ mill, executor, sql, time })
 }
 
 const SCHEMA = 'life'
-const LONGEST_WAIT = 100
+const MAX_WAIT_MS = 100
 // Emptied by delete: truncate makes new files, and takes fifty times as long on tables this small.
 const TABLES = 'jobs ready leases finished journal carries queues throttles'.split(' ')
-const SAID = { by: 'eve', why: 'as drawn' }
+const DECISION = { by: 'eve', why: 'as drawn' }
 
 interface Parts {
   readonly mill: Mill
-  readonly statements: Executor
+  readonly executor: Executor
   readonly sql: Client
   readonly time: { now: number }
 }
 
-function theMill({ mill, statements, sql, time }: Parts): LifeMill {
+function assembleMill({ mill, executor, sql, time }: Parts): LifecycleMill {
   let workers: WorkerParts
-  let keeper: ReturnType<typeof createCleaner>
+  let cleaner: ReturnType<typeof createCleaner>
 
-  async function perform(acts: readonly Act[]): Promise<readonly Answer[]> {
-    const answers = await inTime(Promise.all(acts.map((act) => done(act))))
+  async function perform(actions: readonly Action[]): Promise<readonly ActionResult[]> {
+    const results = await withTimeout(Promise.all(actions.map((action) => done(action))))
     // Each second, by workers: what waited for the end of a run.
-    await statements.lane('maintenance').run(releaseReruns, { hint_until: '-infinity' })
-    return answers
+    await executor.lane('maintenance').run(releaseReruns, { hint_until: '-infinity' })
+    return results
   }
 
-  async function done(act: Act): Promise<Answer> {
-    switch (act.do) {
+  async function done(action: Action): Promise<ActionResult> {
+    switch (action.do) {
       case 'enqueue':
-        return enqueue(act.newJob)
+        return enqueue(action.newJob)
       case 'claim':
-        return workers.claim(act.worker, act.once)
+        return workers.claim(action.worker, action.once)
       case 'settle': {
-        const jobs = act.follow === null ? [] : [await prepared(act.follow)]
-        return workers.settle(act.run, act.fate, jobs)
+        const jobs = action.follow === null ? [] : [await prepared(action.follow)]
+        return workers.settle(action.run, action.runEnd, jobs)
       }
       case 'checkpoint':
-        return workers.checkpoint(act.run, act.carry)
+        return workers.checkpoint(action.run, action.carry)
       case 'renew':
-        return workers.renew(act.worker)
+        return workers.renew(action.worker)
       case 'crash':
-        workers.crash(act.worker)
+        workers.crash(action.worker)
         return null
       case 'recover':
-        await workers.recover(act.worker)
+        await workers.recover(action.worker)
         return null
       case 'cancel':
-        return mill.jobs.cancel(meant(act.which), { ...SAID, force: act.force })
+        return mill.jobs.cancel(targets(action.target), { ...DECISION, force: action.force })
       case 'redrive':
-        return mill.jobs.retry(meant(act.which))
+        return mill.jobs.retry(targets(action.target))
       case 'reschedule':
-        return mill.jobs.reschedule(meant(act.which), changesOf(act))
+        return mill.jobs.reschedule(targets(action.target), changesOf(action))
       case 'pause':
       case 'resume':
-        await mill.queues[act.do](act.queue)
+        await mill.queues[action.do](action.queue)
         await workers.learnPauses()
         return null
       case 'housekeep':
-        await keeper.sweep()
+        await cleaner.sweep()
         return null
       case 'clean up':
-        return (await mill.jobs.cleanup({ finishedBefore: act.olderThan })).applied
+        return (await mill.jobs.cleanup({ finishedBefore: action.olderThan })).applied
       case 'wait':
-        time.now += act.ms
+        time.now += action.ms
         return null
     }
   }
 
-  async function enqueue(newJob: NewJob): Promise<Answer> {
+  async function enqueue(newJob: NewJob): Promise<ActionResult> {
     const { id, outcome } = await mill.enqueue(
       KINDS[newJob.kind],
       inputOf(newJob),
@@ -141,14 +141,14 @@ function theMill({ mill, statements, sql, time }: Parts): LifeMill {
     return prepareJob(KINDS[newJob.kind], inputOf(newJob), context)
   }
 
-  async function begin(now: number): Promise<void> {
+  async function reset(now: number): Promise<void> {
     time.now = now
     await sql.query(TABLES.map((table) => `delete from ${table}`).join('; '))
     for (const queue of ['one', 'two']) await mill.queues.resume(queue)
-    workers = await workerParts(statements)
-    const lane = statements.lane('maintenance')
-    keeper = createCleaner({
-      clock: statements.clock,
+    workers = await workerParts(executor)
+    const lane = executor.lane('maintenance')
+    cleaner = createCleaner({
+      clock: executor.clock,
       aheadMs: () => 0,
       lane,
       everyMs: 1_000,
@@ -158,8 +158,8 @@ function theMill({ mill, statements, sql, time }: Parts): LifeMill {
 
   async function close(): Promise<void> {
     await mill.close()
-    await statements.close()
-    await statements.engine.close()
+    await executor.close()
+    await executor.engine.close()
     await sql.end()
   }
 
@@ -173,19 +173,22 @@ function theMill({ mill, statements, sql, time }: Parts): LifeMill {
     },
     perform,
     violations: () => violationsIn(sql),
-    begin,
+    reset,
     close,
     [Symbol.asyncDispose]: close,
   }
 }
 
 // The mill's own clock stands still: what it repeats by that would be repeated for ever.
-const LONGEST_ACT = 30_000
+const ACTION_TIMEOUT_MS = 30_000
 
-async function inTime<T>(work: Promise<T>): Promise<T> {
+async function withTimeout<T>(work: Promise<T>): Promise<T> {
   let timer: NodeJS.Timeout | undefined
   const tooLong = new Promise<never>((_resolve, reject) => {
-    timer = setTimeout(() => reject(new Error(`no answer in ${LONGEST_ACT} ms`)), LONGEST_ACT)
+    timer = setTimeout(
+      () => reject(new Error(`no answer in ${ACTION_TIMEOUT_MS} ms`)),
+      ACTION_TIMEOUT_MS,
+    )
   })
   return Promise.race([work, tooLong]).finally(() => clearTimeout(timer))
 }
@@ -212,7 +215,7 @@ function optionsOf({ id, queue, priority, leaseMs, delay, expires }: NewJob): {
   }
 }
 
-function changesOf({ delay, priority }: Extract<Act, { do: 'reschedule' }>): {
+function changesOf({ delay, priority }: Extract<Action, { do: 'reschedule' }>): {
   delay: number | undefined
   priority: 2 | 5 | 8 | undefined
 } {
@@ -226,6 +229,6 @@ function priorityOf(level: number): 2 | 5 | 8 {
   return level === 2 ? 2 : level === 5 ? 5 : 8
 }
 
-function meant(which: Which): string | { kind: string } {
-  return 'id' in which ? which.id : which
+function targets(target: Target): string | { kind: string } {
+  return 'id' in target ? target.id : target
 }

@@ -1,6 +1,6 @@
 import { ALONE } from '../../src/worker/maintenance/expired-leases.ts'
 import type { Lapse } from '../../src/worker/maintenance/expired-leases.ts'
-import { BACKOFF_BASE, KEEP, LIMIT } from './lifecycle-kinds.ts'
+import { BACKOFF_BASE, KEEP, MAX_FAILURES } from './lifecycle-kinds.ts'
 import type { KindName } from './lifecycle-kinds.ts'
 
 /**
@@ -27,7 +27,7 @@ export interface Job {
   carry: number | null
   run: number
   failures: number
-  place: Place
+  status: JobStatus
   readonly journal: string[]
   readonly losses: LostRun[]
   /** Its failures began at 0 again after this run. */
@@ -44,7 +44,7 @@ export interface LostRun {
   readonly isSpared: boolean
 }
 
-export type Place = Pending | Running | Ended
+export type JobStatus = Pending | Running | Ended
 
 export interface Pending {
   readonly state: 'pending'
@@ -79,23 +79,23 @@ export interface Run {
   readonly worker: string
 }
 
-export type PendingJob = Job & { place: Pending }
-export type RunningJob = Job & { place: Running }
+export type PendingJob = Job & { status: Pending }
+export type RunningJob = Job & { status: Running }
 
 export function emptyModel(now: number): Model {
   return { now, jobs: new Map(), windows: new Map(), paused: new Set() }
 }
 
 export function isPending(job: Job): job is PendingJob {
-  return job.place.state === 'pending'
+  return job.status.state === 'pending'
 }
 
 export function isRunning(job: Job): job is RunningJob {
-  return job.place.state === 'running'
+  return job.status.state === 'running'
 }
 
-export function isExpired({ place }: PendingJob, now: number): boolean {
-  return place.expires !== null && place.expires <= now
+export function isExpired({ status }: PendingJob, now: number): boolean {
+  return status.expires !== null && status.expires <= now
 }
 
 /** By id, as everything is that has no order of its own. */
@@ -107,15 +107,15 @@ export function jobsOf(model: Model): readonly Job[] {
 export function claimable(model: Model, at: number): readonly PendingJob[] {
   return jobsOf(model)
     .filter(isPending)
-    .filter((job) => job.place.due <= at && !isExpired(job, at) && !model.paused.has(job.queue))
+    .filter((job) => job.status.due <= at && !isExpired(job, at) && !model.paused.has(job.queue))
 }
 
 export function claim(job: PendingJob, worker: string, at: number): void {
-  const { due, expires } = job.place
+  const { due, expires } = job.status
   job.run += 1
   const ends = at + job.leaseMs
   Object.assign(job, {
-    place: { state: 'running', worker, began: at, ends, due, expires, isCancelled: false },
+    status: { state: 'running', worker, began: at, ends, due, expires, isCancelled: false },
   })
 }
 
@@ -123,10 +123,10 @@ export function claim(job: PendingJob, worker: string, at: number): void {
 export function held(model: Model, { id, run, worker }: Run): RunningJob | null {
   const job = model.jobs.get(id)
   if (job === undefined || !isRunning(job)) return null
-  return job.run === run && job.place.worker === worker ? job : null
+  return job.run === run && job.status.worker === worker ? job : null
 }
 
-export interface Fate {
+export interface RunEnd {
   readonly how: 'complete' | 'pause' | 'retry' | 'give-up' | 'undecodable' | 'release' | 'lapse'
   /** Of a pause, or of a retry that says when; null: by the backoff. */
   readonly ms: number | null
@@ -137,49 +137,56 @@ export interface Fate {
 }
 
 /** What becomes of a job after a run. False where the job ended in place of going on as the run said. */
-export function settle(model: Model, job: RunningJob, fate: Fate): boolean {
-  const { how } = fate
+export function settle(model: Model, job: RunningJob, runEnd: RunEnd): boolean {
+  const { how } = runEnd
   if (how === 'complete') return end(model, job, { state: 'completed' })
-  if (job.place.isCancelled) return !end(model, job, { state: 'cancelled' })
+  if (job.status.isCancelled) return !end(model, job, { state: 'cancelled' })
   const failures = job.failures + 1
-  const { due } = job.place
+  const { due } = job.status
   switch (how) {
     case 'pause':
-      return again(job, {
+      return requeue(job, {
         outcome: 'paused',
         reason: 'pause',
-        due: model.now + (fate.ms ?? 0),
-        ...left(fate),
+        due: model.now + (runEnd.ms ?? 0),
+        ...left(runEnd),
       })
     case 'release':
-      return again(job, { outcome: 'released', reason: 'release', due })
+      return requeue(job, { outcome: 'released', reason: 'release', due })
     case 'give-up':
       return end(model, job, { state: 'dead', reason: 'gave-up', failures })
     case 'undecodable':
       return end(model, job, { state: 'dead', reason: 'undecodable', failures })
     case 'retry': {
-      if (failures >= LIMIT) return end(model, job, { state: 'dead', reason: 'failed', failures })
-      const next = model.now + (fate.ms ?? BACKOFF_BASE * failures)
-      return again(job, { outcome: 'retried', reason: 'retry', due: next, failures, ...left(fate) })
+      if (failures >= MAX_FAILURES)
+        return end(model, job, { state: 'dead', reason: 'failed', failures })
+      const next = model.now + (runEnd.ms ?? BACKOFF_BASE * failures)
+      return requeue(job, {
+        outcome: 'retried',
+        reason: 'retry',
+        due: next,
+        failures,
+        ...left(runEnd),
+      })
     }
     case 'lapse':
-      return lapse(model, job, fate.lapse ?? ALONE)
+      return lapse(model, job, runEnd.lapse ?? ALONE)
   }
 }
 
 function lapse(model: Model, job: RunningJob, { isFailure, apartMs }: Lapse): boolean {
   const failures = job.failures + 1
-  if (isFailure && failures >= LIMIT) {
+  if (isFailure && failures >= MAX_FAILURES) {
     return end(model, job, { state: 'dead', reason: 'failed', failures })
   }
-  const { worker } = job.place
+  const { worker } = job.status
   job.losses.push({ worker, run: job.run, at: model.now, isSpared: !isFailure })
   const due = model.now + BACKOFF_BASE * failures + apartMs
   const counted = isFailure ? { failures } : {}
-  return again(job, { outcome: 'stale-recovered', reason: 'recover', due, ...counted })
+  return requeue(job, { outcome: 'stale-recovered', reason: 'recover', due, ...counted })
 }
 
-function left({ carry }: Fate): { carry?: number } {
+function left({ carry }: RunEnd): { carry?: number } {
   return carry === null ? {} : { carry }
 }
 
@@ -191,12 +198,12 @@ interface Return {
   readonly carry?: number
 }
 
-function again(job: RunningJob, { outcome, reason, due, ...rest }: Return): boolean {
-  const { expires } = job.place
+function requeue(job: RunningJob, { outcome, reason, due, ...rest }: Return): boolean {
+  const { expires } = job.status
   Object.assign(job, rest)
   job.journal.push(entry(outcome, job))
   Object.assign(job, {
-    place: { state: 'pending', due, expires, reason, isSibling: job.key !== null },
+    status: { state: 'pending', due, expires, reason, isSibling: job.key !== null },
   })
   return true
 }
@@ -210,7 +217,7 @@ export interface End {
 export function end(model: Model, job: Job, { state, reason, failures }: End): boolean {
   const prune = model.now + KEEP[state]
   job.failures = failures ?? job.failures
-  job.place = { state, reason: reason ?? null, at: model.now, prune }
+  job.status = { state, reason: reason ?? null, at: model.now, prune }
   return true
 }
 
@@ -218,20 +225,20 @@ export function end(model: Model, job: Job, { state, reason, failures }: End): b
 export function cancel(model: Model, job: Job, isForced: boolean): boolean {
   if (isPending(job) || (isRunning(job) && isForced)) return end(model, job, { state: 'cancelled' })
   if (!isRunning(job)) return false
-  job.place = { ...job.place, isCancelled: true }
+  job.status = { ...job.status, isCancelled: true }
   return true
 }
 
 /** X2. */
 export function redrive(model: Model, job: Job): boolean {
-  const { place } = job
-  if (place.state !== 'dead' && place.state !== 'cancelled') return false
-  job.journal.push(entry(place.state, job))
+  const { status } = job
+  if (status.state !== 'dead' && status.state !== 'cancelled') return false
+  job.journal.push(entry(status.state, job))
   job.failures = 0
   job.forgivenRun = job.run
   job.journal.push(entry('redriven', job))
   const isSibling = job.key !== null
-  job.place = { state: 'pending', due: model.now, expires: null, reason: 'redrive', isSibling }
+  job.status = { state: 'pending', due: model.now, expires: null, reason: 'redrive', isSibling }
   return true
 }
 
@@ -242,11 +249,11 @@ export function reschedule(
   to: { readonly delay: number | null; readonly priority: number | null },
 ): boolean {
   if (!isPending(job)) return false
-  const { place } = job
+  const { status } = job
   job.priority = to.priority ?? job.priority
   if (to.delay !== null) {
-    const reason = place.reason === 'rerun' ? null : place.reason
-    job.place = { ...place, due: model.now + to.delay, reason }
+    const reason = status.reason === 'rerun' ? null : status.reason
+    job.status = { ...status, due: model.now + to.delay, reason }
   }
   job.journal.push(entry('rescheduled', job))
   return true
@@ -257,8 +264,8 @@ export function housekeep(model: Model): void {
   for (const job of jobsOf(model).filter(isPending)) {
     if (isExpired(job, model.now)) expire(model, job)
   }
-  for (const { id, place } of jobsOf(model)) {
-    if ('prune' in place && place.prune < model.now) model.jobs.delete(id)
+  for (const { id, status } of jobsOf(model)) {
+    if ('prune' in status && status.prune < model.now) model.jobs.delete(id)
   }
 }
 
@@ -268,7 +275,9 @@ export function expire(model: Model, job: PendingJob): void {
 
 /** H4 by hand. How many went. */
 export function cleanUp(model: Model, olderThan: number): number {
-  const old = jobsOf(model).filter(({ place }) => 'at' in place && place.at < model.now - olderThan)
+  const old = jobsOf(model).filter(
+    ({ status }) => 'at' in status && status.at < model.now - olderThan,
+  )
   for (const { id } of old) model.jobs.delete(id)
   return old.length
 }
@@ -277,8 +286,8 @@ export function cleanUp(model: Model, olderThan: number): number {
 export function releaseReruns(model: Model): void {
   const running = new Set(jobsOf(model).filter(isRunning).map(keyText))
   for (const job of jobsOf(model).filter(isPending)) {
-    if (job.place.reason !== 'rerun' || running.has(keyText(job))) continue
-    job.place = { ...job.place, due: model.now, reason: null }
+    if (job.status.reason !== 'rerun' || running.has(keyText(job))) continue
+    job.status = { ...job.status, due: model.now, reason: null }
   }
 }
 

@@ -1,44 +1,47 @@
 import * as fc from 'fast-check'
-import { draws } from './lifecycle-acts.ts'
-import type { Draw } from './lifecycle-acts.ts'
-import type { LifeMill } from './lifecycle-mill.ts'
-import { sequence } from './lifecycle-sequence.ts'
+import { actionSpecs } from './lifecycle-acts.ts'
+import type { ActionSpec } from './lifecycle-acts.ts'
+import type { LifecycleMill } from './lifecycle-mill.ts'
+import { runSequence } from './lifecycle-sequence.ts'
 import type { Counts } from './lifecycle-sequence.ts'
 
-export interface LifeOptions {
+export interface LifecycleOptions {
   readonly sequences: number
   /** Acts of the longest one. */
-  readonly longest: number
+  readonly maxActions: number
   readonly seed?: number
 }
 
 // A minute of it finds most of what is to be found.
-const SHRINK_FOR = 60_000
+const SHRINK_TIMEOUT_MS = 60_000
 
 /**
  * Draws sequences and holds each against the model. Throws with the shortest that was found where
  * the two part, as a script; what is done at once may go either way when it is done again.
  */
-export async function holdAgainstModel(mill: LifeMill, options: LifeOptions): Promise<Counts> {
-  const { sequences, longest, seed } = options
-  const counts: Counts = { sequences: 0, acts: 0, runs: 0, by: new Map() }
-  const drawn = fc.array(draws, {
-    minLength: Math.ceil(longest / 4),
-    maxLength: longest,
+export async function checkAgainstModel(
+  mill: LifecycleMill,
+  options: LifecycleOptions,
+): Promise<Counts> {
+  const { sequences, maxActions, seed } = options
+  const counts: Counts = { sequences: 0, actions: 0, runs: 0, by: new Map() }
+  const generated = fc.array(actionSpecs, {
+    minLength: Math.ceil(maxActions / 4),
+    maxLength: maxActions,
     size: 'max',
   })
   let shrinkUntil = Number.POSITIVE_INFINITY
-  async function holds(each: readonly Draw[]): Promise<void> {
+  async function holds(each: readonly ActionSpec[]): Promise<void> {
     // Time is up: nothing shorter is found any more, and the shrinking ends.
     if (performance.now() > shrinkUntil) return
     try {
-      await sequence(mill, each, counts)
+      await runSequence(mill, each, counts)
     } catch (error) {
-      shrinkUntil = Math.min(shrinkUntil, performance.now() + SHRINK_FOR)
+      shrinkUntil = Math.min(shrinkUntil, performance.now() + SHRINK_TIMEOUT_MS)
       throw error
     }
   }
-  const details = await fc.check(fc.asyncProperty(drawn, holds), {
+  const details = await fc.check(fc.asyncProperty(generated, holds), {
     numRuns: sequences,
     ...(seed === undefined ? {} : { seed }),
   })

@@ -1,66 +1,72 @@
-import type { Act, Draw, Which } from './lifecycle-acts.ts'
+import type { Action, ActionSpec, Target } from './lifecycle-acts.ts'
 import type { NewJob } from './lifecycle-enqueue.ts'
 import type { Runs } from './lifecycle-follow.ts'
 import { emptyModel, jobsOf } from './lifecycle-model.ts'
 import type { Model } from './lifecycle-model.ts'
 
 /** A sequence under way: the model, what the workers know of, and the jobs enqueued so far. */
-export interface Scene {
+export interface SequenceState {
   readonly model: Model
   readonly runs: Runs
   readonly newJobs: readonly NewJob[]
 }
 
-export function newScene(now: number): Scene {
-  return { model: emptyModel(now), runs: { held: [], begun: [] }, newJobs: [] }
+export function createState(now: number): SequenceState {
+  return { model: emptyModel(now), runs: { held: [], started: [] }, newJobs: [] }
 }
 
 /** What is done together: one act, or two that two sessions do at once. */
-export function actsOf(scene: Scene, draw: Draw): readonly Act[] {
-  if (draw.do !== 'together') return [actOf(scene, draw) ?? []].flat()
-  const [first, second] = draw.draws.map((each, index) => actOf(scene, each, index))
+export function toActions(state: SequenceState, spec: ActionSpec): readonly Action[] {
+  if (spec.do !== 'together') return [toAction(state, spec) ?? []].flat()
+  const [first, second] = spec.actionSpecs.map((each, index) => toAction(state, each, index))
   if (first === undefined || first === null) return [second ?? []].flat()
-  return second === undefined || second === null || areOfOne(first, second)
+  return second === undefined || second === null || conflict(first, second)
     ? [first]
     : [first, second]
 }
 
 /** A worker claims once at a time, and settles a run once. */
-function areOfOne(a: Act, b: Act): boolean {
+function conflict(a: Action, b: Action): boolean {
   if (a.do === 'claim' && b.do === 'claim') return a.worker === b.worker
   return a.do === 'settle' && b.do === 'settle' && a.run.id === b.run.id
 }
 
 /** What a draw means now; null where there is nothing that it could be done to. */
-function actOf(scene: Scene, draw: Exclude<Draw, { do: 'together' }>, nth = 0): Act | null {
-  const { model, runs, newJobs } = scene
-  switch (draw.do) {
+function toAction(
+  state: SequenceState,
+  spec: Exclude<ActionSpec, { do: 'together' }>,
+  nth = 0,
+): Action | null {
+  const { model, runs, newJobs } = state
+  switch (spec.do) {
     case 'enqueue':
-      return { do: 'enqueue', newJob: drawnJob(scene, draw.newJob, nth) }
+      return { do: 'enqueue', newJob: createJob(state, spec.newJob, nth) }
     case 'repeat': {
-      const newJob = nthOf(newJobs, draw.nth)
+      const newJob = nthOf(newJobs, spec.nth)
       return newJob === null ? null : { do: 'enqueue', newJob }
     }
     case 'settle': {
-      const run = nthOf(runs.held, draw.nth)
+      const run = nthOf(runs.held, spec.nth)
       if (run === null) return null
-      const follows = draw.follow ? drawnJob(scene, PLAIN, nth) : null
-      return { do: 'settle', run: runIn(run), fate: draw.fate, follow: follows }
+      const follows = spec.follow ? createJob(state, PLAIN, nth) : null
+      return { do: 'settle', run: runIn(run), runEnd: spec.runEnd, follow: follows }
     }
     case 'settle late': {
-      const run = nthOf(runs.begun, draw.nth)
-      return run === null ? null : { do: 'settle', run: runIn(run), fate: draw.fate, follow: null }
+      const run = nthOf(runs.started, spec.nth)
+      return run === null
+        ? null
+        : { do: 'settle', run: runIn(run), runEnd: spec.runEnd, follow: null }
     }
     case 'checkpoint': {
-      const run = nthOf(runs.begun, draw.nth)
-      return run === null ? null : { do: 'checkpoint', run: runIn(run), carry: draw.carry }
+      const run = nthOf(runs.started, spec.nth)
+      return run === null ? null : { do: 'checkpoint', run: runIn(run), carry: spec.carry }
     }
     case 'cancel':
     case 'redrive':
     case 'reschedule':
-      return changeOf(model, draw)
+      return changeOf(model, spec)
     default:
-      return draw
+      return spec
   }
 }
 
@@ -76,29 +82,29 @@ const PLAIN: Omit<NewJob, 'id'> = {
 }
 
 /** Ids are not in the order of the enqueues, as with several producers. */
-function drawnJob({ newJobs }: Scene, drawn: Omit<NewJob, 'id'>, nth: number): NewJob {
+function createJob({ newJobs }: SequenceState, generated: Omit<NewJob, 'id'>, nth: number): NewJob {
   const number = newJobs.length * 2 + 1 + nth
   const id = `01${(number * 7) % 10}${String(number).padStart(23, '0')}`
-  return { ...drawn, id }
+  return { ...generated, id }
 }
 
 function changeOf(
   model: Model,
-  draw: Extract<Draw, { do: 'cancel' | 'redrive' | 'reschedule' }>,
-): Act | null {
-  const job = nthOf(jobsOf(model), draw.nth)
+  spec: Extract<ActionSpec, { do: 'cancel' | 'redrive' | 'reschedule' }>,
+): Action | null {
+  const job = nthOf(jobsOf(model), spec.nth)
   if (job === null) return null
-  const which: Which = draw.all ? { kind: job.kind } : { id: job.id }
-  switch (draw.do) {
+  const target: Target = spec.all ? { kind: job.kind } : { id: job.id }
+  switch (spec.do) {
     case 'cancel':
-      return { do: 'cancel', which, force: draw.force }
+      return { do: 'cancel', target, force: spec.force }
     case 'redrive':
-      return { do: 'redrive', which }
+      return { do: 'redrive', target }
     case 'reschedule': {
-      const { delay, priority } = draw
+      const { delay, priority } = spec
       return delay === null && priority === null
         ? null
-        : { do: 'reschedule', which, delay, priority }
+        : { do: 'reschedule', target, delay, priority }
     }
   }
 }

@@ -1,24 +1,24 @@
-import type { Act, Draw } from './lifecycle-acts.ts'
+import type { Action, ActionSpec } from './lifecycle-acts.ts'
 import { sweep } from './lifecycle-enqueue.ts'
 import type { NewJob } from './lifecycle-enqueue.ts'
-import { coursesOf } from './lifecycle-courses.ts'
-import type { Course, Step } from './lifecycle-courses.ts'
+import { interleavingsOf } from './lifecycle-courses.ts'
+import type { Interleaving, Step } from './lifecycle-courses.ts'
 import { follow } from './lifecycle-follow.ts'
-import type { LifeMill } from './lifecycle-mill.ts'
+import type { LifecycleMill } from './lifecycle-mill.ts'
 import { releaseReruns } from './lifecycle-model.ts'
-import { actsOf, newScene } from './lifecycle-scene.ts'
-import type { Scene } from './lifecycle-scene.ts'
-import { pictureIn, pictureOf } from './lifecycle-tables.ts'
-import type { Picture } from './lifecycle-tables.ts'
+import { toActions, createState } from './lifecycle-scene.ts'
+import type { SequenceState } from './lifecycle-scene.ts'
+import { readSnapshot, modelSnapshot } from './lifecycle-tables.ts'
+import type { Snapshot } from './lifecycle-tables.ts'
 
 /** Where a sequence begins: 2025-06-15T12:00:00Z. */
 const START = Date.UTC(2025, 5, 15, 12)
 /** Between two acts, so that no two share an instant. */
-const TICK = 13
+const TICK_MS = 13
 
 export interface Counts {
   sequences: number
-  acts: number
+  actions: number
   /** Runs that were begun. */
   runs: number
   /** By what was done. */
@@ -30,99 +30,111 @@ export interface Counts {
  * answered, where every job stands, and the invariants of the tables. Of two that are done at once the
  * model must agree with one of their courses. Throws with the script of what was done.
  */
-export async function sequence(
-  mill: LifeMill,
-  drawn: readonly Draw[],
+export async function runSequence(
+  mill: LifecycleMill,
+  generated: readonly ActionSpec[],
   counts: Counts,
 ): Promise<void> {
-  let scene = newScene(START)
+  let state = createState(START)
   const script: string[] = []
-  await mill.begin(START)
+  await mill.reset(START)
   counts.sequences += 1
-  for (const draw of drawn) {
-    const acts = actsOf(scene, draw)
-    if (acts.length === 0) continue
-    scene.model.now += TICK
-    mill.now = scene.model.now
-    script.push(...acts.map((act, index) => lineOf(scene, act, index)))
-    const { next, problems } = await done(mill, scene, acts).catch((error: unknown) => ({
-      next: scene,
+  for (const spec of generated) {
+    const actions = toActions(state, spec)
+    if (actions.length === 0) continue
+    state.model.now += TICK_MS
+    mill.now = state.model.now
+    script.push(...actions.map((action, index) => lineOf(state, action, index)))
+    const { next, problems } = await done(mill, state, actions).catch((error: unknown) => ({
+      next: state,
       problems: [String(error)],
     }))
     if (problems.length > 0) throw new Error(['', ...script, ...problems].join('\n'))
-    count(counts, acts, next.runs.begun.length - scene.runs.begun.length)
-    scene = next
+    count(counts, actions, next.runs.started.length - state.runs.started.length)
+    state = next
   }
 }
 
-function count(counts: Counts, acts: readonly Act[], runs: number): void {
+function count(counts: Counts, actions: readonly Action[], runs: number): void {
   counts.runs += runs
-  counts.acts += acts.length
-  const names = acts.length > 1 ? ['two at once'] : acts.map((act) => act.do)
+  counts.actions += actions.length
+  const names = actions.length > 1 ? ['two at once'] : actions.map((action) => action.do)
   for (const name of names) counts.by.set(name, (counts.by.get(name) ?? 0) + 1)
 }
 
-interface Done {
-  readonly next: Scene
+interface StepResult {
+  readonly next: SequenceState
   readonly problems: readonly string[]
 }
 
-async function done(mill: LifeMill, scene: Scene, acts: readonly Act[]): Promise<Done> {
-  const answers = await mill.perform(acts)
-  const found = await pictureIn(mill.sql, START)
+async function done(
+  mill: LifecycleMill,
+  state: SequenceState,
+  actions: readonly Action[],
+): Promise<StepResult> {
+  const results = await mill.perform(actions)
+  const found = await readSnapshot(mill.sql, START)
   const violations = await mill.violations()
-  const isAlone = acts.length === 1
-  const pairs = acts.map((act, index) => ({ act, answer: answers[index] ?? null, isAlone }))
-  const before = { ...scene, newJobs: [...scene.newJobs, ...acts.flatMap(newJobsIn)] }
-  const disagreed: Done[] = []
-  for (const course of coursesOf(pairs)) {
-    const { next, problems } = ending(before, course, found)
+  const isAlone = actions.length === 1
+  const pairs = actions.map((action, index) => ({
+    action,
+    result: results[index] ?? null,
+    isAlone,
+  }))
+  const before = { ...state, newJobs: [...state.newJobs, ...actions.flatMap(newJobsIn)] }
+  const disagreed: StepResult[] = []
+  for (const interleaving of interleavingsOf(pairs)) {
+    const { next, problems } = replay(before, interleaving, found)
     if (problems.length === 0) return { next, problems: violations }
     disagreed.push({ next, problems })
   }
-  return { next: scene, problems: [...violations, ...disagreed.flatMap(told)] }
+  return { next: state, problems: [...violations, ...disagreed.flatMap(describeProblems)] }
 }
 
 /** What the model makes of such a course, beside what the mill made of the acts. */
-function ending(scene: Scene, course: Course, found: Picture): Done {
-  const next = structuredClone(scene)
-  const complaints = course.flatMap((step) => stepped(next, step) ?? [])
-  const wanted = pictureOf(next.model, START)
+function replay(state: SequenceState, interleaving: Interleaving, found: Snapshot): StepResult {
+  const next = structuredClone(state)
+  const mismatches = interleaving.flatMap((step) => applyStep(next, step) ?? [])
+  const expected = modelSnapshot(next.model, START)
   const problems = [
-    ...complaints,
-    ...wanted.filter((line) => !found.includes(line)).map((line) => `by the model:  ${line}`),
-    ...found.filter((line) => !wanted.includes(line)).map((line) => `in the tables: ${line}`),
+    ...mismatches,
+    ...expected.filter((line) => !found.includes(line)).map((line) => `by the model:  ${line}`),
+    ...found.filter((line) => !expected.includes(line)).map((line) => `in the tables: ${line}`),
   ]
   return { next, problems }
 }
 
-function stepped({ model, runs }: Scene, step: Step): string | null {
+function applyStep({ model, runs }: SequenceState, step: Step): string | null {
   switch (step.step) {
-    case 'act':
+    case 'action':
       return follow(model, runs, step.done)
     case 'sweep':
       sweep(model, step.newJob)
       return null
-    case 'look':
+    case 'poll':
       releaseReruns(model)
       return null
   }
 }
 
-function newJobsIn(act: Act): readonly NewJob[] {
-  if (act.do === 'enqueue') return [act.newJob]
-  return act.do === 'settle' && act.follow !== null ? [act.follow] : []
+function newJobsIn(action: Action): readonly NewJob[] {
+  if (action.do === 'enqueue') return [action.newJob]
+  return action.do === 'settle' && action.follow !== null ? [action.follow] : []
 }
 
-function told({ problems }: Done, index: number, all: readonly Done[]): readonly string[] {
+function describeProblems(
+  { problems }: StepResult,
+  index: number,
+  all: readonly StepResult[],
+): readonly string[] {
   return all.length === 1
     ? problems
     : [`as the model has it, ${index + 1} of ${all.length}:`, ...problems]
 }
 
 /** A line of the script: when, and what was done with its parts. */
-function lineOf({ model }: Scene, { do: what, ...parts }: Act, index: number): string {
-  const words = Object.entries(parts).map(([name, value]) => `${name} ${JSON.stringify(value)}`)
+function lineOf({ model }: SequenceState, { do: what, ...parts }: Action, index: number): string {
+  const fields = Object.entries(parts).map(([name, value]) => `${name} ${JSON.stringify(value)}`)
   const when = index === 0 ? `+${model.now - START}` : 'at once'
-  return `  ${when} ${[what, ...words].join(' ')}`
+  return `  ${when} ${[what, ...fields].join(' ')}`
 }

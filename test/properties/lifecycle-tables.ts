@@ -6,14 +6,14 @@ import type { Job, Model } from './lifecycle-model.ts'
  * One line for each job, the same from the model and from the tables: where it stands and all that
  * decides what becomes of it. Instants are told from the beginning of the sequence.
  */
-export type Picture = readonly string[]
+export type Snapshot = readonly string[]
 
-export function pictureOf(model: Model, start: number): Picture {
+export function modelSnapshot(model: Model, start: number): Snapshot {
   return jobsOf(model).map((job) => lineOf(rowOf(job), start))
 }
 
-export async function pictureIn(sql: Client, start: number): Promise<Picture> {
-  const { rows } = await sql.query<Row>({ name: 'picture', text: PICTURE })
+export async function readSnapshot(sql: Client, start: number): Promise<Snapshot> {
+  const { rows } = await sql.query<Row>({ name: 'picture', text: SNAPSHOT })
   return rows.map((row) => lineOf(row, start))
 }
 
@@ -47,25 +47,25 @@ interface Row {
 }
 
 function rowOf(job: Job): Row {
-  const { place } = job
+  const { status } = job
   return {
     id: job.id,
     kind: job.kind,
     key: job.key,
-    state: place.state,
+    state: status.state,
     queue: job.queue,
     priority: job.priority,
-    lease_ms: 'prune' in place ? null : job.leaseMs,
+    lease_ms: 'prune' in status ? null : job.leaseMs,
     run: job.run,
     failures: job.failures,
-    due: 'due' in place ? place.due : null,
-    expires: 'expires' in place ? place.expires : null,
-    reason: 'reason' in place ? place.reason : null,
-    beside: 'isSibling' in place ? place.isSibling : null,
-    worker: 'worker' in place ? place.worker : null,
-    ends: 'ends' in place ? place.ends : null,
-    cancelled: 'isCancelled' in place ? place.isCancelled : null,
-    prune: 'prune' in place ? place.prune : null,
+    due: 'due' in status ? status.due : null,
+    expires: 'expires' in status ? status.expires : null,
+    reason: 'reason' in status ? status.reason : null,
+    beside: 'isSibling' in status ? status.isSibling : null,
+    worker: 'worker' in status ? status.worker : null,
+    ends: 'ends' in status ? status.ends : null,
+    cancelled: 'isCancelled' in status ? status.isCancelled : null,
+    prune: 'prune' in status ? status.prune : null,
     v: job.v,
     carry: job.carry,
     journal: job.journal.join(', '),
@@ -74,7 +74,7 @@ function rowOf(job: Job): Row {
 
 function lineOf(row: Row, start: number): string {
   const since = (instant: number | null): string => (instant === null ? '-' : `+${instant - start}`)
-  const words = [
+  const fields = [
     `${row.id} ${row.kind} ${row.key ?? '-'} v=${row.v} carry=${row.carry ?? '-'}: ${row.state}`,
     `in ${row.queue}/${row.priority} lease ${row.lease_ms ?? '-'}`,
     `run ${row.run} failures ${row.failures}`,
@@ -83,13 +83,13 @@ function lineOf(row: Row, start: number): string {
     `worker ${row.worker ?? '-'} ends ${since(row.ends)} cancelled ${row.cancelled ?? '-'}`,
     `prune ${since(row.prune)} [${row.journal}]`,
   ]
-  return words.join(' · ')
+  return fields.join(' · ')
 }
 
 const ms = (column: string): string => `(extract(epoch from ${column}) * 1000)::float8`
 
 // A job in two places has two lines, a place without a body a line of its own.
-const PICTURE = `
+const SNAPSHOT = `
 select
   coalesce(j.id, p.job_id) as id, j.kind, j.dedup_key as key, p.state, p.queue,
   coalesce(p.priority, j.priority)::int as priority, p.lease_ms::float8 as lease_ms, p.run, p.failures,

@@ -30,12 +30,12 @@ import type { WorkerName } from './lifecycle-acts.ts'
 import { WORKERS } from './lifecycle-follow.ts'
 import type { Claimed } from './lifecycle-follow.ts'
 import { KINDS } from './lifecycle-kinds.ts'
-import type { Fate, Run } from './lifecycle-model.ts'
+import type { RunEnd, Run } from './lifecycle-model.ts'
 
 /** The parts of three workers: what their loops would do by themselves is done when it is told. */
 export interface WorkerParts {
   claim(worker: WorkerName, once: boolean): Promise<readonly Claimed[]>
-  settle(run: Run, fate: Fate, followUps: readonly PreparedJob[]): Promise<boolean>
+  settle(run: Run, runEnd: RunEnd, followUps: readonly PreparedJob[]): Promise<boolean>
   checkpoint(run: Run, carry: number): Promise<boolean>
   /** How many leases were renewed. */
   renew(worker: WorkerName): Promise<number>
@@ -52,18 +52,18 @@ interface Known {
 }
 
 /** Anew for each sequence: nothing is known yet, no scan has a position, no slot is taken. */
-export async function workerParts(statements: Executor): Promise<WorkerParts> {
-  const { clock } = statements
-  const lane = statements.lane('maintenance')
+export async function workerParts(executor: Executor): Promise<WorkerParts> {
+  const { clock } = executor
+  const lane = executor.lane('maintenance')
   const queueSettings = createQueueSettings({ clock, enqueueLane: () => lane, isAlone: false })
   const known = new Map<string, Known>()
   const parts = new Map<WorkerName, Parts>()
   await queueSettings.readChange(lane)
 
   function partsOf(worker: WorkerName): Parts {
-    const made = parts.get(worker) ?? newParts(worker)
-    parts.set(worker, made)
-    return made
+    const created = parts.get(worker) ?? newParts(worker)
+    parts.set(worker, created)
+    return created
   }
 
   function newParts(worker: WorkerName): Parts {
@@ -125,13 +125,13 @@ export async function workerParts(statements: Executor): Promise<WorkerParts> {
         ratio: plan.ratio,
         queues: queueSettings,
         isListening: () => false,
-        claimLane: statements.lane('claim'),
+        claimLane: executor.lane('claim'),
         lookLane: lane,
       }),
       settler: createBatchSettler({
         worker,
         clock,
-        lane: statements.lane('settle'),
+        lane: executor.lane('settle'),
         hintUntil,
         signal: new AbortController().signal,
         onSettled: freed.ended,
@@ -144,7 +144,7 @@ export async function workerParts(statements: Executor): Promise<WorkerParts> {
         aheadMs: () => 0,
         lane,
         tracked: {
-          ...NO_ROSTER,
+          ...NO_TRACKED_RUNS,
           has: (id, run) => known.get(keyOf({ id, run, worker }))?.isHeld === true,
         },
         lostClaims,
@@ -172,12 +172,16 @@ export async function workerParts(statements: Executor): Promise<WorkerParts> {
     return all
   }
 
-  async function settle(run: Run, fate: Fate, followUps: readonly PreparedJob[]): Promise<boolean> {
+  async function settle(
+    run: Run,
+    runEnd: RunEnd,
+    followUps: readonly PreparedJob[],
+  ): Promise<boolean> {
     const each = known.get(keyOf(run))
     if (each === undefined) throw new Error(`no worker claimed ${keyOf(run)}`)
     each.isHeld = false
     const own = partsOf(each.worker)
-    const settled = { update: fateOf(each.row, fate), worker: each.worker }
+    const settled = { update: toUpdate(each.row, runEnd), worker: each.worker }
     const applied = await own.settler.settle({ ...settlementOf(each.row, settled), followUps })
     await own.freed.idle()
     return applied
@@ -187,7 +191,7 @@ export async function workerParts(statements: Executor): Promise<WorkerParts> {
     const runs = [...known.values()]
       .filter((each) => each.worker === worker && each.isHeld)
       .map(({ row }) => ({ id: row.job_id, run: row.run }))
-    const held = await statements
+    const held = await executor
       .lane('renew')
       .run(renewLeases, { runs: JSON.stringify(runs), worker })
     return held.length
@@ -198,7 +202,7 @@ export async function workerParts(statements: Executor): Promise<WorkerParts> {
     settle,
     renew,
     async checkpoint(run, carry) {
-      const saved = await statements
+      const saved = await executor
         .lane('settle')
         .run(saveCarry, { ...run, carry: encodeJson({ n: carry }) })
       return saved.length > 0
@@ -221,7 +225,7 @@ interface Parts {
   readonly recoverer: ReturnType<typeof createRecovery>
 }
 
-const NO_ROSTER = {
+const NO_TRACKED_RUNS = {
   add: () => true,
   remove: () => undefined,
   get: () => undefined,
@@ -252,24 +256,24 @@ function claimedFrom(row: ClaimedRow, worker: WorkerName): Claimed {
     v:
       row.decoded === undefined
         ? (numberIn(row.payload, 'v') ?? Number.NaN)
-        : memberOf(row.decoded, 'v'),
+        : numberField(row.decoded, 'v'),
     carry: numberIn(row.carry, 'n'),
   }
 }
 
 /** A member of a JSON text; null where there is no text. */
-export function numberIn(text: string | null, member: string): number | null {
+export function numberIn(text: string | null, field: string): number | null {
   if (text === null) return null
-  return memberOf(decodeJson(text), member)
+  return numberField(decodeJson(text), field)
 }
 
-function memberOf(value: unknown, member: string): number {
+function numberField(value: unknown, field: string): number {
   if (typeof value !== 'object' || value === null) return Number.NaN
-  return Number(Reflect.get(value, member))
+  return Number(Reflect.get(value, field))
 }
 
 /** What the worker would send of such an end. */
-function fateOf(row: ClaimedRow, { how, ms, carry }: Fate): WrittenFate {
+function toUpdate(row: ClaimedRow, { how, ms, carry }: RunEnd): WrittenFate {
   const policy = decodePolicy(row.options)
   const { job_id: id, run, failures } = row
   const job: RunOfJob = { id, run, failures, policy, remarks: {} }

@@ -1,12 +1,12 @@
 import { expect, test } from 'vitest'
 import { databaseOfFile } from '../support/file-database.ts'
-import { lifeMill } from './lifecycle-mill.ts'
-import { holdAgainstModel } from './lifecycle-property.ts'
+import { createLifecycleMill } from './lifecycle-mill.ts'
+import { checkAgainstModel } from './lifecycle-property.ts'
 
 // The same sequences each time. `npm run test:long` draws many more, and `npm run torture -- lifecycle`
 // goes on with others.
 test('jobs behave as the model says, whatever is done to them, one after another or two at once', async () => {
-  await using mill = await lifeMill(await databaseOfFile())
-  const counts = await holdAgainstModel(mill, { sequences: 20, longest: 40, seed: 1 })
+  await using mill = await createLifecycleMill(await databaseOfFile())
+  const counts = await checkAgainstModel(mill, { sequences: 20, maxActions: 40, seed: 1 })
   expect(counts.sequences).toBe(20)
 })

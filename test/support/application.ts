@@ -58,19 +58,19 @@ export function clusterId(directory: string): bigint {
 /** Runs a program and returns its output. Throws with its errors if it failed. */
 export function run(
   command: string,
-  words: readonly string[],
+  args: readonly string[],
   options: { readonly cwd?: string; readonly env?: Readonly<Record<string, string>> } = {},
 ): string {
   const env = { ...process.env, ...options.env }
-  const done = spawnSync(command, words, { cwd: root, ...options, env, encoding: 'utf8' })
-  if (done.status === 0) return done.stdout
-  throw new Error(`${command} ${words.join(' ')} failed:\n${done.stdout}${done.stderr}`)
+  const result = spawnSync(command, args, { cwd: root, ...options, env, encoding: 'utf8' })
+  if (result.status === 0) return result.stdout
+  throw new Error(`${command} ${args.join(' ')} failed:\n${result.stdout}${result.stderr}`)
 }
 
 /** @returns the name of the tarball, which is in `folder`. */
 function pack(folder: string): string {
-  const words = ['pack', '--json', '--ignore-scripts', '--pack-destination', folder]
-  const packed: readonly { readonly filename: string }[] = JSON.parse(run('npm', words))
+  const args = ['pack', '--json', '--ignore-scripts', '--pack-destination', folder]
+  const packed: readonly { readonly filename: string }[] = JSON.parse(run('npm', args))
   return packed[0]?.filename ?? ''
 }
 

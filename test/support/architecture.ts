@@ -14,13 +14,13 @@ export interface Layer {
   readonly typesFrom?: readonly string[]
 }
 
-export function architectureFaults(
+export function architectureViolations(
   files: readonly SourceFile[],
   table: LayerTable,
 ): readonly string[] {
   return [
-    ...files.flatMap((file) => fileFaults(file)),
-    ...files.flatMap((file) => layerFaults(file, table)),
+    ...files.flatMap((file) => fileViolations(file)),
+    ...files.flatMap((file) => layerViolations(file, table)),
   ]
 }
 
@@ -30,41 +30,51 @@ export function layerOf(path: string): string {
   return first ?? path
 }
 
-const NAMELESS = new Set(['utils', 'util', 'helpers', 'common', 'lib', 'types', 'manager', 'misc'])
+const VAGUE_NAMES = new Set([
+  'utils',
+  'util',
+  'helpers',
+  'common',
+  'lib',
+  'types',
+  'manager',
+  'misc',
+])
 const MAY_READ_CLOCKS = new Set(['core/time/clock.ts', 'core/id.ts'])
 const SUBPATHS = new Set(['testing', 'dashboard', 'metrics', 'otel', 'nestjs'])
-const PUBLIC_DOORS = new Set(['index.ts', 'define.ts'])
+const ENTRY_POINTS = new Set(['index.ts', 'define.ts'])
 
-function fileFaults(file: SourceFile): readonly string[] {
-  const faults: string[] = []
+function fileViolations(file: SourceFile): readonly string[] {
+  const violations: string[] = []
   const segments = file.path.split('/')
   for (const segment of segments) {
     const name = segment.replace(/\.ts$/, '')
-    if (NAMELESS.has(name)) faults.push(`${file.path}: "${name}" says nothing; name the noun`)
+    if (VAGUE_NAMES.has(name))
+      violations.push(`${file.path}: "${name}" says nothing; name the noun`)
   }
-  if (file.isBarrel && !PUBLIC_DOORS.has(doorName(segments))) {
-    faults.push(`${file.path} only re-exports: import from the files themselves`)
+  if (file.isBarrel && !ENTRY_POINTS.has(entryPointName(segments))) {
+    violations.push(`${file.path} only re-exports: import from the files themselves`)
   }
   for (const call of file.calls) {
     if (!MAY_READ_CLOCKS.has(file.path)) {
-      faults.push(`${file.path} uses ${call}: clock and randomness are arguments`)
+      violations.push(`${file.path} uses ${call}: clock and randomness are arguments`)
     }
   }
-  return faults
+  return violations
 }
 
 /** The index of a public subpath (`testing/index.ts`) is an entry point as well. */
-function doorName(segments: readonly string[]): string {
+function entryPointName(segments: readonly string[]): string {
   const [folder, file] = segments
   const isSubpath = segments.length === 2 && SUBPATHS.has(folder ?? '')
   return isSubpath ? (file ?? '') : segments.join('/')
 }
 
-function layerFaults(file: SourceFile, table: LayerTable): readonly string[] {
+function layerViolations(file: SourceFile, table: LayerTable): readonly string[] {
   const own = layerOf(file.path)
   const layer = table[own]
   if (layer === undefined) return [`${file.path}: no row for "${own}" in the layer table`]
-  const faults: string[] = []
+  const violations: string[] = []
   for (const { specifier, isType } of file.imports) {
     const target = targetOf(file.path, specifier)
     if (target === undefined) continue
@@ -74,9 +84,10 @@ function layerFaults(file: SourceFile, table: LayerTable): readonly string[] {
       other === 'errors.ts' ||
       layer.from.includes(other) ||
       (isType && layer.typesFrom?.includes(other) === true)
-    if (!isAllowed) faults.push(`${file.path} imports ${target}: ${own} may not import ${other}`)
+    if (!isAllowed)
+      violations.push(`${file.path} imports ${target}: ${own} may not import ${other}`)
   }
-  return faults
+  return violations
 }
 
 /** The file in `src` that a relative import means, or undefined for a package. */

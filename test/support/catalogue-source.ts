@@ -20,7 +20,7 @@ export function objectsSince(
 export function catalogueSource(objects: readonly ExpectedObject[]): string {
   const migrations = [...new Set(objects.map(({ since }) => since))].toSorted((a, b) => a - b)
   return [
-    ...OPENING,
+    ...HEADER,
     ...migrations.flatMap((since) => [
       `  ${since}: {`,
       ...entries(objects.filter((object) => object.since === since)),
@@ -31,7 +31,7 @@ export function catalogueSource(objects: readonly ExpectedObject[]): string {
   ].join('\n')
 }
 
-const OPENING = [
+const HEADER = [
   '/**',
   ' * What each migration made that still is as it made it. Written by',
   ' * `npx vitest run test/database/verify/expected-catalogue.test.ts -u`, never by hand.',
@@ -59,7 +59,7 @@ function entries(objects: readonly ExpectedObject[]): readonly string[] {
   const keys = new Set(lines.map(([key]) => key))
   if (keys.size < lines.length)
     throw new Error('two functions of one name: give the key its arguments')
-  return lines.toSorted(([one], [other]) => (one < other ? -1 : 1)).map(entryText)
+  return lines.toSorted(([one], [other]) => (one < other ? -1 : 1)).map(formatEntry)
 }
 
 function columnOf(table: string): (column: ExpectedObject) => readonly string[] {
@@ -67,12 +67,12 @@ function columnOf(table: string): (column: ExpectedObject) => readonly string[] 
     name.startsWith(`${table}.`) ? [`${name.slice(table.length + 1)} ${definition}`] : []
 }
 
-function entryText([key, value]: readonly [string, string]): string {
-  const line = `    '${key}': ${stringText(value)},`
-  return line.length <= 100 ? line : `    '${key}':\n      ${stringText(value)},`
+function formatEntry([key, value]: readonly [string, string]): string {
+  const line = `    '${key}': ${stringLiteral(value)},`
+  return line.length <= 100 ? line : `    '${key}':\n      ${stringLiteral(value)},`
 }
 
-function stringText(value: string): string {
+function stringLiteral(value: string): string {
   const count = (quote: string): number => value.split(quote).length - 1
   const quote = count("'") > count('"') ? '"' : "'"
   return `${quote}${value.replaceAll('\\', '\\\\').replaceAll(quote, `\\${quote}`)}${quote}`

@@ -20,8 +20,8 @@ export function createCertificate(name: string, options: CertificateOptions = {}
   const key = privateKey.export({ type: 'pkcs8', format: 'pem' }).toString()
   const body = toBeSigned(name, publicKey, options)
   const signature = sign('sha256', body, options.issuer?.key ?? key)
-  const whole = sequence(body, ECDSA_WITH_SHA256, der(0x03, Buffer.of(0), signature))
-  const lines = whole.toString('base64').match(/.{1,64}/g) ?? []
+  const signed = sequence(body, ECDSA_WITH_SHA256, der(0x03, Buffer.of(0), signature))
+  const lines = signed.toString('base64').match(/.{1,64}/g) ?? []
   const cert = `-----BEGIN CERTIFICATE-----\n${lines.join('\n')}\n-----END CERTIFICATE-----\n`
   return { name, cert, key }
 }

@@ -24,19 +24,19 @@ const main = join(packageFolder, 'dist', 'cli', 'main.js')
  * or colours do needs `millraceProcess` or `startMillrace`.
  */
 export function millrace(
-  words: readonly string[],
+  args: readonly string[],
   { env = {}, input, readsEnvFile }: CommandOptions = {},
 ): Promise<ProgramResult> {
-  demandBuild()
-  return runInProcess(pathToFileURL(main), { words, env: environment(env, readsEnvFile), input })
+  assertBuilt()
+  return runInProcess(pathToFileURL(main), { args, env: environment(env, readsEnvFile), input })
 }
 
 /** As `millrace`, in a process of its own, as a shell would run it. */
 export async function millraceProcess(
-  words: readonly string[],
+  args: readonly string[],
   options: CommandOptions = {},
 ): Promise<ProgramResult> {
-  const child = startMillrace(words, options)
+  const child = startMillrace(args, options)
   child.stdin.on('error', () => undefined)
   child.stdin.end(options.input ?? '')
   const ended = new Promise<number | null>((resolve) => child.on('close', resolve))
@@ -46,14 +46,14 @@ export async function millraceProcess(
 
 /** Starts the built command and returns its process. The test ends it. */
 export function startMillrace(
-  words: readonly string[],
+  args: readonly string[],
   { env = {} }: CommandOptions = {},
 ): ChildProcessWithoutNullStreams {
-  demandBuild()
-  return spawn(process.execPath, [main, ...words], { cwd: packageFolder, env: environment(env) })
+  assertBuilt()
+  return spawn(process.execPath, [main, ...args], { cwd: packageFolder, env: environment(env) })
 }
 
-function demandBuild(): void {
+function assertBuilt(): void {
   if (!existsSync(main)) throw new Error(`${main} is not there. Run: npm run build`)
 }
 

@@ -5,12 +5,12 @@ import { quoted } from '../../src/database/namespace.ts'
 /** Counts the connections of each role repeatedly. Each process has a role of its own. */
 export interface ConnectionWatch {
   /** The most that each had at once, by role, and all of them together. */
-  readonly most: ReadonlyMap<string, number>
-  readonly mostTogether: number
+  readonly peaks: ReadonlyMap<string, number>
+  readonly totalPeak: number
   end(): Promise<void>
 }
 
-const LOOK_EVERY = 10
+const POLL_INTERVAL_MS = 10
 
 /** Makes the roles, which may do everything. */
 export async function watchConnections(
@@ -20,11 +20,11 @@ export async function watchConnections(
   const sql = new Client({ connectionString: url })
   await sql.connect()
   for (const role of roles) await sql.query(`create role ${quoted(role)} superuser login`)
-  const most = new Map<string, number>()
-  let mostTogether = 0
+  const peaks = new Map<string, number>()
+  let totalPeak = 0
   let isEnded = false
 
-  async function look(): Promise<void> {
+  async function poll(): Promise<void> {
     const { rows } = await sql.query<{ role: string; connections: number }>(
       `select usename as role, count(*)::int as connections
        from pg_stat_activity
@@ -33,29 +33,29 @@ export async function watchConnections(
       [roles],
     )
     for (const { role, connections } of rows) {
-      most.set(role, Math.max(connections, most.get(role) ?? 0))
+      peaks.set(role, Math.max(connections, peaks.get(role) ?? 0))
     }
-    const together = rows.reduce((sum, { connections }) => sum + connections, 0)
-    mostTogether = Math.max(mostTogether, together)
+    const total = rows.reduce((sum, { connections }) => sum + connections, 0)
+    totalPeak = Math.max(totalPeak, total)
   }
 
-  async function lookOn(): Promise<void> {
+  async function pollUntilEnded(): Promise<void> {
     while (!isEnded) {
-      await look()
-      await pause(LOOK_EVERY)
+      await poll()
+      await pause(POLL_INTERVAL_MS)
     }
     await sql.end()
   }
 
-  const looking = lookOn()
+  const polling = pollUntilEnded()
   return {
-    most,
-    get mostTogether() {
-      return mostTogether
+    peaks,
+    get totalPeak() {
+      return totalPeak
     },
     end() {
       isEnded = true
-      return looking
+      return polling
     },
   }
 }

@@ -7,7 +7,7 @@ import { between, seededRandom } from '../torture/random.ts'
  * A worker that is restarted whenever a job kills it, in virtual time. The leases of all its runs expire,
  * and recovery decides what happens to those jobs.
  */
-export interface Crashes {
+export interface CrashScenario {
   readonly innocents: number
   readonly innocentMs: number
   readonly poisons: number
@@ -18,7 +18,7 @@ export interface Crashes {
   readonly seed: number
 }
 
-export interface CrashesEnded {
+export interface CrashResult {
   readonly crashes: number
   readonly innocentsDead: number
   readonly poisonsDead: number
@@ -39,9 +39,9 @@ interface Job {
 }
 
 const SLOTS = 10
-const RESTART = 300
+const RESTART_DELAY_MS = 300
 
-export function simulateCrashes(crashes: Crashes): CrashesEnded {
+export function simulateCrashes(crashes: CrashScenario): CrashResult {
   const random = seededRandom(crashes.seed)
   const jobs = Array.from({ length: crashes.innocents + crashes.poisons }, (_, index): Job => ({
     id: `0${Array.from({ length: 25 }, () => between(random, 0, 9)).join('')}`,
@@ -85,7 +85,7 @@ export function simulateCrashes(crashes: Crashes): CrashesEnded {
       job.state = update.outcome === 'dead' ? 'dead' : 'waits'
       job.at = recoveredAt + (update.delay_ms ?? 0)
     }
-    now += RESTART
+    now += RESTART_DELAY_MS
   }
 
   for (;;) {
@@ -95,9 +95,10 @@ export function simulateCrashes(crashes: Crashes): CrashesEnded {
     const waiting = jobs.filter(({ state }) => state === 'waits').toSorted((a, b) => a.at - b.at)
     const [ending] = running
     const [next] = waiting
-    const begins = next === undefined || running.length >= SLOTS ? Infinity : Math.max(now, next.at)
-    if (next !== undefined && begins <= (ending === undefined ? Infinity : endOf(ending))) {
-      now = begins
+    const startsAt =
+      next === undefined || running.length >= SLOTS ? Infinity : Math.max(now, next.at)
+    if (next !== undefined && startsAt <= (ending === undefined ? Infinity : endOf(ending))) {
+      now = startsAt
       next.run += 1
       next.at = now
       next.state = 'runs'

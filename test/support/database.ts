@@ -15,14 +15,15 @@ let server: Promise<string> | undefined
 
 /** The server of the test run, database `postgres`, as its superuser. The first test that needs it starts it. */
 export function postgresUrl(): Promise<string> {
-  server ??= askForServer()
+  server ??= requestServer()
   return server
 }
 
-async function askForServer(): Promise<string> {
-  const answer = await text(connect(inject('postgresPort'), '127.0.0.1'))
-  if (!answer.startsWith('postgres:')) throw new Error(`the tests have no PostgreSQL: ${answer}`)
-  return answer
+async function requestServer(): Promise<string> {
+  const response = await text(connect(inject('postgresPort'), '127.0.0.1'))
+  if (!response.startsWith('postgres:'))
+    throw new Error(`the tests have no PostgreSQL: ${response}`)
+  return response
 }
 
 /**

@@ -9,7 +9,7 @@ import type { RunServices } from '../../src/worker/run/run-parts.ts'
 import { CLAIMED } from './claimed-row.ts'
 import { NOON } from './mill.ts'
 
-interface Circumstances extends Partial<RunServices> {
+interface RunSetup extends Partial<RunServices> {
   readonly clock?: ManualClock
   /** Gets the run before it begins. */
   readonly made?: (run: ActiveRun) => void
@@ -19,7 +19,7 @@ interface Circumstances extends Partial<RunServices> {
 export function endOfRun(
   kind: JobKind,
   handler: (input: unknown, run: Run) => unknown,
-  { clock = createManualClock(NOON), made, ...services }: Circumstances,
+  { clock = createManualClock(NOON), made, ...services }: RunSetup,
 ): Promise<unknown> {
   const row = { ...CLAIMED, payload: APART, options: '{"timeoutMs":5000,"failures":1}' }
   return new Promise((resolve) => {

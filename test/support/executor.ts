@@ -16,7 +16,7 @@ export async function executorOn(
   timeoutMs = 20_000,
 ): Promise<Executor & AsyncDisposable> {
   const engine = await createEngine(url)
-  const statements = createExecutor({
+  const executor = createExecutor({
     engine,
     namespace: createNamespace(schema),
     origin: { schema, prefix: '' },
@@ -26,8 +26,8 @@ export async function executorOn(
     prepare: true,
   })
   async function close(): Promise<void> {
-    await statements.close()
+    await executor.close()
     await engine.close()
   }
-  return { ...statements, close, [Symbol.asyncDispose]: close }
+  return { ...executor, close, [Symbol.asyncDispose]: close }
 }

@@ -47,18 +47,18 @@ function blocksOf(lines: readonly string[]): readonly Block[] {
   const blocks: Block[] = []
   let at = 0
   while (at < lines.length) {
-    const begin = beginOf(lines[at] ?? '')
+    const opening = parseOpening(lines[at] ?? '')
     at += 1
-    if (begin === undefined) continue
-    const end = lines.indexOf(begin.end, at)
+    if (opening === undefined) continue
+    const end = lines.indexOf(opening.end, at)
     if (end === -1) throw new Error(`the block that begins in line ${at} does not end`)
-    blocks.push({ info: begin.info, line: at + 1, lines: lines.slice(at, end) })
+    blocks.push({ info: opening.info, line: at + 1, lines: lines.slice(at, end) })
     at = end + 1
   }
   return blocks
 }
 
-function beginOf(line: string): { readonly info: string; readonly end: string } | undefined {
+function parseOpening(line: string): { readonly info: string; readonly end: string } | undefined {
   if (line === '<!-- assumes') return { info: 'assumes', end: '-->' }
   const fence = /^```(\S.*)$/.exec(line)
   return fence?.[1] === undefined ? undefined : { info: fence[1], end: '```' }

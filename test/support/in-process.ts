@@ -10,7 +10,7 @@ export interface ProgramResult {
 }
 
 export interface ProgramOptions {
-  readonly words?: readonly string[] | undefined
+  readonly args?: readonly string[] | undefined
   /** All of its environment. */
   readonly env?: NodeJS.ProcessEnv | undefined
   readonly input?: string | Uint8Array | undefined
@@ -33,13 +33,13 @@ export function runInProcess(url: URL, options: ProgramOptions = {}): Promise<Pr
 
 async function run(
   url: URL,
-  { words = [], env = process.env, input = '' }: ProgramOptions,
+  { args = [], env = process.env, input = '' }: ProgramOptions,
 ): Promise<ProgramResult> {
   const out = collector()
   const err = collector()
   const exitCode = process.exitCode
   const restore = replaceInProcess({
-    argv: [process.execPath, url.pathname, ...words],
+    argv: [process.execPath, url.pathname, ...args],
     env,
     stdin: Readable.from([Buffer.from(input)]),
     stdout: out.stream,

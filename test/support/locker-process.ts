@@ -4,7 +4,7 @@ import { fileURLToPath } from 'node:url'
 import { until } from './until.ts'
 
 /** The messages of `locker.mjs`. */
-export interface LockerTold {
+export interface LockerMessage {
   readonly what: 'ready' | 'waiting' | 'held' | 'lost' | 'renewed' | 'released'
   readonly token?: number
   readonly code?: string
@@ -13,10 +13,10 @@ export interface LockerTold {
 
 /** A holder of a lock in a process of its own; it ends with the test. */
 export interface LockerProcess extends AsyncDisposable {
-  say(word: 'lock' | 'renew' | 'release'): void
+  send(command: 'lock' | 'renew' | 'release'): void
   /** Waits for the first message of this type. */
-  told(what: LockerTold['what']): Promise<LockerTold>
-  hasTold(what: LockerTold['what']): boolean
+  waitFor(what: LockerMessage['what']): Promise<LockerMessage>
+  hasReceived(what: LockerMessage['what']): boolean
   signal(signal: NodeJS.Signals): void
 }
 
@@ -32,15 +32,15 @@ export async function lockerProcess(options: LockerOptions): Promise<LockerProce
   const { url, schema, name, ttl } = options
   const child = fork(program, [JSON.stringify({ url, schema, name, ttl })])
   const exit = once(child, 'exit')
-  const heard: LockerTold[] = []
+  const received: LockerMessage[] = []
   child.on('message', (message) => {
-    if (isTold(message)) heard.push(message)
+    if (isMessage(message)) received.push(message)
   })
-  const first = (what: LockerTold['what']) => heard.find((each) => each.what === what)
-  const made: LockerProcess = {
-    say: (word) => void child.send(word),
-    told: (what) => until(() => first(what), { ms: 60_000 }),
-    hasTold: (what) => first(what) !== undefined,
+  const first = (what: LockerMessage['what']) => received.find((each) => each.what === what)
+  const locker: LockerProcess = {
+    send: (command) => void child.send(command),
+    waitFor: (what) => until(() => first(what), { ms: 60_000 }),
+    hasReceived: (what) => first(what) !== undefined,
     signal: (signal) => void child.kill(signal),
     async [Symbol.asyncDispose]() {
       child.kill('SIGCONT')
@@ -48,10 +48,10 @@ export async function lockerProcess(options: LockerOptions): Promise<LockerProce
       await exit
     },
   }
-  await made.told('ready')
-  return made
+  await locker.waitFor('ready')
+  return locker
 }
 
-function isTold(message: unknown): message is LockerTold {
+function isMessage(message: unknown): message is LockerMessage {
   return typeof message === 'object' && message !== null && 'what' in message
 }

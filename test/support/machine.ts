@@ -17,11 +17,11 @@ export interface Machine {
   passAwake(ms: number): void
 }
 
-const STEP = 500
+const STEP_MS = 500
 
 export function machine(): Machine {
   let clock: DatabaseClock | undefined
-  const made: Machine = {
+  const state: Machine = {
     wall: NOON,
     monotonic: 0,
     slept: 0,
@@ -30,28 +30,28 @@ export function machine(): Machine {
       return clock
     },
     pass(ms) {
-      made.wall += ms
-      made.monotonic += ms
+      state.wall += ms
+      state.monotonic += ms
     },
     passAwake(ms) {
-      for (let left = ms; left > 0; left -= STEP) {
-        made.pass(Math.min(STEP, left))
-        vi.advanceTimersByTime(Math.min(STEP, left))
+      for (let left = ms; left > 0; left -= STEP_MS) {
+        state.pass(Math.min(STEP_MS, left))
+        vi.advanceTimersByTime(Math.min(STEP_MS, left))
       }
     },
   }
   beforeEach(() => {
-    Object.assign(made, { wall: NOON, monotonic: 1_000, slept: 0 })
+    Object.assign(state, { wall: NOON, monotonic: 1_000, slept: 0 })
     vi.useFakeTimers({ toFake: ['setInterval', 'clearInterval', 'setTimeout', 'clearTimeout'] })
-    vi.spyOn(Date, 'now').mockImplementation(() => made.wall)
-    vi.spyOn(performance, 'now').mockImplementation(() => made.monotonic)
-    vi.spyOn(os, 'uptime').mockImplementation(() => (made.monotonic + made.slept) / 1_000)
-    clock = createDatabaseClock(NOON - made.monotonic, globalThis)
+    vi.spyOn(Date, 'now').mockImplementation(() => state.wall)
+    vi.spyOn(performance, 'now').mockImplementation(() => state.monotonic)
+    vi.spyOn(os, 'uptime').mockImplementation(() => (state.monotonic + state.slept) / 1_000)
+    clock = createDatabaseClock(NOON - state.monotonic, globalThis)
   })
   afterEach(() => {
     clock?.close()
     vi.restoreAllMocks()
     vi.useRealTimers()
   })
-  return made
+  return state
 }

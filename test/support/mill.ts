@@ -51,9 +51,9 @@ export async function manualSetup(options: SetupOptions = {}): Promise<ManualSet
 
 async function build(options: SetupOptions, clock: ManualClock | undefined): Promise<Setup> {
   const url = await databaseOfFile()
-  const { database: given = poolOfKept(url), schema = freshSchema(), ...rest } = options
+  const { database: target = poolOfKept(url), schema = freshSchema(), ...rest } = options
   const settings = { migrate: 'auto', logger: false, ...rest, schema } as const
-  const mill = await connect(await createEngine(given), openSettings(settings, false), clock)
+  const mill = await connect(await createEngine(target), openSettings(settings, false), clock)
   const config: ClientConfig = { connectionString: url }
   const clients: Client[] = []
   const session = async (): Promise<Client> => {
@@ -71,17 +71,17 @@ async function build(options: SetupOptions, clock: ManualClock | undefined): Pro
 }
 
 /** How many rows each table has. */
-export interface Places {
+export interface RowCounts {
   readonly jobs: number
   readonly ready: number
   readonly leases: number
   readonly finished: number
 }
 
-export async function places(sql: Client, schema: string): Promise<Places> {
+export async function places(sql: Client, schema: string): Promise<RowCounts> {
   const count = (table: string) =>
     `(select count(*)::int from ${quoted(schema)}.${table}) as ${table}`
-  const { rows } = await sql.query<Places>(
+  const { rows } = await sql.query<RowCounts>(
     `select ${['jobs', 'ready', 'leases', 'finished'].map(count).join(', ')}`,
   )
   const [counted] = rows

@@ -73,13 +73,16 @@ export async function startPgBouncer(
   }
 }
 
-interface Place {
+interface PoolerConfig {
   readonly server: URL
   readonly directory: string
   readonly port: number
 }
 
-function iniText({ server, directory, port }: Place, { mode, settings }: PgBouncerOptions): string {
+function iniText(
+  { server, directory, port }: PoolerConfig,
+  { mode, settings }: PgBouncerOptions,
+): string {
   const all = {
     listen_addr: '127.0.0.1',
     listen_port: String(port),

@@ -22,18 +22,18 @@ export type PlanMode = 'force_custom_plan' | 'force_generic_plan'
 
 /** The plan of a query in one of the two ways a prepared statement may be planned. */
 export function planOf(sql: Client, mode: PlanMode, query: Query): Promise<PlanNode> {
-  return explained(sql, mode, { query, how: 'format json' })
+  return explain(sql, mode, { query, options: 'format json' })
 }
 
 /** The same with actual numbers: the query is executed. */
 export function walkOf(sql: Client, mode: PlanMode, query: Query): Promise<PlanNode> {
-  return explained(sql, mode, { query, how: 'analyze, buffers, format json' })
+  return explain(sql, mode, { query, options: 'analyze, buffers, format json' })
 }
 
-async function explained(
+async function explain(
   sql: Client,
   mode: PlanMode,
-  { query, how }: { readonly query: Query; readonly how: string },
+  { query, options }: { readonly query: Query; readonly options: string },
 ): Promise<PlanNode> {
   const { text, values } = query
   const list = values.map((value) => (value === null ? 'null' : escapeLiteral(String(value))))
@@ -42,7 +42,7 @@ async function explained(
   await sql.query(`prepare planned as ${text}`)
   try {
     const { rows } = await sql.query<{ 'QUERY PLAN': [{ Plan: PlanNode }] }>(
-      `explain (${how}) ${call}`,
+      `explain (${options}) ${call}`,
     )
     const [row] = rows
     if (row === undefined) throw new Error('the server explained nothing')
@@ -79,8 +79,8 @@ function tablesBelow(node: PlanNode): readonly string[] {
   return (node.Plans ?? []).flatMap((child) => {
     if (child['Node Type'] === 'Limit') return []
     // A look-up of given ids is not a scan.
-    const isLookUp = child['Index Cond']?.includes(' = ') === true
-    if (isLookUp && child['Index Name']?.endsWith('_pkey') === true) return []
+    const isLookup = child['Index Cond']?.includes(' = ') === true
+    if (isLookup && child['Index Name']?.endsWith('_pkey') === true) return []
     const table = child['Relation Name']
     return table === undefined ? tablesBelow(child) : [table]
   })

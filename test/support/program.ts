@@ -24,12 +24,12 @@ export async function runProgram(source: string): Promise<ProgramResult> {
 
 /** The same in a process of its own, which must end by itself. */
 export function runProgramProcess(path: string): ProgramResult {
-  const done = spawnSync(process.execPath, ['--liftoff-only', 'scripts/run.mjs', path], {
+  const result = spawnSync(process.execPath, ['--liftoff-only', 'scripts/run.mjs', path], {
     cwd: root,
     encoding: 'utf8',
     timeout: 110_000,
   })
-  return withoutFailedRuns({ code: done.status, out: done.stdout, err: done.stderr })
+  return withoutFailedRuns({ code: result.status, out: result.stdout, err: result.stderr })
 }
 
 // Programs that demonstrate a failure log it, which is expected.

@@ -54,7 +54,7 @@ export async function proxyTo(target: string, options: ProxyOptions = {}): Promi
   let connections = 0
   let frozen: string | undefined
   let delayMs = 0
-  let loss: Loss | undefined
+  let loss: PendingLoss | undefined
 
   function track(socket: Socket): Socket {
     sockets.add(socket)
@@ -85,7 +85,7 @@ export async function proxyTo(target: string, options: ProxyOptions = {}): Promi
       const upstream = track(connect(Number(server.port), server.hostname))
       upstream.write(startup)
       open.set(client, upstream)
-      let losing: Loss | undefined
+      let losing: PendingLoss | undefined
       let tail: Buffer = Buffer.alloc(0)
       const isDropped = (): boolean => {
         // A connection on which something was lost passes nothing any more, either way.
@@ -94,21 +94,21 @@ export async function proxyTo(target: string, options: ProxyOptions = {}): Promi
         dead.set(client, upstream)
         return true
       }
-      const ask = forward(client, upstream, isDropped)
-      const answer = forward(upstream, client, isDropped)
+      const toServer = forward(client, upstream, isDropped)
+      const toClient = forward(upstream, client, isDropped)
       client.on('data', (data) => {
         if (loss !== undefined && data.includes(loss.text)) [losing, loss] = [loss, undefined]
-        ask(data)
+        toServer(data)
       })
       upstream.on('data', (data) => {
         if (losing === undefined) {
-          answer(data)
+          toClient(data)
           return
         }
         tail = Buffer.concat([tail, data]).subarray(-READY.length)
         if (!tail.equals(READY)) return
         client.resetAndDestroy()
-        losing.happened()
+        losing.onLost()
       })
       client.on('close', () => {
         open.delete(client)
@@ -158,8 +158,8 @@ export async function proxyTo(target: string, options: ProxyOptions = {}): Promi
       for (const socket of sockets) socket.resetAndDestroy()
     },
     loseAnswer: (text) =>
-      new Promise((happened) => {
-        loss = { text, happened }
+      new Promise((onLost) => {
+        loss = { text, onLost }
       }),
     get connections() {
       return connections
@@ -172,9 +172,9 @@ export async function proxyTo(target: string, options: ProxyOptions = {}): Promi
   }
 }
 
-interface Loss {
+interface PendingLoss {
   readonly text: string
-  readonly happened: () => void
+  readonly onLost: () => void
 }
 
 // ReadyForQuery, outside a transaction: only then is it certain that the statement has committed.

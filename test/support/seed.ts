@@ -11,8 +11,8 @@ export interface Seed {
 export const SEEDED_AT = '2025-06-15T12:00:00.000Z'
 
 /** The id of a seeded row: `place` is R (ready), H (held by a lease) or F (finished). */
-export function seededId(place: 'R' | 'H' | 'F', number: number): string {
-  return `01${place}${String(number).padStart(23, '0')}`
+export function seededId(prefix: 'R' | 'H' | 'F', number: number): string {
+  return `01${prefix}${String(number).padStart(23, '0')}`
 }
 
 /**
@@ -63,6 +63,6 @@ export async function seed(sql: Client, { ready, leases, finished }: Seed): Prom
 }
 
 /** `seededId` in SQL, numbered by i. */
-function id(place: 'R' | 'H' | 'F'): string {
-  return `'01${place}' || lpad(i::text, 23, '0')`
+function id(prefix: 'R' | 'H' | 'F'): string {
+  return `'01${prefix}' || lpad(i::text, 23, '0')`
 }

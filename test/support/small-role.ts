@@ -14,15 +14,15 @@ export interface SmallRole extends AsyncDisposable {
   takeOver(purpose: string): Promise<void>
 }
 
-let made = 0
+let roleCount = 0
 
 export async function smallRole(
   { url, schema }: Pick<Setup, 'url' | 'schema'>,
   connections: number,
 ): Promise<SmallRole> {
-  made += 1
+  roleCount += 1
   // Roles belong to the whole server, which test files share.
-  const role = `small_${process.pid}_${schema}_${made}`.toLowerCase()
+  const role = `small_${process.pid}_${schema}_${roleCount}`.toLowerCase()
   await runSql(url, `create role ${role} login connection limit ${connections}`)
   await using owner = await sessionOn(url)
   await grantRole(owner, createNamespace(schema), role)

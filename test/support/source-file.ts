@@ -22,8 +22,8 @@ export interface Import {
 
 export function readSource(path: string, text: string): SourceFile {
   const parsed = parseSync(path, text, { lang: 'ts' })
-  const [fault] = parsed.errors
-  if (fault !== undefined) throw new Error(`${path} does not parse: ${fault.message}`)
+  const [error] = parsed.errors
+  if (error !== undefined) throw new Error(`${path} does not parse: ${error.message}`)
   const { body } = parsed.program
   return {
     path,
@@ -71,7 +71,11 @@ function isReExport(node: Program['body'][number]): boolean {
   return node.type === 'ExportNamedDeclaration' && node.source !== null
 }
 
-const CLOCKS_AND_DICE: ReadonlySet<string> = new Set(['Date.now', 'Math.random', 'performance.now'])
+const NONDETERMINISTIC_CALLS: ReadonlySet<string> = new Set([
+  'Date.now',
+  'Math.random',
+  'performance.now',
+])
 
 function callsOf(program: Program): readonly string[] {
   const found: string[] = []
@@ -79,7 +83,7 @@ function callsOf(program: Program): readonly string[] {
     MemberExpression: (node) => {
       if (node.object.type !== 'Identifier' || node.property.type !== 'Identifier') return
       const name = `${node.object.name}.${node.property.name}`
-      if (CLOCKS_AND_DICE.has(name)) found.push(name)
+      if (NONDETERMINISTIC_CALLS.has(name)) found.push(name)
     },
     NewExpression: (node) => {
       const isDate = node.callee.type === 'Identifier' && node.callee.name === 'Date'

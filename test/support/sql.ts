@@ -10,8 +10,8 @@ export async function runSql(
   client.on('error', () => {})
   await client.connect()
   try {
-    const answer = await client.query<Record<string, unknown>>(text, values && [...values])
-    return answer.rows
+    const result = await client.query<Record<string, unknown>>(text, values && [...values])
+    return result.rows
   } finally {
     await client.end()
   }

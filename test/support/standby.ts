@@ -37,12 +37,12 @@ export async function startPair({ isSynchronous = true }: PairOptions = {}): Pro
   const ports = [await freePort(), await freePort()] as const
   let primary = await startServer({ port: ports[0], settings: SETTINGS })
   let standby: TestServer | undefined
-  let left: TestServer | undefined
+  let oldPrimary: TestServer | undefined
   const directories: string[] = []
 
-  async function closeLeft(): Promise<void> {
-    const old = left
-    left = undefined
+  async function closeOldPrimary(): Promise<void> {
+    const old = oldPrimary
+    oldPrimary = undefined
     if (old === undefined) return
     signalAll(old, 'SIGKILL')
     await old.kill()
@@ -53,7 +53,7 @@ export async function startPair({ isSynchronous = true }: PairOptions = {}): Pro
     const directory = mkdtempSync(join(tmpdir(), 'millrace-server-'))
     directories.push(directory)
     handOver(directory, serverAccount())
-    await copyOf(primary, join(directory, 'data'))
+    await baseBackup(primary, join(directory, 'data'))
     const primary_conninfo = `host=127.0.0.1 port=${primary.port} user=postgres application_name=standby`
     const settings = { ...SETTINGS, primary_conninfo }
     standby = await startServer({ port, directory, settings })
@@ -73,16 +73,16 @@ export async function startPair({ isSynchronous = true }: PairOptions = {}): Pro
       if (!isSynchronous) await lag(next)
       signalAll(primary, signal)
       await runSql(next.url(), 'select pg_promote(true, 30)')
-      left = primary
+      oldPrimary = primary
       primary = next
       standby = undefined
     },
     async rebuild() {
-      await closeLeft()
+      await closeOldPrimary()
       await addStandby(ports.find((port) => port !== primary.port) ?? ports[0])
     },
     async [Symbol.asyncDispose]() {
-      await closeLeft()
+      await closeOldPrimary()
       await standby?.close()
       await primary.close()
       for (const each of directories) rmSync(each, { recursive: true, force: true })
@@ -91,7 +91,7 @@ export async function startPair({ isSynchronous = true }: PairOptions = {}): Pro
 }
 
 /** A base backup of a running server, without the programs for it, which npm's packages lack. */
-async function copyOf(primary: TestServer, target: string): Promise<void> {
+async function baseBackup(primary: TestServer, target: string): Promise<void> {
   const source = join(primary.directory, 'data')
   const account = serverAccount()
   const client = new Client({ connectionString: primary.url() })

@@ -2,10 +2,10 @@
 export function statementsSource(
   lines: readonly (readonly [name: string, types: string])[],
 ): string {
-  return [...OPENING, ...lines.map(entryText), '}', ''].join('\n')
+  return [...HEADER, ...lines.map(formatEntry), '}', ''].join('\n')
 }
 
-const OPENING = [
+const HEADER = [
   '/**',
   " * The types of every statement's parameters and columns, as the server describes them on what the",
   ' * migrations make. Written by `npx vitest run test/database/verify/verify.test.ts -u`, never by hand.',
@@ -13,7 +13,7 @@ const OPENING = [
   'export const EXPECTED_STATEMENTS: Readonly<Record<string, string>> = {',
 ]
 
-function entryText([name, types]: readonly [string, string]): string {
+function formatEntry([name, types]: readonly [string, string]): string {
   const line = `  ${name}: '${types}',`
   return line.length <= 100 ? line : `  ${name}:\n    '${types}',`
 }

@@ -15,22 +15,22 @@ export type Truthy<T> = T extends false | 0 | '' | null | undefined ? never : T
  * counts as "not yet", so that an assertion can be waited for; it is the cause when time is up.
  */
 export async function until<T>(
-  look: () => T | Promise<T>,
+  condition: () => T | Promise<T>,
   { ms = 60_000, every = 10 }: UntilOptions = {},
 ): Promise<Truthy<T>> {
   const end = performance.now() + ms
   let cause: unknown
   do {
     try {
-      const seen = await look()
-      if (isTruthy(seen)) return seen
+      const result = await condition()
+      if (isTruthy(result)) return result
       cause = undefined
     } catch (error) {
       cause = error
     }
     await pause(every)
   } while (performance.now() < end)
-  throw new Error(`it did not happen within ${ms} ms: ${look.toString()}`, { cause })
+  throw new Error(`it did not happen within ${ms} ms: ${condition.toString()}`, { cause })
 }
 
 function isTruthy<T>(value: T): value is T & Truthy<T> {

@@ -4,7 +4,7 @@ import { once } from 'node:events'
 import { fileURLToPath } from 'node:url'
 
 /** The messages of `worker.mjs`. */
-export interface Told {
+export interface WorkerMessage {
   readonly what: 'ready' | 'statement' | 'notice' | 'began' | 'told' | 'returned'
   readonly worker?: string
   readonly statement?: string
@@ -19,8 +19,8 @@ export interface WorkerProcess extends AsyncDisposable {
   /** Its worker's id. */
   readonly id: string
   /** All its messages so far, in order. */
-  readonly told: readonly Told[]
-  of(what: Told['what']): readonly Told[]
+  readonly messages: readonly WorkerMessage[]
+  of(what: WorkerMessage['what']): readonly WorkerMessage[]
   signal(signal: NodeJS.Signals): void
 }
 
@@ -46,19 +46,19 @@ export async function workerProcess({
     stdio: ['ignore', 'inherit', 'inherit', 'ipc'],
   })
   const exit = once(child, 'exit')
-  const told: Told[] = []
+  const messages: WorkerMessage[] = []
   const ready = new Promise<string>((resolve, reject) => {
     child.on('message', (message) => {
-      if (!isTold(message)) return
-      told.push(message)
+      if (!isMessage(message)) return
+      messages.push(message)
       if (message.what === 'ready') resolve(message.worker ?? '')
     })
     child.once('exit', () => reject(new Error('the worker ended before it was ready')))
   })
   return {
     id: await ready,
-    told,
-    of: (what) => told.filter((each) => each.what === what),
+    messages,
+    of: (what) => messages.filter((each) => each.what === what),
     signal: (signal) => void child.kill(signal),
     async [Symbol.asyncDispose]() {
       child.kill('SIGCONT')
@@ -68,6 +68,6 @@ export async function workerProcess({
   }
 }
 
-function isTold(message: unknown): message is Told {
+function isMessage(message: unknown): message is WorkerMessage {
   return typeof message === 'object' && message !== null && 'what' in message
 }

@@ -1,6 +1,6 @@
 import { startServer } from '../support/postgres-server.ts'
-import { lifeMill } from '../properties/lifecycle-mill.ts'
-import { holdAgainstModel } from '../properties/lifecycle-property.ts'
+import { createLifecycleMill } from '../properties/lifecycle-mill.ts'
+import { checkAgainstModel } from '../properties/lifecycle-property.ts'
 import type { Counts } from '../properties/lifecycle-sequence.ts'
 
 export interface LifecycleOptions {
@@ -14,17 +14,17 @@ export interface LifecycleOptions {
  */
 export async function lifecycle({ seed, sequences }: LifecycleOptions): Promise<Counts> {
   await using server = await startServer({ settings: { max_connections: '50' } })
-  await using mill = await lifeMill(await server.createDatabase('lifecycle'))
+  await using mill = await createLifecycleMill(await server.createDatabase('lifecycle'))
   // Awaited here: the mill ends with this function.
-  return await holdAgainstModel(mill, { seed, sequences, longest: 120 })
+  return await checkAgainstModel(mill, { seed, sequences, maxActions: 120 })
 }
 
 /** Told in lines, what was done most first. */
-export function countsText({ sequences, acts, runs, by }: Counts): string {
+export function countsText({ sequences, actions, runs, by }: Counts): string {
   const rows = [...by].toSorted(([, a], [, b]) => b - a)
   const lines = rows.map(([what, count]) => `  ${String(count).padStart(9)} ${what}`)
   return [
-    `${sequences} sequences, ${acts} acts, ${runs} runs begun; after each act the answer, every job and the invariants were as the model says`,
+    `${sequences} sequences, ${actions} acts, ${runs} runs begun; after each act the answer, every job and the invariants were as the model says`,
     ...lines,
   ].join('\n')
 }

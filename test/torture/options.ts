@@ -146,9 +146,9 @@ export interface TortureWords {
 }
 
 /** Throws for an option that is unknown or no number. */
-export function tortureWords(words: readonly string[]): TortureWords {
+export function parseTortureArgs(argv: readonly string[]): TortureWords {
   const { values, positionals } = parseArgs({
-    args: [...words],
+    args: [...argv],
     allowPositionals: true,
     options: OPTIONS,
   })
@@ -158,14 +158,14 @@ export function tortureWords(words: readonly string[]): TortureWords {
     hasControl: values.control,
     isHung: values.hang,
     number(option, fallback) {
-      const word = values[option]
-      return word === undefined ? fallback : numberOf(option, word)
+      const raw = values[option]
+      return raw === undefined ? fallback : parseNumber(option, raw)
     },
   }
 }
 
-function numberOf(option: NumberOption, word: string): number {
-  const value = Number(word)
+function parseNumber(option: NumberOption, raw: string): number {
+  const value = Number(raw)
   if (Number.isFinite(value) && value >= 0) return value
-  throw new RangeError(`--${option} got "${word}": give a number from 0 up`)
+  throw new RangeError(`--${option} got "${raw}": give a number from 0 up`)
 }

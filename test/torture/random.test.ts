@@ -19,7 +19,7 @@ test('an item is picked as often as its weight says', () => {
       ['seldom', 1],
     ]),
   )
-  const seldom = picked.filter((word) => word === 'seldom').length
+  const seldom = picked.filter((value) => value === 'seldom').length
   expect(seldom).toBeGreaterThan(800)
   expect(seldom).toBeLessThan(1_200)
 })

@@ -12,8 +12,8 @@ export function seededRandom(seed: number): Random {
 }
 
 /** A whole number from `least` to `most`. */
-export function between(random: Random, least: number, most: number): number {
-  return least + Math.floor(random() * (most - least + 1))
+export function between(random: Random, min: number, max: number): number {
+  return min + Math.floor(random() * (max - min + 1))
 }
 
 /** One of them, each as likely as its weight says. */

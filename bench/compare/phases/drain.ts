@@ -1,6 +1,6 @@
 import type { TestServer } from '../../../test/support/postgres-server.ts'
 import type { Contender } from '../contenders.ts'
-import { atPlace, rateOf, runTask } from '../measure.ts'
+import { withStore, rateOf, runTask } from '../measure.ts'
 import type { Figures } from '../samples.ts'
 
 export interface DrainSize {
@@ -17,16 +17,16 @@ export function measureDrain(
   contender: Contender,
   { waiting, warmUp, drained, limitMs }: DrainSize,
 ): Promise<Figures> {
-  return atPlace(contender, server, async (place) => {
+  return withStore(contender, server, async (store) => {
     const fill = { contender, task: 'bulk', options: { count: waiting } } as const
-    const filled = await runTask(place, fill)
+    const filled = await runTask(store, fill)
     const options = { count: drained, warmUp, limitMs }
-    const { result, cost } = await runTask(place, { contender, task: 'drain', options })
+    const { result, cost } = await runTask(store, { contender, task: 'drain', options })
     return {
       rate: rateOf(result['timed'] ?? 0, result['elapsedMs']),
       ...cost,
       walBytes: both(filled.cost.walBytes, cost.walBytes),
-      dead: await place.deadRows(),
+      dead: await store.deadRows(),
     }
   })
 }

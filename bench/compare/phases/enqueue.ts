@@ -1,6 +1,6 @@
 import type { TestServer } from '../../../test/support/postgres-server.ts'
 import type { Contender } from '../contenders.ts'
-import { atPlace, rateOf, runTask } from '../measure.ts'
+import { withStore, rateOf, runTask } from '../measure.ts'
 import type { Figures, Phase } from '../samples.ts'
 
 /** Each way to enqueue, on an empty database: one caller, fifty callers, and all jobs in one call. */
@@ -10,14 +10,14 @@ export async function measureEnqueue(
   jobs: number,
 ): Promise<readonly { readonly phase: Phase; readonly figures: Figures }[]> {
   const single = (count: number, inFlight: number): Promise<Figures> =>
-    atPlace(contender, server, async (place) => {
+    withStore(contender, server, async (store) => {
       const options = { count, inFlight }
-      const { result, cost } = await runTask(place, { contender, task: 'singles', options })
+      const { result, cost } = await runTask(store, { contender, task: 'singles', options })
       return { rate: rateOf(result['jobs'] ?? 0, result['elapsedMs']), ...cost }
     })
-  const bulk = await atPlace(contender, server, async (place) => {
+  const bulk = await withStore(contender, server, async (store) => {
     const options = { count: jobs }
-    const { result, cost } = await runTask(place, { contender, task: 'bulk', options })
+    const { result, cost } = await runTask(store, { contender, task: 'bulk', options })
     return { rate: rateOf(result['jobs'] ?? 0, result['elapsedMs']), ...cost }
   })
   return [

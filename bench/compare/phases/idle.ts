@@ -4,7 +4,7 @@ import { runSql } from '../../../test/support/sql.ts'
 import { SERVER_SETTINGS } from '../../environment.ts'
 import { startChild } from '../child-process.ts'
 import type { Contender } from '../contenders.ts'
-import { atPlace } from '../measure.ts'
+import { withStore } from '../measure.ts'
 import type { Figures } from '../samples.ts'
 
 /** How many statements an idle worker sends, counted by the server. */
@@ -25,10 +25,10 @@ export async function measureIdle(contender: Contender, seconds: number): Promis
 }
 
 function watched(server: TestServer, contender: Contender, seconds: number): Promise<Figures> {
-  return atPlace(contender, server, async ({ url }) => {
+  return withStore(contender, server, async ({ url }) => {
     const counts: number[] = []
-    const forMs = seconds * 1_000
-    const options = { forMs, settleMs: Math.min(forMs, SETTLE_MS) }
+    const durationMs = seconds * 1_000
+    const options = { durationMs, settleMs: Math.min(durationMs, SETTLE_MS) }
     await startChild({ contender, url, task: 'idle', options }, async () => {
       counts.push(await statementsIn(server, new URL(url).pathname.slice(1)))
     }).result

@@ -2,8 +2,8 @@ import { Client } from 'pg'
 import type { TestServer } from '../../../test/support/postgres-server.ts'
 import { startChild } from '../child-process.ts'
 import type { Contender } from '../contenders.ts'
-import { atPlace, rateOf, watch } from '../measure.ts'
-import type { StorePlace } from '../places.ts'
+import { withStore, rateOf, watch } from '../measure.ts'
+import type { Store } from '../places.ts'
 import type { Figures } from '../samples.ts'
 
 /**
@@ -13,14 +13,14 @@ import type { Figures } from '../samples.ts'
 export function measureSteady(
   server: TestServer,
   contender: Contender,
-  load: { readonly rate: number; readonly forMs: number; readonly isHeld: boolean },
+  load: { readonly rate: number; readonly durationMs: number; readonly isHeld: boolean },
 ): Promise<Figures> {
-  return atPlace(contender, server, async (place) => {
+  return withStore(contender, server, async (store) => {
     // The tables are there before the snapshot is taken and anything is measured.
-    await startChild({ contender, url: place.url, task: 'bulk', options: { count: 2 } }).result
-    const held = load.isHeld ? await holdSnapshot(place.url) : undefined
+    await startChild({ contender, url: store.url, task: 'bulk', options: { count: 2 } }).result
+    const held = load.isHeld ? await holdSnapshot(store.url) : undefined
     try {
-      return await underLoad(place, contender, load)
+      return await underLoad(store, contender, load)
     } finally {
       await held?.end()
     }
@@ -28,18 +28,18 @@ export function measureSteady(
 }
 
 async function underLoad(
-  place: StorePlace,
+  store: Store,
   contender: Contender,
-  { rate, forMs }: { readonly rate: number; readonly forMs: number },
+  { rate, durationMs }: { readonly rate: number; readonly durationMs: number },
 ): Promise<Figures> {
-  const about = { contender, url: place.url, options: { rate, forMs } }
-  const watched = watch(place)
+  const about = { contender, url: store.url, options: { rate, durationMs } }
+  const watched = watch(store)
   const consumer = startChild({ ...about, task: 'consume' }, watched.atMark)
   const producer = startChild({ ...about, task: 'produce' })
-  await Promise.race([consumer.begun, consumer.result])
-  producer.tell({ told: 'start' })
+  await Promise.race([consumer.started, consumer.result])
+  producer.send({ type: 'start' })
   const produced = await Promise.race([producer.result, consumer.result])
-  consumer.tell({ told: 'produced', produced: (produced['jobs'] ?? 0) + EARLIER_JOBS })
+  consumer.send({ type: 'produced', produced: (produced['jobs'] ?? 0) + EARLIER_JOBS })
   const consumed = await consumer.result
   return {
     rate: rateOf(produced['jobs'] ?? 0, produced['elapsedMs']),
@@ -50,7 +50,7 @@ async function underLoad(
     backlog: consumed['backlog'] ?? null,
     missing: consumed['missing'] ?? null,
     ...watched.cost(consumed),
-    dead: await place.deadRows(),
+    dead: await store.deadRows(),
   }
 }
 

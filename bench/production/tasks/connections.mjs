@@ -25,7 +25,7 @@ export async function connections(session, options, measured) {
     await transaction((tx) => tx.query('select pg_sleep(0.05)'))
     done += 1
   }
-  await producer.request('produce', { kinds, count: jobs, everyMs: 0 })
+  await producer.request('produce', { kinds, count: jobs, intervalMs: 0 })
   return session.measure({ measured, count: () => done, producer }, async () => {
     await Promise.all(clients.map((client) => client.work({ kinds, concurrency }, onJob)))
     if (!(await until(() => done >= jobs, TIMEOUT_MS))) {

@@ -11,7 +11,7 @@ const TIMEOUT_MS = 30_000
  * and each `slow.every`-th one `slow.ms`; or it inserts a row in a transaction.
  */
 export async function drain(session, options, measured) {
-  const { jobs, concurrency, cap, jobMs = 0, slow, isTransactional = false, forMs } = options
+  const { jobs, concurrency, cap, jobMs = 0, slow, isTransactional = false, durationMs } = options
   const kind = { ...PLAIN, cap }
   await session.prepare([kind], async (client) => {
     await session.observer.query('create table effects (number int not null)')
@@ -34,7 +34,7 @@ export async function drain(session, options, measured) {
   await until(() => done > jobs * 0.25, WARM_UP_MS)
   return session.measure({ measured, count: () => done }, async () => {
     const [start, first, busyBefore] = [now(), done, slots.busyMs()]
-    await until(() => done > jobs * 0.85, forMs)
+    await until(() => done > jobs * 0.85, durationMs)
     const elapsedMs = now() - start
     const busy = ((slots.busyMs() - busyBefore) / elapsedMs / (cap ?? concurrency)) * 100
     return { rate: ((done - first) / elapsedMs) * 1_000, busy }

@@ -4,7 +4,7 @@ import { seedWaiting, WAITING } from './kinds.mjs'
 
 /** Keyed enqueues without a worker, until `maxCalls` or `forMs`. Without `keys` each key is new. */
 export async function keyed(session, options, measured) {
-  const { callers, keys, waiting = 0, maxCalls = Infinity, forMs } = options
+  const { callers, keys, waiting = 0, maxCalls = Infinity, durationMs } = options
   await session.prepare([WAITING], (client) => seedWaiting(session, client, waiting))
   const client = await session.connect({ isProducer: true })
   // The large database has the keys of earlier rounds.
@@ -14,7 +14,7 @@ export async function keyed(session, options, measured) {
   async function callFor(share) {
     const [start, first] = [now(), called]
     async function caller() {
-      while (called - first < maxCalls * share && now() - start < forMs * share) {
+      while (called - first < maxCalls * share && now() - start < durationMs * share) {
         called += 1
         await client.enqueue(WAITING, { key: `${prefix}-${called % (keys ?? Infinity)}`, called })
       }

@@ -9,10 +9,12 @@ const LEAD_MS = 1_500
 const MARGIN_MS = 200
 
 /** Schedules that are all due at one instant: from then until their jobs have started, or `forMs`. */
-export async function schedules(session, { count, isKeyed, workers, forMs }, measured) {
+export async function schedules(session, { count, isKeyed, workers, durationMs }, measured) {
   const kind = { name: 'scheduled', isKeyed }
   await session.prepare([kind], (client) =>
-    atRate({ count, everyMs: 0 }, (number) => client.schedule(kind, { key: `tenant-${number}` })),
+    atRate({ count, intervalMs: 0 }, (number) =>
+      client.schedule(kind, { key: `tenant-${number}` }),
+    ),
   )
   const clients = await Promise.all(range(workers, () => session.connect()))
   const dueAt = now() + LEAD_MS
@@ -27,7 +29,7 @@ export async function schedules(session, { count, isKeyed, workers, forMs }, mea
   await Promise.all(clients.map((client) => client.work({ kinds: [kind], concurrency: 50 }, onJob)))
   await pause(Math.max(0, dueAt - MARGIN_MS - now()))
   return session.measure({ measured, count: () => started }, async () => {
-    await until(() => started >= count, forMs + MARGIN_MS)
+    await until(() => started >= count, durationMs + MARGIN_MS)
     return { rate: started === 0 ? 0 : (started / (lastAt - dueAt)) * 1_000 }
   })
 }
@@ -36,7 +38,7 @@ const HAS_EXPIRED = `select min(prune_at) < now() as value from millrace.finishe
 const RECORDS = 'select count(*)::int as value from millrace.finished'
 
 /** The first pass of a new worker's cleaner, until all expired records are deleted, or `forMs`. */
-export async function cleaner(session, { records, isAnalyzed, forMs }, measured) {
+export async function cleaner(session, { records, isAnalyzed, durationMs }, measured) {
   const { observer, system } = session
   const options = { kinds: [PLAIN], concurrency: 10 }
   await session.prepare([PLAIN], async (client) => {
@@ -52,7 +54,7 @@ export async function cleaner(session, { records, isAnalyzed, forMs }, measured)
   return session.measure({ measured, count: () => deleted }, async () => {
     await client.work(options, () => {})
     const start = now()
-    await until(async () => !(await observer.value(HAS_EXPIRED)), forMs, 25)
+    await until(async () => !(await observer.value(HAS_EXPIRED)), durationMs, 25)
     const elapsedMs = now() - start
     deleted = records + 1 - (await observer.value(RECORDS))
     return { rate: (deleted / elapsedMs) * 1_000 }
@@ -60,13 +62,15 @@ export async function cleaner(session, { records, isAnalyzed, forMs }, measured)
 }
 
 /** A worker without jobs. */
-export async function idle(session, { settleMs, forMs }, measured) {
+export async function idle(session, { settleMs, durationMs }, measured) {
   await session.prepare([PLAIN])
   await (await session.connect()).work({ kinds: [PLAIN], concurrency: 10 }, () => {})
   await pause(settleMs)
   return session.measure({ measured, count: () => 0 }, async () => {
     const before = await session.observer.statements()
-    await pause(forMs)
-    return { statementRate: (((await session.observer.statements()) - before) / forMs) * 1_000 }
+    await pause(durationMs)
+    return {
+      statementRate: (((await session.observer.statements()) - before) / durationMs) * 1_000,
+    }
   })
 }

@@ -1,5 +1,5 @@
 import { setTimeout as pause } from 'node:timers/promises'
-import { waitsInSlices } from '../../compare/waits.mjs'
+import { createWaitHistogram } from '../../compare/waits.mjs'
 import { now, range, until } from '../load.mjs'
 import { PLAIN, seedWaiting, WAITING } from './kinds.mjs'
 
@@ -8,11 +8,19 @@ const CAP = 5
 const FLEET_START_MS = 4_000
 const TIMEOUT_MS = 60_000
 // Enough calls for the server to settle on its plans.
-const WARM_UP = { count: 30, everyMs: 15 }
+const WARM_UP = { count: 30, intervalMs: 15 }
 
 /** Jobs at a fixed rate from a producer in another process, for workers that are mostly idle. */
 export async function paced(session, options, measured) {
-  const { workers = 1, queues = 1, caps = 0, waiting, count, everyMs, warmUp = WARM_UP } = options
+  const {
+    workers = 1,
+    queues = 1,
+    caps = 0,
+    waiting,
+    count,
+    intervalMs,
+    warmUp = WARM_UP,
+  } = options
   const kinds = range(options.kinds ?? 1, (number) => ({
     name: `kind-${number}`,
     queue: number % queues === 0 ? 'default' : `queue-${number % queues}`,
@@ -25,16 +33,21 @@ export async function paced(session, options, measured) {
   const fleet = await startFleet(session, { workers, kinds: handled })
   // A fleet in one process is busy with its start for a while, and then gets the jobs at the measured rate.
   if (workers > 1) await pause(FLEET_START_MS)
-  await fleet.run(producer, { kinds, ...warmUp, ...(workers > 1 && { everyMs }), isWarmUp: true })
-  await pause(2 * everyMs)
+  await fleet.run(producer, {
+    kinds,
+    ...warmUp,
+    ...(workers > 1 && { intervalMs }),
+    isWarmUp: true,
+  })
+  await pause(2 * intervalMs)
   return session.measure({ measured, count: fleet.count, producer }, async () => {
-    await fleet.run(producer, { kinds, count, everyMs })
+    await fleet.run(producer, { kinds, count, intervalMs })
     return { p50: fleet.waits.at(0.5), p99: fleet.waits.at(0.99) }
   })
 }
 
 /** One worker beside others whose process has stopped while they were idle. Their connections stay open. */
-export async function frozen(session, { workers, count, everyMs }, measured) {
+export async function frozen(session, { workers, count, intervalMs }, measured) {
   const kinds = [PLAIN]
   const [producer, others] = [session.startRemote(), session.startRemote()]
   await session.prepare(kinds)
@@ -45,17 +58,17 @@ export async function frozen(session, { workers, count, everyMs }, measured) {
   await pause(FLEET_START_MS)
   // With these jobs the workers learn of each other.
   await producer.request('produce', { kinds, ...WARM_UP, isWarmUp: true })
-  await pause(everyMs)
+  await pause(intervalMs)
   others.freeze()
   return session.measure({ measured, count: fleet.count, producer }, async () => {
-    await fleet.run(producer, { kinds, count, everyMs })
+    await fleet.run(producer, { kinds, count, intervalMs })
     return { maxWait: fleet.waits.at(1) }
   })
 }
 
 /** Workers in this process, each with its own client. */
 async function startFleet(session, { workers, kinds }) {
-  const waits = waitsInSlices(1)
+  const waits = createWaitHistogram(1)
   let started = 0
   function onJob({ at, isWarmUp }) {
     if (!isWarmUp) waits.add(now() - at - (kinds[0].delayMs ?? 0), 0)

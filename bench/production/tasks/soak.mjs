@@ -1,8 +1,8 @@
 import { setTimeout as pause } from 'node:timers/promises'
-import { waitsInSlices } from '../../compare/waits.mjs'
+import { createWaitHistogram } from '../../compare/waits.mjs'
 import { atRate, now, range } from '../load.mjs'
 
-const EVERY_MS = 25
+const INTERVAL_MS = 25
 const DELAY_MS = 2_000
 // The cleaner makes the size of the tables a sawtooth, so a slice has the mean of several readings.
 const READINGS = 12
@@ -16,7 +16,7 @@ const SIZES = `
   where relnamespace = 'millrace'::regnamespace and relkind = 'r'`
 
 /** A steady mixed load on two workers. A figure of the third slice is returned as `3:name`. */
-export async function soak({ url, build, observer }, { forMs, slices }) {
+export async function soak({ url, build, observer }, { durationMs, slices }) {
   const millrace = await import(build)
   const open = () => millrace.open(url, { migrate: 'auto', logger: false })
   const [producer, ...clients] = [await open(), await open(), await open()]
@@ -24,7 +24,7 @@ export async function soak({ url, build, observer }, { forMs, slices }) {
     'create table accounts as select i as id, 0 as cents from generate_series(0, 99) i',
   )
   const kinds = defineKinds(millrace)
-  const waits = waitsInSlices(slices)
+  const waits = createWaitHistogram(slices)
   const runs = range(slices, () => 0)
   let slice = 0
   const handlers = defineHandlers(millrace, kinds, (dueAt) => {
@@ -36,7 +36,7 @@ export async function soak({ url, build, observer }, { forMs, slices }) {
   const { plain, keyed, capped, flaky, payment, workflow } = kinds
   const mix = [plain, keyed, capped, flaky, keyed, payment, capped, workflow]
   const start = now()
-  const load = atRate({ count: forMs / EVERY_MS, everyMs: EVERY_MS }, (number) => {
+  const load = atRate({ count: durationMs / INTERVAL_MS, intervalMs: INTERVAL_MS }, (number) => {
     const kind = mix[number % mix.length]
     const turn = Math.floor(number / mix.length)
     // Keyed jobs are delayed, so that calls meet a waiting job.
@@ -49,7 +49,7 @@ export async function soak({ url, build, observer }, { forMs, slices }) {
     slice = number
     const figures = { tableRows: 0, tableMb: 0 }
     for (let reading = 1; reading <= READINGS; reading += 1) {
-      await pause(Math.max(0, start + (forMs * (slice + reading / READINGS)) / slices - now()))
+      await pause(Math.max(0, start + (durationMs * (slice + reading / READINGS)) / slices - now()))
       const [{ rows, bytes }] = (await observer.query(SIZES)).rows
       figures.tableRows += rows / READINGS
       figures.tableMb += bytes / 1e6 / READINGS

@@ -34,9 +34,9 @@ export async function open({ url }) {
 
   async function serve(request, response) {
     const { POST } = request.url.endsWith('/step') ? step : flow
-    const given = { method: 'POST', headers: request.headers, body: await buffer(request) }
-    const answer = await POST(new Request(origin + request.url, given))
-    response.writeHead(answer.status, Object.fromEntries(answer.headers)).end(await answer.text())
+    const init = { method: 'POST', headers: request.headers, body: await buffer(request) }
+    const result = await POST(new Request(origin + request.url, init))
+    response.writeHead(result.status, Object.fromEntries(result.headers)).end(await result.text())
   }
 
   server.on('request', (request, response) => void serve(request, response))

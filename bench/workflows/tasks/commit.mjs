@@ -1,6 +1,6 @@
 import { EventEmitter, once } from 'node:events'
 import { defineJob, typed } from 'millrace'
-import { waitsInSlices } from '../../compare/waits.mjs'
+import { createWaitHistogram } from '../../compare/waits.mjs'
 import { untilRecorded } from './records.mjs'
 
 const stepper = defineJob('stepper', { input: typed() })
@@ -15,7 +15,7 @@ const [STEP, COMMIT] = [0, 1]
  */
 export async function commit(own, { commits }) {
   const { mill, pool } = own
-  const waits = waitsInSlices(2)
+  const waits = createWaitHistogram(2)
   const events = new EventEmitter()
   const client = await pool.connect()
   await client.query('create table one_row (id text collate "C" primary key)')

@@ -2,8 +2,8 @@
 import assert from 'node:assert/strict'
 import { setTimeout as pause } from 'node:timers/promises'
 
-const EVERY_MS = 20
-const WITHIN_MS = 30_000
+const INTERVAL_MS = 20
+const TIMEOUT_MS = 30_000
 
 /**
  * Waits for exactly these records. Returns when the query that found them was sent.
@@ -11,9 +11,9 @@ const WITHIN_MS = 30_000
  * @type {(contender: import('./index.mjs').Contender, expected: import('./index.mjs').Recorded) => Promise<number>}
  */
 export async function untilRecorded(contender, expected) {
-  const limit = performance.now() + WITHIN_MS
+  const limit = performance.now() + TIMEOUT_MS
   for (;;) {
-    await pause(EVERY_MS)
+    await pause(INTERVAL_MS)
     const at = performance.now()
     const found = await contender.recorded()
     if (found.completed < expected.completed && at < limit) continue
@@ -32,5 +32,5 @@ export async function countSuspended({ pool }) {
 
 /** @type {(own: import('../millrace.mjs').Own, count: number) => Promise<void>} */
 export async function untilSuspended(own, count) {
-  while ((await countSuspended(own)) < count) await pause(10 * EVERY_MS)
+  while ((await countSuspended(own)) < count) await pause(10 * INTERVAL_MS)
 }

@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict'
 import { EventEmitter, once } from 'node:events'
 import { defineJob, typed } from 'millrace'
-import { waitsInSlices } from '../../compare/waits.mjs'
+import { createWaitHistogram } from '../../compare/waits.mjs'
 
 const loop = defineJob('loop', { input: typed(), signals: { next: typed() } })
 const BURST = 20
@@ -14,7 +14,7 @@ const [OLD, YOUNG] = [0, 1]
  * @type {import('./index.mjs').OwnTask}
  */
 export async function restart({ mill, pool }, { iterations }) {
-  const waits = waitsInSlices(2)
+  const waits = createWaitHistogram(2)
   const client = await pool.connect()
   const events = new EventEmitter()
   /** @type {number[]} */

@@ -2,7 +2,7 @@ import { fork } from 'node:child_process'
 import { once } from 'node:events'
 import { setTimeout as pause } from 'node:timers/promises'
 import { defineJob, typed } from 'millrace'
-import { waitsInSlices } from '../../compare/waits.mjs'
+import { createWaitHistogram } from '../../compare/waits.mjs'
 import { untilRecorded, untilSuspended } from './records.mjs'
 
 export const waiter = defineJob('waiter', { input: typed(), signals: { go: typed() } })
@@ -23,7 +23,7 @@ const [SIGNAL, ENQUEUE] = [0, 1]
  */
 export async function signal(own, { signals }) {
   const { mill, url } = own
-  const waits = waitsInSlices(2)
+  const waits = createWaitHistogram(2)
   const worker = fork(new URL('signal-worker.mjs', import.meta.url), [url])
   const exit = once(worker, 'exit')
   const warmUp = signals * WARM_UP_SHARE

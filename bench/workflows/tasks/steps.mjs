@@ -10,7 +10,7 @@ const STEPS = 3
  *
  * @type {import('./index.mjs').Task}
  */
-export async function steps(contender, { atOnce, forMs }, measured) {
+export async function steps(contender, { atOnce, durationMs }, measured) {
   const callers = Array.from({ length: atOnce }, () => ({
     started: 0,
     steps: 0,
@@ -29,7 +29,7 @@ export async function steps(contender, { atOnce, forMs }, measured) {
       do {
         caller.started += 1
         await Promise.all([once(caller.events, 'last step'), start(number)])
-      } while (performance.now() < begin + forMs)
+      } while (performance.now() < begin + durationMs)
     })
     await Promise.all(calling)
     const end = await untilRecorded(contender, { completed: total(), steps: total() * STEPS })

@@ -1,7 +1,7 @@
-import type { RelationTexts } from './text.ts'
+import type { RelationDescriptions } from './text.ts'
 
 /** The tables that a job goes through. */
-export const JOB_TABLES: RelationTexts = {
+export const JOB_TABLES: RelationDescriptions = {
   jobs: {
     about: 'What a job was created with. One row for each job; it is deleted with the record.',
     columns: {

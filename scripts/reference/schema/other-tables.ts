@@ -1,4 +1,4 @@
-import type { RelationTexts } from './text.ts'
+import type { RelationDescriptions } from './text.ts'
 
 const MEASURED = {
   dead: 'Jobs that died.',
@@ -19,7 +19,7 @@ const SUMMED = {
   ...MEASURED,
 }
 
-export const OTHER_TABLES: RelationTexts = {
+export const OTHER_TABLES: RelationDescriptions = {
   queues: {
     about: 'Queues that are paused or have default options. Most queues have no row.',
     columns: {

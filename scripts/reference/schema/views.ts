@@ -1,6 +1,6 @@
-import type { RelationTexts } from './text.ts'
+import type { RelationDescriptions } from './text.ts'
 
-export const VIEWS: RelationTexts = {
+export const VIEWS: RelationDescriptions = {
   all_jobs: {
     about: 'One row for each job, with its state.',
     columns: {

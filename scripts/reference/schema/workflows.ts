@@ -1,6 +1,6 @@
-import type { RelationTexts } from './text.ts'
+import type { RelationDescriptions } from './text.ts'
 
-export const WORKFLOW_TABLES: RelationTexts = {
+export const WORKFLOW_TABLES: RelationDescriptions = {
   steps: {
     about:
       'The log of a workflow: one row for each name. Only a run that holds the lease writes it. It is deleted with the record of the job.',

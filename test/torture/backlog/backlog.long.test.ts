@@ -18,7 +18,12 @@ function report(): Promise<BacklogReport> {
 async function measure(): Promise<BacklogReport> {
   await using database = await freshDatabase()
   // Awaited here: the database goes with this function.
-  return await backlog(database.url, { ...SIZES, steps: STEPS, slots: SLOTS, say: () => undefined })
+  return await backlog(database.url, {
+    ...SIZES,
+    steps: STEPS,
+    slots: SLOTS,
+    print: () => undefined,
+  })
 }
 
 async function variants(fairness: BacklogVariant['fairness']): Promise<readonly BacklogVariant[]> {
@@ -28,7 +33,7 @@ async function variants(fairness: BacklogVariant['fairness']): Promise<readonly 
 // The first scan reads what stands in front of the due jobs, and so does a scan from the start now and then,
 // more often on a slow machine; a claim never does. The unknown jobs of one priority are a quarter of all: if
 // each of the sixty claims read them, that would be all of them 15 times.
-function assertNoWalks({ full, small }: BacklogVariant): void {
+function assertNoFullScans({ full, small }: BacklogVariant): void {
   expect(full.rows).toBe(STEPS * SLOTS)
   expect(small.rows).toBe(STEPS * SLOTS)
   expect(full.entries - small.entries).toBeLessThan(12 * SIZES.unknown)
@@ -37,11 +42,11 @@ function assertNoWalks({ full, small }: BacklogVariant): void {
 test('a claim does not scan future jobs, finished ones and those of unknown kinds', async () => {
   const strict = await variants('strict')
   expect(strict.map(({ statistics }) => statistics)).toEqual(['stale', 'fresh', 'missing'])
-  for (const variant of strict) assertNoWalks(variant)
+  for (const variant of strict) assertNoFullScans(variant)
 })
 
 test('nor does it where priorities take turns', async () => {
-  for (const variant of await variants('rotate')) assertNoWalks(variant)
+  for (const variant of await variants('rotate')) assertNoFullScans(variant)
 })
 
 test('there is a gate for each way to claim and each state of the statistics', async () => {

@@ -19,7 +19,7 @@ export interface BacklogOptions extends BacklogSizes {
   readonly steps: number
   /** Rows a claim. */
   readonly slots: number
-  readonly say: (line: string) => void
+  readonly print: (line: string) => void
 }
 
 export interface BacklogReport {
@@ -43,17 +43,17 @@ export interface ClaimCost {
   /** The first claim of all, which scans all rows before the due ones. */
   readonly first: number
   /** What else went over the claiming connection in the steps: queries for priorities and for the next due time. */
-  readonly looks: readonly StatementTime[]
+  readonly probes: readonly StatementTime[]
   /** Entries of the claim index that were read in all, also by first claims and by scans from the start. */
   readonly entries: number
 }
 
-const FEW: BacklogSizes = { ready: 1_000, future: 0, finished: 0, unknown: 0 }
-const MOST_RATIO = 1.5
+const SMALL_SIZES: BacklogSizes = { ready: 1_000, future: 0, finished: 0, unknown: 0 }
+const MAX_RATIO = 1.5
 
 /** On an empty database, which only these workers use. */
 export async function backlog(url: string, options: BacklogOptions): Promise<BacklogReport> {
-  const { say } = options
+  const { print } = options
   const sql = new Client({ connectionString: url })
   await sql.connect()
   try {
@@ -62,9 +62,9 @@ export async function backlog(url: string, options: BacklogOptions): Promise<Bac
     for (const statistics of ['stale', 'fresh', 'missing'] as const) {
       for (const schema of ['small', 'full']) await setStatistics(sql, schema, statistics)
       for (const fairness of ['strict', 'rotate'] as const) {
-        const costs = await inTurns(url, sql, { ...options, fairness })
+        const costs = await measureAlternately(url, sql, { ...options, fairness })
         const variant = { statistics, fairness, ...costs }
-        say(variantText(variant))
+        print(variantText(variant))
         variants.push(variant)
       }
     }
@@ -77,7 +77,7 @@ export async function backlog(url: string, options: BacklogOptions): Promise<Bac
 async function fill(url: string, sql: Client, options: BacklogOptions): Promise<void> {
   const began = performance.now()
   for (const [schema, sizes] of [
-    ['small', FEW],
+    ['small', SMALL_SIZES],
     ['full', options],
   ] as const) {
     await (await open(url, { schema, migrate: 'auto', logger: false })).close()
@@ -85,7 +85,7 @@ async function fill(url: string, sql: Client, options: BacklogOptions): Promise<
   }
   // The first change of a page after a checkpoint logs all of it: not while it is measured.
   await sql.query('checkpoint')
-  options.say(`filled in ${Math.round((performance.now() - began) / 1_000)} s`)
+  options.print(`filled in ${Math.round((performance.now() - began) / 1_000)} s`)
 }
 
 interface Pair<T> {
@@ -93,7 +93,7 @@ interface Pair<T> {
   readonly full: T
 }
 
-async function inTurns(
+async function measureAlternately(
   url: string,
   sql: Client,
   options: Omit<StepWorkerOptions, 'schema'> & { readonly steps: number },
@@ -121,7 +121,7 @@ async function measured(url: string, sql: Client, options: StepWorkerOptions): P
   await enqueueSteps(mill, options.slots)
   const worker = await stepWorker(mill, options)
   const claims: number[] = []
-  const looks: StatementTime[] = []
+  const probes: StatementTime[] = []
   let rows = 0
   return {
     async step() {
@@ -130,7 +130,7 @@ async function measured(url: string, sql: Client, options: StepWorkerOptions): P
       const own = sent.filter(isClaim)
       claims.push(sum(own.map(({ ms }) => ms)))
       rows += sum(own.map((each) => each.rows))
-      looks.push(...sent.filter((each) => !isClaim(each)))
+      probes.push(...sent.filter((each) => !isClaim(each)))
     },
     async cost() {
       const first = sum(worker.first.filter(isClaim).map(({ ms }) => ms))
@@ -138,7 +138,7 @@ async function measured(url: string, sql: Client, options: StepWorkerOptions): P
       // Sessions hand in their counts at their end.
       await mill.close()
       const entries = (await entriesRead(sql, schema)) - before
-      return { claims, rows, first, looks, entries }
+      return { claims, rows, first, probes, entries }
     },
   }
 }
@@ -169,15 +169,15 @@ function variantText({ statistics, fairness, small, full }: BacklogVariant): str
   return `${statistics} statistics, ${fairness}: full ${costText(full)}, almost empty ${costText(small)}, ratio ${ratio.toFixed(2)}`
 }
 
-function costText({ claims, first, looks, rows, entries }: ClaimCost): string {
+function costText({ claims, first, probes, rows, entries }: ClaimCost): string {
   const each = Math.round(entries / rows)
-  return `${ms(median(claims))} (first ${ms(first)}; ${looksText(looks)}; ${each} entries a row)`
+  return `${ms(median(claims))} (first ${ms(first)}; ${formatProbes(probes)}; ${each} entries a row)`
 }
 
-function looksText(looks: readonly StatementTime[]): string {
-  const names = [...new Set(looks.map(({ statement }) => statement))]
+function formatProbes(probes: readonly StatementTime[]): string {
+  const names = [...new Set(probes.map(({ statement }) => statement))]
   const texts = names.map((name) => {
-    const times = looks.filter(({ statement }) => statement === name).map((each) => each.ms)
+    const times = probes.filter(({ statement }) => statement === name).map((each) => each.ms)
     return `${times.length} ${name} of ${ms(median(times))}`
   })
   return texts.join(', ') || 'no looks'
@@ -185,7 +185,7 @@ function looksText(looks: readonly StatementTime[]): string {
 
 function gateOf({ statistics, fairness, small, full }: BacklogVariant): Gate {
   const what = `claim time with a backlog, ${statistics} statistics, ${fairness}`
-  return atMost(MOST_RATIO, what, median(full.claims) / median(small.claims))
+  return atMost(MAX_RATIO, what, median(full.claims) / median(small.claims))
 }
 
 function ms(value: number): string {

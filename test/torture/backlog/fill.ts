@@ -57,10 +57,10 @@ interface ReadyRows {
   readonly to: number
 }
 
-type ReadySort = Omit<ReadyRows, 'from' | 'to'>
+type ReadyProfile = Omit<ReadyRows, 'from' | 'to'>
 
 // A job is due two milliseconds after the one before it, the first an hour ago.
-const READY: ReadySort = {
+const READY: ReadyProfile = {
   letter: 'R',
   kind: 'step',
   level: 'case when i % 5 = 0 then 8 else 5 end',
@@ -68,14 +68,14 @@ const READY: ReadySort = {
 }
 
 // By fours: alone at a better priority, before the known ones, between them, before them at a worse priority.
-const UNKNOWN: ReadySort = {
+const UNKNOWN: ReadyProfile = {
   letter: 'U',
   kind: 'stranger',
   level: '(array[2, 5, 5, 8])[i % 4 + 1]',
   due: `case when i % 4 = 2 then interval '-1 hour' else interval '-2 hours' end + i * interval '2 milliseconds'`,
 }
 
-const FUTURE: ReadySort = {
+const FUTURE: ReadyProfile = {
   letter: 'S',
   kind: 'step',
   level: 'i % 5',
@@ -105,9 +105,9 @@ async function insertFinished(sql: Client, count: number): Promise<void> {
 
 async function insertBodies(
   sql: Client,
-  about: Pick<ReadyRows, 'letter' | 'kind' | 'level'> & { readonly numbers: string },
+  details: Pick<ReadyRows, 'letter' | 'kind' | 'level'> & { readonly numbers: string },
 ): Promise<void> {
-  const { letter, kind, level, numbers } = about
+  const { letter, kind, level, numbers } = details
   await sql.query(`
     insert into jobs (id, kind, queue, payload, priority, created_at)
     select ${idOf(letter)}, '${kind}', 'default', json_build_object('number', i), ${level}, ${NOW} - interval '6 hours'

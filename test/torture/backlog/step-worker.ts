@@ -41,7 +41,7 @@ export async function stepWorker(
   let running = 0
   let round = newRound()
   let sent: StatementTime[] = []
-  const deafen = statementTimes({ lane: 'claim', schema }, (time) => sent.push(time))
+  const stopListening = statementTimes({ lane: 'claim', schema }, (time) => sent.push(time))
   const worker = mill
     .worker({ concurrency: slots, fairness, ahead: 0 })
     .handle(stepKind, async () => {
@@ -75,7 +75,7 @@ export async function stepWorker(
     async stop() {
       round.end()
       await worker.stop()
-      deafen()
+      stopListening()
     },
   }
 }

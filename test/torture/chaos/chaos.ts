@@ -3,12 +3,12 @@ import { startServer } from '../../support/postgres-server.ts'
 import type { TestServer } from '../../support/postgres-server.ts'
 import { runSql } from '../../support/sql.ts'
 import { createOrders } from '../processes/orders.ts'
-import { complaintCounts } from './complaints.ts'
-import { makeCrew } from './crew.ts'
-import { OWN_TABLES } from './own-tables.ts'
+import { countErrors } from './complaints.ts'
+import { createFleet } from './crew.ts'
+import { APP_TABLES } from './own-tables.ts'
 import type { ChaosReport } from './report.ts'
 import { urlOfRole } from './role.ts'
-import { stillDead, supervise, windDown } from './supervisor.ts'
+import { findStalledProcesses, supervise, windDown } from './supervisor.ts'
 import type { ChaosOptions } from './supervisor.ts'
 import { chaosEvidence } from './testimony.ts'
 
@@ -34,28 +34,28 @@ const DATABASE = 'torture'
 
 async function chaosOn(server: TestServer, options: ChaosOptions): Promise<ChaosReport> {
   const url = await server.createDatabase(DATABASE)
-  const crew = makeCrew(await prepared(url), options)
+  const fleet = createFleet(await prepareDatabase(url), options)
   try {
-    const strikes = await supervise({ server, database: DATABASE, crew }, options)
-    const dead = await stillDead(crew)
-    await windDown(crew, url)
-    const evidence = await chaosEvidence(url, crew, strikes)
+    const faults = await supervise({ server, database: DATABASE, fleet }, options)
+    const stalled = await findStalledProcesses(fleet)
+    await windDown(fleet, url)
+    const evidence = await chaosEvidence(url, fleet, faults)
     return {
       ...evidence,
-      strikes,
-      processes: crew.begun,
-      complaints: complaintCounts(crew.logs),
-      violations: [...crew.violations, ...dead, ...evidence.violations],
+      faults,
+      processes: fleet.startedCount,
+      errorCounts: countErrors(fleet.logs),
+      violations: [...fleet.violations, ...stalled, ...evidence.violations],
     }
   } finally {
-    await crew.close()
+    await fleet.close()
   }
 }
 
 /** Makes all tables; the URL with which processes work on them. */
-async function prepared(url: string): Promise<string> {
+async function prepareDatabase(url: string): Promise<string> {
   await createOrders(url)
-  await runSql(url, OWN_TABLES)
+  await runSql(url, APP_TABLES)
   await using tables = migrations(url)
   await tables.up()
   return await urlOfRole(url, tables)

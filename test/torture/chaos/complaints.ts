@@ -4,17 +4,17 @@ import { openSync, readFileSync, existsSync, writeSync } from 'node:fs'
  * What verbs rejected with, written down beside the facts: nothing of it is wrong by itself while
  * the database is away, and all of it is worth a look.
  */
-export type Complain = (where: string, error: unknown) => void
+export type LogError = (where: string, error: unknown) => void
 
-export function complaintLog(log: string): Complain {
+export function createErrorLog(log: string): LogError {
   const file = openSync(pathOf(log), 'a')
   return (where, error) => {
-    writeSync(file, `${where}: ${wordsOf(error)}\n`)
+    writeSync(file, `${where}: ${describeError(error)}\n`)
   }
 }
 
 /** How often each was heard, without what differs each time. */
-export function complaintCounts(logs: readonly string[]): ReadonlyMap<string, number> {
+export function countErrors(logs: readonly string[]): ReadonlyMap<string, number> {
   const counts = new Map<string, number>()
   for (const log of logs) {
     if (!existsSync(pathOf(log))) continue
@@ -29,11 +29,11 @@ function pathOf(log: string): string {
   return `${log}.complaints`
 }
 
-function wordsOf(error: unknown): string {
+function describeError(error: unknown): string {
   if (!(error instanceof Error)) return String(error)
   const code: unknown = Reflect.get(error, 'code')
   const sqlstate: unknown = Reflect.get(error, 'sqlstate')
   const known = [code, sqlstate].filter((each) => typeof each === 'string').join(' ')
-  const words = error.message.replaceAll(/\d+/g, '#').replaceAll(/#[0-9A-Z]{8,}/g, '#')
-  return `${error.name} ${known} ${words.slice(0, 140)}`
+  const message = error.message.replaceAll(/\d+/g, '#').replaceAll(/#[0-9A-Z]{8,}/g, '#')
+  return `${error.name} ${known} ${message.slice(0, 140)}`
 }

@@ -1,15 +1,15 @@
 import { setTimeout as pause } from 'node:timers/promises'
 import type { Mill } from 'millrace'
 import type { Pool } from 'pg'
-import type { Complain } from './complaints.ts'
+import type { LogError } from './complaints.ts'
 import { orders } from './kinds.ts'
 
 /** Readers of the stream, two names for all processes: the process that has a name reads, the others stand by. */
-export interface Reading {
+export interface ConsumerContext {
   readonly mill: Mill
   readonly own: Pool
   readonly signal: AbortSignal
-  readonly complain: Complain
+  readonly logError: LogError
 }
 
 export const FOLLOWERS: readonly { readonly as: string; readonly isOnce: boolean }[] = [
@@ -17,28 +17,28 @@ export const FOLLOWERS: readonly { readonly as: string; readonly isOnce: boolean
   { as: 'mailer', isOnce: false },
 ]
 
-const LEASE = 3_000
+const LEASE_MS = 3_000
 const SEEN = 'insert into seen (consumer, stream, event_offset, id) values ($1, $2, $3, $4)'
-const AGAIN_AFTER = 100
+const RETRY_DELAY_MS = 100
 
-export async function readOn(reading: Reading): Promise<void> {
+export async function runConsumers(context: ConsumerContext): Promise<void> {
   await Promise.all([
-    again(reading, 'consume', () => consume(reading)),
-    again(reading, 'subscribe', () => subscribe(reading)),
+    restartOnError(context, 'consume', () => consume(context)),
+    restartOnError(context, 'subscribe', () => subscribe(context)),
   ])
 }
 
-async function consume({ mill, signal }: Reading): Promise<void> {
-  const options = { as: 'totals', lease: LEASE, limit: 50, signal }
+async function consume({ mill, signal }: ConsumerContext): Promise<void> {
+  const options = { as: 'totals', lease: LEASE_MS, limit: 50, signal }
   await mill.consume(orders, options, async (events, tx) => {
     for (const { offset, id } of events) await tx.query(SEEN, ['totals', orders.name, offset, id])
   })
 }
 
-async function subscribe({ mill, own, signal }: Reading): Promise<void> {
+async function subscribe({ mill, own, signal }: ConsumerContext): Promise<void> {
   for await (const { offset, id } of mill.subscribe(orders, {
     as: 'mailer',
-    lease: LEASE,
+    lease: LEASE_MS,
     signal,
   })) {
     await own.query(SEEN, ['mailer', orders.name, offset, id])
@@ -46,13 +46,13 @@ async function subscribe({ mill, own, signal }: Reading): Promise<void> {
 }
 
 /** A loop that ends by an error is begun again, as an application would. */
-async function again(
-  { signal, complain }: Reading,
+async function restartOnError(
+  { signal, logError }: ConsumerContext,
   where: string,
   work: () => Promise<void>,
 ): Promise<void> {
   while (!signal.aborted) {
-    await work().catch((error: unknown) => complain(where, error))
-    await pause(AGAIN_AFTER, undefined, { signal }).catch(() => undefined)
+    await work().catch((error: unknown) => logError(where, error))
+    await pause(RETRY_DELAY_MS, undefined, { signal }).catch(() => undefined)
   }
 }

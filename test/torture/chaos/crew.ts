@@ -14,8 +14,8 @@ import type { ChaosWorkerSettings } from './worker-process.ts'
  * The processes of the chaos, each behind a proxy of its own, so that the network of one can be bad
  * and that of another good. None may end by itself, and each must end when it is asked to.
  */
-export interface Crew {
-  readonly members: ReadonlySet<Member>
+export interface Fleet {
+  readonly members: ReadonlySet<FleetMember>
   /** What a process did that none may do. */
   readonly violations: readonly string[]
   readonly logs: readonly string[]
@@ -23,41 +23,41 @@ export interface Crew {
    * Whom it asked to end, from then to the end, also after the last fault: a worker that ends hands back
    * what it has claimed and not begun.
    */
-  readonly farewells: readonly Strike[]
+  readonly shutdowns: readonly InjectedFault[]
   /** How long each took to begin: on a busy machine that may be long, and others may have to wait for it. */
-  readonly arrivals: readonly Strike[]
+  readonly startups: readonly InjectedFault[]
   /** How many were begun. */
-  readonly begun: number
+  readonly startedCount: number
   /** `folder`: another version of the package, see `startProcess`. */
   start(role: Role, shiftMs: number, folder?: string): Promise<void>
   /** SIGKILL, in the midst of whatever it does. */
-  kill(member: Member): Promise<void>
+  kill(member: FleetMember): Promise<void>
   /** SIGTERM: it must end by itself. */
-  terminate(member: Member): Promise<void>
+  terminate(member: FleetMember): Promise<void>
   /** Ends what still lives, without a word. */
   close(): Promise<void>
 }
 
 export type Role = 'worker' | 'producer'
 
-export interface Member {
+export interface FleetMember {
   readonly role: Role
   readonly process: TortureProcess
   readonly proxy: Proxy
   /** Answers each new connection with this from now on; undefined: it is made again. */
-  refuse(answer: Buffer | undefined): void
+  refuse(response: Buffer | undefined): void
 }
 
-export interface CrewOptions {
+export interface FleetOptions {
   readonly seed: number
   /** Milliseconds between two steps of a producer. */
-  readonly everyMs: number
+  readonly intervalMs: number
   /** The budget of each client. Default: none. */
   readonly connections?: number | undefined
 }
 
 // Grace, statements on connections that are dead without saying so, and a slow machine.
-const END_WITHIN = 60_000
+const EXIT_TIMEOUT_MS = 60_000
 /** Numbers of one producer's enqueues; the next one begins behind them. */
 const RANGE = 1_000_000
 
@@ -66,26 +66,26 @@ const PROGRAMS = {
   producer: 'chaos/producer-process.ts',
 } as const
 
-export function makeCrew(url: string, options: CrewOptions): Crew {
+export function createFleet(url: string, options: FleetOptions): Fleet {
   const directory = mkdtempSync(join(tmpdir(), 'millrace-chaos-'))
-  const members = new Set<Member>()
+  const members = new Set<FleetMember>()
   const violations: string[] = []
   const logs: string[] = []
-  const farewells: Strike[] = []
-  const arrivals: Strike[] = []
-  let begun = 0
+  const shutdowns: InjectedFault[] = []
+  const startups: InjectedFault[] = []
+  let startedCount = 0
 
   async function start(role: Role, shiftMs: number, folder?: string): Promise<void> {
     const starting = startNext(role, shiftMs, folder).catch((error: unknown) => {
       violations.push(`a ${role} ended before it was at work: ${String(error)}`)
     })
-    arrivals.push(await struck('start', null, () => starting))
+    startups.push(await injectFault('start', null, () => starting))
   }
 
   async function startNext(role: Role, shiftMs: number, folder?: string): Promise<void> {
     // Before anything is waited for: several may begin at the same time.
-    const index = begun
-    begun += 1
+    const index = startedCount
+    startedCount += 1
     let refusal: Buffer | undefined
     const proxy = await proxyTo(url, { refuse: () => refusal })
     const log = join(directory, `${index}.log`)
@@ -96,18 +96,18 @@ export function makeCrew(url: string, options: CrewOptions): Crew {
       seed: options.seed * 1_000 + index,
       connections: options.connections,
     }
-    const production = { first: index * RANGE, everyMs: options.everyMs }
+    const production = { first: index * RANGE, intervalMs: options.intervalMs }
     const settings: ChaosWorkerSettings | ChaosProducerSettings =
       role === 'worker' ? own : { ...own, ...production }
     const process = await startProcess(PROGRAMS[role], settings, { shiftMs, folder })
-    const refuse = (answer: Buffer | undefined): void => void (refusal = answer)
+    const refuse = (response: Buffer | undefined): void => void (refusal = response)
     const member = { role, process, proxy, refuse }
     members.add(member)
     void watch(member)
   }
 
   /** A member that was not taken out of the crew first has ended by itself. */
-  async function watch(member: Member): Promise<void> {
+  async function watch(member: FleetMember): Promise<void> {
     const how = await member.process.ended.then(
       () => 'with code 0',
       (error: unknown) => String(error),
@@ -117,27 +117,29 @@ export function makeCrew(url: string, options: CrewOptions): Crew {
     }
   }
 
-  async function terminate(member: Member): Promise<void> {
+  async function terminate(member: FleetMember): Promise<void> {
     members.delete(member)
-    farewells.push(await struck('terminate', member.process.name, () => ended(member)))
+    shutdowns.push(await injectFault('terminate', member.process.name, () => ended(member)))
   }
 
-  async function ended(member: Member): Promise<void> {
-    const over = new AbortController()
+  async function ended(member: FleetMember): Promise<void> {
+    const done = new AbortController()
     const name = `${member.role} ${member.process.name}`
     const ending = member.process.terminate().catch((error: unknown) => {
       violations.push(`${name} was asked to end: ${String(error)}`)
     })
-    const late = pause(END_WITHIN, 'late' as const, { signal: over.signal }).catch(() => undefined)
+    const late = pause(EXIT_TIMEOUT_MS, 'late' as const, { signal: done.signal }).catch(
+      () => undefined,
+    )
     if ((await Promise.race([ending, late])) === 'late') {
-      violations.push(`${name} was asked to end, and had not after ${END_WITHIN} ms`)
+      violations.push(`${name} was asked to end, and had not after ${EXIT_TIMEOUT_MS} ms`)
       await member.process.kill()
     }
-    over.abort()
+    done.abort()
     await member.proxy.close()
   }
 
-  async function kill(member: Member): Promise<void> {
+  async function kill(member: FleetMember): Promise<void> {
     members.delete(member)
     await member.process.kill()
     await member.proxy.close()
@@ -147,10 +149,10 @@ export function makeCrew(url: string, options: CrewOptions): Crew {
     members,
     violations,
     logs,
-    farewells,
-    arrivals,
-    get begun() {
-      return begun
+    shutdowns,
+    startups,
+    get startedCount() {
+      return startedCount
     },
     start,
     kill,
@@ -163,7 +165,7 @@ export function makeCrew(url: string, options: CrewOptions): Crew {
 }
 
 /** A fault, from its begin to its end, and whom it hit: null for all. */
-export interface Strike {
+export interface InjectedFault {
   readonly how: string
   readonly target: string | null
   readonly from: number
@@ -171,11 +173,11 @@ export interface Strike {
 }
 
 /** Does it, and says when it was done. */
-export async function struck(
+export async function injectFault(
   how: string,
   target: string | null,
   work: () => Promise<void>,
-): Promise<Strike> {
+): Promise<InjectedFault> {
   const from = trueNow()
   await work()
   return { how, target, from, to: trueNow() }

@@ -1,6 +1,6 @@
 import { setTimeout as pause } from 'node:timers/promises'
 import { DatabaseError } from 'pg'
-import { connected } from './sessions.ts'
+import { connectClient } from './sessions.ts'
 
 /**
  * The server keeps notifications until each listener has read them, and has one queue for all its
@@ -8,8 +8,8 @@ import { connected } from './sessions.ts'
  * full, each commit that notifies fails, until that listener is gone and the server was queried how
  * full the queue is, which is when it gives back the room.
  */
-export async function fillNotifications(url: string, ms: number): Promise<void> {
-  const [listener, filler] = [await connected(url), await connected(url)]
+export async function fillNotifyQueue(url: string, ms: number): Promise<void> {
+  const [listener, filler] = [await connectClient(url), await connectClient(url)]
   try {
     await listener.query('listen elsewhere')
     await listener.query('begin')
@@ -31,10 +31,10 @@ async function fill(notify: () => Promise<unknown>): Promise<void> {
     try {
       await notify()
     } catch (error) {
-      if (error instanceof DatabaseError && error.code === TOO_MANY) return
+      if (error instanceof DatabaseError && error.code === PROGRAM_LIMIT_EXCEEDED) return
       throw error
     }
   }
 }
 
-const TOO_MANY = '54000'
+const PROGRAM_LIMIT_EXCEEDED = '54000'

@@ -17,9 +17,9 @@ import {
 } from './kinds.ts'
 
 /** What the handlers of one worker share. */
-export interface Scene {
+export interface HandlerContext {
   readonly worker: Worker
-  readonly tell: FactLog
+  readonly emit: FactLog
   /** The application's own connections. */
   readonly own: Pool
 }
@@ -27,21 +27,22 @@ export interface Scene {
 export const CAPS = { concurrency: 12, queues: { default: 12, narrow: 2 }, kinds: { paged: 3 } }
 
 /** Gives the worker something to do for every kind; each tells when it is called and when it is over. */
-export function handleAll(scene: Scene): void {
-  const { worker } = scene
+export function handleAll(context: HandlerContext): void {
+  const { worker } = context
   worker.handle(
     task,
-    observed(scene, doTask, ({ isTransactional }) => isTransactional),
+    instrumented(context, doTask, ({ isTransactional }) => isTransactional),
   )
-  worker.handle(gathered, observed(scene, doGathered, always))
-  worker.handle(paged, observed(scene, turnPage), { concurrency: CAPS.kinds.paged })
-  worker.handle(parent, observed(scene, begetChildren))
-  for (const each of [child, timely, tick] as const) worker.handle(each, observed(scene, nothing))
-  worker.handle(narrow, observed<typeof narrow>(scene, takeTime))
-  worker.handle(doomed, observed<typeof doomed>(scene, takeTime))
-  worker.handle(single, observed<typeof single>(scene, takeTime))
+  worker.handle(gathered, instrumented(context, doGathered, always))
+  worker.handle(paged, instrumented(context, turnPage), { concurrency: CAPS.kinds.paged })
+  worker.handle(parent, instrumented(context, enqueueChildren))
+  for (const each of [child, timely, tick] as const)
+    worker.handle(each, instrumented(context, nothing))
+  worker.handle(narrow, instrumented<typeof narrow>(context, takeTime))
+  worker.handle(doomed, instrumented<typeof doomed>(context, takeTime))
+  worker.handle(single, instrumented<typeof single>(context, takeTime))
   worker.deliver(mails, ({ fails }, { id, key, failures }) =>
-    deliver(scene, { id, key: key ?? '', isFailing: failures < fails }),
+    deliver(context, { id, key: key ?? '', isFailing: failures < fails }),
   )
 }
 
@@ -52,22 +53,22 @@ type Body<K extends JobKind> = (
   worker: string,
 ) => Promise<Paused | (() => Promise<void>) | void>
 
-function observed<K extends JobKind>(
-  { worker: { id: worker }, tell }: Scene,
+function instrumented<K extends JobKind>(
+  { worker: { id: worker }, emit }: HandlerContext,
   body: Body<K>,
   isTransactional: (input: ParsedOf<K>) => boolean = never,
 ): (input: ParsedOf<K>, run: Run<K>) => Promise<Paused | void> {
   return async (input, run) => {
     const own = { job: run.id, run: run.number }
-    const about = { worker, kind: run.kind, queue: run.queue }
-    tell({ what: 'began', ...own, ...about, isTransactional: isTransactional(input) })
-    run.signal.addEventListener('abort', () => tell({ what: 'told', ...own }), { once: true })
+    const details = { worker, kind: run.kind, queue: run.queue }
+    emit({ what: 'started', ...own, ...details, isTransactional: isTransactional(input) })
+    run.signal.addEventListener('abort', () => emit({ what: 'aborted', ...own }), { once: true })
     let end: Awaited<ReturnType<Body<K>>>
     try {
       end = await body(input, run, worker)
     } finally {
       // Before the transaction: a process killed right after its commit could not log it any more.
-      tell({ what: 'returned', ...own })
+      emit({ what: 'returned', ...own })
     }
     if (typeof end !== 'function') return end
     await end()
@@ -110,8 +111,8 @@ const turnPage: Body<typeof paged> = async ({ pages }, run) => {
   return run.pause({ for: '20ms' })
 }
 
-const begetChildren: Body<typeof parent> = async ({ children, failures }, run) => {
-  for (let born = 0; born < children; born += 1) await run.enqueue(child, { parent: run.id })
+const enqueueChildren: Body<typeof parent> = async ({ children, failures }, run) => {
+  for (let index = 0; index < children; index += 1) await run.enqueue(child, { parent: run.id })
   if (run.failures < failures) throw new Error('fails as planned')
 }
 
@@ -139,7 +140,7 @@ const NOTE = `
   select $1, $2, $3, $4
   where exists (select from millrace.leases where job_id = $2 and worker = $5)`
 
-async function deliver({ own, worker }: Scene, attempt: Attempt): Promise<void> {
+async function deliver({ own, worker }: HandlerContext, attempt: Attempt): Promise<void> {
   const { id, key, isFailing } = attempt
   const note = async (what: string): Promise<void> => {
     const { rowCount } = await own.query(NOTE, [key, id, what, process.pid, worker.id])

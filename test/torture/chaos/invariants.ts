@@ -56,17 +56,17 @@ const QUERIES: readonly (readonly [what: string, query: string])[] = [
   ],
 ]
 
-export async function invariantFaults(url: string, facts: readonly Fact[]): Promise<string[]> {
-  const faults: string[] = []
+export async function invariantViolations(url: string, facts: readonly Fact[]): Promise<string[]> {
+  const violations: string[] = []
   for (const [what, query] of QUERIES) {
     const rows = await runSql(url, query)
-    faults.push(...rows.map((row) => `${what}: ${JSON.stringify(row)}`))
+    violations.push(...rows.map((row) => `${what}: ${JSON.stringify(row)}`))
   }
-  return [...faults, ...(await gatheredFaults(url, facts))]
+  return [...violations, ...(await gatheredViolations(url, facts))]
 }
 
 /** Each acknowledged enqueue is done by one completed run, and any other by one at most. */
-async function gatheredFaults(url: string, facts: readonly Fact[]): Promise<readonly string[]> {
+async function gatheredViolations(url: string, facts: readonly Fact[]): Promise<readonly string[]> {
   const kinds = await runSql(url, `select id from millrace.jobs where kind = 'gathered'`)
   const gathered = new Set(kinds.map(({ id }) => String(id)))
   const rows = await runSql(

@@ -7,12 +7,12 @@ import type { JobKind, OutboxDefinition, StreamDefinition } from 'millrace'
 export const LEASE_MS = 4_000
 
 /** Whoever loses its process again and again comes to its end all the same. */
-const patient = {
+const MANY_RETRIES = {
   lease: LEASE_MS,
   retry: { failures: 1_000, backoff: { type: 'fixed', base: '100ms' } },
 } as const
 
-interface Of<Name extends string, Input, Carry = undefined> {
+interface KindTypes<Name extends string, Input, Carry = undefined> {
   name: Name
   input: Input
   parsed: Input
@@ -26,8 +26,8 @@ export interface Gathered {
   readonly enqueues: readonly number[]
 }
 
-export const gathered: JobKind<Of<'gathered', Gathered>> = defineJob('gathered', {
-  ...patient,
+export const gathered: JobKind<KindTypes<'gathered', Gathered>> = defineJob('gathered', {
+  ...MANY_RETRIES,
   input: typed<Gathered>(),
   dedup: ({ key }) => key,
   merge: (existing, incoming) => ({
@@ -44,8 +44,8 @@ export interface Paged {
   readonly pages: number
 }
 
-export const paged: JobKind<Of<'paged', Paged, { page: number }>> = defineJob('paged', {
-  ...patient,
+export const paged: JobKind<KindTypes<'paged', Paged, { page: number }>> = defineJob('paged', {
+  ...MANY_RETRIES,
   input: typed<Paged>(),
   carry: { page: 0 },
 })
@@ -57,13 +57,13 @@ export interface Parent {
   readonly failures: number
 }
 
-export const parent: JobKind<Of<'parent', Parent>> = defineJob('parent', {
-  ...patient,
+export const parent: JobKind<KindTypes<'parent', Parent>> = defineJob('parent', {
+  ...MANY_RETRIES,
   input: typed<Parent>(),
 })
 
-export const child: JobKind<Of<'child', { readonly parent: string }>> = defineJob('child', {
-  ...patient,
+export const child: JobKind<KindTypes<'child', { readonly parent: string }>> = defineJob('child', {
+  ...MANY_RETRIES,
   input: typed<{ readonly parent: string }>(),
 })
 
@@ -73,8 +73,8 @@ export interface Timely {
   readonly expiresAt: number
 }
 
-export const timely: JobKind<Of<'timely', Timely>> = defineJob('timely', {
-  ...patient,
+export const timely: JobKind<KindTypes<'timely', Timely>> = defineJob('timely', {
+  ...MANY_RETRIES,
   input: typed<Timely>(),
 })
 
@@ -84,29 +84,29 @@ export interface Numbered {
 }
 
 /** In a queue of its own, with a cap. */
-export const narrow: JobKind<Of<'narrow', Numbered>> = defineJob('narrow', {
-  ...patient,
+export const narrow: JobKind<KindTypes<'narrow', Numbered>> = defineJob('narrow', {
+  ...MANY_RETRIES,
   queue: 'narrow',
   input: typed<Numbered>(),
 })
 
 /** Cancelled by its producer, a moment later. */
-export const doomed: JobKind<Of<'doomed', Numbered>> = defineJob('doomed', {
-  ...patient,
+export const doomed: JobKind<KindTypes<'doomed', Numbered>> = defineJob('doomed', {
+  ...MANY_RETRIES,
   input: typed<Numbered>(),
 })
 
 /** One at a time of a key, and once more for jobs that were enqueued meanwhile. */
-export const single: JobKind<Of<'single', Numbered & { readonly key: string }>> = defineJob(
+export const single: JobKind<KindTypes<'single', Numbered & { readonly key: string }>> = defineJob(
   'single',
   {
-    ...patient,
+    ...MANY_RETRIES,
     input: typed<Numbered & { readonly key: string }>(),
     dedup: { key: ({ key }) => key, scope: 'live', rerun: true },
   },
 )
 
-export const tick: JobKind<Of<'tick', undefined>> = defineJob('tick', patient)
+export const tick: JobKind<KindTypes<'tick', undefined>> = defineJob('tick', MANY_RETRIES)
 
 export const orders: StreamDefinition<{
   name: 'orders'
@@ -120,7 +120,7 @@ export interface Mail {
 
 export const mails: OutboxDefinition<{ name: 'mails'; input: Mail; message: Mail }> = defineOutbox(
   'mails',
-  { ...patient, message: typed<Mail>() },
+  { ...MANY_RETRIES, message: typed<Mail>() },
 )
 
 export const LOCKS: readonly string[] = ['north', 'south']

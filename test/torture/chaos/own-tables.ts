@@ -1,7 +1,7 @@
 import { Pool } from 'pg'
 
 /** The application's own tables beside those of `createOrders`: what was committed, and what came of it. */
-export const OWN_TABLES = `
+export const APP_TABLES = `
   create table enqueues_done (enqueue int not null, job text not null, run int not null);
   create table committed (stream text not null, id text not null);
   create table seen (
@@ -18,15 +18,15 @@ export const OWN_TABLES = `
   )`
 
 /** How long the application waits for an answer of the database. */
-export const PATIENCE_MS = 5_000
+export const QUERY_TIMEOUT_MS = 5_000
 
 /** The application's own connections: as patient as they should be, and soon made anew. */
-export function ownPool(url: string, most: number): Pool {
+export function createAppPool(url: string, maxConnections: number): Pool {
   const pool = new Pool({
     connectionString: url,
-    max: most,
-    query_timeout: PATIENCE_MS,
-    connectionTimeoutMillis: PATIENCE_MS,
+    max: maxConnections,
+    query_timeout: QUERY_TIMEOUT_MS,
+    connectionTimeoutMillis: QUERY_TIMEOUT_MS,
   })
   pool.on('error', () => undefined)
   pool.on('connect', (client) => client.on('error', () => undefined))

@@ -2,22 +2,25 @@ import { setTimeout as pause } from 'node:timers/promises'
 import { DatabaseError, open } from 'millrace'
 import type { Mill } from 'millrace'
 
-const AGAIN_AFTER = 200
+const RETRY_DELAY_MS = 200
 
 /** Repeats it while the database refuses, as an application that starts would. */
-export async function persist<T>(work: () => Promise<T>, signal?: AbortSignal): Promise<T> {
+export async function retryOnDatabaseError<T>(
+  work: () => Promise<T>,
+  signal?: AbortSignal,
+): Promise<T> {
   for (;;) {
     try {
       return await work()
     } catch (error) {
       if (!(error instanceof DatabaseError) || signal?.aborted === true) throw error
     }
-    await pause(AGAIN_AFTER, undefined, { signal })
+    await pause(RETRY_DELAY_MS, undefined, { signal })
   }
 }
 
 export function openMill(url: string, connections?: number): Promise<Mill> {
-  return persist(() =>
+  return retryOnDatabaseError(() =>
     open(url, { logger: false, ...(connections !== undefined && { connections }) }),
   )
 }

@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest'
 import type { About, Fact } from '../history/fact.ts'
-import type { Strike } from './crew.ts'
+import type { InjectedFault } from './crew.ts'
 import { LEASE_MS } from './kinds.ts'
 import { lateRecoveries, recoveriesOf } from './recovery.ts'
 
@@ -8,8 +8,8 @@ const NONE = { count: 0, medianMs: Number.NaN, maxMs: Number.NEGATIVE_INFINITY }
 const RUN = { job: 'J', run: 1, worker: 'A' } as const
 const OF_KIND = { kind: 'k', queue: 'q', isTransactional: false } as const
 
-function fact(at: number, process: string, about: About): Fact {
-  return { at, process, ...about }
+function fact(at: number, process: string, details: About): Fact {
+  return { at, process, ...details }
 }
 
 function settled(at: number, worker: string): Fact {
@@ -17,7 +17,7 @@ function settled(at: number, worker: string): Fact {
   return fact(at, worker, { what: 'settled', ...own })
 }
 
-function strike(how: string, target: string | null, from: number): Strike {
+function createFault(how: string, target: string | null, from: number): InjectedFault {
   return { how, target, from, to: from + 100 }
 }
 
@@ -25,8 +25,8 @@ function strike(how: string, target: string | null, from: number): Strike {
 function takenOver(again: number): readonly Fact[] {
   const record = { startedAt: 900, recordedAt: again - 100, dueAt: again, ...RUN } as const
   return [
-    fact(900, 'A', { what: 'began', ...RUN, ...OF_KIND }),
-    fact(again, 'B', { what: 'began', ...RUN, run: 2, worker: 'B', ...OF_KIND }),
+    fact(900, 'A', { what: 'started', ...RUN, ...OF_KIND }),
+    fact(again, 'B', { what: 'started', ...RUN, run: 2, worker: 'B', ...OF_KIND }),
     fact(0, 'tables', { what: 'recorded', outcome: 'stale-recovered', ...record }),
   ]
 }
@@ -34,51 +34,61 @@ function takenOver(again: number): readonly Fact[] {
 test('a fault that overlaps another is counted apart', () => {
   const facts = [settled(400, 'A'), settled(900, 'B')]
   const [ofOne, ofAll, ofOther] = [
-    strike('cut', 'A', 0),
-    strike('backends', null, 200),
-    strike('cut', 'B', 0),
+    createFault('cut', 'A', 0),
+    createFault('backends', null, 200),
+    createFault('cut', 'B', 0),
   ]
-  expect(recoveriesOf([ofOne, ofOther], facts)).toMatchObject([{ alone: { count: 2 } }])
+  expect(recoveriesOf([ofOne, ofOther], facts)).toMatchObject([{ isolated: { count: 2 } }])
   expect(recoveriesOf([ofOne, ofAll], facts)).toMatchObject([
-    { met: { count: 1 } },
-    { met: { count: 1 } },
+    { overlapping: { count: 1 } },
+    { overlapping: { count: 1 } },
   ])
 })
 
 test('a fault of one process is over when that process settles again, whatever others do', () => {
   const facts = [settled(50, 'A'), settled(120, 'B'), settled(400, 'A')]
-  expect(recoveriesOf([strike('cut', 'A', 0)], facts)).toEqual([
-    { how: 'cut', alone: { count: 1, medianMs: 300, maxMs: 300 }, met: NONE, unknown: 0 },
+  expect(recoveriesOf([createFault('cut', 'A', 0)], facts)).toEqual([
+    {
+      how: 'cut',
+      isolated: { count: 1, medianMs: 300, maxMs: 300 },
+      overlapping: NONE,
+      unknown: 0,
+    },
   ])
 })
 
 test('a fault of all processes is over when any of them settles', () => {
   const facts = [settled(50, 'A'), settled(120, 'B'), settled(400, 'A')]
-  expect(recoveriesOf([strike('restart fast', null, 0)], facts)).toEqual([
-    { how: 'restart fast', alone: { count: 1, medianMs: 20, maxMs: 20 }, met: NONE, unknown: 0 },
+  expect(recoveriesOf([createFault('restart fast', null, 0)], facts)).toEqual([
+    {
+      how: 'restart fast',
+      isolated: { count: 1, medianMs: 20, maxMs: 20 },
+      overlapping: NONE,
+      unknown: 0,
+    },
   ])
 })
 
 test('a fault after which nothing was logged is counted apart', () => {
-  expect(recoveriesOf([strike('cut', 'A', 500)], [settled(50, 'A')])).toMatchObject([
-    { how: 'cut', alone: NONE, met: NONE, unknown: 1 },
+  expect(recoveriesOf([createFault('cut', 'A', 500)], [settled(50, 'A')])).toMatchObject([
+    { how: 'cut', isolated: NONE, overlapping: NONE, unknown: 1 },
   ])
 })
 
 test('a kill is over when the last of its jobs has begun in another process', () => {
-  expect(recoveriesOf([strike('kill', 'A', 1_000)], takenOver(6_000))).toMatchObject([
-    { how: 'kill', alone: { count: 1, maxMs: 4_900 } },
+  expect(recoveriesOf([createFault('kill', 'A', 1_000)], takenOver(6_000))).toMatchObject([
+    { how: 'kill', isolated: { count: 1, maxMs: 4_900 } },
   ])
 })
 
 test('jobs of a killed worker that come back late are found', () => {
-  const [kill, late] = [strike('kill', 'A', 1_000), LEASE_MS + 60_000]
+  const [kill, late] = [createFault('kill', 'A', 1_000), LEASE_MS + 60_000]
   expect(lateRecoveries([kill], takenOver(6_000))).toEqual([])
   expect(lateRecoveries([kill], takenOver(late))).toHaveLength(1)
 })
 
 test('a fault of all processes in the meantime excuses as much time', () => {
-  const [kill, late] = [strike('kill', 'A', 1_000), LEASE_MS + 30_000]
+  const [kill, late] = [createFault('kill', 'A', 1_000), LEASE_MS + 30_000]
   const outage = { how: 'restart fast', target: null, from: 2_000, to: 32_000 }
   expect(lateRecoveries([kill, outage], takenOver(late))).toEqual([])
 })

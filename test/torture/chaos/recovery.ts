@@ -1,8 +1,8 @@
 import type { Fact } from '../history/fact.ts'
-import { grouped, historyOf } from '../history/history.ts'
+import { groupBy, historyOf } from '../history/history.ts'
 import type { FactOf, History } from '../history/history.ts'
 import { median } from '../ratio.ts'
-import type { Strike } from './crew.ts'
+import type { InjectedFault } from './crew.ts'
 import { LEASE_MS } from './kinds.ts'
 
 /**
@@ -14,9 +14,9 @@ import { LEASE_MS } from './kinds.ts'
 export interface Recovery {
   readonly how: string
   /** Faults that no other met before work went on. */
-  readonly alone: Times
+  readonly isolated: Times
   /** Those that another met, or found not yet recovered from one before. */
-  readonly met: Times
+  readonly overlapping: Times
   /** Faults behind which nothing came: something else ended the process first, or it had no jobs. */
   readonly unknown: number
 }
@@ -29,31 +29,31 @@ export interface Times {
 }
 
 export function recoveriesOf(
-  strikes: readonly Strike[],
+  faults: readonly InjectedFault[],
   facts: readonly Fact[],
 ): readonly Recovery[] {
   const history = historyOf(facts, 0)
   const settled = history.of('settled')
-  const ofProcess = grouped<FactOf<'settled' | 'enqueued'>>(
+  const ofProcess = groupBy<FactOf<'settled' | 'enqueued'>>(
     [...settled, ...history.of('enqueued')],
     ({ process }) => process,
   )
   const killed = killedRuns(history)
-  return [...grouped(strikes, ({ how }) => how)].map(([how, found]) => {
-    const times = found.flatMap((strike): readonly Time[] => {
-      const [ms] = timesOf(strike)
+  return [...groupBy(faults, ({ how }) => how)].map(([how, found]) => {
+    const times = found.flatMap((fault): readonly Time[] => {
+      const [ms] = timesOf(fault)
       return ms === undefined
         ? []
-        : [{ ms, isMet: isMet({ ...strike, to: strike.to + ms }, strikes) }]
+        : [{ ms, overlaps: overlaps({ ...fault, to: fault.to + ms }, faults) }]
     })
-    const alone = timesIn(times.filter(({ isMet }) => !isMet))
-    const met = timesIn(times.filter(({ isMet }) => isMet))
-    return { how, alone, met, unknown: found.length - times.length }
+    const isolated = summarize(times.filter(({ overlaps }) => !overlaps))
+    const overlapping = summarize(times.filter(({ overlaps }) => overlaps))
+    return { how, isolated, overlapping, unknown: found.length - times.length }
   })
 
-  function timesOf(strike: Strike): readonly number[] {
-    const { how, target, to } = strike
-    if (how === 'kill') return untilElsewhere(strike, killed.get(target ?? '') ?? [])
+  function timesOf(fault: InjectedFault): readonly number[] {
+    const { how, target, to } = fault
+    if (how === 'kill') return timeUntilRestart(fault, killed.get(target ?? '') ?? [])
     const own = target === null ? settled : (ofProcess.get(target) ?? [])
     const next = firstAfter(own, to)
     return next === undefined ? [] : [next.at - to]
@@ -62,25 +62,25 @@ export function recoveriesOf(
 
 interface Time {
   readonly ms: number
-  readonly isMet: boolean
+  readonly overlaps: boolean
 }
 
-function timesIn(times: readonly Time[]): Times {
+function summarize(times: readonly Time[]): Times {
   const all = times.map(({ ms }) => ms)
   return { count: all.length, medianMs: median(all), maxMs: Math.max(...all) }
 }
 
 /** Whether another fault reached into the time from this one's begin to the end of its recovery. */
-function isMet(whole: Strike, strikes: readonly Strike[]): boolean {
-  return strikes.some(({ how, target, from, to }) => {
-    if (how === whole.how && from === whole.from) return false
-    const isSame = target === null || whole.target === null || target === whole.target
-    return isSame && from <= whole.to && to + (LINGERS[how] ?? SETTLES_DOWN) >= whole.from
+function overlaps(fault: InjectedFault, faults: readonly InjectedFault[]): boolean {
+  return faults.some(({ how, target, from, to }) => {
+    if (how === fault.how && from === fault.from) return false
+    const isSame = target === null || fault.target === null || target === fault.target
+    return isSame && from <= fault.to && to + (AFTEREFFECT_MS[how] ?? SETTLE_MS) >= fault.from
   })
 }
 
 // Connections that are dead without saying so are given up after 30 s.
-const LINGERS: Readonly<Record<string, number>> = { blackhole: 35_000 }
+const AFTEREFFECT_MS: Readonly<Record<string, number>> = { blackhole: 35_000 }
 
 /**
  * Jobs of killed workers that came elsewhere too late: later than a lease, what looking for lapsed
@@ -88,30 +88,30 @@ const LINGERS: Readonly<Record<string, number>> = { blackhole: 35_000 }
  * because they were not there yet.
  */
 export function lateRecoveries(
-  strikes: readonly Strike[],
+  faults: readonly InjectedFault[],
   facts: readonly Fact[],
 ): readonly string[] {
   const killed = killedRuns(historyOf(facts, 0))
-  const global = strikes.filter(({ how }) => how !== 'kill')
-  return strikes
+  const global = faults.filter(({ how }) => how !== 'kill')
+  return faults
     .filter(({ how }) => how === 'kill')
-    .flatMap((strike) => {
-      const name = strike.target ?? ''
-      const [tookMs = 0] = untilElsewhere(strike, killed.get(name) ?? [])
-      const until = strike.to + tookMs
+    .flatMap((fault) => {
+      const name = fault.target ?? ''
+      const [tookMs = 0] = timeUntilRestart(fault, killed.get(name) ?? [])
+      const until = fault.to + tookMs
       const excused = global
-        .filter(({ from, to }) => from < until && to > strike.to - LEASE_MS)
-        .reduce((sum, { from, to }) => sum + (to - from) + SETTLES_DOWN, 0)
-      const bound = LEASE_MS + LOOKS + excused
+        .filter(({ from, to }) => from < until && to > fault.to - LEASE_MS)
+        .reduce((sum, { from, to }) => sum + (to - from) + SETTLE_MS, 0)
+      const bound = LEASE_MS + RECOVERY_DELAY_MS + excused
       if (tookMs <= bound) return []
       return [`the jobs of ${name}, killed, were begun elsewhere after ${Math.round(tookMs)} ms`]
     })
 }
 
 // A second of grace, a look each lease, one that is passed over by who doubts its clock, a backoff.
-const LOOKS = 10_000
+const RECOVERY_DELAY_MS = 10_000
 // After each fault that is over connections are made anew, and clocks are set.
-const SETTLES_DOWN = 5_000
+const SETTLE_MS = 5_000
 
 interface LostRun {
   readonly beganAt: number
@@ -121,32 +121,35 @@ interface LostRun {
 
 /** By worker: the runs that were taken from it, and when they were begun elsewhere. */
 function killedRuns(history: History): ReadonlyMap<string, readonly LostRun[]> {
-  const begun = grouped(history.of('began'), ({ job }) => job)
+  const started = groupBy(history.of('started'), ({ job }) => job)
   const lost = history.of('recorded').filter(({ outcome }) => outcome === 'stale-recovered')
   const runs = lost.map((record) => ({
     worker: record.worker,
     beganAt: record.startedAt,
-    nextAt: withoutParting(record, firstRunAfter(begun.get(record.job) ?? [], record.run)),
+    nextAt: withoutSpreadDelay(record, firstRunAfter(started.get(record.job) ?? [], record.run)),
   }))
-  return grouped(runs, ({ worker }) => worker)
+  return groupBy(runs, ({ worker }) => worker)
 }
 
 /** Jobs that are lost again and again are kept apart for longer than a backoff: that is no slowness. */
-function withoutParting(
+function withoutSpreadDelay(
   { recordedAt, dueAt }: FactOf<'recorded'>,
   nextAt: number | undefined,
 ): number | undefined {
   if (nextAt === undefined || dueAt === null) return nextAt
-  return nextAt - Math.max(0, dueAt - recordedAt - BACKOFF)
+  return nextAt - Math.max(0, dueAt - recordedAt - BACKOFF_MS)
 }
 
-const BACKOFF = 1_000
+const BACKOFF_MS = 1_000
 
-function firstRunAfter(begun: readonly FactOf<'began'>[], run: number): number | undefined {
-  return begun.find((each) => each.run > run)?.at
+function firstRunAfter(started: readonly FactOf<'started'>[], run: number): number | undefined {
+  return started.find((each) => each.run > run)?.at
 }
 
-function untilElsewhere({ from, to }: Strike, lost: readonly LostRun[]): readonly number[] {
+function timeUntilRestart(
+  { from, to }: InjectedFault,
+  lost: readonly LostRun[],
+): readonly number[] {
   const times = lost
     .filter(({ beganAt }) => beganAt <= from)
     .flatMap(({ nextAt }) => (nextAt === undefined || nextAt < to ? [] : [nextAt - to]))

@@ -14,7 +14,7 @@ const REFUSALS = [
 ].map((refusal) => [refusal, 1] as const)
 
 /** What to answer a startup message with, in place of a connection. */
-export function anyRefusal(random: Random): Buffer {
+export function randomRefusal(random: Random): Buffer {
   const [sqlstate, message] = pick(random, REFUSALS)
   const fields = `SFATAL\0VFATAL\0C${sqlstate}\0M${message}\0\0`
   const head = Buffer.alloc(5)

@@ -1,38 +1,41 @@
-import { cluesOf } from './clues.ts'
-import type { Strike } from './crew.ts'
+import { violationContext } from './clues.ts'
+import type { InjectedFault } from './crew.ts'
 import { recoveriesOf } from './recovery.ts'
 import type { Times } from './recovery.ts'
 import type { ChaosEvidence } from './testimony.ts'
 
 /** What a chaos came to. */
 export interface ChaosReport extends ChaosEvidence {
-  readonly strikes: readonly Strike[]
+  readonly faults: readonly InjectedFault[]
   readonly processes: number
-  readonly complaints: ReadonlyMap<string, number>
+  readonly errorCounts: ReadonlyMap<string, number>
 }
 
-const MOST_SHOWN = 20
+const MAX_SHOWN = 20
 
 /** Counts for people. */
 export function chaosText(report: ChaosReport): string {
-  const { facts, jobs, records, events, messages, starved, strikes, processes, violations } = report
+  const { facts, jobs, records, events, messages, starved, faults, processes, violations } = report
   return [
     `processes       ${processes} begun`,
     `jobs            ${jobs.length}, ${events} events, ${messages} messages`,
     `runs            ${records.length} recorded: ${countsOf(records, ({ outcome }) => outcome)}`,
     `starved         ${starved} tasks were dead because their transactions found no database`,
     `history         ${facts.length} facts: ${countsOf(facts, ({ what }) => what)}`,
-    `faults          ${strikes.length}`,
+    `faults          ${faults.length}`,
     `recovery times  of faults that no other met, and of those that others met:`,
-    ...recoveriesOf(strikes, facts).map(({ how, alone, met, unknown }) => {
+    ...recoveriesOf(faults, facts).map(({ how, isolated, overlapping, unknown }) => {
       const rest = unknown === 0 ? '' : ` · ${unknown} with nothing after them`
-      return `  ${how.padEnd(20)}${timesText(alone)} · ${timesText(met)}${rest}`
+      return `  ${how.padEnd(20)}${timesText(isolated)} · ${timesText(overlapping)}${rest}`
     }),
-    `complaints      ${[...report.complaints.values()].reduce((sum, each) => sum + each, 0)}`,
-    ...shown(report.complaints),
+    `complaints      ${[...report.errorCounts.values()].reduce((sum, each) => sum + each, 0)}`,
+    ...formatErrors(report.errorCounts),
     `violations      ${violations.length}`,
-    ...violations.slice(0, MOST_SHOWN).flatMap((violation) => {
-      return [`  ${violation}`, ...cluesOf(violation, facts, strikes).map((clue) => `    ${clue}`)]
+    ...violations.slice(0, MAX_SHOWN).flatMap((violation) => {
+      return [
+        `  ${violation}`,
+        ...violationContext(violation, facts, faults).map((line) => `    ${line}`),
+      ]
     }),
   ].join('\n')
 }
@@ -41,9 +44,9 @@ function timesText({ count, medianMs, maxMs }: Times): string {
   return count === 0 ? '0' : `${count}, median ${ms(medianMs)}, max ${ms(maxMs)}`
 }
 
-function shown(complaints: ReadonlyMap<string, number>): readonly string[] {
-  const inOrder = [...complaints].toSorted(([, one], [, other]) => other - one)
-  return inOrder.slice(0, MOST_SHOWN).map(([words, count]) => `  ${count} × ${words}`)
+function formatErrors(errorCounts: ReadonlyMap<string, number>): readonly string[] {
+  const inOrder = [...errorCounts].toSorted(([, one], [, other]) => other - one)
+  return inOrder.slice(0, MAX_SHOWN).map(([message, count]) => `  ${count} × ${message}`)
 }
 
 function ms(value: number): string {

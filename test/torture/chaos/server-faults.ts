@@ -3,23 +3,23 @@ import type { Client } from 'pg'
 import type { TestServer } from '../../support/postgres-server.ts'
 import { runSql } from '../../support/sql.ts'
 import { between, pick } from '../random.ts'
-import { struck } from './crew.ts'
-import { fillNotifications } from './full-notifications.ts'
-import type { Fault } from './process-faults.ts'
+import { injectFault } from './crew.ts'
+import { fillNotifyQueue } from './full-notifications.ts'
+import type { FaultInjector } from './process-faults.ts'
 import { ROLE } from './role.ts'
-import { connected } from './sessions.ts'
+import { connectClient } from './sessions.ts'
 
 /** What happens to the server and to the database, for all processes. */
-export function serverFaults(server: TestServer, name: string): ReadonlyMap<string, Fault> {
+export function serverFaults(server: TestServer, name: string): ReadonlyMap<string, FaultInjector> {
   const url = server.url(name)
   // Another database: what is set for that one must not keep anybody from setting it back.
-  const aside = server.url()
+  const adminUrl = server.url()
 
   const restart =
-    (mode: 'fast' | 'immediate'): Fault =>
+    (mode: 'fast' | 'immediate'): FaultInjector =>
     async (random) => {
       const ms = between(random, 0, 3_000)
-      return struck(`restart ${mode}`, null, async () => {
+      return injectFault(`restart ${mode}`, null, async () => {
         await server.stop(mode)
         await pause(ms)
         await server.start()
@@ -32,44 +32,44 @@ export function serverFaults(server: TestServer, name: string): ReadonlyMap<stri
     value: string,
     work: () => Promise<void>,
   ): Promise<void> {
-    await runSql(aside, `alter database ${name} set ${setting} = '${value}'`)
+    await runSql(adminUrl, `alter database ${name} set ${setting} = '${value}'`)
     try {
       await work()
     } finally {
-      await runSql(aside, `alter database ${name} reset ${setting}`)
+      await runSql(adminUrl, `alter database ${name} reset ${setting}`)
     }
   }
 
   /** The role of the processes may have no more connections than that; those it has are ended. */
   async function withLimit(limit: number, ms: number): Promise<void> {
-    await runSql(aside, `alter role ${ROLE} connection limit ${limit}`)
+    await runSql(adminUrl, `alter role ${ROLE} connection limit ${limit}`)
     try {
       await endSessions(1)
       await pause(ms)
     } finally {
-      await runSql(aside, `alter role ${ROLE} connection limit -1`)
+      await runSql(adminUrl, `alter role ${ROLE} connection limit -1`)
     }
   }
 
   async function endSessions(share: number): Promise<void> {
-    await runSql(aside, END_SESSIONS, [name, share])
+    await runSql(adminUrl, END_SESSIONS, [name, share])
   }
 
-  return new Map<string, Fault>([
+  return new Map<string, FaultInjector>([
     ['restart fast', restart('fast')],
     ['restart immediate', restart('immediate')],
     [
       'backends',
       async (random) => {
         const share = random()
-        return struck('backends', null, () => endSessions(share))
+        return injectFault('backends', null, () => endSessions(share))
       },
     ],
     [
       'read-only',
       async (random) => {
         const ms = between(random, 500, 4_000)
-        return struck('read-only', null, () =>
+        return injectFault('read-only', null, () =>
           withSetting('default_transaction_read_only', 'on', async () => {
             await endSessions(1)
             await pause(ms)
@@ -81,29 +81,31 @@ export function serverFaults(server: TestServer, name: string): ReadonlyMap<stri
       'no connections',
       async (random) => {
         const [share, ms] = [0.3 + random() * 0.7, between(random, 500, 4_000)]
-        return struck('no connections', null, () => hogged(aside, ms, [name, share]))
+        return injectFault('no connections', null, () =>
+          exhaustConnections(adminUrl, ms, [name, share]),
+        )
       },
     ],
     [
       'few connections',
       async (random) => {
         const [limit, ms] = [between(random, 0, 20), between(random, 500, 4_000)]
-        return struck('few connections', null, () => withLimit(limit, ms))
+        return injectFault('few connections', null, () => withLimit(limit, ms))
       },
     ],
     [
       'full notifications',
       async (random) => {
         const ms = between(random, 500, 4_000)
-        return struck('full notifications', null, () => fillNotifications(aside, ms))
+        return injectFault('full notifications', null, () => fillNotifyQueue(adminUrl, ms))
       },
     ],
     [
       'short timeout',
       async (random) => {
         const ms = between(random, 500, 3_000)
-        return struck('short timeout', null, () =>
-          withSetting('statement_timeout', '10ms', () => cancelSlow(aside, name, ms)),
+        return injectFault('short timeout', null, () =>
+          withSetting('statement_timeout', '10ms', () => cancelSlow(adminUrl, name, ms)),
         )
       },
     ],
@@ -111,7 +113,7 @@ export function serverFaults(server: TestServer, name: string): ReadonlyMap<stri
       'locked table',
       async (random) => {
         const [table, ms] = [pick(random, TABLES), between(random, 500, 3_000)]
-        return struck('locked table', null, () => lockTable(url, table, ms))
+        return injectFault('locked table', null, () => lockTable(url, table, ms))
       },
     ],
   ])
@@ -133,13 +135,17 @@ const TABLES = [
 ].map((table) => [table, 1] as const)
 
 /** Takes every connection that is free, also those that others lose meanwhile, and keeps them. */
-async function hogged(url: string, ms: number, ending: readonly [string, number]): Promise<void> {
+async function exhaustConnections(
+  url: string,
+  ms: number,
+  ending: readonly [string, number],
+): Promise<void> {
   const hogs: Client[] = []
-  const first = await connected(url)
+  const first = await connectClient(url)
   let isOver = false
   async function hog(): Promise<void> {
     while (!isOver) {
-      await connected(url).then(
+      await connectClient(url).then(
         (client) => hogs.push(client),
         () => pause(5),
       )
@@ -147,7 +153,7 @@ async function hogged(url: string, ms: number, ending: readonly [string, number]
   }
   const hogging = hog()
   try {
-    await pause(HOG_FIRST)
+    await pause(HOG_DELAY_MS)
     await first.query(END_SESSIONS, [...ending])
     await pause(ms)
   } finally {
@@ -157,14 +163,14 @@ async function hogged(url: string, ms: number, ending: readonly [string, number]
   }
 }
 
-const HOG_FIRST = 300
+const HOG_DELAY_MS = 300
 
 const END_SESSIONS =
   'select pg_terminate_backend(pid) from pg_stat_activity where datname = $1 and random() < $2'
 
 /** As a statement_timeout does that is shorter than statements take: ours set one of their own. */
 async function cancelSlow(url: string, name: string, ms: number): Promise<void> {
-  const session = await connected(url)
+  const session = await connectClient(url)
   const end = performance.now() + ms
   try {
     while (performance.now() < end) {
@@ -182,7 +188,7 @@ async function cancelSlow(url: string, name: string, ms: number): Promise<void> 
 
 /** Whoever wants the table waits; a deadlock may end this transaction as well as one of theirs. */
 async function lockTable(url: string, table: string, ms: number): Promise<void> {
-  const session = await connected(url)
+  const session = await connectClient(url)
   try {
     await session.query('begin')
     await session.query(`lock table millrace.${table} in access exclusive mode`)

@@ -6,9 +6,9 @@ import type { Fact } from '../history/fact.ts'
 import { readFacts } from '../history/log.ts'
 import { between, pick, seededRandom } from '../random.ts'
 import type { Random } from '../random.ts'
-import type { Crew, Strike } from './crew.ts'
+import type { Fleet, InjectedFault } from './crew.ts'
 import { processFaults } from './process-faults.ts'
-import type { Fault } from './process-faults.ts'
+import type { FaultInjector } from './process-faults.ts'
 import { serverFaults } from './server-faults.ts'
 import { trueNow } from './true-time.ts'
 
@@ -20,132 +20,143 @@ import { trueNow } from './true-time.ts'
  */
 export interface ChaosOptions {
   readonly seed: number
-  readonly forMs: number
+  readonly durationMs: number
   readonly workers: number
   readonly producers: number
   /** Milliseconds between two steps of a producer. */
-  readonly everyMs: number
+  readonly intervalMs: number
   /** Without those after which a connection is found dead only by its timeout. */
   readonly isShort: boolean
   /** The budget of each process. Default: none. */
   readonly connections?: number | undefined
 }
 
-export interface Stage {
+export interface ChaosTarget {
   readonly server: TestServer
   readonly database: string
-  readonly crew: Crew
+  readonly fleet: Fleet
 }
 
-export async function supervise(stage: Stage, options: ChaosOptions): Promise<readonly Strike[]> {
-  const { crew } = stage
-  const strikes: Strike[] = []
-  const under = new Set<Promise<void>>()
-  const beside = (work: Promise<void>): void => {
-    under.add(work)
-    void work.finally(() => under.delete(work))
+export async function supervise(
+  target: ChaosTarget,
+  options: ChaosOptions,
+): Promise<readonly InjectedFault[]> {
+  const { fleet } = target
+  const faults: InjectedFault[] = []
+  const background = new Set<Promise<void>>()
+  const inBackground = (work: Promise<void>): void => {
+    background.add(work)
+    void work.finally(() => background.delete(work))
   }
-  for (let count = 0; count < options.workers; count += 1) await crew.start('worker', 0)
-  for (let count = 0; count < options.producers; count += 1) await crew.start('producer', 0)
+  for (let count = 0; count < options.workers; count += 1) await fleet.start('worker', 0)
+  for (let count = 0; count < options.producers; count += 1) await fleet.start('producer', 0)
 
-  const { seed, forMs, isShort } = options
-  const end = performance.now() + forMs
-  const onProcesses = processFaults({ crew, beside })
-  const onServer = serverFaults(stage.server, stage.database)
-  const line = { end, note: (strike: Strike) => void strikes.push(strike) }
+  const { seed, durationMs, isShort } = options
+  const end = performance.now() + durationMs
+  const onProcesses = processFaults({ fleet, inBackground })
+  const onServer = serverFaults(target.server, target.database)
+  const loop = { end, onFault: (fault: InjectedFault) => void faults.push(fault) }
   await Promise.all([
-    strikeOn(onProcesses, { ...line, random: seededRandom(seed), isShort, pauses: [300, 2_500] }),
-    strikeOn(onServer, {
-      ...line,
+    injectFaults(onProcesses, {
+      ...loop,
+      random: seededRandom(seed),
+      isShort,
+      pauses: [300, 2_500],
+    }),
+    injectFaults(onServer, {
+      ...loop,
       random: seededRandom(seed + 1),
       isShort,
       pauses: [1_000, 6_000],
     }),
   ])
-  await Promise.all(under)
-  return strikes
+  await Promise.all(background)
+  return faults
 }
 
-interface Line {
+interface FaultLoop {
   readonly random: Random
   readonly end: number
   readonly pauses: readonly [number, number]
   readonly isShort: boolean
   /** The budget of each process. Default: none. */
   readonly connections?: number | undefined
-  readonly note: (strike: Strike) => void
+  readonly onFault: (fault: InjectedFault) => void
 }
 
-async function strikeOn(faults: ReadonlyMap<string, Fault>, line: Line): Promise<void> {
-  const { random, end, pauses, isShort } = line
-  const names = [...faults.keys()].filter((name) => !isShort || name !== 'blackhole')
+async function injectFaults(
+  injectors: ReadonlyMap<string, FaultInjector>,
+  loop: FaultLoop,
+): Promise<void> {
+  const { random, end, pauses, isShort } = loop
+  const names = [...injectors.keys()].filter((name) => !isShort || name !== 'blackhole')
   while (performance.now() < end) {
     await pause(between(random, ...pauses))
     const name = pick(
       random,
       names.map((each) => [each, 1] as const),
     )
-    const strike = await faults.get(name)?.(random)
-    if (strike !== undefined) line.note(strike)
+    const fault = await injectors.get(name)?.(random)
+    if (fault !== undefined) loop.onFault(fault)
   }
 }
 
 // A connection that is dead without saying so is given up after 30 s; one more for each that it hid.
-const AT_WORK_WITHIN = 90_000
+const RESUME_TIMEOUT_MS = 90_000
 
 /** Every process must be seen at work again. One sentence for each that hangs. */
-export async function stillDead(crew: Crew): Promise<readonly string[]> {
+export async function findStalledProcesses(fleet: Fleet): Promise<readonly string[]> {
   const since = trueNow()
-  let dead: readonly string[] = []
+  let stalled: readonly string[] = []
   await until(
     () => {
-      dead = [...crew.members].flatMap(({ role, process }) => {
-        const told = readFacts(process.log).filter(({ at }) => at >= since)
-        const wanted = role === 'worker' ? OF_WORKERS : OF_PRODUCERS
-        const missing = wanted.filter((each) => !told.some(each.is))
+      stalled = [...fleet.members].flatMap(({ role, process }) => {
+        const recent = readFacts(process.log).filter(({ at }) => at >= since)
+        const expected = role === 'worker' ? WORKER_CHECKS : PRODUCER_CHECKS
+        const missing = expected.filter((each) => !recent.some(each.is))
         return missing.map(({ name }) => `${role} ${process.name} ${name}`)
       })
-      return dead.length === 0
+      return stalled.length === 0
     },
-    { ms: AT_WORK_WITHIN, every: 500 },
+    { ms: RESUME_TIMEOUT_MS, every: 500 },
   ).catch(() => undefined)
-  return dead.map((each) => `${each} within ${AT_WORK_WITHIN} ms after the last fault`)
+  return stalled.map((each) => `${each} within ${RESUME_TIMEOUT_MS} ms after the last fault`)
 }
 
-interface Sign {
+interface ActivityCheck {
   readonly name: string
   readonly is: (fact: Fact) => boolean
 }
 
-const OF_WORKERS: readonly Sign[] = [
+const WORKER_CHECKS: readonly ActivityCheck[] = [
   { name: 'settled nothing', is: ({ what }) => what === 'settled' },
   {
     name: 'began nothing with a transaction',
-    is: (fact) => fact.what === 'began' && fact.isTransactional,
+    is: (fact) => fact.what === 'started' && fact.isTransactional,
   },
   { name: 'held no lock', is: ({ what }) => what === 'took' },
 ]
-const OF_PRODUCERS: readonly Sign[] = [
+const PRODUCER_CHECKS: readonly ActivityCheck[] = [
   { name: 'was answered nothing', is: ({ what }) => what === 'enqueued' },
 ]
 
-const DRAIN_WITHIN = 180_000
+const DRAIN_TIMEOUT_MS = 180_000
 
 /** Ends the producers and the schedules, waits until nothing waits any more, and ends the workers. */
-export async function windDown(crew: Crew, url: string): Promise<void> {
+export async function windDown(fleet: Fleet, url: string): Promise<void> {
   const of = (role: string): Promise<unknown> =>
-    Promise.all([...crew.members].filter((each) => each.role === role).map(crew.terminate))
+    Promise.all([...fleet.members].filter((each) => each.role === role).map(fleet.terminate))
   await of('producer')
   await runSql(url, 'update millrace.schedules set paused_at = now()')
   // What is left is said by who looks at the tables.
-  await until(async () => Number((await runSql(url, LEFT))[0]?.['left_over']) === 0, {
-    ms: DRAIN_WITHIN,
+  await until(async () => Number((await runSql(url, COUNT_REMAINING))[0]?.['left_over']) === 0, {
+    ms: DRAIN_TIMEOUT_MS,
     every: 250,
   }).catch(() => undefined)
   await of('worker')
 }
 
-const LEFT = `
+const COUNT_REMAINING = `
   select
     (select count(*) from millrace.ready) + (select count(*) from millrace.leases)
     + (select count(*) from millrace.outbox_inbox) + (select count(*) from millrace.outbox_heads)

@@ -11,8 +11,8 @@ import { evidenceOf as streamEvidence } from '../streams/evidence.ts'
 import { FAILURE_LIMIT } from '../processes/task.ts'
 import { enqueuesOf, executionsOf, tableFacts } from '../processes/testimony.ts'
 import { FOLLOWERS } from './consumers.ts'
-import type { Crew, Strike } from './crew.ts'
-import { invariantFaults } from './invariants.ts'
+import type { Fleet, InjectedFault } from './crew.ts'
+import { invariantViolations } from './invariants.ts'
 import { lateRecoveries } from './recovery.ts'
 
 /** What was told and found when the chaos is over, and all that is wrong with it. */
@@ -29,15 +29,15 @@ export interface ChaosEvidence {
 
 export async function chaosEvidence(
   url: string,
-  { logs, farewells, arrivals }: Pick<Crew, 'logs' | 'farewells' | 'arrivals'>,
-  strikes: readonly Strike[],
+  { logs, shutdowns, startups }: Pick<Fleet, 'logs' | 'shutdowns' | 'startups'>,
+  faults: readonly InjectedFault[],
 ): Promise<ChaosEvidence> {
-  const told = logs.flatMap(readFacts)
-  const interruptions = [...strikes, ...farewells].flatMap(interruptionsOf)
+  const logged = logs.flatMap(readFacts)
+  const interruptions = [...faults, ...shutdowns].flatMap(interruptionsOf)
   const [jobs, records] = [await jobsOf(url), await recordsOf(url)]
   const facts = [
-    ...told,
-    ...strikes.map(factOf),
+    ...logged,
+    ...faults.map(factOf),
     ...tableFacts(jobs, records),
     ...(await effectFacts(url)),
     ...(await fireFacts(url)),
@@ -45,7 +45,7 @@ export async function chaosEvidence(
   ]
   const starved = await starvedTasks(url)
   const stream = await streamEvidence(url, FOLLOWERS)
-  const outbox = await outboxEvidence(await inPost(url))
+  const outbox = await outboxEvidence(await outboxSchemaUrl(url))
   return {
     facts,
     jobs,
@@ -55,9 +55,9 @@ export async function chaosEvidence(
     starved: starved.size,
     violations: [
       ...faultsOf(facts),
-      ...(await taskFaults(url, { jobs, records, told, interruptions, starved })),
-      ...(await invariantFaults(url, facts)),
-      ...lateRecoveries([...strikes, ...arrivals], facts),
+      ...(await taskViolations(url, { jobs, records, logged, interruptions, starved })),
+      ...(await invariantViolations(url, facts)),
+      ...lateRecoveries([...faults, ...startups], facts),
       ...stream.violations,
       ...outbox.violations.filter((each) => !each.startsWith(OTHER_JOBS)),
     ],
@@ -67,14 +67,14 @@ export async function chaosEvidence(
 // Of its own storm, where there are no other jobs than messages.
 const OTHER_JOBS = 'in a place that it should not be in'
 
-function factOf({ how, target, from, to }: Strike): Fact {
+function factOf({ how, target, from, to }: InjectedFault): Fact {
   // What is killed is never itself again.
-  const strike = { how, target, from, to: how === 'kill' ? null : to }
-  return { at: from, process: 'harness', what: 'struck', ...strike }
+  const fault = { how, target, from, to: how === 'kill' ? null : to }
+  return { at: from, process: 'harness', what: 'fault', ...fault }
 }
 
 /** The tables of the outbox's witnesses are in a schema of their own. */
-async function inPost(url: string): Promise<string> {
+async function outboxSchemaUrl(url: string): Promise<string> {
   const post = new URL(url)
   post.searchParams.set('options', '-c search_path=post')
   return post.href
@@ -82,8 +82,8 @@ async function inPost(url: string): Promise<string> {
 
 async function waitedFacts(url: string): Promise<readonly Fact[]> {
   const rows = await runSql(url, 'select job_id from millrace.finished where started_at is null')
-  const told = { process: 'tables', at: 0, what: 'ended-waiting' } as const
-  return rows.map(({ job_id: job }) => ({ ...told, job: String(job) }))
+  const logged = { process: 'tables', at: 0, what: 'ended-waiting' } as const
+  return rows.map(({ job_id: job }) => ({ ...logged, job: String(job) }))
 }
 
 /** Every second, and every third, from the first that was fired to the last. */
@@ -93,17 +93,17 @@ async function fireFacts(url: string): Promise<readonly Fact[]> {
     `select schedule, extract(epoch from boundary)::float8 * 1000 as boundary
      from millrace.jobs where schedule is not null order by boundary`,
   )
-  const told = { process: 'tables', at: 0 }
+  const logged = { process: 'tables', at: 0 }
   const fired = rows.map(({ schedule, boundary }) => {
     const own = { schedule: String(schedule), boundary: Number(boundary) }
-    return { ...told, what: 'fired', ...own } as const
+    return { ...logged, what: 'fired', ...own } as const
   })
   const due = [...STEPS].flatMap(([schedule, step]) => {
     const own = fired.filter((each) => each.schedule === schedule)
     const [first, last] = [own[0]?.boundary ?? 0, own.at(-1)?.boundary ?? -1]
     const count = Math.floor((last - first) / step) + 1
     return Array.from({ length: count }, (_, index) => {
-      return { ...told, what: 'due', schedule, boundary: first + index * step } as const
+      return { ...logged, what: 'due', schedule, boundary: first + index * step } as const
     })
   })
   return [...fired, ...due]
@@ -114,10 +114,10 @@ const STEPS: ReadonlyMap<string, number> = new Map([
   ['each third', 3_000],
 ])
 
-interface OfTasks {
+interface TaskEvidence {
   readonly jobs: readonly TortureJob[]
   readonly records: readonly RunRecord[]
-  readonly told: readonly Fact[]
+  readonly logged: readonly Fact[]
   readonly interruptions: readonly Interruption[]
   readonly starved: ReadonlySet<string>
 }
@@ -132,7 +132,7 @@ async function starvedTasks(url: string): Promise<ReadonlySet<string>> {
 }
 
 /** The rules of the checker by tables, for the kind of jobs that it knows: each says how it must end. */
-async function taskFaults(url: string, all: OfTasks): Promise<readonly string[]> {
+async function taskViolations(url: string, all: TaskEvidence): Promise<readonly string[]> {
   const jobs = all.jobs
     .filter(({ ends }) => ENDS.has(ends))
     .map((job) => (all.starved.has(job.id) ? { ...job, ends: 'failed' as const } : job))
@@ -142,8 +142,8 @@ async function taskFaults(url: string, all: OfTasks): Promise<readonly string[]>
   return violationsOf({
     jobs,
     records: all.records.filter(({ job }) => tasks.has(job)),
-    executions: executionsOf(all.told).filter(({ job }) => tasks.has(job)),
-    enqueues: enqueuesOf(all.told, orders).filter(({ number, id }) => {
+    executions: executionsOf(all.logged).filter(({ job }) => tasks.has(job)),
+    enqueues: enqueuesOf(all.logged, orders).filter(({ number, id }) => {
       return numbers.has(number) || (id === null ? orders.has(number) : tasks.has(id))
     }),
     interruptions: all.interruptions,
@@ -154,10 +154,15 @@ async function taskFaults(url: string, all: OfTasks): Promise<readonly string[]>
 const ENDS: ReadonlySet<string> = new Set(['completed', 'gave-up', 'failed'])
 
 // Of what happens to a network or a server leases may be lost, which a worker is told all the same.
-const LINGERS = 10_000
+const AFTEREFFECT_MS = 10_000
 
 /** Producers work, too: one that is killed may have had enqueues and jobs in progress. */
-function interruptionsOf({ how, target: worker, from, to }: Strike): readonly Interruption[] {
+function interruptionsOf({
+  how,
+  target: worker,
+  from,
+  to,
+}: InjectedFault): readonly Interruption[] {
   if (how === 'kill') {
     return [
       { what: 'kill', worker, from, to: Number.POSITIVE_INFINITY },
@@ -165,5 +170,5 @@ function interruptionsOf({ how, target: worker, from, to }: Strike): readonly In
     ]
   }
   if (how === 'freeze') return [{ what: 'freeze', worker, from, to }]
-  return [{ what: 'crash', worker, from, to: to + LINGERS }]
+  return [{ what: 'crash', worker, from, to: to + AFTEREFFECT_MS }]
 }

@@ -10,7 +10,7 @@ import { mails, orders } from './kinds.ts'
  * back, or cut off. What was committed says a table of its own, written in the same transaction: a
  * commit without an answer needs no other witness.
  */
-export interface Telling {
+export interface MessageContext {
   readonly mill: Mill
   readonly own: Pool
   readonly random: Random
@@ -23,8 +23,8 @@ const SENT = `
   values ($1, $2, pg_current_xact_id(), pg_current_snapshot())`
 const KEYS = 10
 
-export function publishSome({ mill, own, random }: Telling): Promise<void> {
-  return inside(own, random, async (transaction) => {
+export function publishSome({ mill, own, random }: MessageContext): Promise<void> {
+  return inTransaction(own, random, async (transaction) => {
     for (let count = between(random, 1, 3); count > 0; count -= 1) {
       const { id } = await mill.in(transaction).publish(orders, { n: count })
       await transaction.query(COMMITTED, [orders.name, id])
@@ -32,30 +32,30 @@ export function publishSome({ mill, own, random }: Telling): Promise<void> {
   })
 }
 
-export function sendOne({ mill, own, random }: Telling): Promise<void> {
+export function sendOne({ mill, own, random }: MessageContext): Promise<void> {
   const key = `key ${between(random, 1, KEYS)}`
-  return inside(own, random, async (transaction) => {
+  return inTransaction(own, random, async (transaction) => {
     const mail = { fails: random() < 0.1 ? between(random, 1, 2) : 0 }
     const { id } = await mill.in(transaction).send(mails, mail, { key })
     await transaction.query(SENT, [key, id])
   })
 }
 
-async function inside(
+async function inTransaction(
   own: Pool,
   random: Random,
   work: (transaction: PoolClient) => Promise<void>,
 ): Promise<void> {
   const transaction = await own.connect()
-  let isSound = false
+  let isReusable = false
   try {
     await transaction.query('begin')
     await work(transaction)
     if (random() < 0.2) await pause(between(random, 0, 200))
     await transaction.query(random() < 0.1 ? 'rollback' : 'commit')
-    isSound = true
+    isReusable = true
   } finally {
     // One that failed is not mended but closed, and its transaction with it.
-    transaction.release(!isSound)
+    transaction.release(!isReusable)
   }
 }

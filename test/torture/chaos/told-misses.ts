@@ -6,7 +6,7 @@ import type { FactLog } from '../history/log.ts'
  * A run that lost its lease: whatever it came to, nothing of it may be recorded as its worker's. Dead
  * it may be by who took it over.
  */
-export function tellMisses(tell: FactLog): void {
+export function logLostLeases(emit: FactLog): void {
   subscribe('millrace:notice', (message) => {
     if (!isNotice(message) || !message.message.startsWith(LOST)) return
     const { worker, job, run, kind } = message.facts
@@ -14,7 +14,7 @@ export function tellMisses(tell: FactLog): void {
     if (kind === 'gathered') return
     const own = { job: String(job), run: Number(run), worker: String(worker) }
     for (const outcome of ['completed', 'retried', 'paused']) {
-      tell({ what: 'settled', ...own, outcome, applied: false })
+      emit({ what: 'settled', ...own, outcome, applied: false })
     }
   })
 }

@@ -1,17 +1,17 @@
 import { shutdownSignal } from 'millrace'
 import type { Mill } from 'millrace'
-import { factLog } from '../history/log.ts'
+import { createFactLog } from '../history/log.ts'
 import type { ProgramSettings } from '../process.ts'
 import { seededRandom } from '../random.ts'
-import { complaintLog } from './complaints.ts'
-import { readOn } from './consumers.ts'
+import { createErrorLog } from './complaints.ts'
+import { runConsumers } from './consumers.ts'
 import { CAPS, handleAll } from './handlers.ts'
-import { holdOn } from './holders.ts'
+import { runLockHolders } from './holders.ts'
 import { tick } from './kinds.ts'
-import { ownPool } from './own-tables.ts'
-import { openMill, persist } from './patience.ts'
-import { tellSettlements } from '../processes/told-settlements.ts'
-import { tellMisses } from './told-misses.ts'
+import { createAppPool } from './own-tables.ts'
+import { openMill, retryOnDatabaseError } from './patience.ts'
+import { logSettlements } from '../processes/told-settlements.ts'
+import { logLostLeases } from './told-misses.ts'
 import { trueNow } from './true-time.ts'
 
 /** A worker of the chaos: it runs jobs, reads the stream, holds locks and fires schedules until SIGTERM. */
@@ -25,17 +25,17 @@ async function work({ url, log, seed, connections }: ChaosWorkerSettings): Promi
   const mill = await openMill(url, connections)
   const { concurrency, queues } = CAPS
   const worker = mill.worker({ concurrency, queues, grace: '5s' })
-  const tell = factLog(log, worker.id, trueNow)
-  const complain = complaintLog(log)
-  const own = ownPool(url, 6)
-  tell({ what: 'joined', worker: worker.id, ...CAPS })
-  tellSettlements(tell, worker.id)
-  tellMisses(tell)
-  handleAll({ worker, tell, own })
+  const emit = createFactLog(log, worker.id, trueNow)
+  const logError = createErrorLog(log)
+  const own = createAppPool(url, 6)
+  emit({ what: 'joined', worker: worker.id, ...CAPS })
+  logSettlements(emit, worker.id)
+  logLostLeases(emit)
+  handleAll({ worker, emit, own })
   process.send?.(worker.id)
-  const reading = readOn({ mill, own, signal, complain })
-  const holding = holdOn({ mill, tell, random: seededRandom(seed), signal, complain })
-  const registering = register(mill, signal).catch((error: unknown) => complain('schedule', error))
+  const reading = runConsumers({ mill, own, signal, logError })
+  const holding = runLockHolders({ mill, emit, random: seededRandom(seed), signal, logError })
+  const registering = register(mill, signal).catch((error: unknown) => logError('schedule', error))
   await worker.run({ signal })
   await mill.close()
   await Promise.all([reading, holding, registering])
@@ -45,8 +45,11 @@ async function work({ url, log, seed, connections }: ChaosWorkerSettings): Promi
 /** Each boundary has its job, however long no worker could fire it. */
 async function register(mill: Mill, signal: AbortSignal): Promise<void> {
   const options = { kind: tick, catchUp: { all: 1_000 } } as const
-  await persist(() => mill.schedule('each second', { ...options, every: '1s' }), signal)
-  await persist(() => mill.schedule('each third', { ...options, every: '3s' }), signal)
+  await retryOnDatabaseError(
+    () => mill.schedule('each second', { ...options, every: '1s' }),
+    signal,
+  )
+  await retryOnDatabaseError(() => mill.schedule('each third', { ...options, every: '3s' }), signal)
 }
 
 // Without its parent it has no reason to be; and only without the channel it can end.

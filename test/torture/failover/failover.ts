@@ -31,41 +31,41 @@ export interface FailoverOptions {
 }
 
 export interface FailoverReport {
-  readonly blows: readonly Blow[]
+  readonly failovers: readonly FailoverTimes[]
   readonly counts: Readonly<Record<string, number>>
   readonly violations: readonly string[]
 }
 
-export interface Blow {
+export interface FailoverTimes {
   /** From the kill until the new primary took writes. */
   readonly promotedMs: number
   /** From then until each part of the work went on. */
-  readonly wentOn: Readonly<Record<string, number>>
+  readonly resumedMs: Readonly<Record<string, number>>
 }
 
-const DRAIN_WITHIN = 120_000
+const DRAIN_TIMEOUT_MS = 120_000
 
 export async function failover(options: FailoverOptions): Promise<FailoverReport> {
   await using pair = await startPair(options)
   await pair.primary.createDatabase('torture')
   await prepare(pair)
   const load = await startLoad(pair.url('torture'), options)
-  const blows: Blow[] = []
-  const strikes: Fact[] = []
+  const failovers: FailoverTimes[] = []
+  const faults: Fact[] = []
   try {
     for (let kill = 1; kill <= options.kills; kill += 1) {
       if (kill > 1) await pair.rebuild()
       await pause(options.betweenMs)
-      blows.push(await strike(pair, load, { strikes, isHung: options.isHung === true }))
+      failovers.push(await killPrimary(pair, load, { faults, isHung: options.isHung === true }))
     }
     await pause(options.betweenMs)
-    await load.stopAsking()
+    await load.stopProducers()
     await untilCaughtUp(pair.primary.url('torture'))
   } finally {
     await load.close()
   }
   // Before the servers are closed.
-  return await report({ pair, load, blows, strikes })
+  return await report({ pair, load, failovers, faults })
 }
 
 async function prepare(pair: ServerPair): Promise<void> {
@@ -78,24 +78,24 @@ async function prepare(pair: ServerPair): Promise<void> {
   )
 }
 
-async function strike(
+async function killPrimary(
   pair: ServerPair,
   load: FailoverLoad,
-  { strikes, isHung }: { readonly strikes: Fact[]; readonly isHung: boolean },
-): Promise<Blow> {
+  { faults, isHung }: { readonly faults: Fact[]; readonly isHung: boolean },
+): Promise<FailoverTimes> {
   const from = Date.now()
   await pair.failOver(isHung ? 'SIGSTOP' : 'SIGKILL')
   const promoted = Date.now()
-  await until(() => Object.keys(load.wentOnAfter(promoted)).length === PARTS_OF_THE_WORK, {
+  await until(() => Object.keys(load.resumedAfter(promoted)).length === ACTIVITY_COUNT, {
     ms: 60_000,
   })
   // The clients are cut off until they have found it.
-  const about = { what: 'struck', how: 'crash', target: null, from, to: Date.now() } as const
-  strikes.push({ at: from, process: 'harness', ...about })
-  return { promotedMs: promoted - from, wentOn: load.wentOnAfter(promoted) }
+  const details = { what: 'fault', how: 'crash', target: null, from, to: Date.now() } as const
+  faults.push({ at: from, process: 'harness', ...details })
+  return { promotedMs: promoted - from, resumedMs: load.resumedAfter(promoted) }
 }
 
-const PARTS_OF_THE_WORK = 5
+const ACTIVITY_COUNT = 5
 
 /** No job waits or runs, each consumer has seen all there is, and the schedule is done with the past. */
 async function untilCaughtUp(url: string): Promise<void> {
@@ -112,60 +112,62 @@ async function untilCaughtUp(url: string): Promise<void> {
       )
       return Number(row?.['open']) === 0 && Number(row?.['behind']) === 0
     },
-    { ms: DRAIN_WITHIN, every: 100 },
+    { ms: DRAIN_TIMEOUT_MS, every: 100 },
   )
 }
 
 interface Ended {
   readonly pair: ServerPair
   readonly load: FailoverLoad
-  readonly blows: readonly Blow[]
-  readonly strikes: readonly Fact[]
+  readonly failovers: readonly FailoverTimes[]
+  readonly faults: readonly Fact[]
 }
 
-async function report({ pair, load, blows, strikes }: Ended): Promise<FailoverReport> {
+async function report({ pair, load, failovers, faults }: Ended): Promise<FailoverReport> {
   const url = pair.primary.url('torture')
-  const facts = [...load.facts, ...strikes, ...(await factsOf(url, load.facts))]
+  const facts = [...load.facts, ...faults, ...(await factsOf(url, load.facts))]
   const counts: Record<string, number> = {}
   for (const { what } of facts) counts[what] = (counts[what] ?? 0) + 1
-  return { blows, counts, violations: faultsOf(facts) }
+  return { failovers, counts, violations: faultsOf(facts) }
 }
 
 /** What the tables of the last primary tell. */
-async function factsOf(url: string, told: readonly Fact[]): Promise<readonly Fact[]> {
+async function factsOf(url: string, logged: readonly Fact[]): Promise<readonly Fact[]> {
   return [
     ...tableFacts(await jobsOf(url), await recordsOf(url)),
     ...(await effectFacts(url)),
-    ...(await eventFacts(url, told)),
+    ...(await eventFacts(url, logged)),
     ...(await fireFacts(url)),
   ]
 }
 
-async function eventFacts(url: string, told: readonly Fact[]): Promise<readonly Fact[]> {
+async function eventFacts(url: string, logged: readonly Fact[]): Promise<readonly Fact[]> {
   const fact = { at: Date.now(), process: 'tables' }
   const rows = await runSql(
     url,
     'select event_offset::int as offset, id from millrace.events order by event_offset',
   )
   const seen = await runSql(url, 'select event_offset::int as offset, event from totals order by n')
-  const published = new Set(told.flatMap((each) => (each.what === 'published' ? [each.event] : [])))
-  const about = { stream: STREAM }
+  const published = new Set(
+    logged.flatMap((each) => (each.what === 'published' ? [each.event] : [])),
+  )
+  const details = { stream: STREAM }
   return [
     ...rows.flatMap(({ offset, id }): readonly Fact[] => {
       const event = String(id)
       const sequenced = {
         ...fact,
         what: 'sequenced',
-        ...about,
+        ...details,
         event,
         offset: Number(offset),
       } as const
       // Its publish failed, and it is there: no producer knows of it, and no consumer may miss it.
       if (published.has(event)) return [sequenced]
-      return [sequenced, { ...fact, what: 'published', ...about, event }]
+      return [sequenced, { ...fact, what: 'published', ...details, event }]
     }),
     ...seen.map(({ offset, event }, position): Fact => {
-      const saw = { what: 'saw', consumer: 'totals', ...about, event: String(event) } as const
+      const saw = { what: 'saw', consumer: 'totals', ...details, event: String(event) } as const
       return { at: fact.at + position, process: 'tables', ...saw, offset: Number(offset) }
     }),
   ]
@@ -193,17 +195,17 @@ async function fireFacts(url: string): Promise<readonly Fact[]> {
   ]
 }
 
-export function failoverText({ blows, counts, violations }: FailoverReport): string {
-  const told = Object.entries(counts).map(([what, count]) => `${count} ${what}`)
+export function failoverText({ failovers, counts, violations }: FailoverReport): string {
+  const logged = Object.entries(counts).map(([what, count]) => `${count} ${what}`)
   return [
-    ...blows.map((blow, index) => blowText(index + 1, blow)),
-    `history         ${told.join(', ')}`,
+    ...failovers.map((times, index) => formatTimes(index + 1, times)),
+    `history         ${logged.join(', ')}`,
     `violations      ${violations.length}`,
     ...violations.slice(0, 20).map((each) => `  ${each}`),
   ].join('\n')
 }
 
-function blowText(kill: number, { promotedMs, wentOn }: Blow): string {
-  const parts = Object.entries(wentOn).map(([part, ms]) => `${part} ${ms}`)
+function formatTimes(kill: number, { promotedMs, resumedMs }: FailoverTimes): string {
+  const parts = Object.entries(resumedMs).map(([part, ms]) => `${part} ${ms}`)
   return `kill ${kill}: writable again after ${promotedMs} ms; then, in ms: ${parts.join(', ')}`
 }

@@ -5,24 +5,24 @@ import { makeId } from '../../../src/core/id.ts'
 import { failoverWorker, pulse } from './worker-process.ts'
 import type { About, Fact } from '../history/fact.ts'
 import { seededRandom } from '../random.ts'
-import { anyTask, task } from '../processes/task.ts'
+import { randomTask, task } from '../processes/task.ts'
 
 /** What the load of a failover told so far, and how it goes on. */
 export interface FailoverLoad {
   readonly facts: readonly Fact[]
   /** The first instants after this one at which each part of the work went on. */
-  wentOnAfter(instant: number): Readonly<Record<string, number>>
+  resumedAfter(instant: number): Readonly<Record<string, number>>
   /** Stops all producers, and resolves when they have ended. */
-  stopAsking(): Promise<void>
+  stopProducers(): Promise<void>
   close(): Promise<void>
 }
 
 export const STREAM = 'moves'
 export const SCHEDULE = 'pulse'
 export const PULSE_MS = 500
-const LOCK_TTL = 3_000
-const EVERY_MS = 20
-const AT_ONCE = 4
+const LOCK_TTL_MS = 3_000
+const INTERVAL_MS = 20
+const BURST_SIZE = 4
 
 const moves = defineStream(STREAM, { data: typed<{ n: number }>() })
 export interface LoadOptions {
@@ -33,33 +33,34 @@ export interface LoadOptions {
 /** Producer, worker, publisher, two consumers, two who want one lock, and a schedule, each over both hosts. */
 export async function startLoad(url: string, options: LoadOptions): Promise<FailoverLoad> {
   const facts: Fact[] = []
-  const tellAs = (process: string) => (about: About) => {
-    facts.push({ at: Date.now(), process, ...about })
+  const createEmitter = (process: string) => (details: About) => {
+    facts.push({ at: Date.now(), process, ...details })
   }
   const over = new AbortController()
   const reading = new AbortController()
   const mills = await Promise.all(
     ['producer', 'worker', 'other'].map(() => open(url, { logger: false })),
   )
-  const [producer, atWork, other] = mills
-  if (producer === undefined || atWork === undefined || other === undefined) throw new Error('none')
+  const [producer, workerMill, other] = mills
+  if (producer === undefined || workerMill === undefined || other === undefined)
+    throw new Error('none')
   await producer.schedule(SCHEDULE, { kind: pulse, every: PULSE_MS, catchUp: { all: 1_000 } })
-  const worker = await failoverWorker(atWork, tellAs)
+  const worker = await failoverWorker(workerMill, createEmitter)
   const producing = [
-    enqueueing({ mill: producer, tell: tellAs('producer'), signal: over.signal }, options),
-    publishing({ mill: producer, tell: tellAs('publisher'), signal: over.signal }),
-    holding({ mill: producer, tell: tellAs('holder 1'), signal: over.signal }),
-    holding({ mill: other, tell: tellAs('holder 2'), signal: over.signal }),
+    runProducer({ mill: producer, emit: createEmitter('producer'), signal: over.signal }, options),
+    runPublisher({ mill: producer, emit: createEmitter('publisher'), signal: over.signal }),
+    runLockHolder({ mill: producer, emit: createEmitter('holder 1'), signal: over.signal }),
+    runLockHolder({ mill: other, emit: createEmitter('holder 2'), signal: over.signal }),
   ]
   const readers = [
-    following({ mill: atWork, tell: tellAs('reader'), signal: reading.signal }),
-    totalling({ mill: other, tell: tellAs('totals'), signal: reading.signal }),
+    runSubscriber({ mill: workerMill, emit: createEmitter('reader'), signal: reading.signal }),
+    runConsumer({ mill: other, emit: createEmitter('totals'), signal: reading.signal }),
   ]
 
   return {
     facts,
-    wentOnAfter: (instant) => firstAfter(facts, instant),
-    async stopAsking() {
+    resumedAfter: (instant) => firstAfter(facts, instant),
+    async stopProducers() {
       over.abort()
       await Promise.all(producing)
     },
@@ -73,20 +74,20 @@ export async function startLoad(url: string, options: LoadOptions): Promise<Fail
   }
 }
 
-interface Part {
+interface LoopContext {
   readonly mill: Mill
-  readonly tell: (about: About) => void
+  readonly emit: (details: About) => void
   readonly signal: AbortSignal
 }
 
-async function enqueueing(
-  { mill, tell, signal }: Part,
+async function runProducer(
+  { mill, emit, signal }: LoopContext,
   { seed, leaseMs }: LoadOptions,
 ): Promise<void> {
   const random = seededRandom(seed)
   const open: Promise<void>[] = []
   for (let number = 0; !signal.aborted; number += 1) {
-    if (number % AT_ONCE === 0) await pause(EVERY_MS)
+    if (number % BURST_SIZE === 0) await pause(INTERVAL_MS)
     open.push(enqueueOne(number))
   }
   await Promise.all(open)
@@ -94,52 +95,52 @@ async function enqueueing(
   async function enqueueOne(number: number): Promise<void> {
     const dueAt = Date.now()
     try {
-      const input = anyTask(number, random, leaseMs)
+      const input = randomTask(number, random, leaseMs)
       const { id } = await mill.enqueue(task, input, { lease: leaseMs })
-      tell({ what: 'enqueued', job: id, enqueue: number, dueAt, expiresAt: null })
+      emit({ what: 'enqueued', job: id, enqueue: number, dueAt, expiresAt: null })
     } catch {
-      tell({ what: 'unanswered', enqueue: number, beside: false })
+      emit({ what: 'in-doubt', enqueue: number, hasOrderRow: false })
     }
   }
 }
 
 /** Whether an event whose publish failed is there is known in the end only: its id is ours. */
-async function publishing({ mill, tell, signal }: Part): Promise<void> {
+async function runPublisher({ mill, emit, signal }: LoopContext): Promise<void> {
   for (let n = 1; !signal.aborted; n += 1) {
-    await pause(EVERY_MS)
+    await pause(INTERVAL_MS)
     const id = makeId(Date.now())
     await mill.publish(moves, { n }, { id }).then(
-      () => tell({ what: 'published', stream: STREAM, event: id }),
+      () => emit({ what: 'published', stream: STREAM, event: id }),
       () => undefined,
     )
   }
 }
 
-async function holding({ mill, tell, signal }: Part): Promise<void> {
+async function runLockHolder({ mill, emit, signal }: LoopContext): Promise<void> {
   while (!signal.aborted) {
     try {
-      await using lock = await mill.lock('leader', { ttl: LOCK_TTL, signal })
+      await using lock = await mill.lock('leader', { ttl: LOCK_TTL_MS, signal })
       const until = lock.expiresAt.getTime()
       const own = { lock: 'leader', token: lock.token }
-      tell({ what: 'took', ...own, from: until - LOCK_TTL, until })
-      lock.signal.addEventListener('abort', () => tell({ what: 'lost', ...own }), { once: true })
+      emit({ what: 'took', ...own, from: until - LOCK_TTL_MS, until })
+      lock.signal.addEventListener('abort', () => emit({ what: 'lost', ...own }), { once: true })
       await pause(200, undefined, { signal: lock.signal }).catch(() => undefined)
       const renewed = lock.expiresAt.getTime()
-      if (renewed > until) tell({ what: 'extended', ...own, until: renewed })
-      if (!lock.signal.aborted) tell({ what: 'let-go', ...own })
+      if (renewed > until) emit({ what: 'extended', ...own, until: renewed })
+      if (!lock.signal.aborted) emit({ what: 'let-go', ...own })
     } catch {
       // No server was there to respond.
     }
   }
 }
 
-async function following({ mill, tell, signal }: Part): Promise<void> {
-  tell({ what: 'follows', consumer: 'reader', stream: STREAM, isOnce: false })
+async function runSubscriber({ mill, emit, signal }: LoopContext): Promise<void> {
+  emit({ what: 'follows', consumer: 'reader', stream: STREAM, isOnce: false })
   while (!signal.aborted) {
     try {
       const options = { as: 'reader', from: 'start', signal } as const
       for await (const { offset, id } of mill.subscribe(moves, options)) {
-        tell({ what: 'saw', consumer: 'reader', stream: STREAM, event: id, offset })
+        emit({ what: 'saw', consumer: 'reader', stream: STREAM, event: id, offset })
       }
     } catch {
       await pause(50)
@@ -148,8 +149,8 @@ async function following({ mill, tell, signal }: Part): Promise<void> {
 }
 
 /** Its effects are rows beside its offset: what it saw is read from there. */
-async function totalling({ mill, tell, signal }: Part): Promise<void> {
-  tell({ what: 'follows', consumer: 'totals', stream: STREAM, isOnce: true })
+async function runConsumer({ mill, emit, signal }: LoopContext): Promise<void> {
+  emit({ what: 'follows', consumer: 'totals', stream: STREAM, isOnce: true })
   while (!signal.aborted) {
     try {
       await mill.consume(moves, { as: 'totals', from: 'start', signal }, async (events, tx) => {
@@ -163,9 +164,9 @@ async function totalling({ mill, tell, signal }: Part): Promise<void> {
   }
 }
 
-const PARTS: readonly (readonly [part: string, what: About['what']])[] = [
+const ACTIVITIES: readonly (readonly [part: string, what: About['what']])[] = [
   ['an enqueue', 'enqueued'],
-  ['a run', 'began'],
+  ['a run', 'started'],
   ['a settlement', 'settled'],
   ['an event read', 'saw'],
   ['a lock', 'took'],
@@ -173,7 +174,7 @@ const PARTS: readonly (readonly [part: string, what: About['what']])[] = [
 
 function firstAfter(facts: readonly Fact[], instant: number): Readonly<Record<string, number>> {
   return Object.fromEntries(
-    PARTS.flatMap(([part, what]) => {
+    ACTIVITIES.flatMap(([part, what]) => {
       const first = facts.find((fact) => fact.what === what && fact.at > instant)
       return first === undefined ? [] : [[part, first.at - instant]]
     }),

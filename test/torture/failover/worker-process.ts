@@ -2,7 +2,7 @@ import { defineJob } from 'millrace'
 import type { JobKind, Mill } from 'millrace'
 import type { FactLog } from '../history/log.ts'
 import { task } from '../processes/task.ts'
-import { tellSettlements } from '../processes/told-settlements.ts'
+import { logSettlements } from '../processes/told-settlements.ts'
 import { doTask } from '../processes/told-task.ts'
 
 interface PulseTypes {
@@ -20,19 +20,19 @@ const CONCURRENCY = 20
 /** A worker of tasks and pulses in this process, that logs every run. */
 export async function failoverWorker(
   mill: Mill,
-  tellAs: (process: string) => FactLog,
+  createEmitter: (process: string) => FactLog,
 ): Promise<{ stop(): Promise<void> }> {
   const worker = mill.worker({ concurrency: CONCURRENCY })
-  const tell = tellAs(worker.id)
-  tell({ what: 'joined', worker: worker.id, concurrency: CONCURRENCY, queues: {}, kinds: {} })
-  const fallSilent = tellSettlements(tell, worker.id)
+  const emit = createEmitter(worker.id)
+  emit({ what: 'joined', worker: worker.id, concurrency: CONCURRENCY, queues: {}, kinds: {} })
+  const stopLogging = logSettlements(emit, worker.id)
   worker.handle(pulse, () => undefined)
-  worker.handle(task, (input, run) => doTask({ input, run, worker: worker.id, tell }))
+  worker.handle(task, (input, run) => doTask({ input, run, worker: worker.id, emit }))
   await worker.start()
   return {
     async stop() {
       await worker.stop()
-      fallSilent()
+      stopLogging()
     },
   }
 }

@@ -1,24 +1,24 @@
 import type { Joined } from './fact.ts'
-import { grouped, runKey } from './history.ts'
+import { groupBy, runKey } from './history.ts'
 import type { FactOf, History } from './history.ts'
 
 /**
  * Caps are never exceeded: of the handlers that a worker had called and that had not come to their
  * end, at no moment more than its concurrency, its cap for a queue, or its cap for a kind.
  */
-export function capFaults(history: History): readonly string[] {
-  const begun = grouped(history.of('began'), ({ worker }) => worker)
+export function capViolations(history: History): readonly string[] {
+  const started = groupBy(history.of('started'), ({ worker }) => worker)
   const returned = new Map(
     history.of('returned').map((fact) => [`${runKey(fact)} ${fact.process}`, fact.at]),
   )
-  const endOf = (run: FactOf<'began'>): number =>
+  const endOf = (run: FactOf<'started'>): number =>
     returned.get(`${runKey(run)} ${run.process}`) ?? Number.POSITIVE_INFINITY
   return history.of('joined').flatMap((joined) => {
-    const runs = begun.get(joined.worker) ?? []
+    const runs = started.get(joined.worker) ?? []
     return capsOf(joined).flatMap(({ name, limit, holds }) => {
-      const most = peak(runs.filter(holds).map((run) => ({ from: run.at, to: endOf(run) })))
-      return most > limit
-        ? [`${joined.worker} ran ${most} at once ${name}, its cap is ${limit}`]
+      const maxRunning = peak(runs.filter(holds).map((run) => ({ from: run.at, to: endOf(run) })))
+      return maxRunning > limit
+        ? [`${joined.worker} ran ${maxRunning} at once ${name}, its cap is ${limit}`]
         : []
     })
   })
@@ -27,7 +27,7 @@ export function capFaults(history: History): readonly string[] {
 interface Cap {
   readonly name: string
   readonly limit: number
-  readonly holds: (run: FactOf<'began'>) => boolean
+  readonly holds: (run: FactOf<'started'>) => boolean
 }
 
 function capsOf({ concurrency, queues, kinds }: Joined): readonly Cap[] {
@@ -36,12 +36,12 @@ function capsOf({ concurrency, queues, kinds }: Joined): readonly Cap[] {
     ...Object.entries(queues).map(([queue, limit]) => ({
       name: `of queue ${queue}`,
       limit,
-      holds: (run: FactOf<'began'>) => run.queue === queue,
+      holds: (run: FactOf<'started'>) => run.queue === queue,
     })),
     ...Object.entries(kinds).map(([kind, limit]) => ({
       name: `of kind ${kind}`,
       limit,
-      holds: (run: FactOf<'began'>) => run.kind === kind,
+      holds: (run: FactOf<'started'>) => run.kind === kind,
     })),
   ]
 }
@@ -53,10 +53,10 @@ function peak(spans: readonly { readonly from: number; readonly to: number }[]):
     { at: to, by: -1 },
   ])
   let now = 0
-  let most = 0
+  let maxRunning = 0
   for (const { by } of steps.toSorted((one, other) => one.at - other.at || one.by - other.by)) {
     now += by
-    most = Math.max(most, now)
+    maxRunning = Math.max(maxRunning, now)
   }
-  return most
+  return maxRunning
 }

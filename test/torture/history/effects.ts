@@ -1,15 +1,15 @@
-import { grouped, runKey, runName } from './history.ts'
+import { groupBy, runKey, runName } from './history.ts'
 import type { History } from './history.ts'
 
 /**
  * Exactly once: a run of `run.transaction` that completed has one effect, its own; a run that did
  * not complete has none, however far its transaction came.
  */
-export function effectFaults(history: History): readonly string[] {
-  const effects = grouped(history.of('effect'), runKey)
+export function effectViolations(history: History): readonly string[] {
+  const effects = groupBy(history.of('effect'), runKey)
   const completed = history.of('recorded').filter(({ outcome }) => outcome === 'completed')
   const owners = new Map(completed.map((record) => [runKey(record), record.worker]))
-  const transactional = history.of('began').filter((each) => each.isTransactional)
+  const transactional = history.of('started').filter((each) => each.isTransactional)
   const missing = transactional.filter(
     (run) => owners.has(runKey(run)) && !effects.has(runKey(run)),
   )

@@ -1,4 +1,4 @@
-import { grouped } from './history.ts'
+import { groupBy } from './history.ts'
 import type { FactOf, History } from './history.ts'
 
 /**
@@ -6,25 +6,25 @@ import type { FactOf, History } from './history.ts'
  * saw each event at its offset and none before those that stand before it. Who handles at least once
  * may see an event again; who handles in the transaction of its offset may not.
  */
-export function eventFaults(history: History): readonly string[] {
-  const sequenced = grouped(history.of('sequenced'), ({ stream }) => stream)
-  const published = grouped(history.of('published'), ({ stream }) => stream)
-  const saws = grouped(history.of('saw'), readerKey)
+export function eventViolations(history: History): readonly string[] {
+  const sequenced = groupBy(history.of('sequenced'), ({ stream }) => stream)
+  const published = groupBy(history.of('published'), ({ stream }) => stream)
+  const deliveries = groupBy(history.of('saw'), readerKey)
   const following = new Map(history.of('follows').map((each) => [readerKey(each), each]))
   const streams = new Set([...sequenced.keys(), ...published.keys()])
-  const readers = new Set([...saws.keys(), ...following.keys()])
+  const readers = new Set([...deliveries.keys(), ...following.keys()])
   return [
     ...[...streams].flatMap((stream) => [
-      ...offsetFaults(stream, sequenced.get(stream) ?? []),
-      ...commitFaults(stream, sequenced.get(stream) ?? [], published.get(stream) ?? []),
+      ...offsetViolations(stream, sequenced.get(stream) ?? []),
+      ...commitViolations(stream, sequenced.get(stream) ?? [], published.get(stream) ?? []),
     ]),
     ...[...readers].flatMap((reader) => {
       const follows = following.get(reader)
-      const saw = saws.get(reader) ?? []
+      const saw = deliveries.get(reader) ?? []
       const stream = follows?.stream ?? saw[0]?.stream ?? ''
       const events = sequenced.get(stream) ?? []
       return [
-        ...sightFaults(saw, events, follows?.isOnce === true),
+        ...deliveryViolations(saw, events, follows?.isOnce === true),
         ...missedBy(follows, saw, events),
       ]
     }),
@@ -34,14 +34,14 @@ export function eventFaults(history: History): readonly string[] {
 type Sequenced = FactOf<'sequenced'>
 type Saw = FactOf<'saw'>
 
-function offsetFaults(stream: string, events: readonly Sequenced[]): readonly string[] {
+function offsetViolations(stream: string, events: readonly Sequenced[]): readonly string[] {
   const offsets = events.map(({ offset }) => offset).toSorted((one, other) => one - other)
   const wrong = offsets.findIndex((offset, position) => offset !== position + 1)
   if (wrong === -1) return []
   return [`stream ${stream} has offset ${offsets[wrong]} where ${wrong + 1} should be`]
 }
 
-function commitFaults(
+function commitViolations(
   stream: string,
   events: readonly Sequenced[],
   published: readonly FactOf<'published'>[],
@@ -60,23 +60,24 @@ function commitFaults(
   ]
 }
 
-function sightFaults(
+function deliveryViolations(
   saw: readonly Saw[],
   events: readonly Sequenced[],
   isOnce: boolean,
 ): readonly string[] {
   const byOffset = new Map(events.map(({ offset, event }) => [offset, event]))
-  const faults: string[] = []
+  const violations: string[] = []
   let furthest = 0
   for (const each of saw) {
     const name = `${each.consumer} saw ${each.offset} of ${each.stream}`
     if (byOffset.get(each.offset) !== each.event)
-      faults.push(`${name} as ${each.event}, which it is not`)
-    if (each.offset > furthest + 1) faults.push(`${name} when it had seen none beyond ${furthest}`)
-    if (isOnce && each.offset <= furthest) faults.push(`${name} again`)
+      violations.push(`${name} as ${each.event}, which it is not`)
+    if (each.offset > furthest + 1)
+      violations.push(`${name} when it had seen none beyond ${furthest}`)
+    if (isOnce && each.offset <= furthest) violations.push(`${name} again`)
     furthest = Math.max(furthest, each.offset)
   }
-  return faults
+  return violations
 }
 
 function missedBy(

@@ -6,9 +6,9 @@
 export type Fact = { readonly at: number; readonly process: string } & About
 
 /** What was told. `at` is the machine's wall time in milliseconds, and the same clock for all processes. */
-export type About = OfJobs | OfRuns | OfSchedules | OfStreams | OfLocks | Struck
+export type About = JobFact | RunFact | ScheduleFact | StreamFact | LockFact | FaultInjected
 
-export type OfJobs = Enqueued | RolledBack | Unanswered | Placed | EndedWaiting | Recorded
+export type JobFact = Enqueued | RolledBack | InDoubt | Stored | EndedWaiting | Recorded
 
 /** The enqueue was acknowledged: its job must be there. */
 export interface Enqueued {
@@ -28,15 +28,15 @@ export interface RolledBack {
 }
 
 /** The enqueue failed: its job may be there or not; with `beside`, if what was written beside it is. */
-export interface Unanswered {
-  readonly what: 'unanswered'
+export interface InDoubt {
+  readonly what: 'in-doubt'
   readonly enqueue: number
-  readonly beside: boolean
+  readonly hasOrderRow: boolean
 }
 
 /** In the end the job was found in these tables. */
-export interface Placed {
-  readonly what: 'placed'
+export interface Stored {
+  readonly what: 'stored'
   readonly job: string
   /** The number of its enqueue; null where the job does not say. */
   readonly enqueue: number | null
@@ -62,7 +62,7 @@ export interface Recorded {
   readonly dueAt: number | null
 }
 
-export type OfRuns = Joined | Began | Told | Returned | Settled | Effect
+export type RunFact = Joined | Started | Aborted | Returned | Settled | Effect
 
 /** A worker with its caps, begun. */
 export interface Joined {
@@ -74,8 +74,8 @@ export interface Joined {
 }
 
 /** The handler was called. */
-export interface Began {
-  readonly what: 'began'
+export interface Started {
+  readonly what: 'started'
   readonly job: string
   readonly run: number
   readonly worker: string
@@ -86,8 +86,8 @@ export interface Began {
 }
 
 /** Its signal aborted. */
-export interface Told {
-  readonly what: 'told'
+export interface Aborted {
+  readonly what: 'aborted'
   readonly job: string
   readonly run: number
 }
@@ -117,7 +117,7 @@ export interface Effect {
   readonly worker: string
 }
 
-export type OfSchedules = Due | Fired
+export type ScheduleFact = Due | Fired
 
 /** The schedule has a boundary then. */
 export interface Due {
@@ -133,7 +133,7 @@ export interface Fired {
   readonly boundary: number
 }
 
-export type OfStreams = Published | Sequenced | Follows | Saw
+export type StreamFact = Published | Sequenced | Follows | Saw
 
 /** The publisher's transaction was committed. */
 export interface Published {
@@ -166,7 +166,7 @@ export interface Saw {
   readonly offset: number
 }
 
-export type OfLocks = Took | Extended | LetGo | Lost
+export type LockFact = Took | Extended | LetGo | Lost
 
 /** The lock was given, by the database's clock `from` – `until`. */
 export interface Took {
@@ -200,8 +200,8 @@ export interface Lost {
 }
 
 /** Something that was done to a process, or with `to: null` for ever; to all of them where `target` is null. */
-export interface Struck {
-  readonly what: 'struck'
+export interface FaultInjected {
+  readonly what: 'fault'
   readonly how: string
   readonly target: string | null
   readonly from: number

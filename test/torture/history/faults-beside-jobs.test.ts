@@ -1,25 +1,25 @@
 import { describe, expect, test } from 'vitest'
 import type { Fact } from './fact.ts'
 import { faultsOf } from './faults.ts'
-import { soundHistory } from './sound.ts'
-import { again, at, changed, moved, without } from './planted.ts'
+import { validHistory } from './sound.ts'
+import { duplicated, at, changed, moved, without } from './planted.ts'
 
 // As in faults.test.ts: each case plants one fault in a history that is sound.
 
 describe('caps are never exceeded:', () => {
   test('two that fit are no fault', () => {
-    expect(faultsOf(beside({ queue: 'other', kind: 'other' }))).toEqual([])
+    expect(faultsOf(withConcurrentRun({ queue: 'other', kind: 'other' }))).toEqual([])
   })
 
   test.each([
     ['queue', { queue: 'mail', kind: 'other' }, 'B ran 2 at once of queue mail, its cap is 1'],
     ['kind', { queue: 'other', kind: 'send' }, 'B ran 2 at once of kind send, its cap is 1'],
-  ])('one more than the cap of a %s is found', (_what, about, fault) => {
-    expect(faultsOf(beside(about))).toEqual([fault])
+  ])('one more than the cap of a %s is found', (_what, details, violation) => {
+    expect(faultsOf(withConcurrentRun(details))).toEqual([violation])
   })
 
   test('one more than the concurrency is found', () => {
-    const facts = beside({ queue: 'other', kind: 'other' })
+    const facts = withConcurrentRun({ queue: 'other', kind: 'other' })
     expect(faultsOf(changed('joined', { worker: 'B' }, { concurrency: 1 }, facts))).toEqual([
       'B ran 2 at once in all, its cap is 1',
     ])
@@ -36,13 +36,13 @@ describe('each boundary of a schedule is fired once:', () => {
   })
 
   test('one that was fired twice is found', () => {
-    expect(faultsOf(again('fired', { boundary }))).toEqual([
+    expect(faultsOf(duplicated('fired', { boundary }))).toEqual([
       '1970-01-01T00:02:00.000Z of schedule hourly was fired 2 times',
     ])
   })
 
   test('a fire at no boundary is found', () => {
-    expect(faultsOf(again('fired', { boundary }, { boundary: 120_001 }))).toEqual([
+    expect(faultsOf(duplicated('fired', { boundary }, { boundary: 120_001 }))).toEqual([
       '1970-01-01T00:02:00.001Z of schedule hourly was fired, and is no boundary',
     ])
   })
@@ -61,7 +61,7 @@ describe('each consumer sees each event in order:', () => {
   })
 
   test('an event seen twice by a consumer that handles each once is found', () => {
-    expect(faultsOf(again('saw', { consumer: 'totals', offset: 4 }))).toEqual([
+    expect(faultsOf(duplicated('saw', { consumer: 'totals', offset: 4 }))).toEqual([
       'totals saw 4 of orders again',
     ])
   })
@@ -80,7 +80,7 @@ describe('each consumer sees each event in order:', () => {
       stream: 'orders',
       event: 'E9',
     }
-    expect(faultsOf([...soundHistory(), published])).toEqual([
+    expect(faultsOf([...validHistory(), published])).toEqual([
       'event E9 of orders was committed and has no offset',
     ])
   })
@@ -98,7 +98,7 @@ describe('each consumer sees each event in order:', () => {
   })
 
   test('an event with two offsets is found', () => {
-    expect(faultsOf(again('sequenced', { event: 'E4' }, { offset: 5 }))).toContain(
+    expect(faultsOf(duplicated('sequenced', { event: 'E4' }, { offset: 5 }))).toContain(
       'event E4 of orders has 2 offsets',
     )
   })
@@ -136,12 +136,15 @@ describe('one has the lock at a time, with growing tokens:', () => {
 })
 
 // A second run of the same queue and kind, while J1 runs in B.
-function beside(about: { readonly queue: string; readonly kind: string }): readonly Fact[] {
-  const began = at('began', { job: 'J1', run: 2 }) + 2
+function withConcurrentRun(details: {
+  readonly queue: string
+  readonly kind: string
+}): readonly Fact[] {
+  const began = at('started', { job: 'J1', run: 2 }) + 2
   const run = { job: 'J3', run: 1, worker: 'B', isTransactional: false }
   return [
-    ...changed('placed', { job: 'J3' }, { places: ['leases'] }),
-    { at: began, process: 'B', what: 'began', ...run, ...about },
+    ...changed('stored', { job: 'J3' }, { places: ['leases'] }),
+    { at: began, process: 'B', what: 'started', ...run, ...details },
     { at: began + 2, process: 'B', what: 'returned', job: 'J3', run: 1 },
   ]
 }

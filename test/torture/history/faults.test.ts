@@ -1,41 +1,41 @@
 import { describe, expect, test } from 'vitest'
 import type { Fact } from './fact.ts'
 import { faultsOf } from './faults.ts'
-import { soundHistory } from './sound.ts'
-import { again, at, changed, moved, without } from './planted.ts'
+import { validHistory } from './sound.ts'
+import { duplicated, at, changed, moved, without } from './planted.ts'
 
 // Each case plants one fault in a history that is sound; the checker must find it, and nothing else.
 
 test('a sound history has no faults', () => {
-  expect(faultsOf(soundHistory())).toEqual([])
+  expect(faultsOf(validHistory())).toEqual([])
 })
 
 test('it does not matter in which order the logs are read', () => {
-  const facts = soundHistory()
+  const facts = validHistory()
   expect(faultsOf(facts.toReversed().toSorted((one, other) => one.at - other.at))).toEqual([])
 })
 
 describe('an acknowledged job ends exactly once or still waits:', () => {
   test('a job in no table is found', () => {
-    expect(faultsOf(without('placed', { job: 'J3' }))).toEqual([
+    expect(faultsOf(without('stored', { job: 'J3' }))).toEqual([
       'job J3 was acknowledged and is in no table',
     ])
   })
 
   test('a job in two places is found', () => {
-    expect(faultsOf(changed('placed', { job: 'J3' }, { places: ['ready', 'leases'] }))).toEqual([
+    expect(faultsOf(changed('stored', { job: 'J3' }, { places: ['ready', 'leases'] }))).toEqual([
       'job J3 is in ready and leases, not in one',
     ])
   })
 
   test('a job with a body and no place is found', () => {
-    expect(faultsOf(changed('placed', { job: 'J3' }, { places: [] }))).toEqual([
+    expect(faultsOf(changed('stored', { job: 'J3' }, { places: [] }))).toEqual([
       'job J3 is in none of the places, not in one',
     ])
   })
 
   test('a job that ended and waits as well is found', () => {
-    expect(faultsOf(changed('placed', { job: 'J1' }, { places: ['ready'] }))).toEqual([
+    expect(faultsOf(changed('stored', { job: 'J1' }, { places: ['ready'] }))).toEqual([
       'job J1 went retried, completed, and is in ready',
     ])
   })
@@ -52,21 +52,21 @@ describe('an acknowledged job ends exactly once or still waits:', () => {
 
   test('a job that ended while it waited for its next run is no fault, and has no other end', () => {
     const waited = { at: 0, process: 'tables', what: 'ended-waiting', job: 'J1' } as const
-    const between = changed('recorded', { job: 'J1', run: 2 }, { outcome: 'paused' })
-    const story = without(
+    const paused = changed('recorded', { job: 'J1', run: 2 }, { outcome: 'paused' })
+    const history = without(
       'settled',
       { job: 'J1', run: 2 },
-      without('effect', { job: 'J1' }, between),
+      without('effect', { job: 'J1' }, paused),
     )
-    expect(faultsOf(story)).toEqual(['job J1 went retried, paused, and is in finished'])
-    expect(faultsOf([...story, waited])).toEqual([])
-    expect(faultsOf([...soundHistory(), waited])).toEqual([
+    expect(faultsOf(history)).toEqual(['job J1 went retried, paused, and is in finished'])
+    expect(faultsOf([...history, waited])).toEqual([])
+    expect(faultsOf([...validHistory(), waited])).toEqual([
       'job J1 went retried, completed, and is in finished',
     ])
   })
 
   test('a run that was recorded twice is found', () => {
-    const facts = again('recorded', { job: 'J1', run: 2 })
+    const facts = duplicated('recorded', { job: 'J1', run: 2 })
     expect(faultsOf(facts)).toContain('job J1 has records of the runs 1, 2, 2, not of each once')
   })
 
@@ -76,7 +76,7 @@ describe('an acknowledged job ends exactly once or still waits:', () => {
   })
 
   test('records of a job that is nowhere are found', () => {
-    const facts = without('enqueued', { job: 'J1' }, without('placed', { job: 'J1' }))
+    const facts = without('enqueued', { job: 'J1' }, without('stored', { job: 'J1' }))
     expect(faultsOf(facts)).toEqual(['job J1 has records and is in no table'])
   })
 
@@ -86,13 +86,13 @@ describe('an acknowledged job ends exactly once or still waits:', () => {
   })
 
   test('an enqueue that made two jobs is found', () => {
-    const facts = changed('placed', { job: 'J3' }, { enqueue: 0 })
+    const facts = changed('stored', { job: 'J3' }, { enqueue: 0 })
     expect(faultsOf(facts)).toEqual(['enqueue 0 made the jobs J1 and J3'])
   })
 })
 
 describe('no two runs of a job are under way at once:', () => {
-  const early = at('began', { job: 'J1', run: 2 })
+  const early = at('started', { job: 'J1', run: 2 })
 
   test('a run that began while the one before held its lease is found', () => {
     const facts = moved('returned', { job: 'J1', run: 1 }, early + 30)
@@ -103,8 +103,8 @@ describe('no two runs of a job are under way at once:', () => {
 
   test('a run that was told of its loss in time may go on for a while', () => {
     const late = moved('returned', { job: 'J1', run: 1 }, early + 10)
-    const told: Fact = { at: early - 50, process: 'A', what: 'told', job: 'J1', run: 1 }
-    expect(faultsOf([...late, told])).toEqual([])
+    const aborted: Fact = { at: early - 50, process: 'A', what: 'aborted', job: 'J1', run: 1 }
+    expect(faultsOf([...late, aborted])).toEqual([])
   })
 
   test('a run that began before the end of the one before was recorded is found', () => {
@@ -115,20 +115,20 @@ describe('no two runs of a job are under way at once:', () => {
   })
 
   test('a run taken from a healthy worker that was not told is found', () => {
-    expect(faultsOf(without('struck', { how: 'kill' }))).toContain(
+    expect(faultsOf(without('fault', { how: 'kill' }))).toContain(
       'run 1 of job J2 went on, and was not told that it lost its lease',
     )
   })
 
   test('what happened to another worker explains nothing', () => {
-    expect(faultsOf(changed('struck', { how: 'kill' }, { target: 'B' }))).toContain(
+    expect(faultsOf(changed('fault', { how: 'kill' }, { target: 'B' }))).toContain(
       'run 1 of job J2 went on, and was not told that it lost its lease',
     )
   })
 
   test('a fault that was over before the run began explains nothing', () => {
     const before = { how: 'freeze', from: 0, to: 10 }
-    expect(faultsOf(changed('struck', { how: 'kill' }, before))).toContain(
+    expect(faultsOf(changed('fault', { how: 'kill' }, before))).toContain(
       'run 1 of job J2 went on, and was not told that it lost its lease',
     )
   })
@@ -143,19 +143,19 @@ describe('no two runs of a job are under way at once:', () => {
 
 describe('run numbers grow:', () => {
   test('a number that was begun twice is found', () => {
-    const facts = again('began', { job: 'J1', run: 2 }, { process: 'A', worker: 'A' })
+    const facts = duplicated('started', { job: 'J1', run: 2 }, { process: 'A', worker: 'A' })
     expect(faultsOf(facts)).toContain('run 2 of job J1 began twice: in B and in A')
   })
 
   test('a smaller number after a greater is found', () => {
-    const facts = moved('began', { job: 'J1', run: 1 }, at('began', { job: 'J1', run: 2 }) + 5)
+    const facts = moved('started', { job: 'J1', run: 1 }, at('started', { job: 'J1', run: 2 }) + 5)
     expect(faultsOf(facts)).toContain('run 1 of job J1 began after run 2')
   })
 
   test('a process that was suspended may begin late a run that it has lost', () => {
     const late = at('returned', { job: 'J2', run: 2 }) + 50
     const stopped = { how: 'freeze', to: late - 5 }
-    const facts = moved('began', { job: 'J2', run: 1 }, late, changed('struck', {}, stopped))
+    const facts = moved('started', { job: 'J2', run: 1 }, late, changed('fault', {}, stopped))
     expect(faultsOf(facts)).toEqual([])
   })
 })
@@ -178,11 +178,11 @@ describe('the response to a settlement matches the record:', () => {
   test('a settlement that had no effect because the run was taken is no fault', () => {
     const missed = { what: 'settled', job: 'J2', run: 1, worker: 'A' } as const
     const fact: Fact = { at: 1, process: 'A', ...missed, outcome: 'completed', applied: false }
-    expect(faultsOf([...soundHistory(), fact])).toEqual([])
+    expect(faultsOf([...validHistory(), fact])).toEqual([])
   })
 
   test('a run that was settled twice is found', () => {
-    const facts = again('settled', { job: 'J1', run: 2 })
+    const facts = duplicated('settled', { job: 'J1', run: 2 })
     expect(faultsOf(facts)).toEqual(['run 2 of job J1 was settled twice by B'])
   })
 })
@@ -195,11 +195,11 @@ describe('effects happen exactly once:', () => {
   })
 
   test('an effect that happened twice is found', () => {
-    expect(faultsOf(again('effect', { job: 'J1' }))).toEqual(['run 2 of job J1 has 2 effects'])
+    expect(faultsOf(duplicated('effect', { job: 'J1' }))).toEqual(['run 2 of job J1 has 2 effects'])
   })
 
   test('an effect of a run that did not complete is found', () => {
-    expect(faultsOf(again('effect', { job: 'J2' }, { run: 1, worker: 'A' }))).toEqual([
+    expect(faultsOf(duplicated('effect', { job: 'J2' }, { run: 1, worker: 'A' }))).toEqual([
       'run 1 of job J2 has an effect, and did not complete',
     ])
   })
@@ -212,7 +212,7 @@ describe('effects happen exactly once:', () => {
 })
 
 describe('nothing starts before it is due or after it expired:', () => {
-  const began = at('began', { job: 'J1', run: 1 })
+  const began = at('started', { job: 'J1', run: 1 })
 
   test('a first run before the due time of its enqueue is found', () => {
     expect(faultsOf(changed('enqueued', { job: 'J1' }, { dueAt: began + 900 }))).toEqual([
@@ -221,14 +221,14 @@ describe('nothing starts before it is due or after it expired:', () => {
   })
 
   test('a later run before the due time in the previous record is found', () => {
-    const dueAt = at('began', { job: 'J1', run: 2 }) + 900
+    const dueAt = at('started', { job: 'J1', run: 2 }) + 900
     expect(faultsOf(changed('recorded', { job: 'J1', run: 1 }, { dueAt }))).toEqual([
       'run 2 of job J1 started 900 ms before it was due',
     ])
   })
 
   test('a later run may start early only if an enqueue was merged after the previous run', () => {
-    const start = at('began', { job: 'J1', run: 2 })
+    const start = at('started', { job: 'J1', run: 2 })
     const facts = changed(
       'recorded',
       { job: 'J1', run: 1 },
@@ -244,16 +244,16 @@ describe('nothing starts before it is due or after it expired:', () => {
 
   test('a job that was claimed after it expired is found', () => {
     const facts = changed('enqueued', { job: 'J3' }, { expiresAt: 1_000_000 })
-    const late = { what: 'began', job: 'J3', run: 1, worker: 'B' } as const
-    const about = { ...late, kind: 'other', queue: 'other', isTransactional: false }
-    expect(faultsOf([...facts, { at: 1_000_900, process: 'B', ...about }])).toContain(
+    const late = { what: 'started', job: 'J3', run: 1, worker: 'B' } as const
+    const details = { ...late, kind: 'other', queue: 'other', isTransactional: false }
+    expect(faultsOf([...facts, { at: 1_000_900, process: 'B', ...details }])).toContain(
       'run 1 of job J3 started 900 ms after it expired',
     )
   })
 
   test('merged jobs are due at the earlier time and expire at the later', () => {
-    expect(faultsOf(again('enqueued', { job: 'J1' }, { dueAt: began + 900 }))).toEqual([])
-    expect(faultsOf(again('enqueued', { job: 'J1' }, { expiresAt: 0 }))).toEqual([])
+    expect(faultsOf(duplicated('enqueued', { job: 'J1' }, { dueAt: began + 900 }))).toEqual([])
+    expect(faultsOf(duplicated('enqueued', { job: 'J1' }, { expiresAt: 0 }))).toEqual([])
   })
 
   test('differences within the clock tolerance are no fault', () => {

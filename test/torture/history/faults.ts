@@ -1,14 +1,14 @@
-import { capFaults } from './caps.ts'
-import { effectFaults } from './effects.ts'
-import { eventFaults } from './events.ts'
+import { capViolations } from './caps.ts'
+import { effectViolations } from './effects.ts'
+import { eventViolations } from './events.ts'
 import type { Fact } from './fact.ts'
-import { fireFaults } from './fires.ts'
+import { scheduleViolations } from './fires.ts'
 import { historyOf } from './history.ts'
-import { jobFaults } from './jobs.ts'
-import { lockFaults } from './locks.ts'
-import { runFaults } from './runs.ts'
-import { settlementFaults } from './settlements.ts'
-import { timeFaults } from './times.ts'
+import { jobViolations } from './jobs.ts'
+import { lockViolations } from './locks.ts'
+import { runViolations } from './runs.ts'
+import { settlementViolations } from './settlements.ts'
+import { timeViolations } from './times.ts'
 
 /**
  * The promise of Millrace, held against a history: every acknowledged job ended exactly once or
@@ -19,22 +19,22 @@ import { timeFaults } from './times.ts'
  */
 export function faultsOf(
   facts: readonly Fact[],
-  { skew = SKEW }: { readonly skew?: number } = {},
+  { skew = MAX_SKEW_MS }: { readonly skew?: number } = {},
 ): readonly string[] {
   const history = historyOf(facts, skew)
   return RULES.flatMap((rule) => rule(history))
 }
 
 // By so much, in milliseconds, may the clocks of two clients differ: each is off by up to half a round trip of 500.
-const SKEW = 500
+const MAX_SKEW_MS = 500
 const RULES = [
-  jobFaults,
-  runFaults,
-  settlementFaults,
-  effectFaults,
-  timeFaults,
-  capFaults,
-  fireFaults,
-  eventFaults,
-  lockFaults,
+  jobViolations,
+  runViolations,
+  settlementViolations,
+  effectViolations,
+  timeViolations,
+  capViolations,
+  scheduleViolations,
+  eventViolations,
+  lockViolations,
 ]

@@ -14,7 +14,7 @@ export interface History {
  * By how many milliseconds two processes may read the machine's time apart: each reads it once, when it
  * starts. Who lets go and who takes next are no further apart than a round trip.
  */
-export const APART = 25
+export const CLOCK_TOLERANCE_MS = 25
 
 export type FactOf<What extends About['what']> = Extract<Fact, { readonly what: What }>
 
@@ -30,7 +30,7 @@ export function historyOf(facts: readonly Fact[], skew: number): History {
   }
 }
 
-export function grouped<T>(
+export function groupBy<T>(
   values: readonly T[],
   keyOf: (value: T) => string,
 ): ReadonlyMap<string, readonly T[]> {
@@ -40,7 +40,7 @@ export function grouped<T>(
 }
 
 /** By a key that each has for itself; of several the last. */
-export function keyed<T>(
+export function indexBy<T>(
   values: readonly T[],
   keyOf: (value: T) => string,
 ): ReadonlyMap<string, T> {

@@ -1,5 +1,5 @@
-import type { Began, Recorded } from './fact.ts'
-import { grouped, runName } from './history.ts'
+import type { Started, Recorded } from './fact.ts'
+import { groupBy, runName } from './history.ts'
 import type { History } from './history.ts'
 
 /**
@@ -7,34 +7,34 @@ import type { History } from './history.ts'
  * each once, the last one the end and no other; or none the end, and it waits or runs, or ended while
  * it waited.
  */
-export function jobFaults(history: History): readonly string[] {
-  const placed = grouped(history.of('placed'), ({ job }) => job)
-  const recorded = grouped(history.of('recorded'), ({ job }) => job)
-  const begun = grouped(history.of('began'), ({ job }) => job)
+export function jobViolations(history: History): readonly string[] {
+  const stored = groupBy(history.of('stored'), ({ job }) => job)
+  const recorded = groupBy(history.of('recorded'), ({ job }) => job)
+  const started = groupBy(history.of('started'), ({ job }) => job)
   const waited = new Set(history.of('ended-waiting').map(({ job }) => job))
   const acknowledged = new Set(history.of('enqueued').map(({ job }) => job))
-  const lost = [...acknowledged].filter((job) => !placed.has(job))
-  const strays = [...recorded.keys()].filter((job) => !placed.has(job))
+  const lost = [...acknowledged].filter((job) => !stored.has(job))
+  const orphans = [...recorded.keys()].filter((job) => !stored.has(job))
   return [
-    ...enqueueFaults(history),
+    ...enqueueViolations(history),
     ...lost.map((job) => `job ${job} was acknowledged and is in no table`),
-    ...strays.map((job) => `job ${job} has records and is in no table`),
-    ...[...placed].flatMap(([job, found]) => {
+    ...orphans.map((job) => `job ${job} has records and is in no table`),
+    ...[...stored].flatMap(([job, found]) => {
       const places = found.flatMap((each) => each.places)
       const records = recorded.get(job) ?? []
       return [
-        ...placeFaults(job, places),
-        ...storyFaults({ job, hasWaited: waited.has(job) }, places, records),
-        ...unrecordedFaults(begun.get(job) ?? [], places, records),
+        ...tableViolations(job, places),
+        ...recordViolations({ job, hasWaited: waited.has(job) }, places, records),
+        ...unrecordedViolations(started.get(job) ?? [], places, records),
       ]
     }),
   ]
 }
 
 /** Each enqueue has one job, and none if it was rolled back. */
-function enqueueFaults(history: History): readonly string[] {
+function enqueueViolations(history: History): readonly string[] {
   const jobs = new Map<number, Set<string>>()
-  for (const { enqueue, job } of [...history.of('enqueued'), ...history.of('placed')]) {
+  for (const { enqueue, job } of [...history.of('enqueued'), ...history.of('stored')]) {
     if (enqueue !== null) jobs.set(enqueue, (jobs.get(enqueue) ?? new Set()).add(job))
   }
   const rolledBack = new Set(history.of('rolled-back').map(({ enqueue }) => enqueue))
@@ -46,12 +46,12 @@ function enqueueFaults(history: History): readonly string[] {
   })
 }
 
-function placeFaults(job: string, places: readonly string[]): readonly string[] {
+function tableViolations(job: string, places: readonly string[]): readonly string[] {
   if (places.length === 1) return []
   return [`job ${job} is in ${places.join(' and ') || 'none of the places'}, not in one`]
 }
 
-function storyFaults(
+function recordViolations(
   { job, hasWaited }: { readonly job: string; readonly hasWaited: boolean },
   places: readonly string[],
   records: readonly Recorded[],
@@ -65,23 +65,23 @@ function storyFaults(
   const isEnded = places.length === 1 && places[0] === 'finished'
   // A job may end without a run: cancelled or expired before its first, or between two.
   const isWithoutRun = hasWaited || inOrder.length === 0
-  const isTold = ends.length === (isEnded && !isWithoutRun ? 1 : 0)
+  const hasExpectedEnds = ends.length === (isEnded && !isWithoutRun ? 1 : 0)
   const isLast = ends.length === 0 || ends[0] === inOrder.at(-1)
-  if (isTold && isLast) return []
-  const story = inOrder.map(({ outcome }) => outcome).join(', ')
-  return [`job ${job} went ${story || 'nowhere'}, and is in ${places.join(' and ')}`]
+  if (hasExpectedEnds && isLast) return []
+  const outcomes = inOrder.map(({ outcome }) => outcome).join(', ')
+  return [`job ${job} went ${outcomes || 'nowhere'}, and is in ${places.join(' and ')}`]
 }
 
 /** Whatever began is recorded, but for the run that holds the lease now. */
-function unrecordedFaults(
-  begun: readonly Began[],
+function unrecordedViolations(
+  started: readonly Started[],
   places: readonly string[],
   records: readonly Recorded[],
 ): readonly string[] {
   const numbers = new Set(records.map(({ run }) => run))
-  const isRunning = ({ run }: Began): boolean =>
+  const isRunning = ({ run }: Started): boolean =>
     places.includes('leases') && run === numbers.size + 1
-  return begun
+  return started
     .filter((each) => !numbers.has(each.run) && !isRunning(each))
     .map((each) => `${runName(each)} began and is not recorded`)
 }

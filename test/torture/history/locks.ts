@@ -1,4 +1,4 @@
-import { APART, grouped } from './history.ts'
+import { CLOCK_TOLERANCE_MS, groupBy } from './history.ts'
 import type { FactOf, History } from './history.ts'
 
 /**
@@ -6,13 +6,13 @@ import type { FactOf, History } from './history.ts'
  * began: its holder had let go or had been told, or its last term had ended by the clock that terms
  * are measured by. What was told of a process that stalled comes late and is no fault by itself.
  */
-export function lockFaults(history: History): readonly string[] {
-  const holds = grouped(holdsOf(history), ({ lock }) => lock)
+export function lockViolations(history: History): readonly string[] {
+  const holds = groupBy(holdsOf(history), ({ lock }) => lock)
   return [...holds.values()].flatMap((ofName) => {
     const inOrder = ofName.toSorted((one, other) => one.token - other.token)
     return inOrder.slice(1).flatMap((hold, position) => {
       const before = inOrder[position]
-      return before === undefined ? [] : orderFaults(before, hold)
+      return before === undefined ? [] : orderViolations(before, hold)
     })
   })
 }
@@ -29,8 +29,8 @@ interface Hold {
 }
 
 function holdsOf(history: History): readonly Hold[] {
-  const extended = grouped(history.of('extended'), holdKey)
-  const over = grouped([...history.of('let-go'), ...history.of('lost')], holdKey)
+  const extended = groupBy(history.of('extended'), holdKey)
+  const over = groupBy([...history.of('let-go'), ...history.of('lost')], holdKey)
   return history.of('took').map((took) => ({
     lock: took.lock,
     token: took.token,
@@ -45,10 +45,10 @@ function holdsOf(history: History): readonly Hold[] {
   }))
 }
 
-function orderFaults(before: Hold, hold: Hold): readonly string[] {
+function orderViolations(before: Hold, hold: Hold): readonly string[] {
   const name = `lock ${hold.lock}: ${hold.process} took it with token ${hold.token}`
   if (hold.token === before.token) return [`${name}, as ${before.process} did`]
-  if (before.overAt <= hold.takenAt + APART || before.until <= hold.from) return []
+  if (before.overAt <= hold.takenAt + CLOCK_TOLERANCE_MS || before.until <= hold.from) return []
   const isBackwards = hold.takenAt < before.takenAt && hold.from < before.from
   return isBackwards
     ? [`${name} before ${before.process} took it with ${before.token}`]

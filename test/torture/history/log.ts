@@ -5,13 +5,17 @@ import type { About, Fact } from './fact.ts'
  * Facts as lines of JSON in a file of the process that tells them, each written before the process
  * goes on: what was written survives SIGKILL. A line that was being written is no fact.
  */
-export type FactLog = (about: About) => void
+export type FactLog = (details: About) => void
 
 /** `now` is the machine's wall time: a process whose clock is set wrong on purpose passes one that is right. */
-export function factLog(path: string, process: string, now: () => number = Date.now): FactLog {
+export function createFactLog(
+  path: string,
+  process: string,
+  now: () => number = Date.now,
+): FactLog {
   const file = openSync(path, 'a')
-  return (about) => {
-    writeSync(file, `${JSON.stringify({ at: now(), process, ...about })}\n`)
+  return (details) => {
+    writeSync(file, `${JSON.stringify({ at: now(), process, ...details })}\n`)
   }
 }
 

@@ -8,16 +8,16 @@ const NEVER = Number.MAX_SAFE_INTEGER
 
 /** The faults that a broken Millrace could leave, each under what the checker must find. */
 export const MUTATIONS: ReadonlyMap<string, Mutation> = new Map<string, Mutation>([
-  ['an acknowledged job is nowhere', drop('placed')],
-  ['a rolled back enqueue made a job', repeat('placed', () => ({ job: 'other' }))],
-  ['a job is in two places', change('placed', () => ({ places: ['ready', 'finished'] }))],
+  ['an acknowledged job is nowhere', drop('stored')],
+  ['a rolled back enqueue made a job', repeat('stored', () => ({ job: 'other' }))],
+  ['a job is in two places', change('stored', () => ({ places: ['ready', 'finished'] }))],
   ['a run was not recorded', drop('recorded')],
   ['a run was recorded twice', repeat('recorded')],
   ['a job ended twice', change('recorded', () => ({ outcome: 'completed' }), hasNext)],
-  ['a run began twice', repeat('began', () => ({ process: 'other' }))],
-  ['a run number went back', change('began', () => ({ at: NEVER }), isNextOfUnstruck)],
+  ['a run began twice', repeat('started', () => ({ process: 'other' }))],
+  ['a run number went back', change('started', () => ({ at: NEVER }), hasNextWithoutFault)],
   ['two runs were under way at once', change('returned', () => ({ at: NEVER }), hasNext)],
-  ['a loss is explained by nothing', drop('struck', struckOneWithNext)],
+  ['a loss is explained by nothing', drop('fault', hitRunWithNext)],
   [
     'a run began before its job was back',
     change('recorded', () => ({ recordedAt: NEVER }), hasNext),
@@ -108,22 +108,22 @@ interface OfRun {
 }
 
 function hasNext({ job, run }: OfRun, facts: readonly Fact[]): boolean {
-  return facts.some((each) => each.what === 'began' && each.job === job && each.run === run + 1)
+  return facts.some((each) => each.what === 'started' && each.job === job && each.run === run + 1)
 }
 
-function isNextOfUnstruck(fact: FactOf<'began'>, facts: readonly Fact[]): boolean {
-  const isStruck = facts.some((each) => each.what === 'struck' && each.target === fact.process)
-  return hasNext(fact, facts) && !isStruck
+function hasNextWithoutFault(fact: FactOf<'started'>, facts: readonly Fact[]): boolean {
+  const hasFault = facts.some((each) => each.what === 'fault' && each.target === fact.process)
+  return hasNext(fact, facts) && !hasFault
 }
 
-function struckOneWithNext({ target }: FactOf<'struck'>, facts: readonly Fact[]): boolean {
+function hitRunWithNext({ target }: FactOf<'fault'>, facts: readonly Fact[]): boolean {
   return facts.some(
-    (each) => each.what === 'began' && each.process === target && hasNext(each, facts),
+    (each) => each.what === 'started' && each.process === target && hasNext(each, facts),
   )
 }
 
 function wasRun({ job }: FactOf<'enqueued'>, facts: readonly Fact[]): boolean {
-  return facts.some((each) => each.what === 'began' && each.job === job)
+  return facts.some((each) => each.what === 'started' && each.job === job)
 }
 
 function isOnce({ consumer }: FactOf<'saw'>): boolean {

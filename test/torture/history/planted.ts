@@ -1,55 +1,55 @@
 import type { About, Fact } from './fact.ts'
-import { soundHistory } from './sound.ts'
+import { validHistory } from './sound.ts'
 
 // Faults for the tests of the checker: a sound history with one fact changed, left out or told twice.
 
-export type Members = Readonly<Record<string, unknown>>
+export type Fields = Readonly<Record<string, unknown>>
 
-export function at(what: About['what'], members: Members): number {
-  const found = soundHistory().find((fact) => is(fact, what, members))
+export function at(what: About['what'], fields: Fields): number {
+  const found = validHistory().find((fact) => matches(fact, what, fields))
   if (found === undefined) throw new Error(`there is no ${what} in the sound history`)
   return found.at
 }
 
 export function without(
   what: About['what'],
-  members: Members,
-  facts: readonly Fact[] = soundHistory(),
+  fields: Fields,
+  facts: readonly Fact[] = validHistory(),
 ): readonly Fact[] {
-  return facts.filter((fact) => !is(fact, what, members))
+  return facts.filter((fact) => !matches(fact, what, fields))
 }
 
 export function changed(
   what: About['what'],
-  members: Members,
-  changes: Members,
-  facts: readonly Fact[] = soundHistory(),
+  fields: Fields,
+  changes: Fields,
+  facts: readonly Fact[] = validHistory(),
 ): readonly Fact[] {
-  return facts.map((fact) => (is(fact, what, members) ? { ...fact, ...changes } : fact))
+  return facts.map((fact) => (matches(fact, what, fields) ? { ...fact, ...changes } : fact))
 }
 
 export function moved(
   what: About['what'],
-  members: Members,
+  fields: Fields,
   to: number,
-  facts: readonly Fact[] = soundHistory(),
+  facts: readonly Fact[] = validHistory(),
 ): readonly Fact[] {
-  return changed(what, members, { at: to }, facts)
+  return changed(what, fields, { at: to }, facts)
 }
 
 /** The history and the fact once more, with changes. */
-export function again(
+export function duplicated(
   what: About['what'],
-  members: Members,
-  changes: Members = {},
+  fields: Fields,
+  changes: Fields = {},
 ): readonly Fact[] {
-  const twins = soundHistory().filter((fact) => is(fact, what, members))
-  return [...soundHistory(), ...twins.map((fact) => ({ ...fact, ...changes }))]
+  const copies = validHistory().filter((fact) => matches(fact, what, fields))
+  return [...validHistory(), ...copies.map((fact) => ({ ...fact, ...changes }))]
 }
 
-function is(fact: Fact, what: About['what'], members: Members): boolean {
+function matches(fact: Fact, what: About['what'], fields: Fields): boolean {
   const own = new Map<string, unknown>(Object.entries(fact))
   return (
-    fact.what === what && Object.entries(members).every(([name, value]) => own.get(name) === value)
+    fact.what === what && Object.entries(fields).every(([name, value]) => own.get(name) === value)
   )
 }

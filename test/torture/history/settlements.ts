@@ -1,14 +1,14 @@
-import { grouped, runName } from './history.ts'
+import { groupBy, runName } from './history.ts'
 import type { History } from './history.ts'
 
 /**
  * What a worker was answered is what was recorded: a settlement that applied stands there, once and
  * with its outcome; one that missed changed nothing. A run that ended is settled once.
  */
-export function settlementFaults(history: History): readonly string[] {
-  const records = grouped(history.of('recorded'), ownerKey)
+export function settlementViolations(history: History): readonly string[] {
+  const records = groupBy(history.of('recorded'), ownerKey)
   const settled = history.of('settled')
-  const applied = grouped(
+  const applied = groupBy(
     settled.filter((each) => each.applied),
     ownerKey,
   )
@@ -21,11 +21,11 @@ export function settlementFaults(history: History): readonly string[] {
       const found = records.get(ownerKey(each)) ?? []
       const isThere = found.some(({ outcome }) => outcome === each.outcome)
       if (each.applied === isThere) return []
-      const answer = `${runName(each)}: ${each.worker} was answered that "${each.outcome}"`
+      const prefix = `${runName(each)}: ${each.worker} was answered that "${each.outcome}"`
       return [
         each.applied
-          ? `${answer} applied, and it is not recorded`
-          : `${answer} missed, and it is recorded`,
+          ? `${prefix} applied, and it is not recorded`
+          : `${prefix} missed, and it is recorded`,
       ]
     }),
   ]

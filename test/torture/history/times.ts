@@ -1,5 +1,5 @@
 import type { Enqueued } from './fact.ts'
-import { grouped, keyed, runKey, runName } from './history.ts'
+import { groupBy, indexBy, runKey, runName } from './history.ts'
 import type { FactOf, History } from './history.ts'
 
 /**
@@ -7,9 +7,9 @@ import type { FactOf, History } from './history.ts'
  * record of the one before said. And no job is claimed once it has expired. Judged by the
  * claim where it is recorded, since a worker may claim a moment ahead; else by the call.
  */
-export function timeFaults(history: History): readonly string[] {
-  const records = keyed(history.of('recorded'), runKey)
-  const enqueues = grouped(history.of('enqueued'), ({ job }) => job)
+export function timeViolations(history: History): readonly string[] {
+  const records = indexBy(history.of('recorded'), runKey)
+  const enqueues = groupBy(history.of('enqueued'), ({ job }) => job)
   return startsOf(history).flatMap((start) => {
     const enqueued = enqueues.get(start.job) ?? []
     const dueAt =
@@ -17,14 +17,16 @@ export function timeFaults(history: History): readonly string[] {
         ? earliest(enqueued)
         : dueAfter(records.get(runKey({ ...start, run: start.run - 1 })), enqueued)
     const expiresAt = latest(enqueued)
-    const faults: string[] = []
+    const violations: string[] = []
     if (dueAt !== null && start.at < dueAt - history.skew) {
-      faults.push(`${runName(start)} started ${dueAt - start.at} ms before it was due`)
+      violations.push(`${runName(start)} started ${dueAt - start.at} ms before it was due`)
     }
     if (expiresAt !== null && start.claimedAt > expiresAt + history.skew) {
-      faults.push(`${runName(start)} started ${start.claimedAt - expiresAt} ms after it expired`)
+      violations.push(
+        `${runName(start)} started ${start.claimedAt - expiresAt} ms after it expired`,
+      )
     }
-    return faults
+    return violations
   })
 }
 
@@ -37,10 +39,10 @@ interface Start {
 }
 
 function startsOf(history: History): readonly Start[] {
-  const recorded = keyed(history.of('recorded'), runKey)
-  const begun = keyed(history.of('began'), runKey)
-  return [...new Set([...recorded.keys(), ...begun.keys()])].flatMap((key): readonly Start[] => {
-    const began = begun.get(key)
+  const recorded = indexBy(history.of('recorded'), runKey)
+  const started = indexBy(history.of('started'), runKey)
+  return [...new Set([...recorded.keys(), ...started.keys()])].flatMap((key): readonly Start[] => {
+    const began = started.get(key)
     const claimedAt = recorded.get(key)?.startedAt
     const { job, run } = began ?? recorded.get(key) ?? {}
     if (job === undefined || run === undefined) return []

@@ -27,7 +27,7 @@ const withCredits = (...numbers: number[]) => ({
 const withShipped = (change: Partial<OrderRow>) => ({ orders: [{ ...shipped, ...change }] })
 const withRefunded = (change: Partial<OrderRow>) => ({ orders: [{ ...refunded, ...change }] })
 
-const sound: Ledger = {
+const valid: Ledger = {
   placed: [1],
   orders: [shipped],
   accounts: [{ id: 'A', balance: 3 }],
@@ -43,7 +43,7 @@ test.each<[string, Partial<Ledger>]>([
   ['was shipped after a retry', withShipped({ ends: ['cancelled'], hooks: ['cancelled'] })],
   ['has compensated without a hook', withRefunded({ hasHooks: false, hooks: [] })],
 ])('the ledger balances with an order that %s', (_title, change) => {
-  expect(ledgerViolations({ ...sound, ...change })).toEqual([])
+  expect(ledgerViolations({ ...valid, ...change })).toEqual([])
 })
 
 test.each<[string, Partial<Ledger>]>([
@@ -67,6 +67,6 @@ test.each<[string, Partial<Ledger>]>([
   ['signal 2 of ada was handled after 3', withCredits(1, 3, 2)],
   ['account A has not completed', { accounts: [{ id: 'A', balance: null }] }],
   ['account A counted 4 signals, not 3', { accounts: [{ id: 'A', balance: 4 }] }],
-])('the checker finds a planted mistake: %s', (violation, mistake) => {
-  expect(ledgerViolations({ ...sound, ...mistake })).toEqual([violation])
+])('the checker finds a planted mistake: %s', (violation, mutation) => {
+  expect(ledgerViolations({ ...valid, ...mutation })).toEqual([violation])
 })

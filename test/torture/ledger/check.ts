@@ -7,13 +7,13 @@ export function ledgerViolations(ledger: Ledger): string[] {
     ...ledger.placed
       .filter((number) => !found.has(number))
       .map((number) => `order ${number} is lost`),
-    ...ledger.orders.flatMap((order) => [...ofOrder(order)]),
-    ...ofSignals(ledger),
-    ...ofAccounts(ledger),
+    ...ledger.orders.flatMap((order) => [...orderViolations(order)]),
+    ...signalViolations(ledger),
+    ...accountViolations(ledger),
   ]
 }
 
-function* ofOrder(order: OrderRow): Generator<string> {
+function* orderViolations(order: OrderRow): Generator<string> {
   const { number, state, payments, shipments, ends, hooks, steps } = order
   const expected = state === 'completed' ? 1 : 0
   if (state === null) yield `order ${number} waits forever: ${steps}`
@@ -25,7 +25,7 @@ function* ofOrder(order: OrderRow): Generator<string> {
   }
 }
 
-function* ofSignals({ senders, credits }: Ledger): Generator<string> {
+function* signalViolations({ senders, credits }: Ledger): Generator<string> {
   for (const { name, accepted } of senders) {
     const handled = new Set<number>()
     let previous = 0
@@ -45,7 +45,7 @@ function* ofSignals({ senders, credits }: Ledger): Generator<string> {
 }
 
 /** The balance passes through the input of each restart. */
-function* ofAccounts({ accounts, senders }: Ledger): Generator<string> {
+function* accountViolations({ accounts, senders }: Ledger): Generator<string> {
   for (const { id, balance } of accounts) {
     const own = senders.filter(({ account }) => account === id)
     const expected = own.reduce((sum, { accepted }) => sum + accepted, 0)

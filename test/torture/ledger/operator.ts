@@ -37,18 +37,18 @@ export function createOperator({ mill, pool, random }: Application): Operator {
   const record = (event: string, count: number) => events.push(...Array<string>(count).fill(event))
 
   /** A frozen process may hold the lock of a job. */
-  function unlessPermanent(error: unknown): Pick<RetryResult, 'applied' | 'blocked'> {
+  function rethrowUnlessRetryable(error: unknown): Pick<RetryResult, 'applied' | 'blocked'> {
     if (!(error instanceof DatabaseError && error.retryable)) throw error
     record(`error ${error.sqlstate}`, 1)
     return { applied: 0 }
   }
 
   async function cancel(event: string, which: string | JobFilter): Promise<void> {
-    record(event, (await mill.jobs.cancel(which).catch(unlessPermanent)).applied)
+    record(event, (await mill.jobs.cancel(which).catch(rethrowUnlessRetryable)).applied)
   }
 
   async function retry(event: string, which: string | string[] | JobFilter): Promise<void> {
-    const { applied, blocked = [] } = await mill.jobs.retry(which).catch(unlessPermanent)
+    const { applied, blocked = [] } = await mill.jobs.retry(which).catch(rethrowUnlessRetryable)
     record(event, applied)
     for (const { reason } of blocked) record(`retry blocked (${reason})`, 1)
   }

@@ -19,7 +19,7 @@ export interface LedgerWorkload {
 }
 
 interface Load {
-  readonly forMs: number
+  readonly durationMs: number
   readonly perSecond: number
 }
 
@@ -47,14 +47,14 @@ export async function createLedgerWorkload(
   }
 
   return {
-    async run({ forMs, perSecond }) {
-      const end = performance.now() + forMs
+    async run({ durationMs, perSecond }) {
+      const end = performance.now() + durationMs
       async function repeat(work: () => Promise<unknown>, intervalMs: number): Promise<void> {
         while (performance.now() < end) await Promise.all([work(), pause(intervalMs)])
       }
       // Actions overlap, so that one that waits for a lock does not hold up the others.
-      const actions = Array.from({ length: (forMs / 1_500) * perSecond }, () =>
-        pause(between(operatorRandom, 0, forMs)).then(operator.interfere),
+      const actions = Array.from({ length: (durationMs / 1_500) * perSecond }, () =>
+        pause(between(operatorRandom, 0, durationMs)).then(operator.interfere),
       )
       await Promise.all([
         repeat(placeOrder, 1_000 / perSecond),

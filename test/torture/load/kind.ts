@@ -11,7 +11,7 @@ interface LoadTypes {
 
 interface LoadInput {
   /** When it was enqueued, by the machine's clock, which all processes of a load share. */
-  readonly askedAt: number
+  readonly enqueuedAt: number
 }
 
 /** A job that does nothing: what is measured is everything around it. */
@@ -19,6 +19,6 @@ export const loadKind: JobKind<LoadTypes> = defineJob('load', { input: typed<Loa
 
 /** `count` inputs of now. */
 export function* loadInputs(count: number): Generator<LoadInput, void> {
-  const askedAt = Date.now()
-  for (let made = 0; made < count; made += 1) yield { askedAt }
+  const enqueuedAt = Date.now()
+  for (let index = 0; index < count; index += 1) yield { enqueuedAt }
 }

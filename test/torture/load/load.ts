@@ -2,7 +2,7 @@ import { setTimeout as pause } from 'node:timers/promises'
 import { open } from 'millrace'
 import { Client } from 'pg'
 import { until } from '../../support/until.ts'
-import type { LoadReport, Spread } from './messages.ts'
+import type { LoadReport, Percentiles } from './messages.ts'
 import { loadProducer, loadWorker } from './processes.ts'
 import type { LoadProcess } from './processes.ts'
 
@@ -13,15 +13,15 @@ export interface Load extends AsyncDisposable {
   /** Enqueues so many jobs a second from now on. */
   offer(perSecond: number): void
   /** What the two do, a second, when as many are enqueued as are done. */
-  most(ms: number): Promise<number>
+  maxRate(ms: number): Promise<number>
   /** The line of the next so many milliseconds. */
-  next(ms: number): Promise<LoadLine>
+  next(ms: number): Promise<LoadSample>
   /** Stops the producer, lets the worker do what is left, and ends it. */
   end(): Promise<void>
 }
 
 /** What went on in a stretch of time. */
-export interface LoadLine extends Pick<LoadReport, 'claims' | 'starts'> {
+export interface LoadSample extends Pick<LoadReport, 'claims' | 'starts'> {
   /** Jobs done a second. */
   readonly perSecond: number
   /** At its end. */
@@ -31,8 +31,8 @@ export interface LoadLine extends Pick<LoadReport, 'claims' | 'starts'> {
   readonly deadLeases: number
 }
 
-const HAND_ON_EVERY = 20
-const END_WITHIN = 120_000
+const FORWARD_INTERVAL_MS = 20
+const DRAIN_TIMEOUT_MS = 120_000
 
 /** On an empty database; the worker is at work. */
 export async function startLoad(
@@ -44,13 +44,13 @@ export async function startLoad(
   await sql.connect()
   const worker = await loadWorker({ url, concurrency })
   const producer = await loadProducer({ url })
-  worker.order({ what: 'go' })
+  worker.send({ what: 'go' })
   // Counts are told in turns: a job may be known as done before it is known as enqueued.
   const waiting = (): number => Math.max(0, producer.count - worker.count)
   return {
     waiting,
-    offer: (perSecond) => producer.order({ what: 'rate', perSecond }),
-    most: (ms) => mostPerSecond(worker, producer, ms),
+    offer: (perSecond) => producer.send({ what: 'rate', perSecond }),
+    maxRate: (ms) => measureMaxRate(worker, producer, ms),
     async next(ms) {
       await worker.report()
       const perSecond = await speedOf(worker, ms)
@@ -59,7 +59,7 @@ export async function startLoad(
     },
     async end() {
       await producer.stop()
-      await until(() => worker.count >= producer.count, { ms: END_WITHIN })
+      await until(() => worker.count >= producer.count, { ms: DRAIN_TIMEOUT_MS })
       await worker.stop()
     },
     async [Symbol.asyncDispose]() {
@@ -68,37 +68,37 @@ export async function startLoad(
   }
 }
 
-export function lineText(name: string, line: LoadLine): string {
+export function formatSample(name: string, line: LoadSample): string {
   const { perSecond, claims, starts, waiting, deadReady, deadLeases } = line
   return [
     `${name}: ${Math.round(perSecond)} jobs/s`,
-    `claim ${spreadText(claims)}`,
-    `start ${spreadText(starts)}`,
+    `claim ${formatPercentiles(claims)}`,
+    `start ${formatPercentiles(starts)}`,
     `${waiting} waiting`,
     `dead ${deadReady} ready, ${deadLeases} leases`,
   ].join(' · ')
 }
 
-function spreadText({ count, p50, p99 }: Spread): string {
+function formatPercentiles({ count, p50, p99 }: Percentiles): string {
   if (count === 0) return 'none'
   return `${p50.toFixed(1)} / ${p99.toFixed(1)} ms`
 }
 
-async function mostPerSecond(
+async function measureMaxRate(
   worker: LoadProcess,
   producer: LoadProcess,
   ms: number,
 ): Promise<number> {
-  producer.order({ what: 'rate', perSecond: null })
-  const handing = setInterval(
-    () => producer.order({ what: 'done', count: worker.count }),
-    HAND_ON_EVERY,
+  producer.send({ what: 'rate', perSecond: null })
+  const forwardTimer = setInterval(
+    () => producer.send({ what: 'done', count: worker.count }),
+    FORWARD_INTERVAL_MS,
   )
   try {
     await pause(ms / 3)
     return await speedOf(worker, ms)
   } finally {
-    clearInterval(handing)
+    clearInterval(forwardTimer)
   }
 }
 
@@ -108,7 +108,7 @@ async function speedOf(worker: LoadProcess, ms: number): Promise<number> {
   return ((worker.count - count) / (performance.now() - at)) * 1_000
 }
 
-async function deadRows(sql: Client): Promise<Pick<LoadLine, 'deadReady' | 'deadLeases'>> {
+async function deadRows(sql: Client): Promise<Pick<LoadSample, 'deadReady' | 'deadLeases'>> {
   const { rows } = await sql.query<{ relname: string; dead: number }>(
     `select relname, n_dead_tup::float8 as dead
      from pg_stat_user_tables

@@ -1,5 +1,5 @@
 /** What a load's parent tells its processes. */
-export type Order =
+export type Command =
   | { readonly what: 'go' }
   /** How many jobs a second from now on; null: as fast as they are done. */
   | { readonly what: 'rate'; readonly perSecond: number | null }
@@ -10,7 +10,7 @@ export type Order =
   | { readonly what: 'stop' }
 
 /** What the processes tell. */
-export type News =
+export type Message =
   | { readonly what: 'ready' }
   /** How many jobs were enqueued, or done, so far. */
   | { readonly what: 'count'; readonly count: number }
@@ -18,28 +18,28 @@ export type News =
 
 /** What a worker process saw since its last report; milliseconds. */
 export interface LoadReport {
-  readonly claims: Spread
+  readonly claims: Percentiles
   /** From the call of enqueue to the call of the handler. */
-  readonly starts: Spread
+  readonly starts: Percentiles
   /** Processor time of the process since its start. */
   readonly cpuMs: number
 }
 
-export interface Spread {
+export interface Percentiles {
   readonly count: number
   readonly p50: number
   readonly p99: number
 }
 
 /** How often counts are told. */
-export const TELL_EVERY = 50
+export const REPORT_INTERVAL_MS = 50
 
 /** Hands each order of the parent to `take`. Without its parent a program has no reason to be. */
-export function onOrder(take: (order: Order) => void): void {
+export function onCommand(take: (command: Command) => void): void {
   process.on('disconnect', () => process.exit())
   process.on('message', take)
 }
 
-export function tell(news: News): void {
-  process.send?.(news)
+export function sendToParent(message: Message): void {
+  process.send?.(message)
 }

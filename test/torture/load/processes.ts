@@ -1,7 +1,7 @@
 import { fork } from 'node:child_process'
 import { once } from 'node:events'
 import { fileURLToPath } from 'node:url'
-import type { LoadReport, News, Order } from './messages.ts'
+import type { LoadReport, Message, Command } from './messages.ts'
 import type { LoadProducerSettings } from './producer-process.ts'
 import type { LoadWorkerSettings } from './worker-process.ts'
 
@@ -9,7 +9,7 @@ import type { LoadWorkerSettings } from './worker-process.ts'
 export interface LoadProcess extends AsyncDisposable {
   /** How many jobs it has enqueued, or done, by its latest message. */
   readonly count: number
-  order(order: Order): void
+  send(command: Command): void
   /** What it saw since the last report. */
   report(): Promise<LoadReport>
   /** Resolves when it has ended by itself; rejects when that was not with code 0. */
@@ -35,39 +35,41 @@ async function start(
   const child = fork(RUNNER, [path, JSON.stringify(settings)], { execArgv: [] })
   const exit = once(child, 'exit')
   let count = 0
-  child.on('message', (news: News) => {
-    if (news.what === 'count') count = news.count
+  child.on('message', (message: Message) => {
+    if (message.what === 'count') count = message.count
   })
 
   // One listener for all messages until the right one: two that arrive together are told in one
   // go, and who listens for one after the other misses the second.
-  function told<What extends News['what']>(what: What): Promise<Extract<News, { what: What }>> {
+  function waitForMessage<What extends Message['what']>(
+    what: What,
+  ): Promise<Extract<Message, { what: What }>> {
     return new Promise((resolve, reject) => {
       const onExit = (code: unknown): void =>
         reject(new Error(`${program} ended with ${String(code)}`))
       child.once('exit', onExit)
-      child.on('message', function onNews(news: News) {
-        if (!isOf(news, what)) return
-        child.off('message', onNews)
+      child.on('message', function onMessage(message: Message) {
+        if (!isOf(message, what)) return
+        child.off('message', onMessage)
         child.off('exit', onExit)
-        resolve(news)
+        resolve(message)
       })
     })
   }
 
-  await told('ready')
+  await waitForMessage('ready')
   return {
     get count() {
       return count
     },
-    order: (order) => void child.send(order),
+    send: (command) => void child.send(command),
     async report() {
-      const answer = told('report')
-      child.send({ what: 'report' } satisfies Order)
-      return (await answer).report
+      const response = waitForMessage('report')
+      child.send({ what: 'report' } satisfies Command)
+      return (await response).report
     },
     async stop() {
-      child.send({ what: 'stop' } satisfies Order)
+      child.send({ what: 'stop' } satisfies Command)
       const [code] = await exit
       if (code !== 0) throw new Error(`${program} ended with ${String(code)}`)
     },
@@ -78,9 +80,9 @@ async function start(
   }
 }
 
-function isOf<What extends News['what']>(
-  news: News,
+function isOf<What extends Message['what']>(
+  message: Message,
   what: What,
-): news is Extract<News, { what: What }> {
-  return news.what === what
+): message is Extract<Message, { what: What }> {
+  return message.what === what
 }

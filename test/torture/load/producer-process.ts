@@ -1,8 +1,8 @@
 import { open } from 'millrace'
 import { setTimeout as pause } from 'node:timers/promises'
 import { loadInputs, loadKind } from './kind.ts'
-import { onOrder, TELL_EVERY, tell } from './messages.ts'
-import type { Order } from './messages.ts'
+import { onCommand, REPORT_INTERVAL_MS, sendToParent } from './messages.ts'
+import type { Command } from './messages.ts'
 
 /**
  * A producer in a process of its own. At a given rate it enqueues the jobs that are owed since it got the rate,
@@ -13,9 +13,9 @@ export interface LoadProducerSettings {
   readonly url: string
 }
 
-const TICK = 10
-const MOST_AT_ONCE = 5_000
-const WAITING = 5_000
+const TICK_MS = 10
+const MAX_BATCH_SIZE = 5_000
+const TARGET_BACKLOG = 5_000
 
 async function produce({ url }: LoadProducerSettings): Promise<void> {
   const mill = await open(url, { logger: false })
@@ -28,27 +28,30 @@ async function produce({ url }: LoadProducerSettings): Promise<void> {
     const [from, at] = [enqueued, performance.now()]
     owed =
       perSecond === null
-        ? () => WAITING - (enqueued - done)
+        ? () => TARGET_BACKLOG - (enqueued - done)
         : () => Math.floor(from + ((performance.now() - at) / 1_000) * perSecond) - enqueued
   }
 
-  function obey(order: Order): void {
-    if (order.what === 'rate') setRate(order.perSecond)
-    if (order.what === 'done') done = order.count
-    if (order.what === 'stop') isStopped = true
+  function handleCommand(command: Command): void {
+    if (command.what === 'rate') setRate(command.perSecond)
+    if (command.what === 'done') done = command.count
+    if (command.what === 'stop') isStopped = true
   }
 
-  onOrder(obey)
-  const telling = setInterval(() => tell({ what: 'count', count: enqueued }), TELL_EVERY)
-  tell({ what: 'ready' })
+  onCommand(handleCommand)
+  const reportTimer = setInterval(
+    () => sendToParent({ what: 'count', count: enqueued }),
+    REPORT_INTERVAL_MS,
+  )
+  sendToParent({ what: 'ready' })
   while (!isStopped) {
-    const count = Math.min(MOST_AT_ONCE, owed())
+    const count = Math.min(MAX_BATCH_SIZE, owed())
     if (count > 0) await mill.enqueueMany(loadKind, loadInputs(count))
     enqueued += Math.max(0, count)
-    await pause(TICK)
+    await pause(TICK_MS)
   }
-  clearInterval(telling)
-  tell({ what: 'count', count: enqueued })
+  clearInterval(reportTimer)
+  sendToParent({ what: 'count', count: enqueued })
   await mill.close()
   process.disconnect()
 }

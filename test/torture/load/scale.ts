@@ -24,7 +24,7 @@ export interface ScaleOptions {
   readonly concurrency: number
   /** Jobs a process that are drained before, not measured: it connects, and its code is compiled. */
   readonly warm: number
-  readonly say: (line: string) => void
+  readonly print: (line: string) => void
 }
 
 export interface ScaleReport {
@@ -43,14 +43,14 @@ export interface Drain {
 }
 
 export async function scale(server: TestServer, options: ScaleOptions): Promise<ScaleReport> {
-  const { rounds, processes, say } = options
+  const { rounds, processes, print } = options
   const alone: Drain[] = []
   const together: Drain[] = []
   for (let round = 0; round < rounds; round += 1) {
     // Whoever goes first goes second next time.
     for (const count of round % 2 === 0 ? [1, processes] : [processes, 1]) {
       const drained = await drain(server, count, options)
-      say(drainText(count, drained))
+      print(drainText(count, drained))
       if (count === 1) alone.push(drained)
       else together.push(drained)
     }
@@ -61,36 +61,36 @@ export async function scale(server: TestServer, options: ScaleOptions): Promise<
   return { alone, together, gates: [atLeast(1, what, speed(together) / speed(alone))] }
 }
 
-let places = 0
+let databaseCount = 0
 
 const QUEUE = 'default'
 
 async function drain(server: TestServer, processes: number, options: ScaleOptions): Promise<Drain> {
-  places += 1
-  const name = `scale_${places}`
+  databaseCount += 1
+  const name = `scale_${databaseCount}`
   const url = await server.createDatabase(name)
-  const crew: LoadProcess[] = []
+  const fleet: LoadProcess[] = []
   const mill = await open(url, { migrate: 'auto', logger: false })
   try {
     for (let count = 0; count < processes; count += 1) {
-      crew.push(await loadWorker({ url, concurrency: options.concurrency }))
+      fleet.push(await loadWorker({ url, concurrency: options.concurrency }))
     }
     const warm = options.warm * processes
     await mill.enqueueMany(loadKind, loadInputs(warm))
-    for (const each of crew) each.order({ what: 'go' })
-    await untilDone(crew, warm)
+    for (const each of fleet) each.send({ what: 'go' })
+    await untilDone(fleet, warm)
     await mill.queues.pause(QUEUE)
     await mill.enqueueMany(loadKind, loadInputs(options.jobs))
     await runSql(url, 'checkpoint')
-    const drained = await timed(server, crew, {
+    const drained = await timed(server, fleet, {
       jobs: options.jobs,
-      begin: () => mill.queues.resume(QUEUE),
+      start: () => mill.queues.resume(QUEUE),
     })
-    await Promise.all(crew.map((each) => each.stop()))
+    await Promise.all(fleet.map((each) => each.stop()))
     await expectAllCompleted(url, warm + options.jobs)
     return drained
   } finally {
-    await Promise.all(crew.map((each) => each[Symbol.asyncDispose]()))
+    await Promise.all(fleet.map((each) => each[Symbol.asyncDispose]()))
     await mill.close()
     await runSql(server.url(), `drop database ${name} with (force)`)
   }
@@ -98,19 +98,19 @@ async function drain(server: TestServer, processes: number, options: ScaleOption
 
 async function timed(
   server: TestServer,
-  crew: readonly LoadProcess[],
-  { jobs, begin }: { readonly jobs: number; readonly begin: () => Promise<void> },
+  fleet: readonly LoadProcess[],
+  { jobs, start }: { readonly jobs: number; readonly start: () => Promise<void> },
 ): Promise<Drain> {
-  const earlier = crew.map(({ count }) => count)
-  const before = { node: await nodeMs(crew), server: serverCpuMs(server.pid) }
+  const earlier = fleet.map(({ count }) => count)
+  const before = { node: await nodeMs(fleet), server: serverCpuMs(server.pid) }
   const began = performance.now()
-  await begin()
+  await start()
   await untilDone(
-    crew,
+    fleet,
     earlier.reduce((sum, count) => sum + count, jobs),
   )
   const seconds = (performance.now() - began) / 1_000
-  const after = { node: await nodeMs(crew), server: serverCpuMs(server.pid) }
+  const after = { node: await nodeMs(fleet), server: serverCpuMs(server.pid) }
   return {
     perSecond: jobs / seconds,
     nodeMicros: ((after.node - before.node) * 1_000) / jobs,
@@ -118,17 +118,17 @@ async function timed(
       before.server === null || after.server === null
         ? null
         : ((after.server - before.server) * 1_000) / jobs,
-    shares: crew.map(({ count }, index) => (count - (earlier[index] ?? 0)) / jobs),
+    shares: fleet.map(({ count }, index) => (count - (earlier[index] ?? 0)) / jobs),
   }
 }
 
-async function untilDone(crew: readonly LoadProcess[], jobs: number): Promise<void> {
-  const done = (): number => crew.reduce((sum, each) => sum + each.count, 0)
+async function untilDone(fleet: readonly LoadProcess[], jobs: number): Promise<void> {
+  const done = (): number => fleet.reduce((sum, each) => sum + each.count, 0)
   await until(() => done() >= jobs, { ms: 600_000, every: 5 })
 }
 
-async function nodeMs(crew: readonly LoadProcess[]): Promise<number> {
-  const reports = await Promise.all(crew.map((each) => each.report()))
+async function nodeMs(fleet: readonly LoadProcess[]): Promise<number> {
+  const reports = await Promise.all(fleet.map((each) => each.report()))
   return reports.reduce((sum, { cpuMs }) => sum + cpuMs, 0)
 }
 

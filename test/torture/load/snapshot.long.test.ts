@@ -4,22 +4,22 @@ import { snapshot } from './snapshot.ts'
 
 test('while a snapshot is held dead rows pile up, but every job is done, and nothing is left', async () => {
   await using database = await freshDatabase()
-  const said: string[] = []
-  const options = { baselineMs: 2_000, heldMs: 3_000, everyMs: 1_000, releaseMs: 30_000 }
-  const load = { rate: 1_000, share: 1, mostMs: 500, concurrency: 50 }
-  const { held, control, goneAfterMs, gates } = await snapshot(
+  const printed: string[] = []
+  const options = { baselineMs: 2_000, heldMs: 3_000, intervalMs: 1_000, releaseMs: 30_000 }
+  const load = { rate: 1_000, share: 1, calibrationMs: 500, concurrency: 50 }
+  const { held, control, caughtUpMs, gates } = await snapshot(
     { held: database.url, control: null },
-    { ...options, ...load, say: (line) => said.push(line) },
+    { ...options, ...load, print: (line) => printed.push(line) },
   )
   expect(control).toBeNull()
-  expect([held.before.length, held.beside.length]).toEqual([2, 3])
-  for (const line of [...held.before, ...held.beside]) {
+  expect([held.before.length, held.during.length]).toEqual([2, 3])
+  for (const line of [...held.before, ...held.during]) {
     expect(line.perSecond).toBeGreaterThan(0)
     expect(line.claims.count).toBeGreaterThan(0)
     expect(line.starts.p99).toBeGreaterThanOrEqual(line.starts.p50)
   }
-  expect(held.beside.at(-1)?.deadReady).toBeGreaterThan(0)
-  expect(goneAfterMs).not.toBeNull()
+  expect(held.during.at(-1)?.deadReady).toBeGreaterThan(0)
+  expect(caughtUpMs).not.toBeNull()
   expect(gates.map(({ limit }) => limit)).toEqual([0.9, 0.9, 1.5, 1.5, 1])
-  expect(said.filter((line) => line.startsWith('held '))).toHaveLength(3)
+  expect(printed.filter((line) => line.startsWith('held '))).toHaveLength(3)
 })

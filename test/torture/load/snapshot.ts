@@ -1,7 +1,7 @@
 import { Client } from 'pg'
 import { until } from '../../support/until.ts'
-import { lineText, startLoad } from './load.ts'
-import type { Load, LoadLine } from './load.ts'
+import { formatSample, startLoad } from './load.ts'
+import type { Load, LoadSample } from './load.ts'
 import { atLeast, atMost, median } from '../ratio.ts'
 import type { Gate } from '../ratio.ts'
 
@@ -18,17 +18,17 @@ export interface SnapshotOptions {
   readonly baselineMs: number
   readonly heldMs: number
   /** A line for each, and what the gates compare. */
-  readonly everyMs: number
+  readonly intervalMs: number
   /** Jobs a second; null: `share` of what is measured to be the most. */
   readonly rate: number | null
   readonly share: number
   /** How long the most is measured for. */
-  readonly mostMs: number
+  readonly calibrationMs: number
   /** Slots of the worker. */
   readonly concurrency: number
   /** Within this time of the release the backlog must be gone. */
   readonly releaseMs: number
-  readonly say: (line: string) => void
+  readonly print: (line: string) => void
 }
 
 export interface SnapshotReport {
@@ -36,13 +36,13 @@ export interface SnapshotReport {
   readonly held: Phases
   readonly control: Phases | null
   /** How long it took to work off what had gathered; null: it did not. */
-  readonly goneAfterMs: number | null
+  readonly caughtUpMs: number | null
   readonly gates: readonly Gate[]
 }
 
 export interface Phases {
-  readonly before: readonly LoadLine[]
-  readonly beside: readonly LoadLine[]
+  readonly before: readonly LoadSample[]
+  readonly during: readonly LoadSample[]
 }
 
 /** On an empty database, and on another one for the control. */
@@ -50,24 +50,24 @@ export async function snapshot(
   urls: { readonly held: string; readonly control: string | null },
   options: SnapshotOptions,
 ): Promise<SnapshotReport> {
-  const { say } = options
+  const { print } = options
   await using held = await startLoad(urls.held, options)
   await using control = urls.control === null ? null : await startLoad(urls.control, options)
   const both = { held, control }
   const rate = options.rate ?? (await rateOf(both, options))
-  say(`offered: ${rate} jobs/s${control === null ? '' : ' to each'}`)
+  print(`offered: ${rate} jobs/s${control === null ? '' : ' to each'}`)
   await settle(both, rate, options)
 
-  const before = await linesOf(both, options.baselineMs, { ...options, name: 'before' })
-  const beside = await besideSnapshot(urls.held, () =>
-    linesOf(both, options.heldMs, { ...options, name: 'held' }),
+  const before = await collectSamples(both, options.baselineMs, { ...options, name: 'before' })
+  const during = await withOpenSnapshot(urls.held, () =>
+    collectSamples(both, options.heldMs, { ...options, name: 'held' }),
   )
-  const goneAfterMs = await untilGone(held, rate, options.releaseMs)
-  say(goneAfterMs === null ? 'released: a backlog stayed' : `released: gone in ${goneAfterMs} ms`)
-  await linesOf(both, options.everyMs, { ...options, name: 'after' })
+  const caughtUpMs = await untilCaughtUp(held, rate, options.releaseMs)
+  print(caughtUpMs === null ? 'released: a backlog stayed' : `released: gone in ${caughtUpMs} ms`)
+  await collectSamples(both, options.intervalMs, { ...options, name: 'after' })
   await Promise.all([held.end(), control?.end()])
-  const phases = phasesOf(before, beside)
-  return { ...phases, rate, goneAfterMs, gates: gatesOf(phases, { rate, goneAfterMs, options }) }
+  const phases = phasesOf(before, during)
+  return { ...phases, rate, caughtUpMs, gates: gatesOf(phases, { rate, caughtUpMs, options }) }
 }
 
 interface Both<T> {
@@ -77,41 +77,51 @@ interface Both<T> {
 
 /** Both at once: each gets half of the machine. */
 async function rateOf({ held, control }: Both<Load>, options: SnapshotOptions): Promise<number> {
-  const { mostMs, share, say } = options
-  const most = await Promise.all([held.most(mostMs), control?.most(mostMs) ?? Infinity])
-  say(`the most: ${most.filter(Number.isFinite).map(Math.round).join(' and ')} jobs/s`)
-  return Math.round(Math.min(...most) * share)
+  const { calibrationMs, share, print } = options
+  const maxRate = await Promise.all([
+    held.maxRate(calibrationMs),
+    control?.maxRate(calibrationMs) ?? Infinity,
+  ])
+  print(`the most: ${maxRate.filter(Number.isFinite).map(Math.round).join(' and ')} jobs/s`)
+  return Math.round(Math.min(...maxRate) * share)
 }
 
 /** The jobs of the measurement of the highest rate are done first, and tables find their size. */
 async function settle(
   { held, control }: Both<Load>,
   rate: number,
-  { everyMs }: SnapshotOptions,
+  { intervalMs }: SnapshotOptions,
 ): Promise<void> {
   const loads = control === null ? [held] : [held, control]
   for (const each of loads) each.offer(rate)
   await until(() => loads.every((each) => each.waiting() < rate), { ms: 60_000 })
-  await Promise.all(loads.map((each) => each.next(everyMs)))
+  await Promise.all(loads.map((each) => each.next(intervalMs)))
 }
 
-async function linesOf(
+async function collectSamples(
   { held, control }: Both<Load>,
   ms: number,
-  { name, everyMs, say }: Pick<SnapshotOptions, 'everyMs' | 'say'> & { readonly name: string },
-): Promise<readonly Both<LoadLine>[]> {
-  const made: Both<LoadLine>[] = []
-  while (made.length * everyMs < ms) {
-    const [own, other] = await Promise.all([held.next(everyMs), control?.next(everyMs) ?? null])
-    made.push({ held: own, control: other })
-    say(lineText(`${name} ${made.length}`, own))
-    if (other !== null) say(lineText('  control', other))
+  {
+    name,
+    intervalMs,
+    print,
+  }: Pick<SnapshotOptions, 'intervalMs' | 'print'> & { readonly name: string },
+): Promise<readonly Both<LoadSample>[]> {
+  const samples: Both<LoadSample>[] = []
+  while (samples.length * intervalMs < ms) {
+    const [own, other] = await Promise.all([
+      held.next(intervalMs),
+      control?.next(intervalMs) ?? null,
+    ])
+    samples.push({ held: own, control: other })
+    print(formatSample(`${name} ${samples.length}`, own))
+    if (other !== null) print(formatSample('  control', other))
   }
-  return made
+  return samples
 }
 
 /** Holds a transaction open that has an id and a snapshot. */
-async function besideSnapshot<T>(url: string, work: () => Promise<T>): Promise<T> {
+async function withOpenSnapshot<T>(url: string, work: () => Promise<T>): Promise<T> {
   const holder = new Client({ connectionString: url })
   await holder.connect()
   try {
@@ -123,7 +133,7 @@ async function besideSnapshot<T>(url: string, work: () => Promise<T>): Promise<T
   }
 }
 
-async function untilGone(load: Load, rate: number, ms: number): Promise<number | null> {
+async function untilCaughtUp(load: Load, rate: number, ms: number): Promise<number | null> {
   const began = performance.now()
   // At a steady rate some always wait: what a second brings is no backlog.
   const isGone = (): boolean => load.waiting() < rate
@@ -134,28 +144,28 @@ async function untilGone(load: Load, rate: number, ms: number): Promise<number |
 }
 
 function phasesOf(
-  before: readonly Both<LoadLine>[],
-  beside: readonly Both<LoadLine>[],
+  before: readonly Both<LoadSample>[],
+  during: readonly Both<LoadSample>[],
 ): Both<Phases> {
-  const controls = (lines: readonly Both<LoadLine>[]): readonly LoadLine[] =>
+  const controls = (lines: readonly Both<LoadSample>[]): readonly LoadSample[] =>
     lines.flatMap(({ control }) => control ?? [])
   const hasControl = before.some(({ control }) => control !== null)
   return {
-    held: { before: before.map(({ held }) => held), beside: beside.map(({ held }) => held) },
-    control: hasControl ? { before: controls(before), beside: controls(beside) } : null,
+    held: { before: before.map(({ held }) => held), during: during.map(({ held }) => held) },
+    control: hasControl ? { before: controls(before), during: controls(during) } : null,
   }
 }
 
 function gatesOf(
   { held, control }: Both<Phases>,
-  about: Pick<SnapshotReport, 'rate' | 'goneAfterMs'> & { readonly options: SnapshotOptions },
+  details: Pick<SnapshotReport, 'rate' | 'caughtUpMs'> & { readonly options: SnapshotOptions },
 ): readonly Gate[] {
-  const { releaseMs } = about.options
+  const { releaseMs } = details.options
   // To catch up is not to be faster than the producer.
-  const speed: Measure = ({ perSecond }) => Math.min(perSecond, about.rate)
+  const speed: Measure = ({ perSecond }) => Math.min(perSecond, details.rate)
   const change = (measure: Measure, share: number): number =>
     changeOf(held, measure, share) / (control === null ? 1 : changeOf(control, measure, share))
-  const gone = (about.goneAfterMs ?? Number.POSITIVE_INFINITY) / releaseMs
+  const gone = (details.caughtUpMs ?? Number.POSITIVE_INFINITY) / releaseMs
   return [
     atLeast(0.9, 'jobs/s beside a held snapshot to jobs/s without', change(speed, 1)),
     atLeast(0.9, 'the same, the last quarter of the time', change(speed, LAST)),
@@ -168,13 +178,13 @@ function gatesOf(
 // The dead pile up: the end is the worst.
 const LAST = 0.25
 
-type Measure = (line: LoadLine) => number
+type Measure = (line: LoadSample) => number
 
-function claim({ claims }: LoadLine): number {
+function claim({ claims }: LoadSample): number {
   return claims.p50
 }
 
-function changeOf({ before, beside }: Phases, measure: Measure, share: number): number {
-  const end = beside.slice(-Math.ceil(beside.length * share))
+function changeOf({ before, during }: Phases, measure: Measure, share: number): number {
+  const end = during.slice(-Math.ceil(during.length * share))
   return median(end.map(measure)) / median(before.map(measure))
 }

@@ -12,26 +12,26 @@ export interface StatementTime {
  * `schema` tells one client from another.
  */
 export function statementTimes(
-  about: { readonly lane: string; readonly schema?: string },
-  told: (time: StatementTime) => void,
+  details: { readonly lane: string; readonly schema?: string },
+  onStatement: (time: StatementTime) => void,
 ): () => void {
-  const begun = new WeakMap<object, number>()
+  const startTimes = new WeakMap<object, number>()
 
-  function isMeant(message: unknown): message is Message {
-    if (!isMessage(message) || message.lane !== about.lane) return false
-    return about.schema === undefined || message.origin.schema === about.schema
+  function isSelected(message: unknown): message is Message {
+    if (!isMessage(message) || message.lane !== details.lane) return false
+    return details.schema === undefined || message.origin.schema === details.schema
   }
 
   function onStart(message: unknown): void {
-    if (isMeant(message)) begun.set(message, performance.now())
+    if (isSelected(message)) startTimes.set(message, performance.now())
   }
 
   function onEnd(message: unknown): void {
-    if (!isMeant(message)) return
+    if (!isSelected(message)) return
     const { statement, result } = message
-    const began = begun.get(message)
+    const began = startTimes.get(message)
     if (began === undefined || !Array.isArray(result)) return
-    told({ statement, ms: performance.now() - began, rows: rowsIn(result) })
+    onStatement({ statement, ms: performance.now() - began, rows: rowsIn(result) })
   }
 
   subscribe(START, onStart)

@@ -1,8 +1,8 @@
 import { open } from 'millrace'
 import { quantile } from '../ratio.ts'
 import { loadKind } from './kind.ts'
-import { onOrder, TELL_EVERY, tell } from './messages.ts'
-import type { Order, Spread } from './messages.ts'
+import { onCommand, REPORT_INTERVAL_MS, sendToParent } from './messages.ts'
+import type { Command, Percentiles } from './messages.ts'
 import { statementTimes } from './statement-times.ts'
 
 /** A worker in a process of its own that does nothing in its jobs, and measures how it came by them. */
@@ -16,43 +16,46 @@ async function work({ url, concurrency }: LoadWorkerSettings): Promise<void> {
   let count = 0
   let starts: number[] = []
   let claims: number[] = []
-  const worker = mill.worker({ concurrency }).handle(loadKind, ({ askedAt }) => {
+  const worker = mill.worker({ concurrency }).handle(loadKind, ({ enqueuedAt }) => {
     count += 1
-    starts.push(Date.now() - askedAt)
+    starts.push(Date.now() - enqueuedAt)
   })
-  const deafen = statementTimes({ lane: 'claim' }, ({ statement, ms, rows }) => {
+  const stopListening = statementTimes({ lane: 'claim' }, ({ statement, ms, rows }) => {
     // A claim that found nothing has walked the less.
     if (statement.startsWith('claim_') && rows > 0) claims.push(ms)
   })
-  const telling = setInterval(() => tell({ what: 'count', count }), TELL_EVERY)
+  const reportTimer = setInterval(() => sendToParent({ what: 'count', count }), REPORT_INTERVAL_MS)
 
   function report(): void {
     const { user, system } = process.cpuUsage()
     const cpuMs = (user + system) / 1_000
-    tell({ what: 'report', report: { claims: spread(claims), starts: spread(starts), cpuMs } })
+    sendToParent({
+      what: 'report',
+      report: { claims: percentiles(claims), starts: percentiles(starts), cpuMs },
+    })
     starts = []
     claims = []
   }
 
   async function stop(): Promise<void> {
-    clearInterval(telling)
-    deafen()
+    clearInterval(reportTimer)
+    stopListening()
     await worker.stop()
     await mill.close()
     process.disconnect()
   }
 
-  async function obey(order: Order): Promise<void> {
-    if (order.what === 'go') await worker.start()
-    if (order.what === 'report') report()
-    if (order.what === 'stop') await stop()
+  async function handleCommand(command: Command): Promise<void> {
+    if (command.what === 'go') await worker.start()
+    if (command.what === 'report') report()
+    if (command.what === 'stop') await stop()
   }
 
-  onOrder((order) => void obey(order))
-  tell({ what: 'ready' })
+  onCommand((command) => void handleCommand(command))
+  sendToParent({ what: 'ready' })
 }
 
-function spread(values: readonly number[]): Spread {
+function percentiles(values: readonly number[]): Percentiles {
   return { count: values.length, p50: quantile(values, 0.5), p99: quantile(values, 0.99) }
 }
 

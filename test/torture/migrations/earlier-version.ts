@@ -24,14 +24,14 @@ export interface EarlierVersion {
 
 /** By migrations, the oldest first; none where the history is not there, as in a shallow clone. */
 export function earlierVersions(): readonly EarlierVersion[] {
-  const today = migrationsOfToday()
+  const current = currentMigrations()
   const found = new Map<number, EarlierVersion>()
   // Newest first, and each folder that the migrations ever were once: the last commit that had it.
   for (const commit of commitsByFolder().values()) {
     const then = migrationsOf(commit)
     const newest = then.length
-    const isBeginning = then.every((migration, index) => migration === today[index])
-    if (newest < FIRST || newest === today.length || !isBeginning) continue
+    const isPrefix = then.every((migration, index) => migration === current[index])
+    if (newest < MIN_VERSION || newest === current.length || !isPrefix) continue
     if (!found.has(newest)) found.set(newest, { newest, commit })
   }
   return [...found.values()].toSorted((one, other) => one.newest - other.newest)
@@ -39,7 +39,7 @@ export function earlierVersions(): readonly EarlierVersion[] {
 
 // What there was before had not all of the jobs yet that the torture enqueues; and the step after it
 // locks two tables that are in use, which no later one does (test/database/migration-locks.test.ts).
-const FIRST = 2
+const MIN_VERSION = 2
 
 const LAST_RELEASE = '501e3d8d810a0940b5dfae4d7eb4bc41e0b1bdaa'
 
@@ -51,7 +51,7 @@ export function lastRelease(): EarlierVersion | undefined {
 
 /** This version. */
 export function thisVersion(): { readonly folder: string; readonly newest: number } {
-  return { folder: root, newest: migrationsOfToday().length }
+  return { folder: root, newest: currentMigrations().length }
 }
 
 /** Says what to do where there is none. */
@@ -76,18 +76,18 @@ const MIGRATIONS = 'src/database/migrations'
 
 // Built beside and put in its place when complete: others may build the same at the same time.
 function build(commit: string, folder: string): void {
-  const beside = `${folder}-${process.pid}`
-  mkdirSync(beside, { recursive: true })
+  const temporary = `${folder}-${process.pid}`
+  mkdirSync(temporary, { recursive: true })
   try {
     const files = ['src', 'scripts', 'package.json', 'tsconfig.json', 'tsconfig.build.json']
     const packed = run('git', ['archive', '--format=tar', commit, ...files])
-    run('tar', ['-xf', '-', '-C', beside], { input: packed })
+    run('tar', ['-xf', '-', '-C', temporary], { input: packed })
     // What it was built with is named by its lock file; what is installed now is newer, and all of it.
-    symlinkSync(join(root, 'node_modules'), join(beside, 'node_modules'))
-    run(process.execPath, ['scripts/build.mjs'], { cwd: beside })
-    if (!existsSync(folder)) renameSync(beside, folder)
+    symlinkSync(join(root, 'node_modules'), join(temporary, 'node_modules'))
+    run(process.execPath, ['scripts/build.mjs'], { cwd: temporary })
+    if (!existsSync(folder)) renameSync(temporary, folder)
   } finally {
-    rmSync(beside, { recursive: true, force: true })
+    rmSync(temporary, { recursive: true, force: true })
   }
 }
 
@@ -111,7 +111,7 @@ function migrationsOf(commit: string): readonly string[] {
 }
 
 /** The same of the files as they lie here, committed or not. */
-function migrationsOfToday(): readonly string[] {
+function currentMigrations(): readonly string[] {
   const files = readdirSync(join(root, MIGRATIONS))
   const names = files.filter((name) => MIGRATION.test(name)).toSorted()
   const hashes = lines(git(['hash-object', ...names.map((name) => `${MIGRATIONS}/${name}`)]))
@@ -123,20 +123,20 @@ const MIGRATION = /^\d{4}-.+\.sql$/
 const FILE = /^\d+ blob (\w+)\t.*\/(\d{4}-[^/]+\.sql)$/
 
 /** Nothing where there is no git, or no repository. */
-function git(words: readonly string[], input?: string): string {
-  const done = spawnSync('git', words, { cwd: root, encoding: 'utf8', input })
-  return done.status === 0 ? done.stdout : ''
+function git(args: readonly string[], input?: string): string {
+  const result = spawnSync('git', args, { cwd: root, encoding: 'utf8', input })
+  return result.status === 0 ? result.stdout : ''
 }
 
 function run(
   command: string,
-  words: readonly string[],
+  args: readonly string[],
   options: { readonly cwd?: string; readonly input?: Buffer } = {},
 ): Buffer {
-  const done = spawnSync(command, words, { cwd: root, maxBuffer: 1e9, ...options })
-  if (done.status === 0) return done.stdout
+  const result = spawnSync(command, args, { cwd: root, maxBuffer: 1e9, ...options })
+  if (result.status === 0) return result.stdout
   throw new Error(
-    `${command} ${words.join(' ')} failed: ${String(done.stdout)}${String(done.stderr)}`,
+    `${command} ${args.join(' ')} failed: ${String(result.stdout)}${String(result.stderr)}`,
   )
 }
 

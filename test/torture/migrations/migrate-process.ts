@@ -13,8 +13,8 @@ export interface MigrateProcess {
 
 /** The command of the version in that folder. */
 export function migrateProcess(folder: string, url: string): MigrateProcess {
-  const words = [join(folder, 'dist', 'cli', 'main.js'), 'migrate', 'up', '--database', url]
-  const child = spawn(process.execPath, words, { stdio: ['ignore', 'pipe', 'pipe'] })
+  const args = [join(folder, 'dist', 'cli', 'main.js'), 'migrate', 'up', '--database', url]
+  const child = spawn(process.execPath, args, { stdio: ['ignore', 'pipe', 'pipe'] })
   const gone = once(child, 'exit')
 
   async function end(): Promise<{ readonly code: number | null; readonly printed: string }> {

@@ -2,9 +2,9 @@ import { expect, test } from 'vitest'
 import { freshDatabase } from '../../support/database.ts'
 import { builtVersion, earlierVersions, NO_HISTORY, thisVersion } from './earlier-version.ts'
 import { migrateProcess } from './migrate-process.ts'
-import { openedBy, remove, withDemandingMigration } from './refusal.ts'
+import { tryOpen, remove, withIncompatibleMigration } from './refusal.ts'
 import { versionOf } from './stalls.ts'
-import { underFire } from './under-fire.ts'
+import { migrateUnderLoad } from './under-fire.ts'
 
 const [oldest] = earlierVersions()
 // A busy machine may hold up a renewal for two seconds.
@@ -17,17 +17,17 @@ test('when the schema migrates under load of an earlier version and each step is
   await using database = await freshDatabase()
   const to = thisVersion()
   const load = { seed: 1, workers: 2, perSecond: 300, leaseMs: LEASE_MS, jobs: 200 }
-  const report = await underFire(database.url, { ...load, from: oldest, to })
+  const report = await migrateUnderLoad(database.url, { ...load, from: oldest, to })
 
-  expect(report.said).toEqual([])
+  expect(report.warnings).toEqual([])
   expect(report.deadlocks).toBe(0)
   expect(report.violations).toEqual([])
   expect(await versionOf(database.url)).toBe(to.newest)
   const steps = Array.from({ length: to.newest - oldest.newest }, (_, index) => index + 1)
   expect(report.killedInside).toEqual(steps.map((step) => oldest.newest + step))
-  expect(report.atOnce.map((end) => end.slice(0, 2))).toEqual(['0:', '0:'])
+  expect(report.concurrentResults.map((end) => end.slice(0, 2))).toEqual(['0:', '0:'])
   // Both, where the commit of the last step was on its way when its process was killed.
-  expect(report.atOnce).toContain('0: nothing to do')
+  expect(report.concurrentResults).toContain('0: nothing to do')
   expect(report.endedMeanwhile).toBeGreaterThan(0)
 })
 
@@ -37,15 +37,15 @@ test('an earlier version works with the tables of this one, and refuses tables t
   if (oldest === undefined) return skip(NO_HISTORY)
   await using database = await freshDatabase()
   const { folder, newest } = thisVersion()
-  const later = withDemandingMigration(folder, newest)
+  const later = withIncompatibleMigration(folder, newest)
   try {
     await migrateProcess(folder, database.url).ended
-    expect(openedBy(builtVersion(oldest), database.url)).toEqual(['opened'])
+    expect(tryOpen(builtVersion(oldest), database.url)).toEqual(['opened'])
     await migrateProcess(later, database.url).ended
     expect(await versionOf(database.url)).toBe(newest + 1)
-    expect(openedBy(builtVersion(oldest), database.url)).toEqual(['NOT_MIGRATED', 'ahead'])
-    expect(openedBy(folder, database.url)).toEqual(['NOT_MIGRATED', 'ahead'])
-    expect(openedBy(later, database.url)).toEqual(['opened'])
+    expect(tryOpen(builtVersion(oldest), database.url)).toEqual(['NOT_MIGRATED', 'ahead'])
+    expect(tryOpen(folder, database.url)).toEqual(['NOT_MIGRATED', 'ahead'])
+    expect(tryOpen(later, database.url)).toEqual(['opened'])
   } finally {
     remove(later)
   }

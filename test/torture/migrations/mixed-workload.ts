@@ -1,8 +1,8 @@
 import { runSql } from '../../support/sql.ts'
-import { complaintCounts } from '../chaos/complaints.ts'
-import { makeCrew, struck } from '../chaos/crew.ts'
-import type { Role, Strike } from '../chaos/crew.ts'
-import { OWN_TABLES } from '../chaos/own-tables.ts'
+import { countErrors } from '../chaos/complaints.ts'
+import { createFleet, injectFault } from '../chaos/crew.ts'
+import type { Role, InjectedFault } from '../chaos/crew.ts'
+import { APP_TABLES } from '../chaos/own-tables.ts'
 import { windDown } from '../chaos/supervisor.ts'
 import { chaosEvidence } from '../chaos/testimony.ts'
 import { createOrders } from '../processes/orders.ts'
@@ -12,22 +12,22 @@ import type { CreateWorkload, WorkerProcess } from './workload.ts'
 /** The load of `chaos`: retries, dedup keys, transactions, an outbox, schedules, a stream and locks. */
 export const mixedWorkload: CreateWorkload = async (url, { seed }) => {
   await createOrders(url)
-  await runSql(url, OWN_TABLES)
-  const crew = makeCrew(url, { seed, everyMs: 60 })
-  const kills: Strike[] = []
+  await runSql(url, APP_TABLES)
+  const fleet = createFleet(url, { seed, intervalMs: 60 })
+  const kills: InjectedFault[] = []
 
   async function start(role: Role, folder: string): Promise<WorkerProcess> {
-    await crew.start(role, 0, folder)
-    const member = [...crew.members].at(-1)
-    if (member === undefined || crew.violations.length > 0) {
-      throw new Error(crew.violations.join('\n'))
+    await fleet.start(role, 0, folder)
+    const member = [...fleet.members].at(-1)
+    if (member === undefined || fleet.violations.length > 0) {
+      throw new Error(fleet.violations.join('\n'))
     }
     const { name } = member.process
     return {
       name,
       isBusy: async () => (await countLeases(url, name)) > 1,
-      terminate: () => crew.terminate(member),
-      kill: async () => void kills.push(await struck('kill', name, () => crew.kill(member))),
+      terminate: () => fleet.terminate(member),
+      kill: async () => void kills.push(await injectFault('kill', name, () => fleet.kill(member))),
     }
   }
 
@@ -35,17 +35,17 @@ export const mixedWorkload: CreateWorkload = async (url, { seed }) => {
     startWorker: (folder) => start('worker', folder),
     startProducer: (folder) => start('producer', folder),
     async finish() {
-      await windDown(crew, url)
-      const { violations, events, messages, facts } = await chaosEvidence(url, crew, kills)
+      await windDown(fleet, url)
+      const { violations, events, messages, facts } = await chaosEvidence(url, fleet, kills)
       const fires = facts.filter(({ what }) => what === 'fired').length
       const unused = Object.entries({ events, messages, fires }).filter(([, count]) => count === 0)
       return [
-        ...crew.violations,
+        ...fleet.violations,
         ...violations,
-        ...complaintCounts(crew.logs).keys(),
+        ...countErrors(fleet.logs).keys(),
         ...unused.map(([name]) => `the load had no ${name}`),
       ]
     },
-    [Symbol.asyncDispose]: crew.close,
+    [Symbol.asyncDispose]: fleet.close,
   }
 }

@@ -6,7 +6,7 @@ import { join } from 'node:path'
  * This version with one more migration, which only releases that know it can work with: what a later
  * release may bring. Its folder is the caller's to remove.
  */
-export function withDemandingMigration(root: string, newest: number): string {
+export function withIncompatibleMigration(root: string, newest: number): string {
   mkdirSync(join(root, 'build'), { recursive: true })
   const folder = mkdtempSync(join(root, 'build', 'later-'))
   for (const name of ['dist', 'package.json']) {
@@ -25,7 +25,7 @@ export function remove(folder: string): void {
 }
 
 /** What `open()` of the version in that folder answers: the codes of its error and of each problem, or `opened`. */
-export function openedBy(folder: string, url: string): readonly string[] {
+export function tryOpen(folder: string, url: string): readonly string[] {
   const program = `
     import { open } from ${JSON.stringify(join(folder, 'dist', 'index.js'))}
     const codes = await open(process.argv[1], { logger: false }).then(
@@ -33,9 +33,9 @@ export function openedBy(folder: string, url: string): readonly string[] {
       (error) => [error.code, ...(error.problems ?? []).map(({ code }) => code)],
     )
     process.stdout.write(JSON.stringify(codes))`
-  const words = ['--input-type=module', '--eval', program, url]
-  const done = spawnSync(process.execPath, words, { encoding: 'utf8' })
-  if (done.status !== 0) throw new Error(`it did not answer: ${done.stderr}`)
-  const codes: readonly string[] = JSON.parse(done.stdout)
+  const args = ['--input-type=module', '--eval', program, url]
+  const result = spawnSync(process.execPath, args, { encoding: 'utf8' })
+  if (result.status !== 0) throw new Error(`it did not answer: ${result.stderr}`)
+  const codes: readonly string[] = JSON.parse(result.stdout)
   return codes
 }

@@ -6,7 +6,7 @@ import { migrateProcess } from './migrate-process.ts'
 import { mixedWorkload } from './mixed-workload.ts'
 import { prefetchWorkload } from './prefetch-workload.ts'
 import { endStalls, stallSteps, versionOf } from './stalls.ts'
-import { deadlocksOf, endedBy, migrateFirst, STALL, untilEnded } from './under-fire.ts'
+import { deadlocksOf, endedBy, migrateFirst, STALL_SECONDS, untilEnded } from './under-fire.ts'
 import { workflowWorkload } from './workflow-workload.ts'
 import { TIMEOUT_MS } from './workload.ts'
 import type { CreateWorkload, ProducerProcess, WorkerProcess, Workload } from './workload.ts'
@@ -84,7 +84,7 @@ async function retire({ workers: [stopped, killed], producer }: Deployment): Pro
 }
 
 async function migrateSlowly(url: string, folder: string): Promise<void> {
-  await stallSteps(url, STALL)
+  await stallSteps(url, STALL_SECONDS)
   const { code, printed } = await migrateProcess(folder, url).ended
   await endStalls(url)
   if (code !== 0 || (await versionOf(url)) !== thisVersion().newest) {

@@ -1,35 +1,35 @@
 import { startServer } from '../../support/postgres-server.ts'
 import type { TestServer } from '../../support/postgres-server.ts'
 import { earlierVersions, lastRelease, NO_HISTORY, thisVersion } from './earlier-version.ts'
-import { fireText, isUnharmed, rolloutText } from './report.ts'
+import { formatUnderLoad, isClean, rolloutText } from './report.ts'
 import { rollOutAndBack, WORKLOADS } from './rollout.ts'
 import type { RolloutOptions } from './rollout.ts'
-import { isSound, underFire } from './under-fire.ts'
-import type { FireOptions } from './under-fire.ts'
+import { opensOwnSchema, migrateUnderLoad } from './under-fire.ts'
+import type { UnderLoadOptions } from './under-fire.ts'
 
 /** From each earlier version to this one, each on a database of its own; answers whether all was well. */
-export async function migrationsUnderFire(
-  options: Omit<FireOptions, 'from' | 'to'>,
-  say: (line: string) => void,
+export async function migrationsUnderLoad(
+  options: Omit<UnderLoadOptions, 'from' | 'to'>,
+  print: (line: string) => void,
 ): Promise<boolean> {
   const versions = earlierVersions()
   if (versions.length === 0) throw new Error(NO_HISTORY)
   const server = await startDurableServer()
   try {
-    let areUnharmed = true
+    let hasPassed = true
     for (const from of versions) {
       const url = await server.createDatabase(`from_${from.newest}`)
-      if (!(await isSound(url, from))) {
-        say(
+      if (!(await opensOwnSchema(url, from))) {
+        print(
           `from version    ${from.newest}: commit ${from.commit.slice(0, 12)} refuses its own tables`,
         )
         continue
       }
-      const report = await underFire(url, { ...options, from, to: thisVersion() })
-      say(fireText(from, report))
-      areUnharmed &&= isUnharmed(report)
+      const report = await migrateUnderLoad(url, { ...options, from, to: thisVersion() })
+      print(formatUnderLoad(from, report))
+      hasPassed &&= isClean(report)
     }
-    return areUnharmed
+    return hasPassed
   } finally {
     await server.close()
   }
@@ -38,7 +38,7 @@ export async function migrationsUnderFire(
 /** From the last release to this version and back, with each workload. Returns whether all passed. */
 export async function rollouts(
   options: Pick<RolloutOptions, 'seed' | 'jobs'>,
-  say: (line: string) => void,
+  print: (line: string) => void,
 ): Promise<boolean> {
   const from = lastRelease()
   if (from === undefined) throw new Error(NO_HISTORY)
@@ -48,7 +48,7 @@ export async function rollouts(
     for (const [name, createWorkload] of WORKLOADS) {
       const url = await server.createDatabase(name)
       const report = await rollOutAndBack(url, { ...options, from, createWorkload })
-      say(rolloutText(name, report))
+      print(rolloutText(name, report))
       hasPassed &&= report.violations.length === 0
     }
     return hasPassed

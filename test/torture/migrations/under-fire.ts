@@ -1,7 +1,7 @@
 import { runSql } from '../../support/sql.ts'
 import { until } from '../../support/until.ts'
 import { violationsOf } from '../processes/check.ts'
-import type { Testimony } from '../processes/evidence.ts'
+import type { FullEvidence } from '../processes/evidence.ts'
 import { faultsOf } from '../history/faults.ts'
 import { createOrders } from '../processes/orders.ts'
 import { processesOn } from '../processes/processes.ts'
@@ -10,10 +10,10 @@ import type { TortureProcess } from '../process.ts'
 import { builtVersion } from './earlier-version.ts'
 import type { EarlierVersion } from './earlier-version.ts'
 import { migrateProcess } from './migrate-process.ts'
-import { openedBy } from './refusal.ts'
+import { tryOpen } from './refusal.ts'
 import { endStalls, killInside, stallSteps, versionOf } from './stalls.ts'
 
-export interface FireOptions {
+export interface UnderLoadOptions {
   readonly from: EarlierVersion
   /** The folder of the version that migrates, and its newest migration. */
   readonly to: { readonly folder: string; readonly newest: number }
@@ -27,19 +27,19 @@ export interface FireOptions {
   readonly jobs: number
 }
 
-export interface FireReport {
+export interface UnderLoadReport {
   /** The steps inside which the process that migrated was killed. */
   readonly killedInside: readonly number[]
   /** What each of those that migrated at once, in the end, said. */
-  readonly atOnce: readonly string[]
+  readonly concurrentResults: readonly string[]
   /** Jobs that ended while the steps were at work. */
   readonly endedMeanwhile: number
   /** Jobs that workers of either version ended after it. */
-  readonly endedBeside: { readonly earlier: number; readonly newer: number }
+  readonly endedSideBySide: { readonly earlier: number; readonly newer: number }
   /** Warnings and errors of all workers and producers. */
-  readonly said: readonly string[]
+  readonly warnings: readonly string[]
   readonly deadlocks: number
-  readonly evidence: Testimony
+  readonly evidence: FullEvidence
   readonly violations: readonly string[]
 }
 
@@ -47,47 +47,58 @@ export interface FireReport {
  * Migrates from an earlier version while workers and producers of it are at work: killed inside each
  * step, begun again, and then by two at once. Afterwards processes of both versions work side by side.
  */
-export async function underFire(url: string, options: FireOptions): Promise<FireReport> {
+export async function migrateUnderLoad(
+  url: string,
+  options: UnderLoadOptions,
+): Promise<UnderLoadReport> {
   const earlier = builtVersion(options.from)
   await migrateFirst(url, earlier, options.from.newest)
   await createOrders(url)
   const all = processesOn(url, CONCURRENCY)
   try {
-    const before = await startCrew(all, { ...options, folder: earlier, first: 0 })
+    const before = await startFleet(all, { ...options, folder: earlier, first: 0 })
     await untilEnded(url, before.workers, options.jobs)
-    const begun = await endedBy(url)
-    await stallSteps(url, STALL)
+    const endedBefore = await endedBy(url)
+    await stallSteps(url, STALL_SECONDS)
     const killedInside = await killInsideEachStep(url, options)
-    const atOnce = await migrateAtOnce(url, options)
+    const concurrentResults = await migrateConcurrently(url, options)
     await endStalls(url)
-    const endedMeanwhile = (await endedBy(url)) - begun
+    const endedMeanwhile = (await endedBy(url)) - endedBefore
 
-    const after = await startCrew(all, { ...options, folder: options.to.folder, first: FAR })
-    const endedBeside = await besideEachOther(url, [before, after], options.jobs)
+    const after = await startFleet(all, {
+      ...options,
+      folder: options.to.folder,
+      first: SECOND_RANGE_START,
+    })
+    const endedSideBySide = await runSideBySide(url, [before, after], options.jobs)
     for (const producer of [...before.producers, ...after.producers]) await producer.terminate()
-    await all.untilDrained(DRAIN_WITHIN)
-    const [said, deadlocks, evidence] = [all.said(), await deadlocksOf(url), await all.evidence()]
+    await all.untilDrained(DRAIN_TIMEOUT_MS)
+    const [warnings, deadlocks, evidence] = [
+      all.warnings(),
+      await deadlocksOf(url),
+      await all.evidence(),
+    ]
     const violations = [...violationsOf(evidence), ...faultsOf(evidence.facts)]
-    const found = { said, deadlocks, evidence, violations }
-    return { killedInside, atOnce, endedMeanwhile, endedBeside, ...found }
+    const found = { warnings, deadlocks, evidence, violations }
+    return { killedInside, concurrentResults, endedMeanwhile, endedSideBySide, ...found }
   } finally {
     await all.close()
   }
 }
 
 /** Whether a version works with the tables that it makes: a commit between two others may not. */
-export async function isSound(url: string, version: EarlierVersion): Promise<boolean> {
+export async function opensOwnSchema(url: string, version: EarlierVersion): Promise<boolean> {
   const folder = builtVersion(version)
   await migrateFirst(url, folder, version.newest)
-  return openedBy(folder, url)[0] === 'opened'
+  return tryOpen(folder, url)[0] === 'opened'
 }
 
 const CONCURRENCY = 20
 /** Seconds that each command of a step takes longer. */
-export const STALL = 0.05
-const DRAIN_WITHIN = 180_000
+export const STALL_SECONDS = 0.05
+const DRAIN_TIMEOUT_MS = 180_000
 /** The first number of the producers that come later. */
-const FAR = 1_000_000_000
+const SECOND_RANGE_START = 1_000_000_000
 
 export async function migrateFirst(url: string, folder: string, newest: number): Promise<void> {
   const { code, printed } = await migrateProcess(folder, url).ended
@@ -96,19 +107,19 @@ export async function migrateFirst(url: string, folder: string, newest: number):
   }
 }
 
-interface Crew {
+interface Fleet {
   readonly workers: readonly TortureProcess[]
   readonly producers: readonly TortureProcess[]
 }
 
-async function startCrew(
+async function startFleet(
   all: Processes,
-  options: FireOptions & { readonly folder: string; readonly first: number },
-): Promise<Crew> {
+  options: UnderLoadOptions & { readonly folder: string; readonly first: number },
+): Promise<Fleet> {
   const { folder, first, seed, perSecond, leaseMs } = options
   const workers = Array.from({ length: options.workers }, () => all.startWorker(folder))
   const producers = Array.from({ length: Math.max(1, options.workers - 1) }, (_, index) => {
-    const numbers = { first: first + index * (FAR / 100), jobs: null }
+    const numbers = { first: first + index * (SECOND_RANGE_START / 100), jobs: null }
     const settings = { seed: seed + first + index, ...numbers, perSecond, leaseMs }
     return all.startProducer({ ...settings, tasks: 'any' }, folder)
   })
@@ -116,7 +127,7 @@ async function startCrew(
 }
 
 /** Answers the steps, by the number of their migration. */
-async function killInsideEachStep(url: string, { from, to }: FireOptions): Promise<number[]> {
+async function killInsideEachStep(url: string, { from, to }: UnderLoadOptions): Promise<number[]> {
   const killed: number[] = []
   for (let version = from.newest; version < to.newest; version += 1) {
     await killInside(url, version, () => migrateProcess(to.folder, url))
@@ -125,18 +136,18 @@ async function killInsideEachStep(url: string, { from, to }: FireOptions): Promi
   return killed
 }
 
-async function migrateAtOnce(url: string, { to }: FireOptions): Promise<string[]> {
+async function migrateConcurrently(url: string, { to }: UnderLoadOptions): Promise<string[]> {
   const both = [migrateProcess(to.folder, url), migrateProcess(to.folder, url)]
   const ends = await Promise.all(both.map(({ ended }) => ended))
   return ends.map(({ code, printed }) => `${code}: ${printed.trim()}`)
 }
 
 /** How many jobs the workers of either version ended, from when both were there. */
-async function besideEachOther(
+async function runSideBySide(
   url: string,
-  [earlier, newer]: readonly [Crew, Crew],
+  [earlier, newer]: readonly [Fleet, Fleet],
   jobs: number,
-): Promise<FireReport['endedBeside']> {
+): Promise<UnderLoadReport['endedSideBySide']> {
   const before = await endedBy(url, earlier.workers)
   await untilEnded(url, newer.workers, jobs)
   await untilEnded(url, earlier.workers, before + jobs)

@@ -6,7 +6,7 @@ export interface OutboxEvidence {
   readonly delivered: number
   readonly dead: number
   /** Deliveries that were begun again: after a failure, or because their process was killed. */
-  readonly again: number
+  readonly redelivered: number
   /** Pairs of messages of a key of which one was committed before the other's commit began. */
   readonly ordered: number
   readonly violations: readonly string[]
@@ -81,14 +81,14 @@ export async function evidenceOf(url: string): Promise<OutboxEvidence> {
     committed: count('committed'),
     delivered: count('delivered'),
     dead: count('dead'),
-    again: count('begun') - count('delivered') - count('dead'),
+    redelivered: count('begun') - count('delivered') - count('dead'),
     ordered: count('ordered'),
     violations,
   }
 }
 
 export function outboxText(evidence: OutboxEvidence & { readonly kills: number }): string {
-  const { committed, delivered, dead, again, ordered, kills, violations } = evidence
-  const head = `${committed} messages were committed and ${delivered + dead} ended (${dead} dead), ${again} deliveries were begun again, ${kills} workers were killed; ${ordered} pairs had an order`
+  const { committed, delivered, dead, redelivered, ordered, kills, violations } = evidence
+  const head = `${committed} messages were committed and ${delivered + dead} ended (${dead} dead), ${redelivered} deliveries were begun again, ${kills} workers were killed; ${ordered} pairs had an order`
   return [head, ...violations.map((each) => `VIOLATION ${each}`)].join('\n')
 }

@@ -5,12 +5,12 @@ import { stormOutbox } from './outbox.ts'
 test('while workers are killed, the outbox delivers each key in the order of its commits, one message at a time, and loses none', async () => {
   await using database = await freshDatabase()
   const report = await stormOutbox(database.url, {
-    forMs: 5_000,
+    durationMs: 5_000,
     seed: 5,
     senders: 8,
     keys: 20,
     workers: 4,
-    killWithin: 2_500,
+    maxKillIntervalMs: 2_500,
   })
   expect(report.violations).toEqual([])
   expect(report.committed).toBeGreaterThan(100)

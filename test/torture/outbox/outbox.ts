@@ -20,13 +20,13 @@ import type { Random } from '../random.ts'
  * were under way at once.
  */
 export interface OutboxStorm {
-  readonly forMs: number
+  readonly durationMs: number
   readonly seed: number
   readonly senders: number
   readonly keys: number
   readonly workers: number
   /** Milliseconds between two kills of a worker, at most. */
-  readonly killWithin: number
+  readonly maxKillIntervalMs: number
 }
 
 export interface OutboxReport extends OutboxEvidence {
@@ -34,7 +34,7 @@ export interface OutboxReport extends OutboxEvidence {
 }
 
 const PROGRAM = fileURLToPath(new URL('worker.mjs', import.meta.url))
-const DRAIN_WITHIN = 120_000
+const DRAIN_TIMEOUT_MS = 120_000
 
 /** `npm run torture -- outbox`, on a server of its own. */
 export async function outbox(options: OutboxStorm): Promise<OutboxReport> {
@@ -57,17 +57,22 @@ export async function stormOutbox(url: string, options: OutboxStorm): Promise<Ou
     const onKill = (): void => {
       kills += 1
     }
-    const lines = Array.from({ length: options.workers }, () =>
-      line(url, { random, killWithin: options.killWithin, signal: over.signal, onKill }),
+    const killLoops = Array.from({ length: options.workers }, () =>
+      runAndKill(url, {
+        random,
+        maxKillIntervalMs: options.maxKillIntervalMs,
+        signal: over.signal,
+        onKill,
+      }),
     )
     const { senders: count, keys, seed } = options
     const sending = await senders(url, mill, { count, keys, seed })
-    await pause(options.forMs)
+    await pause(options.durationMs)
     // On a busy machine the first worker may have taken as long to start.
-    await until(() => kills > 0, { ms: DRAIN_WITHIN })
+    await until(() => kills > 0, { ms: DRAIN_TIMEOUT_MS })
     await sending.stop()
     over.abort()
-    await Promise.all(lines)
+    await Promise.all(killLoops)
     return { ...(await evidenceOf(url)), kills }
   } finally {
     over.abort()
@@ -75,18 +80,21 @@ export async function stormOutbox(url: string, options: OutboxStorm): Promise<Ou
   }
 }
 
-interface Line {
+interface KillLoop {
   readonly random: Random
-  readonly killWithin: number
+  readonly maxKillIntervalMs: number
   readonly signal: AbortSignal
   readonly onKill: () => void
 }
 
 /** One worker process after another, each killed after a while; the last drains and is let end. */
-async function line(url: string, { random, killWithin, signal, onKill }: Line): Promise<void> {
+async function runAndKill(
+  url: string,
+  { random, maxKillIntervalMs, signal, onKill }: KillLoop,
+): Promise<void> {
   for (;;) {
     const { child, exit } = await start(url)
-    const ms = between(random, 0, killWithin)
+    const ms = between(random, 0, maxKillIntervalMs)
     await pause(ms, undefined, { signal }).catch(() => undefined)
     if (signal.aborted) {
       await drained(url).catch(() => undefined)
@@ -103,8 +111,8 @@ async function line(url: string, { random, killWithin, signal, onKill }: Line): 
 async function start(
   url: string,
 ): Promise<{ readonly child: ChildProcess; readonly exit: Promise<unknown> }> {
-  const given = JSON.stringify({ url, lease: LEASE_MS, backoff: BACKOFF })
-  const child = fork(PROGRAM, [given], { stdio: ['ignore', 'inherit', 'inherit', 'ipc'] })
+  const settings = JSON.stringify({ url, lease: LEASE_MS, backoff: BACKOFF })
+  const child = fork(PROGRAM, [settings], { stdio: ['ignore', 'inherit', 'inherit', 'ipc'] })
   let isReady = false
   child.on('message', () => {
     isReady = true
@@ -125,6 +133,6 @@ async function drained(url: string): Promise<void> {
       )
       return Number(row?.['left_over']) === 0
     },
-    { ms: DRAIN_WITHIN, every: 200 },
+    { ms: DRAIN_TIMEOUT_MS, every: 200 },
   )
 }

@@ -36,7 +36,7 @@ function execution(changes: Partial<Execution> = {}): Execution {
     run: 1,
     worker: 'A',
     beganAt: 1_010,
-    toldAt: null,
+    abortedAt: null,
     endedAt: 1_990,
     ...changes,
   }
@@ -50,7 +50,7 @@ const killed: Interruption = {
 }
 
 /** One job, run once by A. */
-function sound(changes: Partial<Evidence> = {}): Evidence {
+function valid(changes: Partial<Evidence> = {}): Evidence {
   return {
     enqueues: [{ number: 1, id: 'J1', expected: 'there' }],
     jobs: [job],
@@ -72,7 +72,7 @@ const lost = record({
 
 /** One job, taken from A that was killed, and run again by B. */
 function recovered(changes: Partial<Evidence> = {}): Evidence {
-  return sound({
+  return valid({
     records: [lost, record({ run: 2, worker: 'B', failures: 1, startedAt: 6_100, at: 6_300 })],
     executions: [
       execution({ endedAt: null }),
@@ -84,28 +84,28 @@ function recovered(changes: Partial<Evidence> = {}): Evidence {
 }
 
 test('sound evidence has no violations', () => {
-  expect(violationsOf(sound())).toEqual([])
+  expect(violationsOf(valid())).toEqual([])
   expect(violationsOf(recovered())).toEqual([])
 })
 
 test('an acknowledged enqueue without its job is found', () => {
-  const enqueues = [...sound().enqueues, { number: 2, id: 'J2', expected: 'there' as const }]
-  expect(violationsOf(sound({ enqueues }))).toEqual([expect.stringContaining('2 was answered')])
+  const enqueues = [...valid().enqueues, { number: 2, id: 'J2', expected: 'there' as const }]
+  expect(violationsOf(valid({ enqueues }))).toEqual([expect.stringContaining('2 was answered')])
 })
 
 test('a committed enqueue that got no response needs a job, whatever its id', () => {
   const enqueues = [{ number: 1, id: null, expected: 'there' as const }]
-  expect(violationsOf(sound({ enqueues }))).toEqual([])
-  expect(violationsOf(sound({ enqueues, jobs: [], records: [], executions: [] }))).toHaveLength(1)
+  expect(violationsOf(valid({ enqueues }))).toEqual([])
+  expect(violationsOf(valid({ enqueues, jobs: [], records: [], executions: [] }))).toHaveLength(1)
 })
 
 test('a job of a rolled back enqueue is found', () => {
   const enqueues = [{ number: 1, id: null, expected: 'absent' as const }]
-  expect(violationsOf(sound({ enqueues }))).toEqual([expect.stringContaining('was rolled back')])
+  expect(violationsOf(valid({ enqueues }))).toEqual([expect.stringContaining('was rolled back')])
 })
 
 test('an enqueue that made two jobs is found', () => {
-  const evidence = sound({
+  const evidence = valid({
     jobs: [job, { ...job, id: 'J2' }],
     records: [record(), record({ job: 'J2' })],
     executions: [execution(), execution({ job: 'J2' })],
@@ -114,9 +114,9 @@ test('an enqueue that made two jobs is found', () => {
 })
 
 test('a job that no producer enqueued is found, unless a producer was killed', () => {
-  expect(violationsOf(sound({ enqueues: [] }))).toEqual([expect.stringContaining('no producer')])
+  expect(violationsOf(valid({ enqueues: [] }))).toEqual([expect.stringContaining('no producer')])
   const interruptions = [{ ...killed, what: 'kill-producer' as const }]
-  expect(violationsOf(sound({ enqueues: [], interruptions }))).toEqual([])
+  expect(violationsOf(valid({ enqueues: [], interruptions }))).toEqual([])
 })
 
 test.each([
@@ -125,20 +125,20 @@ test.each([
   ['still running', ['leases']],
   ['in two places', ['ready', 'finished']],
 ])('a job %s is found', (_where, places) => {
-  expect(violationsOf(sound({ jobs: [{ ...job, places }] }))).toEqual([
+  expect(violationsOf(valid({ jobs: [{ ...job, places }] }))).toEqual([
     expect.stringContaining('did not end in one place'),
   ])
 })
 
 test('a job without a record of its run is found', () => {
-  expect(violationsOf(sound({ records: [], executions: [] }))).toContainEqual(
+  expect(violationsOf(valid({ records: [], executions: [] }))).toContainEqual(
     expect.stringContaining('has records of the runs none'),
   )
 })
 
 test('a run recorded twice is found', () => {
   const records = [record({ outcome: 'retried', failures: 1 }), record({ failures: 1 })]
-  expect(violationsOf(sound({ records }))).toContainEqual(
+  expect(violationsOf(valid({ records }))).toContainEqual(
     expect.stringContaining('has records of the runs 1, 1'),
   )
 })
@@ -157,39 +157,39 @@ test('a run number that was skipped is found', () => {
 test('a job that ended twice is found', () => {
   const again = record({ run: 2, startedAt: 2_100, at: 2_200 })
   const executions = [execution(), execution({ run: 2, beganAt: 2_110, endedAt: 2_190 })]
-  expect(violationsOf(sound({ records: [record(), again], executions }))).toEqual([
+  expect(violationsOf(valid({ records: [record(), again], executions }))).toEqual([
     expect.stringContaining('went completed, completed'),
   ])
 })
 
 test('a run that was executed twice is found', () => {
   const executions = [execution(), execution({ worker: 'B' })]
-  expect(violationsOf(sound({ executions }))).toContainEqual(
+  expect(violationsOf(valid({ executions }))).toContainEqual(
     expect.stringContaining('was executed 2 times'),
   )
 })
 
 test('a run executed by another worker than the recorded one is found', () => {
-  expect(violationsOf(sound({ executions: [execution({ worker: 'B' })] }))).toEqual([
+  expect(violationsOf(valid({ executions: [execution({ worker: 'B' })] }))).toEqual([
     expect.stringContaining('is recorded of A, executed by B'),
   ])
 })
 
 test('a run that was recorded and never executed is found', () => {
-  expect(violationsOf(sound({ executions: [] }))).toEqual([
+  expect(violationsOf(valid({ executions: [] }))).toEqual([
     expect.stringContaining('was never executed'),
   ])
 })
 
 test('a completed run whose handler did not end is found', () => {
-  expect(violationsOf(sound({ executions: [execution({ endedAt: null })] }))).toEqual([
+  expect(violationsOf(valid({ executions: [execution({ endedAt: null })] }))).toEqual([
     expect.stringContaining('its handler did not end'),
   ])
 })
 
 test('an execution without a record is found', () => {
   const executions = [execution(), execution({ run: 2, beganAt: 2_100, endedAt: 2_200 })]
-  expect(violationsOf(sound({ executions }))).toEqual([
+  expect(violationsOf(valid({ executions }))).toEqual([
     expect.stringContaining('was executed and not recorded'),
   ])
 })
@@ -198,11 +198,11 @@ test('a release that was never executed needs an interruption that lost its clai
   const released = record({ outcome: 'released', at: 1_100 })
   const records = [released, record({ run: 2, startedAt: 1_200 })]
   const executions = [execution({ run: 2, beganAt: 1_210 })]
-  expect(violationsOf(sound({ records, executions }))).toEqual([
+  expect(violationsOf(valid({ records, executions }))).toEqual([
     expect.stringContaining('was never executed'),
   ])
   const cut: Interruption = { what: 'disconnect', worker: null, from: 1_000, to: 1_010 }
-  expect(violationsOf(sound({ records, executions, interruptions: [cut] }))).toEqual([])
+  expect(violationsOf(valid({ records, executions, interruptions: [cut] }))).toEqual([])
 })
 
 test('a run taken from a healthy worker is found', () => {
@@ -238,7 +238,7 @@ test('two executions at once while the first held its lease are found', () => {
     execution({ endedAt: 2_200 }),
     execution({ run: 2, worker: 'B', beganAt: 2_110, endedAt: 2_290 }),
   ]
-  expect(violationsOf(sound({ records, executions }))).toEqual([
+  expect(violationsOf(valid({ records, executions }))).toEqual([
     expect.stringContaining('began while the run before still held its lease'),
   ])
 })
@@ -246,34 +246,34 @@ test('two executions at once while the first held its lease are found', () => {
 test('a run that went on after its lease was over is found, unless it could not be notified', () => {
   const crash: Interruption = { what: 'crash', worker: null, from: 1_500, to: 5_000 }
   const second = execution({ run: 2, worker: 'B', beganAt: 6_110, endedAt: 6_290 })
-  const goesOn = (toldAt: number | null): readonly Execution[] => [
-    execution({ toldAt, endedAt: 9_000 }),
+  const stillRunning = (abortedAt: number | null): readonly Execution[] => [
+    execution({ abortedAt, endedAt: 9_000 }),
     second,
   ]
-  const told = { executions: goesOn(5_900), interruptions: [crash] }
-  expect(violationsOf(recovered(told))).toEqual([])
-  const untold = { executions: goesOn(null), interruptions: [crash] }
-  expect(violationsOf(recovered(untold))).toEqual([
+  const aborted = { executions: stillRunning(5_900), interruptions: [crash] }
+  expect(violationsOf(recovered(aborted))).toEqual([])
+  const notAborted = { executions: stillRunning(null), interruptions: [crash] }
+  expect(violationsOf(recovered(notAborted))).toEqual([
     expect.stringContaining('was not told that it lost its lease'),
   ])
   const frozen: Interruption = { what: 'freeze', worker: 'A', from: 1_500, to: 8_000 }
-  expect(violationsOf(recovered({ ...untold, interruptions: [frozen] }))).toEqual([])
+  expect(violationsOf(recovered({ ...notAborted, interruptions: [frozen] }))).toEqual([])
 })
 
 test('a job that ended differently from its plan is found', () => {
   const gaveUp = record({ outcome: 'dead', reason: 'gave-up', failures: 1 })
-  expect(violationsOf(sound({ records: [gaveUp] }))).toEqual([
+  expect(violationsOf(valid({ records: [gaveUp] }))).toEqual([
     expect.stringContaining('ended gave-up'),
   ])
   const failing = { ...job, ends: 'failed' as const }
-  expect(violationsOf(sound({ jobs: [failing] }))).toEqual([
+  expect(violationsOf(valid({ jobs: [failing] }))).toEqual([
     expect.stringContaining('ended completed'),
   ])
 })
 
 test('a job that is dead before its limit is found', () => {
   const dead = record({ outcome: 'dead', reason: 'failed', failures: 1 })
-  expect(violationsOf(sound({ jobs: [{ ...job, ends: 'failed' }], records: [dead] }))).toEqual([
+  expect(violationsOf(valid({ jobs: [{ ...job, ends: 'failed' }], records: [dead] }))).toEqual([
     expect.stringContaining('ended failed after 1 failures'),
   ])
 })
@@ -286,7 +286,7 @@ test('failures that were not counted are found', () => {
 })
 
 test('a job that completed before it failed as often as planned is found', () => {
-  expect(violationsOf(sound({ jobs: [{ ...job, failures: 1 }] }))).toEqual([
+  expect(violationsOf(valid({ jobs: [{ ...job, failures: 1 }] }))).toEqual([
     expect.stringContaining('its task plans 1'),
   ])
 })

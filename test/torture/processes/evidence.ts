@@ -14,7 +14,7 @@ export interface Evidence {
 }
 
 /** The same as facts, for the checker of histories, and what else is known only there. */
-export interface Testimony extends Evidence {
+export interface FullEvidence extends Evidence {
   readonly facts: readonly Fact[]
 }
 
@@ -61,7 +61,7 @@ export interface Execution {
   readonly worker: string
   readonly beganAt: number
   /** When its signal aborted. */
-  readonly toldAt: number | null
+  readonly abortedAt: number | null
   /** Null when its process was killed first. */
   readonly endedAt: number | null
 }

@@ -6,7 +6,7 @@ import type { Fact } from '../history/fact.ts'
 /** The application's own tables: orders are written in the transactions that enqueue, effects in those of runs. */
 export interface Orders {
   /** Writes the orders of these numbers and whatever `beside` writes, or neither. */
-  write<T>(numbers: readonly number[], beside: (transaction: PoolClient) => Promise<T>): Promise<T>
+  write<T>(numbers: readonly number[], work: (transaction: PoolClient) => Promise<T>): Promise<T>
   close(): Promise<void>
 }
 
@@ -27,39 +27,39 @@ export async function committedOrders(url: string): Promise<ReadonlySet<number>>
 /** What runs wrote in `run.transaction`. */
 export async function effectFacts(url: string): Promise<readonly Fact[]> {
   const rows = await runSql(url, 'select job, run, worker from effects')
-  const told = { process: 'tables', at: Date.now(), what: 'effect' } as const
+  const base = { process: 'tables', at: Date.now(), what: 'effect' } as const
   return rows.map(({ job, run, worker }) => {
-    return { ...told, job: String(job), run: Number(run), worker: String(worker) }
+    return { ...base, job: String(job), run: Number(run), worker: String(worker) }
   })
 }
 
 /** With `withinMs` a statement without an answer fails after that long, as it should in an application. */
-export function orders(url: string, { withinMs }: { readonly withinMs?: number } = {}): Orders {
-  const patience =
-    withinMs === undefined ? {} : { query_timeout: withinMs, connectionTimeoutMillis: withinMs }
-  const pool = new Pool({ connectionString: url, max: 4, ...patience })
+export function orders(url: string, { timeoutMs }: { readonly timeoutMs?: number } = {}): Orders {
+  const timeouts =
+    timeoutMs === undefined ? {} : { query_timeout: timeoutMs, connectionTimeoutMillis: timeoutMs }
+  const pool = new Pool({ connectionString: url, max: 4, ...timeouts })
   // A lost connection fails the query on it; the next transaction has another one.
   pool.on('error', () => undefined)
   pool.on('connect', (client) => client.on('error', () => undefined))
   return {
-    async write(numbers, beside) {
+    async write(numbers, work) {
       const transaction = await pool.connect()
-      let isSound = false
+      let isReusable = false
       try {
         await transaction.query('begin')
         await transaction.query('insert into orders select unnest($1::int[])', [[...numbers]])
-        const result = await beside(transaction)
+        const result = await work(transaction)
         await transaction.query('commit')
-        isSound = true
+        isReusable = true
         return result
       } catch (error) {
         await transaction.query('rollback').then(
-          () => (isSound = true),
+          () => (isReusable = true),
           () => undefined,
         )
         throw error
       } finally {
-        transaction.release(!isSound)
+        transaction.release(!isReusable)
       }
     },
     close: () => pool.end(),

@@ -5,15 +5,15 @@ import { migrations } from 'millrace'
 import { runSql } from '../../support/sql.ts'
 import { until } from '../../support/until.ts'
 import { jobsOf, recordsOf } from './evidence.ts'
-import type { Interruption, Testimony } from './evidence.ts'
+import type { Interruption, FullEvidence } from './evidence.ts'
 import { readFacts } from '../history/log.ts'
 import { committedOrders, createOrders, effectFacts } from './orders.ts'
 import type { ProducerSettings } from './producer-process.ts'
 import { startProcess } from '../process.ts'
 import type { ProgramSettings, TortureProcess } from '../process.ts'
-import { readSaid } from './said.ts'
+import { readWarnings } from './said.ts'
 import { FAILURE_LIMIT } from './task.ts'
-import { enqueuesOf, executionsOf, strikeFacts, tableFacts } from './testimony.ts'
+import { enqueuesOf, executionsOf, faultFacts, tableFacts } from './testimony.ts'
 import type { WorkerSettings } from './worker-process.ts'
 
 /**
@@ -32,21 +32,21 @@ export interface Processes {
   terminateWorker(worker: TortureProcess): Promise<void>
   /** Stops the process for a while, as a host does that was paused. */
   freezeWorker(worker: TortureProcess, whileDoing: () => Promise<void>): Promise<void>
-  startProducer(settings: Production, folder?: string): Promise<TortureProcess>
+  startProducer(settings: ProducerOptions, folder?: string): Promise<TortureProcess>
   killProducer(producer: TortureProcess): Promise<void>
   /** Notes what the scenario did by itself, to the server for instance. */
   interrupt(what: Interruption['what'], work: () => Promise<void>): Promise<void>
   /** Resolves when no job waits or runs any more. */
   untilDrained(ms: number): Promise<void>
   /** Ends the workers and gives what is known. */
-  evidence(): Promise<Testimony>
+  evidence(): Promise<FullEvidence>
   /** What the processes warned of, and the errors that they told: for scenarios in which there is nothing to tell. */
-  said(): readonly string[]
+  warnings(): readonly string[]
   /** Ends what still lives and removes the logs. */
   close(): Promise<void>
 }
 
-type Production = Omit<ProducerSettings, keyof ProgramSettings>
+type ProducerOptions = Omit<ProducerSettings, keyof ProgramSettings>
 
 /** On an empty database. */
 export async function processes(
@@ -78,13 +78,13 @@ export function processesOn(url: string, concurrency: number): Processes {
   }
 
   async function interrupted(
-    about: Pick<Interruption, 'what' | 'worker'>,
+    details: Pick<Interruption, 'what' | 'worker'>,
     work: () => Promise<void>,
   ): Promise<void> {
     const from = Date.now()
     await work()
-    const to = about.what === 'kill' ? Number.POSITIVE_INFINITY : Date.now()
-    interruptions.push({ ...about, from, to })
+    const to = details.what === 'kill' ? Number.POSITIVE_INFINITY : Date.now()
+    interruptions.push({ ...details, from, to })
   }
 
   async function startWorker(folder?: string): Promise<TortureProcess> {
@@ -134,23 +134,23 @@ export function processesOn(url: string, concurrency: number): Processes {
     async evidence() {
       await Promise.all([...workers].map(terminateWorker))
       const [jobs, records] = [await jobsOf(url), await recordsOf(url)]
-      const told = logs.flatMap(readFacts)
+      const logged = logs.flatMap(readFacts)
       return {
-        enqueues: enqueuesOf(told, await committedOrders(url)),
+        enqueues: enqueuesOf(logged, await committedOrders(url)),
         jobs,
         records,
-        executions: executionsOf(told),
+        executions: executionsOf(logged),
         interruptions,
         failureLimit: FAILURE_LIMIT,
         facts: [
-          ...told,
-          ...strikeFacts(interruptions),
+          ...logged,
+          ...faultFacts(interruptions),
           ...tableFacts(jobs, records),
           ...(await effectFacts(url)),
         ],
       }
     },
-    said: () => logs.flatMap(readSaid),
+    warnings: () => logs.flatMap(readWarnings),
     close,
   }
 }

@@ -1,15 +1,15 @@
 import { open, shutdownSignal } from 'millrace'
 import type { Mill } from 'millrace'
 import { setTimeout as pause } from 'node:timers/promises'
-import { factLog } from '../history/log.ts'
+import { createFactLog } from '../history/log.ts'
 import type { FactLog } from '../history/log.ts'
 import { orders } from './orders.ts'
 import type { Orders } from './orders.ts'
 import type { ProgramSettings } from '../process.ts'
 import { between, pick, seededRandom } from '../random.ts'
 import type { Random } from '../random.ts'
-import { saidLog } from './said.ts'
-import { anyTask, plainTask, task } from './task.ts'
+import { createWarningLogger } from './said.ts'
+import { randomTask, plainTask, task } from './task.ts'
 import type { Task } from './task.ts'
 
 /**
@@ -29,61 +29,61 @@ export interface ProducerSettings extends ProgramSettings {
 }
 
 /** Tasks in one step. */
-const STEP = 20
+const TASKS_PER_STEP = 20
 /** Steps under way at once, where nothing else slows the producer down. */
-const AT_ONCE = 8
+const MAX_STEPS_IN_FLIGHT = 8
 
-interface Production {
+interface ProducerContext {
   readonly mill: Mill
-  readonly tell: FactLog
+  readonly emit: FactLog
   readonly orders: Orders
   readonly leaseMs: number
 }
 
 async function produce(settings: ProducerSettings): Promise<void> {
   const { url, perSecond, leaseMs } = settings
-  const mill = await open(url, { logger: saidLog(settings.log) })
+  const mill = await open(url, { logger: createWarningLogger(settings.log) })
   const name = `producer-${settings.first}`
-  const production = { mill, tell: factLog(settings.log, name), orders: orders(url), leaseMs }
+  const context = { mill, emit: createFactLog(settings.log, name), orders: orders(url), leaseMs }
   const stop = shutdownSignal()
   process.send?.('producer')
   const steps = stepsOf(settings)
-  const everyMs = perSecond === null ? 0 : (STEP / perSecond) * 1_000
-  const line = async (): Promise<void> => {
+  const intervalMs = perSecond === null ? 0 : (TASKS_PER_STEP / perSecond) * 1_000
+  const loop = async (): Promise<void> => {
     for (let step = steps.next(); step.done !== true && !stop.aborted; step = steps.next()) {
-      await Promise.all([step.value(production), pause(everyMs)])
+      await Promise.all([step.value(context), pause(intervalMs)])
     }
   }
-  await Promise.all(Array.from({ length: perSecond === null ? AT_ONCE : 1 }, line))
-  await production.orders.close()
+  await Promise.all(Array.from({ length: perSecond === null ? MAX_STEPS_IN_FLIGHT : 1 }, loop))
+  await context.orders.close()
   await mill.close()
 }
 
 /** The tasks of a step, and the way they are enqueued. */
-type Step = (production: Production) => Promise<void>
+type Step = (context: ProducerContext) => Promise<void>
 
 function* stepsOf({ seed, first, jobs, tasks, leaseMs }: ProducerSettings): Generator<Step, void> {
   const random = seededRandom(seed)
   const end = jobs === null ? Number.POSITIVE_INFINITY : first + jobs
-  for (let number = first; number < end; number += STEP) {
+  for (let number = first; number < end; number += TASKS_PER_STEP) {
     const numbers = Array.from(
-      { length: Math.min(STEP, end - number) },
+      { length: Math.min(TASKS_PER_STEP, end - number) },
       (_, index) => number + index,
     )
     const step = numbers.map((each) =>
-      tasks === 'plain' ? plainTask(each, random) : anyTask(each, random, leaseMs),
+      tasks === 'plain' ? plainTask(each, random) : randomTask(each, random, leaseMs),
     )
-    const way = anyWay(random)
-    yield (production) => way(step, production)
+    const method = randomMethod(random)
+    yield (context) => method(step, context)
   }
 }
 
-type Way = (tasks: readonly Task[], production: Production) => Promise<void>
+type EnqueueMethod = (tasks: readonly Task[], context: ProducerContext) => Promise<void>
 
-function anyWay(random: Random): Way {
-  return pick<Way>(random, [
-    [(tasks, production) => oneByOne(tasks, production, 0), 4],
-    [(tasks, production) => oneByOne(tasks, production, between(random, 1, 3_000)), 1],
+function randomMethod(random: Random): EnqueueMethod {
+  return pick<EnqueueMethod>(random, [
+    [(tasks, context) => oneByOne(tasks, context, 0), 4],
+    [(tasks, context) => oneByOne(tasks, context, between(random, 1, 3_000)), 1],
     [allAtOnce, 3],
     [committed, 1],
     [rolledBack, 1],
@@ -93,73 +93,73 @@ function anyWay(random: Random): Way {
 // Delayed ones expire, too, but long after they have been run.
 async function oneByOne(
   tasks: readonly Task[],
-  { mill, tell, leaseMs }: Production,
+  { mill, emit, leaseMs }: ProducerContext,
   delay: number,
 ): Promise<void> {
   const dueAt = Date.now() + delay
-  const options = delay === 0 ? {} : { delay, expires: EXPIRES }
-  const expiresAt = delay === 0 ? null : dueAt + EXPIRES
-  const answers = tasks.map(async (each) => {
+  const options = delay === 0 ? {} : { delay, expires: EXPIRES_MS }
+  const expiresAt = delay === 0 ? null : dueAt + EXPIRES_MS
+  const results = tasks.map(async (each) => {
     try {
       const { id } = await mill.enqueue(task, each, { lease: leaseMs, ...options })
-      tell({ what: 'enqueued', job: id, enqueue: each.number, dueAt, expiresAt })
+      emit({ what: 'enqueued', job: id, enqueue: each.number, dueAt, expiresAt })
     } catch {
-      tell({ what: 'unanswered', enqueue: each.number, beside: false })
+      emit({ what: 'in-doubt', enqueue: each.number, hasOrderRow: false })
     }
   })
-  await Promise.all(answers)
+  await Promise.all(results)
 }
 
-const EXPIRES = 3_600_000
+const EXPIRES_MS = 3_600_000
 
-async function allAtOnce(tasks: readonly Task[], production: Production): Promise<void> {
-  const { mill, tell, leaseMs } = production
+async function allAtOnce(tasks: readonly Task[], context: ProducerContext): Promise<void> {
+  const { mill, emit, leaseMs } = context
   const dueAt = Date.now()
   try {
-    const answers = await mill.enqueueMany(task, tasks, { lease: leaseMs })
-    tellAnswers(tasks, answers, { tell, dueAt })
+    const results = await mill.enqueueMany(task, tasks, { lease: leaseMs })
+    emitEnqueued(tasks, results, { emit, dueAt })
   } catch {
-    for (const { number } of tasks) tell({ what: 'unanswered', enqueue: number, beside: false })
+    for (const { number } of tasks) emit({ what: 'in-doubt', enqueue: number, hasOrderRow: false })
   }
 }
 
-async function committed(tasks: readonly Task[], production: Production): Promise<void> {
-  const { mill, tell, leaseMs } = production
+async function committed(tasks: readonly Task[], context: ProducerContext): Promise<void> {
+  const { mill, emit, leaseMs } = context
   const numbers = tasks.map(({ number }) => number)
   const dueAt = Date.now()
   try {
-    const answers = await production.orders.write(numbers, async (transaction) =>
+    const results = await context.orders.write(numbers, async (transaction) =>
       mill.in(transaction).enqueueMany(task, tasks, { lease: leaseMs }),
     )
-    tellAnswers(tasks, answers, { tell, dueAt })
+    emitEnqueued(tasks, results, { emit, dueAt })
   } catch {
     // The commit may have applied: the orders beside the jobs tell.
-    for (const enqueue of numbers) tell({ what: 'unanswered', enqueue, beside: true })
+    for (const enqueue of numbers) emit({ what: 'in-doubt', enqueue, hasOrderRow: true })
   }
 }
 
-async function rolledBack(tasks: readonly Task[], production: Production): Promise<void> {
-  const { mill, tell, leaseMs } = production
+async function rolledBack(tasks: readonly Task[], context: ProducerContext): Promise<void> {
+  const { mill, emit, leaseMs } = context
   const numbers = tasks.map(({ number }) => number)
-  const changedMind = new Error('changed its mind')
-  await production.orders
+  const rollback = new Error('changed its mind')
+  await context.orders
     .write(numbers, async (transaction) => {
       await mill.in(transaction).enqueueMany(task, tasks, { lease: leaseMs })
-      throw changedMind
+      throw rollback
     })
     // Whatever ended it, there was no commit.
     .catch(() => undefined)
-  for (const enqueue of numbers) tell({ what: 'rolled-back', enqueue })
+  for (const enqueue of numbers) emit({ what: 'rolled-back', enqueue })
 }
 
-function tellAnswers(
+function emitEnqueued(
   tasks: readonly Task[],
-  answers: readonly { readonly id: string }[],
-  { tell, dueAt }: { readonly tell: FactLog; readonly dueAt: number },
+  results: readonly { readonly id: string }[],
+  { emit, dueAt }: { readonly emit: FactLog; readonly dueAt: number },
 ): void {
-  for (const [index, { id }] of answers.entries()) {
+  for (const [index, { id }] of results.entries()) {
     const enqueue = tasks[index]?.number ?? -1
-    tell({ what: 'enqueued', job: id, enqueue, dueAt, expiresAt: null })
+    emit({ what: 'enqueued', job: id, enqueue, dueAt, expiresAt: null })
   }
 }
 

@@ -4,7 +4,7 @@ import type { Logger } from 'millrace'
 const ignore = (): void => undefined
 
 /** What an operator would be told by the process whose log this is, a line each in a file beside it, but for planned failures. */
-export function saidLog(log: string): Logger {
+export function createWarningLogger(log: string): Logger {
   const write =
     (level: string) =>
     (facts: object, message: string): void => {
@@ -14,7 +14,7 @@ export function saidLog(log: string): Logger {
   return { error: write('error'), warn: write('warn'), info: ignore, debug: ignore }
 }
 
-export function readSaid(log: string): readonly string[] {
+export function readWarnings(log: string): readonly string[] {
   const file = fileOf(log)
   return existsSync(file) ? readFileSync(file, 'utf8').split('\n').slice(0, -1) : []
 }

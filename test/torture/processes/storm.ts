@@ -14,7 +14,7 @@ import type { Random } from '../random.ts'
  */
 export interface StormOptions {
   readonly seed: number
-  readonly forMs: number
+  readonly durationMs: number
   readonly workers: number
   readonly perSecond: number
   readonly leaseMs: number
@@ -29,26 +29,32 @@ export async function storm(
   options: StormOptions,
 ): Promise<void> {
   const random = seededRandom(options.seed)
-  const production = producing(processes, options)
+  const producerControl = createProducerControl(processes, options)
   for (let count = 0; count < options.workers; count += 1) await processes.startWorker()
-  await production.start()
+  await producerControl.start()
 
-  const blows = blowsOn({ server, processes, production, random, leaseMs: options.leaseMs })
-  const end = performance.now() + options.forMs
+  const injectors = createInjectors({
+    server,
+    processes,
+    producerControl,
+    random,
+    leaseMs: options.leaseMs,
+  })
+  const end = performance.now() + options.durationMs
   while (performance.now() < end) {
     await pause(between(random, 300, 2_500))
-    await pick(random, blows)()
+    await pick(random, injectors)()
   }
-  await production.stop()
+  await producerControl.stop()
 }
 
-interface Production {
+interface ProducerControl {
   start(): Promise<void>
   stop(): Promise<void>
   kill(): Promise<void>
 }
 
-function producing(processes: Processes, options: StormOptions): Production {
+function createProducerControl(processes: Processes, options: StormOptions): ProducerControl {
   const { seed, perSecond, leaseMs } = options
   let producer: TortureProcess | undefined
   let started = 0
@@ -68,18 +74,18 @@ function producing(processes: Processes, options: StormOptions): Production {
   }
 }
 
-interface Victims {
+interface FaultTargets {
   readonly server: TestServer
   readonly processes: Processes
-  readonly production: Production
+  readonly producerControl: ProducerControl
   readonly random: Random
   readonly leaseMs: number
 }
 
-type Blow = () => Promise<void>
+type FaultInjector = () => Promise<void>
 
-function blowsOn(victims: Victims): readonly (readonly [Blow, number])[] {
-  const { server, processes, production, random, leaseMs } = victims
+function createInjectors(targets: FaultTargets): readonly (readonly [FaultInjector, number])[] {
+  const { server, processes, producerControl, random, leaseMs } = targets
 
   function anyWorker(): TortureProcess {
     return pick(
@@ -114,8 +120,8 @@ function blowsOn(victims: Victims): readonly (readonly [Blow, number])[] {
   }
 
   async function killProducer(): Promise<void> {
-    await production.kill()
-    await production.start()
+    await producerControl.kill()
+    await producerControl.start()
   }
 
   return [

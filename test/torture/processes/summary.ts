@@ -1,8 +1,8 @@
 import { isRecovered } from './check.ts'
-import type { Evidence, Testimony } from './evidence.ts'
+import type { Evidence, FullEvidence } from './evidence.ts'
 
 /** Counts for people. */
-export function summaryText(evidence: Testimony, violations: readonly string[]): string {
+export function summaryText(evidence: FullEvidence, violations: readonly string[]): string {
   const { enqueues, jobs, records, executions } = evidence
   const ended = (outcome: string): number =>
     records.filter((record) => record.outcome === outcome).length
@@ -16,19 +16,19 @@ export function summaryText(evidence: Testimony, violations: readonly string[]):
     `interruptions   ${interruptionsText(evidence)}`,
     `history         ${factsText(evidence)}`,
     `violations      ${violations.length}`,
-    ...violations.slice(0, MOST_SHOWN).map((violation) => `  ${violation}`),
+    ...violations.slice(0, MAX_SHOWN).map((violation) => `  ${violation}`),
   ]
-  if (violations.length > MOST_SHOWN) lines.push(`  and ${violations.length - MOST_SHOWN} more`)
+  if (violations.length > MAX_SHOWN) lines.push(`  and ${violations.length - MAX_SHOWN} more`)
   return lines.join('\n')
 }
 
-const MOST_SHOWN = 20
+const MAX_SHOWN = 20
 
 function interruptionsText({ interruptions }: Evidence): string {
   return countsOf(interruptions) || 'none'
 }
 
-function factsText({ facts }: Testimony): string {
+function factsText({ facts }: FullEvidence): string {
   return `${facts.length} facts: ${countsOf(facts)}`
 }
 

@@ -14,7 +14,7 @@ export interface Task {
   readonly failures: number
   readonly ends: 'completed' | 'gave-up' | 'failed'
   /** The run looks away from its signal. */
-  readonly isDeaf: boolean
+  readonly ignoresAbort: boolean
   /** A run that succeeds writes its effect in `run.transaction`. */
   readonly isTransactional: boolean
 }
@@ -35,7 +35,7 @@ export const task: JobKind<TaskTypes> = defineJob('torture', {
 })
 
 /** Work of all sorts: most of it short and good, some that fails, some longer than its lease. */
-export function anyTask(number: number, random: Random, leaseMs: number): Task {
+export function randomTask(number: number, random: Random, leaseMs: number): Task {
   if (random() < 0.002) {
     return { ...plainTask(number, random), ms: between(random, leaseMs, leaseMs * 2) }
   }
@@ -52,7 +52,7 @@ export function anyTask(number: number, random: Random, leaseMs: number): Task {
       ['gave-up', 2],
       ['failed', 2],
     ]),
-    isDeaf: random() < 0.1,
+    ignoresAbort: random() < 0.1,
     isTransactional: random() < 0.1,
   }
 }
@@ -60,11 +60,11 @@ export function anyTask(number: number, random: Random, leaseMs: number): Task {
 /** Work that always succeeds, and soon. */
 export function plainTask(number: number, random: Random): Task {
   const work = { ms: between(random, 0, 20), failures: 0, ends: 'completed' } as const
-  return { number, ...work, isDeaf: false, isTransactional: false }
+  return { number, ...work, ignoresAbort: false, isTransactional: false }
 }
 
 export async function perform(input: Task, run: Run): Promise<void> {
-  await pause(input.ms, undefined, input.isDeaf ? {} : { signal: run.signal })
+  await pause(input.ms, undefined, input.ignoresAbort ? {} : { signal: run.signal })
   if (run.failures < input.failures || input.ends === 'failed') {
     throw new Error(`task ${input.number} fails as planned`)
   }

@@ -1,18 +1,18 @@
 import type { Enqueue, Execution, Interruption, RunRecord, TortureJob } from './evidence.ts'
 import type { Fact } from '../history/fact.ts'
-import { historyOf, keyed, runKey } from '../history/history.ts'
+import { historyOf, indexBy, runKey } from '../history/history.ts'
 
 /** The logs of the processes as the checker of the torture needs them: by run, and by enqueue. */
 export function executionsOf(facts: readonly Fact[]): readonly Execution[] {
   const history = historyOf(facts, 0)
-  const told = keyed(history.of('told'), ownKey)
-  const returned = keyed(history.of('returned'), ownKey)
-  return history.of('began').map((began) => ({
+  const base = indexBy(history.of('aborted'), ownKey)
+  const returned = indexBy(history.of('returned'), ownKey)
+  return history.of('started').map((began) => ({
     job: began.job,
     run: began.run,
     worker: began.worker,
     beganAt: began.at,
-    toldAt: told.get(ownKey(began))?.at ?? null,
+    abortedAt: base.get(ownKey(began))?.at ?? null,
     endedAt: returned.get(ownKey(began))?.at ?? null,
   }))
 }
@@ -25,9 +25,9 @@ export function enqueuesOf(
   return facts.flatMap((fact): readonly Enqueue[] => {
     if (fact.what === 'enqueued') return [{ number: fact.enqueue, id: fact.job, expected: 'there' }]
     if (fact.what === 'rolled-back') return [{ number: fact.enqueue, id: null, expected: 'absent' }]
-    if (fact.what !== 'unanswered') return []
-    const beside = orders.has(fact.enqueue) ? 'there' : 'absent'
-    return [{ number: fact.enqueue, id: null, expected: fact.beside ? beside : 'unknown' }]
+    if (fact.what !== 'in-doubt') return []
+    const expected = orders.has(fact.enqueue) ? 'there' : 'absent'
+    return [{ number: fact.enqueue, id: null, expected: fact.hasOrderRow ? expected : 'unknown' }]
   })
 }
 
@@ -36,23 +36,23 @@ export function tableFacts(
   jobs: readonly TortureJob[],
   records: readonly RunRecord[],
 ): readonly Fact[] {
-  const told = { process: 'tables', at: Date.now() }
+  const base = { process: 'tables', at: Date.now() }
   return [
     ...jobs.map(({ id, number, places }): Fact => {
-      return { ...told, what: 'placed', job: id, enqueue: number, places }
+      return { ...base, what: 'stored', job: id, enqueue: number, places }
     }),
     ...records.map(({ at, ...record }): Fact => {
       const { job, run, outcome, worker, startedAt, dueAt } = record
       const own = { job, run, outcome, worker, startedAt, dueAt }
-      return { ...told, what: 'recorded', ...own, recordedAt: at }
+      return { ...base, what: 'recorded', ...own, recordedAt: at }
     }),
   ]
 }
 
-export function strikeFacts(interruptions: readonly Interruption[]): readonly Fact[] {
+export function faultFacts(interruptions: readonly Interruption[]): readonly Fact[] {
   return interruptions.map(({ what, worker, from, to }): Fact => {
-    const strike = { how: what, target: worker, from, to: Number.isFinite(to) ? to : null }
-    return { at: from, process: 'harness', what: 'struck', ...strike }
+    const fault = { how: what, target: worker, from, to: Number.isFinite(to) ? to : null }
+    return { at: from, process: 'harness', what: 'fault', ...fault }
   })
 }
 

@@ -3,11 +3,11 @@ import type { JobEvent } from 'millrace'
 import type { FactLog } from '../history/log.ts'
 
 /** Tells of each settlement of the worker once it is known to have applied; gives what ends that. */
-export function tellSettlements(tell: FactLog, worker: string): () => void {
+export function logSettlements(emit: FactLog, worker: string): () => void {
   function onMessage(message: unknown): void {
     if (!isJobEvent(message) || message.worker !== worker || !SETTLED.has(message.event)) return
     const { id: job, run, event: outcome } = message
-    tell({ what: 'settled', job, run, worker, outcome, applied: true })
+    emit({ what: 'settled', job, run, worker, outcome, applied: true })
   }
   subscribe('millrace:job', onMessage)
   return () => void unsubscribe('millrace:job', onMessage)

@@ -7,20 +7,20 @@ import type { Task } from './task.ts'
 export interface Call {
   readonly input: Task
   readonly run: Run
-  readonly tell: FactLog
+  readonly emit: FactLog
   readonly worker: string
 }
 
-export async function doTask({ input, run, tell, worker }: Call): Promise<void> {
+export async function doTask({ input, run, emit, worker }: Call): Promise<void> {
   const own = { job: run.id, run: run.number }
   const { isTransactional } = input
-  tell({ what: 'began', ...own, worker, kind: run.kind, queue: run.queue, isTransactional })
-  run.signal.addEventListener('abort', () => tell({ what: 'told', ...own }), { once: true })
+  emit({ what: 'started', ...own, worker, kind: run.kind, queue: run.queue, isTransactional })
+  run.signal.addEventListener('abort', () => emit({ what: 'aborted', ...own }), { once: true })
   try {
     await perform(input, run)
   } finally {
     // Before the transaction: a process killed right after its commit could not log it any more.
-    tell({ what: 'returned', ...own })
+    emit({ what: 'returned', ...own })
   }
   if (!isTransactional) return
   await run.transaction(async (tx) => {

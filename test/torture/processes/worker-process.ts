@@ -1,9 +1,9 @@
 import { open, shutdownSignal } from 'millrace'
-import { factLog } from '../history/log.ts'
+import { createFactLog } from '../history/log.ts'
 import type { ProgramSettings } from '../process.ts'
-import { saidLog } from './said.ts'
+import { createWarningLogger } from './said.ts'
 import { task } from './task.ts'
-import { tellSettlements } from './told-settlements.ts'
+import { logSettlements } from './told-settlements.ts'
 import { doTask } from './told-task.ts'
 
 /** A worker that runs tasks until SIGTERM, and logs every run at its beginning and at its end. */
@@ -12,12 +12,12 @@ export interface WorkerSettings extends ProgramSettings {
 }
 
 async function work({ url, log, concurrency }: WorkerSettings): Promise<void> {
-  const mill = await open(url, { logger: saidLog(log) })
+  const mill = await open(url, { logger: createWarningLogger(log) })
   const worker = mill.worker({ concurrency })
-  const tell = factLog(log, worker.id)
-  tell({ what: 'joined', worker: worker.id, concurrency, queues: {}, kinds: {} })
-  tellSettlements(tell, worker.id)
-  worker.handle(task, (input, run) => doTask({ input, run, tell, worker: worker.id }))
+  const emit = createFactLog(log, worker.id)
+  emit({ what: 'joined', worker: worker.id, concurrency, queues: {}, kinds: {} })
+  logSettlements(emit, worker.id)
+  worker.handle(task, (input, run) => doTask({ input, run, emit, worker: worker.id }))
   process.send?.(worker.id)
   await worker.run({ signal: shutdownSignal() })
   await mill.close()

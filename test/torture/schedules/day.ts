@@ -41,8 +41,8 @@ export interface DayReport {
 
 const START = Date.UTC(2025, 2, 30)
 const SECOND = 1_000
-const STEP = 5 * SECOND
-const APART = 4 * SECOND
+const STEP_MS = 5 * SECOND
+const MAX_SKEW_MS = 4 * SECOND
 const PROGRAM = fileURLToPath(new URL('worker.mjs', import.meta.url))
 
 /** On an empty database. */
@@ -53,37 +53,37 @@ export async function scheduleDay(url: string, options: DayOptions): Promise<Day
   const sql = new Client({ connectionString: url })
   await sql.connect()
   const random = seededRandom(options.seed)
-  const crowd = new Crowd(url, options, random)
+  const fleet = new Fleet(url, options, random)
   try {
-    await crowd.start()
+    await fleet.start()
     // The last boundary of the day: midnight is the first of the next.
-    const end = START + hours * 3_600 * SECOND - STEP
-    const killEvery = Math.max(1, Math.floor((end - START) / STEP / 6 / (kills + 1)))
+    const end = START + hours * 3_600 * SECOND - STEP_MS
+    const killEvery = Math.max(1, Math.floor((end - START) / STEP_MS / 6 / (kills + 1)))
     for (let now = START, step = 1; now < end; step += 1) {
-      now = Math.min(end, now + STEP * between(random, 1, 11))
-      const killing = step % killEvery === 0 && crowd.killed < kills ? crowd.kill() : undefined
-      await reach(now, { sql, crowd, random })
+      now = Math.min(end, now + STEP_MS * between(random, 1, 11))
+      const killing = step % killEvery === 0 && fleet.killed < kills ? fleet.kill() : undefined
+      await reach(now, { sql, fleet, random })
       await killing
     }
     const report = await reportOf(sql, end)
-    return { ...report, kills: crowd.killed, tookMs: Math.round(performance.now() - began) }
+    return { ...report, kills: fleet.killed, tookMs: Math.round(performance.now() - began) }
   } finally {
-    await crowd.close()
+    await fleet.close()
     await sql.end()
   }
 }
 
-interface Scene {
+interface DayContext {
   readonly sql: Client
-  readonly crowd: Crowd
+  readonly fleet: Fleet
   readonly random: Random
 }
 
 /** Moves the clocks until everything up to this instant is fired; a little further each time, since those who met a lock wait by them. */
-async function reach(now: number, { sql, crowd, random }: Scene): Promise<void> {
-  for (let nudge = 0; nudge < STEP; nudge += 10) {
-    crowd.advance(now + nudge, random)
-    for (let look = 0; look < 10; look += 1) {
+async function reach(now: number, { sql, fleet, random }: DayContext): Promise<void> {
+  for (let nudge = 0; nudge < STEP_MS; nudge += 10) {
+    fleet.advance(now + nudge, random)
+    for (let poll = 0; poll < 10; poll += 1) {
       const { rows } = await sql.query(
         'select 1 from millrace.schedules where next_fire_at <= $1 limit 1',
         [new Date(now)],
@@ -95,7 +95,7 @@ async function reach(now: number, { sql, crowd, random }: Scene): Promise<void> 
   throw new Error(`what was due at ${new Date(now).toISOString()} was not fired`)
 }
 
-class Crowd {
+class Fleet {
   killed = 0
   readonly #children: ChildProcess[] = []
   readonly #url: string
@@ -119,7 +119,7 @@ class Crowd {
     this.#now = now
     const right = between(random, 0, this.#children.length - 1)
     for (const [index, child] of this.#children.entries()) {
-      const to = index === right ? now : now - between(random, 0, APART)
+      const to = index === right ? now : now - between(random, 0, MAX_SKEW_MS)
       // With a callback, since one that is being killed may be gone before this process hears of it.
       if (child.connected) child.send({ to }, () => undefined)
     }
@@ -146,7 +146,7 @@ class Crowd {
 
   async #startOne(): Promise<ChildProcess> {
     const { workers } = this.#options
-    const settings = JSON.stringify({ url: this.#url, now: this.#now - APART, workers })
+    const settings = JSON.stringify({ url: this.#url, now: this.#now - MAX_SKEW_MS, workers })
     const child = fork(PROGRAM, [settings], { stdio: ['ignore', 'inherit', 'inherit', 'ipc'] })
     let isReady = false
     child.on('message', () => {
@@ -168,7 +168,7 @@ async function reportOf(sql: Client, end: number): Promise<Omit<DayReport, 'kill
   const { rows } = await sql.query<{ schedule: string; boundary: number; made: string }>(FIRED)
   // A nudge may have gone a little beyond the day.
   const fired = rows.filter(({ boundary }) => boundary <= end)
-  const [plain, keyed] = [dueOf('plain', STEP, end), dueOf('keyed', 60 * STEP, end)]
+  const [plain, keyed] = [dueOf('plain', STEP_MS, end), dueOf('keyed', 60 * STEP_MS, end)]
   const facts = fired.map(({ schedule, boundary }): Fact => {
     return { at: boundary, process: 'tables', what: 'fired', schedule, boundary }
   })

@@ -22,11 +22,11 @@ import type { StreamEvidence } from './evidence.ts'
  * serial column in the same transactions, by "greater than the last".
  */
 export interface StreamStorm {
-  readonly forMs: number
+  readonly durationMs: number
   readonly seed: number
   readonly publishers: number
   /** Milliseconds between two kills, at most. */
-  readonly killWithin: number
+  readonly maxKillIntervalMs: number
   /** Goes on until so many events are committed, however slow the machine is. */
   readonly atLeast?: number
 }
@@ -39,7 +39,7 @@ export interface StreamReport extends StreamEvidence {
 
 const PROGRAM = fileURLToPath(new URL('consumer.mjs', import.meta.url))
 const LEASE_MS = 1_000
-const CATCH_UP_WITHIN = 120_000
+const CATCH_UP_TIMEOUT_MS = 120_000
 const CONSUMERS = [
   { as: 'totals', how: 'consume' },
   { as: 'search', how: 'consume' },
@@ -76,16 +76,18 @@ export async function stormStreams(url: string, options: StreamStorm): Promise<S
   const random = seededRandom(options.seed)
   try {
     const naive = readNaively(url, over.signal)
-    const lines = CONSUMERS.map((each) => line(url, each, { random, options, signal: over.signal }))
+    const killLoops = CONSUMERS.map((each) =>
+      runAndKill(url, each, { random, options, signal: over.signal }),
+    )
     const publishing = await publishers(url, mill, {
       count: options.publishers,
       seed: options.seed,
     })
-    await pause(options.forMs)
+    await pause(options.durationMs)
     await until(async () => (await committed(url)) >= (options.atLeast ?? 0), { ms: 60_000 })
     await publishing.stop()
     over.abort()
-    const kills = await Promise.all(lines)
+    const kills = await Promise.all(killLoops)
     const seen = await naive
     const serial = await runSql(url, 'select id from serial_events')
     return {
@@ -103,22 +105,22 @@ export async function stormStreams(url: string, options: StreamStorm): Promise<S
 
 type Consumer = (typeof CONSUMERS)[number]
 
-interface Line {
+interface KillLoop {
   readonly random: Random
   readonly options: StreamStorm
   readonly signal: AbortSignal
 }
 
 /** One consumer process after another, each killed after a while; the last catches up and is let end. */
-async function line(
+async function runAndKill(
   url: string,
   consumer: Consumer,
-  { random, options, signal }: Line,
+  { random, options, signal }: KillLoop,
 ): Promise<number> {
   let kills = 0
   for (;;) {
     const { child, exit } = await start(url, consumer)
-    await pause(between(random, 0, options.killWithin), undefined, { signal }).catch(
+    await pause(between(random, 0, options.maxKillIntervalMs), undefined, { signal }).catch(
       () => undefined,
     )
     if (signal.aborted) {
@@ -137,8 +139,8 @@ async function start(
   url: string,
   { as, how }: Consumer,
 ): Promise<{ readonly child: ChildProcess; readonly exit: Promise<unknown> }> {
-  const given = JSON.stringify({ url, as, how, lease: LEASE_MS })
-  const child = fork(PROGRAM, [given], { stdio: ['ignore', 'inherit', 'inherit', 'ipc'] })
+  const settings = JSON.stringify({ url, as, how, lease: LEASE_MS })
+  const child = fork(PROGRAM, [settings], { stdio: ['ignore', 'inherit', 'inherit', 'ipc'] })
   let isReady = false
   child.on('message', () => {
     isReady = true
@@ -159,7 +161,7 @@ async function caughtUp(url: string, as: string): Promise<void> {
       )
       return row?.['seen'] === row?.['committed']
     },
-    { ms: CATCH_UP_WITHIN, every: 200 },
+    { ms: CATCH_UP_TIMEOUT_MS, every: 200 },
   )
 }
 

@@ -47,7 +47,7 @@ const LEASE_MS = 1_000
 const CONCURRENCY = 4
 // However often a job is hit: each kill counts as a failure of the runs that it ends.
 const FAILURES = 1_000_000
-const DRAIN_WITHIN = 60_000
+const DRAIN_TIMEOUT_MS = 60_000
 const PROGRAM = fileURLToPath(new URL('worker.mjs', import.meta.url))
 
 const work: JobKind<WorkTypes> = defineJob('transaction', {
@@ -168,7 +168,7 @@ async function drain(url: string): Promise<void> {
       )
       return Number(row?.['left_over']) === 0
     },
-    { ms: DRAIN_WITHIN, every: 100 },
+    { ms: DRAIN_TIMEOUT_MS, every: 100 },
   ).catch(() => undefined)
   child.kill('SIGTERM')
   await exit

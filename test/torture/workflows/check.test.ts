@@ -21,7 +21,7 @@ const transaction: Effect = { name: '7.2', key: null, seen: '1,sleep' }
 const ofChild: Effect = { name: '7.3.0', key: 'C/7.3.0', seen: '' }
 const last: Effect = { name: '7', key: 'P/7', seen: '1,sleep,2' }
 const effects = [first, transaction, ofChild, last]
-const sound: Evidence = { started: [{ id: 'P', plan }], jobs: [parent, child], effects }
+const valid: Evidence = { started: [{ id: 'P', plan }], jobs: [parent, child], effects }
 
 const withLast = (change: Partial<Effect>) => ({
   effects: [first, transaction, ofChild, { ...last, ...change }],
@@ -29,7 +29,7 @@ const withLast = (change: Partial<Effect>) => ({
 const withParent = (change: Partial<JobRow>) => ({ jobs: [{ ...parent, ...change }, child] })
 
 test('a step may be called again with the same key', () => {
-  expect(violationsOf({ ...sound, effects: [...effects, last] })).toEqual([])
+  expect(violationsOf({ ...valid, effects: [...effects, last] })).toEqual([])
 })
 
 test.each<[string, Partial<Evidence>]>([
@@ -47,6 +47,6 @@ test.each<[string, Partial<Evidence>]>([
   ['workflow 7 is lost', { jobs: [child] }],
   ['workflow 7 is dead: busy', withParent({ state: 'dead', detail: 'busy' })],
   ['workflow 7 returned [], not [null,null,null,"dead"]', withParent({ result: [] })],
-])('the checker finds a planted mistake: %s', (violation, mistake) => {
-  expect(violationsOf({ ...sound, ...mistake })).toEqual([violation])
+])('the checker finds a planted mistake: %s', (violation, mutation) => {
+  expect(violationsOf({ ...valid, ...mutation })).toEqual([violation])
 })

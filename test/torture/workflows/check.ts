@@ -4,19 +4,24 @@ import { expectedEffects, expectedResult } from './model.ts'
 
 /** Where the evidence differs from the model, a sentence for each. */
 export function violationsOf(evidence: Evidence): string[] {
-  return [...ofJobs(evidence), ...ofResults(evidence), ...ofEffects(evidence), ...ofPaths(evidence)]
+  return [
+    ...jobViolations(evidence),
+    ...resultViolations(evidence),
+    ...effectViolations(evidence),
+    ...pathViolations(evidence),
+  ]
 }
 
-function* ofJobs({ jobs }: Evidence): Generator<string> {
+function* jobViolations({ jobs }: Evidence): Generator<string> {
   for (const { id, state, detail } of jobs) {
     if (state === null) yield `job ${id} waits forever: ${detail}`
   }
-  for (const [name, same] of grouped(jobs, (job) => job.name)) {
+  for (const [name, same] of groupBy(jobs, (job) => job.name)) {
     if (same.length > 1) yield `${name} was started ${same.length} times`
   }
 }
 
-function* ofResults({ started, jobs }: Evidence): Generator<string> {
+function* resultViolations({ started, jobs }: Evidence): Generator<string> {
   const byId = new Map(jobs.map((job) => [job.id, job]))
   for (const { id, plan } of started) {
     const job = byId.get(id)
@@ -30,8 +35,8 @@ function* ofResults({ started, jobs }: Evidence): Generator<string> {
   }
 }
 
-function* ofEffects({ started, effects }: Evidence): Generator<string> {
-  const left = grouped(effects, ({ name }) => name)
+function* effectViolations({ started, effects }: Evidence): Generator<string> {
+  const left = groupBy(effects, ({ name }) => name)
   for (const { name, isTransaction } of started.flatMap(({ plan }) => expectedEffects(plan))) {
     const calls = left.get(name) ?? []
     left.delete(name)
@@ -40,14 +45,14 @@ function* ofEffects({ started, effects }: Evidence): Generator<string> {
     if (differ(calls, 'key')) yield `effect ${name} has two keys`
   }
   for (const name of left.keys()) yield `effect ${name} is in no plan`
-  for (const [key, calls] of grouped(effects, (effect) => effect.key)) {
+  for (const [key, calls] of groupBy(effects, (effect) => effect.key)) {
     if (differ(calls, 'name')) yield `two effects have the key ${key}`
   }
 }
 
 /** Whichever runs made the effects of a plan, each has seen the beginning of one and the same history. */
-function* ofPaths({ effects }: Evidence): Generator<string> {
-  for (const [plan, calls] of grouped(effects, planOf)) {
+function* pathViolations({ effects }: Evidence): Generator<string> {
+  for (const [plan, calls] of groupBy(effects, planOf)) {
     const histories = calls.flatMap(({ seen }) => (seen === '' ? [] : `${seen},`))
     const longest = histories.reduce((a, b) => (b.length > a.length ? b : a), '')
     if (histories.some((each) => !longest.startsWith(each))) {
@@ -66,7 +71,7 @@ function differ(effects: readonly Effect[], column: keyof Effect): boolean {
   return new Set(effects.map((effect) => effect[column])).size > 1
 }
 
-function grouped<T>(items: readonly T[], keyOf: (item: T) => string | null): Map<string, T[]> {
+function groupBy<T>(items: readonly T[], keyOf: (item: T) => string | null): Map<string, T[]> {
   const groups = new Map<string, T[]>()
   for (const item of items) {
     const key = keyOf(item)

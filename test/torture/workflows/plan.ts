@@ -34,29 +34,29 @@ type Simple =
   // A child that ends only when it is cancelled with its parent.
   | 'orphan'
 
-interface Place {
+interface PlanPosition {
   readonly name: string
   readonly depth: number
   /** Below a `callMany`, which would count a child that died of an outage, and go on. */
   readonly isCounted: boolean
 }
 
-const DEEPEST = 3
+const MAX_DEPTH = 3
 
 export function randomPlan(random: Random, name: string): Plan {
   return planAt(random, { name, depth: 0, isCounted: false })
 }
 
-function planAt(random: Random, place: Place, dies = false): Plan {
-  const length = between(random, 1, DEEPEST + 1 - place.depth)
+function planAt(random: Random, position: PlanPosition, dies = false): Plan {
+  const length = between(random, 1, MAX_DEPTH + 1 - position.depth)
   const parts = Array.from({ length }, (_none, index) =>
-    partAt(random, { ...place, name: `${place.name}.${index}` }),
+    partAt(random, { ...position, name: `${position.name}.${index}` }),
   )
-  return { name: place.name, parts, dies }
+  return { name: position.name, parts, dies }
 }
 
-function partAt(random: Random, { name, depth, isCounted }: Place): Part {
-  const nested = DEEPEST - depth
+function partAt(random: Random, { name, depth, isCounted }: PlanPosition): Part {
+  const nested = MAX_DEPTH - depth
   const type = pick<Part['type']>(random, [
     ['step', 2],
     ['transaction', 3],

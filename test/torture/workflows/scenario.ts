@@ -3,26 +3,26 @@ import { runSql } from '../../support/sql.ts'
 import type { TortureWords } from '../options.ts'
 import { stormWorkflows } from './storm.ts'
 
-const MOST_SHOWN = 30
+const MAX_SHOWN = 30
 const OUTCOMES = `
 select string_agg(count || ' ' || outcome, ', ' order by outcome) as text
 from (select outcome, count(*) from millrace.timeline group by outcome) counted`
 
 /** Resolves to whether all workflows ended as the model says, and the ledger balances. */
 export async function workflowsScenario(
-  words: TortureWords,
-  say: (line: string) => void,
+  args: TortureWords,
+  print: (line: string) => void,
 ): Promise<boolean> {
-  const [seed, minutes] = [words.number('seed', Date.now() % 1e6), words.number('minutes', 10)]
+  const [seed, minutes] = [args.number('seed', Date.now() % 1e6), args.number('minutes', 10)]
   const load = {
-    workers: words.number('workers', 3),
-    perSecond: words.number('rate', 10),
-    ordersPerSecond: words.number('orders', 4),
+    workers: args.number('workers', 3),
+    perSecond: args.number('rate', 10),
+    ordersPerSecond: args.number('orders', 4),
   }
-  say(`torture: workflows, seed ${seed}, ${minutes} minutes`)
+  print(`torture: workflows, seed ${seed}, ${minutes} minutes`)
   await using server = await startServer({ settings: { max_connections: '300' } })
   const url = await server.createDatabase('torture')
-  const options = { seed, forMs: minutes * 60_000, faultWithin: 10_000, ...load }
+  const options = { seed, durationMs: minutes * 60_000, maxFaultIntervalMs: 10_000, ...load }
   const { started, jobs, effects, ledger, violations, ...report } = await stormWorkflows(
     url,
     options,
@@ -30,15 +30,17 @@ export async function workflowsScenario(
   const distinct = new Set(effects.map(({ name }) => name)).size
   const transactions = effects.filter(({ key }) => key === null).length
   const [outcomes] = await runSql(url, OUTCOMES)
-  say(`${started.length} workflows with ${jobs.length - started.length} children`)
-  say(`${distinct} effects, ${transactions} in transactions; ${effects.length - distinct} repeats`)
+  print(`${started.length} workflows with ${jobs.length - started.length} children`)
+  print(
+    `${distinct} effects, ${transactions} in transactions; ${effects.length - distinct} repeats`,
+  )
   const counts = Object.entries(ledger.counts).map(([name, count]) => `${count} ${name}`)
-  say(`ledger: ${ledger.placed.length} orders, ${counts.join(', ')}`)
-  say(`operator: ${counted(ledger.operations)}`)
-  say(`faults: ${counted(report.faults)}`)
-  say(`journal: ${String(outcomes?.['text'])}`)
-  say(`failed statements: ${counted(report.failedStatements)}`)
-  say([`${violations.length} violations`, ...violations.slice(0, MOST_SHOWN)].join('\n  '))
+  print(`ledger: ${ledger.placed.length} orders, ${counts.join(', ')}`)
+  print(`operator: ${counted(ledger.operations)}`)
+  print(`faults: ${counted(report.faults)}`)
+  print(`journal: ${String(outcomes?.['text'])}`)
+  print(`failed statements: ${counted(report.failedStatements)}`)
+  print([`${violations.length} violations`, ...violations.slice(0, MAX_SHOWN)].join('\n  '))
   return violations.length === 0
 }
 

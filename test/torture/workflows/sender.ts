@@ -30,18 +30,19 @@ export async function send(
   otherTasks: readonly Task[] = [],
 ): Promise<void> {
   async function repeat(work: Task, idleMs: number): Promise<void> {
-    while (!signal.aborted) if (!(await work(application).catch(unlessLasting))) await pause(idleMs)
+    while (!signal.aborted)
+      if (!(await work(application).catch(rethrowUnlessRetryable))) await pause(idleMs)
   }
   await Promise.all([
-    repeat(answerNext, 30),
-    repeat(answerNext, 50),
+    repeat(handleNextRequest, 30),
+    repeat(handleNextRequest, 50),
     repeat(retry, 200),
     ...otherTasks.map((task) => repeat(task, 100)),
   ])
 }
 
 /** A statement may time out while its process is frozen. The work is then still to do. */
-function unlessLasting(error: unknown): false {
+function rethrowUnlessRetryable(error: unknown): false {
   if (error instanceof DatabaseError && error.retryable) return false
   throw error
 }
@@ -53,12 +54,14 @@ async function retry({ mill, pool }: Application): Promise<boolean> {
 }
 
 /** The request is deleted in a transaction, so another sender answers it if this one is killed. */
-async function answerNext(application: Application): Promise<boolean> {
+async function handleNextRequest(application: Application): Promise<boolean> {
   const tx = await application.pool.connect()
   try {
     await tx.query('begin')
     const [request] = (await tx.query<Request>(TAKE)).rows
-    await tx.query(request === undefined ? 'rollback' : await answer(request, tx, application))
+    await tx.query(
+      request === undefined ? 'rollback' : await handleRequest(request, tx, application),
+    )
     return request !== undefined
   } catch (error) {
     await tx.query('rollback')
@@ -68,7 +71,7 @@ async function answerNext(application: Application): Promise<boolean> {
   }
 }
 
-async function answer(
+async function handleRequest(
   { job_id: id, name }: Request,
   tx: PoolClient,
   { mill, random }: Application,

@@ -6,11 +6,11 @@ test('while workers and senders are killed, no effect of a workflow is missing o
   await using database = await freshDatabase()
   const options = {
     seed: 3,
-    forMs: 10_000,
+    durationMs: 10_000,
     workers: 2,
     perSecond: 5,
     ordersPerSecond: 4,
-    faultWithin: 4_000,
+    maxFaultIntervalMs: 4_000,
   }
   const { violations, started, effects, ledger } = await stormWorkflows(database.url, options)
 

@@ -19,12 +19,12 @@ import type { RoleSettings } from './role-process.ts'
 
 export interface WorkflowStorm {
   readonly seed: number
-  readonly forMs: number
+  readonly durationMs: number
   readonly workers: number
   readonly perSecond: number
   readonly ordersPerSecond: number
   /** Milliseconds between two faults of a process, at most. */
-  readonly faultWithin: number
+  readonly maxFaultIntervalMs: number
 }
 
 export interface WorkflowReport extends Evidence {
@@ -35,14 +35,14 @@ export interface WorkflowReport extends Evidence {
 }
 
 interface Supervision {
-  readonly faultWithin: number
+  readonly maxFaultIntervalMs: number
   readonly faults: string[]
-  readonly calm: AbortSignal
+  readonly stopFaults: AbortSignal
   readonly drained: Promise<unknown>
 }
 
 const SENDERS = 2
-const DRAIN_WITHIN = 180_000
+const DRAIN_TIMEOUT_MS = 180_000
 const FAULTS = [
   ['killed', 4],
   ['frozen', 1],
@@ -51,7 +51,7 @@ const FAULTS = [
 
 /** Runs random workflows and orders on an empty database, while workers and senders are killed, frozen and shut down. */
 export async function stormWorkflows(url: string, options: WorkflowStorm): Promise<WorkflowReport> {
-  const { seed, forMs, workers, faultWithin } = options
+  const { seed, durationMs, workers, maxFaultIntervalMs } = options
   await using pool = createPool(url)
   await using mill = await open(url, { migrate: 'auto', logger: false })
   await pool.query(TABLES)
@@ -61,23 +61,23 @@ export async function stormWorkflows(url: string, options: WorkflowStorm): Promi
   const log = join(folder, 'statements.log')
   const faults: string[] = []
   const timeouts: string[] = []
-  const calm = new AbortController()
+  const stopFaults = new AbortController()
 
   async function startBoth(): Promise<Started[]> {
     // On a busy machine the processes may take longer to start than a short storm lasts.
-    await until(() => faults.includes('worker killed'), { ms: DRAIN_WITHIN })
+    await until(() => faults.includes('worker killed'), { ms: DRAIN_TIMEOUT_MS })
     const [started] = await Promise.all([
       startAll({ mill, pool, random: seededRandom(seed) }, options),
-      workload.run({ forMs, perSecond: options.ordersPerSecond }),
+      workload.run({ durationMs, perSecond: options.ordersPerSecond }),
     ])
     return started
   }
 
   async function load(): Promise<Evidence> {
-    const started = await startBoth().finally(() => calm.abort())
+    const started = await startBoth().finally(() => stopFaults.abort())
     // The checker names the jobs that are left.
-    await until(workload.settle, { ms: DRAIN_WITHIN, every: 250 }).catch(() => {
-      timeouts.push(`jobs were still running or being retried after ${DRAIN_WITHIN} ms`)
+    await until(workload.settle, { ms: DRAIN_TIMEOUT_MS, every: 250 }).catch(() => {
+      timeouts.push(`jobs were still running or being retried after ${DRAIN_TIMEOUT_MS} ms`)
     })
     return readEvidence(pool, started)
   }
@@ -87,7 +87,7 @@ export async function stormWorkflows(url: string, options: WorkflowStorm): Promi
     Array.from({ length: workers + SENDERS }, (_none, index) =>
       supervise(
         { url, log, role: index < workers ? 'worker' : 'sender', seed: seed + index + 1 },
-        { faultWithin, faults, calm: calm.signal, drained },
+        { maxFaultIntervalMs, faults, stopFaults: stopFaults.signal, drained },
       ),
     ),
   )
@@ -108,10 +108,10 @@ export async function stormWorkflows(url: string, options: WorkflowStorm): Promi
 
 async function startAll(
   application: Application,
-  { forMs, perSecond }: WorkflowStorm,
+  { durationMs, perSecond }: WorkflowStorm,
 ): Promise<Started[]> {
   const started: Started[] = []
-  const end = performance.now() + forMs
+  const end = performance.now() + durationMs
   while (performance.now() < end) {
     const plan = randomPlan(application.random, String(started.length))
     const [workflow] = await Promise.all([start(application, plan), pause(1_000 / perSecond)])
@@ -123,7 +123,7 @@ async function startAll(
 /** Starts one process after another. The last one stays until all has ended. Rejects if one crashes unplanned. */
 async function supervise(
   { seed, ...rest }: RoleSettings,
-  { faultWithin, faults, calm, drained }: Supervision,
+  { maxFaultIntervalMs, faults, stopFaults, drained }: Supervision,
 ): Promise<void> {
   const random = seededRandom(seed)
   const startNext = () => {
@@ -133,14 +133,16 @@ async function supervise(
   let process = await startNext()
   try {
     for (;;) {
-      const waited = pause(between(random, 0, faultWithin), undefined, { signal: calm })
+      const waited = pause(between(random, 0, maxFaultIntervalMs), undefined, {
+        signal: stopFaults,
+      })
       const crash = process.ended.catch(toPlannedCrash)
       if ((await Promise.race([waited.catch(() => drained), crash])) === 'crashed') {
         faults.push(`${rest.role} crashed`)
         process = await startNext()
         continue
       }
-      if (calm.aborted) return
+      if (stopFaults.aborted) return
       const fault = pick(random, FAULTS)
       faults.push(`${rest.role} ${fault}`)
       if (fault === 'frozen') {
