@@ -16,8 +16,8 @@ const KERNEL: KernelFiles = { pool: '/proc/sys/vm/nr_hugepages', memory: '/proc/
 const RELEASE_SCRIPT = 'read -r line; echo $(($(cat "$2") - $1)) > "$2"'
 
 /**
- * Reserves huge pages for so many bytes until this process ends. That works only as root on Linux.
- * Otherwise, and if memory is short, it does nothing.
+ * Reserves huge pages for this many bytes until this process ends. That works only as root on
+ * Linux. Otherwise, and if memory is short, it does nothing.
  */
 export function reserveHugePages(bytes: number, from: KernelFiles = KERNEL): void {
   const { pool, memory: path } = from

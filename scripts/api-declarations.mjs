@@ -109,7 +109,7 @@ function addDeclaration({ declarations, exports }, { path, text, references }) {
   exports.set(name, { name, isType: isType && exports.get(name)?.isType !== false })
 }
 
-/** Elsewhere in the syntax tree, an identifier is the name of a member or a parameter. */
+/** Elsewhere in the syntax tree, an identifier is the name of a property or a parameter. */
 const REFERENCE_KEYS = new Set([
   'typeName',
   'exprName',

@@ -1,5 +1,5 @@
-// The page of the dashboard. `node scripts/build-page.mjs` builds it alone, within a second, and puts it into
-// the dist that is there: start `npx millrace dashboard` again to see it.
+// The page of the dashboard. `node scripts/build-page.mjs` builds it alone, within a second, and
+// puts it into the existing dist: start `npx millrace dashboard` again to see it.
 import { existsSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { build } from 'vite'
@@ -16,6 +16,6 @@ if (process.argv[1] === import.meta.filename) {
   await buildPage()
   const code = await packedCode(join(packageFolder, 'src', 'dashboard', 'packed-page.ts'))
   const packed = join(packageFolder, 'dist', 'parts', 'packed-page.js')
-  if (!existsSync(packed)) throw new Error('there is no dist. Run: npm run build')
+  if (!existsSync(packed)) throw new Error('dist does not exist. Run: npm run build')
   writeFileSync(packed, code)
 }

@@ -1,6 +1,6 @@
-// Builds dist: the code as a few files for `import` and a few for `require`, the types file by file. It is
-// built beside the old one and put in its place when complete: a build that fails changes nothing, and a
-// file that was renamed does not live on.
+// Builds dist: a few bundles for `import`, a few for `require`, and one declaration file per
+// module. It builds in a temporary folder and replaces dist at the end, so a failed build changes
+// nothing and no stale file is left.
 import { chmodSync, renameSync, rmSync } from 'node:fs'
 import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'

@@ -1,16 +1,17 @@
-// The code of dist: few files, because a program that imports hundreds starts slowly. The packages that we
-// depend on stay outside.
+// Bundles the code into a few files, because a program that imports hundreds starts slowly.
+// Dependencies are not bundled.
 import { join } from 'node:path'
 import { rolldown } from 'rolldown'
 import { packedModules } from './packed-modules.mjs'
 import { packageFolder } from './tools.mjs'
 
 /**
- * Writes the doors for `import` (with the command, which goes through them) and for `require`. Node itself
- * gives both the same module; the other is for what knows no ES modules, Jest above all.
+ * Writes the entry points for `import` (with the CLI, which uses them) and for `require`. Node
+ * itself resolves both to the same module; the CommonJS build is for tools without ES modules,
+ * mainly Jest.
  *
  * @param {string} dist
- * @param {readonly string[]} doors
+ * @param {readonly string[]} entryPoints
  */
 export async function bundleCode(dist, entryPoints) {
   const sources = entryPoints.map((entryPoint) => `src/${entryPoint}.ts`)
@@ -21,7 +22,7 @@ export async function bundleCode(dist, entryPoints) {
 
 /**
  * @param {readonly string[]} sources
- * @param {{ dir: string, format: 'es' | 'cjs', ending: string }} options
+ * @param {{ dir: string, format: 'es' | 'cjs', extension: string }} options
  */
 async function bundle(sources, { dir, format, extension }) {
   const names = sources.map((path) => [
@@ -31,7 +32,7 @@ async function bundle(sources, { dir, format, extension }) {
   const bundler = await rolldown({
     input: Object.fromEntries(names),
     platform: 'node',
-    // But for the helper of `using`, which comes from the bundler itself, and paths like c:\src.
+    // Except for the `using` helper, which comes from the bundler itself, and paths like c:\src.
     external: /^(?!@oxc-project\/|[a-z]:)[@a-z]/,
     tsconfig: false,
     transform: { target: 'es2022' },
@@ -51,7 +52,7 @@ async function bundle(sources, { dir, format, extension }) {
 }
 
 /**
- * What one bundler is told to leave alone is meant for all of them.
+ * Repeats Vite's ignore comment for the other bundlers.
  *
  * @type {import('rolldown').Plugin}
  */

@@ -1,6 +1,6 @@
-// Packs the package as it would be published and has publint and attw judge the tarball: every path
-// in `exports` exists, types resolve by `import`, by `require` and in bundlers, nothing is missing from `files`.
-// The page of the dashboard has a limit of its own.
+// Packs the package as it would be published and checks the tarball with publint and attw: every
+// path in `exports` exists, types resolve for `import`, `require` and bundlers, and nothing is
+// missing from `files`. The dashboard page also has a size limit.
 import { spawnSync } from 'node:child_process'
 import { mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
@@ -22,7 +22,7 @@ try {
 }
 
 /**
- * The page of the dashboard must load fast on a telephone.
+ * The page of the dashboard must load fast on a phone.
  *
  * @returns {Promise<number>} 0, or 1 if it is too large.
  */

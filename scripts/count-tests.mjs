@@ -1,12 +1,14 @@
-// Adds up vitest's JSON reports in a folder (build/test-results unless another is named), tells every
-// failure once more, so that the end of a long log says what broke, and prints as the last line what
-// any reader understands: `N passed, N failed`, with `, N skipped` where there are any. Exits 1 when a test failed, when a file could not be run, or when there is nothing to count.
-// Steps that failed beside the tests may be passed as a number: the line never says 0 failed then.
+// Sums Vitest's JSON reports in a folder (default: build/test-results). Prints every failure again,
+// so that the end of a long log shows what broke, and then `N passed, N failed`, with `, N skipped`
+// if there are any. Exits with 1 if a test failed, a file could not run, or there is nothing to
+// count. The second argument is the number of other CI steps that failed, so that the line does not
+// say 0 failed then.
 import { existsSync, readdirSync, readFileSync } from 'node:fs'
 import { join, relative } from 'node:path'
 import { packageFolder } from './tools.mjs'
 
-// Of a failure's text the message and the first frames; a whole diff of thousands of lines helps nobody.
+// Enough for the message and the first stack frames of a failure, without a diff of thousands of
+// lines.
 const MAX_LINES = 30
 
 const folder = process.argv[2] ?? join(packageFolder, 'build', 'test-results')
@@ -48,8 +50,8 @@ function failuresOf({ testResults }) {
 }
 
 /**
- * @param {string} where
- * @param {string} why
+ * @param {string} title
+ * @param {string} details
  */
 function formatFailure(title, details) {
   const lines = details.split('\n')

@@ -1,7 +1,7 @@
 /**
- * What lies below the doors of the package, for programs of the repository that run as processes of their
- * own: benches that send the very statements, workers with a clock that the test moves. The build puts it
- * beside the package as `dist/internals.js`, which is not published.
+ * Internals for programs of this repository that run in their own process: benchmarks that send the
+ * real statements, and workers with a manual clock. The build writes it to `dist/internals.js`,
+ * which is not published.
  */
 export { connect } from '../src/client.ts'
 export { SEPARATOR } from '../src/core/json.ts'

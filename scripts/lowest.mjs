@@ -7,7 +7,7 @@ import { packageFolder, run } from './tools.mjs'
 const COPIED = ['dist', 'examples', 'scripts', 'src', 'test', 'package.json', 'vitest.config.ts']
 
 /**
- * Made anew each time.
+ * Recreates the copy on every call.
  *
  * @returns {string} Its folder.
  */

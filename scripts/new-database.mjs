@@ -1,6 +1,6 @@
-// Packs what a new embedded database begins as (src/database/drivers/new-database.ts): the data directory as
-// `initdb` of PGlite leaves it, and as it is after the migrations. Most files are the same in both, and in
-// each of the three databases that PostgreSQL makes: each content is written once.
+// Packs the initial contents of a new embedded database (src/database/drivers/new-database.ts): the
+// data directory after PGlite's `initdb`, and after the migrations. Most files are identical in
+// both, and in each of PostgreSQL's three initial databases, so each content is stored once.
 import { createHash } from 'node:crypto'
 import {
   cpSync,
@@ -18,16 +18,16 @@ import { fileURLToPath, pathToFileURL } from 'node:url'
 import { brotliCompressSync, constants } from 'node:zlib'
 import { PGlite } from '@electric-sql/pglite'
 
-// The module tells of the other file, where it is and of what it was made.
+// The module exports the path of the data file and what it was built from.
 const MODULE = 'new-database.cjs'
 const DATA = 'new-database.br'
 
 /**
- * Writes it into `dist`. That takes seconds, so what an earlier build wrote is taken over while the migrations,
- * PGlite and this file are as they were.
+ * Writes both files into `dist`. That takes seconds, so those of the previous build are reused if
+ * the migrations, PGlite and this file are unchanged.
  *
  * @param {string} dist
- * @param {string} former
+ * @param {string} previousDist
  */
 export async function packNewDatabase(dist, previousDist) {
   const metadata = { key: key(), migrations: checksums() }
@@ -59,7 +59,7 @@ exports.path = require('node:path').join(__dirname, '${DATA}')
 }
 
 /**
- * Afterwards the log of what was written is gone, which the files hold already: it is as large as they.
+ * Ends with a checkpoint that removes the WAL, which is as large as the data files.
  *
  * @param {string} directory
  * @param {(database: PGlite) => Promise<void>} work
@@ -88,10 +88,10 @@ function pack(directories) {
   const offsets = new Map()
   const contents = []
   let end = 0
-  // Versions of one file beside each other, where the compression finds what they share.
+  // Versions of the same file are adjacent, so that they compress well.
   for (const { state, name, bytes } of fileEntries.toSorted(byFile)) {
     if (bytes === undefined) index[state]?.folders.push(name)
-    // PostgreSQL makes this cache anew at each start.
+    // PostgreSQL rebuilds this cache at each start.
     if (bytes === undefined || basename(name) === 'pg_internal.init') continue
     const content = trimTrailingZeros(bytes)
     const hash = createHash('sha256').update(content).digest('hex')
@@ -136,7 +136,7 @@ function trimTrailingZeros(bytes) {
 
 /**
  * @param {string} path
- * @param {{ key: string, migrations: readonly string[] }} made
+ * @param {{ key: string, migrations: readonly string[] }} metadata
  */
 function isUpToDate(path, metadata) {
   try {
@@ -147,7 +147,7 @@ function isUpToDate(path, metadata) {
   }
 }
 
-// As `migration` of src/database/migration-files.ts has them.
+// The same checksums as in src/database/migration-files.ts.
 function checksums() {
   const folder = new URL('../src/database/migrations/', import.meta.url)
   return readdirSync(folder)

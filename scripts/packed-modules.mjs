@@ -1,10 +1,10 @@
-// A module of src named `packed-<name>.ts` reads files of the repository while it is imported. A program
-// that was bundled has no such files beside it, so dist holds what the module exports, and nothing is
-// read there: text, numbers, and objects and lists of them.
+// A module of src named `packed-<name>.ts` reads files of the repository when it is imported. A
+// bundled program does not have those files, so dist contains the exported values instead: strings,
+// numbers, and objects and arrays of them.
 import { runnerImport } from 'vite'
 
 /**
- * Puts the values in the place of each such module.
+ * Replaces each such module with its values.
  *
  * @type {import('rolldown').Plugin}
  */
@@ -17,7 +17,7 @@ export const packedModules = {
 }
 
 /**
- * The module as text: its values, and nothing that is read.
+ * Returns source code that exports the module's values as literals.
  *
  * @param {string} path
  * @returns {Promise<string>}

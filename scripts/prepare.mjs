@@ -1,6 +1,6 @@
-// npm runs this after `npm ci` in a clone, before `npm pack`, and where Millrace is a dependency from git: that
-// has no dist yet. Where only what runs in production was installed (`npm ci --omit=dev`) there is nothing to
-// build with, and nothing is built; a package without dist is never packed.
+// npm runs this after `npm ci` in a clone, before `npm pack`, and when Millrace is a git
+// dependency, which has no dist yet. Without the development dependencies (`npm ci --omit=dev`) it
+// builds nothing, and packing fails.
 import { createRequire } from 'node:module'
 
 const { resolve } = createRequire(import.meta.url)

@@ -1,15 +1,15 @@
-// Of the declarations that `tsc` emits dist keeps those that the public doors lead to, and gets one more
-// for each door: what a program reads that is compiled to CommonJS.
+// Keeps only the declaration files that are reachable from the public entry points, and adds one
+// for each entry point for programs that compile to CommonJS.
 import { readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { basename, dirname, join } from 'node:path'
 
 /**
  * @param {string} dist
- * @param {readonly string[]} doors
+ * @param {readonly string[]} entryPoints
  */
 export function keepPublicTypes(dist, entryPoints) {
   const reachable = new Set(entryPoints.map((entryPoint) => join(dist, `${entryPoint}.d.ts`)))
-  // A set goes on to what is added while it is walked.
+  // Iteration also visits the paths that are added during it.
   for (const path of reachable) {
     const text = readFileSync(path, 'utf8').replaceAll(RELATIVE, '$1.js$2')
     writeFileSync(path, text)
@@ -31,11 +31,11 @@ const IMPORT = /(from |import\()['"](\.{1,2}\/[^'"]+)\.js['"]/g
 const VALUES = /export \{([^}]*)\} from '(.+)\.js';/g
 
 /**
- * The same types by another way: a program may get some of its values by `import` and some by
- * `require`, and they must fit together.
+ * Re-exports the ESM types: a program may get some values by `import` and others by `require`, and
+ * their types must be compatible.
  *
  * @param {string} dist
- * @param {string} door
+ * @param {string} entryPoint
  * @returns {string}
  */
 function typesForRequire(dist, entryPoint) {

@@ -6,11 +6,11 @@ import { runnerImport } from 'vite'
 
 const [, , program, ...args] = process.argv
 if (program === undefined) {
-  process.stderr.write('usage: node scripts/run.mjs <program.ts> [values]\n')
+  process.stderr.write('usage: node scripts/run.mjs <program.ts> [args]\n')
   process.exit(2)
 }
 process.argv.splice(1, process.argv.length - 1, resolve(program), ...args)
-// Node 20 has no `using`: vite lowers it to what es2022 knows.
+// Node 20 has no `using`: vite compiles it down to ES2022.
 await runnerImport(resolve(program), {
   configFile: false,
   logLevel: 'error',

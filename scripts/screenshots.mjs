@@ -55,7 +55,7 @@ async function takeAll(url, width, colorScheme) {
   const folder = join(packageFolder, 'build', 'screenshots')
   const page = await browser.newPage({ viewport: { width, height: 980 }, colorScheme })
   for (const name of PAGES.split(' ')) {
-    // After a change of the fragment alone the browser would not wait for the answers.
+    // After a change of the fragment alone the browser would not wait for the responses.
     await page.goto('about:blank')
     await page.goto(`${url}#/${name === 'overview' ? '' : name}`, { waitUntil: 'networkidle' })
     await page.screenshot({ path: join(folder, `${width}-${name.replace('/', '-')}.png`) })

@@ -8,10 +8,10 @@ import { fileURLToPath } from 'node:url'
 export const packageFolder = fileURLToPath(new URL('..', import.meta.url))
 
 /**
- * Runs a program with this one's standard streams and ends this process with its code if it fails.
+ * Runs a program with inherited stdio. If it fails, exits with its code.
  *
  * @param {string} command
- * @param {readonly string[]} values
+ * @param {readonly string[]} args
  * @param {{ cwd?: string, env?: NodeJS.ProcessEnv }} [options]
  */
 export function run(command, args, options = {}) {
@@ -20,10 +20,10 @@ export function run(command, args, options = {}) {
 }
 
 /**
- * Runs a program with this one's standard streams and answers its exit code.
+ * Runs a program with inherited stdio and returns its exit code.
  *
  * @param {string} command
- * @param {readonly string[]} values
+ * @param {readonly string[]} args
  * @param {{ cwd?: string, env?: NodeJS.ProcessEnv }} [options]
  * @returns {number}
  */
@@ -42,7 +42,7 @@ export function tryRun(command, args, options = {}) {
  * and a shell splits paths at spaces and `&`. So Node runs their scripts directly.
  *
  * @param {string} command
- * @param {readonly string[]} values
+ * @param {readonly string[]} args
  * @returns {[string, readonly string[]]}
  */
 export function withoutShell(command, args) {

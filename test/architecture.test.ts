@@ -6,9 +6,9 @@ import { architectureViolations, layerOf, type LayerTable } from './support/arch
 import { readSource, type SourceFile } from './support/source-file.ts'
 
 /**
- * Imports point downwards only. One row a folder or top file: what it may import besides itself and
- * `errors.ts`, which all may import. `cli`, `dashboard` and `metrics` reach the database through
- * `index.ts` alone. The linter checks cycles, file lengths and the case of file names.
+ * Imports point downwards only. One row per folder or top-level file: what it may import besides
+ * itself and `errors.ts`, which all may import. `cli`, `dashboard` and `metrics` reach the database
+ * through `index.ts` alone. The linter checks cycles, file lengths and the case of file names.
  */
 const DOMAINS = [
   'core',
@@ -99,13 +99,13 @@ test.each<readonly [what: string, path: string, text: string, violation: string]
   ['a dynamic import', 'jobs/a.ts', "await import('../worker/b.ts')", 'jobs may not import worker'],
   ['an import in a type', 'core/a.ts', "type B = import('../jobs/b.ts').B", 'core may not import'],
   [
-    'a way round by ..',
+    'a detour through ..',
     'jobs/a.ts',
     "import { b } from '../../src/worker/b.ts'",
     'may not import ..',
   ],
   [
-    'a value where types may',
+    'a value where only types are allowed',
     'otel/a.ts',
     "import { b } from '../core/b.ts'",
     'otel may not import',
@@ -123,17 +123,17 @@ test.each<readonly [what: string, path: string, text: string, violation: string]
     'streams may not import',
   ],
   ['a folder without a row', 'spare/a.ts', 'let a', 'no row for "spare"'],
-  ['a folder of anything', 'jobs/helpers/a.ts', 'let a', '"helpers" says nothing'],
-  ['a file of anything', 'jobs/utils.ts', 'let a', '"utils" says nothing'],
+  ['a vague folder name', 'jobs/helpers/a.ts', 'let a', '"helpers" is too vague'],
+  ['a vague file name', 'jobs/utils.ts', 'let a', '"utils" is too vague'],
   ['a barrel', 'jobs/index.ts', "export { b } from './b.ts'\nexport * from './c.ts'", 're-exports'],
   ['Date.now()', 'jobs/a.ts', 'let a = Date.now()', 'uses Date.now'],
-  ['Date.now handed on', 'jobs/a.ts', 'call(Date.now)', 'uses Date.now'],
+  ['Date.now as a callback', 'jobs/a.ts', 'call(Date.now)', 'uses Date.now'],
   ['new Date()', 'jobs/a.ts', 'let a = new Date()', 'uses new Date()'],
   ['new Date', 'jobs/a.ts', 'let a = new Date', 'uses new Date()'],
   ['Date()', 'jobs/a.ts', 'let a = Date()', 'uses Date()'],
   ['Math.random()', 'jobs/a.ts', 'let a = Math.random()', 'uses Math.random'],
   ['performance.now()', 'jobs/a.ts', 'let a = performance.now()', 'uses performance.now'],
-])('a fault is reported: %s', (_what, path, text, violation) => {
+])('a violation is reported: %s', (_what, path, text, violation) => {
   expect(architectureViolations([readSource(path, text)], LAYERS).join('\n')).toContain(violation)
 })
 

@@ -10,7 +10,7 @@ import { once } from 'node:events'
  * @property {(data: object) => Promise<unknown>} enqueue One job, committed when it resolves.
  * @property {(list: object[]) => Promise<unknown>} enqueueMany The fastest way it has, all committed.
  * @property {(onJob: (data: object, ofCall?: number) => void) => Promise<() => Promise<void>>} work
- *   Starts a worker, answers how to stop it: what it ran is recorded then. `ofCall`: how many jobs
+ *   Starts a worker. Returns a function that stops it and records its runs. `ofCall`: how many jobs
  *   the handler call has, where it has several.
  * @property {() => Promise<void>} close
  */

@@ -1,8 +1,8 @@
 /**
- * A system in one of its configurations. `best`: for a backlog. `lean`: the same, nothing kept of
- * what completed. `steady`: for a constant load. `prompt`: for single jobs. `concurrent`: 24 runs at
- * once and nothing else. `apart`: for single jobs, the worker with a client of its own. `defaults`: as
- * installed. Each system's module has the details.
+ * A system in one of its configurations. `best`: for a backlog. `lean`: the same, without keeping
+ * completed jobs. `steady`: for a constant load. `prompt`: for single jobs. `concurrent`: 24 runs
+ * at once and nothing else. `apart`: for single jobs, the worker with a client of its own.
+ * `defaults`: as installed. Each system's module has the details.
  */
 export interface Contender {
   readonly system: System

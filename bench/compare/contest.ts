@@ -49,7 +49,7 @@ const NOTES = `### How it was measured
 - V8 compiles in the first seconds of a process, on a thread that takes a processor from the server. So a drain first runs as many jobs as it times, a bulk writes its first fifth before the clock starts, and callers, also those whose jobs' waits are measured, call for five seconds. The drain with defaults begins cold.
 - A drain's rate is that of the jobs between two handler calls. CPU is from before the worker starts until it has stopped, so that the last record counts.
 - The server has huge pages where this process may reserve them (root, on Linux), and gives them back at the end: see huge_pages above.
-- Configurations are in bench/compare/millrace.mjs, bench/peers/*.mjs and bench/limit/bare-loop.mjs. graphile-worker keeps nothing of what completed; pg-boss keeps it and has one handler call per batch; BullMQ keeps it in memory, and a crash of its Redis loses what it acknowledged.
+- Configurations are in bench/compare/millrace.mjs, bench/peers/*.mjs and bench/limit/bare-loop.mjs. graphile-worker keeps no completed jobs; pg-boss keeps it and has one handler call per batch; BullMQ keeps it in memory, and a crash of its Redis loses what it acknowledged.
 - "Nothing kept" is Millrace's \`keep: { completed: 0 }\`: the record is written and removed by later housekeeping, which is not in the window.
 - WAL per job of a drain is that of the enqueue in bulk and the drain together, after a checkpoint.
 - A steady load is ${SHARE * 100} % of what the contender can do of both at once, 1 / (1 / drain + 1 / bulk), or what --rate says. Waits begin at the instant a job was meant to be enqueued.
@@ -61,7 +61,7 @@ function headerLines(options: CompareOptions): readonly string[] {
   return [
     ...redis,
     versionsLine(options),
-    `${jobs} no-op jobs of { number, at }, one worker process, a fresh process and place for each measurement, in turns; rounds: ${rounds}`,
+    `${jobs} no-op jobs of { number, at }, one worker process, a fresh process and database for each measurement, in turns; rounds: ${rounds}`,
   ]
 }
 

@@ -17,5 +17,5 @@ export function install(folder: string): void {
     shell: process.platform === 'win32',
   })
   if (result.status === 0) return
-  throw new Error(`npm ci in ${folder} failed. Run it by hand and see, or: --peers millrace`)
+  throw new Error(`npm ci in ${folder} failed. Run it manually to see why, or use --peers millrace`)
 }

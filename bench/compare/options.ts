@@ -100,7 +100,7 @@ function requireRates(parts: readonly Part[], raw: string): void {
   const isSteady = parts.includes('steady') || parts.includes('snapshot')
   if (!isSteady || (parts.includes('enqueue') && parts.includes('drain'))) return
   throw new RangeError(
-    `--only got "${raw}": add enqueue and drain, which tell the rate of a steady load, or give --rate`,
+    `--only got "${raw}": add enqueue and drain, which determine the rate of a steady load, or pass --rate`,
   )
 }
 
@@ -112,18 +112,18 @@ export function parseChoices<Choice extends string>(
   return text.split(',').map((raw) => {
     const found = known.find((each) => each === raw)
     if (found !== undefined) return found
-    throw new RangeError(`${option} got "${raw}": take from ${known.join(', ')}`)
+    throw new RangeError(`${option} got "${raw}": expected one of ${known.join(', ')}`)
   })
 }
 
 export function parseCount(option: string, raw: string): number {
   const value = Number(raw)
   if (Number.isInteger(value) && value > 0) return value
-  throw new RangeError(`${option} got "${raw}": give a whole number from 1 up`)
+  throw new RangeError(`${option} got "${raw}": expected a positive integer`)
 }
 
 export function parsePositive(option: string, raw: string): number {
   const value = Number(raw)
   if (Number.isFinite(value) && value > 0) return value
-  throw new RangeError(`${option} got "${raw}": give a number above 0`)
+  throw new RangeError(`${option} got "${raw}": expected a positive number`)
 }

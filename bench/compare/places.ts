@@ -8,7 +8,7 @@ import { startRedis } from './redis-server.ts'
 /** An empty database for one measurement, and what its server has used so far. */
 export interface Store {
   readonly url: string
-  /** The processor's time of the server in milliseconds, and the log it wrote; null where there is none. */
+  /** The server's CPU time in milliseconds, and the WAL that it wrote; null if not available. */
   usage(): Promise<StoreUsage>
   /** Rows that are dead and not yet cleaned up, in all tables. */
   deadRows(): Promise<number | null>
@@ -28,7 +28,7 @@ export function createStore(system: System, server: TestServer): Promise<Store> 
 
 export async function createPostgresStore(server: TestServer): Promise<Store> {
   databaseCount += 1
-  const name = `contest_${databaseCount}`
+  const name = `compare_${databaseCount}`
   const url = await server.createDatabase(name)
   // The first change of each page after a checkpoint logs the whole page, so all measurements begin with one.
   await runSql(server.url(), 'checkpoint')

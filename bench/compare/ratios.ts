@@ -40,7 +40,7 @@ export function walAgainst(bytes: number): Measure {
   return (samples) => divide(own('drain', 'walBytes')(samples), bytes)
 }
 
-/** The processor's time of node and server together, in a drain. */
+/** The CPU time of node and server together, in a drain. */
 export function cpuRatio(samples: readonly Sample[]): number | null {
   const total = (system: System): number | null => {
     const node = figureOf(samples, system, { phase: 'drain', figure: 'nodeMicros' })

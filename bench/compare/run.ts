@@ -14,7 +14,7 @@ import type { Figures, Phase, Sample } from './samples.ts'
 
 export interface Listener {
   sample(sample: Sample): void
-  /** One measurement failed; the others go on. */
+  /** One measurement failed; the others continue. */
   failure(what: string, error: unknown): void
 }
 
@@ -143,7 +143,7 @@ function loadOf({ options, samples }: Comparison, { system }: Contender, isHeld:
   if (options.rate !== null) return { rate: options.rate, durationMs, isHeld }
   if (drain === null || bulk === null) {
     throw new Error(
-      `the rate of ${system} is not known: add enqueue and drain to --only, or give --rate`,
+      `the rate of ${system} is not known: add enqueue and drain to --only, or pass --rate`,
     )
   }
   return { rate: Math.floor((SHARE * drain * bulk) / (drain + bulk)), durationMs, isHeld }

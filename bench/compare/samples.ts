@@ -22,7 +22,7 @@ export type Phase =
   | 'snapshot'
   | 'idle'
 
-/** Rates are jobs a second, waits milliseconds, the processor's time microseconds a job. */
+/** Rates are in jobs per second, waits in milliseconds, and CPU time in microseconds per job. */
 export type Figure =
   | 'rate'
   | 'p50'

@@ -45,7 +45,7 @@ const PHASES: readonly Layout[] = [
   { phase: 'one by one', title: 'Enqueue one by one, each awaited', figures: ['rate', ...COST] },
   { phase: 'in flight', title: 'Enqueue, 50 concurrent callers', figures: ['rate', ...COST] },
   { phase: 'bulk', title: 'Enqueue in bulk', figures: ['rate', ...COST, 'rssBytes'] },
-  { phase: 'drain', title: 'Drain, what completed is kept where it can be', figures: DRAIN },
+  { phase: 'drain', title: 'Drain, completed jobs kept where supported', figures: DRAIN },
   { phase: 'drain lean', title: 'Drain, nothing kept', figures: DRAIN },
   { phase: 'drain defaults', title: 'Drain with defaults', figures: DRAIN },
   { phase: 'latency', title: 'Enqueue to handler start, idle worker', figures: ['p50', 'p99'] },

@@ -3,7 +3,7 @@ import { setTimeout as pause } from 'node:timers/promises'
 import { createWaitHistogram } from './waits.mjs'
 
 const TICK_MS = 10
-// How long a consumer goes on after the last job was enqueued.
+// How long a consumer continues after the last job was enqueued.
 const DRAIN_TIMEOUT_MS = 20_000
 const SLICES = 5
 // Long enough for a worker to be idle again.
@@ -53,7 +53,7 @@ async function singles(contender, { count, inFlight }, measured) {
   return { jobs, elapsedMs }
 }
 
-/** Runs so many callers at once. Each calls again after its response. @returns the number of calls. */
+/** Runs this many callers at once. Each calls again after its response. @returns the number of calls. */
 async function callers(contender, inFlight, isOver) {
   let called = 0
   async function caller() {
@@ -124,7 +124,7 @@ async function latency(contender, { count, intervalMs }, measured) {
 }
 
 /**
- * A steady rate in small batches. A job's instant is the one it should have had: a producer that
+ * A steady rate in small batches. A job's timestamp is its planned enqueue time, so a producer that
  * was delayed does not hide the waits of its jobs.
  */
 async function produce(contender, { rate, durationMs }, measured) {

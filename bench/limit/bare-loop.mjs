@@ -85,7 +85,7 @@ function bulkEnqueue(client) {
   return async (list) => {
     let sent = Promise.resolve()
     for (let start = 0; start < list.length; start += ENQUEUE_SIZE) {
-      // The next text is made while the last statement is in flight.
+      // The next payload is built while the last statement is in flight.
       const params = enqueueParams(list.slice(start, start + ENQUEUE_SIZE))
       await sent
       sent = run(client, enqueueAlikeJobs, params)

@@ -1,4 +1,4 @@
-/** Writes a list in batches. The next one is sent while the last one is written. */
+/** Writes an array in batches. The next one is sent while the last one is written. */
 export async function inBatches(list, size, send) {
   let last = Promise.resolve()
   for (let start = 0; start < list.length; start += size) {

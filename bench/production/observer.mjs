@@ -52,8 +52,9 @@ export async function createObserver(url) {
       return value(ROWS_READ)
     },
     /**
-     * Copies the only row of each table so many times. `tables` has the SQL for the columns that differ,
-     * in terms of the copy's number `i`. The other columns come from the catalog, so any build works.
+     * Copies the only row of each table this many times. `tables` has the SQL for the columns that
+     * differ, in terms of the copy's number `i`. The other columns come from the catalog, so any
+     * build works.
      */
     async multiply(tables, count, { isAnalyzed = true } = {}) {
       for (const [table, changes] of Object.entries(tables)) {

@@ -19,7 +19,7 @@ export const PRODUCTION_SETTINGS: Readonly<Record<string, string>> = {
 
 export interface Listener {
   sample(sample: Sample, seconds: number): void
-  /** One measurement failed; the others go on. */
+  /** One measurement failed; the others continue. */
   failure(what: string, error: unknown): void
 }
 

@@ -15,7 +15,7 @@ export function watchSockets() {
   }
 }
 
-/** Starts the count of the peak anew. */
+/** Resets the peak to the current number of connections. */
 export function resetPeak() {
   peak = socketUsage().open
 }

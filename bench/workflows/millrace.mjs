@@ -12,7 +12,7 @@ const child = defineJob('child', { input: typed() })
  * @typedef {import('./tasks/index.mjs').Contender & { url: string, mill: import('millrace').Mill, pool: Pool }} Own
  */
 
-/** @type {(given: import('./tasks/index.mjs').Given) => Promise<Own>} */
+/** @type {(input: import('./tasks/index.mjs').OpenInput) => Promise<Own>} */
 export async function open({ url }) {
   const mill = await openMill(url, { migrate: 'auto' })
   const pool = new Pool({ connectionString: url, max: 1 })

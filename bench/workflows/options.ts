@@ -50,5 +50,7 @@ export function workflowOptions(args: readonly string[]): WorkflowOptions {
 
 function schemaPath(raw: string): string {
   if (statSync(raw, { throwIfNoEntry: false })?.isFile()) return resolve(raw)
-  throw new RangeError(`--absurd-sql got "${raw}", which is no file: give the path of absurd.sql`)
+  throw new RangeError(
+    `--absurd-sql got "${raw}", which is not a file: expected the path of absurd.sql`,
+  )
 }

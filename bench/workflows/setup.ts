@@ -29,7 +29,7 @@ export function setUp(systems: ReadonlySet<System>, { absurdSql }: WorkflowOptio
   const newer = inPeers('node_modules/node-24/bin/node')
   const execPath = existsSync(newer) ? newer : process.execPath
   const obstacles = new Map<System, string>()
-  if (absurdSql === null) obstacles.set('absurd', 'its package has no schema, give --absurd-sql')
+  if (absurdSql === null) obstacles.set('absurd', 'its package has no schema, pass --absurd-sql')
   if (spawnSync('redis-server', ['--version']).status !== 0) {
     obstacles.set('bullmq', 'redis-server is not installed')
   }

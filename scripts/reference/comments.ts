@@ -1,10 +1,13 @@
 import { parseSync } from 'vite'
 
-/** A source file with its syntax tree and a way to ask for the comment above a declaration. */
+/** A source file with its syntax tree and a way to get the comment above a declaration. */
 export interface ParsedSource {
   readonly text: string
   readonly program: ReturnType<typeof parseSync>['program']
-  /** The words of the comment that ends right above `start`, without its marks; empty without one. */
+  /**
+   * The text of the comment that ends right above `start`, without comment syntax. Empty if there
+   * is none.
+   */
   commentAbove(start: number): string
 }
 

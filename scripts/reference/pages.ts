@@ -28,7 +28,7 @@ export async function referencePages(): Promise<ReadonlyMap<string, string>> {
   ])
 }
 
-/** The files of all error classes that the package exports, those to throw in a handler apart. */
+/** The sources of all exported error classes. Those that handlers throw are separate. */
 function exportedErrors(): ErrorSources {
   const files = [...read('index.ts').matchAll(/^export \{[^}]+\} from '(.+errors\.ts)'$/gm)]
   const sources = files.map(([, path = '']) => ({ path, source: read(path) }))
@@ -47,7 +47,7 @@ function read(path: string): string {
 }
 
 async function migratedSchemaPage(): Promise<string> {
-  // In a clone that was built it begins with the tables, and there is nothing to migrate.
+  // In a built clone it starts with the tables, and there is nothing to migrate.
   const { database: instance } = await startPglite({ wantsTables: true })
   try {
     await using engine = createPgliteEngine({ instance })

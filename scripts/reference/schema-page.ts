@@ -15,8 +15,8 @@ const DESCRIPTIONS: RelationDescriptions = {
 }
 
 /**
- * `docs/reference/schema.md`: names and types come from a migrated database, the words from the
- * files in `schema/`. Throws if one of them has something that the other lacks.
+ * `docs/reference/schema.md`: names and types come from a migrated database, the descriptions from
+ * the files in `schema/`. Throws if one of them has something that the other lacks.
  */
 export async function schemaPage(runQuery: RunQuery): Promise<string> {
   const columns = await queryStrings(runQuery, COLUMNS)

@@ -140,7 +140,10 @@ function read(path: string): string {
   return readFileSync(new URL(`../../${path}`, import.meta.url), 'utf8')
 }
 
-/** Of what Millrace depends on by a range: the oldest release, which the matrix has, and the one installed here. */
+/**
+ * For a dependency with a version range: the oldest release, which the matrix tests, and the
+ * installed one.
+ */
 function versionsOf(name: string): string {
   const lock: { readonly packages: Readonly<Record<string, Manifest>> } = JSON.parse(
     read('package-lock.json'),

@@ -32,7 +32,7 @@ function run(command: 'peers' | 'limit', args: readonly string[]): Promise<reado
   })
 }
 
-test('each part of the contest measures Millrace', { timeout: TIMEOUT_MS }, async () => {
+test('each part of the comparison measures Millrace', { timeout: TIMEOUT_MS }, async () => {
   const parts = 'enqueue,drain,lean,defaults,steady,backlog,snapshot'
   const samples = await run('peers', ['--peers', 'millrace', '--only', parts, '--rate', '300'])
   expect(samples.map(({ phase, contender }) => `${phase}: ${contender}`)).toEqual([

@@ -104,7 +104,7 @@ test('the table of goals shows the measured value of each and whether it is met'
 
 test('each table shows the contenders, their medians and the ratio of Millrace to each', () => {
   const text = tablesText([...drains, sample('drain', 'bullmq best', { rate: 12_000 })])
-  expect(text).toContain('### Drain, what completed is kept where it can be')
+  expect(text).toContain('### Drain, completed jobs kept where supported')
   expect(text).toMatch(/\| graphile-worker best +\| +10 000 \| +40\.0 \|.* 3\.00 × \|/)
   expect(text).toMatch(/\| bullmq best +\| +10 000 \|.* 3\.00 × \|/)
   expect(text).not.toContain('### Enqueue')
@@ -132,12 +132,12 @@ test('each part is run only by the contenders that support it', () => {
 })
 
 test.each([
-  ['--jobs', '0', 'give a whole number from 1 up'],
-  ['--minutes', '-1', 'give a number above 0'],
-  ['--peers', 'other', 'take from millrace'],
-  ['--only', 'drian', 'take from enqueue'],
+  ['--jobs', '0', 'expected a positive integer'],
+  ['--minutes', '-1', 'expected a positive number'],
+  ['--peers', 'other', 'expected one of millrace'],
+  ['--only', 'drian', 'expected one of enqueue'],
   ['--only', 'drain,steady', 'add enqueue and drain'],
-])('%s %s is refused, and the error lists what is allowed', (option, raw, hint) => {
+])('%s %s is rejected, and the error lists what is allowed', (option, raw, hint) => {
   expect(() => parseCompareOptions('peers', [`${option}=${raw}`])).toThrow(`${option} got "${raw}"`)
   expect(() => parseCompareOptions('peers', [`${option}=${raw}`])).toThrow(hint)
 })

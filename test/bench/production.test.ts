@@ -14,7 +14,7 @@ test('the default run leaves out the soak', () => {
   expect(productionOptions([]).cases.map(({ name }) => name)).not.toContain('soak')
 })
 
-test('a checkout without a build is refused with the cure', () => {
+test('a checkout without a build is rejected with a hint', () => {
   expect(() => productionOptions(['--before', 'docs'])).toThrow('run npm run build there')
 })
 

@@ -21,7 +21,7 @@ function linesOf(only: string, samples: readonly Sample[], gaps: readonly Gap[] 
   )
 }
 
-test('each round begins with another contender, and the sleepers come once', () => {
+test('each round starts with another contender, and the sleepers come once', () => {
   const plan = planOf(
     workflowOptions(['--only', 'steps,sleepers', '--peers', 'dbos,bullmq', '--rounds', '2']),
   )
@@ -68,6 +68,6 @@ test.each([
   ['--rounds', '0'],
   ['--scale', 'half'],
   ['--absurd-sql', 'missing.sql'],
-])('%s %s is refused with its value', (option, raw) => {
+])('%s %s is rejected with its value', (option, raw) => {
   expect(() => workflowOptions([option, raw])).toThrow(`${option} got "${raw}"`)
 })

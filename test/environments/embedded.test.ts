@@ -8,10 +8,10 @@ import { embeddedEnvironment } from './embedded-place.ts'
 import { checkAllFeatures } from './life.ts'
 
 test(
-  'every feature works in a directory, and its data is there when it is opened again',
+  'every feature works in a directory, and its data is kept when it is reopened',
   { timeout: 120_000 },
   async () => {
-    const directory = mkdtempSync(join(tmpdir(), 'millrace-place-'))
+    const directory = mkdtempSync(join(tmpdir(), 'millrace-environment-'))
     try {
       await checkAllFeatures(embeddedEnvironment(`file:${directory}/data`))
       await using mill = await open(`file:${directory}/data`, { logger: false })

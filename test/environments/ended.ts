@@ -2,7 +2,10 @@ import { WaitTimeoutError } from 'millrace'
 import type { FinishedJob, JobKind, Mill } from 'millrace'
 import { collect } from '../support/collect.ts'
 
-/** Waits for the job and returns its end. If it does not end, the error has all that is known of it. */
+/**
+ * Waits for the job to end and returns it. After a timeout, the error contains its record,
+ * explanation and journal.
+ */
 export async function waitForEnd<K extends JobKind>(
   mill: Mill,
   kind: K,

@@ -1,6 +1,6 @@
 /**
- * `npm test` has the places that differ most; `npm run matrix` says MILLRACE_PLACES=all and has the
- * rest of their kinds, too.
+ * `npm test` covers the environments that differ most. `npm run matrix` sets
+ * MILLRACE_ENVIRONMENTS=all and adds these cases.
  */
 export function onlyInFullMatrix<T>(cases: readonly T[]): readonly T[] {
   return process.env['MILLRACE_PLACES'] === 'all' ? cases : []

@@ -9,7 +9,7 @@ const webhooks = defineOutbox('webhooks', {
   retry: { failures: 3, backoff: { type: 'fixed', base: 1, jitter: 0 } },
 })
 
-/** An outbox: messages are delivered in order per key, even if a try fails. */
+/** An outbox: messages are delivered in order per key, even if an attempt fails. */
 export async function checkOutbox(mill: Mill): Promise<void> {
   const delivered: string[] = []
   let hasFailed = false

@@ -22,7 +22,7 @@ const long = defineJob('long', { lease: '3s' })
 const booked = defineJob('booked', { input: typed<string>() })
 const endless = defineJob('endless')
 const merged = defineJob('merged', { input: typed<number>(), dedup: 'one' })
-const manual = defineJob('by hand', { result: typed<number>() })
+const manual = defineJob('manual job', { result: typed<number>() })
 const calm = defineJob('calm', { queue: 'calm' })
 
 /** Enqueue, claim, renewal, retry, pause, checkpoint, transaction, cancel, merge, handles, queues, reports. */

@@ -88,8 +88,8 @@ async function checkThrottleAndDebounce(mill: Mill, runs: readonly string[]): Pr
 }
 
 /**
- * Its lease ended, so it runs again. More than once on a busy machine, where a claim may come back later
- * than its short lease ends: the worker then releases it.
+ * Its lease ended, so it runs again. On a busy machine it may run more than once, because a claim
+ * may return after its short lease has ended: the worker then releases it.
  */
 async function checkRecovery(mill: Mill, id: string): Promise<void> {
   const end = await waitForEnd(mill, lost, id)

@@ -7,7 +7,7 @@ import { eventually } from './shortly.ts'
 
 const tick = defineJob('tick', { input: typed<string>() })
 
-/** Schedules: registered, fired in time, run by hand, paused, removed. */
+/** Schedules: registered, fired in time, run manually, paused, removed. */
 export async function checkSchedules(mill: Mill): Promise<void> {
   const startedAt = Date.now()
   const worker = mill.worker().handle(tick, () => undefined)

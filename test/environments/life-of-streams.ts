@@ -34,7 +34,7 @@ async function checkSubscribe(mill: Mill): Promise<void> {
     if (offset === 5) break
   }
   assert.deepEqual(seen, [1, 2, 3, 4, 5])
-  await eventually('its place is saved', async () => {
+  await eventually('its offset is saved', async () => {
     const consumers = await mill.streams.consumers(orders)
     assert.equal(consumers.find(({ as }) => as === 'reader')?.offset, 4)
   })

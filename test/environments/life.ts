@@ -9,15 +9,15 @@ import { checkStreams } from './life-of-streams.ts'
 import type { Environment } from './place.ts'
 
 /**
- * Uses every feature of Millrace once, in one place. What works on a server with default settings must
- * work in every place that Millrace supports. It throws if something is wrong. It needs no test
- * runner, so it also runs on the built package, in any version of Node.
+ * Uses every feature of Millrace once, and throws if one fails. What works on a server with default
+ * settings must work in every supported environment. It needs no test runner, so it also runs on
+ * the built package, in any version of Node.
  */
 export async function checkAllFeatures(environment: Environment): Promise<void> {
   const mill = await environment.open()
   try {
     const checks = [checkJobs, checkKeys, checkSchedules, checkOutbox, checkStreams, checkLocks]
-    // All end before the client is closed, also where one fails.
+    // All checks end before the client is closed, even if one fails.
     const results = await Promise.allSettled(checks.map((each) => each(mill, environment)))
     const errors = results.flatMap((end) => (end.status === 'rejected' ? [end.reason] : []))
     if (errors.length > 0) throw new AggregateError(errors, errors.map(String).join('\n'))
@@ -42,7 +42,7 @@ async function assertTableInvariants({ query, table }: Environment): Promise<voi
      group by 1
      having count(p.job_id) <> 1 or count(j.id) = 0`,
   )
-  assert.deepEqual(misplaced, [], 'jobs that are not in one place')
+  assert.deepEqual(misplaced, [], 'jobs that are not in exactly one table')
   await eventually('the leases are gone', async () => {
     assert.deepEqual(await query(`select job_id from ${table('leases')}`), [])
   })

@@ -36,7 +36,7 @@ function asApp(url: string): string {
 test('a namespace moves to another server as docs/guide/production.md says', async () => {
   await using source = await startServer({ settings: { wal_level: 'logical' } })
   await using target = await startServer()
-  /** Runs the statement of the guide that contains these words, on the server that it names. */
+  /** Runs the statement of the guide that contains this fragment, on the server that it names. */
   async function psql(fragment: string): Promise<unknown> {
     const commands = [...guide.matchAll(/psql "\$(OLD|NEW)_URL" -c "([^"]+)"/g)]
     const [, server, sql] = commands.find(([text]) => text.includes(fragment)) ?? []

@@ -11,7 +11,7 @@ import { serverEnvironment } from './server-place.ts'
 async function main(): Promise<void> {
   await using server = await startServer()
   await timed('PostgreSQL', serverEnvironment({ url: server.url(), migrate: 'auto' }))
-  const directory = mkdtempSync(join(tmpdir(), 'millrace-place-'))
+  const directory = mkdtempSync(join(tmpdir(), 'millrace-environment-'))
   try {
     await timed('PGlite', inDirectory(join(directory, 'data')))
   } finally {

@@ -33,7 +33,7 @@ const POOLERS: readonly Pooler[] = [
   ...(keepsPrepared ? [['that keeps prepared statements', WITH_PREPARED_STATEMENTS] as const] : []),
   ...onlyInFullMatrix<Pooler>([
     [
-      'that swallows our settings',
+      'that ignores our settings',
       { mode: 'transaction', settings: { ignore_startup_parameters: 'options' } },
     ],
     ['with two connections for all', { mode: 'transaction', settings: { default_pool_size: '2' } }],

@@ -2,11 +2,11 @@ import type { Mill } from 'millrace'
 
 /** Where Millrace runs: a kind of server, a pooler, a namespace, a role. */
 export interface Environment {
-  /** Opens a client; its tables are there. */
+  /** Opens a client on migrated tables. */
   open(): Promise<Mill>
   /** The quoted name of a table there, for statements of the test. */
   table(name: string): string
-  /** A statement on a session apart from Millrace; null where only the client can reach the data. */
+  /** Runs a statement on a separate session. Null if only the client can reach the data. */
   readonly query: RunQuery | null
   /** Notifications arrive. */
   readonly hasNotifications: boolean
@@ -16,7 +16,7 @@ export interface Environment {
 
 export type RunQuery = (text: string) => Promise<readonly Readonly<Record<string, unknown>>[]>
 
-/** The members that clients of node-postgres and transactions of PGlite share. */
+/** The methods that clients of node-postgres and transactions of PGlite share. */
 export interface Queryable {
   query(text: string, values: unknown[]): Promise<{ rows: unknown[] }>
 }

@@ -44,7 +44,7 @@ async function offsets(mill: Mill, limit: number): Promise<readonly (readonly [s
 }
 
 test.skipIf(!existsSync(NATIVE))(
-  'after a restore to an earlier time everything goes on as docs/guide/production.md says',
+  'after a restore to an earlier time everything continues as docs/guide/production.md says',
   async () => {
     await using server = await startServer({ native: NATIVE })
     const url = await server.createDatabase('shop')
@@ -85,8 +85,8 @@ test.skipIf(!existsSync(NATIVE))(
     expect(await mill.jobs.wait(running.id)).toMatchObject({ state: 'completed', run: 2 })
     const entries = await collect(mill.jobs.journal(running.id))
     expect(entries.map(({ outcome }) => outcome)).toEqual(['stale-recovered', 'completed'])
-    // Offsets are given again, and fencing tokens go on growing. The consumer had left its loop at the second
-    // event, which it therefore gets again.
+    // Offsets are reused, and fencing tokens keep growing. The consumer had left its loop at the
+    // second event, which it therefore gets again.
     await mill.publish(orders, 'four')
     expect(await offsets(mill, 2)).toEqual([
       ['two', 2],

@@ -8,7 +8,7 @@ export async function eventually<T>(what: string, query: () => Promise<T> | T): 
       return await query()
     } catch (error) {
       if (performance.now() > end)
-        throw new Error(`not within ${TIMEOUT_MS} ms: ${what}`, { cause: error })
+        throw new Error(`timed out after ${TIMEOUT_MS} ms: ${what}`, { cause: error })
     }
     await pause(20)
   }

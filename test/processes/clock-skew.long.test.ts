@@ -26,7 +26,7 @@ test('when one of three workers has a clock five minutes ahead and one behind, n
   await until(async () => (await places(sql, schema)).leases === 45)
   const holders = await sql.query<{ worker: string }>('select distinct worker from leases')
   expect(holders.rows).toHaveLength(3)
-  // And meanwhile jobs that are not due yet: no worker may begin them early.
+  // And meanwhile jobs that are not due yet: no worker may start them early.
   await mill.enqueueMany(
     visit,
     Array.from({ length: 30 }, () => ({})),
@@ -45,7 +45,7 @@ test('when one of three workers has a clock five minutes ahead and one behind, n
     from finished f join jobs j on j.id = f.job_id`)
   const none = { again: 0, before_asked: 0, of_the_future: 0, early: 0, late: 0, ended_later: 0 }
   expect(rows).toEqual([none])
-  expect([right, ahead, behind].flatMap((each) => each.of('told'))).toEqual([])
+  expect([right, ahead, behind].flatMap((each) => each.of('aborted'))).toEqual([])
   await assertOnePlace(sql, schema)
   await assertRunsRecordedOnce(sql, schema)
 })

@@ -49,7 +49,7 @@ test('when a worker is killed none of 20 000 jobs is lost, and only those it was
   }
 })
 
-/** A good part of the jobs is done, and this worker has its hands full. */
+/** A good part of the jobs is done, and this worker holds many leases. */
 async function isBusy(url: string, worker: string): Promise<boolean> {
   const [row] = await runSql(
     url,

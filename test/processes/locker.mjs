@@ -1,5 +1,5 @@
-// A holder of a lock in a process of its own, over the built package. Does what its parent says, one
-// word a message, and tells what came of it.
+// A holder of a lock in a process of its own, over the built package. Each message of its parent is
+// a command, and it replies with the result.
 import { open } from 'millrace'
 
 const { url, schema, name, ttl } = JSON.parse(process.argv[2])

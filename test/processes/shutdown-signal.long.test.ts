@@ -13,7 +13,7 @@ interface Ended {
   readonly by: number | string | null
 }
 
-/** Starts the program, and gives each signal once the line before it was said. */
+/** Starts the program, and sends each signal once the line before it was printed. */
 async function signalled(
   child: ChildProcess,
   signals: readonly (readonly [after: string, signal: NodeJS.Signals])[],
@@ -72,7 +72,7 @@ test('a program that listens for SIGHUP itself keeps it', async () => {
   expect(ended).toEqual({ lines: ['reload', 'SIGTERM', 'clean'], by: 0 })
 })
 
-test('a process under nohup goes on when its terminal is closed', async () => {
+test('a process under nohup continues when its terminal is closed', async () => {
   // By a shell, which says what command it started, and becomes that command.
   const args = ['-c', 'nohup "$0" "$@"', process.execPath, program, 'ends']
   const child = spawn('bash', args, { stdio: ['ignore', 'pipe', 'inherit'] })

@@ -20,7 +20,7 @@ test('a worker suspended past its leases first checks the clock, aborts its lost
   const { mill, sql, schema } = bench
   await using first = await workerProcess(bench)
   const enqueued = await mill.enqueueMany(visit, [{ untilAborted: true }, { untilAborted: true }])
-  await until(() => first.of('began').length === 2)
+  await until(() => first.of('started').length === 2)
   first.signal('SIGSTOP')
   await sql.query(`update jobs set payload = '{}'`)
 
@@ -30,7 +30,7 @@ test('a worker suspended past its leases first checks the clock, aborts its lost
 
   const before = first.messages.length
   first.signal('SIGCONT')
-  await until(() => first.of('told').length === 2)
+  await until(() => first.of('aborted').length === 2)
   const since = first.messages.slice(before).flatMap(({ statement }) => statement ?? [])
   // It first sends what it was about to send when it was suspended: queries, at most.
   const sampled = since.indexOf('sample_clock')
@@ -38,7 +38,7 @@ test('a worker suspended past its leases first checks the clock, aborts its lost
     expect.arrayContaining(since.slice(0, Math.max(0, sampled))),
   )
   expect(sampled).not.toBe(-1)
-  expect(first.of('told').map(({ code }) => code)).toEqual(['LEASE_LOST', 'LEASE_LOST'])
+  expect(first.of('aborted').map(({ code }) => code)).toEqual(['LEASE_LOST', 'LEASE_LOST'])
   await until(() => first.of('returned').length === 2)
   await until(() => first.of('notice').length >= 2)
 
@@ -53,28 +53,28 @@ test('a worker suspended past its leases first checks the clock, aborts its lost
   await assertRunsRecordedOnce(sql, schema)
 })
 
-test('a worker suspended past its leases goes on with the runs that no other worker took', async () => {
+test('a worker suspended past its leases continues with the runs that no other worker took', async () => {
   await using bench = await setup()
   const { mill, sql, schema } = bench
   await using only = await workerProcess(bench)
   const { id } = await mill.enqueue(visit, { waitMs: 6_000 })
-  await until(() => only.of('began').length === 1)
+  await until(() => only.of('started').length === 1)
   only.signal('SIGSTOP')
   const isLapsed = `select from leases where lease_ends_at < now() - interval '2 seconds'`
   await until(async () => (await sql.query(isLapsed)).rows.length === 1)
   only.signal('SIGCONT')
   await until(async () => (await places(sql, schema)).finished === 1, { ms: 60_000 })
   expect(await mill.jobs.get(id)).toMatchObject({ state: 'completed', run: 1, failures: 0 })
-  expect(only.of('told')).toEqual([])
+  expect(only.of('aborted')).toEqual([])
 })
 
-test('a handler that blocks its process past its lease is told that the lease is lost, and its settlement changes nothing', async () => {
+test('a handler that blocks its process past its lease is aborted because the lease is lost, and its settlement changes nothing', async () => {
   await using bench = await setup()
   const { mill, sql, schema } = bench
   await using first = await workerProcess(bench)
   const folder = mkdtempSync(join(tmpdir(), 'millrace-blocked-'))
   const { id } = await mill.enqueue(visit, { blockedBy: folder, waitMs: 500 })
-  await until(() => first.of('began').length === 1)
+  await until(() => first.of('started').length === 1)
   await sql.query(`update jobs set payload = '{}'`)
   await using second = await workerProcess(bench)
   await until(async () => (await places(sql, schema)).finished === 1, { ms: 60_000 })
@@ -82,7 +82,7 @@ test('a handler that blocks its process past its lease is told that the lease is
   await until(() => first.of('returned').length === 1, { ms: 60_000 })
   await until(() => first.of('notice').length > 0)
 
-  expect(first.of('told')).toMatchObject([{ job: id, run: 1, code: 'LEASE_LOST' }])
+  expect(first.of('aborted')).toMatchObject([{ job: id, run: 1, code: 'LEASE_LOST' }])
   expect(await mill.jobs.get(id)).toMatchObject({ state: 'completed', run: 2, result: second.id })
   await assertRunsRecordedOnce(sql, schema)
 })

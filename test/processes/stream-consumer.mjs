@@ -5,7 +5,7 @@ import { defineStream, open, typed } from 'millrace'
 const { url, schema, as, lease, ms } = JSON.parse(process.argv[2])
 const orders = defineStream('orders', { data: typed() })
 
-// Without its parent it has no reason to be.
+// Exits with its parent.
 process.on('disconnect', () => process.exit())
 const mill = await open(url, { schema, logger: false })
 try {

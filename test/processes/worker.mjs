@@ -11,16 +11,16 @@ const send = (what, facts = {}) => process.send?.({ what, ...facts })
 
 subscribe('tracing:millrace:statement:start', ({ statement }) => send('statement', { statement }))
 subscribe('millrace:notice', ({ message }) => send('notice', { message }))
-// Without its parent it has no reason to be.
+// Exits with its parent.
 process.on('disconnect', () => process.exit())
 
 const visit = defineJob('visit', { input: typed(), result: typed() })
 const mill = await open(url, { schema, logger: false })
 const worker = mill.worker({ concurrency: 20 }).handle(visit, async (input, run) => {
   const facts = { job: run.id, run: run.number }
-  send('began', { ...facts, at: Date.now() })
+  send('started', { ...facts, at: Date.now() })
   run.signal.addEventListener('abort', () =>
-    send('told', { ...facts, code: run.signal.reason.code }),
+    send('aborted', { ...facts, code: run.signal.reason.code }),
   )
   if (input.blockedBy !== undefined) blockWhile(input.blockedBy)
   if (input.untilAborted) await once(run.signal, 'abort')
@@ -33,7 +33,7 @@ await worker.run({ signal: shutdownSignal() })
 await mill.close()
 process.disconnect()
 
-/** The event loop stands still, as under a long computation, while there is such a file. */
+/** Blocks the event loop, like a long computation, while this file exists. */
 function blockWhile(path) {
   const never = new Int32Array(new SharedArrayBuffer(4))
   while (existsSync(path)) Atomics.wait(never, 0, 0, 20)

@@ -3,10 +3,13 @@ import type { NewJob } from './lifecycle-enqueue.ts'
 import type { KindName } from './lifecycle-kinds.ts'
 import type { RunEnd, Run } from './lifecycle-model.ts'
 
-/** What can be done to a mill, in whole: each names its jobs and runs, so that it can be read as a script. */
+/** An action on a mill. It names its jobs and runs, so that a sequence can be read as a script. */
 export type Action =
   | { readonly do: 'enqueue'; readonly newJob: NewJob }
-  /** `once`: one statement; else all there is room for, in as many as it takes. */
+  /**
+   * With `once` it sends one statement; otherwise it claims until all slots are full or no job is
+   * left.
+   */
   | { readonly do: 'claim'; readonly worker: WorkerName; readonly once: boolean }
   | {
       readonly do: 'settle'
@@ -36,7 +39,10 @@ export type Target = { readonly id: string } | { readonly kind: KindName }
 
 export type WorkerName = 'ada' | 'bob' | 'cyd'
 
-/** What is drawn: jobs and runs by number, since which there are is known when it is their turn. */
+/**
+ * A generated action. It refers to jobs and runs by index, because they are known only when it is
+ * executed.
+ */
 export type ActionSpec =
   | SingleSpec
   | { readonly do: 'together'; readonly actionSpecs: readonly SingleSpec[] }
@@ -117,8 +123,9 @@ const settle = fc.record({
   follow: fc.constantFrom(false, false, false, true),
 })
 
-// Of these any two may meet, and are as if one came after the other. Not so what skips rows that are
-// held and does the rest later (recovery, renewal), nor a filter, which is walked in steps.
+// Any two of these may run concurrently, and behave as if one came after the other. That is not
+// true of actions that skip locked rows (recovery, renewal), or of filters, which are processed in
+// batches.
 const concurrent = fc.oneof(
   enqueue,
   claim.map((each) => ({ ...each, once: true })),
@@ -130,7 +137,7 @@ const together = fc.record({
   actionSpecs: fc.tuple(concurrent, concurrent),
 })
 
-/** Weighed so that most jobs get on with their lives. */
+/** Weighted so that most jobs make progress. */
 export const actionSpecs: fc.Arbitrary<ActionSpec> = fc.oneof(
   { weight: 14, arbitrary: together },
   { weight: 10, arbitrary: enqueue },

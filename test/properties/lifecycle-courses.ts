@@ -3,10 +3,10 @@ import type { CompletedAction } from './lifecycle-follow.ts'
 import type { KindName } from './lifecycle-kinds.ts'
 
 /**
- * What a mill does in one statement: an act, or what goes with an act in a statement of its own.
+ * What a mill does in one statement: an action, or a separate statement that belongs to one.
  *
- * - `sweep`: an enqueue with a key moves an expired job that holds its slot, whatever its outcome;
- * - `look`: jobs that waited for a run of their key are due when none is running.
+ * - `sweep`: a keyed enqueue ends an expired job that holds its slot, whatever its outcome;
+ * - `poll`: jobs that waited for a run of their key become due when none is running.
  */
 export type Step =
   | { readonly step: 'action'; readonly done: CompletedAction }
@@ -18,9 +18,9 @@ export type Interleaving = readonly Step[]
 const POLL: Step = { step: 'poll' }
 
 /**
- * The courses that acts may have taken which were done at once: as if one came after the other, but
- * for what goes in a statement of its own, since the other act may come between the two. Each ends
- * with a look, as workers look each second.
+ * The possible interleavings of concurrent actions: either order, and the other action may come
+ * between an action and its separate statement. Each ends with a poll, because workers poll every
+ * second.
  */
 export function interleavingsOf(actions: readonly CompletedAction[]): readonly Interleaving[] {
   const [one, other] = actions
@@ -41,8 +41,8 @@ function stepOf(done: CompletedAction): Step {
 }
 
 /**
- * An enqueue that finds its slot taken again starts over (its write is guarded by the row it looked at),
- * and what it swept stays swept: so it may be that the sweeps come before both acts.
+ * An enqueue that finds its slot taken again starts over (its write is guarded by the row that it
+ * read), but its sweep remains. So the sweeps may come before both actions.
  */
 function sweepsBefore(actions: readonly CompletedAction[]): readonly Interleaving[] {
   const sweeps = actions.flatMap(({ action }): Interleaving =>
@@ -56,8 +56,8 @@ function sweepsBefore(actions: readonly CompletedAction[]): readonly Interleavin
 const SWEEPING: ReadonlySet<KindName> = new Set(['folds', 'debounced', 'live', 'rerun'])
 
 /**
- * After a run has ended, a second statement looks for jobs that waited for it. An act that comes
- * in between may claim the job that just returned, or another one of its key: then they go on waiting,
+ * After a run has ended, a second statement checks for jobs that waited for it. An action in
+ * between may claim the job that just returned, or another one of its key. Then they keep waiting,
  * for the new run.
  */
 function pollsAfter({ action }: CompletedAction): readonly Interleaving[] {

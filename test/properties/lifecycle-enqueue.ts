@@ -11,7 +11,7 @@ import {
 } from './lifecycle-model.ts'
 import type { Job, Model, PendingJob } from './lifecycle-model.ts'
 
-/** An enqueue, as the model and the mill are given it. Durations in milliseconds. */
+/** An enqueue, as passed to the model and the mill. Durations in milliseconds. */
 export interface NewJob {
   readonly id: string
   readonly kind: KindName
@@ -53,12 +53,12 @@ function live(model: Model, newJob: NewJob): EnqueueResult {
     .filter(isRunning)
     .find((job) => keyText(job) === keyText(newJob) && !job.status.isCancelled)
   if (running !== undefined && newJob.kind === 'live') return { id: running.id, outcome: 'kept' }
-  // Decided by a look: what expired is moved only where its slot is needed.
+  // Decided by a read: an expired job is moved only if its slot is needed.
   if (candidate(model, newJob) !== undefined) return resolveDuplicate(model, newJob)
   return insertIfFirst(model, newJob, running !== undefined) ?? resolveDuplicate(model, newJob)
 }
 
-/** One job a window, which outlives it. */
+/** One job per window. The window outlives the job. */
 function throttled(model: Model, newJob: NewJob): EnqueueResult {
   if (model.jobs.has(newJob.id)) return { id: newJob.id, outcome: 'kept' }
   const window = model.windows.get(newJob.key)

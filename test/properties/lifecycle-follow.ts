@@ -18,17 +18,17 @@ import type { KindName } from './lifecycle-kinds.ts'
 import { recover } from './lifecycle-losses.ts'
 import type { Job, Model, PendingJob, Run } from './lifecycle-model.ts'
 
-/** What a mill answered to an act; null where there is nothing to answer. */
+/** What the mill returned for an action; null if it returns nothing. */
 export type ActionResult = null | boolean | number | EnqueueResult | Changed | readonly Claimed[]
 
 interface Changed {
   readonly matched: number
   readonly applied: number
-  /** A change by hand that is not made in steps has no next one. */
+  /** Only a change that is made in batches has a cursor. */
   readonly next?: string | null
 }
 
-/** What was done, and what the mill said to it. */
+/** An action and its result. */
 export interface CompletedAction {
   readonly action: Action
   readonly result: ActionResult
@@ -73,10 +73,10 @@ export interface Slot extends Run {
   readonly queue: string
 }
 
-/** What the workers know of: their runs, until they settle or lose them. */
+/** The runs that the workers hold, until they settle or lose them. */
 export interface Runs {
   readonly held: Slot[]
-  /** All there ever were. */
+  /** All runs that have started. */
   readonly started: Slot[]
 }
 
@@ -85,8 +85,8 @@ export function isSame(a: Run, b: Run): boolean {
 }
 
 /**
- * Does the act to the model, and says what of the mill's answer the model does not agree with; null
- * where it agrees. What a claim takes is the mill's to choose, within the rules.
+ * Applies the action to the model. Returns how the mill's result differs from the model's, or null
+ * if they agree. The mill may choose which jobs a claim takes, within the rules.
  */
 export function follow(
   model: Model,
@@ -151,7 +151,7 @@ export function follow(
 
 function compareResult(expected: ActionResult, result: ActionResult): string | null {
   if (isDeepStrictEqual(expected, result)) return null
-  return `the model expects ${JSON.stringify(expected)}, the mill answered ${JSON.stringify(result)}`
+  return `the model expects ${JSON.stringify(expected)}, the mill returned ${JSON.stringify(result)}`
 }
 
 function forget(runs: Runs, target: (run: Run) => boolean): void {
@@ -198,7 +198,7 @@ function changed(
   )
   const applied = targets.filter((job) => change(job)).length
   if ('id' in target) return compareResult({ matched: targets.length, applied, next: null }, result)
-  // A filter means those only that can be changed; one of them may move before it is.
+  // A filter matches only jobs that can be changed, but one may move before it is changed.
   const isLess = !isAlone && isChanged(result) && result.matched > applied
   return compareResult({ matched: isLess ? result.matched : applied, applied, next: null }, result)
 }
@@ -207,13 +207,16 @@ function isChanged(result: ActionResult): result is Changed {
   return typeof result === 'object' && result !== null && 'matched' in result
 }
 
-/** What was taken could be, in the right order, and nothing is left that had room. */
+/**
+ * Checks that the claimed jobs were claimable and in the right order, and that no job with a free
+ * slot was left.
+ */
 function claimed(
   model: Model,
   runs: Runs,
   { worker, result, isAlone }: Omit<CompletedAction, 'action'> & { readonly worker: WorkerName },
 ): string | null {
-  if (!Array.isArray(result)) return 'a claim answers rows'
+  if (!Array.isArray(result)) return 'a claim must return rows'
   const plan = WORKERS[worker]
   for (const row of result) {
     const before = model.jobs.get(row.id)

@@ -18,14 +18,14 @@ import { violationsIn } from './lifecycle-tables.ts'
 import { onFailure, workerParts } from './lifecycle-worker.ts'
 import type { WorkerParts } from './lifecycle-worker.ts'
 
-/** The real thing: a mill on PostgreSQL, and workers whose parts are moved one by one. */
+/** The system under test: a mill on PostgreSQL, and workers whose components are driven step by step. */
 export interface LifecycleMill extends AsyncDisposable {
   readonly sql: Client
   /** What the mill's clock shows; a sequence moves it. */
   now: number
-  /** Does them at once. */
+  /** Runs the actions concurrently. */
   perform(actions: readonly Action[]): Promise<readonly ActionResult[]>
-  /** What does not hold of the tables by themselves: the invariants of the tables. */
+  /** The violated invariants of the tables. */
   violations(): Promise<readonly string[]>
   /** Empties the tables, and forgets what the workers knew. */
   reset(now: number): Promise<void>
@@ -35,7 +35,7 @@ export interface LifecycleMill extends AsyncDisposable {
 /** In a schema of its own, `life`, of an empty database. */
 export async function createLifecycleMill(url: string): Promise<LifecycleMill> {
   const time = { now: 0 }
-  // Instants are the sequence's; what waits (a lock that is held) waits in earnest.
+  // The sequence controls the time, but timers (such as the wait for a lock) are real.
   const clock: Clock = {
     now: () => time.now,
     elapsed: () => time.now,
@@ -80,7 +80,7 @@ function assembleMill({ mill, executor, sql, time }: Parts): LifecycleMill {
 
   async function perform(actions: readonly Action[]): Promise<readonly ActionResult[]> {
     const results = await withTimeout(Promise.all(actions.map((action) => done(action))))
-    // Each second, by workers: what waited for the end of a run.
+    // Workers do this every second: release the jobs that waited for the end of a run.
     await executor.lane('maintenance').run(releaseReruns, { hint_until: '-infinity' })
     return results
   }
@@ -179,14 +179,14 @@ function assembleMill({ mill, executor, sql, time }: Parts): LifecycleMill {
   }
 }
 
-// The mill's own clock stands still: what it repeats by that would be repeated for ever.
+// The mill's clock stands still, so a retry loop that it times would never end.
 const ACTION_TIMEOUT_MS = 30_000
 
 async function withTimeout<T>(work: Promise<T>): Promise<T> {
   let timer: NodeJS.Timeout | undefined
   const tooLong = new Promise<never>((_resolve, reject) => {
     timer = setTimeout(
-      () => reject(new Error(`no answer in ${ACTION_TIMEOUT_MS} ms`)),
+      () => reject(new Error(`no result within ${ACTION_TIMEOUT_MS} ms`)),
       ACTION_TIMEOUT_MS,
     )
   })

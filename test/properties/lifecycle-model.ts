@@ -30,7 +30,7 @@ export interface Job {
   status: JobStatus
   readonly journal: string[]
   readonly losses: LostRun[]
-  /** Its failures began at 0 again after this run. */
+  /** Its failure count was reset after this run. */
   forgivenRun: number
   /** The ids of jobs that were merged into it. */
   readonly mergedIds: string[]
@@ -72,7 +72,7 @@ export interface Ended {
   readonly prune: number
 }
 
-/** Who runs what: the guard of everything a run writes. */
+/** Identifies a run. It fences everything that the run writes. */
 export interface Run {
   readonly id: string
   readonly run: number
@@ -136,7 +136,10 @@ export interface RunEnd {
   readonly lapse?: Lapse | undefined
 }
 
-/** What becomes of a job after a run. False where the job ended in place of going on as the run said. */
+/**
+ * What becomes of a job after a run. False where the job ended instead of continuing as the run
+ * requested.
+ */
 export function settle(model: Model, job: RunningJob, runEnd: RunEnd): boolean {
   const { how } = runEnd
   if (how === 'complete') return end(model, job, { state: 'completed' })
@@ -221,7 +224,7 @@ export function end(model: Model, job: Job, { state, reason, failures }: End): b
   return true
 }
 
-/** X1. Whether it applied. */
+/** Returns whether it applied. */
 export function cancel(model: Model, job: Job, isForced: boolean): boolean {
   if (isPending(job) || (isRunning(job) && isForced)) return end(model, job, { state: 'cancelled' })
   if (!isRunning(job)) return false
@@ -229,7 +232,7 @@ export function cancel(model: Model, job: Job, isForced: boolean): boolean {
   return true
 }
 
-/** X2. */
+/** Retries a dead or cancelled job. Returns whether it applied. */
 export function redrive(model: Model, job: Job): boolean {
   const { status } = job
   if (status.state !== 'dead' && status.state !== 'cancelled') return false
@@ -242,7 +245,7 @@ export function redrive(model: Model, job: Job): boolean {
   return true
 }
 
-/** X4. */
+/** Returns whether it applied. */
 export function reschedule(
   model: Model,
   job: Job,
@@ -259,7 +262,7 @@ export function reschedule(
   return true
 }
 
-/** What expired ends, what is past its time goes. */
+/** Ends expired jobs, and deletes records whose retention is over. */
 export function housekeep(model: Model): void {
   for (const job of jobsOf(model).filter(isPending)) {
     if (isExpired(job, model.now)) expire(model, job)
@@ -273,7 +276,7 @@ export function expire(model: Model, job: PendingJob): void {
   end(model, job, { state: 'dead', reason: 'expired' })
 }
 
-/** H4 by hand. How many went. */
+/** A manual cleanup. Returns how many records it deleted. */
 export function cleanUp(model: Model, olderThan: number): number {
   const old = jobsOf(model).filter(
     ({ status }) => 'at' in status && status.at < model.now - olderThan,
@@ -295,7 +298,7 @@ export function keyText({ kind, key }: Pick<Job, 'kind' | 'key'>): string {
   return `${kind} ${key ?? ''}`
 }
 
-/** An entry of the journal as the tables' picture shows it. */
+/** An entry of the journal as a snapshot shows it. */
 export function entry(outcome: string, { run, failures }: Job, decision = ''): string {
   return `${outcome} ${run}/${failures}${decision}`
 }

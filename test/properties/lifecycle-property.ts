@@ -7,7 +7,7 @@ import type { Counts } from './lifecycle-sequence.ts'
 
 export interface LifecycleOptions {
   readonly sequences: number
-  /** Acts of the longest one. */
+  /** The length of the longest sequence. */
   readonly maxActions: number
   readonly seed?: number
 }
@@ -16,8 +16,8 @@ export interface LifecycleOptions {
 const SHRINK_TIMEOUT_MS = 60_000
 
 /**
- * Draws sequences and holds each against the model. Throws with the shortest that was found where
- * the two part, as a script; what is done at once may go either way when it is done again.
+ * Generates sequences and checks each against the model. If they differ, throws with the shortest
+ * script found. Concurrent actions may interleave differently when it is replayed.
  */
 export async function checkAgainstModel(
   mill: LifecycleMill,
@@ -49,7 +49,7 @@ export async function checkAgainstModel(
   const { errorInstance, counterexamplePath, numShrinks } = details
   const reason = errorInstance instanceof Error ? errorInstance.message : String(errorInstance)
   throw new Error(
-    `the mill did not do as the model (seed ${details.seed}, path "${counterexamplePath}", shrunk ${numShrinks} times):${reason}`,
+    `the mill differs from the model (seed ${details.seed}, path "${counterexamplePath}", shrunk ${numShrinks} times):${reason}`,
     { cause: errorInstance },
   )
 }

@@ -4,7 +4,7 @@ import type { Runs } from './lifecycle-follow.ts'
 import { emptyModel, jobsOf } from './lifecycle-model.ts'
 import type { Model } from './lifecycle-model.ts'
 
-/** A sequence under way: the model, what the workers know of, and the jobs enqueued so far. */
+/** The state of a sequence: the model, the workers' runs, and the jobs enqueued so far. */
 export interface SequenceState {
   readonly model: Model
   readonly runs: Runs
@@ -15,7 +15,7 @@ export function createState(now: number): SequenceState {
   return { model: emptyModel(now), runs: { held: [], started: [] }, newJobs: [] }
 }
 
-/** What is done together: one act, or two that two sessions do at once. */
+/** One action, or two that run concurrently in two sessions. */
 export function toActions(state: SequenceState, spec: ActionSpec): readonly Action[] {
   if (spec.do !== 'together') return [toAction(state, spec) ?? []].flat()
   const [first, second] = spec.actionSpecs.map((each, index) => toAction(state, each, index))
@@ -31,7 +31,7 @@ function conflict(a: Action, b: Action): boolean {
   return a.do === 'settle' && b.do === 'settle' && a.run.id === b.run.id
 }
 
-/** What a draw means now; null where there is nothing that it could be done to. */
+/** Resolves a spec to an action; null if there is no job or run to apply it to. */
 function toAction(
   state: SequenceState,
   spec: Exclude<ActionSpec, { do: 'together' }>,

@@ -13,22 +13,22 @@ import type { Snapshot } from './lifecycle-tables.ts'
 
 /** Where a sequence begins: 2025-06-15T12:00:00Z. */
 const START = Date.UTC(2025, 5, 15, 12)
-/** Between two acts, so that no two share an instant. */
+/** The time between two actions, so that no two share an instant. */
 const TICK_MS = 13
 
 export interface Counts {
   sequences: number
   actions: number
-  /** Runs that were begun. */
+  /** Runs that were started. */
   runs: number
-  /** By what was done. */
+  /** By type of action. */
   readonly by: Map<string, number>
 }
 
 /**
- * Does the acts one after another to the model and to the mill, and compares after each: what was
- * answered, where every job stands, and the invariants of the tables. Of two that are done at once the
- * model must agree with one of their courses. Throws with the script of what was done.
+ * Applies the actions in order to the model and the mill, and after each compares the result and
+ * the state of every job, and checks the invariants of the tables. For two concurrent actions, the
+ * model must match one of their interleavings. Throws with the script of the actions.
  */
 export async function runSequence(
   mill: LifecycleMill,
@@ -91,7 +91,7 @@ async function done(
   return { next: state, problems: [...violations, ...disagreed.flatMap(describeProblems)] }
 }
 
-/** What the model makes of such a course, beside what the mill made of the acts. */
+/** Replays an interleaving on the model, and compares it with the tables. */
 function replay(state: SequenceState, interleaving: Interleaving, found: Snapshot): StepResult {
   const next = structuredClone(state)
   const mismatches = interleaving.flatMap((step) => applyStep(next, step) ?? [])
@@ -127,9 +127,7 @@ function describeProblems(
   index: number,
   all: readonly StepResult[],
 ): readonly string[] {
-  return all.length === 1
-    ? problems
-    : [`as the model has it, ${index + 1} of ${all.length}:`, ...problems]
+  return all.length === 1 ? problems : [`interleaving ${index + 1} of ${all.length}:`, ...problems]
 }
 
 /** A line of the script: when, and what was done with its parts. */

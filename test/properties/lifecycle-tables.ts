@@ -3,8 +3,8 @@ import { jobsOf } from './lifecycle-model.ts'
 import type { Job, Model } from './lifecycle-model.ts'
 
 /**
- * One line for each job, the same from the model and from the tables: where it stands and all that
- * decides what becomes of it. Instants are told from the beginning of the sequence.
+ * One line for each job, in the same format for the model and the tables: its state and all that
+ * determines its future. Times are relative to the start of the sequence.
  */
 export type Snapshot = readonly string[]
 
@@ -17,7 +17,7 @@ export async function readSnapshot(sql: Client, start: number): Promise<Snapshot
   return rows.map((row) => lineOf(row, start))
 }
 
-/** What does not hold of the tables by themselves: the invariants of the tables. */
+/** The violated invariants of the tables. */
 export async function violationsIn(sql: Client): Promise<readonly string[]> {
   const { rows } = await sql.query<{ violation: string }>({ name: 'invariants', text: INVARIANTS })
   return rows.map(({ violation }) => violation)
@@ -88,7 +88,7 @@ function lineOf(row: Row, start: number): string {
 
 const ms = (column: string): string => `(extract(epoch from ${column}) * 1000)::float8`
 
-// A job in two places has two lines, a place without a body a line of its own.
+// A job in two tables has two lines, and a row without a job has its own line.
 const SNAPSHOT = `
 select
   coalesce(j.id, p.job_id) as id, j.kind, j.dedup_key as key, p.state, p.queue,

@@ -32,7 +32,7 @@ import type { Claimed } from './lifecycle-follow.ts'
 import { KINDS } from './lifecycle-kinds.ts'
 import type { RunEnd, Run } from './lifecycle-model.ts'
 
-/** The parts of three workers: what their loops would do by themselves is done when it is told. */
+/** The components of three workers, called on demand instead of by their loops. */
 export interface WorkerParts {
   claim(worker: WorkerName, once: boolean): Promise<readonly Claimed[]>
   settle(run: Run, runEnd: RunEnd, followUps: readonly PreparedJob[]): Promise<boolean>
@@ -51,7 +51,7 @@ interface Known {
   isHeld: boolean
 }
 
-/** Anew for each sequence: nothing is known yet, no scan has a position, no slot is taken. */
+/** Created for each sequence: no runs, no scan positions, and all slots free. */
 export async function workerParts(executor: Executor): Promise<WorkerParts> {
   const { clock } = executor
   const lane = executor.lane('maintenance')
@@ -261,7 +261,7 @@ function claimedFrom(row: ClaimedRow, worker: WorkerName): Claimed {
   }
 }
 
-/** A member of a JSON text; null where there is no text. */
+/** A field of a JSON string; null if the string is null. */
 export function numberIn(text: string | null, field: string): number | null {
   if (text === null) return null
   return numberField(decodeJson(text), field)

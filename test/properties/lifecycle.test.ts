@@ -3,8 +3,8 @@ import { databaseOfFile } from '../support/file-database.ts'
 import { createLifecycleMill } from './lifecycle-mill.ts'
 import { checkAgainstModel } from './lifecycle-property.ts'
 
-// The same sequences each time. `npm run test:long` draws many more, and `npm run torture -- lifecycle`
-// goes on with others.
+// The same sequences each time. `npm run test:long` draws many more, and `npm run torture --
+// lifecycle` uses other seeds.
 test('jobs behave as the model says, whatever is done to them, one after another or two at once', async () => {
   await using mill = await createLifecycleMill(await databaseOfFile())
   const counts = await checkAgainstModel(mill, { sequences: 20, maxActions: 40, seed: 1 })

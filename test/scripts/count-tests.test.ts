@@ -16,7 +16,7 @@ interface Counts {
 }
 
 test.each<readonly [what: string, reports: readonly Counts[], line: string, code: number]>([
-  ['all is well', [{ passed: 3 }, { passed: 4 }], '7 passed, 0 failed\n', 0],
+  ['all passed', [{ passed: 3 }, { passed: 4 }], '7 passed, 0 failed\n', 0],
   ['some were skipped', [{ passed: 3, pending: 2 }], '3 passed, 0 failed, 2 skipped\n', 0],
   ['one failed', [{ passed: 3 }, { passed: 4, failed: 1 }], '7 passed, 1 failed\n', 1],
   ['a file broke', [{ passed: 3, success: false }], '3 passed, 1 failed\n', 1],

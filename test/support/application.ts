@@ -19,8 +19,9 @@ interface Manifest {
 }
 
 /**
- * Packs what was built last. `flat`, as npm lays packages out, the application sees what Millrace depends
- * on; `strict`, as pnpm does, it sees Millrace alone. `others` are the application's own.
+ * Packs the current build. With `flat` (npm's layout) the application can import Millrace's
+ * dependencies; with `strict` (pnpm's) only Millrace. `others` are the application's own
+ * dependencies.
  */
 export function application(
   layout: 'flat' | 'strict' = 'flat',
@@ -74,7 +75,7 @@ function pack(folder: string): string {
   return packed[0]?.filename ?? ''
 }
 
-/** The folder of a package that the repository has. */
+/** The folder of an installed package. */
 export function installed(name: string): string {
   return join(root, 'node_modules', name)
 }

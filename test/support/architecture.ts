@@ -2,8 +2,8 @@ import { posix } from 'node:path'
 import type { SourceFile } from './source-file.ts'
 
 /**
- * The layer rules as a pure function: files in, faults out, one sentence each. The table itself is
- * a literal in `test/architecture.test.ts`, where a reader looks for it.
+ * The layer rules as a pure function from files to violation messages. The table itself is in
+ * `test/architecture.test.ts`.
  */
 export type LayerTable = Readonly<Record<string, Layer>>
 
@@ -50,7 +50,7 @@ function fileViolations(file: SourceFile): readonly string[] {
   for (const segment of segments) {
     const name = segment.replace(/\.ts$/, '')
     if (VAGUE_NAMES.has(name))
-      violations.push(`${file.path}: "${name}" says nothing; name the noun`)
+      violations.push(`${file.path}: "${name}" is too vague; name it after what it contains`)
   }
   if (file.isBarrel && !ENTRY_POINTS.has(entryPointName(segments))) {
     violations.push(`${file.path} only re-exports: import from the files themselves`)
@@ -90,7 +90,7 @@ function layerViolations(file: SourceFile, table: LayerTable): readonly string[]
   return violations
 }
 
-/** The file in `src` that a relative import means, or undefined for a package. */
+/** The file in `src` that a relative import refers to, or undefined for a package. */
 function targetOf(path: string, specifier: string): string | undefined {
   if (!specifier.startsWith('.')) return undefined
   return posix.normalize(posix.join(posix.dirname(path), specifier))

@@ -49,7 +49,7 @@ export async function startAfresh({ sql }: Setup): Promise<void> {
   await sql.query('drop table effects; truncate jobs, ready, leases, finished, journal, carries')
 }
 
-/** What the work rejects with; undefined where it does not. */
+/** The error that `work` rejects with, or undefined if it resolves. */
 export async function thrownBy(work: Promise<unknown>): Promise<unknown> {
   return work.then(
     () => undefined,

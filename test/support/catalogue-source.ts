@@ -1,8 +1,8 @@
 import type { CatalogueObject, ExpectedObject } from '../../src/database/verify/catalogue.ts'
 
 /**
- * Each object with the migration that last changed it, from what the database showed after each
- * migration: `history[0]` after the first.
+ * Each object with the migration that last changed it, from the catalogue after each migration:
+ * `history[0]` after the first.
  */
 export function objectsSince(
   history: readonly (readonly CatalogueObject[])[],
@@ -58,7 +58,7 @@ function entries(objects: readonly ExpectedObject[]): readonly string[] {
     })
   const keys = new Set(lines.map(([key]) => key))
   if (keys.size < lines.length)
-    throw new Error('two functions of one name: give the key its arguments')
+    throw new Error('two functions of one name: add the arguments to the key')
   return lines.toSorted(([one], [other]) => (one < other ? -1 : 1)).map(formatEntry)
 }
 

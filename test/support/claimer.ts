@@ -6,7 +6,7 @@ import { lanesOf } from '../../src/worker/claim/probes.ts'
 import { createSlots } from '../../src/worker/claim/slots.ts'
 import { createLostClaims } from '../../src/worker/maintenance/lost-claims.ts'
 
-/** The claims of a worker `ada` with five slots that polls, apart from the worker: for jobs of one kind. */
+/** The claimer of a polling worker `ada` with five slots, without the worker, for jobs of one kind. */
 export function claimerOn(
   executor: Executor,
   kind: string,

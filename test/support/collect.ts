@@ -1,4 +1,4 @@
-/** Everything that comes, as a list. */
+/** Collects an async iterable into an array. */
 export async function collect<T>(items: AsyncIterable<T>): Promise<readonly T[]> {
   const collected: T[] = []
   for await (const item of items) collected.push(item)

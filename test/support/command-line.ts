@@ -9,7 +9,7 @@ import { runInProcess } from './in-process.ts'
 import type { ProgramResult } from './in-process.ts'
 
 export interface CommandOptions {
-  /** Beside a bare environment: the test's own DATABASE_URL must not reach it. */
+  /** Added to a minimal environment, because the test's own DATABASE_URL must not reach the command. */
   readonly env?: Readonly<Record<string, string>> | undefined
   /** For `millrace`. Off by default, because a `.env` in the clone may name a real database. */
   readonly readsEnvFile?: boolean | undefined
@@ -20,8 +20,8 @@ const packageFolder = fileURLToPath(new URL('../../', import.meta.url))
 const main = join(packageFolder, 'dist', 'cli', 'main.js')
 
 /**
- * Runs the built command (`npm test` builds first) in this process, one at a time. What signals, crashes
- * or colours do needs `millraceProcess` or `startMillrace`.
+ * Runs the built command (`npm test` builds first) in this process, one at a time. Tests of
+ * signals, crashes or colours need `millraceProcess` or `startMillrace`.
  */
 export function millrace(
   args: readonly string[],
@@ -54,7 +54,7 @@ export function startMillrace(
 }
 
 function assertBuilt(): void {
-  if (!existsSync(main)) throw new Error(`${main} is not there. Run: npm run build`)
+  if (!existsSync(main)) throw new Error(`${main} does not exist. Run: npm run build`)
 }
 
 function environment(

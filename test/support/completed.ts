@@ -1,8 +1,9 @@
 import { runSql } from './sql.ts'
 
 /**
- * Throws unless the database has exactly so many jobs, all of them completed. A worker that got no
- * processor time may have released prefetched jobs, but no other run may come before the last one.
+ * Throws unless the database has exactly this many jobs, all of them completed. A worker that got
+ * no processor time may have released prefetched jobs, but no other run may come before the last
+ * one.
  */
 export async function expectAllCompleted(url: string, jobs: number): Promise<void> {
   const [counts] = await runSql(

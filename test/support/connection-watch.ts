@@ -4,7 +4,7 @@ import { quoted } from '../../src/database/namespace.ts'
 
 /** Counts the connections of each role repeatedly. Each process has a role of its own. */
 export interface ConnectionWatch {
-  /** The most that each had at once, by role, and all of them together. */
+  /** The peak number of connections by role, and of all roles together. */
   readonly peaks: ReadonlyMap<string, number>
   readonly totalPeak: number
   end(): Promise<void>
@@ -12,7 +12,7 @@ export interface ConnectionWatch {
 
 const POLL_INTERVAL_MS = 10
 
-/** Makes the roles, which may do everything. */
+/** Creates the roles as superusers. */
 export async function watchConnections(
   url: string,
   roles: readonly string[],

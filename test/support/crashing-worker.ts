@@ -33,7 +33,7 @@ interface Job {
   failures: number
   lapses: number
   spared: number
-  /** When it begins next, or began. */
+  /** Its next or current start time. */
   at: number
   state: 'waits' | 'runs' | 'completed' | 'dead'
 }

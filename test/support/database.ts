@@ -28,8 +28,8 @@ async function requestServer(): Promise<string> {
 
 /**
  * Creates an empty database, or a copy of `template` (which must have no connections meanwhile).
- * Files are copied as they are, half the work of writing each page to the log; some 30 ms, so one for
- * each test file is cheap.
+ * Copying the files is half the work of writing each page to the WAL. It takes about 30 ms, so one
+ * for each test file is cheap.
  */
 export async function freshDatabase(template = 'template1'): Promise<FreshDatabase> {
   const server = await postgresUrl()

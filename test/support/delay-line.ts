@@ -1,9 +1,9 @@
 import type { Writable } from 'node:stream'
 
-/** Passes data on after a while, in order; or holds it back until it is let go. */
+/** Forwards data in order after a delay, or holds it back. */
 export interface DelayLine {
   pass(data: Buffer): void
-  /** How long what comes from now on takes, in milliseconds; Infinity holds it back. */
+  /** Sets the delay of data from now on, in milliseconds. Infinity holds it back. */
   setDelay(ms: number): void
 }
 
@@ -36,7 +36,7 @@ export function delayLine(to: Writable): DelayLine {
     setDelay(ms) {
       delayMs = ms
       const latest = performance.now() + ms
-      // What was held back goes on, too.
+      // Also applies to data that was held back.
       for (const [index, { data, dueAt }] of queue.entries()) {
         queue[index] = { data, dueAt: Math.min(dueAt, latest) }
       }

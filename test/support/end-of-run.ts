@@ -11,11 +11,14 @@ import { NOON } from './mill.ts'
 
 interface RunSetup extends Partial<RunServices> {
   readonly clock?: ManualClock
-  /** Gets the run before it begins. */
+  /** Receives the run before it starts. */
   readonly made?: (run: ActiveRun) => void
 }
 
-/** How a run ends that has five seconds and one try, and whose input was not in the response to its claim. */
+/**
+ * The outcome of a run with a timeout of five seconds and one attempt, whose input was not in the
+ * response to its claim.
+ */
 export function endOfRun(
   kind: JobKind,
   handler: (input: unknown, run: Run) => unknown,
@@ -69,7 +72,7 @@ export function endOfRun(
   })
 }
 
-/** For members that neither the worker nor the handler may use. */
+/** For methods that neither the worker nor the handler may use. */
 export function none(): never {
-  throw new Error('nothing else happens here')
+  throw new Error('unexpected call')
 }

@@ -7,8 +7,8 @@ import { createNamespace } from '../../src/database/namespace.ts'
 import { NOON } from './mill.ts'
 
 /**
- * Lanes on a schema that is there, for tests of one part alone. Its clock stands still at noon by
- * default; a statement waits 20 s for its answer.
+ * An executor on an existing schema, for tests of one component. By default its clock is fixed at
+ * noon, and statements time out after 20 s.
  */
 export async function executorOn(
   { url, schema }: { readonly url: string; readonly schema: string },

@@ -6,7 +6,7 @@ import { NOON } from './mill.ts'
 export interface FinishedRow {
   readonly state?: 'completed' | 'dead' | 'cancelled'
   readonly kind?: string
-  /** Milliseconds since the epoch; null: kept for ever. Default null. */
+  /** Milliseconds since the epoch; null: kept forever. Default null. */
   readonly pruneAt?: number | null
   readonly run?: number
   readonly failures?: number

@@ -4,7 +4,7 @@ export interface Gate extends Disposable {
   readonly names: readonly string[]
   /** How many are inside now. */
   readonly now: number
-  /** The most that were inside at once. */
+  /** The peak number that were inside at once. */
   readonly most: number
   /** For handlers: resolves when the gate is open. */
   enter(name: string): Promise<void>

@@ -1,10 +1,10 @@
 /**
- * The TypeScript of a page of documentation. A page is one program: its `ts` blocks in their order,
- * with what `<!-- assumes … -->` declares, which readers do not see. A block marked `ts run` is a
- * program by itself, and a `text` block right after it is what it prints.
+ * The TypeScript of a documentation page. A page is one program: its `ts` blocks in order, with the
+ * declarations in `<!-- assumes … -->`, which readers do not see. A block marked `ts run` is a
+ * program by itself, and a `text` block right after it is its output.
  *
- * Programs keep the lines of the page, all others empty: what the compiler says about line 41 is
- * about line 41 of the page.
+ * Programs keep the line numbers of the page, so a compiler error in line 41 refers to line 41 of
+ * the page.
  */
 export interface Page {
   readonly program: string
@@ -14,10 +14,10 @@ export interface Page {
 }
 
 export interface RunnableBlock {
-  /** Of the page, where its code begins. */
+  /** The line of the page where its code starts. */
   readonly line: number
   readonly program: string
-  /** Null when the page does not say. */
+  /** Null if the page shows no output. */
   readonly output: string | null
 }
 
@@ -38,7 +38,7 @@ export function readPage(markdown: string): Page {
 
 interface Block {
   readonly info: string
-  /** Of the first line inside, from 1. */
+  /** The number of its first line, from 1. */
   readonly line: number
   readonly lines: readonly string[]
 }
@@ -51,7 +51,7 @@ function blocksOf(lines: readonly string[]): readonly Block[] {
     at += 1
     if (opening === undefined) continue
     const end = lines.indexOf(opening.end, at)
-    if (end === -1) throw new Error(`the block that begins in line ${at} does not end`)
+    if (end === -1) throw new Error(`the block that starts in line ${at} does not end`)
     blocks.push({ info: opening.info, line: at + 1, lines: lines.slice(at, end) })
     at = end + 1
   }

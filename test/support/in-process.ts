@@ -21,9 +21,9 @@ const SIGNALS = ['SIGTERM', 'SIGINT', 'SIGHUP', 'SIGUSR2'] as const
 let last: Promise<unknown> = Promise.resolve()
 
 /**
- * Runs a built module as a program, in this process: the start of one costs more than most programs
- * do. Its words, environment and streams take the place of the test's, so one program runs at a time.
- * It ends with its module; signals and crashes need a real process.
+ * Runs a built module as a program in this process, because starting a process takes longer than
+ * most programs. It replaces the test's arguments, environment and streams, so one program runs at
+ * a time. It ends when its module has been evaluated; signals and crashes need a real process.
  */
 export function runInProcess(url: URL, options: ProgramOptions = {}): Promise<ProgramResult> {
   const result = last.then(() => run(url, options))
@@ -53,8 +53,9 @@ async function run(
   process.exitCode = undefined
   const listeners = new Set<unknown>(SIGNALS.flatMap((signal) => process.listeners(signal)))
   try {
-    // Node runs a module again when its query is another one, but not what it imports. A number would
-    // repeat: several test files share this process, and each may have its own copy of this module.
+    // Node runs a module again when its query string differs, but not what it imports. A number
+    // would repeat: several test files share this process, and each may have its own copy of this
+    // module.
     await import(/* @vite-ignore */ `${url.href}?run=${randomUUID()}`)
     return { code: Number(process.exitCode ?? 0), out: out.text(), err: err.text() }
   } finally {
@@ -65,7 +66,7 @@ async function run(
   }
 }
 
-/** A program listens until it ends. */
+/** Removes the signal listeners that the program added. */
 function removeListeners(before: ReadonlySet<unknown>): void {
   for (const signal of SIGNALS) {
     const added = process.listeners(signal).filter((each) => !before.has(each))

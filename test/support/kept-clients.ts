@@ -9,7 +9,7 @@ import type { PgPool } from '../../src/database/connect.ts'
  */
 const kept = new Map<string, Client[]>()
 
-/** A connected client. Give it to `keepClient` in place of `end()`. */
+/** A connected client. Pass it to `keepClient` instead of calling `end()`. */
 export async function keptClient(config: ClientConfig): Promise<Client> {
   const idle = kept.get(keyOf(config))?.pop()
   if (idle !== undefined) return idle
@@ -47,7 +47,7 @@ export async function endKeptClients(): Promise<void> {
   await Promise.all(idle.map((client) => client.end()))
 }
 
-// The package names a prepared statement after its text, so those can stay. A test gives any name.
+// The package names a prepared statement after its text, so those can stay. A test may use any name.
 async function forgetStatements(client: Client): Promise<void> {
   await client.query('deallocate all')
   Object.assign(Reflect.get(client, 'connection'), { parsedStatements: {} })
@@ -71,7 +71,7 @@ export function poolOfKept(url: string): PgPool {
   return pool
 }
 
-/** As much of a client of node-postgres as the driver uses. */
+/** The part of a node-postgres client that the driver uses. */
 class KeptClient extends EventEmitter {
   readonly #config: ClientConfig
   #client: Client | undefined

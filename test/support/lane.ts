@@ -11,7 +11,7 @@ export function beforeEach(lane: Lane, happens: (statement: string) => Promise<v
   }
 }
 
-/** The lane reports that the server worked on each statement for so long. */
+/** The lane reports that the server worked on each statement for this long. */
 export function workingFor(lane: Lane, worked: number): Lane {
   return {
     ...lane,

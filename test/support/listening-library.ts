@@ -2,7 +2,7 @@ import type { Engine, ListenHandlers, Listening, Session } from '../../src/datab
 import { EMPTY_QUEUE } from '../../src/database/notifier/notification-queue.ts'
 import type { NotifyQueue } from '../../src/database/notifier/notification-queue.ts'
 
-/** A database library whose connections the test makes and breaks. */
+/** A database library whose connections the test opens and breaks. */
 export interface Library {
   readonly engine: Engine
   /** How many listening connections were requested so far. */
@@ -38,8 +38,8 @@ export function listeningLibrary(): Library {
       async ping() {
         if (!self.isHalfOpen) return self.queue
         live.delete(handlers)
-        handlers.onLost(new Error('no answer'))
-        throw new Error('no answer')
+        handlers.onLost(new Error('no response'))
+        throw new Error('no response')
       },
     }
   }

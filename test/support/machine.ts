@@ -4,11 +4,14 @@ import { createDatabaseClock } from '../../src/core/time/clock.ts'
 import type { DatabaseClock } from '../../src/core/time/clock.ts'
 import { NOON } from './mill.ts'
 
-/** The clocks of a machine, moved by hand, and the client's clock on them: anew for each test of a file. */
+/**
+ * The simulated clocks of a machine, and the client's clock on top of them. They are reset for each
+ * test.
+ */
 export interface Machine {
   wall: number
   monotonic: number
-  /** How long it slept: its time since the start goes on, monotonic time does not. */
+  /** How long it slept: uptime includes that, monotonic time does not. */
   slept: number
   readonly clock: DatabaseClock
   /** Time passes as in a suspended process: no timer fires. */
@@ -26,7 +29,7 @@ export function machine(): Machine {
     monotonic: 0,
     slept: 0,
     get clock() {
-      if (clock === undefined) throw new Error('there is a clock in a test only')
+      if (clock === undefined) throw new Error('the clock exists only inside a test')
       return clock
     },
     pass(ms) {

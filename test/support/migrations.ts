@@ -1,7 +1,10 @@
 import { parseMigration, releasedMigrations } from '../../src/database/migration-files.ts'
 import type { Migration } from '../../src/database/migration-files.ts'
 
-/** A migration of a later release: its number, what it does, and since when releases can bear it. */
+/**
+ * A migration of a later release: its number, what it does, and the oldest version that is
+ * compatible with it.
+ */
 export function laterMigration(id: number, sql: string, compatibleFrom: number = id): Migration {
   const number = String(id).padStart(4, '0')
   return parseMigration(`${number}-later.sql`, `-- compatible-from: ${compatibleFrom}\n${sql}\n`)

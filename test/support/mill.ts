@@ -35,10 +35,10 @@ export interface SetupOptions extends OpenOptions {
   readonly database?: Database | undefined
 }
 
-/** Where a manual clock begins: 2025-06-15T12:00:00Z. */
+/** Where a manual clock starts: 2025-06-15T12:00:00Z. */
 export const NOON: number = Date.UTC(2025, 5, 15, 12)
 
-/** A client on the database's clock, in a fresh schema. Pass `schema` to join one that is there. */
+/** A client on the database's clock, in a fresh schema. Pass `schema` to join an existing one. */
 export async function setup(options: SetupOptions = {}): Promise<Setup> {
   return build(options, undefined)
 }
@@ -64,7 +64,7 @@ async function build(options: SetupOptions, clock: ManualClock | undefined): Pro
   }
   const sql = await session()
   async function close(): Promise<void> {
-    // Beside each other, so that what a failed test left locked does not hide why it failed.
+    // Concurrently, so that locks left by a failed test do not hide why it failed.
     await Promise.all([mill.close(), ...clients.map((client) => keepClient(client, config))])
   }
   return { mill, url, schema, sql, session, close, [Symbol.asyncDispose]: close }
@@ -85,7 +85,7 @@ export async function places(sql: Client, schema: string): Promise<RowCounts> {
     `select ${['jobs', 'ready', 'leases', 'finished'].map(count).join(', ')}`,
   )
   const [counted] = rows
-  if (counted === undefined) throw new Error('the database counted nothing')
+  if (counted === undefined) throw new Error('the count returned no row')
   return counted
 }
 
@@ -104,7 +104,7 @@ export async function assertOnePlace(sql: Client, schema: string): Promise<void>
      group by 1
      having count(p.job_id) <> 1 or count(j.id) = 0`,
   )
-  expect(rows, 'jobs that do not stand in exactly one place, or places without a body').toEqual([])
+  expect(rows, 'jobs that are not in exactly one table, or rows without a job').toEqual([])
 }
 
 /** Every run that ended is recorded exactly once, in the journal or as the job's end; none was skipped. */

@@ -1,6 +1,9 @@
 import type { Client } from 'pg'
 
-/** Moves as other sessions make them, on a session of the test: open until it commits. */
+/**
+ * State transitions as other sessions make them. They run on a test session, and stay open until it
+ * commits.
+ */
 
 /** pending → running, as a claim of the worker `stranger` would; expects one row. */
 export async function claimByHand(sql: Client, id: string): Promise<void> {

@@ -7,9 +7,9 @@ import { join } from 'node:path'
 import { handOver, serverAccount } from './postgres-binaries.ts'
 import { freePort } from './postgres-server.ts'
 
-/** PgBouncer before the server, with Debian's binary; it ends with the test. */
+/** PgBouncer in front of the server, with Debian's binary; it ends with the test. */
 export interface PgBouncer extends AsyncDisposable {
-  /** The URL with the pooler in the server's place. */
+  /** The URL that connects through the pooler. */
   readonly url: string
   /** What it logged so far. */
   readonly log: string
@@ -19,7 +19,7 @@ export interface PgBouncerOptions {
   readonly mode: 'transaction' | 'session'
   /** Other users than `postgres`. PgBouncer needs their names. */
   readonly roles?: readonly string[] | undefined
-  /** Over the defaults, as in `pgbouncer.ini`. */
+  /** Overrides of the defaults, as in `pgbouncer.ini`. */
   readonly settings?: Readonly<Record<string, string>> | undefined
 }
 
@@ -33,7 +33,7 @@ export function pgBouncerVersion(): readonly [major: number, minor: number] | un
   return major === undefined ? undefined : [Number(major), Number(minor)]
 }
 
-/** Starts one before the server of this URL. */
+/** Starts one in front of the server of this URL. */
 export async function startPgBouncer(
   target: string,
   options: PgBouncerOptions,

@@ -2,7 +2,7 @@ import { escapeLiteral } from 'pg'
 import type { Client } from 'pg'
 import type { Query } from '../../src/database/database.ts'
 
-/** A node of EXPLAIN's JSON, as far as the tests look at it. */
+/** The fields of a node in EXPLAIN's JSON that the tests read. */
 export interface PlanNode {
   readonly 'Node Type': string
   readonly 'Relation Name'?: string
@@ -45,7 +45,7 @@ async function explain(
       `explain (${options}) ${call}`,
     )
     const [row] = rows
-    if (row === undefined) throw new Error('the server explained nothing')
+    if (row === undefined) throw new Error('EXPLAIN returned no row')
     return row['QUERY PLAN'][0].Plan
   } finally {
     await sql.query('deallocate planned')
@@ -78,7 +78,7 @@ export function faultsOf(plan: PlanNode): readonly string[] {
 function tablesBelow(node: PlanNode): readonly string[] {
   return (node.Plans ?? []).flatMap((child) => {
     if (child['Node Type'] === 'Limit') return []
-    // A look-up of given ids is not a scan.
+    // A lookup by id is not a scan.
     const isLookup = child['Index Cond']?.includes(' = ') === true
     if (isLookup && child['Index Name']?.endsWith('_pkey') === true) return []
     const table = child['Relation Name']

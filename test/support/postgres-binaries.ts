@@ -17,18 +17,17 @@ import { tmpdir } from 'node:os'
 import { basename, dirname, join } from 'node:path'
 
 /**
- * Where the tests get PostgreSQL from: the binaries of an npm package, made to run for a user who
- * may run them. The server refuses root, so a test run as root hands over to another account; that
- * account may not reach a checkout under root's home, and npm may have been told to run no install
- * scripts, which leaves the libraries without their symbolic links. Both are mended in a copy under
- * the temporary directory, and the result of `initdb` is kept beside it, so that a server starts
- * in a fraction of a second.
+ * The PostgreSQL binaries of an npm package, prepared for an account that may run them. The server
+ * refuses to run as root, so tests that run as root use another account. That account may have no
+ * access to a checkout in root's home, and if npm ran no install scripts the libraries lack their
+ * symbolic links. A copy in the temporary directory fixes both. The result of `initdb` is cached
+ * next to it, so that a server starts in a fraction of a second.
  */
 export interface PostgresBinaries {
   readonly postgres: string
   /** A data directory fresh from `initdb`, to be copied. */
   readonly template: string
-  /** A folder that stays between runs, for what was made with these binaries. */
+  /** A folder that stays between runs, for files that were created with these binaries. */
   readonly cache: string
   /** The account to run as; empty when this process may run the server itself. */
   readonly account: Account
@@ -52,7 +51,7 @@ export function postgresBinaries(native: string = packagedNative()): PostgresBin
   return { postgres: join(usable, 'bin', 'postgres'), template, cache, account }
 }
 
-/** Gives a directory to the account that runs the server. */
+/** Changes the owner of a directory to the account that runs the server. */
 export function handOver(directory: string, account: Account): void {
   if (account.uid !== undefined && account.gid !== undefined) {
     chownSync(directory, account.uid, account.gid)
@@ -138,8 +137,8 @@ function initialize(native: string, template: string, account: Account): void {
 }
 
 /**
- * Builds it under a name of its own and renames it when it is complete. No other process sees half of
- * it, and of two that build at once the second takes what the first one made.
+ * Builds under a temporary name and renames atomically, so that no other process sees a partial
+ * result. If two build at once, the second uses the result of the first.
  */
 export function publish(path: string, build: (unfinished: string) => void): string {
   const unfinished = `${path}-${randomUUID()}`

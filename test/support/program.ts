@@ -8,7 +8,7 @@ import type { ProgramResult } from './in-process.ts'
 
 const root = fileURLToPath(new URL('../../', import.meta.url))
 
-/** A TypeScript program on the built package, as it stands, in this process. */
+/** A TypeScript program on the built package, unchanged, in this process. */
 export async function runProgram(source: string): Promise<ProgramResult> {
   // In the package, so that it imports `millrace` by its name as an application does.
   mkdirSync(join(root, 'build'), { recursive: true })

@@ -4,7 +4,7 @@ import { delayLine, type DelayLine } from './delay-line.ts'
 
 /** A TCP proxy in front of the server that fails as networks and poolers do. */
 export interface Proxy extends AsyncDisposable {
-  /** The URL with this proxy in the server's place. */
+  /** The URL that connects through this proxy. */
   readonly url: string
   readonly port: number
   /**
@@ -14,7 +14,7 @@ export interface Proxy extends AsyncDisposable {
   freeze(name?: string): void
   /** All open connections die silently. New ones work. */
   bury(): void
-  /** Passes new data on again. Connections on which something was dropped stay dead. */
+  /** Forwards new data again. Connections on which something was dropped stay dead. */
   thaw(): void
   /** Accepts no new connections. Open ones stay. */
   refuseMore(): void
@@ -28,9 +28,9 @@ export interface Proxy extends AsyncDisposable {
   /** Resets every connection. */
   reset(): void
   /**
-   * Arms the proxy for the next message to the server that holds `text` (a statement's name): it is
-   * passed on, and once the server has answered, the connection is reset in place of the answer.
-   * Resolves when that has happened.
+   * Forwards the next message to the server that contains `text` (a statement's name), waits for
+   * the response, and then resets the connection instead of delivering it. Resolves when that has
+   * happened.
    */
   loseAnswer(text: string): Promise<void>
   /** How many connections were made to it. */

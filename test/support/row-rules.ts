@@ -1,7 +1,7 @@
 /**
- * Constraints for the rows of the hot tables. In production they do not exist, because the server would
- * read and plan such checks anew for each statement (migrations 0008 to 0011). The tables of tests have them,
- * so that they check everything that the package writes in a test.
+ * Constraints for the rows of the hot tables. In production they do not exist, because the server
+ * would read and plan such checks again for each statement (migrations 0008 to 0011). The tables of
+ * tests have them, so that they check everything that the package writes in a test.
  */
 export const ROW_RULES: string = `
 alter table jobs

@@ -1,6 +1,6 @@
 import type { Client } from 'pg'
 
-/** How many rows of each place to write. */
+/** How many rows to write to each table. */
 export interface Seed {
   readonly ready: number
   readonly leases: number
@@ -10,15 +10,15 @@ export interface Seed {
 /** The instant around which the seeded rows lie: half are due before it. */
 export const SEEDED_AT = '2025-06-15T12:00:00.000Z'
 
-/** The id of a seeded row: `place` is R (ready), H (held by a lease) or F (finished). */
+/** The id of a seeded row: `prefix` is R (ready), H (held by a lease) or F (finished). */
 export function seededId(prefix: 'R' | 'H' | 'F', number: number): string {
   return `01${prefix}${String(number).padStart(23, '0')}`
 }
 
 /**
  * Fills the tables on the session's search path, with their bodies, quickly. Priorities, kinds and
- * states are mixed as an application would; autovacuum stays away, so that the statistics are
- * what the test makes them.
+ * states are mixed as an application would; autovacuum is off, so that the statistics are what the
+ * test makes them.
  */
 export async function seed(sql: Client, { ready, leases, finished }: Seed): Promise<void> {
   for (const table of ['jobs', 'ready', 'leases', 'finished', 'journal', 'locks', 'lock_waiters']) {

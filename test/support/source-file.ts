@@ -1,14 +1,14 @@
 import { parseSync, Visitor } from 'vite'
 
 /**
- * What the architecture test wants to know of one source file, read from its syntax tree and not
- * by pattern: a word in a comment, a string or a template is not an import.
+ * What the architecture test needs to know about a source file. It is read from the syntax tree, so
+ * that text in a comment, a string or a template does not count as an import.
  */
 export interface SourceFile {
   /** Relative to `src`, with `/`. */
   readonly path: string
   readonly imports: readonly Import[]
-  /** True when the file does nothing but hand on what other files export. */
+  /** True when the file only re-exports. */
   readonly isBarrel: boolean
   /** Calls that read the machine's clock or a random number. */
   readonly calls: readonly string[]

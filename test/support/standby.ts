@@ -17,9 +17,9 @@ export interface ServerPair extends AsyncDisposable {
   /** Both hosts. */
   url(database: string): string
   /**
-   * SIGKILL to all processes of the primary, at once, or SIGSTOP, as a host that is gone without a
-   * word; then its standby is promoted. Resolves once the new primary takes writes. There is no standby
-   * then: see `rebuild`.
+   * Sends SIGKILL to all processes of the primary, or SIGSTOP to simulate an unreachable host, and
+   * promotes the standby. Resolves once the new primary accepts writes. There is no standby then:
+   * see `rebuild`.
    */
   failOver(signal?: 'SIGKILL' | 'SIGSTOP'): Promise<void>
   /** The old primary becomes the standby, and commits wait for it again. */
@@ -111,7 +111,7 @@ async function baseBackup(primary: TestServer, target: string): Promise<void> {
   }
 }
 
-// Files that change meanwhile (tar exits with 1 then) are put right by the log, which is streamed.
+// Files that change meanwhile (tar exits with 1 then) are repaired from the WAL, which is streamed.
 const COPY = `
 mkdir -m 700 "$2" "$2/pg_wal"
 (tar -C "$1" --exclude=./pg_wal --exclude=./postmaster.pid --exclude=./postgresql.auto.conf -cf - . || [ $? = 1 ]) |
@@ -139,7 +139,7 @@ async function lag(standby: TestServer): Promise<void> {
   const pid = Number(row?.['pid'])
   process.kill(pid, 'SIGSTOP')
   await pause(LAG_MS)
-  // The promotion has already told it to end, so it reads no more of the data that waits for it.
+  // The promotion has already signalled it to exit, so it reads no more of the data that waits for it.
   setTimeout(() => process.kill(pid, 'SIGCONT'), 3 * LAG_MS)
 }
 

@@ -7,12 +7,12 @@ export interface UntilOptions {
   readonly every?: number | undefined
 }
 
-/** What is left of a type once what counts as "not yet" is taken out. */
+/** `T` without its falsy values. */
 export type Truthy<T> = T extends false | 0 | '' | null | undefined ? never : T
 
 /**
- * Calls `look` until it returns something truthy, and returns that. An error of `look`
- * counts as "not yet", so that an assertion can be waited for; it is the cause when time is up.
+ * Polls `condition` until it returns a truthy value, and returns that. An error counts as "not
+ * yet", so that an assertion can be waited for; it becomes the cause of the timeout error.
  */
 export async function until<T>(
   condition: () => T | Promise<T>,
@@ -30,7 +30,7 @@ export async function until<T>(
     }
     await pause(every)
   } while (performance.now() < end)
-  throw new Error(`it did not happen within ${ms} ms: ${condition.toString()}`, { cause })
+  throw new Error(`the condition was not met within ${ms} ms: ${condition.toString()}`, { cause })
 }
 
 function isTruthy<T>(value: T): value is T & Truthy<T> {

@@ -1,6 +1,6 @@
 import type { Logger } from '../../src/telemetry/logger.ts'
 
-/** A logger that keeps the messages of warnings in a list, and nothing else. */
+/** A logger that keeps the messages of warnings in an array, and nothing else. */
 export function warningsInto(list: string[]): Logger {
   return {
     error: nothing,

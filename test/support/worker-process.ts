@@ -5,7 +5,7 @@ import { fileURLToPath } from 'node:url'
 
 /** The messages of `worker.mjs`. */
 export interface WorkerMessage {
-  readonly what: 'ready' | 'statement' | 'notice' | 'began' | 'told' | 'returned'
+  readonly what: 'ready' | 'statement' | 'notice' | 'started' | 'aborted' | 'returned'
   readonly worker?: string
   readonly statement?: string
   readonly message?: string
@@ -39,7 +39,7 @@ export async function workerProcess({
   shiftMs = 0,
 }: WorkerProcessOptions): Promise<WorkerProcess> {
   const built = fileURLToPath(new URL('../../dist/index.js', import.meta.url))
-  if (!existsSync(built)) throw new Error(`${built} is not there. Run: npm run build`)
+  if (!existsSync(built)) throw new Error(`${built} does not exist. Run: npm run build`)
   const args = ['--import', program('shifted-clock.mjs'), program('worker.mjs')]
   const child = spawn(process.execPath, [...args, JSON.stringify({ url, schema })], {
     env: { ...process.env, SHIFT_MS: String(shiftMs) },

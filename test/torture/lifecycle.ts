@@ -9,22 +9,22 @@ export interface LifecycleOptions {
 }
 
 /**
- * The model of a job's life against the real thing, as in `test/properties`, in many more and longer
- * sequences. Throws with the shortest script found when the two part.
+ * Checks Millrace against the lifecycle model of `test/properties`, with more and longer sequences.
+ * If they differ, throws with the shortest script found.
  */
 export async function lifecycle({ seed, sequences }: LifecycleOptions): Promise<Counts> {
   await using server = await startServer({ settings: { max_connections: '50' } })
   await using mill = await createLifecycleMill(await server.createDatabase('lifecycle'))
-  // Awaited here: the mill ends with this function.
+  // Awaited here, because the mill is closed when this function returns.
   return await checkAgainstModel(mill, { seed, sequences, maxActions: 120 })
 }
 
-/** Told in lines, what was done most first. */
+/** The counts as text, with the most frequent action first. */
 export function countsText({ sequences, actions, runs, by }: Counts): string {
   const rows = [...by].toSorted(([, a], [, b]) => b - a)
   const lines = rows.map(([what, count]) => `  ${String(count).padStart(9)} ${what}`)
   return [
-    `${sequences} sequences, ${actions} acts, ${runs} runs begun; after each act the answer, every job and the invariants were as the model says`,
+    `${sequences} sequences, ${actions} actions, ${runs} runs started; after each action the result, every job and the invariants matched the model`,
     ...lines,
   ].join('\n')
 }

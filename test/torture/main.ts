@@ -22,7 +22,7 @@ import { summaryText } from './processes/summary.ts'
 import { isClean, killsText, transaction } from './transaction/transaction.ts'
 import { workflowsScenario } from './workflows/scenario.ts'
 
-/** Resolves to whether all was well. */
+/** Resolves to whether the scenario passed. */
 type Scenario = (args: TortureWords, print: (line: string) => void) => Promise<boolean>
 
 const SCENARIOS: ReadonlyMap<string, Scenario> = new Map([
@@ -57,7 +57,7 @@ async function processesScenario(args: TortureWords): Promise<boolean> {
 }
 
 async function runStorm(options: StormOptions): Promise<boolean> {
-  // Durable, since it is crashed: what was acknowledged must be there afterwards.
+  // Durable, since it is crashed: acknowledged writes must survive.
   const server = await startServer({ settings: { fsync: 'on', max_connections: '200' } })
   try {
     const all = await processes(await server.createDatabase('torture'), { concurrency: 50 })

@@ -6,7 +6,7 @@ import { fileURLToPath } from 'node:url'
 
 /** A program of the torture in a process of its own, over the built package. It ends with this process. */
 export interface TortureProcess {
-  /** What the program said it is: a worker's id. */
+  /** The name that the program reported, such as a worker's id. */
   readonly name: string
   readonly log: string
   /** SIGKILL; resolves when it is gone. */
@@ -15,13 +15,16 @@ export interface TortureProcess {
   terminate(): Promise<void>
   freeze(): void
   thaw(): void
-  /** Sets its wall clock wrong from now on: by so much, in milliseconds. For those begun with one. */
+  /**
+   * Shifts its wall clock by this many milliseconds from now on. Only for processes started with
+   * `shiftMs`.
+   */
   shiftClock(ms: number): void
   /** Resolves at its end; rejects when that was by itself and not with code 0. The `cause` is the signal. */
   readonly ended: Promise<void>
 }
 
-/** What a program is told, as JSON on its command line. */
+/** The settings of a program, passed as JSON on its command line. */
 export interface ProgramSettings {
   readonly url: string
   /** The file that it writes its log to. */
@@ -45,7 +48,7 @@ export interface ProgramOptions {
   readonly folder?: string | undefined
 }
 
-/** Starts a program; resolves when it says that it is at work. */
+/** Starts a program; resolves when it reports that it is ready. */
 export async function startProcess(
   program: Program,
   settings: ProgramSettings,
@@ -71,7 +74,7 @@ export async function startProcess(
   }
 
   const ended = end()
-  // Whoever waits for it hears of it; until then it is no unhandled rejection.
+  // Prevents an unhandled rejection until the caller awaits it.
   ended.catch(() => undefined)
 
   return {
@@ -88,7 +91,7 @@ export async function startProcess(
     },
     freeze: () => void child.kill('SIGSTOP'),
     thaw: () => void child.kill('SIGCONT'),
-    // Of no consequence where it is ending.
+    // Errors are ignored, because the process may be exiting.
     shiftClock: (ms) => void child.send({ shiftMs: ms }, () => undefined),
     ended,
   }
@@ -97,7 +100,7 @@ export async function startProcess(
 /** The first message of the child; it never arrives when the child ended before. */
 async function nameOf(child: ChildProcess): Promise<string> {
   const gone = new AbortController()
-  child.once('exit', () => gone.abort(new Error('the process ended before it was at work')))
+  child.once('exit', () => gone.abort(new Error('the process ended before it was ready')))
   const [message] = await once(child, 'message', { signal: gone.signal })
   return String(message)
 }

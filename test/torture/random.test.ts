@@ -24,7 +24,7 @@ test('an item is picked as often as its weight says', () => {
   expect(seldom).toBeLessThan(1_200)
 })
 
-test('whole numbers cover their range with both ends', () => {
+test('integers cover their range with both ends', () => {
   const random = seededRandom(1)
   const seen = new Set(Array.from({ length: 200 }, () => between(random, 2, 5)))
   expect(seen).toEqual(new Set([2, 3, 4, 5]))

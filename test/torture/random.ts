@@ -1,4 +1,4 @@
-/** Chance that repeats: the same seed gives the same numbers, each in [0, 1). */
+/** A reproducible random generator: the same seed produces the same numbers, each in [0, 1). */
 export type Random = () => number
 
 export function seededRandom(seed: number): Random {
@@ -11,7 +11,7 @@ export function seededRandom(seed: number): Random {
   }
 }
 
-/** A whole number from `least` to `most`. */
+/** An integer from `min` to `max`, inclusive. */
 export function between(random: Random, min: number, max: number): number {
   return min + Math.floor(random() * (max - min + 1))
 }
@@ -24,5 +24,5 @@ export function pick<T>(random: Random, weighted: readonly (readonly [T, number]
     left -= weight
     if (left < 0) return value
   }
-  throw new RangeError('pick() got nothing to pick from; give it at least one weight above 0')
+  throw new RangeError('pick() got nothing to pick from: expected at least one weight above 0')
 }

@@ -17,7 +17,7 @@ export function atLeast(limit: number, what: string, ratio: number): Gate {
   return { what, ratio, bound: 'at least', limit }
 }
 
-/** A ratio that is no number holds no gate: nothing was measured. */
+/** A ratio of NaN fails every gate: nothing was measured. */
 export function holds({ ratio, bound, limit }: Gate): boolean {
   return bound === 'at most' ? ratio <= limit : ratio >= limit
 }
@@ -27,12 +27,12 @@ export function gateText(gate: Gate): string {
   return `${holds(gate) ? 'holds ' : 'FAILED'}  ${what}: ${ratio.toFixed(2)}, ${bound} ${limit}`
 }
 
-/** NaN of nothing. */
+/** NaN for an empty array. */
 export function median(values: readonly number[]): number {
   return quantile(values, 0.5)
 }
 
-/** The smallest value that has this share of all at or below it; NaN of nothing. */
+/** The smallest value that has this share of all at or below it; NaN for an empty array. */
 export function quantile(values: readonly number[], share: number): number {
   const sorted = Float64Array.from(values).toSorted()
   return sorted[Math.max(0, Math.ceil(sorted.length * share) - 1)] ?? Number.NaN

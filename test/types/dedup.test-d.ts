@@ -1,4 +1,5 @@
-// oxlint-disable vitest/expect-expect -- the compiler asserts: it refuses a @ts-expect-error over a line that compiles
+// oxlint-disable vitest/expect-expect -- the compiler asserts: it rejects a @ts-expect-error over a
+// line that compiles
 import { describe, expectTypeOf, test } from 'vitest'
 import { z } from 'zod'
 import { typed } from '../../src/core/schema.ts'
@@ -24,7 +25,7 @@ describe('dedup', () => {
     defineJob('a', { input, dedup: { key, debounce: '5s', atMost: 60_000 } })
   })
 
-  test('refuses two ways at once, and options of another one', () => {
+  test('rejects two ways at once, and options of another one', () => {
     // @ts-expect-error no key
     defineJob('a', { input, dedup: { scope: 'live' } })
     // @ts-expect-error throttle and debounce
@@ -39,11 +40,11 @@ describe('dedup', () => {
     defineJob('a', { input, dedup: { key, scope: 'running' } })
     // @ts-expect-error no duration
     defineJob('a', { input, dedup: { key, throttle: '5 seconds' } })
-    // @ts-expect-error keys are text
+    // @ts-expect-error keys are strings
     defineJob('a', { input, dedup: ({ n }: { n: number }) => n })
-    // @ts-expect-error keys are made at once
+    // @ts-expect-error key functions are synchronous
     defineJob('a', { input, dedup: ({ user }: { user: string }) => Promise.resolve(user) })
-    // @ts-expect-error no such member of the input
+    // @ts-expect-error no such field of the input
     defineJob('a', { input, dedup: ({ users }) => users })
   })
 
@@ -53,23 +54,23 @@ describe('dedup', () => {
     expectTypeOf<Dedup<{ n: number }>>().not.toBeAny()
   })
 
-  test('is a text in a call', () => {
+  test('is a string in a call', () => {
     const kind = defineJob('a', { input })
     void mill.enqueue(kind, { user: 'a', n: 1 }, { dedup: 'k' })
-    // @ts-expect-error a text
+    // @ts-expect-error expected a string
     void mill.enqueue(kind, { user: 'a', n: 1 }, { dedup: { key: 'k' } })
   })
 })
 
 describe('merge', () => {
-  test('takes a word, or a function of both jobs', () => {
+  test('takes a strategy name, or a function of both jobs', () => {
     defineJob('a', { input, dedup: key, merge: 'keep' })
     defineJob('a', { input, dedup: key, merge: 'replace' })
     defineJob('a', { input, dedup: key, merge: 'independent' })
     defineJob('a', { input, dedup: key, merge: () => 'keep' })
-    // @ts-expect-error no such word
+    // @ts-expect-error no such value
     defineJob('a', { input, dedup: key, merge: 'override' })
-    // @ts-expect-error no such word
+    // @ts-expect-error no such value
     defineJob('a', { input, dedup: key, merge: () => 'override' })
   })
 
@@ -85,7 +86,7 @@ describe('merge', () => {
     })
     // @ts-expect-error the whole input
     defineJob('a', { input, merge: () => ({ input: { n: 1 } }) })
-    // @ts-expect-error the input is a member
+    // @ts-expect-error the input is a field
     defineJob('a', { input, merge: (_existing, incoming) => incoming.input })
   })
 

@@ -1,4 +1,5 @@
-// oxlint-disable vitest/expect-expect -- the compiler asserts: it refuses a @ts-expect-error over a line that compiles
+// oxlint-disable vitest/expect-expect -- the compiler asserts: it rejects a @ts-expect-error over a
+// line that compiles
 import { expectTypeOf, test } from 'vitest'
 import { z } from 'zod'
 import { defineJob, typed } from '../../src/index.ts'
@@ -40,7 +41,7 @@ test('the kind of a handle narrows it', async () => {
   expectTypeOf<JobHandle<typeof ping>>().toEqualTypeOf<Handle<typeof ping>>()
 })
 
-test('unknown options are refused', () => {
+test('unknown options are rejected', () => {
   // @ts-expect-error kinds are needed
   void mill.claim({})
   // @ts-expect-error a name is not a kind
@@ -62,6 +63,6 @@ test('the defaults of a queue are the options of a job without the queue', () =>
   expectTypeOf<{ priority: 'low'; retry: { failures: 3 } }>().toExtend<QueueDefaults>()
   // @ts-expect-error a queue has no queue
   void mill.queues.set('mail', { queue: 'other' })
-  // @ts-expect-error an input has no place here
+  // @ts-expect-error defaults have no input
   void mill.queues.set('mail', { input: typed<string>() })
 })

@@ -17,7 +17,7 @@ test('a wait with a kind has the type of its result, without one it is unknown',
   const job = await mill.jobs.wait(add, 'id', { timeout: '30s' })
   if (job.state === 'completed') expectTypeOf(job.result).toEqualTypeOf<number>()
   expectTypeOf(await mill.jobs.wait('id')).toEqualTypeOf<FinishedJob>()
-  // @ts-expect-error pending is no end
+  // @ts-expect-error pending is not a final state
   if (job.state === 'pending') throw new Error('never')
   // @ts-expect-error the kind alone says nothing of which job
   await mill.jobs.wait(add)
@@ -33,7 +33,7 @@ test('changes take one id, several, or a filter', () => {
   void mill.jobs.cancel({ state: 'failed' })
   // @ts-expect-error nor such an option
   void mill.jobs.cancel('id', { reason: 'x' })
-  // @ts-expect-error a priority has a word or one digit
+  // @ts-expect-error a priority is a name or one digit
   void mill.jobs.reschedule('id', { priority: 10 })
 })
 
@@ -43,7 +43,7 @@ test('a cleanup needs a limit, and takes the three final states', () => {
   ).resolves.toEqualTypeOf<Changed>()
   // @ts-expect-error without a bound everything would go
   void mill.jobs.cleanup({ state: 'dead' })
-  // @ts-expect-error a running job is no record of an end
+  // @ts-expect-error a running job is not finished
   void mill.jobs.cleanup({ finishedBefore: '30d', state: 'running' })
 })
 

@@ -1,4 +1,5 @@
-// oxlint-disable vitest/expect-expect -- the compiler asserts: it refuses a @ts-expect-error over a line that compiles
+// oxlint-disable vitest/expect-expect -- the compiler asserts: it rejects a @ts-expect-error over a
+// line that compiles
 import { type } from 'arktype'
 import * as valibot from 'valibot'
 import { describe, expectTypeOf, test } from 'vitest'
@@ -99,11 +100,11 @@ describe('options', () => {
   })
 
   test('wrong ones do not compile', () => {
-    // @ts-expect-error a priority that there is not
+    // @ts-expect-error no such priority
     defineJob('k', { priority: 'urgent' })
     // @ts-expect-error a priority out of range
     defineJob('k', { priority: 10 })
-    // @ts-expect-error a number as text
+    // @ts-expect-error a number as a string
     defineJob('k', { priority: '5' })
     // @ts-expect-error a duration with a unit in words
     defineJob('k', { timeout: '5 minutes' })
@@ -113,7 +114,7 @@ describe('options', () => {
     defineJob('k', { attempts: 3 })
     // @ts-expect-error retry is an object
     defineJob('k', { retry: 3 })
-    // @ts-expect-error a curve that there is not
+    // @ts-expect-error no such curve
     defineJob('k', { retry: { backoff: 'quadratic' } })
     // @ts-expect-error only an exponential curve has a factor
     defineJob('k', { retry: { backoff: { type: 'linear', factor: 2 } } })
@@ -121,9 +122,9 @@ describe('options', () => {
     defineJob('k', { retry: { backoff: { base: '1s' } } })
     // @ts-expect-error delay belongs to enqueue
     defineJob('k', { delay: '5s' })
-    // @ts-expect-error a record is kept for ever, not always
+    // @ts-expect-error a record is kept forever, not always
     defineJob('k', { keep: { dead: 'always' } })
-    // @ts-expect-error a function answers the option’s own type
+    // @ts-expect-error a function returns the option’s own type
     defineJob('k', { input: typed<string>(), queue: (text) => text.length })
     // @ts-expect-error options are not asynchronous
     defineJob('k', { queue: async () => 'mail' })
@@ -133,7 +134,7 @@ describe('options', () => {
     defineJob('k', { input: { userId: 'string' } })
   })
 
-  test('priorities are words or numbers', () => {
+  test('priorities are names or numbers', () => {
     expectTypeOf<'high'>().toExtend<Priority>()
     expectTypeOf<0>().toExtend<Priority>()
     expectTypeOf<number>().not.toExtend<Priority>()
@@ -142,7 +143,7 @@ describe('options', () => {
 
 describe('what does not survive JSON does not compile', () => {
   test('as an input', () => {
-    // @ts-expect-error a Date comes back as text
+    // @ts-expect-error a Date comes back as a string
     defineJob('k', { input: typed<{ at: Date }>() })
     // @ts-expect-error JSON has no bigint
     defineJob('k', { input: typed<{ amount: bigint }>() })
@@ -167,13 +168,13 @@ describe('what does not survive JSON does not compile', () => {
   })
 
   test('as a result', () => {
-    // @ts-expect-error a Date comes back as text
+    // @ts-expect-error a Date comes back as a string
     defineJob('k', { result: typed<Date>() })
     // @ts-expect-error JSON has no bigint
     defineJob('k', { result: typed<{ amount: bigint }>() })
   })
 
-  test('a schema that makes a Date of text is fine', () => {
+  test('a schema that makes a Date from a string is fine', () => {
     const kind = defineJob('k', { input: z.object({ at: z.iso.datetime().pipe(z.coerce.date()) }) })
     expectTypeOf<ParsedOf<typeof kind>>().toEqualTypeOf<{ at: Date }>()
   })

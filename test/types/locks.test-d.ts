@@ -36,14 +36,14 @@ test('a lock can be disposed of', async () => {
   if (lock === null) return
   expectTypeOf(lock.token).toEqualTypeOf<number>()
   expectTypeOf(await lock.release()).toEqualTypeOf<boolean>()
-  // @ts-expect-error what it has is not to be written
+  // @ts-expect-error its fields are read-only
   lock.token = 1
 })
 
-test('a channel takes text, in transactions too', async () => {
+test('a channel takes a string, in transactions too', async () => {
   await producer.notify('a')
   await transaction.notify('a', 'text')
-  // @ts-expect-error text only
+  // @ts-expect-error strings only
   await producer.notify('a', { id: 7 })
   await using listener = mill.listen('a', { signal: AbortSignal.timeout(1) })
   expectTypeOf(listener).toEqualTypeOf<Listener>()

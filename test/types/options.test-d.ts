@@ -1,4 +1,5 @@
-// oxlint-disable vitest/expect-expect -- the compiler asserts: it refuses a @ts-expect-error over a line that compiles
+// oxlint-disable vitest/expect-expect -- the compiler asserts: it rejects a @ts-expect-error over a
+// line that compiles
 import { describe, expectTypeOf, test } from 'vitest'
 import { z } from 'zod'
 import { duration } from '../../src/core/time/duration.ts'
@@ -18,7 +19,7 @@ describe('enqueue takes the input of its kind', () => {
   test('a kind without input takes none', () => {
     enqueue(tick)
     enqueue(tick, undefined, { delay: '5m' })
-    // @ts-expect-error there is no input to give
+    // @ts-expect-error the kind has no input
     enqueue(tick, { a: 1 })
     // @ts-expect-error options come after the input
     enqueue(tick, { delay: '5m' })
@@ -31,9 +32,9 @@ describe('enqueue takes the input of its kind', () => {
     enqueue(mail)
     // @ts-expect-error the input is of another type
     enqueue(mail, { to: 5 })
-    // @ts-expect-error a member is missing
+    // @ts-expect-error a field is missing
     enqueue(mail, {})
-    // @ts-expect-error a member too many
+    // @ts-expect-error an extra field
     enqueue(mail, { to: 'a', cc: 'b' })
     // @ts-expect-error a name is not a kind
     enqueue('mail', { to: 'a' })
@@ -46,7 +47,7 @@ describe('enqueue takes the input of its kind', () => {
 
   test('a schema that transforms takes its input type, not its output type', () => {
     enqueue(resize, { size: '5' })
-    // @ts-expect-error the parsed type is not the given one
+    // @ts-expect-error the parsed type is not the input type
     enqueue(resize, { size: 5 })
   })
 })
@@ -62,13 +63,13 @@ describe('options of one enqueue', () => {
   })
 
   test('wrong ones do not compile', () => {
-    // @ts-expect-error delay and at are one too many
+    // @ts-expect-error delay or at, not both
     enqueue(tick, undefined, { delay: '5m', at: new Date(0) })
     // @ts-expect-error an instant is a Date
     enqueue(tick, undefined, { at: 1_700_000_000 })
     // @ts-expect-error a delay is not a Date
     enqueue(tick, undefined, { delay: new Date(0) })
-    // @ts-expect-error a priority that there is not
+    // @ts-expect-error no such priority
     enqueue(tick, undefined, { priority: 'urgent' })
     // @ts-expect-error any number is not a priority
     enqueue(tick, undefined, { priority: Number('5') })
@@ -76,17 +77,17 @@ describe('options of one enqueue', () => {
     enqueue(tick, undefined, { queue: () => 'mail' })
     // @ts-expect-error an option of another queue
     enqueue(tick, undefined, { startAfter: 30 })
-    // @ts-expect-error a unit that there is not
+    // @ts-expect-error no such unit
     enqueue(tick, undefined, { delay: '5y' })
-    // @ts-expect-error an id is text
+    // @ts-expect-error an id is a string
     enqueue(tick, undefined, { id: 5 })
   })
 
-  test('text from a configuration goes through duration()', () => {
+  test('a string from a configuration goes through duration()', () => {
     const text: string = '5m'
     expectTypeOf(duration(text)).toEqualTypeOf<number>()
     enqueue(tick, undefined, { delay: duration(text) })
-    // @ts-expect-error any text is not a duration
+    // @ts-expect-error not every string is a duration
     enqueue(tick, undefined, { delay: text })
   })
 })

@@ -30,11 +30,11 @@ test('a message has the schema’s input type when sent, and its output type whe
   expectTypeOf<MessageIn<typeof hooks>>().toEqualTypeOf<{ order: number; at: string }>()
   expectTypeOf<MessageOf<typeof hooks>>().toEqualTypeOf<{ order: number; at: Date }>()
   expectTypeOf(defineAtTheEdge).toEqualTypeOf(defineOutbox)
-  // @ts-expect-error a Date would come back as text
+  // @ts-expect-error a Date would come back as a string
   defineOutbox('x', { message: typed<{ at: Date }>() })
   // @ts-expect-error an outbox has messages
   defineOutbox('x', {})
-  // @ts-expect-error a key is a text
+  // @ts-expect-error a key is a string
   defineOutbox('x', { message: typed<number>(), key: (n) => n })
   // @ts-expect-error there is no such policy
   defineOutbox('x', { message: typed<number>(), onDead: 'stop' })
@@ -52,7 +52,7 @@ test('sending takes the message of the outbox, on the client and in transactions
   void mill.send(hooks, { order: '1', at: '' })
   // @ts-expect-error there is no such option
   void mill.send(hooks, { order: 1, at: '' }, { priority: 'high' })
-  // @ts-expect-error a name is no outbox
+  // @ts-expect-error a name is not an outbox
   void mill.send('hooks', { order: 1, at: '' })
   // @ts-expect-error an outbox is not enqueued
   void mill.enqueue(hooks, { order: 1, at: '' })

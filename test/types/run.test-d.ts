@@ -1,4 +1,5 @@
-// oxlint-disable vitest/expect-expect -- the compiler asserts: it refuses a @ts-expect-error over a line that compiles
+// oxlint-disable vitest/expect-expect -- the compiler asserts: it rejects a @ts-expect-error over a
+// line that compiles
 import type { PGlite } from '@electric-sql/pglite'
 import type { Sql, TransactionSql } from 'postgres'
 import { describe, expectTypeOf, test } from 'vitest'
@@ -36,14 +37,14 @@ describe('carry', () => {
   test('can be assigned or changed in place', () => {
     run.carry = { left: 1, seen: [] }
     run.carry.left -= 1
-    // @ts-expect-error a member is missing
+    // @ts-expect-error a field is missing
     run.carry = { left: 1 }
-    // @ts-expect-error text is no number
+    // @ts-expect-error a string is not a number
     run.carry.left = '1'
   })
 
   test('must survive JSON', () => {
-    // @ts-expect-error a Date comes back as text
+    // @ts-expect-error a Date comes back as a string
     defineJob('k', { carry: { at: new Date(0) } })
     // @ts-expect-error the same from a function
     defineJob('k', { input: typed<string>(), carry: () => ({ at: new Date(0) }) })

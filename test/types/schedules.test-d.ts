@@ -24,13 +24,13 @@ test('a schedule takes the input of its kind, and either cron or every', () => {
   void mill.schedule('s', { every: '1h', kind: report })
   // @ts-expect-error another input
   void mill.schedule('s', { every: '1h', kind: report, input: { of: 1 } })
-  // @ts-expect-error there is no input to give
+  // @ts-expect-error the kind has no input
   void mill.schedule('s', { every: '1h', kind: sweep, input: 1 })
   // @ts-expect-error a kind, not its name
   void mill.schedule('s', { every: '1h', kind: 'sweep' })
   // @ts-expect-error a duration from the fire
   void mill.schedule('s', { every: '1h', kind: sweep, expires: new Date(0) })
-  // @ts-expect-error no such word
+  // @ts-expect-error no such value
   void mill.schedule('s', { every: '1h', kind: sweep, catchUp: 'all' })
   // @ts-expect-error no unit
   void mill.schedule('s', { every: '1 hour', kind: sweep })

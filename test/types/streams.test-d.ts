@@ -19,7 +19,7 @@ test('an event has the schema’s input type when published, and its output type
   expectTypeOf<EventIn<typeof orders>>().toEqualTypeOf<{ order: number; at: string }>()
   expectTypeOf<DataOf<typeof orders>>().toEqualTypeOf<{ order: number; at: Date }>()
   expectTypeOf(defineAtTheEdge).toEqualTypeOf(defineStream)
-  // @ts-expect-error a Date would come back as text
+  // @ts-expect-error a Date would come back as a string
   defineStream('x', { data: typed<{ at: Date }>() })
   // @ts-expect-error a stream has data
   defineStream('x', {})
@@ -35,7 +35,7 @@ test('publishing takes the data of the stream, on the client and in a transactio
   void mill.publish(orders, { order: '1', at: '' })
   // @ts-expect-error there is no such option
   void mill.publish(orders, { order: 1, at: '' }, { delay: '5s' })
-  // @ts-expect-error a name is no stream
+  // @ts-expect-error a name is not a stream
   void mill.publish('orders', { order: 1, at: '' })
   // @ts-expect-error offsets are numbers
   void mill.saveOffset(orders, 'billing', '5')
@@ -57,7 +57,7 @@ test('events are typed in loops, batches and reads', async () => {
   >()
   // @ts-expect-error a consumer has a name
   mill.subscribe(orders, {})
-  // @ts-expect-error nor is this a place
+  // @ts-expect-error nor is this a position
   mill.subscribe(orders, { as: 'a', from: 'begin' })
   // @ts-expect-error one by one there is no limit
   mill.subscribe(orders, { as: 'a', limit: 5 })

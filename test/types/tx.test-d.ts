@@ -136,6 +136,6 @@ function within<T>(transaction: T & Tx<T>): Producer {
 
 test("a function of the caller's own may take the same as mill.in()", () => {
   expectTypeOf(within(client)).toEqualTypeOf<Producer>()
-  // @ts-expect-error a pool is refused there, too
+  // @ts-expect-error a pool is rejected there, too
   within(pool)
 })

@@ -1,4 +1,5 @@
-// oxlint-disable vitest/expect-expect -- the compiler asserts: it refuses a @ts-expect-error over a line that compiles
+// oxlint-disable vitest/expect-expect -- the compiler asserts: it rejects a @ts-expect-error over a
+// line that compiles
 import type { Sql, TransactionSql } from 'postgres'
 import { expectTypeOf, test } from 'vitest'
 import { z } from 'zod'

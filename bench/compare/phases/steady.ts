@@ -16,7 +16,7 @@ export function measureSteady(
   load: { readonly rate: number; readonly durationMs: number; readonly isHeld: boolean },
 ): Promise<Figures> {
   return withStore(contender, server, async (store) => {
-    // The tables are there before the snapshot is taken and anything is measured.
+    // The tables exist before the snapshot is taken and anything is measured.
     await startChild({ contender, url: store.url, task: 'bulk', options: { count: 2 } }).result
     const held = load.isHeld ? await holdSnapshot(store.url) : undefined
     try {

@@ -81,7 +81,10 @@ function defineKinds({ defineJob, typed }) {
   }
 }
 
-/** `onRun` gets the due time where the input tells it: not for retries, resumed workflows and merged jobs. */
+/**
+ * `onRun` gets the due time where the input has it: not for retries, resumed workflows and merged
+ * jobs.
+ */
 function defineHandlers(millrace, kinds, onRun) {
   const timed = (handler) => (input, run) => {
     onRun(run.number === 1 ? input.dueAt : undefined)

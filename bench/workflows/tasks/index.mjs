@@ -13,15 +13,15 @@ import { steps } from './steps.mjs'
  * @property {(onStep: (caller: number) => void) => Promise<(caller: number) => Promise<unknown>>} [workOnSteps]
  *   Starts a worker, and returns the function that starts a workflow of three steps.
  * @property {(onChild: (number: number) => void, onParent: () => void) => Promise<(count: number) => Promise<unknown>>} [workOnChildren]
- *   Starts a worker, and returns the function that starts a parent with so many children.
+ *   Starts a worker, and returns the function that starts a parent with this many children.
  * @property {() => Promise<Recorded>} recorded
  * @property {() => Promise<unknown>} close
  */
 
 /** @typedef {{ completed: number, steps: number }} Recorded Completed jobs and steps, counted by the server. */
 /** @typedef {import('../plan.ts').Sizes & { absurdSql: string | null, secondUrl?: string }} Options */
-/** @typedef {{ url: string, options: Options }} Given */
-/** @typedef {(given: Given) => Promise<Contender>} Open */
+/** @typedef {{ url: string, options: Options }} OpenInput */
+/** @typedef {(input: OpenInput) => Promise<Contender>} Open */
 
 /**
  * @template [C=Contender]

@@ -17,7 +17,7 @@ function report(): Promise<BacklogReport> {
 
 async function measure(): Promise<BacklogReport> {
   await using database = await freshDatabase()
-  // Awaited here: the database goes with this function.
+  // Awaited here, because the database is dropped when this function returns.
   return await backlog(database.url, {
     ...SIZES,
     steps: STEPS,
@@ -45,7 +45,7 @@ test('a claim does not scan future jobs, finished ones and those of unknown kind
   for (const variant of strict) assertNoFullScans(variant)
 })
 
-test('nor does it where priorities take turns', async () => {
+test('a claim does not scan them when priorities rotate either', async () => {
   for (const variant of await variants('rotate')) assertNoFullScans(variant)
 })
 

@@ -10,14 +10,14 @@ import type { StepWorkerOptions } from './step-worker.ts'
 import type { StatementTime } from '../load/statement-times.ts'
 
 /**
- * What a claim costs in a database that holds millions of rows it has no use for, against one that
- * is almost empty: two namespaces of one database, a worker in each, claiming in turns, so that
- * whatever disturbs the machine disturbs both.
+ * Compares the cost of a claim in a database with millions of irrelevant rows and in an almost
+ * empty one. Two namespaces of one database have a worker each. They claim alternately, so that
+ * noise on the machine affects both.
  */
 export interface BacklogOptions extends BacklogSizes {
   /** Claims of each worker, for each variant. */
   readonly steps: number
-  /** Rows a claim. */
+  /** Rows per claim. */
   readonly slots: number
   readonly print: (line: string) => void
 }
@@ -36,13 +36,13 @@ export interface BacklogVariant {
 
 /** Milliseconds. */
 export interface ClaimCost {
-  /** What claims took in a step, statement by statement summed; one step for each element. */
+  /** The total time of the claim statements in each step. */
   readonly claims: readonly number[]
   /** Rows that were claimed in all steps. */
   readonly rows: number
   /** The first claim of all, which scans all rows before the due ones. */
   readonly first: number
-  /** What else went over the claiming connection in the steps: queries for priorities and for the next due time. */
+  /** The other statements on the claim connection: queries for priorities and for the next due time. */
   readonly probes: readonly StatementTime[]
   /** Entries of the claim index that were read in all, also by first claims and by scans from the start. */
   readonly entries: number
@@ -83,7 +83,8 @@ async function fill(url: string, sql: Client, options: BacklogOptions): Promise<
     await (await open(url, { schema, migrate: 'auto', logger: false })).close()
     await fillBacklog(sql, schema, sizes)
   }
-  // The first change of a page after a checkpoint logs all of it: not while it is measured.
+  // The first change of a page after a checkpoint logs the whole page. No checkpoint must start
+  // during the measurement.
   await sql.query('checkpoint')
   options.print(`filled in ${Math.round((performance.now() - began) / 1_000)} s`)
 }
@@ -101,7 +102,7 @@ async function measureAlternately(
   const small = await measured(url, sql, { ...options, schema: 'small' })
   const full = await measured(url, sql, { ...options, schema: 'full' })
   for (let step = 0; step < options.steps; step += 1) {
-    // Whoever goes first goes second next time.
+    // The order alternates.
     for (const each of step % 2 === 0 ? [small, full] : [full, small]) await each.step()
   }
   return { small: await small.cost(), full: await full.cost() }
@@ -117,7 +118,7 @@ async function measured(url: string, sql: Client, options: StepWorkerOptions): P
   const { schema } = options
   const before = await entriesRead(sql, schema)
   const mill = await open(url, { schema, logger: false })
-  // The first claim, too, leaves behind what it found.
+  // The first claim also gets new jobs, so that the backlog stays the same.
   await enqueueSteps(mill, options.slots)
   const worker = await stepWorker(mill, options)
   const claims: number[] = []
@@ -135,7 +136,7 @@ async function measured(url: string, sql: Client, options: StepWorkerOptions): P
     async cost() {
       const first = sum(worker.first.filter(isClaim).map(({ ms }) => ms))
       await worker.stop()
-      // Sessions hand in their counts at their end.
+      // Sessions report their statistics when they end.
       await mill.close()
       const entries = (await entriesRead(sql, schema)) - before
       return { claims, rows, first, probes, entries }
@@ -171,7 +172,7 @@ function variantText({ statistics, fairness, small, full }: BacklogVariant): str
 
 function costText({ claims, first, probes, rows, entries }: ClaimCost): string {
   const each = Math.round(entries / rows)
-  return `${ms(median(claims))} (first ${ms(first)}; ${formatProbes(probes)}; ${each} entries a row)`
+  return `${ms(median(claims))} (first ${ms(first)}; ${formatProbes(probes)}; ${each} entries per row)`
 }
 
 function formatProbes(probes: readonly StatementTime[]): string {
@@ -180,7 +181,7 @@ function formatProbes(probes: readonly StatementTime[]): string {
     const times = probes.filter(({ statement }) => statement === name).map((each) => each.ms)
     return `${times.length} ${name} of ${ms(median(times))}`
   })
-  return texts.join(', ') || 'no looks'
+  return texts.join(', ') || 'no other statements'
 }
 
 function gateOf({ statistics, fairness, small, full }: BacklogVariant): Gate {

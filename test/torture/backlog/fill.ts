@@ -18,9 +18,9 @@ export type Statistics = 'missing' | 'stale' | 'fresh'
 const TABLES = ['jobs', 'ready', 'leases', 'finished', 'journal']
 
 /**
- * Writes the rows as they would stand there, straight into the tables of an empty namespace: jobs in
- * the order of their ids, bodies beside the places. Statistics stay those of an almost empty
- * database until `setStatistics`: autovacuum is kept away.
+ * Inserts the rows directly into the tables of an empty namespace, in the order of their ids.
+ * Autovacuum is off, so the statistics stay those of an almost empty database until
+ * `setStatistics`.
  */
 export async function fillBacklog(sql: Client, schema: string, sizes: BacklogSizes): Promise<void> {
   await sql.query(`set search_path to ${escapeIdentifier(schema)}`)
@@ -67,7 +67,8 @@ const READY: ReadyProfile = {
   due: `interval '-1 hour' + i * interval '2 milliseconds'`,
 }
 
-// By fours: alone at a better priority, before the known ones, between them, before them at a worse priority.
+// In groups of four: alone at a better priority, before the known jobs, between them, and before
+// them at a worse priority.
 const UNKNOWN: ReadyProfile = {
   letter: 'U',
   kind: 'stranger',

@@ -17,12 +17,12 @@ export const stepKind: JobKind<StepTypes> = defineJob('step', {
 })
 
 /**
- * A worker that claims when it is told to: all its runs end at the same moment, so that its next
- * claim fills all its slots. What it sent on its claiming connection meanwhile is the step.
+ * A worker that claims on demand: all its runs end at the same moment, so that its next claim fills
+ * all slots. A step is what it sent on its claim connection meanwhile.
  */
 export interface StepWorker {
   readonly slots: number
-  /** Ends what runs; resolves when as many run again. More than the slots must wait. */
+  /** Ends the current runs, and resolves when all slots are full again. Enough jobs must be waiting. */
   step(): Promise<readonly StatementTime[]>
   stop(): Promise<void>
 }
@@ -53,7 +53,7 @@ export async function stepWorker(
 
   async function takeRound(): Promise<readonly StatementTime[]> {
     await round.full
-    // The claim that brought the last row may be told of just after its jobs have begun.
+    // The trace event of the last claim may arrive just after its jobs have started.
     await new Promise((resolve) => setImmediate(resolve))
     const times = sent
     sent = []

@@ -11,7 +11,7 @@ const createFault = (how: string, from: number, to: number) =>
 test('the log entries of the job that a violation names are listed in order with the faults around them', () => {
   const facts = [began(JOB, 100_000), began(OTHER, 100_000), began(JOB, 99_000)]
   const faults = [createFault('early', 50_000, 80_000), createFault('before', 98_000, 99_500)]
-  expect(violationContext(`run 1 of job ${JOB} went on`, facts, faults)).toEqual([
+  expect(violationContext(`run 1 of job ${JOB} continued`, facts, faults)).toEqual([
     JSON.stringify(faults[1]),
     JSON.stringify(facts[2]),
     JSON.stringify(facts[0]),

@@ -2,8 +2,8 @@ import type { Fact } from '../history/fact.ts'
 import type { InjectedFault } from './crew.ts'
 
 /**
- * What to begin with when a rule was broken: all that was told of the job that the violation names,
- * in the order of time, and the faults that came shortly before, or then.
+ * The context of a violation, in time order: all log entries of the job that it names, and the
+ * faults during and shortly before them.
  */
 export function violationContext(
   violation: string,
@@ -13,7 +13,7 @@ export function violationContext(
   const job = JOB.exec(violation)?.[0]
   if (job === undefined) return []
   const jobFacts = facts.filter((fact) => 'job' in fact && fact.job === job)
-  // The tables do not tell when.
+  // Facts from the tables have no time.
   const times = jobFacts.map(({ at }) => at).filter((at) => at > 0)
   if (times.length === 0) return []
   const [from, to] = [Math.min(...times) - LOOKBACK_MS, Math.max(...times)]

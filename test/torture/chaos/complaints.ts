@@ -1,8 +1,8 @@
 import { openSync, readFileSync, existsSync, writeSync } from 'node:fs'
 
 /**
- * What verbs rejected with, written down beside the facts: nothing of it is wrong by itself while
- * the database is away, and all of it is worth a look.
+ * Logs the errors that calls reject with, next to the facts. They are expected while the database
+ * is unavailable, but worth reading.
  */
 export type LogError = (where: string, error: unknown) => void
 
@@ -13,7 +13,7 @@ export function createErrorLog(log: string): LogError {
   }
 }
 
-/** How often each was heard, without what differs each time. */
+/** How often each error occurred, ignoring numbers and ids. */
 export function countErrors(logs: readonly string[]): ReadonlyMap<string, number> {
   const counts = new Map<string, number>()
   for (const log of logs) {
@@ -26,7 +26,7 @@ export function countErrors(logs: readonly string[]): ReadonlyMap<string, number
 }
 
 function pathOf(log: string): string {
-  return `${log}.complaints`
+  return `${log}.errors`
 }
 
 function describeError(error: unknown): string {

@@ -4,7 +4,10 @@ import type { Pool } from 'pg'
 import type { LogError } from './complaints.ts'
 import { orders } from './kinds.ts'
 
-/** Readers of the stream, two names for all processes: the process that has a name reads, the others stand by. */
+/**
+ * Stream consumers. All processes use the same two names: the process that holds a name reads, the
+ * others stand by.
+ */
 export interface ConsumerContext {
   readonly mill: Mill
   readonly own: Pool
@@ -45,7 +48,7 @@ async function subscribe({ mill, own, signal }: ConsumerContext): Promise<void> 
   }
 }
 
-/** A loop that ends by an error is begun again, as an application would. */
+/** A loop that fails is restarted, as an application would. */
 async function restartOnError(
   { signal, logError }: ConsumerContext,
   where: string,

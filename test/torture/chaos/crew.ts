@@ -11,30 +11,30 @@ import { trueNow } from './true-time.ts'
 import type { ChaosWorkerSettings } from './worker-process.ts'
 
 /**
- * The processes of the chaos, each behind a proxy of its own, so that the network of one can be bad
- * and that of another good. None may end by itself, and each must end when it is asked to.
+ * The processes of the scenario. Each is behind its own proxy, so that network faults can hit one
+ * of them. None may exit by itself, and each must exit on SIGTERM.
  */
 export interface Fleet {
   readonly members: ReadonlySet<FleetMember>
-  /** What a process did that none may do. */
+  /** Unexpected exits and missed shutdowns. */
   readonly violations: readonly string[]
   readonly logs: readonly string[]
   /**
-   * Whom it asked to end, from then to the end, also after the last fault: a worker that ends hands back
-   * what it has claimed and not begun.
+   * Each shutdown from SIGTERM to exit, also after the last fault. A worker that shuts down
+   * releases the jobs that it has claimed and not started.
    */
   readonly shutdowns: readonly InjectedFault[]
-  /** How long each took to begin: on a busy machine that may be long, and others may have to wait for it. */
+  /** Each startup. On a busy machine it may take long, and others may have to wait for it. */
   readonly startups: readonly InjectedFault[]
-  /** How many were begun. */
+  /** How many processes were started. */
   readonly startedCount: number
   /** `folder`: another version of the package, see `startProcess`. */
   start(role: Role, shiftMs: number, folder?: string): Promise<void>
-  /** SIGKILL, in the midst of whatever it does. */
+  /** SIGKILL, at any point of its work. */
   kill(member: FleetMember): Promise<void>
   /** SIGTERM: it must end by itself. */
   terminate(member: FleetMember): Promise<void>
-  /** Ends what still lives, without a word. */
+  /** Kills the remaining processes. */
   close(): Promise<void>
 }
 
@@ -44,7 +44,7 @@ export interface FleetMember {
   readonly role: Role
   readonly process: TortureProcess
   readonly proxy: Proxy
-  /** Answers each new connection with this from now on; undefined: it is made again. */
+  /** Refuses each new connection with this response from now on. Undefined accepts connections again. */
   refuse(response: Buffer | undefined): void
 }
 
@@ -56,9 +56,9 @@ export interface FleetOptions {
   readonly connections?: number | undefined
 }
 
-// Grace, statements on connections that are dead without saying so, and a slow machine.
+// Allows for the grace period, statements on half-open connections, and a slow machine.
 const EXIT_TIMEOUT_MS = 60_000
-/** Numbers of one producer's enqueues; the next one begins behind them. */
+/** Each producer numbers its enqueues in a range of this size. */
 const RANGE = 1_000_000
 
 const PROGRAMS = {
@@ -77,13 +77,13 @@ export function createFleet(url: string, options: FleetOptions): Fleet {
 
   async function start(role: Role, shiftMs: number, folder?: string): Promise<void> {
     const starting = startNext(role, shiftMs, folder).catch((error: unknown) => {
-      violations.push(`a ${role} ended before it was at work: ${String(error)}`)
+      violations.push(`a ${role} ended before it was ready: ${String(error)}`)
     })
     startups.push(await injectFault('start', null, () => starting))
   }
 
   async function startNext(role: Role, shiftMs: number, folder?: string): Promise<void> {
-    // Before anything is waited for: several may begin at the same time.
+    // Before the first await, because several may start at the same time.
     const index = startedCount
     startedCount += 1
     let refusal: Buffer | undefined
@@ -106,7 +106,7 @@ export function createFleet(url: string, options: FleetOptions): Fleet {
     void watch(member)
   }
 
-  /** A member that was not taken out of the crew first has ended by itself. */
+  /** A process that is still in the fleet when it exits has exited by itself. */
   async function watch(member: FleetMember): Promise<void> {
     const how = await member.process.ended.then(
       () => 'with code 0',
@@ -126,13 +126,13 @@ export function createFleet(url: string, options: FleetOptions): Fleet {
     const done = new AbortController()
     const name = `${member.role} ${member.process.name}`
     const ending = member.process.terminate().catch((error: unknown) => {
-      violations.push(`${name} was asked to end: ${String(error)}`)
+      violations.push(`${name} failed after SIGTERM: ${String(error)}`)
     })
     const late = pause(EXIT_TIMEOUT_MS, 'late' as const, { signal: done.signal }).catch(
       () => undefined,
     )
     if ((await Promise.race([ending, late])) === 'late') {
-      violations.push(`${name} was asked to end, and had not after ${EXIT_TIMEOUT_MS} ms`)
+      violations.push(`${name} did not exit within ${EXIT_TIMEOUT_MS} ms of SIGTERM`)
       await member.process.kill()
     }
     done.abort()
@@ -164,7 +164,7 @@ export function createFleet(url: string, options: FleetOptions): Fleet {
   }
 }
 
-/** A fault, from its begin to its end, and whom it hit: null for all. */
+/** A fault with its start and end time. `target` is the process that it hit, or null for all. */
 export interface InjectedFault {
   readonly how: string
   readonly target: string | null
@@ -172,7 +172,7 @@ export interface InjectedFault {
   readonly to: number
 }
 
-/** Does it, and says when it was done. */
+/** Runs `work` and returns it as a fault with its times. */
 export async function injectFault(
   how: string,
   target: string | null,

@@ -23,9 +23,9 @@ export interface ProducerContext {
 }
 
 /**
- * Enqueues one job, with an id of the caller or without. If no response came, the job may exist or not.
- * With an id the call is repeated until it gets one, as applications do that must know. Without, the
- * log says that the outcome is unknown.
+ * Enqueues one job, with an id of the caller or without. If no response came, the job may exist or
+ * not. With an id the call is repeated until it gets one, as in an application that must know the
+ * outcome. Without, the log says that the outcome is unknown.
  */
 async function enqueueOne(
   context: ProducerContext,
@@ -91,7 +91,8 @@ export async function enqueueInTransaction(context: ProducerContext): Promise<vo
       emit({ what: 'enqueued', job, enqueue: numbers[index] ?? -1, dueAt, expiresAt: null })
     }
   } catch {
-    // A commit may have applied: the orders beside the jobs tell. Before it there was none.
+    // A failed commit may have applied: the order rows show whether it did. Any earlier error is a
+    // rollback.
     for (const number of numbers) {
       if (isCommitting) emit({ what: 'in-doubt', enqueue: number, hasOrderRow: true })
       else emit({ what: 'rolled-back', enqueue: number })

@@ -3,10 +3,10 @@ import { DatabaseError } from 'pg'
 import { connectClient } from './sessions.ts'
 
 /**
- * The server keeps notifications until each listener has read them, and has one queue for all its
- * databases. A listener of another application that stays in a transaction reads none: once the queue is
- * full, each commit that notifies fails, until that listener is gone and the server was queried how
- * full the queue is, which is when it gives back the room.
+ * The server keeps notifications until each listener has read them, in one queue for all databases.
+ * A listener of another application that stays in a transaction reads none. Once the queue is full,
+ * each commit that notifies fails, until that listener is gone and the queue's usage is queried,
+ * which frees the space.
  */
 export async function fillNotifyQueue(url: string, ms: number): Promise<void> {
   const [listener, filler] = [await connectClient(url), await connectClient(url)]

@@ -26,7 +26,7 @@ export interface HandlerContext {
 
 export const CAPS = { concurrency: 12, queues: { default: 12, narrow: 2 }, kinds: { paged: 3 } }
 
-/** Gives the worker something to do for every kind; each tells when it is called and when it is over. */
+/** Registers a handler for every kind. Each logs its start and its end. */
 export function handleAll(context: HandlerContext): void {
   const { worker } = context
   worker.handle(
@@ -46,7 +46,7 @@ export function handleAll(context: HandlerContext): void {
   )
 }
 
-/** Does its work, and gives what is to be written in `run.transaction` once it has told of its end. */
+/** Does the work. May return a function that runs `run.transaction` after the end has been logged. */
 type Body<K extends JobKind> = (
   input: ParsedOf<K>,
   run: Run<K>,
@@ -133,8 +133,8 @@ interface Attempt {
   readonly isFailing: boolean
 }
 
-// The receiver takes a delivery only from who has the lease: it is no receiver's fault that a process
-// which was stopped goes on with what others have done meanwhile.
+// The receiver accepts a delivery only from the lease holder, because a frozen process may continue
+// with a message that others have delivered meanwhile.
 const NOTE = `
   insert into post.deliveries (key, id, what, process)
   select $1, $2, $3, $4

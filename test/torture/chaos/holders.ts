@@ -7,7 +7,7 @@ import type { Random } from '../random.ts'
 import type { LogError } from './complaints.ts'
 import { LOCKS } from './kinds.ts'
 
-/** Takes each lock again and again, holds it past its renewals, and tells what it was told. */
+/** Takes each lock repeatedly, holds it across renewals, and logs what happens. */
 export interface LockContext {
   readonly mill: Mill
   readonly emit: FactLog

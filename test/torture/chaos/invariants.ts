@@ -3,8 +3,8 @@ import type { Fact } from '../history/fact.ts'
 import { historyOf } from '../history/history.ts'
 
 /**
- * What must hold in the tables at the end, and no log of a process can say: nothing waits any more,
- * each kind of job did what it is for, and each enqueue of a key was done once.
+ * Invariants of the tables at the end, which the logs cannot show: no job is waiting, each kind had
+ * its effect, and each keyed enqueue was handled once.
  */
 const QUERIES: readonly (readonly [what: string, query: string])[] = [
   [
@@ -12,14 +12,14 @@ const QUERIES: readonly (readonly [what: string, query: string])[] = [
     `select id, kind, state from millrace.all_jobs where state in ('pending', 'running') limit 20`,
   ],
   [
-    'a place without a body',
+    'a row without a job',
     `select p.job_id from (
        select job_id from millrace.ready union all select job_id from millrace.leases
        union all select job_id from millrace.finished
      ) p left join millrace.jobs j on j.id = p.job_id where j.id is null`,
   ],
   [
-    'paused not once for each page',
+    'not paused exactly once per page',
     `select f.job_id, j.payload::text from millrace.finished f join millrace.jobs j on j.id = f.job_id
      where f.kind = 'paged' and (f.state <> 'completed' or (j.payload ->> 'pages')::int <>
        (select count(*) from millrace.timeline t where t.job_id = f.job_id and t.outcome = 'paused'))`,
@@ -44,14 +44,14 @@ const QUERIES: readonly (readonly [what: string, query: string])[] = [
        and extract(epoch from f.finished_at) * 1000 < (j.payload ->> 'expiresAt')::float8 - 250`,
   ],
   [
-    'an end that is not its own',
+    'an unexpected final state',
     `select job_id, kind, state, reason from millrace.finished
      where kind in ('gathered', 'child', 'narrow', 'single', 'tick', 'mails') and state <> 'completed'
        or kind = 'doomed' and state not in ('completed', 'cancelled')
        or kind = 'timely' and state <> 'completed' and reason is distinct from 'expired'`,
   ],
   [
-    'a carry that was left',
+    'an orphaned carry',
     `select c.job_id from millrace.carries c left join millrace.jobs j on j.id = c.job_id where j.id is null`,
   ],
 ]
@@ -81,8 +81,8 @@ async function gatheredViolations(url: string, facts: readonly Fact[]): Promise<
   const doubled = [...done].filter(([, times]) => times > 1)
   return [
     ...missing.map(
-      ({ enqueue, job }) => `enqueue ${enqueue} was merged into ${job}, and no run did it`,
+      ({ enqueue, job }) => `enqueue ${enqueue} was merged into ${job}, and no run handled it`,
     ),
-    ...doubled.map(([enqueue, times]) => `enqueue ${enqueue} was done ${times} times`),
+    ...doubled.map(([enqueue, times]) => `enqueue ${enqueue} was handled ${times} times`),
   ]
 }

@@ -1,12 +1,12 @@
 import { defineJob, defineOutbox, defineStream, typed } from 'millrace'
 import type { JobKind, OutboxDefinition, StreamDefinition } from 'millrace'
 
-// What the load of the chaos is made of: a kind for each thing that the history can be checked for.
+// The load: one kind for each property that the history is checked for.
 
-/** Of every job, and how long a worker that died keeps its jobs. */
+/** The lease of every job, and thus how long a dead worker keeps its jobs. */
 export const LEASE_MS = 4_000
 
-/** Whoever loses its process again and again comes to its end all the same. */
+/** A job still completes if it loses its process again and again. */
 const MANY_RETRIES = {
   lease: LEASE_MS,
   retry: { failures: 1_000, backoff: { type: 'fixed', base: '100ms' } },
@@ -38,7 +38,7 @@ export const gathered: JobKind<KindTypes<'gathered', Gathered>> = defineJob('gat
   }),
 })
 
-/** Pauses once for each page, and knows by its carry where it is. */
+/** Pauses once for each page, and keeps its position in its carry. */
 export interface Paged {
   readonly number: number
   readonly pages: number
@@ -50,7 +50,7 @@ export const paged: JobKind<KindTypes<'paged', Paged, { page: number }>> = defin
   carry: { page: 0 },
 })
 
-/** Follow-ups: as many as it says when it has completed, and none before. */
+/** Has `children` follow-ups when it has completed, and none before. */
 export interface Parent {
   readonly number: number
   readonly children: number

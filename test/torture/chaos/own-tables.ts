@@ -1,6 +1,9 @@
 import { Pool } from 'pg'
 
-/** The application's own tables beside those of `createOrders`: what was committed, and what came of it. */
+/**
+ * The application's tables in addition to those of `createOrders`: what was committed, and its
+ * effects.
+ */
 export const APP_TABLES = `
   create table enqueues_done (enqueue int not null, job text not null, run int not null);
   create table committed (stream text not null, id text not null);
@@ -17,10 +20,10 @@ export const APP_TABLES = `
     n bigint generated always as identity, key text not null, id text not null, what text not null, process int not null
   )`
 
-/** How long the application waits for an answer of the database. */
+/** How long the application waits for a response from the database. */
 export const QUERY_TIMEOUT_MS = 5_000
 
-/** The application's own connections: as patient as they should be, and soon made anew. */
+/** The application's pool. Queries time out, and broken connections are replaced. */
 export function createAppPool(url: string, maxConnections: number): Pool {
   const pool = new Pool({
     connectionString: url,

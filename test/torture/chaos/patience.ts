@@ -4,7 +4,7 @@ import type { Mill } from 'millrace'
 
 const RETRY_DELAY_MS = 200
 
-/** Repeats it while the database refuses, as an application that starts would. */
+/** Retries after database errors, as an application does at startup. */
 export async function retryOnDatabaseError<T>(
   work: () => Promise<T>,
   signal?: AbortSignal,

@@ -6,12 +6,15 @@ import { injectFault } from './crew.ts'
 import { LEASE_MS } from './kinds.ts'
 import { randomRefusal } from './refusals.ts'
 
-/** A fault: drawn first, so that the seed decides it whatever the machine does meanwhile. */
+/**
+ * Injects a fault. It draws its random numbers first, so that they depend only on the seed and not
+ * on timing.
+ */
 export type FaultInjector = (random: Random) => Promise<InjectedFault | undefined>
 
 export interface ProcessFaultOptions {
   readonly fleet: Fleet
-  /** Runs something beside all else; it is waited for at the end. */
+  /** Runs work in the background. It is awaited at the end. */
   readonly inBackground: (work: Promise<void>) => void
 }
 
@@ -24,7 +27,7 @@ const SHIFTS = [
 // When the server's keepalive has found out that a client is gone.
 const KEEPALIVE_TIMEOUT_MS = 5_000
 
-/** What happens to processes and to their networks, one of them at a time. */
+/** Faults of processes and their networks. Each hits one process. */
 export function processFaults({
   fleet,
   inBackground,
@@ -34,7 +37,7 @@ export function processFaults({
     return members[Math.floor(random() * members.length)]
   }
 
-  /** Of one member, if there is one. */
+  /** A fault of a random process, if there is one. */
   function onOneProcess(
     how: string,
     prepare: (random: Random) => (member: FleetMember) => Promise<void>,
@@ -55,7 +58,7 @@ export function processFaults({
       const shiftMs = pick(random, SHIFTS)
       return async (member) => {
         await fleet.kill(member)
-        // It is gone from now on; the one in its place comes up beside what happens next.
+        // The fault ends here; the replacement starts in the background.
         inBackground(fleet.start(member.role, shiftMs))
       }
     }),
@@ -80,7 +83,7 @@ export function processFaults({
     }),
     onOneProcess('refuse', (random) => {
       const [response, ms] = [randomRefusal(random), between(random, 500, 4_000)]
-      // With none that is open left, or only where one more is wanted meanwhile.
+      // Either resets the open connections too, or affects only new ones.
       const hitsAllConnections = random() < 0.5
       return async (member) => {
         member.refuse(response)
@@ -107,7 +110,7 @@ export function processFaults({
     }),
     onOneProcess('blackhole', (random) => {
       const ms = between(random, 500, LEASE_MS * 2)
-      // Of the idle connections, too, or of those only on which something was sent meanwhile.
+      // Either kills idle connections too, or only those on which something is sent meanwhile.
       const hitsAllConnections = random() < 0.5
       return async (member) => {
         if (hitsAllConnections) member.proxy.bury()

@@ -39,7 +39,7 @@ export interface ChaosProducerSettings extends ProgramSettings {
 
 const CONCURRENCY = 4
 
-/** Steps under way at once: with a database that is away no more are begun. */
+/** While the database is unavailable, no more steps than this are started. */
 const MAX_STEPS_IN_FLIGHT = 40
 
 const STEPS: readonly (readonly [
@@ -62,7 +62,7 @@ const STEPS: readonly (readonly [
 
 async function produce(settings: ChaosProducerSettings): Promise<void> {
   const signal = shutdownSignal()
-  // Each step that waits hears it.
+  // Each waiting step listens to it.
   setMaxListeners(0, signal)
   const { url, log, seed, first, intervalMs } = settings
   const mill = await openMill(url, settings.connections)
@@ -105,7 +105,7 @@ async function produce(settings: ChaosProducerSettings): Promise<void> {
   await mill.close()
 }
 
-// Without its parent it has no reason to be; and only without the channel it can end.
+// Exits with its parent. The IPC channel keeps it alive, so it disconnects at the end.
 process.on('disconnect', () => process.exit())
 if (!process.connected) process.exit()
 const settings: ChaosProducerSettings = JSON.parse(process.argv[2] ?? '')

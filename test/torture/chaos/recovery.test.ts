@@ -21,7 +21,7 @@ function createFault(how: string, target: string | null, from: number): Injected
   return { how, target, from, to: from + 100 }
 }
 
-/** A is killed at 1 000 with a run of J; B begins the next at `again`. */
+/** A is killed at 1 000 with a run of J; B starts the next at `again`. */
 function takenOver(again: number): readonly Fact[] {
   const record = { startedAt: 900, recordedAt: again - 100, dueAt: again, ...RUN } as const
   return [
@@ -31,7 +31,7 @@ function takenOver(again: number): readonly Fact[] {
   ]
 }
 
-test('a fault that overlaps another is counted apart', () => {
+test('a fault that overlaps another is counted separately', () => {
   const facts = [settled(400, 'A'), settled(900, 'B')]
   const [ofOne, ofAll, ofOther] = [
     createFault('cut', 'A', 0),
@@ -69,13 +69,13 @@ test('a fault of all processes is over when any of them settles', () => {
   ])
 })
 
-test('a fault after which nothing was logged is counted apart', () => {
+test('a fault after which nothing was logged is counted separately', () => {
   expect(recoveriesOf([createFault('cut', 'A', 500)], [settled(50, 'A')])).toMatchObject([
     { how: 'cut', isolated: NONE, overlapping: NONE, unknown: 1 },
   ])
 })
 
-test('a kill is over when the last of its jobs has begun in another process', () => {
+test('a kill is over when the last of its jobs has started in another process', () => {
   expect(recoveriesOf([createFault('kill', 'A', 1_000)], takenOver(6_000))).toMatchObject([
     { how: 'kill', isolated: { count: 1, maxMs: 4_900 } },
   ])

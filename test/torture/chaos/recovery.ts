@@ -6,22 +6,21 @@ import type { InjectedFault } from './crew.ts'
 import { LEASE_MS } from './kinds.ts'
 
 /**
- * How long it takes until work goes on after a fault: from its end to the next settlement, by the
- * worker that it hit, or by any where it hit all; for a producer to its next answer. A worker that is killed settles nothing any more:
- * there it is the time from its end until the last of the jobs it had is begun elsewhere, which a
- * lease bounds. Pure: strikes and facts in, times out.
+ * The time from the end of a fault to the next settlement: by the worker that it hit, or by any
+ * worker if it hit all. For a producer, to its next successful enqueue. For a killed worker, until
+ * the last of its jobs has started elsewhere, which the lease bounds.
  */
 export interface Recovery {
   readonly how: string
-  /** Faults that no other met before work went on. */
+  /** Faults that overlapped no other before work resumed. */
   readonly isolated: Times
-  /** Those that another met, or found not yet recovered from one before. */
+  /** Faults that overlapped another, or the recovery from one. */
   readonly overlapping: Times
-  /** Faults behind which nothing came: something else ended the process first, or it had no jobs. */
+  /** Faults with no later activity: something else ended the process first, or it had no jobs. */
   readonly unknown: number
 }
 
-/** Milliseconds; NaN of none. */
+/** Milliseconds; NaN if there are none. */
 export interface Times {
   readonly count: number
   readonly medianMs: number
@@ -70,7 +69,7 @@ function summarize(times: readonly Time[]): Times {
   return { count: all.length, medianMs: median(all), maxMs: Math.max(...all) }
 }
 
-/** Whether another fault reached into the time from this one's begin to the end of its recovery. */
+/** Whether another fault overlaps the time from this one's start to the end of its recovery. */
 function overlaps(fault: InjectedFault, faults: readonly InjectedFault[]): boolean {
   return faults.some(({ how, target, from, to }) => {
     if (how === fault.how && from === fault.from) return false
@@ -79,13 +78,13 @@ function overlaps(fault: InjectedFault, faults: readonly InjectedFault[]): boole
   })
 }
 
-// Connections that are dead without saying so are given up after 30 s.
+// Half-open connections time out after 30 s.
 const AFTEREFFECT_MS: Readonly<Record<string, number>> = { blackhole: 35_000 }
 
 /**
- * Jobs of killed workers that came elsewhere too late: later than a lease, what looking for lapsed
- * ones takes, and the time that others could do nothing because of what was done to all meanwhile, or
- * because they were not there yet.
+ * Reports killed workers whose jobs restarted too late. The bound is a lease, plus the delay of
+ * recovery, plus the time in which other faults or startups kept the other workers from recovering
+ * them.
  */
 export function lateRecoveries(
   faults: readonly InjectedFault[],
@@ -104,13 +103,16 @@ export function lateRecoveries(
         .reduce((sum, { from, to }) => sum + (to - from) + SETTLE_MS, 0)
       const bound = LEASE_MS + RECOVERY_DELAY_MS + excused
       if (tookMs <= bound) return []
-      return [`the jobs of ${name}, killed, were begun elsewhere after ${Math.round(tookMs)} ms`]
+      return [
+        `the jobs of ${name}, which was killed, restarted only after ${Math.round(tookMs)} ms`,
+      ]
     })
 }
 
-// A second of grace, a look each lease, one that is passed over by who doubts its clock, a backoff.
+// A second of grace, one check per lease, one check skipped by a worker that doubts its clock, and
+// a backoff.
 const RECOVERY_DELAY_MS = 10_000
-// After each fault that is over connections are made anew, and clocks are set.
+// After each fault, clients reconnect and synchronise their clocks.
 const SETTLE_MS = 5_000
 
 interface LostRun {
@@ -119,7 +121,7 @@ interface LostRun {
   readonly nextAt: number | undefined
 }
 
-/** By worker: the runs that were taken from it, and when they were begun elsewhere. */
+/** By worker: the runs that were taken from it, and when they restarted elsewhere. */
 function killedRuns(history: History): ReadonlyMap<string, readonly LostRun[]> {
   const started = groupBy(history.of('started'), ({ job }) => job)
   const lost = history.of('recorded').filter(({ outcome }) => outcome === 'stale-recovered')
@@ -131,7 +133,7 @@ function killedRuns(history: History): ReadonlyMap<string, readonly LostRun[]> {
   return groupBy(runs, ({ worker }) => worker)
 }
 
-/** Jobs that are lost again and again are kept apart for longer than a backoff: that is no slowness. */
+/** Jobs that are lost repeatedly are spread out for longer than a backoff. That delay is intended. */
 function withoutSpreadDelay(
   { recordedAt, dueAt }: FactOf<'recorded'>,
   nextAt: number | undefined,

@@ -1,7 +1,7 @@
 import { pick } from '../random.ts'
 import type { Random } from '../random.ts'
 
-/** How servers and poolers say that they take no more connections: each in its own words, under its own code. */
+/** The different SQLSTATEs and messages with which servers and poolers refuse connections. */
 const REFUSALS = [
   ['53300', 'sorry, too many clients already'],
   ['57P03', 'the database system is starting up'],
@@ -13,7 +13,7 @@ const REFUSALS = [
   ['53400', 'connection limit exceeded for this plan'],
 ].map((refusal) => [refusal, 1] as const)
 
-/** What to answer a startup message with, in place of a connection. */
+/** A random error response to a startup message. */
 export function randomRefusal(random: Random): Buffer {
   const [sqlstate, message] = pick(random, REFUSALS)
   const fields = `SFATAL\0VFATAL\0C${sqlstate}\0M${message}\0\0`

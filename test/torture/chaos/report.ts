@@ -4,7 +4,7 @@ import { recoveriesOf } from './recovery.ts'
 import type { Times } from './recovery.ts'
 import type { ChaosEvidence } from './testimony.ts'
 
-/** What a chaos came to. */
+/** The result of the scenario. */
 export interface ChaosReport extends ChaosEvidence {
   readonly faults: readonly InjectedFault[]
   readonly processes: number
@@ -13,22 +13,22 @@ export interface ChaosReport extends ChaosEvidence {
 
 const MAX_SHOWN = 20
 
-/** Counts for people. */
+/** The report as text. */
 export function chaosText(report: ChaosReport): string {
   const { facts, jobs, records, events, messages, starved, faults, processes, violations } = report
   return [
-    `processes       ${processes} begun`,
+    `processes       ${processes} started`,
     `jobs            ${jobs.length}, ${events} events, ${messages} messages`,
     `runs            ${records.length} recorded: ${countsOf(records, ({ outcome }) => outcome)}`,
     `starved         ${starved} tasks were dead because their transactions found no database`,
     `history         ${facts.length} facts: ${countsOf(facts, ({ what }) => what)}`,
     `faults          ${faults.length}`,
-    `recovery times  of faults that no other met, and of those that others met:`,
+    `recovery times  of isolated faults, and of overlapping ones:`,
     ...recoveriesOf(faults, facts).map(({ how, isolated, overlapping, unknown }) => {
       const rest = unknown === 0 ? '' : ` · ${unknown} with nothing after them`
       return `  ${how.padEnd(20)}${timesText(isolated)} · ${timesText(overlapping)}${rest}`
     }),
-    `complaints      ${[...report.errorCounts.values()].reduce((sum, each) => sum + each, 0)}`,
+    `errors          ${[...report.errorCounts.values()].reduce((sum, each) => sum + each, 0)}`,
     ...formatErrors(report.errorCounts),
     `violations      ${violations.length}`,
     ...violations.slice(0, MAX_SHOWN).flatMap((violation) => {

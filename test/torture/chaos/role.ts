@@ -1,10 +1,10 @@
 import type { Migrations } from 'millrace'
 import { runSql } from '../../support/sql.ts'
 
-/** Who the processes are to the server: no superuser, since limits do not concern one. */
+/** The role of the processes. It is not a superuser, because connection limits do not apply to those. */
 export const ROLE = 'tortured'
 
-/** Makes the role, with the rights that an application needs; the URL with it in the owner's place. */
+/** Creates the role with the privileges that an application needs, and returns its URL. */
 export async function urlOfRole(url: string, tables: Migrations): Promise<string> {
   await runSql(url, `create role ${ROLE} login`)
   await tables.grants(ROLE)

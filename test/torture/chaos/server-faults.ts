@@ -9,10 +9,10 @@ import type { FaultInjector } from './process-faults.ts'
 import { ROLE } from './role.ts'
 import { connectClient } from './sessions.ts'
 
-/** What happens to the server and to the database, for all processes. */
+/** Faults of the server and the database, which hit all processes. */
 export function serverFaults(server: TestServer, name: string): ReadonlyMap<string, FaultInjector> {
   const url = server.url(name)
-  // Another database: what is set for that one must not keep anybody from setting it back.
+  // Connects to another database, so that a setting of the tested one cannot prevent its own reset.
   const adminUrl = server.url()
 
   const restart =
@@ -26,7 +26,7 @@ export function serverFaults(server: TestServer, name: string): ReadonlyMap<stri
       })
     }
 
-  /** While it lasts the database has the setting; sessions begin with it. */
+  /** Sets a default of the database while `work` runs. New sessions start with it. */
   async function withSetting(
     setting: string,
     value: string,
@@ -40,7 +40,7 @@ export function serverFaults(server: TestServer, name: string): ReadonlyMap<stri
     }
   }
 
-  /** The role of the processes may have no more connections than that; those it has are ended. */
+  /** Limits the connections of the role for a while, and terminates those that it has. */
   async function withLimit(limit: number, ms: number): Promise<void> {
     await runSql(adminUrl, `alter role ${ROLE} connection limit ${limit}`)
     try {
@@ -168,7 +168,7 @@ const HOG_DELAY_MS = 300
 const END_SESSIONS =
   'select pg_terminate_backend(pid) from pg_stat_activity where datname = $1 and random() < $2'
 
-/** As a statement_timeout does that is shorter than statements take: ours set one of their own. */
+/** Simulates a short statement_timeout, which Millrace's sessions would override. */
 async function cancelSlow(url: string, name: string, ms: number): Promise<void> {
   const session = await connectClient(url)
   const end = performance.now() + ms
@@ -186,7 +186,7 @@ async function cancelSlow(url: string, name: string, ms: number): Promise<void> 
   }
 }
 
-/** Whoever wants the table waits; a deadlock may end this transaction as well as one of theirs. */
+/** Blocks all access to the table. A deadlock may abort this transaction or one of theirs. */
 async function lockTable(url: string, table: string, ms: number): Promise<void> {
   const session = await connectClient(url)
   try {
@@ -195,7 +195,7 @@ async function lockTable(url: string, table: string, ms: number): Promise<void> 
     await pause(ms)
     await session.query('rollback')
   } catch {
-    // It was chosen to end the deadlock.
+    // It was the victim of a deadlock.
   } finally {
     await session.end()
   }

@@ -13,10 +13,10 @@ import { serverFaults } from './server-faults.ts'
 import { trueNow } from './true-time.ts'
 
 /**
- * Two lines of faults at the same time, one on processes and their networks, one on the server, so
- * that they meet in every way; then a while without any, in which every process must be seen at work
- * again; then all producers end, and everything must drain. The seed fixes what happens and in
- * which order; the instants are the machine's.
+ * Two loops inject faults concurrently, one into processes and their networks and one into the
+ * server, so that they overlap in every way. Then the faults stop, and every process must resume
+ * work. Then all producers stop, and the queues must drain. The seed determines the faults and
+ * their order, but not their timing.
  */
 export interface ChaosOptions {
   readonly seed: number
@@ -25,7 +25,7 @@ export interface ChaosOptions {
   readonly producers: number
   /** Milliseconds between two steps of a producer. */
   readonly intervalMs: number
-  /** Without those after which a connection is found dead only by its timeout. */
+  /** Leaves out the faults in which only a timeout detects a dead connection. */
   readonly isShort: boolean
   /** The budget of each process. Default: none. */
   readonly connections?: number | undefined
@@ -101,10 +101,10 @@ async function injectFaults(
   }
 }
 
-// A connection that is dead without saying so is given up after 30 s; one more for each that it hid.
+// A half-open connection times out after 30 s, and each one that it hid takes as long again.
 const RESUME_TIMEOUT_MS = 90_000
 
-/** Every process must be seen at work again. One sentence for each that hangs. */
+/** Every process must resume work. Returns a message for each that hangs. */
 export async function findStalledProcesses(fleet: Fleet): Promise<readonly string[]> {
   const since = trueNow()
   let stalled: readonly string[] = []
@@ -131,24 +131,24 @@ interface ActivityCheck {
 const WORKER_CHECKS: readonly ActivityCheck[] = [
   { name: 'settled nothing', is: ({ what }) => what === 'settled' },
   {
-    name: 'began nothing with a transaction',
+    name: 'started no transactional run',
     is: (fact) => fact.what === 'started' && fact.isTransactional,
   },
   { name: 'held no lock', is: ({ what }) => what === 'took' },
 ]
 const PRODUCER_CHECKS: readonly ActivityCheck[] = [
-  { name: 'was answered nothing', is: ({ what }) => what === 'enqueued' },
+  { name: 'enqueued nothing', is: ({ what }) => what === 'enqueued' },
 ]
 
 const DRAIN_TIMEOUT_MS = 180_000
 
-/** Ends the producers and the schedules, waits until nothing waits any more, and ends the workers. */
+/** Stops the producers and the schedules, waits until the queues are drained, and stops the workers. */
 export async function windDown(fleet: Fleet, url: string): Promise<void> {
   const of = (role: string): Promise<unknown> =>
     Promise.all([...fleet.members].filter((each) => each.role === role).map(fleet.terminate))
   await of('producer')
   await runSql(url, 'update millrace.schedules set paused_at = now()')
-  // What is left is said by who looks at the tables.
+  // The invariant checks report what is left.
   await until(async () => Number((await runSql(url, COUNT_REMAINING))[0]?.['left_over']) === 0, {
     ms: DRAIN_TIMEOUT_MS,
     every: 250,

@@ -15,7 +15,7 @@ import type { Fleet, InjectedFault } from './crew.ts'
 import { invariantViolations } from './invariants.ts'
 import { lateRecoveries } from './recovery.ts'
 
-/** What was told and found when the chaos is over, and all that is wrong with it. */
+/** The logs and table contents at the end, and the violations in them. */
 export interface ChaosEvidence {
   readonly facts: readonly Fact[]
   readonly jobs: readonly TortureJob[]
@@ -64,16 +64,16 @@ export async function chaosEvidence(
   }
 }
 
-// Of its own storm, where there are no other jobs than messages.
-const OTHER_JOBS = 'in a place that it should not be in'
+// This check is for the outbox scenario, where all jobs are messages.
+const OTHER_JOBS = 'in an unexpected state'
 
 function factOf({ how, target, from, to }: InjectedFault): Fact {
-  // What is killed is never itself again.
+  // A kill has no end.
   const fault = { how, target, from, to: how === 'kill' ? null : to }
   return { at: from, process: 'harness', what: 'fault', ...fault }
 }
 
-/** The tables of the outbox's witnesses are in a schema of their own. */
+/** The tables that record the outbox's deliveries are in their own schema. */
 async function outboxSchemaUrl(url: string): Promise<string> {
   const post = new URL(url)
   post.searchParams.set('options', '-c search_path=post')
@@ -122,7 +122,7 @@ interface TaskEvidence {
   readonly starved: ReadonlySet<string>
 }
 
-// With a limit of six failures and a backoff of moments they may end like this, whatever they plan.
+// With a limit of six failures and a short backoff, any task may end like this.
 async function starvedTasks(url: string): Promise<ReadonlySet<string>> {
   const rows = await runSql(
     url,
@@ -131,7 +131,7 @@ async function starvedTasks(url: string): Promise<ReadonlySet<string>> {
   return new Set(rows.map(({ job_id: job }) => String(job)))
 }
 
-/** The rules of the checker by tables, for the kind of jobs that it knows: each says how it must end. */
+/** Applies the checker of `processes` to the tasks, whose inputs say how they must end. */
 async function taskViolations(url: string, all: TaskEvidence): Promise<readonly string[]> {
   const jobs = all.jobs
     .filter(({ ends }) => ENDS.has(ends))
@@ -153,7 +153,8 @@ async function taskViolations(url: string, all: TaskEvidence): Promise<readonly 
 
 const ENDS: ReadonlySet<string> = new Set(['completed', 'gave-up', 'failed'])
 
-// Of what happens to a network or a server leases may be lost, which a worker is told all the same.
+// Leases may be lost for this long after a network or server fault. The worker must still abort
+// those runs.
 const AFTEREFFECT_MS = 10_000
 
 /** Producers work, too: one that is killed may have had enqueues and jobs in progress. */

@@ -6,9 +6,9 @@ import type { Random } from '../random.ts'
 import { mails, orders } from './kinds.ts'
 
 /**
- * Events and messages in transactions of the application's, which are held open for a while, rolled
- * back, or cut off. What was committed says a table of its own, written in the same transaction: a
- * commit without an answer needs no other witness.
+ * Publishes events and sends messages in application transactions, which are held open, rolled back
+ * or cut off. A table written in the same transaction records what was committed, even if the
+ * response to the commit was lost.
  */
 export interface MessageContext {
   readonly mill: Mill
@@ -55,7 +55,7 @@ async function inTransaction(
     await transaction.query(random() < 0.1 ? 'rollback' : 'commit')
     isReusable = true
   } finally {
-    // One that failed is not mended but closed, and its transaction with it.
+    // After an error the connection is closed, which ends its transaction.
     transaction.release(!isReusable)
   }
 }

@@ -3,14 +3,14 @@ import type { Notice } from 'millrace'
 import type { FactLog } from '../history/log.ts'
 
 /**
- * A run that lost its lease: whatever it came to, nothing of it may be recorded as its worker's. Dead
- * it may be by who took it over.
+ * Logs that no outcome of a run that lost its lease may be recorded for its worker. The worker that
+ * recovers it may still record it as dead.
  */
 export function logLostLeases(emit: FactLog): void {
   subscribe('millrace:notice', (message) => {
     if (!isNotice(message) || !message.message.startsWith(LOST)) return
     const { worker, job, run, kind } = message.facts
-    // One whose commit got no answer may be recorded all the same.
+    // A run whose commit got no response may still be recorded.
     if (kind === 'gathered') return
     const own = { job: String(job), run: Number(run), worker: String(worker) }
     for (const outcome of ['completed', 'retried', 'paused']) {

@@ -1,13 +1,13 @@
 /**
- * The machine's wall time in milliseconds, whatever the process believes: facts of all processes
- * stand on one clock, also of those whose own is set wrong on purpose.
+ * The machine's wall time in milliseconds, even if the clock of this process is shifted, so that
+ * the facts of all processes are comparable.
  */
 export function trueNow(): number {
   return OFFSET + performance.now()
 }
 
-// Not `performance.timeOrigin`: a process that has to wait for a processor between two readings when it
-// starts has one that is wrong by as long. Of many pairs the one that was read the fastest is right.
+// Not `performance.timeOrigin`, which is off if the process was descheduled between its two
+// readings at startup. Of many pairs of readings, the fastest is the most accurate.
 const OFFSET = offsetOf(50)
 
 function offsetOf(tries: number): number {

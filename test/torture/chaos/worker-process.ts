@@ -42,7 +42,7 @@ async function work({ url, log, seed, connections }: ChaosWorkerSettings): Promi
   await own.end()
 }
 
-/** Each boundary has its job, however long no worker could fire it. */
+/** Each boundary gets its job, however long no worker could fire it. */
 async function register(mill: Mill, signal: AbortSignal): Promise<void> {
   const options = { kind: tick, catchUp: { all: 1_000 } } as const
   await retryOnDatabaseError(
@@ -52,7 +52,7 @@ async function register(mill: Mill, signal: AbortSignal): Promise<void> {
   await retryOnDatabaseError(() => mill.schedule('each third', { ...options, every: '3s' }), signal)
 }
 
-// Without its parent it has no reason to be; and only without the channel it can end.
+// Exits with its parent. The IPC channel keeps it alive, so it disconnects at the end.
 process.on('disconnect', () => process.exit())
 if (!process.connected) process.exit()
 const settings: ChaosWorkerSettings = JSON.parse(process.argv[2] ?? '')

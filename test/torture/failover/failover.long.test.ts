@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest'
 import { failover } from './failover.ts'
 
-test('when a primary is killed under load no acknowledged job is lost, and work goes on at its standby', async () => {
+test('when a primary is killed under load no acknowledged job is lost, and work continues on its standby', async () => {
   const { failovers, counts, violations } = await failover({
     seed: 6,
     kills: 1,
@@ -12,7 +12,7 @@ test('when a primary is killed under load no acknowledged job is lost, and work 
   expect(failovers).toHaveLength(1)
   for (const [part, ms] of Object.entries(failovers[0]?.resumedMs ?? {}))
     expect([part, ms < 5_000]).toEqual([part, true])
-  // That the history is one of work, before and after.
+  // The history contains real work.
   for (const what of ['enqueued', 'settled', 'effect', 'published', 'saw', 'took', 'fired']) {
     expect(counts[what]).toBeGreaterThan(3)
   }

@@ -14,9 +14,9 @@ import { tableFacts } from '../processes/testimony.ts'
 
 /**
  * A primary and a synchronous standby under load over a URL that names both; all processes of the
- * primary are killed at once, the standby is promoted, and the clients find it. What was acknowledged
- * must be there, and everything goes on: jobs, streams, locks, schedules. Again and again with the
- * roles changed.
+ * primary are killed at once, the standby is promoted, and the clients find it. No acknowledged
+ * write may be lost, and jobs, streams, locks and schedules must continue. This repeats with the
+ * roles swapped.
  */
 export interface FailoverOptions {
   readonly seed: number
@@ -24,7 +24,7 @@ export interface FailoverOptions {
   /** Milliseconds of load before each kill and after the last. */
   readonly betweenMs: number
   readonly leaseMs: number
-  /** Default false. Otherwise the primary is stopped, as a host that is gone without a word. */
+  /** Default false. Otherwise the primary is stopped, like an unreachable host. */
   readonly isHung?: boolean | undefined
   /** Default true. Otherwise the negative control: what is acknowledged is lost. */
   readonly isSynchronous?: boolean | undefined
@@ -39,7 +39,7 @@ export interface FailoverReport {
 export interface FailoverTimes {
   /** From the kill until the new primary took writes. */
   readonly promotedMs: number
-  /** From then until each part of the work went on. */
+  /** From then until each activity resumed. */
   readonly resumedMs: Readonly<Record<string, number>>
 }
 
@@ -131,7 +131,7 @@ async function report({ pair, load, failovers, faults }: Ended): Promise<Failove
   return { failovers, counts, violations: faultsOf(facts) }
 }
 
-/** What the tables of the last primary tell. */
+/** The facts in the tables of the last primary. */
 async function factsOf(url: string, logged: readonly Fact[]): Promise<readonly Fact[]> {
   return [
     ...tableFacts(await jobsOf(url), await recordsOf(url)),
@@ -162,7 +162,7 @@ async function eventFacts(url: string, logged: readonly Fact[]): Promise<readonl
         event,
         offset: Number(offset),
       } as const
-      // Its publish failed, and it is there: no producer knows of it, and no consumer may miss it.
+      // Its publish failed, but it was committed, so no consumer may miss it.
       if (published.has(event)) return [sequenced]
       return [sequenced, { ...fact, what: 'published', ...details, event }]
     }),

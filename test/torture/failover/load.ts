@@ -7,10 +7,10 @@ import type { About, Fact } from '../history/fact.ts'
 import { seededRandom } from '../random.ts'
 import { randomTask, task } from '../processes/task.ts'
 
-/** What the load of a failover told so far, and how it goes on. */
+/** The running load, and the facts that it has logged so far. */
 export interface FailoverLoad {
   readonly facts: readonly Fact[]
-  /** The first instants after this one at which each part of the work went on. */
+  /** The first instants after this one at which each activity resumed. */
   resumedAfter(instant: number): Readonly<Record<string, number>>
   /** Stops all producers, and resolves when they have ended. */
   stopProducers(): Promise<void>
@@ -30,7 +30,10 @@ export interface LoadOptions {
   readonly leaseMs: number
 }
 
-/** Producer, worker, publisher, two consumers, two who want one lock, and a schedule, each over both hosts. */
+/**
+ * Producer, worker, publisher, two consumers, two contenders for one lock, and a schedule, each
+ * over both hosts.
+ */
 export async function startLoad(url: string, options: LoadOptions): Promise<FailoverLoad> {
   const facts: Fact[] = []
   const createEmitter = (process: string) => (details: About) => {
@@ -104,7 +107,7 @@ async function runProducer(
   }
 }
 
-/** Whether an event whose publish failed is there is known in the end only: its id is ours. */
+/** The caller sets the id, because only the end shows whether a failed publish was committed. */
 async function runPublisher({ mill, emit, signal }: LoopContext): Promise<void> {
   for (let n = 1; !signal.aborted; n += 1) {
     await pause(INTERVAL_MS)
@@ -129,7 +132,7 @@ async function runLockHolder({ mill, emit, signal }: LoopContext): Promise<void>
       if (renewed > until) emit({ what: 'extended', ...own, until: renewed })
       if (!lock.signal.aborted) emit({ what: 'let-go', ...own })
     } catch {
-      // No server was there to respond.
+      // No server was available.
     }
   }
 }
@@ -148,7 +151,7 @@ async function runSubscriber({ mill, emit, signal }: LoopContext): Promise<void>
   }
 }
 
-/** Its effects are rows beside its offset: what it saw is read from there. */
+/** Its effects are committed with its offset, and what it consumed is read from those rows. */
 async function runConsumer({ mill, emit, signal }: LoopContext): Promise<void> {
   emit({ what: 'follows', consumer: 'totals', stream: STREAM, isOnce: true })
   while (!signal.aborted) {

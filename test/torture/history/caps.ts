@@ -3,8 +3,8 @@ import { groupBy, runKey } from './history.ts'
 import type { FactOf, History } from './history.ts'
 
 /**
- * Caps are never exceeded: of the handlers that a worker had called and that had not come to their
- * end, at no moment more than its concurrency, its cap for a queue, or its cap for a kind.
+ * Caps are never exceeded: a worker never runs more handlers at once than its concurrency, its cap
+ * for a queue, or its cap for a kind.
  */
 export function capViolations(history: History): readonly string[] {
   const started = groupBy(history.of('started'), ({ worker }) => worker)
@@ -46,7 +46,10 @@ function capsOf({ concurrency, queues, kinds }: Joined): readonly Cap[] {
   ]
 }
 
-/** How many overlap at most; one that ends at an instant makes room for one that begins then. */
+/**
+ * The peak number of overlapping spans. One that ends does not overlap one that starts at the same
+ * time.
+ */
 function peak(spans: readonly { readonly from: number; readonly to: number }[]): number {
   const steps = spans.flatMap(({ from, to }) => [
     { at: from, by: 1 },

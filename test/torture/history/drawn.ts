@@ -4,12 +4,12 @@ import { createHistoryBuilder } from './sound.ts'
 import type { HistoryBuilder } from './sound.ts'
 
 /**
- * Histories that keep the promise, as chance would have them: each part is drawn, and told as the
- * processes would tell it.
+ * The parameters of a random valid history. `buildHistory` turns them into the facts that the
+ * processes would log.
  */
 export interface HistorySpec {
   readonly jobs: readonly JobSpec[]
-  /** How long each holder keeps the lock, and whether it lets go or stalls. */
+  /** How long each holder keeps the lock, and whether it releases it or stalls. */
   readonly holds: readonly { readonly ms: number; readonly stalls: boolean }[]
   readonly boundaries: number
   readonly events: number

@@ -3,7 +3,7 @@ import type { History } from './history.ts'
 
 /**
  * Exactly once: a run of `run.transaction` that completed has one effect, its own; a run that did
- * not complete has none, however far its transaction came.
+ * not complete has none, however far its transaction got.
  */
 export function effectViolations(history: History): readonly string[] {
   const effects = groupBy(history.of('effect'), runKey)

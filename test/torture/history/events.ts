@@ -2,9 +2,9 @@ import { groupBy } from './history.ts'
 import type { FactOf, History } from './history.ts'
 
 /**
- * Every committed event has one offset, offsets are 1 … n without a gap, and a consumer that follows a stream
- * saw each event at its offset and none before those that stand before it. Who handles at least once
- * may see an event again; who handles in the transaction of its offset may not.
+ * Every committed event has one offset, offsets are 1 … n without a gap, and a consumer that
+ * follows a stream saw each event at its offset and in order. An at-least-once consumer may see an
+ * event again; one that commits with its offset may not.
  */
 export function eventViolations(history: History): readonly string[] {
   const sequenced = groupBy(history.of('sequenced'), ({ stream }) => stream)
@@ -71,9 +71,8 @@ function deliveryViolations(
   for (const each of saw) {
     const name = `${each.consumer} saw ${each.offset} of ${each.stream}`
     if (byOffset.get(each.offset) !== each.event)
-      violations.push(`${name} as ${each.event}, which it is not`)
-    if (each.offset > furthest + 1)
-      violations.push(`${name} when it had seen none beyond ${furthest}`)
+      violations.push(`${name} as ${each.event}, which is another event`)
+    if (each.offset > furthest + 1) violations.push(`${name} directly after ${furthest}`)
     if (isOnce && each.offset <= furthest) violations.push(`${name} again`)
     furthest = Math.max(furthest, each.offset)
   }

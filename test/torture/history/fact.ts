@@ -1,22 +1,24 @@
 /**
- * One event, logged by the process that knows it first hand: a process of what it did itself, the
- * harness of what it did to the processes, the tables of what was left in the end. The checker
- * believes each and holds them against each other.
+ * One event, logged by whoever observed it: a process logs its own actions, the harness logs the
+ * faults, and the tables provide the final state. The checker compares them with each other.
  */
 export type Fact = { readonly at: number; readonly process: string } & About
 
-/** What was told. `at` is the machine's wall time in milliseconds, and the same clock for all processes. */
+/**
+ * The content of a fact. `at` is the machine's wall time in milliseconds, the same clock for all
+ * processes.
+ */
 export type About = JobFact | RunFact | ScheduleFact | StreamFact | LockFact | FaultInjected
 
 export type JobFact = Enqueued | RolledBack | InDoubt | Stored | EndedWaiting | Recorded
 
-/** The enqueue was acknowledged: its job must be there. */
+/** The enqueue was acknowledged: its job must exist. */
 export interface Enqueued {
   readonly what: 'enqueued'
   readonly job: string
   /** The number that the application gave to its enqueue. */
   readonly enqueue: number
-  /** Never before; and not at all after `expiresAt`, null for ever. */
+  /** It must not start before `dueAt` or after `expiresAt`. Null: it never expires. */
   readonly dueAt: number
   readonly expiresAt: number | null
 }
@@ -27,7 +29,10 @@ export interface RolledBack {
   readonly enqueue: number
 }
 
-/** The enqueue failed: its job may be there or not; with `beside`, if what was written beside it is. */
+/**
+ * The enqueue failed, so its job may or may not exist. With `hasOrderRow` it exists exactly if its
+ * order does.
+ */
 export interface InDoubt {
   readonly what: 'in-doubt'
   readonly enqueue: number
@@ -38,7 +43,7 @@ export interface InDoubt {
 export interface Stored {
   readonly what: 'stored'
   readonly job: string
-  /** The number of its enqueue; null where the job does not say. */
+  /** The number of its enqueue; null if its input has none. */
   readonly enqueue: number | null
   readonly places: readonly string[]
 }
@@ -64,7 +69,7 @@ export interface Recorded {
 
 export type RunFact = Joined | Started | Aborted | Returned | Settled | Effect
 
-/** A worker with its caps, begun. */
+/** A worker started, with these caps. */
 export interface Joined {
   readonly what: 'joined'
   readonly worker: string
@@ -92,14 +97,14 @@ export interface Aborted {
   readonly run: number
 }
 
-/** The handler came to its end, whichever. */
+/** The handler returned or threw. */
 export interface Returned {
   readonly what: 'returned'
   readonly job: string
   readonly run: number
 }
 
-/** The worker was answered that its settlement applied, or that it missed. */
+/** The worker got the response that its settlement applied, or that it missed. */
 export interface Settled {
   readonly what: 'settled'
   readonly job: string
@@ -168,7 +173,7 @@ export interface Saw {
 
 export type LockFact = Took | Extended | LetGo | Lost
 
-/** The lock was given, by the database's clock `from` – `until`. */
+/** The lock was acquired for `from` – `until`, by the database's clock. */
 export interface Took {
   readonly what: 'took'
   readonly lock: string
@@ -177,7 +182,7 @@ export interface Took {
   readonly until: number
 }
 
-/** A renewal was answered. */
+/** A renewal succeeded. */
 export interface Extended {
   readonly what: 'extended'
   readonly lock: string
@@ -192,14 +197,14 @@ export interface LetGo {
   readonly token: number
 }
 
-/** The holder was told that it has lost it. */
+/** The holder was notified that it has lost the lock. */
 export interface Lost {
   readonly what: 'lost'
   readonly lock: string
   readonly token: number
 }
 
-/** Something that was done to a process, or with `to: null` for ever; to all of them where `target` is null. */
+/** A fault of one process, or of all if `target` is null. With `to: null` it is permanent. */
 export interface FaultInjected {
   readonly what: 'fault'
   readonly how: string

@@ -4,10 +4,10 @@ import { faultsOf } from './faults.ts'
 import { validHistory } from './sound.ts'
 import { duplicated, at, changed, moved, without } from './planted.ts'
 
-// As in faults.test.ts: each case plants one fault in a history that is sound.
+// As in check.test.ts, each case adds one violation to a valid history.
 
 describe('caps are never exceeded:', () => {
-  test('two that fit are no fault', () => {
+  test('two that fit are not a violation', () => {
     expect(faultsOf(withConcurrentRun({ queue: 'other', kind: 'other' }))).toEqual([])
   })
 
@@ -43,7 +43,7 @@ describe('each boundary of a schedule is fired once:', () => {
 
   test('a fire at no boundary is found', () => {
     expect(faultsOf(duplicated('fired', { boundary }, { boundary: 120_001 }))).toEqual([
-      '1970-01-01T00:02:00.001Z of schedule hourly was fired, and is no boundary',
+      '1970-01-01T00:02:00.001Z of schedule hourly was fired, but is not a boundary',
     ])
   })
 })
@@ -57,7 +57,7 @@ describe('each consumer sees each event in order:', () => {
 
   test('an event that was skipped, and seen too late, is found', () => {
     const facts = moved('saw', { consumer: 'mailer', offset: 2 }, Number.MAX_SAFE_INTEGER)
-    expect(faultsOf(facts)).toContain('mailer saw 3 of orders when it had seen none beyond 1')
+    expect(faultsOf(facts)).toContain('mailer saw 3 of orders directly after 1')
   })
 
   test('an event seen twice by a consumer that handles each once is found', () => {
@@ -68,7 +68,7 @@ describe('each consumer sees each event in order:', () => {
 
   test('an event seen with the content of another is found', () => {
     expect(faultsOf(changed('saw', { consumer: 'totals', offset: 4 }, { event: 'E1' }))).toEqual([
-      'totals saw 4 of orders as E1, which it is not',
+      'totals saw 4 of orders as E1, which is another event',
     ])
   })
 
@@ -104,7 +104,7 @@ describe('each consumer sees each event in order:', () => {
   })
 })
 
-describe('one has the lock at a time, with growing tokens:', () => {
+describe('a lock has one holder at a time, with increasing tokens:', () => {
   test('two holders that overlap are found', () => {
     expect(faultsOf(without('let-go', { token: 1 }))).toEqual([
       'lock storm: B took it with token 2 while A held it with 1',
@@ -116,13 +116,13 @@ describe('one has the lock at a time, with growing tokens:', () => {
     expect(faultsOf(late)).toEqual(['lock storm: A took it with token 3 while B held it with 2'])
   })
 
-  test('a holder that was told of its loss may overlap the next', () => {
+  test('a holder that was notified of its loss may overlap the next', () => {
     const over = at('let-go', { token: 1 })
     const lost: Fact = { at: over, process: 'A', what: 'lost', lock: 'storm', token: 1 }
     expect(faultsOf([...without('let-go', { token: 1 }), lost])).toEqual([])
   })
 
-  test('a token that was given twice is found', () => {
+  test('a token that was issued twice is found', () => {
     expect(faultsOf(changed('took', { token: 3 }, { token: 2 }))).toEqual([
       'lock storm: A took it with token 2, as B did',
     ])

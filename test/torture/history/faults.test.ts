@@ -4,9 +4,9 @@ import { faultsOf } from './faults.ts'
 import { validHistory } from './sound.ts'
 import { duplicated, at, changed, moved, without } from './planted.ts'
 
-// Each case plants one fault in a history that is sound; the checker must find it, and nothing else.
+// Each case adds one violation to a valid history. The checker must find it, and nothing else.
 
-test('a sound history has no faults', () => {
+test('a valid history has no violations', () => {
   expect(faultsOf(validHistory())).toEqual([])
 })
 
@@ -22,15 +22,15 @@ describe('an acknowledged job ends exactly once or still waits:', () => {
     ])
   })
 
-  test('a job in two places is found', () => {
+  test('a job in two tables is found', () => {
     expect(faultsOf(changed('stored', { job: 'J3' }, { places: ['ready', 'leases'] }))).toEqual([
-      'job J3 is in ready and leases, not in one',
+      'job J3 is in ready and leases, not in exactly one',
     ])
   })
 
-  test('a job with a body and no place is found', () => {
+  test('a job without a state row is found', () => {
     expect(faultsOf(changed('stored', { job: 'J3' }, { places: [] }))).toEqual([
-      'job J3 is in none of the places, not in one',
+      'job J3 is in no state table, not in exactly one',
     ])
   })
 
@@ -50,7 +50,7 @@ describe('an acknowledged job ends exactly once or still waits:', () => {
     expect(faultsOf(facts)).toContain('job J1 went dead, completed, and is in finished')
   })
 
-  test('a job that ended while it waited for its next run is no fault, and has no other end', () => {
+  test('a job that ended while it waited for its next run is not a violation, and has no other end', () => {
     const waited = { at: 0, process: 'tables', what: 'ended-waiting', job: 'J1' } as const
     const paused = changed('recorded', { job: 'J1', run: 2 }, { outcome: 'paused' })
     const history = without(
@@ -91,7 +91,7 @@ describe('an acknowledged job ends exactly once or still waits:', () => {
   })
 })
 
-describe('no two runs of a job are under way at once:', () => {
+describe('no two runs of a job are in progress at once:', () => {
   const early = at('started', { job: 'J1', run: 2 })
 
   test('a run that began while the one before held its lease is found', () => {
@@ -101,7 +101,7 @@ describe('no two runs of a job are under way at once:', () => {
     ])
   })
 
-  test('a run that was told of its loss in time may go on for a while', () => {
+  test('a run that was aborted in time may continue for a while', () => {
     const late = moved('returned', { job: 'J1', run: 1 }, early + 10)
     const aborted: Fact = { at: early - 50, process: 'A', what: 'aborted', job: 'J1', run: 1 }
     expect(faultsOf([...late, aborted])).toEqual([])
@@ -114,22 +114,22 @@ describe('no two runs of a job are under way at once:', () => {
     ])
   })
 
-  test('a run taken from a healthy worker that was not told is found', () => {
+  test('a run taken from a healthy worker that did not abort it is found', () => {
     expect(faultsOf(without('fault', { how: 'kill' }))).toContain(
-      'run 1 of job J2 went on, and was not told that it lost its lease',
+      'run 1 of job J2 continued, and was not aborted when it lost its lease',
     )
   })
 
   test('what happened to another worker explains nothing', () => {
     expect(faultsOf(changed('fault', { how: 'kill' }, { target: 'B' }))).toContain(
-      'run 1 of job J2 went on, and was not told that it lost its lease',
+      'run 1 of job J2 continued, and was not aborted when it lost its lease',
     )
   })
 
   test('a fault that was over before the run began explains nothing', () => {
     const before = { how: 'freeze', from: 0, to: 10 }
     expect(faultsOf(changed('fault', { how: 'kill' }, before))).toContain(
-      'run 1 of job J2 went on, and was not told that it lost its lease',
+      'run 1 of job J2 continued, and was not aborted when it lost its lease',
     )
   })
 
@@ -142,7 +142,7 @@ describe('no two runs of a job are under way at once:', () => {
 })
 
 describe('run numbers grow:', () => {
-  test('a number that was begun twice is found', () => {
+  test('a run number that started twice is found', () => {
     const facts = duplicated('started', { job: 'J1', run: 2 }, { process: 'A', worker: 'A' })
     expect(faultsOf(facts)).toContain('run 2 of job J1 began twice: in B and in A')
   })
@@ -152,7 +152,7 @@ describe('run numbers grow:', () => {
     expect(faultsOf(facts)).toContain('run 1 of job J1 began after run 2')
   })
 
-  test('a process that was suspended may begin late a run that it has lost', () => {
+  test('a process that was suspended may start a lost run late', () => {
     const late = at('returned', { job: 'J2', run: 2 }) + 50
     const stopped = { how: 'freeze', to: late - 5 }
     const facts = moved('started', { job: 'J2', run: 1 }, late, changed('fault', {}, stopped))
@@ -164,18 +164,18 @@ describe('the response to a settlement matches the record:', () => {
   test('a settlement that took effect and is not recorded is found', () => {
     const facts = changed('recorded', { job: 'J1', run: 2 }, { outcome: 'dead' })
     expect(faultsOf(facts)).toContain(
-      'run 2 of job J1: B was answered that "completed" applied, and it is not recorded',
+      'run 2 of job J1: B got the response that "completed" applied, and it is not recorded',
     )
   })
 
   test('a settlement that had no effect and is recorded is found', () => {
     const facts = changed('settled', { job: 'J1', run: 2 }, { applied: false })
     expect(faultsOf(facts)).toEqual([
-      'run 2 of job J1: B was answered that "completed" missed, and it is recorded',
+      'run 2 of job J1: B got the response that "completed" missed, and it is recorded',
     ])
   })
 
-  test('a settlement that had no effect because the run was taken is no fault', () => {
+  test('a settlement that had no effect because the run was taken is not a violation', () => {
     const missed = { what: 'settled', job: 'J2', run: 1, worker: 'A' } as const
     const fact: Fact = { at: 1, process: 'A', ...missed, outcome: 'completed', applied: false }
     expect(faultsOf([...validHistory(), fact])).toEqual([])
@@ -256,7 +256,7 @@ describe('nothing starts before it is due or after it expired:', () => {
     expect(faultsOf(duplicated('enqueued', { job: 'J1' }, { expiresAt: 0 }))).toEqual([])
   })
 
-  test('differences within the clock tolerance are no fault', () => {
+  test('differences within the clock tolerance are not a violation', () => {
     expect(faultsOf(changed('enqueued', { job: 'J1' }, { dueAt: began + 200 }))).toEqual([])
     const strict = faultsOf(changed('enqueued', { job: 'J1' }, { dueAt: began + 200 }), { skew: 0 })
     expect(strict).toHaveLength(1)

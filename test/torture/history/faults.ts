@@ -11,11 +11,16 @@ import { settlementViolations } from './settlements.ts'
 import { timeViolations } from './times.ts'
 
 /**
- * The promise of Millrace, held against a history: every acknowledged job ended exactly once or
- * still waits; no two runs of a job at once under valid leases; run numbers grow; effects of
- * `run.transaction` exactly once; nothing started before it was due or after it expired; caps never
- * exceeded; each boundary of a schedule once; each event seen by each consumer, in order; one holder
- * of a lock at a time, with growing tokens. Pure: facts in, one sentence for each fault out.
+ * Checks a history against Millrace's guarantees, and returns a message for each violation:
+ *
+ * - every acknowledged job ended exactly once or still waits;
+ * - no two runs of a job overlap under valid leases, and run numbers increase;
+ * - effects of `run.transaction` happen exactly once;
+ * - nothing started before it was due or after it expired;
+ * - caps are never exceeded;
+ * - each boundary of a schedule is fired once;
+ * - each consumer sees each event, in order;
+ * - a lock has one holder at a time, with increasing tokens.
  */
 export function faultsOf(
   facts: readonly Fact[],
@@ -25,7 +30,7 @@ export function faultsOf(
   return RULES.flatMap((rule) => rule(history))
 }
 
-// By so much, in milliseconds, may the clocks of two clients differ: each is off by up to half a round trip of 500.
+// How far the clocks of two clients may differ: each is off by up to half a round trip of 500 ms.
 const MAX_SKEW_MS = 500
 const RULES = [
   jobViolations,

@@ -2,7 +2,10 @@ import type { Due, Fired } from './fact.ts'
 import { groupBy } from './history.ts'
 import type { History } from './history.ts'
 
-/** Each boundary of a schedule is fired, and once; what was fired was a boundary, where they are told. */
+/**
+ * Each boundary of a schedule is fired exactly once. If the boundaries are known, nothing else is
+ * fired.
+ */
 export function scheduleViolations(history: History): readonly string[] {
   const due = groupBy(history.of('due'), boundaryKey)
   const fired = groupBy(history.of('fired'), boundaryKey)
@@ -16,7 +19,7 @@ export function scheduleViolations(history: History): readonly string[] {
       const violations: string[] = []
       if (found.length > 1) violations.push(`${nameOf(first)} was fired ${found.length} times`)
       if (knownSchedules.has(first.schedule) && !due.has(key)) {
-        violations.push(`${nameOf(first)} was fired, and is no boundary`)
+        violations.push(`${nameOf(first)} was fired, but is not a boundary`)
       }
       return violations
     }),

@@ -1,18 +1,18 @@
 import type { About, Fact } from './fact.ts'
 
-/** Facts in the order of their instants, by what they are. */
+/** Facts in time order, grouped by type. */
 export interface History {
   of<What extends About['what']>(what: What): readonly FactOf<What>[]
   /**
-   * How far, in milliseconds, an instant of the database may lie from one of the machine: the clock
-   * of each client is set by the database's, with some error.
+   * How far a database time may differ from the machine's, in milliseconds. Each client
+   * synchronises its clock with the database's, with some error.
    */
   readonly skew: number
 }
 
 /**
- * By how many milliseconds two processes may read the machine's time apart: each reads it once, when it
- * starts. Who lets go and who takes next are no further apart than a round trip.
+ * How far the machine's time may differ between two processes, each of which reads it once at
+ * startup. A release and the next acquisition are only a round trip apart.
  */
 export const CLOCK_TOLERANCE_MS = 25
 
@@ -39,7 +39,7 @@ export function groupBy<T>(
   return groups
 }
 
-/** By a key that each has for itself; of several the last. */
+/** Indexes values by a unique key. Of duplicates, the last one wins. */
 export function indexBy<T>(
   values: readonly T[],
   keyOf: (value: T) => string,

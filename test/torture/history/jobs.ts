@@ -3,8 +3,8 @@ import { groupBy, runName } from './history.ts'
 import type { History } from './history.ts'
 
 /**
- * Every acknowledged job is in one place in the end, and its records tell one story: the runs 1 … n,
- * each once, the last one the end and no other; or none the end, and it waits or runs, or ended while
+ * Every acknowledged job ends up in exactly one table, and has one record for each of the runs 1 …
+ * n. Only the last one may end the job. If none does, the job is pending or running, or ended while
  * it waited.
  */
 export function jobViolations(history: History): readonly string[] {
@@ -48,7 +48,7 @@ function enqueueViolations(history: History): readonly string[] {
 
 function tableViolations(job: string, places: readonly string[]): readonly string[] {
   if (places.length === 1) return []
-  return [`job ${job} is in ${places.join(' and ') || 'none of the places'}, not in one`]
+  return [`job ${job} is in ${places.join(' and ') || 'no state table'}, not in exactly one`]
 }
 
 function recordViolations(
@@ -72,7 +72,7 @@ function recordViolations(
   return [`job ${job} went ${outcomes || 'nowhere'}, and is in ${places.join(' and ')}`]
 }
 
-/** Whatever began is recorded, but for the run that holds the lease now. */
+/** Every run that started is recorded, except the run that holds the lease now. */
 function unrecordedViolations(
   started: readonly Started[],
   places: readonly string[],

@@ -2,9 +2,9 @@ import { CLOCK_TOLERANCE_MS, groupBy } from './history.ts'
 import type { FactOf, History } from './history.ts'
 
 /**
- * Of one name the holds follow each other in the order of their tokens, each over before the next
- * began: its holder had let go or had been told, or its last term had ended by the clock that terms
- * are measured by. What was told of a process that stalled comes late and is no fault by itself.
+ * The holds of a lock follow each other in token order, and each ends before the next starts: its
+ * holder released it or was notified of the loss, or its last term ended by the database's clock. A
+ * stalled process logs late, which is not a violation by itself.
  */
 export function lockViolations(history: History): readonly string[] {
   const holds = groupBy(holdsOf(history), ({ lock }) => lock)
@@ -24,7 +24,7 @@ interface Hold {
   readonly takenAt: number
   readonly from: number
   readonly until: number
-  /** By the machine's clock; Infinity where the holder told of no end. */
+  /** By the machine's clock; Infinity where the holder logged no end. */
   readonly overAt: number
 }
 

@@ -2,8 +2,8 @@ import { existsSync, openSync, readFileSync, writeSync } from 'node:fs'
 import type { About, Fact } from './fact.ts'
 
 /**
- * Facts as lines of JSON in a file of the process that tells them, each written before the process
- * goes on: what was written survives SIGKILL. A line that was being written is no fact.
+ * Appends facts to the log file of a process as JSON lines. Writes are synchronous, so they survive
+ * SIGKILL. An incomplete last line is ignored.
  */
 export type FactLog = (details: About) => void
 
@@ -19,7 +19,7 @@ export function createFactLog(
   }
 }
 
-/** The door for our own lines: the writer above says what they hold. */
+/** Does not validate the lines, because `createFactLog` wrote them. */
 export function readFacts(path: string): readonly Fact[] {
   if (!existsSync(path)) return []
   const lines = readFileSync(path, 'utf8').split('\n').slice(0, -1)

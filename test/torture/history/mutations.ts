@@ -1,22 +1,22 @@
 import type { About, Fact } from './fact.ts'
 import type { FactOf } from './history.ts'
 
-/** A history with one fault, planted at some place of it; undefined where it has no place for it. */
+/** Returns the history with one violation added, or undefined if the mutation does not apply to it. */
 export type Mutation = (facts: readonly Fact[], which: number) => readonly Fact[] | undefined
 
 const NEVER = Number.MAX_SAFE_INTEGER
 
-/** The faults that a broken Millrace could leave, each under what the checker must find. */
+/** The violations that a broken Millrace could cause, by description. */
 export const MUTATIONS: ReadonlyMap<string, Mutation> = new Map<string, Mutation>([
   ['an acknowledged job is nowhere', drop('stored')],
   ['a rolled back enqueue made a job', repeat('stored', () => ({ job: 'other' }))],
-  ['a job is in two places', change('stored', () => ({ places: ['ready', 'finished'] }))],
+  ['a job is in two tables', change('stored', () => ({ places: ['ready', 'finished'] }))],
   ['a run was not recorded', drop('recorded')],
   ['a run was recorded twice', repeat('recorded')],
   ['a job ended twice', change('recorded', () => ({ outcome: 'completed' }), hasNext)],
   ['a run began twice', repeat('started', () => ({ process: 'other' }))],
   ['a run number went back', change('started', () => ({ at: NEVER }), hasNextWithoutFault)],
-  ['two runs were under way at once', change('returned', () => ({ at: NEVER }), hasNext)],
+  ['two runs were in progress at once', change('returned', () => ({ at: NEVER }), hasNext)],
   ['a loss is explained by nothing', drop('fault', hitRunWithNext)],
   [
     'a run began before its job was back',
@@ -49,7 +49,7 @@ export const MUTATIONS: ReadonlyMap<string, Mutation> = new Map<string, Mutation
   ['an event has two offsets', repeat('sequenced', ({ offset }) => ({ offset: offset + 100 }))],
   ['an event was rolled back and has an offset', change('published', () => ({ event: 'other' }))],
   ['two had a lock at once', lengthened],
-  ['a token was given twice', repeat('took', () => ({ process: 'other' }))],
+  ['a token was issued twice', repeat('took', () => ({ process: 'other' }))],
   ['a token went back', change('took', () => ({ token: 0 }), isNotFirst)],
 ])
 
@@ -138,7 +138,7 @@ function isNotFirst({ token }: FactOf<'took'>, facts: readonly Fact[]): boolean 
   return facts.some((each) => each.what === 'took' && each.token < token)
 }
 
-/** One that has a successor did not let go, and its term goes on. */
+/** A holder with a successor does not release the lock, and its term continues. */
 function lengthened(facts: readonly Fact[], which: number): readonly Fact[] | undefined {
   const hasSuccessor = ({ token }: FactOf<'took'>): boolean =>
     facts.some((each) => each.what === 'took' && each.token > token)

@@ -1,13 +1,13 @@
 import type { About, Fact } from './fact.ts'
 import { validHistory } from './sound.ts'
 
-// Faults for the tests of the checker: a sound history with one fact changed, left out or told twice.
+// For the tests of the checker: the valid history with one fact changed, removed or duplicated.
 
 export type Fields = Readonly<Record<string, unknown>>
 
 export function at(what: About['what'], fields: Fields): number {
   const found = validHistory().find((fact) => matches(fact, what, fields))
-  if (found === undefined) throw new Error(`there is no ${what} in the sound history`)
+  if (found === undefined) throw new Error(`there is no ${what} in the valid history`)
   return found.at
 }
 

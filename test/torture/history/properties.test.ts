@@ -5,7 +5,7 @@ import { faultsOf } from './faults.ts'
 import { buildHistory, histories } from './drawn.ts'
 import { MUTATIONS } from './mutations.ts'
 
-test('a history that keeps all promises has no faults', () => {
+test('a history that keeps all promises has no violations', () => {
   fc.assert(
     fc.property(histories, (spec) => {
       expect(faultsOf(buildHistory(spec))).toEqual([])
@@ -14,7 +14,7 @@ test('a history that keeps all promises has no faults', () => {
   )
 })
 
-test.each([...MUTATIONS])('in any history it is found that %s', (_what, mutation) => {
+test.each([...MUTATIONS])('the checker detects in any history that %s', (_what, mutation) => {
   let mutated = 0
   fc.assert(
     fc.property(histories, fc.nat(), (spec, which) => {
@@ -26,5 +26,5 @@ test.each([...MUTATIONS])('in any history it is found that %s', (_what, mutation
     }),
     { numRuns: 60 },
   )
-  expect(mutated, 'histories that the fault could be planted in').toBeGreaterThan(10)
+  expect(mutated, 'histories that the mutation applied to').toBeGreaterThan(10)
 })

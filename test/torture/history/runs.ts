@@ -3,10 +3,9 @@ import { CLOCK_TOLERANCE_MS, groupBy, indexBy, runKey, runName } from './history
 import type { FactOf, History } from './history.ts'
 
 /**
- * Runs of one job begin one after the other, each with a greater number, and each is over before the
- * next begins: its handler had returned, or was told that the run was lost. A process that could not
- * hear (killed, stopped, its server gone) need not have been told; but the tables must say that
- * the run was taken from it, and the next began no earlier.
+ * The runs of a job have increasing numbers, and each ends before the next starts: its handler
+ * returned or was aborted. An unreachable process (killed, frozen, or without its server) need not
+ * have aborted it, but the tables must show that the run was recovered before the next started.
  */
 export function runViolations(history: History): readonly string[] {
   const context = contextOf(history)
@@ -43,7 +42,7 @@ function contextOf(history: History): Context {
   }
 }
 
-// What keeps a process from hearing that its runs are not its own any more.
+// Faults that keep a process from noticing that it has lost its runs.
 const UNREACHABLE_FAULTS: ReadonlySet<string> = new Set(['kill', 'freeze', 'crash', 'isolate'])
 
 function numberViolations(
@@ -56,7 +55,7 @@ function numberViolations(
     return [`${runName(run)} began twice: in ${first.process} and in ${run.process}`]
   }
   const greatest = Math.max(0, ...before.map((each) => each.run))
-  // A stopped process may begin, when it goes on, what it had claimed before and lost since.
+  // When a frozen process resumes, it may start a run that it claimed before and has lost since.
   const wasStopped = injectedFaults.some(
     (each) => isOn(each, run) && (each.to ?? Infinity) <= run.at,
   )
@@ -85,10 +84,10 @@ function overlapViolations(
     return [`${runName(next)} began while the run before still held its lease`]
   }
   if (wasUnreachable(run, next, context)) return []
-  return [`${runName(run)} went on, and was not told that it lost its lease`]
+  return [`${runName(run)} continued, and was not aborted when it lost its lease`]
 }
 
-/** Whether its process was struck so between the two that it could not hear. */
+/** Whether a fault made its process unreachable between the two runs. */
 function wasUnreachable(
   run: StartedFact,
   next: StartedFact,

@@ -2,8 +2,8 @@ import { groupBy, runName } from './history.ts'
 import type { History } from './history.ts'
 
 /**
- * What a worker was answered is what was recorded: a settlement that applied stands there, once and
- * with its outcome; one that missed changed nothing. A run that ended is settled once.
+ * The response to a settlement matches the records: one that applied is recorded once with its
+ * outcome, and one that missed changed nothing. No run is settled twice.
  */
 export function settlementViolations(history: History): readonly string[] {
   const records = groupBy(history.of('recorded'), ownerKey)
@@ -21,7 +21,7 @@ export function settlementViolations(history: History): readonly string[] {
       const found = records.get(ownerKey(each)) ?? []
       const isThere = found.some(({ outcome }) => outcome === each.outcome)
       if (each.applied === isThere) return []
-      const prefix = `${runName(each)}: ${each.worker} was answered that "${each.outcome}"`
+      const prefix = `${runName(each)}: ${each.worker} got the response that "${each.outcome}"`
       return [
         each.applied
           ? `${prefix} applied, and it is not recorded`

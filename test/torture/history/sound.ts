@@ -1,6 +1,6 @@
 import type { About, Fact } from './fact.ts'
 
-/** Facts that are told one after the other, a millisecond apart unless `later` says more. */
+/** Builds a history whose facts are a millisecond apart, unless `advance` adds more. */
 export interface HistoryBuilder {
   readonly facts: readonly Fact[]
   emit(process: string, details: About): void
@@ -24,9 +24,9 @@ export function createHistoryBuilder(from = 1_000_000): HistoryBuilder {
 }
 
 /**
- * One history with something of everything and no fault: a job that fails once and then completes by
- * another worker, one that was taken from a killed worker, one that waits; an enqueue that was rolled
- * back, a schedule, a stream with two consumers, a lock that three had.
+ * One history with every type of fact and no violation: a job that fails once and then completes by
+ * another worker, one that was taken from a killed worker, one that waits; an enqueue that was
+ * rolled back, a schedule, a stream with two consumers, a lock with three holders.
  */
 export function validHistory(): readonly Fact[] {
   const history = createHistoryBuilder()
@@ -138,7 +138,7 @@ function addStream({ emit }: HistoryBuilder): void {
     emit('C1', { what: 'saw', consumer: 'totals', stream, event, offset })
     emit('C2', { what: 'saw', consumer: 'mailer', stream, event, offset })
   }
-  // Killed before it acknowledged: it goes on with the last again.
+  // Killed before it acknowledged: it gets the last event again.
   emit('C3', { what: 'saw', consumer: 'mailer', stream, event: 'E4', offset: 4 })
 }
 

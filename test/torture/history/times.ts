@@ -3,9 +3,9 @@ import { groupBy, indexBy, runKey, runName } from './history.ts'
 import type { FactOf, History } from './history.ts'
 
 /**
- * Nothing starts before it is due: a first run not before its enqueue said, a later one not before the
- * record of the one before said. And no job is claimed once it has expired. Judged by the
- * claim where it is recorded, since a worker may claim a moment ahead; else by the call.
+ * No run starts before it is due: the first by its enqueue, a later one by the record of the
+ * previous run. No job is claimed after it has expired. Expiry is checked against the recorded
+ * claim time, because a worker may claim a moment ahead, or else against the call of the handler.
  */
 export function timeViolations(history: History): readonly string[] {
   const records = indexBy(history.of('recorded'), runKey)

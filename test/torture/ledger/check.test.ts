@@ -67,6 +67,6 @@ test.each<[string, Partial<Ledger>]>([
   ['signal 2 of ada was handled after 3', withCredits(1, 3, 2)],
   ['account A has not completed', { accounts: [{ id: 'A', balance: null }] }],
   ['account A counted 4 signals, not 3', { accounts: [{ id: 'A', balance: 4 }] }],
-])('the checker finds a planted mistake: %s', (violation, mutation) => {
+])('the checker detects a violation: %s', (violation, mutation) => {
   expect(ledgerViolations({ ...valid, ...mutation })).toEqual([violation])
 })

@@ -6,7 +6,7 @@ import type { Application } from '../workflows/application.ts'
 import { ACCOUNT_KIND } from './accounts.ts'
 import { COMPENSATED, HOOK_KIND, ORDER_KINDS } from './order-workflow.ts'
 
-/** Cancels and retries jobs by hand, never with `force`. */
+/** Cancels and retries jobs manually, never with `force`. */
 export interface Operator {
   /** One item for each job that it has changed, or that a hook has blocked. */
   readonly events: readonly string[]

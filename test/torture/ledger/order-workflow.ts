@@ -54,7 +54,7 @@ export function createOrderHandlers(mill: Mill, pool: Pool): Handlers<string> {
     .handle(hooklessOrder, handler)
     .handle(pack, (order, run) => createServices(pool, order).perform('pack', run.id))
     .handle(undoOrder, async ({ id, input, error }, run) => {
-      // Otherwise the hook would hide a mistake of the compensation.
+      // Otherwise the hook would hide a bug in the compensation.
       if (error?.message === COMPENSATED) return
       const keys = await run.step('find the keys', () => recordedKeys(mill, id))
       // By key, not by order: a request of the old handler may still be on its way.

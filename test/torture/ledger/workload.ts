@@ -13,7 +13,7 @@ import { SERVICE_TABLES } from './services.ts'
 /** Orders, accounts and their operator. The processes of the storm do the work. */
 export interface LedgerWorkload {
   run(load: Load): Promise<void>
-  /** Retries and closes what is left. Returns whether all jobs have ended for good. */
+  /** Retries and closes what is left. Returns whether all jobs have ended permanently. */
   settle(): Promise<boolean>
   read(): Promise<Ledger>
 }

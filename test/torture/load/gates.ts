@@ -8,7 +8,10 @@ import type { Gate } from '../ratio.ts'
 import { scale } from './scale.ts'
 import { snapshot } from './snapshot.ts'
 
-/** Scenarios that measure, and end in gates: each on a server of its own with the settings of the bench. */
+/**
+ * Performance scenarios, which pass or fail by their gates. Each has its own server with the
+ * benchmark settings.
+ */
 export type GateScenario = (args: TortureWords, print: Print) => Promise<boolean>
 
 type Print = (line: string) => void

@@ -10,17 +10,17 @@ import type { LoadProcess } from './processes.ts'
 export interface Load extends AsyncDisposable {
   /** Jobs enqueued and not done. */
   waiting(): number
-  /** Enqueues so many jobs a second from now on. */
+  /** Enqueues this many jobs per second from now on. */
   offer(perSecond: number): void
-  /** What the two do, a second, when as many are enqueued as are done. */
+  /** Measures the highest sustainable rate, in jobs per second. */
   maxRate(ms: number): Promise<number>
-  /** The line of the next so many milliseconds. */
+  /** Samples the next `ms` milliseconds. */
   next(ms: number): Promise<LoadSample>
   /** Stops the producer, lets the worker do what is left, and ends it. */
   end(): Promise<void>
 }
 
-/** What went on in a stretch of time. */
+/** The measurements of one interval. */
 export interface LoadSample extends Pick<LoadReport, 'claims' | 'starts'> {
   /** Jobs done a second. */
   readonly perSecond: number
@@ -34,7 +34,7 @@ export interface LoadSample extends Pick<LoadReport, 'claims' | 'starts'> {
 const FORWARD_INTERVAL_MS = 20
 const DRAIN_TIMEOUT_MS = 120_000
 
-/** On an empty database; the worker is at work. */
+/** On an empty database. The worker is started. */
 export async function startLoad(
   url: string,
   { concurrency }: { readonly concurrency: number },
@@ -45,7 +45,7 @@ export async function startLoad(
   const worker = await loadWorker({ url, concurrency })
   const producer = await loadProducer({ url })
   worker.send({ what: 'go' })
-  // Counts are told in turns: a job may be known as done before it is known as enqueued.
+  // Counts arrive separately, so a job may be reported as done before it is reported as enqueued.
   const waiting = (): number => Math.max(0, producer.count - worker.count)
   return {
     waiting,

@@ -1,15 +1,15 @@
-/** What a load's parent tells its processes. */
+/** Messages from the parent to its processes. */
 export type Command =
   | { readonly what: 'go' }
   /** How many jobs a second from now on; null: as fast as they are done. */
   | { readonly what: 'rate'; readonly perSecond: number | null }
   /** How many jobs the workers have done so far. */
   | { readonly what: 'done'; readonly count: number }
-  /** Asks for a report, which is of the time since the last one. */
+  /** Requests a report on the time since the last one. */
   | { readonly what: 'report' }
   | { readonly what: 'stop' }
 
-/** What the processes tell. */
+/** Messages from the processes to their parent. */
 export type Message =
   | { readonly what: 'ready' }
   /** How many jobs were enqueued, or done, so far. */
@@ -31,10 +31,10 @@ export interface Percentiles {
   readonly p99: number
 }
 
-/** How often counts are told. */
+/** How often counts are reported. */
 export const REPORT_INTERVAL_MS = 50
 
-/** Hands each order of the parent to `take`. Without its parent a program has no reason to be. */
+/** Passes each command of the parent to `take`, and exits with the parent. */
 export function onCommand(take: (command: Command) => void): void {
   process.on('disconnect', () => process.exit())
   process.on('message', take)

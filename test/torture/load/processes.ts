@@ -39,8 +39,8 @@ async function start(
     if (message.what === 'count') count = message.count
   })
 
-  // One listener for all messages until the right one: two that arrive together are told in one
-  // go, and who listens for one after the other misses the second.
+  // One listener stays until the right message. Two messages that arrive together are emitted in
+  // the same tick, so a loop over `once` would miss the second.
   function waitForMessage<What extends Message['what']>(
     what: What,
   ): Promise<Extract<Message, { what: What }>> {

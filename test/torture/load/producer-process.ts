@@ -5,9 +5,9 @@ import { onCommand, REPORT_INTERVAL_MS, sendToParent } from './messages.ts'
 import type { Command } from './messages.ts'
 
 /**
- * A producer in a process of its own. At a given rate it enqueues the jobs that are owed since it got the rate,
+ * A producer in a process of its own. With a rate it enqueues all jobs that are due at that rate,
  * however long its enqueues take: the load does not slow down because the database does. Without
- * one it keeps as many jobs waiting as keep a worker busy.
+ * one it keeps enough jobs waiting for a busy worker.
  */
 export interface LoadProducerSettings {
   readonly url: string

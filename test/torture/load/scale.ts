@@ -12,17 +12,20 @@ import type { LoadProcess } from './processes.ts'
 
 /**
  * The same backlog drained by one worker process and by several, in turns: more processes must not
- * be slower together than one alone. Where the machine has no more cores than one process and its
- * server keep busy, as fast is all there is to gain.
+ * be slower together than one alone. If one process and the server already use all cores, equal
+ * speed is the best possible result.
  */
 export interface ScaleOptions {
   readonly jobs: number
   readonly rounds: number
-  /** The processes of the larger crew. */
+  /** The size of the larger fleet. */
   readonly processes: number
   /** Slots of each process. */
   readonly concurrency: number
-  /** Jobs a process that are drained before, not measured: it connects, and its code is compiled. */
+  /**
+   * Jobs per process that are drained before the measurement, while it connects and V8 compiles its
+   * code.
+   */
   readonly warm: number
   readonly print: (line: string) => void
 }
@@ -35,7 +38,7 @@ export interface ScaleReport {
 
 export interface Drain {
   readonly perSecond: number
-  /** Processor time a job, in microseconds; null where it cannot be read. */
+  /** CPU time per job, in microseconds; null where it cannot be read. */
   readonly nodeMicros: number
   readonly serverMicros: number | null
   /** The share of the jobs that each process did. */
@@ -47,7 +50,7 @@ export async function scale(server: TestServer, options: ScaleOptions): Promise<
   const alone: Drain[] = []
   const together: Drain[] = []
   for (let round = 0; round < rounds; round += 1) {
-    // Whoever goes first goes second next time.
+    // The order alternates.
     for (const count of round % 2 === 0 ? [1, processes] : [processes, 1]) {
       const drained = await drain(server, count, options)
       print(drainText(count, drained))
@@ -135,6 +138,6 @@ async function nodeMs(fleet: readonly LoadProcess[]): Promise<number> {
 function drainText(processes: number, drained: Drain): string {
   const { perSecond, nodeMicros, serverMicros, shares } = drained
   const parts = shares.map((share) => `${Math.round(share * 100)} %`).join(', ')
-  const cpu = `node ${Math.round(nodeMicros)} µs a job, server ${serverMicros === null ? '?' : Math.round(serverMicros)} µs`
+  const cpu = `node ${Math.round(nodeMicros)} µs per job, server ${serverMicros === null ? '?' : Math.round(serverMicros)} µs`
   return `${processes} process${processes === 1 ? '' : 'es'}: ${Math.round(perSecond)} jobs/s, ${cpu}, shares ${parts}`
 }

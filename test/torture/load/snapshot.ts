@@ -6,23 +6,23 @@ import { atLeast, atMost, median } from '../ratio.ts'
 import type { Gate } from '../ratio.ts'
 
 /**
- * A transaction that stays open keeps every row that was deleted since, and its entries in all
- * indexes. One process enqueues jobs at a fixed rate and one does them, first without such a
- * transaction, then beside one: neither the rate nor the claims may suffer.
+ * An open transaction retains every row that was deleted since it started, with its index entries.
+ * One process enqueues jobs at a fixed rate and another runs them, first without such a transaction
+ * and then with one. Neither the rate nor the claim time may suffer.
  *
- * A machine that others use, too, is not as fast in one hour as in the next. A control is the same
- * load at the same time on another database, whose rows the transaction does not keep; what becomes
- * of the load is then compared with what becomes of the control.
+ * The speed of a shared machine varies over time. The control is the same load at the same time on
+ * another database, whose rows the transaction does not retain. The change of the load is then
+ * compared with the change of the control.
  */
 export interface SnapshotOptions {
   readonly baselineMs: number
   readonly heldMs: number
-  /** A line for each, and what the gates compare. */
+  /** The interval of the samples that are printed and that the gates compare. */
   readonly intervalMs: number
-  /** Jobs a second; null: `share` of what is measured to be the most. */
+  /** Jobs a second; null: `share` of the measured maximum. */
   readonly rate: number | null
   readonly share: number
-  /** How long the most is measured for. */
+  /** How long the maximum rate is measured. */
   readonly calibrationMs: number
   /** Slots of the worker. */
   readonly concurrency: number
@@ -35,7 +35,7 @@ export interface SnapshotReport {
   readonly rate: number
   readonly held: Phases
   readonly control: Phases | null
-  /** How long it took to work off what had gathered; null: it did not. */
+  /** How long it took to drain the backlog. Null: it was not drained in time. */
   readonly caughtUpMs: number | null
   readonly gates: readonly Gate[]
 }
@@ -82,11 +82,11 @@ async function rateOf({ held, control }: Both<Load>, options: SnapshotOptions): 
     held.maxRate(calibrationMs),
     control?.maxRate(calibrationMs) ?? Infinity,
   ])
-  print(`the most: ${maxRate.filter(Number.isFinite).map(Math.round).join(' and ')} jobs/s`)
+  print(`max rate: ${maxRate.filter(Number.isFinite).map(Math.round).join(' and ')} jobs/s`)
   return Math.round(Math.min(...maxRate) * share)
 }
 
-/** The jobs of the measurement of the highest rate are done first, and tables find their size. */
+/** Drains the jobs of the calibration, and lets the tables reach their steady size. */
 async function settle(
   { held, control }: Both<Load>,
   rate: number,
@@ -135,7 +135,7 @@ async function withOpenSnapshot<T>(url: string, work: () => Promise<T>): Promise
 
 async function untilCaughtUp(load: Load, rate: number, ms: number): Promise<number | null> {
   const began = performance.now()
-  // At a steady rate some always wait: what a second brings is no backlog.
+  // At a steady rate some jobs always wait: one second's worth is not a backlog.
   const isGone = (): boolean => load.waiting() < rate
   return until(isGone, { ms }).then(
     () => Math.round(performance.now() - began),
@@ -161,7 +161,7 @@ function gatesOf(
   details: Pick<SnapshotReport, 'rate' | 'caughtUpMs'> & { readonly options: SnapshotOptions },
 ): readonly Gate[] {
   const { releaseMs } = details.options
-  // To catch up is not to be faster than the producer.
+  // Catching up does not count as being faster than the producer.
   const speed: Measure = ({ perSecond }) => Math.min(perSecond, details.rate)
   const change = (measure: Measure, share: number): number =>
     changeOf(held, measure, share) / (control === null ? 1 : changeOf(control, measure, share))
@@ -175,7 +175,7 @@ function gatesOf(
   ]
 }
 
-// The dead pile up: the end is the worst.
+// Dead rows accumulate, so the end is the worst part.
 const LAST = 0.25
 
 type Measure = (line: LoadSample) => number

@@ -9,7 +9,7 @@ export interface StatementTime {
 
 /**
  * Listens to the statements that the clients of this process send on one lane, as any tracer would.
- * `schema` tells one client from another.
+ * `schema` selects one client.
  */
 export function statementTimes(
   details: { readonly lane: string; readonly schema?: string },
@@ -42,7 +42,7 @@ export function statementTimes(
   }
 }
 
-/** A claim answers one row, with the ids of its jobs in a text. */
+/** A claim returns one row, with the ids of its jobs in one string. */
 function rowsIn(result: readonly unknown[]): number {
   const [first] = result
   if (typeof first !== 'object' || first === null || !('ids' in first)) return result.length

@@ -5,7 +5,10 @@ import { onCommand, REPORT_INTERVAL_MS, sendToParent } from './messages.ts'
 import type { Command, Percentiles } from './messages.ts'
 import { statementTimes } from './statement-times.ts'
 
-/** A worker in a process of its own that does nothing in its jobs, and measures how it came by them. */
+/**
+ * A worker in a process of its own that does nothing in its jobs, and measures claim times and
+ * start latency.
+ */
 export interface LoadWorkerSettings {
   readonly url: string
   readonly concurrency: number
@@ -21,7 +24,7 @@ async function work({ url, concurrency }: LoadWorkerSettings): Promise<void> {
     starts.push(Date.now() - enqueuedAt)
   })
   const stopListening = statementTimes({ lane: 'claim' }, ({ statement, ms, rows }) => {
-    // A claim that found nothing has walked the less.
+    // An empty claim scans less, so it does not count.
     if (statement.startsWith('claim_') && rows > 0) claims.push(ms)
   })
   const reportTimer = setInterval(() => sendToParent({ what: 'count', count }), REPORT_INTERVAL_MS)

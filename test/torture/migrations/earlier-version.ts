@@ -12,9 +12,9 @@ import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
 
 /**
- * The package as it was when it knew only the first migrations of today, taken from the history of
- * the repository and built as it was built then. Until there are releases the last commit that knew
- * the first n migrations stands for the release before migration n + 1.
+ * An earlier version of the package, checked out from git history and built with its own scripts.
+ * Until there are releases, the last commit with the first n migrations stands in for the release
+ * before migration n + 1.
  */
 export interface EarlierVersion {
   /** The number of the newest migration that it knows. */
@@ -22,11 +22,11 @@ export interface EarlierVersion {
   readonly commit: string
 }
 
-/** By migrations, the oldest first; none where the history is not there, as in a shallow clone. */
+/** Oldest first. Empty without git history, as in a shallow clone. */
 export function earlierVersions(): readonly EarlierVersion[] {
   const current = currentMigrations()
   const found = new Map<number, EarlierVersion>()
-  // Newest first, and each folder that the migrations ever were once: the last commit that had it.
+  // Newest first: for each state of the migrations folder, the last commit that had it.
   for (const commit of commitsByFolder().values()) {
     const then = migrationsOf(commit)
     const newest = then.length
@@ -37,8 +37,8 @@ export function earlierVersions(): readonly EarlierVersion[] {
   return [...found.values()].toSorted((one, other) => one.newest - other.newest)
 }
 
-// What there was before had not all of the jobs yet that the torture enqueues; and the step after it
-// locks two tables that are in use, which no later one does (test/database/migration-locks.test.ts).
+// The first version lacks features that the scenario uses. Also, the migration after it locks two
+// busy tables, which no later one does (test/database/migration-locks.test.ts).
 const MIN_VERSION = 2
 
 const LAST_RELEASE = '501e3d8d810a0940b5dfae4d7eb4bc41e0b1bdaa'
@@ -54,13 +54,13 @@ export function thisVersion(): { readonly folder: string; readonly newest: numbe
   return { folder: root, newest: currentMigrations().length }
 }
 
-/** Says what to do where there is none. */
+/** The error message if there is no earlier version. */
 export const NO_HISTORY =
-  'the history of the repository holds no commit from before the newest migration. Run in a whole clone: git fetch --unshallow'
+  'the history of the repository holds no commit from before the newest migration. Run in a full clone: git fetch --unshallow'
 
 /**
- * The folder of that version, built; kept in `build`, so that it is built once. Beside it lie the
- * programs of the torture as they are today, which there find that version as `millrace`.
+ * Builds that version once, in `build`, and returns its folder. The current torture programs are
+ * copied into it, so that they import that version as `millrace`.
  */
 export function builtVersion({ newest, commit }: EarlierVersion): string {
   const folder = join(root, 'build', 'earlier', `${newest}-${commit.slice(0, 12)}`)
@@ -74,7 +74,8 @@ export function builtVersion({ newest, commit }: EarlierVersion): string {
 const root = fileURLToPath(new URL('../../../', import.meta.url))
 const MIGRATIONS = 'src/database/migrations'
 
-// Built beside and put in its place when complete: others may build the same at the same time.
+// Builds in a temporary folder and renames it, because other processes may build the same version
+// concurrently.
 function build(commit: string, folder: string): void {
   const temporary = `${folder}-${process.pid}`
   mkdirSync(temporary, { recursive: true })
@@ -82,7 +83,7 @@ function build(commit: string, folder: string): void {
     const files = ['src', 'scripts', 'package.json', 'tsconfig.json', 'tsconfig.build.json']
     const packed = run('git', ['archive', '--format=tar', commit, ...files])
     run('tar', ['-xf', '-', '-C', temporary], { input: packed })
-    // What it was built with is named by its lock file; what is installed now is newer, and all of it.
+    // Uses the installed packages, which are a newer superset of those in its lock file.
     symlinkSync(join(root, 'node_modules'), join(temporary, 'node_modules'))
     run(process.execPath, ['scripts/build.mjs'], { cwd: temporary })
     if (!existsSync(folder)) renameSync(temporary, folder)
@@ -91,7 +92,7 @@ function build(commit: string, folder: string): void {
   }
 }
 
-/** What the folder of the migrations was, and the newest commit with it, the newest first. */
+/** Maps each tree of the migrations folder to the newest commit with it, newest first. */
 function commitsByFolder(): ReadonlyMap<string, string> {
   const commits = lines(git(['rev-list', 'HEAD']))
   const paths = commits.map((commit) => `${commit}:${MIGRATIONS}\n`).join('')
@@ -110,7 +111,7 @@ function migrationsOf(commit: string): readonly string[] {
   return files.flatMap((file) => FILE.exec(file)?.slice(1).join(' ') ?? [])
 }
 
-/** The same of the files as they lie here, committed or not. */
+/** The same for the working tree, committed or not. */
 function currentMigrations(): readonly string[] {
   const files = readdirSync(join(root, MIGRATIONS))
   const names = files.filter((name) => MIGRATION.test(name)).toSorted()
@@ -122,7 +123,7 @@ const MIGRATION = /^\d{4}-.+\.sql$/
 /** As `ls-tree` shows one. */
 const FILE = /^\d+ blob (\w+)\t.*\/(\d{4}-[^/]+\.sql)$/
 
-/** Nothing where there is no git, or no repository. */
+/** Returns an empty string without git or a repository. */
 function git(args: readonly string[], input?: string): string {
   const result = spawnSync('git', args, { cwd: root, encoding: 'utf8', input })
   return result.status === 0 ? result.stdout : ''

@@ -3,8 +3,8 @@ import { appendFileSync, cpSync, mkdirSync, mkdtempSync, rmSync, symlinkSync } f
 import { join } from 'node:path'
 
 /**
- * This version with one more migration, which only releases that know it can work with: what a later
- * release may bring. Its folder is the caller's to remove.
+ * A copy of this version with one more migration, which is incompatible with earlier releases. The
+ * caller must remove the folder.
  */
 export function withIncompatibleMigration(root: string, newest: number): string {
   mkdirSync(join(root, 'build'), { recursive: true })
@@ -24,7 +24,10 @@ export function remove(folder: string): void {
   rmSync(folder, { recursive: true, force: true })
 }
 
-/** What `open()` of the version in that folder answers: the codes of its error and of each problem, or `opened`. */
+/**
+ * The result of `open()` of the version in that folder: the codes of its error and of each problem,
+ * or `opened`.
+ */
 export function tryOpen(folder: string, url: string): readonly string[] {
   const program = `
     import { open } from ${JSON.stringify(join(folder, 'dist', 'index.js'))}
@@ -35,7 +38,7 @@ export function tryOpen(folder: string, url: string): readonly string[] {
     process.stdout.write(JSON.stringify(codes))`
   const args = ['--input-type=module', '--eval', program, url]
   const result = spawnSync(process.execPath, args, { encoding: 'utf8' })
-  if (result.status !== 0) throw new Error(`it did not answer: ${result.stderr}`)
+  if (result.status !== 0) throw new Error(`the process failed: ${result.stderr}`)
   const codes: readonly string[] = JSON.parse(result.stdout)
   return codes
 }

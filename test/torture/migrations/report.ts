@@ -3,12 +3,12 @@ import type { EarlierVersion } from './earlier-version.ts'
 import type { RolloutReport } from './rollout.ts'
 import type { UnderLoadReport } from './under-fire.ts'
 
-/** Nothing lost or doubled, nothing to tell, and every step was struck. */
+/** No warnings, deadlocks or violations. */
 export function isClean({ warnings, deadlocks, violations }: UnderLoadReport): boolean {
   return warnings.length === 0 && deadlocks === 0 && violations.length === 0
 }
 
-/** Counts for people. */
+/** The report as text. */
 export function formatUnderLoad(
   { newest, commit }: EarlierVersion,
   report: UnderLoadReport,
@@ -19,10 +19,10 @@ export function formatUnderLoad(
     `from version    ${newest}, commit ${commit.slice(0, 12)}`,
     `killed inside   the steps ${killedInside.join(', ')}`,
     ...concurrentResults.map((end) => `then at once    ${end.replaceAll('\n', ', ')}`),
-    `ended meanwhile ${endedMeanwhile} jobs, while the steps were at work`,
+    `ended meanwhile ${endedMeanwhile} jobs, while the steps ran`,
     `side by side    ${endedSideBySide.earlier} jobs ended by the earlier version, ${endedSideBySide.newer} by the newer`,
     `deadlocks       ${deadlocks}`,
-    `said            ${warnings.length} warnings and errors of workers and producers`,
+    `logged          ${warnings.length} warnings and errors of workers and producers`,
     ...warnings.slice(0, MAX_SHOWN).map((line) => `  ${line}`),
     summaryText(report.evidence, report.violations),
   ].join('\n')

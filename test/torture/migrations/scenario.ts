@@ -7,7 +7,7 @@ import type { RolloutOptions } from './rollout.ts'
 import { opensOwnSchema, migrateUnderLoad } from './under-fire.ts'
 import type { UnderLoadOptions } from './under-fire.ts'
 
-/** From each earlier version to this one, each on a database of its own; answers whether all was well. */
+/** From each earlier version to this one, each on a database of its own. Returns whether all passed. */
 export async function migrationsUnderLoad(
   options: Omit<UnderLoadOptions, 'from' | 'to'>,
   print: (line: string) => void,

@@ -3,8 +3,8 @@ import { until } from '../../support/until.ts'
 import type { MigrateProcess } from './migrate-process.ts'
 
 /**
- * Makes each command of a migration last a moment, with whatever it has locked until then: so
- * workers feel the locks as with tables of millions of rows. A step can be held for longer.
+ * Slows down each command of a migration while it holds its locks, so that workers are blocked as
+ * with tables of millions of rows. A step can be held for longer.
  */
 export async function stallSteps(url: string, seconds: number): Promise<void> {
   await runSql(

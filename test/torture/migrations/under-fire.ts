@@ -18,7 +18,7 @@ export interface UnderLoadOptions {
   /** The folder of the version that migrates, and its newest migration. */
   readonly to: { readonly folder: string; readonly newest: number }
   readonly seed: number
-  /** Worker processes of each version, and as many producers less one. */
+  /** Worker processes of each version, with one producer fewer. */
   readonly workers: number
   /** Jobs a second of each producer. */
   readonly perSecond: number
@@ -30,9 +30,9 @@ export interface UnderLoadOptions {
 export interface UnderLoadReport {
   /** The steps inside which the process that migrated was killed. */
   readonly killedInside: readonly number[]
-  /** What each of those that migrated at once, in the end, said. */
+  /** The exit code and output of each of the concurrent `migrate up` processes at the end. */
   readonly concurrentResults: readonly string[]
-  /** Jobs that ended while the steps were at work. */
+  /** Jobs that ended while the steps ran. */
   readonly endedMeanwhile: number
   /** Jobs that workers of either version ended after it. */
   readonly endedSideBySide: { readonly earlier: number; readonly newer: number }
@@ -44,8 +44,9 @@ export interface UnderLoadReport {
 }
 
 /**
- * Migrates from an earlier version while workers and producers of it are at work: killed inside each
- * step, begun again, and then by two at once. Afterwards processes of both versions work side by side.
+ * Migrates from an earlier version while its workers and producers run. The migration is killed
+ * inside each step and restarted, and finally run by two processes at once. Afterwards processes of
+ * both versions work side by side.
  */
 export async function migrateUnderLoad(
   url: string,
@@ -86,7 +87,7 @@ export async function migrateUnderLoad(
   }
 }
 
-/** Whether a version works with the tables that it makes: a commit between two others may not. */
+/** Whether a version works with the tables that it creates: a commit between two others may not. */
 export async function opensOwnSchema(url: string, version: EarlierVersion): Promise<boolean> {
   const folder = builtVersion(version)
   await migrateFirst(url, folder, version.newest)
@@ -103,7 +104,7 @@ const SECOND_RANGE_START = 1_000_000_000
 export async function migrateFirst(url: string, folder: string, newest: number): Promise<void> {
   const { code, printed } = await migrateProcess(folder, url).ended
   if (code !== 0 || (await versionOf(url)) !== newest) {
-    throw new Error(`the earlier version did not make its tables: ${printed}`)
+    throw new Error(`the earlier version did not create its tables: ${printed}`)
   }
 }
 
@@ -126,7 +127,7 @@ async function startFleet(
   return { workers: await Promise.all(workers), producers: await Promise.all(producers) }
 }
 
-/** Answers the steps, by the number of their migration. */
+/** Returns the numbers of the migrations that were killed. */
 async function killInsideEachStep(url: string, { from, to }: UnderLoadOptions): Promise<number[]> {
   const killed: number[] = []
   for (let version = from.newest; version < to.newest; version += 1) {
@@ -142,7 +143,7 @@ async function migrateConcurrently(url: string, { to }: UnderLoadOptions): Promi
   return ends.map(({ code, printed }) => `${code}: ${printed.trim()}`)
 }
 
-/** How many jobs the workers of either version ended, from when both were there. */
+/** How many jobs the workers of either version ended, while both were running. */
 async function runSideBySide(
   url: string,
   [earlier, newer]: readonly [Fleet, Fleet],

@@ -5,7 +5,7 @@ export interface OutboxEvidence {
   readonly committed: number
   readonly delivered: number
   readonly dead: number
-  /** Deliveries that were begun again: after a failure, or because their process was killed. */
+  /** Deliveries that were restarted: after a failure, or because their process was killed. */
   readonly redelivered: number
   /** Pairs of messages of a key of which one was committed before the other's commit began. */
   readonly ordered: number
@@ -38,14 +38,14 @@ const VIOLATIONS: readonly (readonly [what: string, query: string])[] = [
     `${FIRSTS} select * from pairs where first_ended > second_ended`,
   ],
   [
-    'begun while another of its key was under way',
+    'started while another of its key was in progress',
     `select * from (
        select *, lag(id) over w as last_id, lag(what) over w as last_what from deliveries window w as (partition by key order by n)
      ) d
      where id <> last_id and (last_what not in ('ends', 'dies') or what <> 'begins')`,
   ],
   [
-    'begun again after another of its key was',
+    'restarted after another of its key had started',
     `select key, id from (
        select *, lag(id) over (partition by key order by n) is distinct from id as is_change from deliveries
      ) d
@@ -55,7 +55,7 @@ const VIOLATIONS: readonly (readonly [what: string, query: string])[] = [
   ['left with a turn', 'select key, job_id from millrace.outbox_heads'],
   ['left in the inbox', 'select job_id from millrace.outbox_inbox'],
   [
-    'in a place that it should not be in',
+    'in an unexpected state',
     `select id, state from millrace.all_jobs where state not in ('completed', 'dead')`,
   ],
 ]
@@ -89,6 +89,6 @@ export async function evidenceOf(url: string): Promise<OutboxEvidence> {
 
 export function outboxText(evidence: OutboxEvidence & { readonly kills: number }): string {
   const { committed, delivered, dead, redelivered, ordered, kills, violations } = evidence
-  const head = `${committed} messages were committed and ${delivered + dead} ended (${dead} dead), ${redelivered} deliveries were begun again, ${kills} workers were killed; ${ordered} pairs had an order`
+  const head = `${committed} messages were committed and ${delivered + dead} ended (${dead} dead), ${redelivered} deliveries were restarted, ${kills} workers were killed; ${ordered} pairs had an order`
   return [head, ...violations.map((each) => `VIOLATION ${each}`)].join('\n')
 }

@@ -15,9 +15,8 @@ import type { Random } from '../random.ts'
 
 /**
  * An outbox under senders whose transactions commit in any order and workers that are killed at
- * random. At the end every committed message was delivered, or is dead as it was told to be; of
- * two of a key the one whose commit was over before the other's began came first; and no two of a key
- * were under way at once.
+ * random. At the end every committed message is delivered, or dead as planned. Messages of one key
+ * are delivered one at a time, in the order of their commits if those did not overlap.
  */
 export interface OutboxStorm {
   readonly durationMs: number
@@ -87,7 +86,10 @@ interface KillLoop {
   readonly onKill: () => void
 }
 
-/** One worker process after another, each killed after a while; the last drains and is let end. */
+/**
+ * One worker process after another, each killed after a while; the last drains the outbox and is
+ * shut down.
+ */
 async function runAndKill(
   url: string,
   { random, maxKillIntervalMs, signal, onKill }: KillLoop,

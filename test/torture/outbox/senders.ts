@@ -6,10 +6,10 @@ import { between, seededRandom } from '../random.ts'
 import type { Random } from '../random.ts'
 
 /**
- * Senders as applications are: some hold their transaction open, some roll back, some take a part
- * back to a savepoint, half of them lock a row of the key as one does who changes what the message
- * tells of. What was committed says a table of their own, written last in the same transaction, with
- * the snapshot of that moment: whatever it sees was committed before this commit began.
+ * Realistic senders: some hold their transaction open, some roll back, some roll back to a
+ * savepoint, and half of them lock a row of the key, as if they changed what the message is about.
+ * Each transaction ends by recording its messages in a table, with the current snapshot: whatever
+ * that sees was committed before this commit began.
  */
 export interface Senders {
   stop(): Promise<void>

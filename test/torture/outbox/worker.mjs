@@ -1,12 +1,13 @@
-// A worker that delivers an outbox, in a process that is killed at random. Over the built package, and
-// plain JavaScript: many of them start. It writes when a delivery begins and how it ends, each at once.
+// A worker that delivers an outbox, in a process that is killed at random. It uses the built
+// package and is plain JavaScript, because many of them start. It writes when a delivery begins and
+// how it ends, each at once.
 import { defineOutbox, GiveUp, open, typed } from 'millrace'
 import { Pool } from 'pg'
 
 const { url, lease, backoff } = JSON.parse(process.argv[2])
 const insert = 'insert into deliveries (key, id, what, process) values ($1, $2, $3, $4)'
 
-// Without its parent it has no reason to be.
+// Exits with its parent.
 process.on('disconnect', () => process.exit())
 const mill = await open(url, { logger: false })
 const own = new Pool({ connectionString: url, max: 4 })

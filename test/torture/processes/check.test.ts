@@ -2,7 +2,7 @@ import { expect, test } from 'vitest'
 import { violationsOf } from './check.ts'
 import type { Evidence, Execution, Interruption, RunRecord, TortureJob } from './evidence.ts'
 
-// Each test plants one fault in evidence that is sound; the checker must find it, and say which job.
+// Each test adds one violation to valid evidence. The checker must find it, and name the job.
 
 const LIMIT = 3
 
@@ -83,14 +83,14 @@ function recovered(changes: Partial<Evidence> = {}): Evidence {
   })
 }
 
-test('sound evidence has no violations', () => {
+test('valid evidence has no violations', () => {
   expect(violationsOf(valid())).toEqual([])
   expect(violationsOf(recovered())).toEqual([])
 })
 
 test('an acknowledged enqueue without its job is found', () => {
   const enqueues = [...valid().enqueues, { number: 2, id: 'J2', expected: 'there' as const }]
-  expect(violationsOf(valid({ enqueues }))).toEqual([expect.stringContaining('2 was answered')])
+  expect(violationsOf(valid({ enqueues }))).toEqual([expect.stringContaining('2 was acknowledged')])
 })
 
 test('a committed enqueue that got no response needs a job, whatever its id', () => {
@@ -123,10 +123,10 @@ test.each([
   ['nowhere', []],
   ['still waiting', ['ready']],
   ['still running', ['leases']],
-  ['in two places', ['ready', 'finished']],
+  ['in two tables', ['ready', 'finished']],
 ])('a job %s is found', (_where, places) => {
   expect(violationsOf(valid({ jobs: [{ ...job, places }] }))).toEqual([
-    expect.stringContaining('did not end in one place'),
+    expect.stringContaining('did not end in exactly one table'),
   ])
 })
 
@@ -207,18 +207,18 @@ test('a release that was never executed needs an interruption that lost its clai
 
 test('a run taken from a healthy worker is found', () => {
   expect(violationsOf(recovered({ interruptions: [] }))).toContainEqual(
-    expect.stringContaining('which was well'),
+    expect.stringContaining('which was healthy'),
   )
   const other = { ...killed, worker: 'C' }
   expect(violationsOf(recovered({ interruptions: [other] }))).toContainEqual(
-    expect.stringContaining('which was well'),
+    expect.stringContaining('which was healthy'),
   )
 })
 
 test('a suspension of a worker that ended before the run began explains nothing', () => {
   const before: Interruption = { what: 'freeze', worker: 'A', from: 100, to: 400 }
   expect(violationsOf(recovered({ interruptions: [before] }))).toContainEqual(
-    expect.stringContaining('which was well'),
+    expect.stringContaining('which was healthy'),
   )
 })
 
@@ -243,7 +243,7 @@ test('two executions at once while the first held its lease are found', () => {
   ])
 })
 
-test('a run that went on after its lease was over is found, unless it could not be notified', () => {
+test('a run that continued after its lease was over is found, unless it could not be notified', () => {
   const crash: Interruption = { what: 'crash', worker: null, from: 1_500, to: 5_000 }
   const second = execution({ run: 2, worker: 'B', beganAt: 6_110, endedAt: 6_290 })
   const stillRunning = (abortedAt: number | null): readonly Execution[] => [
@@ -254,7 +254,7 @@ test('a run that went on after its lease was over is found, unless it could not 
   expect(violationsOf(recovered(aborted))).toEqual([])
   const notAborted = { executions: stillRunning(null), interruptions: [crash] }
   expect(violationsOf(recovered(notAborted))).toEqual([
-    expect.stringContaining('was not told that it lost its lease'),
+    expect.stringContaining('was not aborted when it lost its lease'),
   ])
   const frozen: Interruption = { what: 'freeze', worker: 'A', from: 1_500, to: 8_000 }
   expect(violationsOf(recovered({ ...notAborted, interruptions: [frozen] }))).toEqual([])
@@ -281,7 +281,7 @@ test('a job that is dead before its limit is found', () => {
 test('failures that were not counted are found', () => {
   const [first = lost, second = lost] = recovered().records
   expect(violationsOf(recovered({ records: [first, { ...second, failures: 0 }] }))).toEqual([
-    expect.stringContaining('counts 0 failures, its records tell of 1'),
+    expect.stringContaining('counts 0 failures, its records show 1'),
   ])
 })
 

@@ -1,9 +1,9 @@
 import type { Evidence, Execution, Interruption, RunRecord, TortureJob } from './evidence.ts'
 
 /**
- * What must hold whatever was done to the processes: no job lost, doubled or left; every run
- * recorded once, executed once, by one worker at a time; every run taken from a worker explained by
- * what was done to it. Pure: evidence in, one sentence for each violation out.
+ * Returns a message for each violation of what must hold under any faults: no job is lost,
+ * duplicated or stuck; every run is recorded once and executed once, by one worker at a time; and
+ * every run that was taken from a worker is explained by a fault.
  */
 export function violationsOf(evidence: Evidence): readonly string[] {
   const known = indexOf(evidence)
@@ -24,13 +24,13 @@ export function violationsOf(evidence: Evidence): readonly string[] {
   ]
 }
 
-/** Whether the run was taken from a worker that went away without a word. */
+/** Whether the run was taken from a lost worker. */
 export function isRecovered(record: RunRecord): boolean {
   return record.recoveredBy !== null
 }
 
-// By so much, in milliseconds, may the clocks of two clients differ: each is set by the database's, and off
-// by up to half a round trip of 500.
+// How far the clocks of two clients may differ: each is synchronised with the database's, and off
+// by up to half a round trip of 500 ms.
 const MAX_SKEW_MS = 500
 // What keeps a worker from its leases for so long that others may take its runs.
 const STALLS: ReadonlySet<Interruption['what']> = new Set(['kill', 'freeze', 'crash'])
@@ -62,7 +62,7 @@ function enqueueViolations({ enqueues, jobs, interruptions }: Evidence): readonl
     const found = byNumber.get(number) ?? []
     if (expected === 'there' && !found.some((job) => id === null || job.id === id)) {
       violations.push(
-        `enqueue ${number} was answered with ${id ?? 'a commit'}, and there is no such job`,
+        `enqueue ${number} was acknowledged with ${id ?? 'a commit'}, and there is no such job`,
       )
     }
     if (expected === 'absent' && found.length > 0) {
@@ -82,7 +82,7 @@ function enqueueViolations({ enqueues, jobs, interruptions }: Evidence): readonl
 
 function tableViolations({ id, places }: TortureJob): readonly string[] {
   if (places.length === 1 && places[0] === 'finished') return []
-  return [`job ${id} did not end in one place: it is in ${places.join(' and ') || 'none'}`]
+  return [`job ${id} did not end in exactly one table: it is in ${places.join(' and ') || 'none'}`]
 }
 
 /** Runs 1 … n, each recorded once, the last one the end and no other. */
@@ -110,7 +110,7 @@ function endViolations(job: TortureJob, { ofJob }: Index, failureLimit: number):
   const violations: string[] = []
   const failed = records.filter(isFailure).length
   if (end.failures !== failed) {
-    violations.push(`job ${job.id} counts ${end.failures} failures, its records tell of ${failed}`)
+    violations.push(`job ${job.id} counts ${end.failures} failures, its records show ${failed}`)
   }
   const ended = end.outcome === 'dead' ? (end.reason ?? 'dead') : end.outcome
   const reachedLimit = ended === 'failed' && failed === failureLimit
@@ -126,7 +126,10 @@ function endViolations(job: TortureJob, { ofJob }: Index, failureLimit: number):
   return violations
 }
 
-/** Executed exactly once, by the worker that the record names; not at all only where it went back before it began. */
+/**
+ * Executed exactly once, by the worker that the record names; or not at all if it was released or
+ * recovered before it started.
+ */
 function executionViolations(
   record: RunRecord,
   { executions, interruptions }: Index,
@@ -152,11 +155,11 @@ function unrecordedViolations(execution: Execution, { ofRun }: Index): readonly 
   return ofRun.has(runKey(execution)) ? [] : [`${nameOf(execution)} was executed and not recorded`]
 }
 
-/** A run is taken only from a worker that something was done to meanwhile. */
+/** A run is taken only from a worker that had a fault meanwhile. */
 function lossViolations(record: RunRecord, { interruptions }: Index): readonly string[] {
   if (!isRecovered(record)) return []
   const isExplained = interruptions.some((each) => STALLS.has(each.what) && concerns(each, record))
-  return isExplained ? [] : [`${nameOf(record)} was taken from ${record.worker}, which was well`]
+  return isExplained ? [] : [`${nameOf(record)} was taken from ${record.worker}, which was healthy`]
 }
 
 /** A run begins after the one before it was over. */
@@ -166,7 +169,10 @@ function orderViolations(record: RunRecord, { ofRun }: Index): readonly string[]
   return [`${nameOf(next)} began ${record.at - next.startedAt} ms before the end of the one before`]
 }
 
-/** Two executions of a job overlap only where the first had lost its lease, and was told in time if it could hear. */
+/**
+ * Two executions of a job overlap only where the first had lost its lease, and was aborted in time
+ * if its worker was reachable.
+ */
 function overlapViolations(
   record: RunRecord,
   { executions, interruptions }: Index,
@@ -184,7 +190,7 @@ function overlapViolations(
   const wasAborted = own.abortedAt !== null && own.abortedAt <= next.beganAt
   return wasAborted || wasUnreachable
     ? []
-    : [`${nameOf(record)} was not told that it lost its lease`]
+    : [`${nameOf(record)} was not aborted when it lost its lease`]
 }
 
 /** Whether the interruption touched the worker of this run while the run was its own. */

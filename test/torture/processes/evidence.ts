@@ -13,14 +13,14 @@ export interface Evidence {
   readonly failureLimit: number
 }
 
-/** The same as facts, for the checker of histories, and what else is known only there. */
+/** The evidence, and the same as facts for the history checker, which have more detail. */
 export interface FullEvidence extends Evidence {
   readonly facts: readonly Fact[]
 }
 
 export interface Enqueue {
   readonly number: number
-  /** The answer; null when it is not known, but that there must be one job. */
+  /** The id that the enqueue returned. Null if it is not known. */
   readonly id: string | null
   /** Whether there must be a job of this number. */
   readonly expected: 'there' | 'absent' | 'unknown'
@@ -72,7 +72,7 @@ export interface Interruption {
   /** The worker it was done to; null for all of them. */
   readonly worker: string | null
   readonly from: number
-  /** When the process was itself again; Infinity when it never was. */
+  /** When the process had recovered; Infinity if it never did. */
   readonly to: number
 }
 

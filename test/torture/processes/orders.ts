@@ -5,7 +5,7 @@ import type { Fact } from '../history/fact.ts'
 
 /** The application's own tables: orders are written in the transactions that enqueue, effects in those of runs. */
 export interface Orders {
-  /** Writes the orders of these numbers and whatever `beside` writes, or neither. */
+  /** Writes the orders of these numbers and whatever `work` writes, or neither. */
   write<T>(numbers: readonly number[], work: (transaction: PoolClient) => Promise<T>): Promise<T>
   close(): Promise<void>
 }
@@ -33,7 +33,10 @@ export async function effectFacts(url: string): Promise<readonly Fact[]> {
   })
 }
 
-/** With `withinMs` a statement without an answer fails after that long, as it should in an application. */
+/**
+ * With `timeoutMs` a statement without a response fails after that long, as it should in an
+ * application.
+ */
 export function orders(url: string, { timeoutMs }: { readonly timeoutMs?: number } = {}): Orders {
   const timeouts =
     timeoutMs === undefined ? {} : { query_timeout: timeoutMs, connectionTimeoutMillis: timeoutMs }

@@ -17,32 +17,32 @@ import { enqueuesOf, executionsOf, faultFacts, tableFacts } from './testimony.ts
 import type { WorkerSettings } from './worker-process.ts'
 
 /**
- * Workers and producers as processes of their own on one database, what was done to them, and all
- * that is known of it afterwards. What to do to them, and when, is the scenario's.
+ * Worker and producer processes on one database. It records the faults that the scenario injects,
+ * and collects the evidence afterwards.
  */
 export interface Processes {
   readonly url: string
-  /** The workers that live. */
+  /** The running workers. */
   readonly workers: ReadonlySet<TortureProcess>
   /** `folder`: another version of the package, see `startProcess`. */
   startWorker(folder?: string): Promise<TortureProcess>
-  /** SIGKILL, in the midst of whatever it does. */
+  /** SIGKILL, at any point of its work. */
   killWorker(worker: TortureProcess): Promise<void>
-  /** SIGTERM: it lets go of its runs and ends. */
+  /** SIGTERM: it releases its runs and exits. */
   terminateWorker(worker: TortureProcess): Promise<void>
-  /** Stops the process for a while, as a host does that was paused. */
+  /** Stops the process for a while, like a paused host. */
   freezeWorker(worker: TortureProcess, whileDoing: () => Promise<void>): Promise<void>
   startProducer(settings: ProducerOptions, folder?: string): Promise<TortureProcess>
   killProducer(producer: TortureProcess): Promise<void>
-  /** Notes what the scenario did by itself, to the server for instance. */
+  /** Records a fault that the scenario injects itself, such as one of the server. */
   interrupt(what: Interruption['what'], work: () => Promise<void>): Promise<void>
   /** Resolves when no job waits or runs any more. */
   untilDrained(ms: number): Promise<void>
-  /** Ends the workers and gives what is known. */
+  /** Stops the workers and returns the evidence. */
   evidence(): Promise<FullEvidence>
-  /** What the processes warned of, and the errors that they told: for scenarios in which there is nothing to tell. */
+  /** The warnings and errors of the processes, for scenarios that expect none. */
   warnings(): readonly string[]
-  /** Ends what still lives and removes the logs. */
+  /** Kills the remaining processes and removes the logs. */
   close(): Promise<void>
 }
 

@@ -22,7 +22,7 @@ export interface ProducerSettings extends ProgramSettings {
   readonly first: number
   /** How many; null: until SIGTERM. */
   readonly jobs: number | null
-  /** How many a second at most; null: as fast as they are answered. */
+  /** How many a second at most; null: as fast as the database responds. */
   readonly perSecond: number | null
   readonly leaseMs: number
   readonly tasks: 'plain' | 'any'
@@ -30,7 +30,7 @@ export interface ProducerSettings extends ProgramSettings {
 
 /** Tasks in one step. */
 const TASKS_PER_STEP = 20
-/** Steps under way at once, where nothing else slows the producer down. */
+/** Applies if no rate slows the producer down. */
 const MAX_STEPS_IN_FLIGHT = 8
 
 interface ProducerContext {
@@ -133,7 +133,7 @@ async function committed(tasks: readonly Task[], context: ProducerContext): Prom
     )
     emitEnqueued(tasks, results, { emit, dueAt })
   } catch {
-    // The commit may have applied: the orders beside the jobs tell.
+    // The commit may have applied: the order rows show whether it did.
     for (const enqueue of numbers) emit({ what: 'in-doubt', enqueue, hasOrderRow: true })
   }
 }
@@ -163,7 +163,7 @@ function emitEnqueued(
   }
 }
 
-// Without its parent it has no reason to be; and only without the channel it can end.
+// Exits with its parent. The IPC channel keeps it alive, so it disconnects at the end.
 process.on('disconnect', () => process.exit())
 const settings: ProducerSettings = JSON.parse(process.argv[2] ?? '')
 await produce(settings)

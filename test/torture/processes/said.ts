@@ -3,7 +3,10 @@ import type { Logger } from 'millrace'
 
 const ignore = (): void => undefined
 
-/** What an operator would be told by the process whose log this is, a line each in a file beside it, but for planned failures. */
+/**
+ * Writes the warnings and errors of a process to a file next to its log, except for planned
+ * failures.
+ */
 export function createWarningLogger(log: string): Logger {
   const write =
     (level: string) =>
@@ -20,5 +23,5 @@ export function readWarnings(log: string): readonly string[] {
 }
 
 function fileOf(log: string): string {
-  return `${log}.said`
+  return `${log}.warnings`
 }

@@ -7,10 +7,10 @@ import { between, pick, seededRandom } from '../random.ts'
 import type { Random } from '../random.ts'
 
 /**
- * Jobs at a steady rate, and every second or two something goes wrong: a worker is
- * killed, asked to end or stopped past its leases, connections are cut, the server crashes, the
- * producer is killed in the middle of its enqueues. The seed fixes what happens and in which order; the
- * instants are the machine's.
+ * Jobs at a steady rate, and every second or two something goes wrong: a worker is killed, shut
+ * down or frozen past its leases, connections are cut, the server crashes, the producer is killed
+ * in the middle of its enqueues. The seed determines the faults and their order, but not their
+ * timing.
  */
 export interface StormOptions {
   readonly seed: number
@@ -20,7 +20,7 @@ export interface StormOptions {
   readonly leaseMs: number
 }
 
-/** Numbers of one producer's tasks; the next one begins behind them. */
+/** Each producer numbers its tasks in a range of this size. */
 const RANGE = 10_000_000
 
 export async function storm(

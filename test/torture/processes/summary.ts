@@ -1,7 +1,7 @@
 import { isRecovered } from './check.ts'
 import type { Evidence, FullEvidence } from './evidence.ts'
 
-/** Counts for people. */
+/** The report as text. */
 export function summaryText(evidence: FullEvidence, violations: readonly string[]): string {
   const { enqueues, jobs, records, executions } = evidence
   const ended = (outcome: string): number =>

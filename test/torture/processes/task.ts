@@ -4,16 +4,16 @@ import { setTimeout as pause } from 'node:timers/promises'
 import { between, pick } from '../random.ts'
 import type { Random } from '../random.ts'
 
-/** What a job of the torture is told to do: the checker knows from it how the job must end. */
+/** The input of a job. The checker derives from it how the job must end. */
 export interface Task {
-  /** Known to the producer's log, and given once only. */
+  /** Unique, and logged by the producer. */
   readonly number: number
   /** How long a run takes. */
   readonly ms: number
   /** A run that has fewer failures behind it fails. */
   readonly failures: number
   readonly ends: 'completed' | 'gave-up' | 'failed'
-  /** The run looks away from its signal. */
+  /** The run ignores its abort signal. */
   readonly ignoresAbort: boolean
   /** A run that succeeds writes its effect in `run.transaction`. */
   readonly isTransactional: boolean

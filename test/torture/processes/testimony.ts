@@ -26,8 +26,8 @@ export function enqueuesOf(
     if (fact.what === 'enqueued') return [{ number: fact.enqueue, id: fact.job, expected: 'there' }]
     if (fact.what === 'rolled-back') return [{ number: fact.enqueue, id: null, expected: 'absent' }]
     if (fact.what !== 'in-doubt') return []
-    const expected = orders.has(fact.enqueue) ? 'there' : 'absent'
-    return [{ number: fact.enqueue, id: null, expected: fact.hasOrderRow ? expected : 'unknown' }]
+    const byOrder = orders.has(fact.enqueue) ? 'there' : 'absent'
+    return [{ number: fact.enqueue, id: null, expected: fact.hasOrderRow ? byOrder : 'unknown' }]
   })
 }
 

@@ -2,7 +2,10 @@ import { subscribe, unsubscribe } from 'node:diagnostics_channel'
 import type { JobEvent } from 'millrace'
 import type { FactLog } from '../history/log.ts'
 
-/** Tells of each settlement of the worker once it is known to have applied; gives what ends that. */
+/**
+ * Logs each settlement of the worker once it is known to have applied. Returns a function that
+ * unsubscribes.
+ */
 export function logSettlements(emit: FactLog, worker: string): () => void {
   function onMessage(message: unknown): void {
     if (!isJobEvent(message) || message.worker !== worker || !SETTLED.has(message.event)) return

@@ -3,7 +3,7 @@ import type { FactLog } from '../history/log.ts'
 import { perform } from './task.ts'
 import type { Task } from './task.ts'
 
-/** One run of a task, told at its beginning and at its end. */
+/** One run of a task, logged at its start and at its end. */
 export interface Call {
   readonly input: Task
   readonly run: Run

@@ -23,7 +23,7 @@ async function work({ url, log, concurrency }: WorkerSettings): Promise<void> {
   await mill.close()
 }
 
-// Without its parent it has no reason to be; and only without the channel it can end.
+// Exits with its parent. The IPC channel keeps it alive, so it disconnects at the end.
 process.on('disconnect', () => process.exit())
 const settings: WorkerSettings = JSON.parse(process.argv[2] ?? '')
 await work(settings)

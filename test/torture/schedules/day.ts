@@ -13,8 +13,8 @@ import type { Random } from '../random.ts'
 
 /**
  * Schedules of five seconds and of five minutes, fired by workers in several processes through a
- * virtual day: the clocks of the processes go apart by up to four seconds, and one
- * process after another is killed at any moment. Each boundary must have been fired exactly once.
+ * virtual day: the clocks of the processes differ by up to four seconds, and one process after
+ * another is killed at any moment. Each boundary must have been fired exactly once.
  */
 export interface DayOptions {
   readonly seed: number
@@ -79,7 +79,10 @@ interface DayContext {
   readonly random: Random
 }
 
-/** Moves the clocks until everything up to this instant is fired; a little further each time, since those who met a lock wait by them. */
+/**
+ * Moves the clocks until everything up to this instant is fired. It nudges them further each time,
+ * because workers that met a lock wait by these clocks.
+ */
 async function reach(now: number, { sql, fleet, random }: DayContext): Promise<void> {
   for (let nudge = 0; nudge < STEP_MS; nudge += 10) {
     fleet.advance(now + nudge, random)
@@ -120,12 +123,12 @@ class Fleet {
     const right = between(random, 0, this.#children.length - 1)
     for (const [index, child] of this.#children.entries()) {
       const to = index === right ? now : now - between(random, 0, MAX_SKEW_MS)
-      // With a callback, since one that is being killed may be gone before this process hears of it.
+      // With a callback, since one that is being killed may be gone before this process notices.
       if (child.connected) child.send({ to }, () => undefined)
     }
   }
 
-  /** At some moment of what is going on now; another takes its place. */
+  /** Kills a random process at a random moment, and starts a replacement. */
   async kill(): Promise<void> {
     await pause(between(this.#random, 0, 25))
     const index = between(this.#random, 0, this.#children.length - 1)

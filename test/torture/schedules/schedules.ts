@@ -12,7 +12,7 @@ export async function schedules(options: DayOptions): Promise<DayReport> {
   }
 }
 
-/** Counts for people. */
+/** The report as text. */
 export function dayText(report: DayReport): string {
   const { kills, plain, keyed, fired, merged, violations, tookMs } = report
   return [

@@ -1,5 +1,5 @@
-// Workers that fire schedules by a virtual clock, which the parent moves. Over the built package, and
-// below its doors: an application cannot give a client a clock of its own.
+// Workers that fire schedules by a virtual clock, which the parent moves. It uses the internals of
+// the built package, because the public API does not accept a clock.
 import {
   connect,
   defineJob,
@@ -14,12 +14,12 @@ const stranger = defineJob('stranger')
 const keyed = defineJob('keyed', { dedup: 'k', merge: 'keep' })
 const plain = defineJob('plain')
 
-// Without its parent it has no reason to be.
+// Exits with its parent.
 process.on('disconnect', () => process.exit())
 process.on('message', ({ to }) => clock.advance(Math.max(0, to - clock.now())))
 for (let each = 0; each < workers; each += 1) {
   const mill = await connect(await engineFor(url), openSettings({ logger: false }, false), clock)
-  // As an application does at every start: the same again changes nothing.
+  // Like an application at every start. Registering the same schedule again changes nothing.
   const catchUp = { all: 1_000 }
   await mill.schedule('plain', { cron: '*/5 * * * * *', kind: plain, catchUp })
   await mill.schedule('keyed', { cron: '0 */5 * * * *', kind: keyed, catchUp })

@@ -1,13 +1,13 @@
-// A consumer of two streams, in a process that is killed at random. Over the built package, and plain
-// JavaScript: many of them start. What it saw it writes into a table: in the transaction that moves
-// its offset, or, with `how: 'subscribe'`, before it asks for the next event.
+// A consumer of two streams, in a process that is killed at random. It uses the built package and
+// is plain JavaScript, because many of them start. What it saw it writes into a table: in the
+// transaction that moves its offset, or, with `how: 'subscribe'`, before it reads the next event.
 import { defineStream, open, typed } from 'millrace'
 import { Client } from 'pg'
 
 const { url, as, how, lease } = JSON.parse(process.argv[2])
 const insert = 'insert into seen (consumer, stream, event_offset, id) values ($1, $2, $3, $4)'
 
-// Without its parent it has no reason to be.
+// Exits with its parent.
 process.on('disconnect', () => process.exit())
 const mill = await open(url, { logger: false })
 const own = new Client({ connectionString: url })

@@ -57,7 +57,7 @@ async function sequencedFacts(url: string): Promise<readonly Fact[]> {
   })
 }
 
-/** In the order in which they were written: it stands in place of instants. */
+/** In the order in which they were written: the row number stands in for the time. */
 async function seenFacts(url: string): Promise<readonly Fact[]> {
   const rows = await runSql(url, 'select * from seen')
   return rows.map(({ n, consumer, stream, event_offset: offset, id }) => {
@@ -72,7 +72,7 @@ export interface StormCounts extends StreamEvidence {
   readonly naiveOf: number
 }
 
-/** Counts for people. */
+/** The report as text. */
 export function stormText(report: StormCounts): string {
   const { committed, events, repeated, kills, naiveLost, naiveOf, violations } = report
   const share = ((100 * naiveLost) / Math.max(1, naiveOf)).toFixed(1)

@@ -6,10 +6,10 @@ import { seededRandom } from '../random.ts'
 import type { Random } from '../random.ts'
 
 /**
- * Publishers as applications are: one in ten transactions is held open for up to 300 ms, one in
- * twenty rolls back, some publish in two streams, some take a part back to a savepoint. What was
- * committed says a table of their own, written in the same transaction; and beside each event stands a
- * row with a serial number, for the reader that goes by it.
+ * Realistic publishers: one in ten transactions is held open for up to 300 ms, one in twenty rolls
+ * back, some publish to two streams, and some roll back to a savepoint. A table written in the same
+ * transaction records what was committed. Each event also gets a row with a serial number, for the
+ * naive reader.
  */
 export interface Publishers {
   stop(): Promise<void>

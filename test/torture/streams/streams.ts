@@ -27,7 +27,7 @@ export interface StreamStorm {
   readonly publishers: number
   /** Milliseconds between two kills, at most. */
   readonly maxKillIntervalMs: number
-  /** Goes on until so many events are committed, however slow the machine is. */
+  /** Continues until this many events are committed, however slow the machine is. */
   readonly atLeast?: number
 }
 
@@ -111,7 +111,10 @@ interface KillLoop {
   readonly signal: AbortSignal
 }
 
-/** One consumer process after another, each killed after a while; the last catches up and is let end. */
+/**
+ * One consumer process after another, each killed after a while; the last catches up and is shut
+ * down.
+ */
 async function runAndKill(
   url: string,
   consumer: Consumer,
@@ -170,7 +173,7 @@ async function committed(url: string): Promise<number> {
   return Number(row?.['events'])
 }
 
-/** Whoever reads on behind the largest number it saw. */
+/** Reads the rows after the largest serial number that it has seen. */
 async function readNaively(url: string, signal: AbortSignal): Promise<ReadonlySet<unknown>> {
   const session = new Client({ connectionString: url })
   await session.connect()

@@ -25,7 +25,7 @@ export interface KillOptions {
 
 export interface KillReport {
   readonly kills: number
-  /** Kills that hit runs whose effect was written and whose commit had not been told. */
+  /** Kills that hit runs whose effect was written and whose commit had not been reported. */
   readonly inBetween: number
   readonly jobs: number
   readonly completed: number
@@ -129,7 +129,7 @@ async function killing(
 interface Worker {
   readonly child: ChildProcess
   readonly exit: Promise<unknown>
-  /** Numbers whose effect is written and whose commit is not told yet. */
+  /** Numbers whose effect is written and whose commit is not reported yet. */
   readonly open: Set<number>
 }
 
@@ -148,7 +148,10 @@ async function startWorker(url: string): Promise<Worker> {
   return { child, exit, open }
 }
 
-/** Waits for some effect to be written, and then a moment more or less; answers how many runs were hit in between. */
+/**
+ * Waits for some effect to be written, and then a moment more or less. Returns how many runs were
+ * hit in between.
+ */
 async function killInBetween({ child, exit, open }: Worker, random: Random): Promise<number> {
   await until(() => open.size > 0, { ms: 60_000, every: 1 })
   await pause(between(random, 0, 12))

@@ -12,12 +12,12 @@ export async function transaction(options: KillOptions): Promise<KillReport> {
   }
 }
 
-/** Counts for people. */
+/** The report as text. */
 export function killsText(report: KillReport): string {
   const { kills, inBetween, jobs, completed, recovered, effects, violations } = report
   return [
     `kills           ${kills}`,
-    `hit in between  ${inBetween} runs had written and not committed, as far as they told`,
+    `hit in between  ${inBetween} runs had written and not committed, as far as they reported`,
     `jobs            ${jobs}: ${completed} completed`,
     `recovered       ${recovered} runs of killed processes`,
     `effects         ${effects}`,

@@ -1,5 +1,6 @@
 // A worker whose runs write an effect and their settlement in one transaction, in a process that is
-// killed in the midst of it. Over the built package, and plain JavaScript: a thousand of them start.
+// killed in the middle of it. It uses the built package and is plain JavaScript, because a thousand
+// of them start.
 import { setTimeout as pause } from 'node:timers/promises'
 import { defineJob, open, typed } from 'millrace'
 import postgres from 'postgres'
@@ -8,7 +9,7 @@ const { url, concurrency } = JSON.parse(process.argv[2])
 const work = defineJob('transaction', { input: typed() })
 const insert = 'insert into effects (job, run, worker) values ($1, $2, $3)'
 
-// Without its parent it has no reason to be.
+// Exits with its parent.
 process.on('disconnect', () => process.exit())
 const mill = await open(url, { logger: false })
 const sql = postgres(url, { max: concurrency, onnotice: () => {} })

@@ -11,7 +11,7 @@ export const TABLES = `
 create table effects (id int generated always as identity, name text not null, key text, seen text not null);
 create table requests (job_id text, name text, due_at timestamptz not null, primary key (job_id, name))`
 
-/** Asks the senders for the signal of this name, or for a cancel, in so many milliseconds. */
+/** Requests the signal of this name, or a cancel, from the senders after this many milliseconds. */
 export const REQUEST = `
 insert into requests values ($1, $2, now() + $3 * interval '1 millisecond') on conflict do nothing`
 

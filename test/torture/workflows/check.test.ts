@@ -47,6 +47,6 @@ test.each<[string, Partial<Evidence>]>([
   ['workflow 7 is lost', { jobs: [child] }],
   ['workflow 7 is dead: busy', withParent({ state: 'dead', detail: 'busy' })],
   ['workflow 7 returned [], not [null,null,null,"dead"]', withParent({ result: [] })],
-])('the checker finds a planted mistake: %s', (violation, mutation) => {
+])('the checker detects a violation: %s', (violation, mutation) => {
   expect(violationsOf({ ...valid, ...mutation })).toEqual([violation])
 })

@@ -5,7 +5,7 @@ import type { Random } from '../random.ts'
 export interface Plan {
   readonly name: string
   readonly parts: readonly Part[]
-  /** The job gives up after its last part, and its parent goes on without it. */
+  /** The job gives up after its last part, and its parent continues without it. */
   readonly dies: boolean
 }
 
@@ -25,7 +25,8 @@ type Simple =
   | 'flaky-transaction'
   // A step that always gives up. The handler catches that.
   | 'refusal'
-  // A step that gives up in every second run. The job and its parents are dead until they are retried by hand.
+  // A step that gives up in every second run. The job and its parents are dead until they are
+  // retried manually.
   | 'outage'
   // A wait for a signal that is never sent.
   | 'timeout'
@@ -37,7 +38,7 @@ type Simple =
 interface PlanPosition {
   readonly name: string
   readonly depth: number
-  /** Below a `callMany`, which would count a child that died of an outage, and go on. */
+  /** Below a `callMany`, which would count a child that died of an outage, and continue. */
   readonly isCounted: boolean
 }
 

@@ -23,7 +23,10 @@ returning job_id, name`
 /** Returns whether there was something to do. */
 type Task = (application: Application) => Promise<boolean>
 
-/** Sends the signals that workflows ask for, cancels workflows and retries them, until `signal` aborts. */
+/**
+ * Sends the signals that workflows request, cancels workflows and retries them, until `signal`
+ * aborts.
+ */
 export async function send(
   application: Application,
   signal: AbortSignal,
@@ -53,7 +56,7 @@ async function retry({ mill, pool }: Application): Promise<boolean> {
   return rows.length > 0
 }
 
-/** The request is deleted in a transaction, so another sender answers it if this one is killed. */
+/** The request is deleted in a transaction, so another sender handles it if this one is killed. */
 async function handleNextRequest(application: Application): Promise<boolean> {
   const tx = await application.pool.connect()
   try {
