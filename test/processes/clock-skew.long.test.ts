@@ -2,7 +2,7 @@ import { expect, test } from 'vitest'
 import { defineJob, typed } from '../../src/index.ts'
 import { assertOnePlace, assertRunsRecordedOnce, places, setup } from '../support/mill.ts'
 import { until } from '../support/until.ts'
-import { workerProcess } from '../support/worker-process.ts'
+import { startWorkerProcess } from '../support/worker-process.ts'
 
 const visit = defineJob('visit', {
   input: typed<{ waitMs?: number }>(),
@@ -14,9 +14,9 @@ const MINUTES = 60_000
 test('when one of three workers has a clock five minutes ahead and one behind, no lease is stolen and no job is early or late', async () => {
   await using bench = await setup()
   const { mill, sql, schema } = bench
-  await using right = await workerProcess(bench)
-  await using ahead = await workerProcess({ ...bench, shiftMs: 5 * MINUTES })
-  await using behind = await workerProcess({ ...bench, shiftMs: -5 * MINUTES })
+  await using right = await startWorkerProcess(bench)
+  await using ahead = await startWorkerProcess({ ...bench, shiftMs: 5 * MINUTES })
+  await using behind = await startWorkerProcess({ ...bench, shiftMs: -5 * MINUTES })
 
   // Each holds leases longer than they last, beside the two others.
   await mill.enqueueMany(

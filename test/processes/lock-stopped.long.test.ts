@@ -1,12 +1,12 @@
 import { expect, test } from 'vitest'
-import { lockerProcess } from '../support/locker-process.ts'
+import { startLockerProcess } from '../support/locker-process.ts'
 import { setup } from '../support/mill.ts'
 import { until } from '../support/until.ts'
 
 test('a process suspended past the ttl of its lock finds the lock lost and its token outdated', async () => {
   await using bench = await setup()
   const { mill, sql } = bench
-  await using first = await lockerProcess({ ...bench, name: 'one', ttl: 1_500 })
+  await using first = await startLockerProcess({ ...bench, name: 'one', ttl: 1_500 })
   first.send('lock')
   const { token } = await first.waitFor('held')
   first.signal('SIGSTOP')
@@ -29,8 +29,8 @@ test('a process suspended past the ttl of its lock finds the lock lost and its t
 test('killed processes that waited for a lock do not block those behind them, and a killed holder does only for its ttl', async () => {
   await using bench = await setup()
   const { mill, sql } = bench
-  await using holder = await lockerProcess({ ...bench, name: 'one', ttl: 3_000 })
-  await using dead = await lockerProcess({ ...bench, name: 'one', ttl: 30_000 })
+  await using holder = await startLockerProcess({ ...bench, name: 'one', ttl: 3_000 })
+  await using dead = await startLockerProcess({ ...bench, name: 'one', ttl: 30_000 })
   holder.send('lock')
   await holder.waitFor('held')
   dead.send('lock')

@@ -6,7 +6,7 @@ import { defineJob, typed } from '../../src/index.ts'
 import { collect } from '../support/collect.ts'
 import { assertOnePlace, assertRunsRecordedOnce, places, setup } from '../support/mill.ts'
 import { until } from '../support/until.ts'
-import { workerProcess } from '../support/worker-process.ts'
+import { startWorkerProcess } from '../support/worker-process.ts'
 
 const visit = defineJob('visit', {
   input: typed<{ waitMs?: number; blockedBy?: string; untilAborted?: boolean }>(),
@@ -18,13 +18,13 @@ const visit = defineJob('visit', {
 test('a worker suspended past its leases first checks the clock, aborts its lost runs, and settles nothing twice', async () => {
   await using bench = await setup()
   const { mill, sql, schema } = bench
-  await using first = await workerProcess(bench)
+  await using first = await startWorkerProcess(bench)
   const enqueued = await mill.enqueueMany(visit, [{ untilAborted: true }, { untilAborted: true }])
   await until(() => first.of('started').length === 2)
   first.signal('SIGSTOP')
   await sql.query(`update jobs set payload = '{}'`)
 
-  await using second = await workerProcess(bench)
+  await using second = await startWorkerProcess(bench)
   await until(() => second.of('returned').length === 2, { ms: 60_000 })
   await until(async () => (await places(sql, schema)).finished === 2)
 
@@ -56,7 +56,7 @@ test('a worker suspended past its leases first checks the clock, aborts its lost
 test('a worker suspended past its leases continues with the runs that no other worker took', async () => {
   await using bench = await setup()
   const { mill, sql, schema } = bench
-  await using only = await workerProcess(bench)
+  await using only = await startWorkerProcess(bench)
   const { id } = await mill.enqueue(visit, { waitMs: 6_000 })
   await until(() => only.of('started').length === 1)
   only.signal('SIGSTOP')
@@ -71,12 +71,12 @@ test('a worker suspended past its leases continues with the runs that no other w
 test('a handler that blocks its process past its lease is aborted because the lease is lost, and its settlement changes nothing', async () => {
   await using bench = await setup()
   const { mill, sql, schema } = bench
-  await using first = await workerProcess(bench)
+  await using first = await startWorkerProcess(bench)
   const folder = mkdtempSync(join(tmpdir(), 'millrace-blocked-'))
   const { id } = await mill.enqueue(visit, { blockedBy: folder, waitMs: 500 })
   await until(() => first.of('started').length === 1)
   await sql.query(`update jobs set payload = '{}'`)
-  await using second = await workerProcess(bench)
+  await using second = await startWorkerProcess(bench)
   await until(async () => (await places(sql, schema)).finished === 1, { ms: 60_000 })
   rmSync(folder, { recursive: true })
   await until(() => first.of('returned').length === 1, { ms: 60_000 })

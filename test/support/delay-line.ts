@@ -7,7 +7,7 @@ export interface DelayLine {
   setDelay(ms: number): void
 }
 
-export function delayLine(to: Writable): DelayLine {
+export function createDelayLine(to: Writable): DelayLine {
   const queue: { readonly data: Buffer; readonly dueAt: number }[] = []
   let delayMs = 0
   let timer: NodeJS.Timeout | undefined

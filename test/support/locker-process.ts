@@ -27,7 +27,7 @@ export interface LockerOptions {
   readonly ttl: number
 }
 
-export async function lockerProcess(options: LockerOptions): Promise<LockerProcess> {
+export async function startLockerProcess(options: LockerOptions): Promise<LockerProcess> {
   const program = fileURLToPath(new URL('../processes/locker.mjs', import.meta.url))
   const { url, schema, name, ttl } = options
   const child = fork(program, [JSON.stringify({ url, schema, name, ttl })])

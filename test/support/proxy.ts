@@ -1,6 +1,6 @@
 import { once } from 'node:events'
 import { connect, createServer, type Socket } from 'node:net'
-import { delayLine, type DelayLine } from './delay-line.ts'
+import { createDelayLine, type DelayLine } from './delay-line.ts'
 
 /** A TCP proxy in front of the server that fails as networks and poolers do. */
 export interface Proxy extends AsyncDisposable {
@@ -64,7 +64,7 @@ export async function proxyTo(target: string, options: ProxyOptions = {}): Promi
   }
 
   function forward(from: Socket, to: Socket, isDropped: () => boolean): (data: Buffer) => void {
-    const line = delayLine(to)
+    const line = createDelayLine(to)
     line.setDelay(delayMs)
     lines.add(line)
     from.on('close', () => lines.delete(line))

@@ -33,7 +33,7 @@ export interface WorkerProcessOptions {
 
 const program = (name: string) => fileURLToPath(new URL(`../processes/${name}`, import.meta.url))
 
-export async function workerProcess({
+export async function startWorkerProcess({
   url,
   schema,
   shiftMs = 0,
