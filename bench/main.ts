@@ -1,4 +1,4 @@
-import { benchCompare } from './compare/contest.ts'
+import { benchCompare } from './compare/compare.ts'
 import { COMPARE_USAGE, parseCompareOptions } from './compare/options.ts'
 import { PRODUCTION_USAGE, productionOptions } from './production/options.ts'
 import { benchProduction } from './production/production.ts'

@@ -2,8 +2,8 @@ import type { TestServer } from '../../test/support/postgres-server.ts'
 import { startChild } from './child-process.ts'
 import type { AtMark, ChildResult, ChildTask } from './child-process.ts'
 import type { Contender } from './contenders.ts'
-import { createStore } from './places.ts'
-import type { Store, StoreUsage } from './places.ts'
+import { createStore } from './stores.ts'
+import type { Store, StoreUsage } from './stores.ts'
 import type { Figures } from './samples.ts'
 
 /** Measures on an empty database, which is dropped afterwards. */

@@ -1,7 +1,7 @@
 import type { TestServer } from '../../test/support/postgres-server.ts'
 import { startProcess } from '../compare/child-process.ts'
 import { watch } from '../compare/measure.ts'
-import { createPostgresStore, createRedisStore } from '../compare/places.ts'
+import { createPostgresStore, createRedisStore } from '../compare/stores.ts'
 import type { WorkflowOptions } from './options.ts'
 import { sizesOf } from './plan.ts'
 import type { Turn } from './plan.ts'

@@ -1,4 +1,4 @@
-import { redisLine } from '../compare/contest.ts'
+import { redisLine } from '../compare/compare.ts'
 import { cell, countedRounds, environmentText } from '../compare/tables.ts'
 import { environmentOf } from '../environment.ts'
 import { startMeasuredServer } from '../measured-server.ts'

@@ -1,9 +1,9 @@
 import { expect, test } from 'vitest'
 import { startPglite } from '../support/pglite.ts'
-import { embeddedEnvironment } from './embedded-place.ts'
-import { onlyInFullMatrix } from './extent.ts'
-import { checkAllFeatures } from './life.ts'
-import type { RunQuery } from './place.ts'
+import { embeddedEnvironment } from './embedded-environment.ts'
+import { onlyInFullMatrix } from './full-matrix.ts'
+import { checkAllFeatures } from './features/all.ts'
+import type { RunQuery } from './environment.ts'
 
 test.each(onlyInFullMatrix(['memory:']))(
   'every feature works in %s',

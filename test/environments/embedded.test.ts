@@ -4,8 +4,8 @@ import { join } from 'node:path'
 import { expect, test } from 'vitest'
 import { open } from 'millrace'
 import { collect } from '../support/collect.ts'
-import { embeddedEnvironment } from './embedded-place.ts'
-import { checkAllFeatures } from './life.ts'
+import { embeddedEnvironment } from './embedded-environment.ts'
+import { checkAllFeatures } from './features/all.ts'
 
 test(
   'every feature works in a directory, and its data is kept when it is reopened',

@@ -1,13 +1,13 @@
 import { expect, test } from 'vitest'
 import { setup } from '../support/mill.ts'
 import { smallRole } from '../support/small-role.ts'
-import { checkJobs } from './life-of-jobs.ts'
-import { checkKeys } from './life-of-keys.ts'
-import { checkLocks } from './life-of-locks.ts'
-import { checkOutbox } from './life-of-an-outbox.ts'
-import { checkSchedules } from './life-of-schedules.ts'
-import { checkStreams } from './life-of-streams.ts'
-import { serverEnvironment } from './server-place.ts'
+import { checkJobs } from './features/jobs.ts'
+import { checkKeys } from './features/keys.ts'
+import { checkLocks } from './features/locks.ts'
+import { checkOutbox } from './features/outbox.ts'
+import { checkSchedules } from './features/schedules.ts'
+import { checkStreams } from './features/streams.ts'
+import { serverEnvironment } from './server-environment.ts'
 
 test.each([checkJobs, checkKeys, checkSchedules, checkOutbox, checkStreams, checkLocks])(
   'every feature works for a role with two connections: %o',

@@ -3,9 +3,9 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { open } from 'millrace'
 import { startServer } from '../support/postgres-server.ts'
-import { checkAllFeatures } from './life.ts'
-import type { Environment } from './place.ts'
-import { serverEnvironment } from './server-place.ts'
+import { checkAllFeatures } from './features/all.ts'
+import type { Environment } from './environment.ts'
+import { serverEnvironment } from './server-environment.ts'
 
 /** Runs all features of the built package in this version of Node, without a test runner: on a server and embedded. */
 async function main(): Promise<void> {

@@ -2,11 +2,11 @@ import { expect, test } from 'vitest'
 import { open } from 'millrace'
 import { freshDatabase } from '../support/database.ts'
 import { runSql } from '../support/sql.ts'
-import { onlyInFullMatrix } from './extent.ts'
-import { checkAllFeatures } from './life.ts'
-import { serverEnvironment } from './server-place.ts'
-import { UNUSUAL_NAMES } from './ugly-names.ts'
-import type { Name } from './ugly-names.ts'
+import { onlyInFullMatrix } from './full-matrix.ts'
+import { checkAllFeatures } from './features/all.ts'
+import { serverEnvironment } from './server-environment.ts'
+import { UNUSUAL_NAMES } from './unusual-names.ts'
+import type { Name } from './unusual-names.ts'
 
 const NAMES: readonly Name[] = [
   ...UNUSUAL_NAMES,

@@ -2,7 +2,7 @@ import { expect, test } from 'vitest'
 import { defineJob, open } from 'millrace'
 import { millrace } from '../support/command-line.ts'
 import { freshDatabase } from '../support/database.ts'
-import { UNUSUAL_NAMES } from './ugly-names.ts'
+import { UNUSUAL_NAMES } from './unusual-names.ts'
 
 test('the command line works in namespaces with unusual names, and sees only its own', async () => {
   await using database = await freshDatabase()

@@ -8,10 +8,10 @@ import type { PgBouncerOptions } from '../support/pgbouncer.ts'
 import { runSql } from '../support/sql.ts'
 import { until } from '../support/until.ts'
 import { warningsInto } from '../support/warnings.ts'
-import { UNUSUAL_SETTINGS } from './odd-settings.ts'
-import { onlyInFullMatrix } from './extent.ts'
-import { checkAllFeatures } from './life.ts'
-import { serverEnvironment } from './server-place.ts'
+import { UNUSUAL_SETTINGS } from './unusual-settings.ts'
+import { onlyInFullMatrix } from './full-matrix.ts'
+import { checkAllFeatures } from './features/all.ts'
+import { serverEnvironment } from './server-environment.ts'
 
 const version = pgBouncerVersion()
 if (version === undefined) {

@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest'
 import { freshDatabase } from '../support/database.ts'
-import { checkAllFeatures } from './life.ts'
-import { serverEnvironment } from './server-place.ts'
+import { checkAllFeatures } from './features/all.ts'
+import { serverEnvironment } from './server-environment.ts'
 
 test('every feature works on this server', async () => {
   await using database = await freshDatabase()

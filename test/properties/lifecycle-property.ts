@@ -1,6 +1,6 @@
 import * as fc from 'fast-check'
-import { actionSpecs } from './lifecycle-acts.ts'
-import type { ActionSpec } from './lifecycle-acts.ts'
+import { actionSpecs } from './lifecycle-actions.ts'
+import type { ActionSpec } from './lifecycle-actions.ts'
 import type { LifecycleMill } from './lifecycle-mill.ts'
 import { runSequence } from './lifecycle-sequence.ts'
 import type { Counts } from './lifecycle-sequence.ts'

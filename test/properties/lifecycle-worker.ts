@@ -26,9 +26,9 @@ import type { JobUpdate as WrittenFate } from '../../src/worker/settle/settle-st
 import { createBatchSettler } from '../../src/worker/settle/batch-settler.ts'
 import { settlementOf } from '../../src/worker/settle/settlement.ts'
 import { createLostClaims } from '../../src/worker/maintenance/lost-claims.ts'
-import type { WorkerName } from './lifecycle-acts.ts'
-import { WORKERS } from './lifecycle-follow.ts'
-import type { Claimed } from './lifecycle-follow.ts'
+import type { WorkerName } from './lifecycle-actions.ts'
+import { WORKERS } from './lifecycle-apply.ts'
+import type { Claimed } from './lifecycle-apply.ts'
 import { KINDS } from './lifecycle-kinds.ts'
 import type { RunEnd, Run } from './lifecycle-model.ts'
 

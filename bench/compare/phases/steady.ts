@@ -3,7 +3,7 @@ import type { TestServer } from '../../../test/support/postgres-server.ts'
 import { startChild } from '../child-process.ts'
 import type { Contender } from '../contenders.ts'
 import { withStore, rateOf, watch } from '../measure.ts'
-import type { Store } from '../places.ts'
+import type { Store } from '../stores.ts'
 import type { Figures } from '../samples.ts'
 
 /**

@@ -3,14 +3,14 @@ import { startServer } from '../../support/postgres-server.ts'
 import type { TestServer } from '../../support/postgres-server.ts'
 import { runSql } from '../../support/sql.ts'
 import { createOrders } from '../processes/orders.ts'
-import { countErrors } from './complaints.ts'
-import { createFleet } from './crew.ts'
-import { APP_TABLES } from './own-tables.ts'
+import { countErrors } from './error-log.ts'
+import { createFleet } from './fleet.ts'
+import { APP_TABLES } from './app-tables.ts'
 import type { ChaosReport } from './report.ts'
 import { urlOfRole } from './role.ts'
 import { findStalledProcesses, supervise, windDown } from './supervisor.ts'
 import type { ChaosOptions } from './supervisor.ts'
-import { chaosEvidence } from './testimony.ts'
+import { chaosEvidence } from './evidence.ts'
 
 /** `npm run torture -- chaos`, on a server of its own: durable, since it is crashed. */
 export async function chaos(options: ChaosOptions): Promise<ChaosReport> {

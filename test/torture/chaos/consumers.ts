@@ -1,7 +1,7 @@
 import { setTimeout as pause } from 'node:timers/promises'
 import type { Mill } from 'millrace'
 import type { Pool } from 'pg'
-import type { LogError } from './complaints.ts'
+import type { LogError } from './error-log.ts'
 import { orders } from './kinds.ts'
 
 /**

@@ -6,9 +6,9 @@ import type { Orders } from '../processes/orders.ts'
 import { between } from '../random.ts'
 import type { Random } from '../random.ts'
 import { randomTask, task } from '../processes/task.ts'
-import type { LogError } from './complaints.ts'
+import type { LogError } from './error-log.ts'
 import { doomed, gathered, LEASE_MS, narrow, paged, parent, single, timely } from './kinds.ts'
-import { retryOnDatabaseError } from './patience.ts'
+import { retryOnDatabaseError } from './retry.ts'
 import { trueNow } from './true-time.ts'
 
 /** What a producer needs: its client, its log, and the next number. */

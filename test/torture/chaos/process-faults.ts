@@ -1,8 +1,8 @@
 import { setTimeout as pause } from 'node:timers/promises'
 import { between, pick } from '../random.ts'
 import type { Random } from '../random.ts'
-import type { Fleet, FleetMember, InjectedFault } from './crew.ts'
-import { injectFault } from './crew.ts'
+import type { Fleet, FleetMember, InjectedFault } from './fleet.ts'
+import { injectFault } from './fleet.ts'
 import { LEASE_MS } from './kinds.ts'
 import { randomRefusal } from './refusals.ts'
 

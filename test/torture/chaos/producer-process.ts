@@ -18,14 +18,14 @@ import {
   enqueueTimely,
 } from './enqueues.ts'
 import type { ProducerContext } from './enqueues.ts'
-import { createErrorLog } from './complaints.ts'
+import { createErrorLog } from './error-log.ts'
 import { CAPS, handleAll } from './handlers.ts'
-import { createAppPool, QUERY_TIMEOUT_MS } from './own-tables.ts'
-import { openMill } from './patience.ts'
-import { publishSome, sendOne } from './told-inside.ts'
-import type { MessageContext } from './told-inside.ts'
-import { logSettlements } from '../processes/told-settlements.ts'
-import { logLostLeases } from './told-misses.ts'
+import { createAppPool, QUERY_TIMEOUT_MS } from './app-tables.ts'
+import { openMill } from './retry.ts'
+import { publishSome, sendOne } from './messages.ts'
+import type { MessageContext } from './messages.ts'
+import { logSettlements } from '../processes/log-settlements.ts'
+import { logLostLeases } from './lost-leases.ts'
 import { trueNow } from './true-time.ts'
 
 /** A producer of the chaos: it enqueues every kind of job in every way, and runs a few itself, until SIGTERM. */

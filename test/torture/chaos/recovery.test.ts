@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest'
 import type { About, Fact } from '../history/fact.ts'
-import type { InjectedFault } from './crew.ts'
+import type { InjectedFault } from './fleet.ts'
 import { LEASE_MS } from './kinds.ts'
 import { lateRecoveries, recoveriesOf } from './recovery.ts'
 

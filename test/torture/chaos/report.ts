@@ -1,8 +1,8 @@
-import { violationContext } from './clues.ts'
-import type { InjectedFault } from './crew.ts'
+import { violationContext } from './violation-context.ts'
+import type { InjectedFault } from './fleet.ts'
 import { recoveriesOf } from './recovery.ts'
 import type { Times } from './recovery.ts'
-import type { ChaosEvidence } from './testimony.ts'
+import type { ChaosEvidence } from './evidence.ts'
 
 /** The result of the scenario. */
 export interface ChaosReport extends ChaosEvidence {

@@ -10,7 +10,7 @@ import type { FailoverLoad } from './load.ts'
 import type { Fact } from '../history/fact.ts'
 import { faultsOf } from '../history/faults.ts'
 import { createOrders, effectFacts } from '../processes/orders.ts'
-import { tableFacts } from '../processes/testimony.ts'
+import { tableFacts } from '../processes/convert-facts.ts'
 
 /**
  * A primary and a synchronous standby under load over a URL that names both; all processes of the

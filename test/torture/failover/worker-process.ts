@@ -2,8 +2,8 @@ import { defineJob } from 'millrace'
 import type { JobKind, Mill } from 'millrace'
 import type { FactLog } from '../history/log.ts'
 import { task } from '../processes/task.ts'
-import { logSettlements } from '../processes/told-settlements.ts'
-import { doTask } from '../processes/told-task.ts'
+import { logSettlements } from '../processes/log-settlements.ts'
+import { doTask } from '../processes/run-task.ts'
 
 interface PulseTypes {
   name: 'pulse'

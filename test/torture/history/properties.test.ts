@@ -2,7 +2,7 @@ import * as fc from 'fast-check'
 import { expect, test } from 'vitest'
 import type { Fact } from './fact.ts'
 import { faultsOf } from './faults.ts'
-import { buildHistory, histories } from './drawn.ts'
+import { buildHistory, histories } from './generated.ts'
 import { MUTATIONS } from './mutations.ts'
 
 test('a history that keeps all promises has no violations', () => {

@@ -2,9 +2,9 @@ import { expect, test } from 'vitest'
 import { freshDatabase } from '../../support/database.ts'
 import { builtVersion, earlierVersions, NO_HISTORY, thisVersion } from './earlier-version.ts'
 import { migrateProcess } from './migrate-process.ts'
-import { tryOpen, remove, withIncompatibleMigration } from './refusal.ts'
+import { tryOpen, remove, withIncompatibleMigration } from './compatibility.ts'
 import { versionOf } from './stalls.ts'
-import { migrateUnderLoad } from './under-fire.ts'
+import { migrateUnderLoad } from './under-load.ts'
 
 const [oldest] = earlierVersions()
 // A busy machine may hold up a renewal for two seconds.

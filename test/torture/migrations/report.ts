@@ -1,7 +1,7 @@
 import { summaryText } from '../processes/summary.ts'
 import type { EarlierVersion } from './earlier-version.ts'
 import type { RolloutReport } from './rollout.ts'
-import type { UnderLoadReport } from './under-fire.ts'
+import type { UnderLoadReport } from './under-load.ts'
 
 /** No warnings, deadlocks or violations. */
 export function isClean({ warnings, deadlocks, violations }: UnderLoadReport): boolean {

@@ -4,8 +4,8 @@ import { earlierVersions, lastRelease, NO_HISTORY, thisVersion } from './earlier
 import { formatUnderLoad, isClean, rolloutText } from './report.ts'
 import { rollOutAndBack, WORKLOADS } from './rollout.ts'
 import type { RolloutOptions } from './rollout.ts'
-import { opensOwnSchema, migrateUnderLoad } from './under-fire.ts'
-import type { UnderLoadOptions } from './under-fire.ts'
+import { opensOwnSchema, migrateUnderLoad } from './under-load.ts'
+import type { UnderLoadOptions } from './under-load.ts'
 
 /** From each earlier version to this one, each on a database of its own. Returns whether all passed. */
 export async function migrationsUnderLoad(

@@ -11,9 +11,9 @@ import { committedOrders, createOrders, effectFacts } from './orders.ts'
 import type { ProducerSettings } from './producer-process.ts'
 import { startProcess } from '../process.ts'
 import type { ProgramSettings, TortureProcess } from '../process.ts'
-import { readWarnings } from './said.ts'
+import { readWarnings } from './warnings.ts'
 import { FAILURE_LIMIT } from './task.ts'
-import { enqueuesOf, executionsOf, faultFacts, tableFacts } from './testimony.ts'
+import { enqueuesOf, executionsOf, faultFacts, tableFacts } from './convert-facts.ts'
 import type { WorkerSettings } from './worker-process.ts'
 
 /**

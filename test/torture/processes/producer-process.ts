@@ -8,7 +8,7 @@ import type { Orders } from './orders.ts'
 import type { ProgramSettings } from '../process.ts'
 import { between, pick, seededRandom } from '../random.ts'
 import type { Random } from '../random.ts'
-import { createWarningLogger } from './said.ts'
+import { createWarningLogger } from './warnings.ts'
 import { randomTask, plainTask, task } from './task.ts'
 import type { Task } from './task.ts'
 

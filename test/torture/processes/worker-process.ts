@@ -1,10 +1,10 @@
 import { open, shutdownSignal } from 'millrace'
 import { createFactLog } from '../history/log.ts'
 import type { ProgramSettings } from '../process.ts'
-import { createWarningLogger } from './said.ts'
+import { createWarningLogger } from './warnings.ts'
 import { task } from './task.ts'
-import { logSettlements } from './told-settlements.ts'
-import { doTask } from './told-task.ts'
+import { logSettlements } from './log-settlements.ts'
+import { doTask } from './run-task.ts'
 
 /** A worker that runs tasks until SIGTERM, and logs every run at its beginning and at its end. */
 export interface WorkerSettings extends ProgramSettings {

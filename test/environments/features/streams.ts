@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict'
 import { defineStream, typed } from 'millrace'
 import type { Mill } from 'millrace'
-import { eventually } from './shortly.ts'
+import { eventually } from '../eventually.ts'
 
 const orders = defineStream('orders', { data: typed<{ n: number; text: string }>() })
 const TEXT = 'Ünïcode \u0000'

@@ -1,9 +1,9 @@
 import assert from 'node:assert/strict'
 import { defineJob, typed } from 'millrace'
 import type { Mill } from 'millrace'
-import { collect } from '../support/collect.ts'
-import { waitForEnd } from './ended.ts'
-import { eventually } from './shortly.ts'
+import { collect } from '../../support/collect.ts'
+import { waitForEnd } from '../wait-for-end.ts'
+import { eventually } from '../eventually.ts'
 
 const tick = defineJob('tick', { input: typed<string>() })
 

@@ -1,12 +1,12 @@
 import assert from 'node:assert/strict'
-import { eventually } from './shortly.ts'
-import { checkJobs } from './life-of-jobs.ts'
-import { checkKeys } from './life-of-keys.ts'
-import { checkLocks } from './life-of-locks.ts'
-import { checkOutbox } from './life-of-an-outbox.ts'
-import { checkSchedules } from './life-of-schedules.ts'
-import { checkStreams } from './life-of-streams.ts'
-import type { Environment } from './place.ts'
+import { eventually } from '../eventually.ts'
+import { checkJobs } from './jobs.ts'
+import { checkKeys } from './keys.ts'
+import { checkLocks } from './locks.ts'
+import { checkOutbox } from './outbox.ts'
+import { checkSchedules } from './schedules.ts'
+import { checkStreams } from './streams.ts'
+import type { Environment } from '../environment.ts'
 
 /**
  * Uses every feature of Millrace once, and throws if one fails. What works on a server with default

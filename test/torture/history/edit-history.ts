@@ -1,5 +1,5 @@
 import type { About, Fact } from './fact.ts'
-import { validHistory } from './sound.ts'
+import { validHistory } from './valid-history.ts'
 
 // For the tests of the checker: the valid history with one fact changed, removed or duplicated.
 

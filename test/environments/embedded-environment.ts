@@ -1,7 +1,7 @@
 import { open } from 'millrace'
 import type { Database, OpenOptions } from 'millrace'
 import { quoted } from '../../src/database/namespace.ts'
-import type { RunQuery, Environment } from './place.ts'
+import type { RunQuery, Environment } from './environment.ts'
 
 export function embeddedEnvironment(
   database: Database,

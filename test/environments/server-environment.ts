@@ -3,7 +3,7 @@ import { open } from 'millrace'
 import type { Database, OpenOptions } from 'millrace'
 import { quoted } from '../../src/database/namespace.ts'
 import { runSql } from '../support/sql.ts'
-import type { Queryable, Environment } from './place.ts'
+import type { Queryable, Environment } from './environment.ts'
 
 export interface ServerEnvironmentOptions extends OpenOptions {
   /** What the client is opened on: a pool, a `sql`. Default: `url`. */

@@ -4,10 +4,10 @@ import { migrations, open } from 'millrace'
 import { freshDatabase } from '../support/database.ts'
 import type { FreshDatabase } from '../support/database.ts'
 import { runSql } from '../support/sql.ts'
-import { onlyInFullMatrix } from './extent.ts'
-import { checkAllFeatures } from './life.ts'
-import { DECOYS, UNUSUAL_SETTINGS } from './odd-settings.ts'
-import { serverEnvironment } from './server-place.ts'
+import { onlyInFullMatrix } from './full-matrix.ts'
+import { checkAllFeatures } from './features/all.ts'
+import { DECOYS, UNUSUAL_SETTINGS } from './unusual-settings.ts'
+import { serverEnvironment } from './server-environment.ts'
 
 const LEVELS = onlyInFullMatrix([
   `default_transaction_isolation = 'repeatable read'`,

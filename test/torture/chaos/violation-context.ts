@@ -1,5 +1,5 @@
 import type { Fact } from '../history/fact.ts'
-import type { InjectedFault } from './crew.ts'
+import type { InjectedFault } from './fleet.ts'
 
 /**
  * The context of a violation, in time order: all log entries of the job that it names, and the

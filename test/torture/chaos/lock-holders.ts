@@ -4,7 +4,7 @@ import type { Lock, Mill } from 'millrace'
 import type { FactLog } from '../history/log.ts'
 import { between } from '../random.ts'
 import type { Random } from '../random.ts'
-import type { LogError } from './complaints.ts'
+import type { LogError } from './error-log.ts'
 import { LOCKS } from './kinds.ts'
 
 /** Takes each lock repeatedly, holds it across renewals, and logs what happens. */

@@ -2,12 +2,12 @@ import assert from 'node:assert/strict'
 import { setTimeout as pause } from 'node:timers/promises'
 import { defineJob, typed } from 'millrace'
 import type { Mill } from 'millrace'
-import { collect } from '../support/collect.ts'
-import { gate } from '../support/gate.ts'
-import type { Gate } from '../support/gate.ts'
-import { waitForEnd } from './ended.ts'
-import { eventually } from './shortly.ts'
-import type { Environment } from './place.ts'
+import { collect } from '../../support/collect.ts'
+import { gate } from '../../support/gate.ts'
+import type { Gate } from '../../support/gate.ts'
+import { waitForEnd } from '../wait-for-end.ts'
+import { eventually } from '../eventually.ts'
+import type { Environment } from '../environment.ts'
 
 const live = defineJob('live', { dedup: { key: 'k', scope: 'live', rerun: true } })
 const throttled = defineJob('seldom', {

@@ -1,5 +1,5 @@
 import type { NewJob } from './lifecycle-enqueue.ts'
-import type { CompletedAction } from './lifecycle-follow.ts'
+import type { CompletedAction } from './lifecycle-apply.ts'
 import type { KindName } from './lifecycle-kinds.ts'
 
 /**

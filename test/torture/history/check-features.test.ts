@@ -1,8 +1,8 @@
 import { describe, expect, test } from 'vitest'
 import type { Fact } from './fact.ts'
 import { faultsOf } from './faults.ts'
-import { validHistory } from './sound.ts'
-import { duplicated, at, changed, moved, without } from './planted.ts'
+import { validHistory } from './valid-history.ts'
+import { duplicated, at, changed, moved, without } from './edit-history.ts'
 
 // As in check.test.ts, each case adds one violation to a valid history.
 

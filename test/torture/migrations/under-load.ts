@@ -10,7 +10,7 @@ import type { TortureProcess } from '../process.ts'
 import { builtVersion } from './earlier-version.ts'
 import type { EarlierVersion } from './earlier-version.ts'
 import { migrateProcess } from './migrate-process.ts'
-import { tryOpen } from './refusal.ts'
+import { tryOpen } from './compatibility.ts'
 import { endStalls, killInside, stallSteps, versionOf } from './stalls.ts'
 
 export interface UnderLoadOptions {

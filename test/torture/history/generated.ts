@@ -1,7 +1,7 @@
 import * as fc from 'fast-check'
 import type { Fact, RunFact } from './fact.ts'
-import { createHistoryBuilder } from './sound.ts'
-import type { HistoryBuilder } from './sound.ts'
+import { createHistoryBuilder } from './valid-history.ts'
+import type { HistoryBuilder } from './valid-history.ts'
 
 /**
  * The parameters of a random valid history. `buildHistory` turns them into the facts that the

@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict'
 import { defineOutbox, typed } from 'millrace'
 import type { Mill } from 'millrace'
-import { eventually } from './shortly.ts'
+import { eventually } from '../eventually.ts'
 
 const webhooks = defineOutbox('webhooks', {
   message: typed<{ to: string; n: number }>(),

@@ -1,5 +1,5 @@
 import { isDeepStrictEqual } from 'node:util'
-import type { Action, Target, WorkerName } from './lifecycle-acts.ts'
+import type { Action, Target, WorkerName } from './lifecycle-actions.ts'
 import { enqueue } from './lifecycle-enqueue.ts'
 import type { EnqueueResult } from './lifecycle-enqueue.ts'
 import {

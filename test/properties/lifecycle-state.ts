@@ -1,6 +1,6 @@
-import type { Action, ActionSpec, Target } from './lifecycle-acts.ts'
+import type { Action, ActionSpec, Target } from './lifecycle-actions.ts'
 import type { NewJob } from './lifecycle-enqueue.ts'
-import type { Runs } from './lifecycle-follow.ts'
+import type { Runs } from './lifecycle-apply.ts'
 import { emptyModel, jobsOf } from './lifecycle-model.ts'
 import type { Model } from './lifecycle-model.ts'
 

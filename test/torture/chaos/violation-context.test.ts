@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest'
-import { violationContext } from './clues.ts'
+import { violationContext } from './violation-context.ts'
 
 const JOB = '01M8QRTGHHM8D6NB4SHPTEETT5'
 const OTHER = '01M8QRTGHHM8D6NB4SHPTEETT6'

@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict'
 import type { Lock, Mill } from 'millrace'
-import type { Environment } from './place.ts'
+import type { Environment } from '../environment.ts'
 
 /** Locks: taken, refused, renewed, waited for, released. And a message on a channel. */
 export async function checkLocks(mill: Mill, environment: Environment): Promise<void> {

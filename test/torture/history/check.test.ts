@@ -1,8 +1,8 @@
 import { describe, expect, test } from 'vitest'
 import type { Fact } from './fact.ts'
 import { faultsOf } from './faults.ts'
-import { validHistory } from './sound.ts'
-import { duplicated, at, changed, moved, without } from './planted.ts'
+import { validHistory } from './valid-history.ts'
+import { duplicated, at, changed, moved, without } from './edit-history.ts'
 
 // Each case adds one violation to a valid history. The checker must find it, and nothing else.
 
