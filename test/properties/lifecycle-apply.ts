@@ -88,7 +88,7 @@ export function isSame(a: Run, b: Run): boolean {
  * Applies the action to the model. Returns how the mill's result differs from the model's, or null
  * if they agree. The mill may choose which jobs a claim takes, within the rules.
  */
-export function follow(
+export function applyAction(
   model: Model,
   runs: Runs,
   { action, result, isAlone }: CompletedAction,
@@ -97,17 +97,17 @@ export function follow(
     case 'enqueue':
       return compareResult(enqueue(model, action.newJob), result)
     case 'claim':
-      return claimed(model, runs, {
+      return checkClaim(model, runs, {
         worker: action.worker,
         result,
         isAlone: isAlone && !action.once,
       })
     case 'settle':
-      return compareResult(settled(model, runs, action), result)
+      return compareResult(applySettle(model, runs, action), result)
     case 'checkpoint':
-      return compareResult(checkpointed(model, action.run, action.carry), result)
+      return compareResult(applyCheckpoint(model, action.run, action.carry), result)
     case 'renew':
-      return compareResult(renewed(model, runs, action.worker), result)
+      return compareResult(applyRenew(model, runs, action.worker), result)
     case 'crash':
       forget(runs, ({ worker }) => worker === action.worker)
       return compareResult(null, result)
@@ -115,19 +115,19 @@ export function follow(
       recover(model, action.worker, (run) => runs.held.some((each) => isSame(each, run)))
       return compareResult(null, result)
     case 'cancel':
-      return changed(model, (job) => cancel(model, job, action.force), {
+      return checkChange(model, (job) => cancel(model, job, action.force), {
         target: action.target,
         result,
         isAlone,
       })
     case 'redrive':
-      return changed(model, (job) => redrive(model, job), {
+      return checkChange(model, (job) => redrive(model, job), {
         target: action.target,
         result,
         isAlone,
       })
     case 'reschedule':
-      return changed(model, (job) => reschedule(model, job, action), {
+      return checkChange(model, (job) => reschedule(model, job, action), {
         target: action.target,
         result,
         isAlone,
@@ -158,7 +158,7 @@ function forget(runs: Runs, target: (run: Run) => boolean): void {
   runs.held.splice(0, runs.held.length, ...runs.held.filter((run) => !target(run)))
 }
 
-function settled(model: Model, runs: Runs, action: Extract<Action, { do: 'settle' }>): boolean {
+function applySettle(model: Model, runs: Runs, action: Extract<Action, { do: 'settle' }>): boolean {
   forget(runs, (run) => isSame(run, action.run))
   const job = held(model, action.run)
   if (job === null) return false
@@ -171,14 +171,14 @@ function settled(model: Model, runs: Runs, action: Extract<Action, { do: 'settle
 // After a return or a pause.
 const FOLLOWED: ReadonlySet<string> = new Set(['complete', 'pause'])
 
-function checkpointed(model: Model, run: Run, carry: number): boolean {
+function applyCheckpoint(model: Model, run: Run, carry: number): boolean {
   const job = held(model, run)
   if (job !== null) job.carry = carry
   return job !== null
 }
 
 /** Also a lease that has expired, while no other worker took the job. */
-function renewed(model: Model, runs: Runs, worker: string): number {
+function applyRenew(model: Model, runs: Runs, worker: string): number {
   const jobs = runs.held
     .filter((run) => run.worker === worker)
     .flatMap((run) => held(model, run) ?? [])
@@ -188,7 +188,7 @@ function renewed(model: Model, runs: Runs, worker: string): number {
   return jobs.length
 }
 
-function changed(
+function checkChange(
   model: Model,
   change: (job: Job) => boolean,
   { target, result, isAlone }: Omit<CompletedAction, 'action'> & { readonly target: Target },
@@ -211,7 +211,7 @@ function isChanged(result: ActionResult): result is Changed {
  * Checks that the claimed jobs were claimable and in the right order, and that no job with a free
  * slot was left.
  */
-function claimed(
+function checkClaim(
   model: Model,
   runs: Runs,
   { worker, result, isAlone }: Omit<CompletedAction, 'action'> & { readonly worker: WorkerName },
@@ -220,10 +220,10 @@ function claimed(
   const plan = WORKERS[worker]
   for (const row of result) {
     const before = model.jobs.get(row.id)
-    if (before !== undefined && !roomOf(runs, worker)(before)) return `${row.id} had no slot`
-    const problem = took(model, row, { worker, isAlone })
+    if (before !== undefined && !hasFreeSlot(runs, worker)(before)) return `${row.id} had no slot`
+    const problem = checkClaimedRow(model, row, { worker, isAlone })
     if (problem !== null) return `${row.id}: ${problem}`
-    const { kind, queue } = model.jobs.get(row.id) ?? never(row.id)
+    const { kind, queue } = model.jobs.get(row.id) ?? throwMissing(row.id)
     const slot: Slot = { id: row.id, run: row.run, worker, kind, queue }
     runs.held.push(slot)
     runs.started.push(slot)
@@ -231,12 +231,12 @@ function claimed(
   // Rows that another session has locked are skipped.
   if (!isAlone) return null
   const left = claimable(model, model.now).filter(({ queue }) => plan.queues.includes(queue))
-  const room = roomOf(runs, worker)
+  const room = hasFreeSlot(runs, worker)
   const missed = left.find((job) => room(job))
   return missed === undefined ? null : `${missed.id} had a free slot and was left`
 }
 
-function took(
+function checkClaimedRow(
   model: Model,
   row: Claimed,
   { worker, isAlone }: { readonly worker: WorkerName; readonly isAlone: boolean },
@@ -276,7 +276,7 @@ function isBetter(a: PendingJob, b: PendingJob): boolean {
   )
 }
 
-function roomOf({ held: slots }: Runs, worker: WorkerName): (job: Job) => boolean {
+function hasFreeSlot({ held: slots }: Runs, worker: WorkerName): (job: Job) => boolean {
   const plan = WORKERS[worker]
   const own = slots.filter((slot) => slot.worker === worker)
   const used = (is: (slot: Slot) => boolean): number => own.filter(is).length
@@ -286,6 +286,6 @@ function roomOf({ held: slots }: Runs, worker: WorkerName): (job: Job) => boolea
     used(({ queue }) => queue === job.queue) < (plan.queueCaps[job.queue] ?? plan.slots)
 }
 
-function never(id: string): never {
+function throwMissing(id: string): never {
   throw new Error(`the model lost ${id}`)
 }

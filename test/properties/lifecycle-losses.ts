@@ -5,12 +5,15 @@ import { MAX_FAILURES } from './lifecycle-kinds.ts'
 import { isRunning, jobsOf, settle } from './lifecycle-model.ts'
 import type { Job, Model, Run, RunningJob } from './lifecycle-model.ts'
 
-/** Recovers leases that expired more than a second ago. Those in the name of the sweeper that it does not run go back. */
+/**
+ * Recovers leases that expired more than a second ago. The sweeper releases its own leases that it
+ * does not run.
+ */
 export function recover(model: Model, sweeper: string, runs: (run: Run) => boolean): void {
   const lapsed = jobsOf(model)
     .filter(isRunning)
     .filter(({ status }) => status.ends < model.now - 1_000)
-  const lapses = judged(model, lapsed)
+  const lapses = judgeLapses(model, lapsed)
   for (const job of lapsed) {
     const { worker } = job.status
     if (worker === sweeper && runs({ id: job.id, run: job.run, worker })) continue
@@ -20,7 +23,7 @@ export function recover(model: Model, sweeper: string, runs: (run: Run) => boole
 }
 
 /** How these expired leases count, by the ids of their jobs: all are judged before any is moved. */
-function judged(model: Model, lapsed: readonly RunningJob[]): ReadonlyMap<string, Lapse> {
+function judgeLapses(model: Model, lapsed: readonly RunningJob[]): ReadonlyMap<string, Lapse> {
   const losses = lossesOf(jobsOf(model).flatMap(rowsOf))
   return new Map(
     lapsed.map((job) => {

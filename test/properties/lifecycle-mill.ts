@@ -79,13 +79,13 @@ function assembleMill({ mill, executor, sql, time }: Parts): LifecycleMill {
   let cleaner: ReturnType<typeof createCleaner>
 
   async function perform(actions: readonly Action[]): Promise<readonly ActionResult[]> {
-    const results = await withTimeout(Promise.all(actions.map((action) => done(action))))
+    const results = await withTimeout(Promise.all(actions.map((action) => runAction(action))))
     // Workers do this every second: release the jobs that waited for the end of a run.
     await executor.lane('maintenance').run(releaseReruns, { hint_until: '-infinity' })
     return results
   }
 
-  async function done(action: Action): Promise<ActionResult> {
+  async function runAction(action: Action): Promise<ActionResult> {
     switch (action.do) {
       case 'enqueue':
         return enqueue(action.newJob)
@@ -106,11 +106,11 @@ function assembleMill({ mill, executor, sql, time }: Parts): LifecycleMill {
         await workers.recover(action.worker)
         return null
       case 'cancel':
-        return mill.jobs.cancel(targets(action.target), { ...DECISION, force: action.force })
+        return mill.jobs.cancel(toSelector(action.target), { ...DECISION, force: action.force })
       case 'redrive':
-        return mill.jobs.retry(targets(action.target))
+        return mill.jobs.retry(toSelector(action.target))
       case 'reschedule':
-        return mill.jobs.reschedule(targets(action.target), changesOf(action))
+        return mill.jobs.reschedule(toSelector(action.target), changesOf(action))
       case 'pause':
       case 'resume':
         await mill.queues[action.do](action.queue)
@@ -229,6 +229,6 @@ function priorityOf(level: number): 2 | 5 | 8 {
   return level === 2 ? 2 : level === 5 ? 5 : 8
 }
 
-function targets(target: Target): string | { kind: string } {
+function toSelector(target: Target): string | { kind: string } {
   return 'id' in target ? target.id : target
 }

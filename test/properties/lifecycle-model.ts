@@ -4,8 +4,8 @@ import { BACKOFF_BASE, KEEP, MAX_FAILURES } from './lifecycle-kinds.ts'
 import type { KindName } from './lifecycle-kinds.ts'
 
 /**
- * The whole life of jobs, without a database: what each move does, on plain values.
- * Instants are milliseconds; everything happens at `now`.
+ * A model of the job lifecycle without a database: each transition, on plain values. Times are in
+ * milliseconds; everything happens at `now`.
  */
 export interface Model {
   now: number
@@ -98,7 +98,7 @@ export function isExpired({ status }: PendingJob, now: number): boolean {
   return status.expires !== null && status.expires <= now
 }
 
-/** By id, as everything is that has no order of its own. */
+/** All jobs, sorted by id. */
 export function jobsOf(model: Model): readonly Job[] {
   return [...model.jobs.values()].toSorted((a, b) => (a.id < b.id ? -1 : 1))
 }
@@ -128,9 +128,9 @@ export function held(model: Model, { id, run, worker }: Run): RunningJob | null 
 
 export interface RunEnd {
   readonly how: 'complete' | 'pause' | 'retry' | 'give-up' | 'undecodable' | 'release' | 'lapse'
-  /** Of a pause, or of a retry that says when; null: by the backoff. */
+  /** The delay of a pause or a retry; null: by the backoff. */
   readonly ms: number | null
-  /** What the run left; null: as it was. */
+  /** The new carry; null: unchanged. */
   readonly carry: number | null
   /** How an expired lease counts. */
   readonly lapse?: Lapse | undefined

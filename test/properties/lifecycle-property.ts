@@ -12,7 +12,7 @@ export interface LifecycleOptions {
   readonly seed?: number
 }
 
-// A minute of it finds most of what is to be found.
+// A minute of shrinking is usually enough.
 const SHRINK_TIMEOUT_MS = 60_000
 
 /**
@@ -32,7 +32,7 @@ export async function checkAgainstModel(
   })
   let shrinkUntil = Number.POSITIVE_INFINITY
   async function holds(each: readonly ActionSpec[]): Promise<void> {
-    // Time is up: nothing shorter is found any more, and the shrinking ends.
+    // After the timeout every candidate passes, which ends the shrinking.
     if (performance.now() > shrinkUntil) return
     try {
       await runSequence(mill, each, counts)

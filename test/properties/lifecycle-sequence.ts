@@ -3,7 +3,7 @@ import { sweep } from './lifecycle-enqueue.ts'
 import type { NewJob } from './lifecycle-enqueue.ts'
 import { interleavingsOf } from './lifecycle-interleavings.ts'
 import type { Interleaving, Step } from './lifecycle-interleavings.ts'
-import { follow } from './lifecycle-apply.ts'
+import { applyAction } from './lifecycle-apply.ts'
 import type { LifecycleMill } from './lifecycle-mill.ts'
 import { releaseReruns } from './lifecycle-model.ts'
 import { toActions, createState } from './lifecycle-state.ts'
@@ -45,7 +45,7 @@ export async function runSequence(
     state.model.now += TICK_MS
     mill.now = state.model.now
     script.push(...actions.map((action, index) => lineOf(state, action, index)))
-    const { next, problems } = await done(mill, state, actions).catch((error: unknown) => ({
+    const { next, problems } = await runActions(mill, state, actions).catch((error: unknown) => ({
       next: state,
       problems: [String(error)],
     }))
@@ -67,7 +67,7 @@ interface StepResult {
   readonly problems: readonly string[]
 }
 
-async function done(
+async function runActions(
   mill: LifecycleMill,
   state: SequenceState,
   actions: readonly Action[],
@@ -107,7 +107,7 @@ function replay(state: SequenceState, interleaving: Interleaving, found: Snapsho
 function applyStep({ model, runs }: SequenceState, step: Step): string | null {
   switch (step.step) {
     case 'action':
-      return follow(model, runs, step.done)
+      return applyAction(model, runs, step.done)
     case 'sweep':
       sweep(model, step.newJob)
       return null

@@ -39,7 +39,7 @@ export interface WorkerParts {
   checkpoint(run: Run, carry: number): Promise<boolean>
   /** How many leases were renewed. */
   renew(worker: WorkerName): Promise<number>
-  /** It forgets its runs, as a process that died and came back by its name. */
+  /** Forgets its runs, like a process that crashed and restarted under the same name. */
   crash(worker: WorkerName): void
   recover(worker: WorkerName): Promise<void>
   learnPauses(): Promise<void>
@@ -156,7 +156,7 @@ export async function workerParts(executor: Executor): Promise<WorkerParts> {
     }
   }
 
-  /** As the loop does: again while there is more, and soon where something is due all the same. */
+  /** Like the claim loop: claims again while there may be more jobs. */
   async function claim(worker: WorkerName, once: boolean): Promise<readonly Claimed[]> {
     const { claimer: own } = partsOf(worker)
     const all: Claimed[] = []
@@ -272,7 +272,7 @@ function numberField(value: unknown, field: string): number {
   return Number(Reflect.get(value, field))
 }
 
-/** What the worker would send of such an end. */
+/** The update that a worker would send for this end of a run. */
 function toUpdate(row: ClaimedRow, { how, ms, carry }: RunEnd): WrittenFate {
   const policy = decodePolicy(row.options)
   const { job_id: id, run, failures } = row
@@ -295,7 +295,7 @@ function toUpdate(row: ClaimedRow, { how, ms, carry }: RunEnd): WrittenFate {
   }
 }
 
-/** Nothing of this may fail. */
+/** No component may fail. */
 export function onFailure(error: unknown): never {
   throw error
 }

@@ -7,7 +7,7 @@ processes (default): workers and producers in separate processes, with faults of
   --minutes <n>     how long to inject faults (5)
   --seed <n>        what happens, in which order (from the clock)
   --workers <n>     worker processes (3)
-  --rate <n>        jobs a second (300)
+  --rate <n>        jobs per second (300)
   --lease <ms>      how long a lease lasts (3000)
 
 lifecycle: random actions on a mill and on a model of it, compared after each
@@ -49,7 +49,7 @@ workflows: random workflows against a model and orders against a ledger, while w
 migrations: from each earlier version of the tables, while workers of that version run
 
   --workers <n>     processes of each version, with one producer fewer (3)
-  --rate <n>        jobs a second of each producer (500)
+  --rate <n>        jobs per second of each producer (500)
   --jobs <n>        ended before, and by each version beside the other (5000)
   --lease <ms>      how long a lease lasts (3000)
   --seed <n>        which jobs are enqueued (from the clock)
@@ -88,7 +88,7 @@ snapshot: a fixed rate beside a transaction that is held open, compared with the
   --minutes <n>     how long it is held (20)
   --baseline <n>    minutes without it, before (3)
   --every <s>       seconds between two lines (60)
-  --rate <n>        jobs a second (a share of the measured maximum)
+  --rate <n>        jobs per second (a share of the measured maximum)
   --share <n>       that share (0.6)
   --slots <n>       of the worker (100)
   --control         the same load at the same time on a database without it, and compared with it:

@@ -4,7 +4,7 @@ import { once } from 'node:events'
 import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
 
-/** A program of the torture in a process of its own, over the built package. It ends with this process. */
+/** A torture program in its own process, on the built package. It ends with this process. */
 export interface TortureProcess {
   /** The name that the program reported, such as a worker's id. */
   readonly name: string
@@ -42,9 +42,9 @@ export type Program =
   | 'workflows/role-process.ts'
 
 export interface ProgramOptions {
-  /** By how much its wall clock is wrong. */
+  /** By how much its wall clock is shifted. */
   readonly shiftMs?: number | undefined
-  /** Of another version of the package, with a copy of these programs. */
+  /** The folder of another version of the package, with a copy of these programs. */
   readonly folder?: string | undefined
 }
 

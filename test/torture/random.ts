@@ -16,7 +16,7 @@ export function between(random: Random, min: number, max: number): number {
   return min + Math.floor(random() * (max - min + 1))
 }
 
-/** One of them, each as likely as its weight says. */
+/** A random item, with a probability proportional to its weight. */
 export function pick<T>(random: Random, weighted: readonly (readonly [T, number])[]): T {
   const total = weighted.reduce((sum, [, weight]) => sum + weight, 0)
   let left = random() * total

@@ -7,7 +7,7 @@ const WARM_UP_MS = 700
 const TIMEOUT_MS = 30_000
 
 /**
- * One worker in front of a backlog, for `forMs` or until the backlog is nearly empty. A job takes `jobMs`,
+ * One worker in front of a backlog, for `durationMs` or until the backlog is nearly empty. A job takes `jobMs`,
  * and each `slow.every`-th one `slow.ms`; or it inserts a row in a transaction.
  */
 export async function drain(session, options, measured) {

@@ -2,7 +2,7 @@ import { randomUUID } from 'node:crypto'
 import { now, range } from '../load.mjs'
 import { seedWaiting, WAITING } from './kinds.mjs'
 
-/** Keyed enqueues without a worker, until `maxCalls` or `forMs`. Without `keys` each key is new. */
+/** Keyed enqueues without a worker, until `maxCalls` or `durationMs`. Without `keys` each key is new. */
 export async function keyed(session, options, measured) {
   const { callers, keys, waiting = 0, maxCalls = Infinity, durationMs } = options
   await session.prepare([WAITING], (client) => seedWaiting(session, client, waiting))

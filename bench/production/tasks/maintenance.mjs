@@ -8,7 +8,7 @@ const LEAD_MS = 1_500
 // Between the beginning of the window and the due time, for the readings of the parent.
 const MARGIN_MS = 200
 
-/** Schedules that are all due at one instant: from then until their jobs have started, or `forMs`. */
+/** Schedules that are all due at one instant: from then until their jobs have started, or `durationMs`. */
 export async function schedules(session, { count, isKeyed, workers, durationMs }, measured) {
   const kind = { name: 'scheduled', isKeyed }
   await session.prepare([kind], (client) =>
@@ -37,7 +37,7 @@ export async function schedules(session, { count, isKeyed, workers, durationMs }
 const HAS_EXPIRED = `select min(prune_at) < now() as value from millrace.finished`
 const RECORDS = 'select count(*)::int as value from millrace.finished'
 
-/** The first pass of a new worker's cleaner, until all expired records are deleted, or `forMs`. */
+/** The first pass of a new worker's cleaner, until all expired records are deleted, or `durationMs`. */
 export async function cleaner(session, { records, isAnalyzed, durationMs }, measured) {
   const { observer, system } = session
   const options = { kinds: [PLAIN], concurrency: 10 }

@@ -30,9 +30,9 @@ async function variants(fairness: BacklogVariant['fairness']): Promise<readonly 
   return (await report()).variants.filter((variant) => variant.fairness === fairness)
 }
 
-// The first scan reads what stands in front of the due jobs, and so does a scan from the start now and then,
-// more often on a slow machine; a claim never does. The unknown jobs of one priority are a quarter of all: if
-// each of the sixty claims read them, that would be all of them 15 times.
+// The first scan reads the rows in front of the due jobs, and so does an occasional scan from the
+// start, more often on a slow machine. A claim never does. A quarter of the unknown jobs have each
+// priority: if all sixty claims read them, that would be 15 times their total.
 function assertNoFullScans({ full, small }: BacklogVariant): void {
   expect(full.rows).toBe(STEPS * SLOTS)
   expect(small.rows).toBe(STEPS * SLOTS)

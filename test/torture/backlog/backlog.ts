@@ -110,7 +110,7 @@ async function measureAlternately(
 
 interface Measured {
   step(): Promise<void>
-  /** Ends it. */
+  /** Stops the worker and returns its costs. */
   cost(): Promise<ClaimCost>
 }
 

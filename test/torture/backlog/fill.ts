@@ -12,7 +12,10 @@ export interface BacklogSizes {
   readonly unknown: number
 }
 
-/** What the planner knows of the tables: nothing, what was true when they were almost empty, or the truth. */
+/**
+ * What the planner knows of the tables: nothing, what was true when they were almost empty, or the
+ * current state.
+ */
 export type Statistics = 'missing' | 'stale' | 'fresh'
 
 const TABLES = ['jobs', 'ready', 'leases', 'finished', 'journal']

@@ -17,7 +17,7 @@ export async function chaos(options: ChaosOptions): Promise<ChaosReport> {
   const settings = {
     fsync: 'on',
     max_connections: String(CONNECTIONS),
-    // The least there is, so that it can be filled at once.
+    // The minimum, so that the queue fills quickly.
     max_notify_queue_pages: '64',
   }
   const server = await startServer({ settings })
@@ -52,7 +52,7 @@ async function chaosOn(server: TestServer, options: ChaosOptions): Promise<Chaos
   }
 }
 
-/** Makes all tables; the URL with which processes work on them. */
+/** Creates all tables, and returns the URL for the processes. */
 async function prepareDatabase(url: string): Promise<string> {
   await createOrders(url)
   await runSql(url, APP_TABLES)

@@ -86,7 +86,7 @@ async function waitedFacts(url: string): Promise<readonly Fact[]> {
   return rows.map(({ job_id: job }) => ({ ...logged, job: String(job) }))
 }
 
-/** Every second, and every third, from the first that was fired to the last. */
+/** The expected and actual fires of both schedules, from the first fire to the last. */
 async function fireFacts(url: string): Promise<readonly Fact[]> {
   const rows = await runSql(
     url,

@@ -96,7 +96,7 @@ export const doomed: JobKind<KindTypes<'doomed', Numbered>> = defineJob('doomed'
   input: typed<Numbered>(),
 })
 
-/** One at a time of a key, and once more for jobs that were enqueued meanwhile. */
+/** One job per key runs at a time, and runs once more if it was enqueued meanwhile. */
 export const single: JobKind<KindTypes<'single', Numbered & { readonly key: string }>> = defineJob(
   'single',
   {

@@ -25,7 +25,7 @@ export async function fillNotifyQueue(url: string, ms: number): Promise<void> {
   }
 }
 
-/** Until the server says that there is no room. */
+/** Notifies until the queue is full. */
 async function fill(notify: () => Promise<unknown>): Promise<void> {
   for (;;) {
     try {

@@ -28,7 +28,10 @@ import { logSettlements } from '../processes/log-settlements.ts'
 import { logLostLeases } from './lost-leases.ts'
 import { trueNow } from './true-time.ts'
 
-/** A producer of the chaos: it enqueues every kind of job in every way, and runs a few itself, until SIGTERM. */
+/**
+ * A producer of the chaos scenario: it enqueues every kind of job in every way, and runs a few
+ * itself, until SIGTERM.
+ */
 export interface ChaosProducerSettings extends ProgramSettings {
   readonly seed: number
   readonly connections?: number | undefined

@@ -91,14 +91,14 @@ export function lateRecoveries(
   facts: readonly Fact[],
 ): readonly string[] {
   const killed = killedRuns(historyOf(facts, 0))
-  const global = faults.filter(({ how }) => how !== 'kill')
+  const otherFaults = faults.filter(({ how }) => how !== 'kill')
   return faults
     .filter(({ how }) => how === 'kill')
     .flatMap((fault) => {
       const name = fault.target ?? ''
       const [tookMs = 0] = timeUntilRestart(fault, killed.get(name) ?? [])
       const until = fault.to + tookMs
-      const excused = global
+      const excused = otherFaults
         .filter(({ from, to }) => from < until && to > fault.to - LEASE_MS)
         .reduce((sum, { from, to }) => sum + (to - from) + SETTLE_MS, 0)
       const bound = LEASE_MS + RECOVERY_DELAY_MS + excused

@@ -14,7 +14,10 @@ import { logSettlements } from '../processes/log-settlements.ts'
 import { logLostLeases } from './lost-leases.ts'
 import { trueNow } from './true-time.ts'
 
-/** A worker of the chaos: it runs jobs, reads the stream, holds locks and fires schedules until SIGTERM. */
+/**
+ * A worker of the chaos scenario: it runs jobs, reads the stream, holds locks and fires schedules
+ * until SIGTERM.
+ */
 export interface ChaosWorkerSettings extends ProgramSettings {
   readonly seed: number
   readonly connections?: number | undefined

@@ -97,7 +97,7 @@ async function killPrimary(
 
 const ACTIVITY_COUNT = 5
 
-/** No job waits or runs, each consumer has seen all there is, and the schedule is done with the past. */
+/** No job waits or runs, each consumer has seen all events, and the schedule is paused. */
 async function untilCaughtUp(url: string): Promise<void> {
   await runSql(url, 'update millrace.schedules set paused_at = now()')
   await until(
@@ -173,7 +173,7 @@ async function eventFacts(url: string, logged: readonly Fact[]): Promise<readonl
   ]
 }
 
-/** Every boundary from the first on, up to that which comes next. */
+/** Every boundary from the first fire to the next due one. */
 async function fireFacts(url: string): Promise<readonly Fact[]> {
   const fact = { at: Date.now(), process: 'tables', schedule: SCHEDULE } as const
   const rows = await runSql(

@@ -37,7 +37,7 @@ export function moved(
   return changed(what, fields, { at: to }, facts)
 }
 
-/** The history and the fact once more, with changes. */
+/** The valid history with a changed copy of the matching facts. */
 export function duplicated(
   what: About['what'],
   fields: Fields,

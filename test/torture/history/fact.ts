@@ -48,7 +48,7 @@ export interface Stored {
   readonly places: readonly string[]
 }
 
-/** The job ended while it waited, cancelled or expired: no run of it is its end. */
+/** The job ended while it waited, cancelled or expired: none of its runs ended it. */
 export interface EndedWaiting {
   readonly what: 'ended-waiting'
   readonly job: string
@@ -190,7 +190,7 @@ export interface Extended {
   readonly until: number
 }
 
-/** The holder claims it no longer; logged before it sends the release. */
+/** The holder gives up the lock; logged before it sends the release. */
 export interface LetGo {
   readonly what: 'let-go'
   readonly lock: string

@@ -53,7 +53,7 @@ export const snapshotScenario: GateScenario = (args, print) =>
 export const scaleScenario: GateScenario = (args, print) =>
   gated(print, async (server) => {
     const options = {
-      // Fewer are over in a second, in which several processes mostly compile.
+      // Fewer jobs would take only a second, which several processes mostly spend compiling.
       jobs: args.number('jobs', 500_000),
       rounds: args.number('rounds', 5),
       processes: args.number('workers', 4),

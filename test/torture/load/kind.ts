@@ -17,7 +17,7 @@ interface LoadInput {
 /** A job that does nothing: what is measured is everything around it. */
 export const loadKind: JobKind<LoadTypes> = defineJob('load', { input: typed<LoadInput>() })
 
-/** `count` inputs of now. */
+/** `count` inputs with the current time. */
 export function* loadInputs(count: number): Generator<LoadInput, void> {
   const enqueuedAt = Date.now()
   for (let index = 0; index < count; index += 1) yield { enqueuedAt }

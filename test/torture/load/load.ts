@@ -22,7 +22,7 @@ export interface Load extends AsyncDisposable {
 
 /** The measurements of one interval. */
 export interface LoadSample extends Pick<LoadReport, 'claims' | 'starts'> {
-  /** Jobs done a second. */
+  /** Jobs completed per second. */
   readonly perSecond: number
   /** At its end. */
   readonly waiting: number
@@ -68,8 +68,8 @@ export async function startLoad(
   }
 }
 
-export function formatSample(name: string, line: LoadSample): string {
-  const { perSecond, claims, starts, waiting, deadReady, deadLeases } = line
+export function formatSample(name: string, sample: LoadSample): string {
+  const { perSecond, claims, starts, waiting, deadReady, deadLeases } = sample
   return [
     `${name}: ${Math.round(perSecond)} jobs/s`,
     `claim ${formatPercentiles(claims)}`,

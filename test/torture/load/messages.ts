@@ -1,7 +1,7 @@
 /** Messages from the parent to its processes. */
 export type Command =
   | { readonly what: 'go' }
-  /** How many jobs a second from now on; null: as fast as they are done. */
+  /** How many jobs per second from now on; null: as fast as they are done. */
   | { readonly what: 'rate'; readonly perSecond: number | null }
   /** How many jobs the workers have done so far. */
   | { readonly what: 'done'; readonly count: number }
@@ -21,7 +21,7 @@ export interface LoadReport {
   readonly claims: Percentiles
   /** From the call of enqueue to the call of the handler. */
   readonly starts: Percentiles
-  /** Processor time of the process since its start. */
+  /** CPU time of the process since its start. */
   readonly cpuMs: number
 }
 

@@ -31,7 +31,7 @@ async function start(
   settings: LoadWorkerSettings | LoadProducerSettings,
 ): Promise<LoadProcess> {
   const path = fileURLToPath(new URL(program, import.meta.url))
-  // Not the flags of this process: under a test runner they are its own.
+  // Does not inherit this process's flags, which may be those of the test runner.
   const child = fork(RUNNER, [path, JSON.stringify(settings)], { execArgv: [] })
   const exit = once(child, 'exit')
   let count = 0

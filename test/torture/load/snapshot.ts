@@ -19,7 +19,7 @@ export interface SnapshotOptions {
   readonly heldMs: number
   /** The interval of the samples that are printed and that the gates compare. */
   readonly intervalMs: number
-  /** Jobs a second; null: `share` of the measured maximum. */
+  /** Jobs per second; null: `share` of the measured maximum. */
   readonly rate: number | null
   readonly share: number
   /** How long the maximum rate is measured. */
@@ -28,7 +28,7 @@ export interface SnapshotOptions {
   readonly concurrency: number
   /** Within this time of the release the backlog must be gone. */
   readonly releaseMs: number
-  readonly print: (line: string) => void
+  readonly print: (sample: string) => void
 }
 
 export interface SnapshotReport {
@@ -178,7 +178,7 @@ function gatesOf(
 // Dead rows accumulate, so the end is the worst part.
 const LAST = 0.25
 
-type Measure = (line: LoadSample) => number
+type Measure = (sample: LoadSample) => number
 
 function claim({ claims }: LoadSample): number {
   return claims.p50

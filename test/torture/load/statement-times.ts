@@ -12,14 +12,14 @@ export interface StatementTime {
  * `schema` selects one client.
  */
 export function statementTimes(
-  details: { readonly lane: string; readonly schema?: string },
+  filter: { readonly lane: string; readonly schema?: string },
   onStatement: (time: StatementTime) => void,
 ): () => void {
   const startTimes = new WeakMap<object, number>()
 
   function isSelected(message: unknown): message is Message {
-    if (!isMessage(message) || message.lane !== details.lane) return false
-    return details.schema === undefined || message.origin.schema === details.schema
+    if (!isMessage(message) || message.lane !== filter.lane) return false
+    return filter.schema === undefined || message.origin.schema === filter.schema
   }
 
   function onStart(message: unknown): void {

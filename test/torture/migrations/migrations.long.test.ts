@@ -26,7 +26,7 @@ test('when the schema migrates under load of an earlier version and each step is
   const steps = Array.from({ length: to.newest - oldest.newest }, (_, index) => index + 1)
   expect(report.killedInside).toEqual(steps.map((step) => oldest.newest + step))
   expect(report.concurrentResults.map((end) => end.slice(0, 2))).toEqual(['0:', '0:'])
-  // Both, where the commit of the last step was on its way when its process was killed.
+  // Both print this if the commit of the last step was in flight when its process was killed.
   expect(report.concurrentResults).toContain('0: nothing to do')
   expect(report.endedMeanwhile).toBeGreaterThan(0)
 })

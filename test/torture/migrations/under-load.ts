@@ -20,7 +20,7 @@ export interface UnderLoadOptions {
   readonly seed: number
   /** Worker processes of each version, with one producer fewer. */
   readonly workers: number
-  /** Jobs a second of each producer. */
+  /** Jobs per second of each producer. */
   readonly perSecond: number
   readonly leaseMs: number
   /** Jobs ended before the migration, and at least as many by each version beside the other. */

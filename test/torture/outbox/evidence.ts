@@ -12,7 +12,7 @@ export interface OutboxEvidence {
   readonly violations: readonly string[]
 }
 
-// The first end of each message, or its death; and which of two must come first.
+// The first delivery or death of each message, and the pairs that have a required order.
 const FIRSTS = `
   with ended as (
     select d.key, d.id, min(d.n) as n from deliveries d where d.what in ('ends', 'dies') group by 1, 2

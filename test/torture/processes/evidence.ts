@@ -66,10 +66,10 @@ export interface Execution {
   readonly endedAt: number | null
 }
 
-/** Something that was done to the processes or to the server. */
+/** A fault of a process or of the server. */
 export interface Interruption {
   readonly what: 'kill' | 'terminate' | 'freeze' | 'disconnect' | 'crash' | 'kill-producer'
-  /** The worker it was done to; null for all of them. */
+  /** The worker that it hit; null for all of them. */
   readonly worker: string | null
   readonly from: number
   /** When the process had recovered; Infinity if it never did. */

@@ -10,7 +10,7 @@ export interface Task {
   readonly number: number
   /** How long a run takes. */
   readonly ms: number
-  /** A run that has fewer failures behind it fails. */
+  /** Runs fail until the job has this many failures. */
   readonly failures: number
   readonly ends: 'completed' | 'gave-up' | 'failed'
   /** The run ignores its abort signal. */
@@ -34,7 +34,7 @@ export const task: JobKind<TaskTypes> = defineJob('torture', {
   retry: { failures: FAILURE_LIMIT, backoff: { type: 'fixed', base: '200ms' } },
 })
 
-/** Work of all sorts: most of it short and good, some that fails, some longer than its lease. */
+/** A random task: most are short and succeed, some fail, and some outlast their lease. */
 export function randomTask(number: number, random: Random, leaseMs: number): Task {
   if (random() < 0.002) {
     return { ...plainTask(number, random), ms: between(random, leaseMs, leaseMs * 2) }
@@ -57,7 +57,7 @@ export function randomTask(number: number, random: Random, leaseMs: number): Tas
   }
 }
 
-/** Work that always succeeds, and soon. */
+/** A short task that always succeeds. */
 export function plainTask(number: number, random: Random): Task {
   const work = { ms: between(random, 0, 20), failures: 0, ends: 'completed' } as const
   return { number, ...work, ignoresAbort: false, isTransactional: false }

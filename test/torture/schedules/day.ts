@@ -28,13 +28,13 @@ export interface DayOptions {
 
 export interface DayReport {
   readonly kills: number
-  /** Boundaries that there were, of the plain schedule and of the one with a key. */
+  /** The number of expected boundaries of the plain schedule and of the keyed one. */
   readonly plain: number
   readonly keyed: number
   /** Jobs, also merged ones, that were found for them. */
   readonly fired: number
   readonly merged: number
-  /** Boundaries that were not fired, or more than once, or were none. */
+  /** Missing, duplicate and unexpected fires. */
   readonly violations: readonly string[]
   readonly tookMs: number
 }

@@ -11,7 +11,7 @@ export interface StreamEvidence {
   readonly violations: readonly string[]
 }
 
-/** Who read the streams, and whether the effects are in the transaction of the offset. */
+/** A consumer, and whether its effects are committed with its offset. */
 export interface Follower {
   readonly as: string
   readonly isOnce: boolean
