@@ -1,29 +1,30 @@
-// The code of dist: few files, because a program that imports hundreds starts slowly. The packages that we
-// depend on stay outside.
+// Bundles the code into a few files, because a program that imports hundreds starts slowly.
+// Dependencies are not bundled.
 import { join } from 'node:path'
 import { rolldown } from 'rolldown'
 import { packedModules } from './packed-modules.mjs'
 import { packageFolder } from './tools.mjs'
 
 /**
- * Writes the doors for `import` (with the command, which goes through them) and for `require`. Node itself
- * gives both the same module; the other is for what knows no ES modules, Jest above all.
+ * Writes the entry points for `import` (with the CLI, which uses them) and for `require`. Node
+ * itself resolves both to the same module; the CommonJS build is for tools without ES modules,
+ * mainly Jest.
  *
  * @param {string} dist
- * @param {readonly string[]} doors
+ * @param {readonly string[]} entryPoints
  */
-export async function bundleCode(dist, doors) {
-  const sources = doors.map((door) => `src/${door}.ts`)
-  await bundle([...sources, 'src/cli/main.ts'], { dir: dist, format: 'es', ending: 'js' })
-  await bundle(sources, { dir: dist, format: 'cjs', ending: 'cjs' })
-  await bundle(['scripts/internals.ts'], { dir: dist, format: 'es', ending: 'js' })
+export async function bundleCode(dist, entryPoints) {
+  const sources = entryPoints.map((entryPoint) => `src/${entryPoint}.ts`)
+  await bundle([...sources, 'src/cli/main.ts'], { dir: dist, format: 'es', extension: 'js' })
+  await bundle(sources, { dir: dist, format: 'cjs', extension: 'cjs' })
+  await bundle(['scripts/internals.ts'], { dir: dist, format: 'es', extension: 'js' })
 }
 
 /**
  * @param {readonly string[]} sources
- * @param {{ dir: string, format: 'es' | 'cjs', ending: string }} options
+ * @param {{ dir: string, format: 'es' | 'cjs', extension: string }} options
  */
-async function bundle(sources, { dir, format, ending }) {
+async function bundle(sources, { dir, format, extension }) {
   const names = sources.map((path) => [
     path.replace(/^\w+\/|\.ts$/g, ''),
     join(packageFolder, path),
@@ -31,17 +32,17 @@ async function bundle(sources, { dir, format, ending }) {
   const bundler = await rolldown({
     input: Object.fromEntries(names),
     platform: 'node',
-    // But for the helper of `using`, which comes from the bundler itself, and paths like c:\src.
+    // Except for the `using` helper, which comes from the bundler itself, and paths like c:\src.
     external: /^(?!@oxc-project\/|[a-z]:)[@a-z]/,
     tsconfig: false,
     transform: { target: 'es2022' },
-    plugins: [packedModules, ignoredByAll],
+    plugins: [packedModules, ignoreInAllBundlers],
   })
   await bundler.write({
     dir,
     format,
-    entryFileNames: `[name].${ending}`,
-    chunkFileNames: `parts/[name].${ending}`,
+    entryFileNames: `[name].${extension}`,
+    chunkFileNames: `parts/[name].${extension}`,
     codeSplitting: sources.length > 1,
     comments: format === 'es',
     dynamicImportInCjs: false,
@@ -51,11 +52,11 @@ async function bundle(sources, { dir, format, ending }) {
 }
 
 /**
- * What one bundler is told to leave alone is meant for all of them.
+ * Repeats Vite's ignore comment for the other bundlers.
  *
  * @type {import('rolldown').Plugin}
  */
-const ignoredByAll = {
+const ignoreInAllBundlers = {
   name: 'ignored-by-all',
   renderChunk: (code) =>
     code.replaceAll(

@@ -1,13 +1,15 @@
-// Adds up vitest's JSON reports in a folder (build/test-results unless another is named), tells every
-// failure once more, so that the end of a long log says what broke, and prints as the last line what
-// any reader understands: `N passed, N failed`, with `, N skipped` where there are any. Exits 1 when a test failed, when a file could not be run, or when there is nothing to count.
-// Steps that failed beside the tests may be passed as a number: the line never says 0 failed then.
+// Sums Vitest's JSON reports in a folder (default: build/test-results). Prints every failure again,
+// so that the end of a long log shows what broke, and then `N passed, N failed`, with `, N skipped`
+// if there are any. Exits with 1 if a test failed, a file could not run, or there is nothing to
+// count. The second argument is the number of other CI steps that failed, so that the line does not
+// say 0 failed then.
 import { existsSync, readdirSync, readFileSync } from 'node:fs'
 import { join, relative } from 'node:path'
 import { packageFolder } from './tools.mjs'
 
-// Of a failure's text the message and the first frames; a whole diff of thousands of lines helps nobody.
-const MOST_LINES = 30
+// Enough for the message and the first stack frames of a failure, without a diff of thousands of
+// lines.
+const MAX_LINES = 30
 
 const folder = process.argv[2] ?? join(packageFolder, 'build', 'test-results')
 const reports = existsSync(folder)
@@ -18,9 +20,11 @@ const reports = existsSync(folder)
 const sum = (field) => reports.reduce((total, report) => total + report[field], 0)
 
 // A file that breaks before its first test counts no failed test, only a run without success.
-const unrun = reports.filter((report) => !report.success && report.numFailedTests === 0).length
+const brokenFiles = reports.filter(
+  (report) => !report.success && report.numFailedTests === 0,
+).length
 const passed = sum('numPassedTests')
-const failed = Math.max(sum('numFailedTests') + unrun, Number(process.argv[3] ?? 0))
+const failed = Math.max(sum('numFailedTests') + brokenFiles, Number(process.argv[3] ?? 0))
 const skipped = sum('numPendingTests') + sum('numTodoTests')
 
 for (const failure of reports.flatMap(failuresOf)) process.stdout.write(`${failure}\n\n`)
@@ -38,18 +42,18 @@ function failuresOf({ testResults }) {
   return testResults.flatMap(({ name, status, message, assertionResults }) => {
     const file = relative(packageFolder, name)
     const failed = assertionResults.filter((result) => result.status === 'failed')
-    if (failed.length === 0) return status === 'failed' ? [told(file, message)] : []
+    if (failed.length === 0) return status === 'failed' ? [formatFailure(file, message)] : []
     return failed.map((result) =>
-      told(`${file} > ${result.fullName}`, result.failureMessages.join('\n')),
+      formatFailure(`${file} > ${result.fullName}`, result.failureMessages.join('\n')),
     )
   })
 }
 
 /**
- * @param {string} where
- * @param {string} why
+ * @param {string} title
+ * @param {string} details
  */
-function told(where, why) {
-  const lines = why.split('\n')
-  return [`FAILED ${where}`, ...lines.slice(0, MOST_LINES).map((line) => `  ${line}`)].join('\n')
+function formatFailure(title, details) {
+  const lines = details.split('\n')
+  return [`FAILED ${title}`, ...lines.slice(0, MAX_LINES).map((line) => `  ${line}`)].join('\n')
 }

@@ -1,6 +1,6 @@
-// Packs what a new embedded database begins as (src/database/drivers/new-database.ts): the data directory as
-// `initdb` of PGlite leaves it, and as it is after the migrations. Most files are the same in both, and in
-// each of the three databases that PostgreSQL makes: each content is written once.
+// Packs the initial contents of a new embedded database (src/database/drivers/new-database.ts): the
+// data directory after PGlite's `initdb`, and after the migrations. Most files are identical in
+// both, and in each of PostgreSQL's three initial databases, so each content is stored once.
 import { createHash } from 'node:crypto'
 import {
   cpSync,
@@ -18,21 +18,21 @@ import { fileURLToPath, pathToFileURL } from 'node:url'
 import { brotliCompressSync, constants } from 'node:zlib'
 import { PGlite } from '@electric-sql/pglite'
 
-// The module tells of the other file, where it is and of what it was made.
+// The module exports the path of the data file and what it was built from.
 const MODULE = 'new-database.cjs'
 const DATA = 'new-database.br'
 
 /**
- * Writes it into `dist`. That takes seconds, so what an earlier build wrote is taken over while the migrations,
- * PGlite and this file are as they were.
+ * Writes both files into `dist`. That takes seconds, so those of the previous build are reused if
+ * the migrations, PGlite and this file are unchanged.
  *
  * @param {string} dist
- * @param {string} former
+ * @param {string} previousDist
  */
-export async function packNewDatabase(dist, former) {
-  const made = { key: key(), migrations: checksums() }
-  if (existsSync(join(former, DATA)) && isOf(join(former, MODULE), made)) {
-    for (const name of [MODULE, DATA]) cpSync(join(former, name), join(dist, name))
+export async function packNewDatabase(dist, previousDist) {
+  const metadata = { key: key(), migrations: checksums() }
+  if (existsSync(join(previousDist, DATA)) && isUpToDate(join(previousDist, MODULE), metadata)) {
+    for (const name of [MODULE, DATA]) cpSync(join(previousDist, name), join(dist, name))
     return
   }
   const folder = mkdtempSync(join(tmpdir(), 'millrace-new-database-'))
@@ -48,8 +48,8 @@ export async function packNewDatabase(dist, former) {
     writeFileSync(join(dist, DATA), pack({ bare, migrated }))
     writeFileSync(
       join(dist, MODULE),
-      `exports.key = '${made.key}'
-exports.migrations = ${JSON.stringify(made.migrations, null, 2)}
+      `exports.key = '${metadata.key}'
+exports.migrations = ${JSON.stringify(metadata.migrations, null, 2)}
 exports.path = require('node:path').join(__dirname, '${DATA}')
 `,
     )
@@ -59,7 +59,7 @@ exports.path = require('node:path').join(__dirname, '${DATA}')
 }
 
 /**
- * Afterwards the log of what was written is gone, which the files hold already: it is as large as they.
+ * Ends with a checkpoint that removes the WAL, which is as large as the data files.
  *
  * @param {string} directory
  * @param {(database: PGlite) => Promise<void>} work
@@ -73,7 +73,7 @@ async function inDatabase(directory, work) {
 
 /** @param {Record<string, string>} directories */
 function pack(directories) {
-  const read = Object.entries(directories).flatMap(([state, directory]) =>
+  const fileEntries = Object.entries(directories).flatMap(([state, directory]) =>
     readdirSync(directory, { recursive: true, withFileTypes: true }).map((entry) => {
       const path = join(entry.parentPath, entry.name)
       const name = relative(directory, path).split(sep).join('/')
@@ -85,20 +85,20 @@ function pack(directories) {
     Object.keys(directories).map((state) => [state, { folders: [], files: [] }]),
   )
   /** @type {Map<string, number>} */
-  const places = new Map()
+  const offsets = new Map()
   const contents = []
   let end = 0
-  // Versions of one file beside each other, where the compression finds what they share.
-  for (const { state, name, bytes } of read.toSorted(byFile)) {
+  // Versions of the same file are adjacent, so that they compress well.
+  for (const { state, name, bytes } of fileEntries.toSorted(byFile)) {
     if (bytes === undefined) index[state]?.folders.push(name)
-    // PostgreSQL makes this cache anew at each start.
+    // PostgreSQL rebuilds this cache at each start.
     if (bytes === undefined || basename(name) === 'pg_internal.init') continue
-    const content = withoutZeros(bytes)
+    const content = trimTrailingZeros(bytes)
     const hash = createHash('sha256').update(content).digest('hex')
-    const from = places.get(hash) ?? end
+    const from = offsets.get(hash) ?? end
     index[state]?.files.push([name, bytes.length, from, content.length])
-    if (places.has(hash)) continue
-    places.set(hash, from)
+    if (offsets.has(hash)) continue
+    offsets.set(hash, from)
     contents.push(content)
     end += content.length
   }
@@ -106,12 +106,12 @@ function pack(directories) {
     folders.sort()
     files.sort(([one], [other]) => Number(one === 'PG_VERSION') - Number(other === 'PG_VERSION'))
   }
-  const whole = Buffer.concat([Buffer.from(`${JSON.stringify(index)}\n`), ...contents])
-  return brotliCompressSync(whole, {
+  const archive = Buffer.concat([Buffer.from(`${JSON.stringify(index)}\n`), ...contents])
+  return brotliCompressSync(archive, {
     params: {
       [constants.BROTLI_PARAM_QUALITY]: 9,
       [constants.BROTLI_PARAM_LGWIN]: constants.BROTLI_MAX_WINDOW_BITS,
-      [constants.BROTLI_PARAM_SIZE_HINT]: whole.length,
+      [constants.BROTLI_PARAM_SIZE_HINT]: archive.length,
     },
   })
 }
@@ -128,7 +128,7 @@ function byFile(one, other) {
 }
 
 /** @param {Buffer} bytes */
-function withoutZeros(bytes) {
+function trimTrailingZeros(bytes) {
   let end = bytes.length
   while (end > 0 && bytes[end - 1] === 0) end -= 1
   return bytes.subarray(0, end)
@@ -136,18 +136,18 @@ function withoutZeros(bytes) {
 
 /**
  * @param {string} path
- * @param {{ key: string, migrations: readonly string[] }} made
+ * @param {{ key: string, migrations: readonly string[] }} metadata
  */
-function isOf(path, made) {
+function isUpToDate(path, metadata) {
   try {
     const { key, migrations } = createRequire(import.meta.url)(path)
-    return JSON.stringify({ key, migrations }) === JSON.stringify(made)
+    return JSON.stringify({ key, migrations }) === JSON.stringify(metadata)
   } catch {
     return false
   }
 }
 
-// As `migration` of src/database/migration-files.ts has them.
+// The same checksums as in src/database/migration-files.ts.
 function checksums() {
   const folder = new URL('../src/database/migrations/', import.meta.url)
   return readdirSync(folder)

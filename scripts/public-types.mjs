@@ -1,27 +1,28 @@
-// Of the declarations that `tsc` emits dist keeps those that the public doors lead to, and gets one more
-// for each door: what a program reads that is compiled to CommonJS.
+// Keeps only the declaration files that are reachable from the public entry points, and adds one
+// for each entry point for programs that compile to CommonJS.
 import { readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { basename, dirname, join } from 'node:path'
 
 /**
  * @param {string} dist
- * @param {readonly string[]} doors
+ * @param {readonly string[]} entryPoints
  */
-export function keepPublicTypes(dist, doors) {
-  const kept = new Set(doors.map((door) => join(dist, `${door}.d.ts`)))
-  // A set goes on to what is added while it is walked.
-  for (const path of kept) {
+export function keepPublicTypes(dist, entryPoints) {
+  const reachable = new Set(entryPoints.map((entryPoint) => join(dist, `${entryPoint}.d.ts`)))
+  // Iteration also visits the paths that are added during it.
+  for (const path of reachable) {
     const text = readFileSync(path, 'utf8').replaceAll(RELATIVE, '$1.js$2')
     writeFileSync(path, text)
     for (const [, , imported = ''] of text.matchAll(IMPORT)) {
-      kept.add(join(dirname(path), `${imported}.d.ts`))
+      reachable.add(join(dirname(path), `${imported}.d.ts`))
     }
   }
   for (const name of readdirSync(dist, { recursive: true, encoding: 'utf8' })) {
     const path = join(dist, name)
-    if (name.endsWith('.d.ts') && !kept.has(path)) rmSync(path)
+    if (name.endsWith('.d.ts') && !reachable.has(path)) rmSync(path)
   }
-  for (const door of doors) writeFileSync(join(dist, `${door}.d.cts`), typesForRequire(dist, door))
+  for (const entryPoint of entryPoints)
+    writeFileSync(join(dist, `${entryPoint}.d.cts`), typesForRequire(dist, entryPoint))
 }
 
 // `tsc` leaves `.ts` in declarations, where not every compiler finds them.
@@ -30,19 +31,19 @@ const IMPORT = /(from |import\()['"](\.{1,2}\/[^'"]+)\.js['"]/g
 const VALUES = /export \{([^}]*)\} from '(.+)\.js';/g
 
 /**
- * The same types by another way: a program may get some of its values by `import` and some by
- * `require`, and they must fit together.
+ * Re-exports the ESM types: a program may get some values by `import` and others by `require`, and
+ * their types must be compatible.
  *
  * @param {string} dist
- * @param {string} door
+ * @param {string} entryPoint
  * @returns {string}
  */
-function typesForRequire(dist, door) {
-  const esm = `'./${basename(door)}.js' with { 'resolution-mode': 'import' };`
+function typesForRequire(dist, entryPoint) {
+  const esm = `'./${basename(entryPoint)}.js' with { 'resolution-mode': 'import' };`
   const lines = [`import type * as esm from ${esm}`, `export type * from ${esm}`]
-  const text = readFileSync(join(dist, `${door}.d.ts`), 'utf8')
+  const text = readFileSync(join(dist, `${entryPoint}.d.ts`), 'utf8')
   for (const [, list = '', from = ''] of text.matchAll(VALUES)) {
-    const source = readFileSync(join(dist, dirname(door), `${from}.d.ts`), 'utf8')
+    const source = readFileSync(join(dist, dirname(entryPoint), `${from}.d.ts`), 'utf8')
     for (const name of list.match(/\w+/g) ?? []) {
       lines.push(`export declare const ${name}: typeof esm.${name};`)
       // A class is a type as well.

@@ -8,33 +8,33 @@ import { fileURLToPath } from 'node:url'
 export const packageFolder = fileURLToPath(new URL('..', import.meta.url))
 
 /**
- * Runs a program with this one's standard streams and ends this process with its code if it fails.
+ * Runs a program with inherited stdio. If it fails, exits with its code.
  *
  * @param {string} command
- * @param {readonly string[]} values
+ * @param {readonly string[]} args
  * @param {{ cwd?: string, env?: NodeJS.ProcessEnv }} [options]
  */
-export function run(command, values, options = {}) {
-  const code = tryRun(command, values, options)
+export function run(command, args, options = {}) {
+  const code = tryRun(command, args, options)
   if (code !== 0) process.exit(code)
 }
 
 /**
- * Runs a program with this one's standard streams and answers its exit code.
+ * Runs a program with inherited stdio and returns its exit code.
  *
  * @param {string} command
- * @param {readonly string[]} values
+ * @param {readonly string[]} args
  * @param {{ cwd?: string, env?: NodeJS.ProcessEnv }} [options]
  * @returns {number}
  */
-export function tryRun(command, values, options = {}) {
-  const done = spawnSync(...withoutShell(command, values), {
+export function tryRun(command, args, options = {}) {
+  const result = spawnSync(...withoutShell(command, args), {
     cwd: options.cwd ?? packageFolder,
     env: options.env ?? process.env,
     stdio: 'inherit',
   })
-  if (done.error !== undefined) throw done.error
-  return done.status ?? 1
+  if (result.error !== undefined) throw result.error
+  return result.status ?? 1
 }
 
 /**
@@ -42,11 +42,11 @@ export function tryRun(command, values, options = {}) {
  * and a shell splits paths at spaces and `&`. So Node runs their scripts directly.
  *
  * @param {string} command
- * @param {readonly string[]} values
+ * @param {readonly string[]} args
  * @returns {[string, readonly string[]]}
  */
-export function withoutShell(command, values) {
-  if (process.platform !== 'win32' || !['npm', 'npx'].includes(command)) return [command, values]
+export function withoutShell(command, args) {
+  if (process.platform !== 'win32' || !['npm', 'npx'].includes(command)) return [command, args]
   const { npm_execpath: npm, PATH = '' } = process.env
   const installed = [dirname(process.execPath), ...PATH.split(delimiter)].map((folder) =>
     join(folder, 'node_modules', 'npm', 'bin'),
@@ -55,5 +55,5 @@ export function withoutShell(command, values) {
     .map((folder) => join(folder, `${command}-cli.js`))
     .find((path) => existsSync(path))
   if (script === undefined) throw new Error(`${command} was not found. Start this with npm run.`)
-  return [process.execPath, [script, ...values]]
+  return [process.execPath, [script, ...args]]
 }

@@ -2,13 +2,13 @@ import { readdirSync, readFileSync } from 'node:fs'
 import { join, sep } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { expect, test } from 'vitest'
-import { architectureFaults, layerOf, type LayerTable } from './support/architecture.ts'
+import { architectureViolations, layerOf, type LayerTable } from './support/architecture.ts'
 import { readSource, type SourceFile } from './support/source-file.ts'
 
 /**
- * Imports point downwards only. One row a folder or top file: what it may import besides itself and
- * `errors.ts`, which all may import. `cli`, `dashboard` and `metrics` reach the database through
- * `index.ts` alone. The linter checks cycles, file lengths and the case of file names.
+ * Imports point downwards only. One row per folder or top-level file: what it may import besides
+ * itself and `errors.ts`, which all may import. `cli`, `dashboard` and `metrics` reach the database
+ * through `index.ts` alone. The linter checks cycles, file lengths and the case of file names.
  */
 const DOMAINS = [
   'core',
@@ -79,7 +79,7 @@ const LAYERS: LayerTable = {
 test('the source keeps to the layers, and has no misplaced file', () => {
   const files = sourceFiles()
   expect(files.map((file) => file.path)).toContain('database/database.ts')
-  expect(architectureFaults(files, LAYERS)).toEqual([])
+  expect(architectureViolations(files, LAYERS)).toEqual([])
 })
 
 const LIBRARIES = new Set(['pg', 'postgres', '@electric-sql/pglite'])
@@ -91,7 +91,7 @@ test('only the database folder and the command line load a database library', ()
   expect(loaders.filter((layer) => layer !== 'database' && layer !== 'cli')).toEqual([])
 })
 
-test.each<readonly [what: string, path: string, text: string, fault: string]>([
+test.each<readonly [what: string, path: string, text: string, violation: string]>([
   ['an upward import', 'core/a.ts', "import { b } from '../jobs/b.ts'", 'core may not import jobs'],
   ['an upward type', 'core/a.ts', "import type { B } from '../jobs/b.ts'", 'core may not import'],
   ['an upward re-export', 'jobs/a.ts', "export { b } from '../worker/b.ts'\nlet a", 'jobs may not'],
@@ -99,13 +99,13 @@ test.each<readonly [what: string, path: string, text: string, fault: string]>([
   ['a dynamic import', 'jobs/a.ts', "await import('../worker/b.ts')", 'jobs may not import worker'],
   ['an import in a type', 'core/a.ts', "type B = import('../jobs/b.ts').B", 'core may not import'],
   [
-    'a way round by ..',
+    'a detour through ..',
     'jobs/a.ts',
     "import { b } from '../../src/worker/b.ts'",
     'may not import ..',
   ],
   [
-    'a value where types may',
+    'a value where only types are allowed',
     'otel/a.ts',
     "import { b } from '../core/b.ts'",
     'otel may not import',
@@ -123,18 +123,18 @@ test.each<readonly [what: string, path: string, text: string, fault: string]>([
     'streams may not import',
   ],
   ['a folder without a row', 'spare/a.ts', 'let a', 'no row for "spare"'],
-  ['a folder of anything', 'jobs/helpers/a.ts', 'let a', '"helpers" says nothing'],
-  ['a file of anything', 'jobs/utils.ts', 'let a', '"utils" says nothing'],
+  ['a vague folder name', 'jobs/helpers/a.ts', 'let a', '"helpers" is too vague'],
+  ['a vague file name', 'jobs/utils.ts', 'let a', '"utils" is too vague'],
   ['a barrel', 'jobs/index.ts', "export { b } from './b.ts'\nexport * from './c.ts'", 're-exports'],
   ['Date.now()', 'jobs/a.ts', 'let a = Date.now()', 'uses Date.now'],
-  ['Date.now handed on', 'jobs/a.ts', 'call(Date.now)', 'uses Date.now'],
+  ['Date.now as a callback', 'jobs/a.ts', 'call(Date.now)', 'uses Date.now'],
   ['new Date()', 'jobs/a.ts', 'let a = new Date()', 'uses new Date()'],
   ['new Date', 'jobs/a.ts', 'let a = new Date', 'uses new Date()'],
   ['Date()', 'jobs/a.ts', 'let a = Date()', 'uses Date()'],
   ['Math.random()', 'jobs/a.ts', 'let a = Math.random()', 'uses Math.random'],
   ['performance.now()', 'jobs/a.ts', 'let a = performance.now()', 'uses performance.now'],
-])('a fault is reported: %s', (_what, path, text, fault) => {
-  expect(architectureFaults([readSource(path, text)], LAYERS).join('\n')).toContain(fault)
+])('a violation is reported: %s', (_what, path, text, violation) => {
+  expect(architectureViolations([readSource(path, text)], LAYERS).join('\n')).toContain(violation)
 })
 
 test.each<readonly [what: string, path: string, text: string]>([
@@ -152,7 +152,7 @@ test.each<readonly [what: string, path: string, text: string]>([
   ],
   ['a package', 'core/a.ts', "import { b } from 'ulid'"],
 ])('%s is allowed', (_what, path, text) => {
-  expect(architectureFaults([readSource(path, text)], LAYERS)).toEqual([])
+  expect(architectureViolations([readSource(path, text)], LAYERS)).toEqual([])
 })
 
 function sourceFiles(): readonly SourceFile[] {

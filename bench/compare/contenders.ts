@@ -1,8 +1,8 @@
 /**
- * A system in one of its configurations. `best`: for a backlog. `lean`: the same, nothing kept of
- * what completed. `steady`: for a constant load. `prompt`: for single jobs. `concurrent`: 24 runs at
- * once and nothing else. `apart`: for single jobs, the worker with a client of its own. `defaults`: as
- * installed. Each system's module has the details.
+ * A system in one of its configurations. `best`: for a backlog. `lean`: the same, without keeping
+ * completed jobs. `steady`: for a constant load. `prompt`: for single jobs. `concurrent`: 24 runs
+ * at once and nothing else. `apart`: for single jobs, the worker with a client of its own.
+ * `defaults`: as installed. Each system's module has the details.
  */
 export interface Contender {
   readonly system: System
@@ -12,7 +12,7 @@ export interface Contender {
 export type System = (typeof SYSTEM_NAMES)[number]
 export type Mode = 'best' | 'lean' | 'steady' | 'prompt' | 'apart' | 'concurrent' | 'defaults'
 
-export interface SystemFacts {
+export interface SystemInfo {
   /** A file URL. */
   readonly module: string
   readonly store: 'postgres' | 'redis'
@@ -24,7 +24,7 @@ export interface SystemFacts {
 
 const at = (path: string): string => new URL(`../${path}`, import.meta.url).href
 
-export const SYSTEMS: Readonly<Record<System, SystemFacts>> = {
+export const SYSTEMS: Readonly<Record<System, SystemInfo>> = {
   millrace: {
     module: at('compare/millrace.mjs'),
     store: 'postgres',

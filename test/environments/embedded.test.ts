@@ -4,16 +4,16 @@ import { join } from 'node:path'
 import { expect, test } from 'vitest'
 import { open } from 'millrace'
 import { collect } from '../support/collect.ts'
-import { embedded } from './embedded-place.ts'
-import { live } from './life.ts'
+import { embeddedEnvironment } from './embedded-environment.ts'
+import { checkAllFeatures } from './features/all.ts'
 
 test(
-  'every feature works in a directory, and its data is there when it is opened again',
+  'every feature works in a directory, and its data is kept when it is reopened',
   { timeout: 120_000 },
   async () => {
-    const directory = mkdtempSync(join(tmpdir(), 'millrace-place-'))
+    const directory = mkdtempSync(join(tmpdir(), 'millrace-environment-'))
     try {
-      await live(embedded(`file:${directory}/data`))
+      await checkAllFeatures(embeddedEnvironment(`file:${directory}/data`))
       await using mill = await open(`file:${directory}/data`, { logger: false })
       const jobs = await collect(mill.jobs.list({ kind: 'echo', state: 'completed' }))
       expect(jobs.length).toBeGreaterThan(5)

@@ -11,8 +11,8 @@ import { until } from '../support/until.ts'
 
 // `pg_dump` refuses servers that are newer than itself, so both come from one installation.
 const NATIVE = '/usr/lib/postgresql/15'
-const pgTool = (name: string, ...words: readonly string[]) =>
-  execFileSync(join(NATIVE, 'bin', name), words, { stdio: 'pipe' })
+const pgTool = (name: string, ...args: readonly string[]) =>
+  execFileSync(join(NATIVE, 'bin', name), args, { stdio: 'pipe' })
 
 const slow = defineJob('slow', { input: typed<string>(), lease: '3s' })
 const quick = defineJob('quick', { input: typed<string>() })
@@ -34,17 +34,17 @@ async function start(url: string): Promise<{ readonly mill: Mill; readonly ran: 
 }
 
 /** The offsets of the next events that a consumer gets. */
-async function offsets(mill: Mill, most: number): Promise<readonly (readonly [string, number])[]> {
+async function offsets(mill: Mill, limit: number): Promise<readonly (readonly [string, number])[]> {
   const seen: (readonly [string, number])[] = []
   for await (const { data, offset } of mill.subscribe(orders, { as: 'totals', lease: '1s' })) {
     seen.push([data, offset])
-    if (seen.length === most) break
+    if (seen.length === limit) break
   }
   return seen
 }
 
 test.skipIf(!existsSync(NATIVE))(
-  'after a restore to an earlier time everything goes on as docs/guide/production.md says',
+  'after a restore to an earlier time everything continues as docs/guide/production.md says',
   async () => {
     await using server = await startServer({ native: NATIVE })
     const url = await server.createDatabase('shop')
@@ -85,8 +85,8 @@ test.skipIf(!existsSync(NATIVE))(
     expect(await mill.jobs.wait(running.id)).toMatchObject({ state: 'completed', run: 2 })
     const entries = await collect(mill.jobs.journal(running.id))
     expect(entries.map(({ outcome }) => outcome)).toEqual(['stale-recovered', 'completed'])
-    // Offsets are given again, and fencing tokens go on growing. The consumer had left its loop at the second
-    // event, which it therefore gets again.
+    // Offsets are reused, and fencing tokens keep growing. The consumer had left its loop at the
+    // second event, which it therefore gets again.
     await mill.publish(orders, 'four')
     expect(await offsets(mill, 2)).toEqual([
       ['two', 2],

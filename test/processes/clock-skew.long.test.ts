@@ -2,7 +2,7 @@ import { expect, test } from 'vitest'
 import { defineJob, typed } from '../../src/index.ts'
 import { assertOnePlace, assertRunsRecordedOnce, places, setup } from '../support/mill.ts'
 import { until } from '../support/until.ts'
-import { workerProcess } from '../support/worker-process.ts'
+import { startWorkerProcess } from '../support/worker-process.ts'
 
 const visit = defineJob('visit', {
   input: typed<{ waitMs?: number }>(),
@@ -14,9 +14,9 @@ const MINUTES = 60_000
 test('when one of three workers has a clock five minutes ahead and one behind, no lease is stolen and no job is early or late', async () => {
   await using bench = await setup()
   const { mill, sql, schema } = bench
-  await using right = await workerProcess(bench)
-  await using ahead = await workerProcess({ ...bench, shiftMs: 5 * MINUTES })
-  await using behind = await workerProcess({ ...bench, shiftMs: -5 * MINUTES })
+  await using right = await startWorkerProcess(bench)
+  await using ahead = await startWorkerProcess({ ...bench, shiftMs: 5 * MINUTES })
+  await using behind = await startWorkerProcess({ ...bench, shiftMs: -5 * MINUTES })
 
   // Each holds leases longer than they last, beside the two others.
   await mill.enqueueMany(
@@ -26,7 +26,7 @@ test('when one of three workers has a clock five minutes ahead and one behind, n
   await until(async () => (await places(sql, schema)).leases === 45)
   const holders = await sql.query<{ worker: string }>('select distinct worker from leases')
   expect(holders.rows).toHaveLength(3)
-  // And meanwhile jobs that are not due yet: no worker may begin them early.
+  // And meanwhile jobs that are not due yet: no worker may start them early.
   await mill.enqueueMany(
     visit,
     Array.from({ length: 30 }, () => ({})),
@@ -45,7 +45,7 @@ test('when one of three workers has a clock five minutes ahead and one behind, n
     from finished f join jobs j on j.id = f.job_id`)
   const none = { again: 0, before_asked: 0, of_the_future: 0, early: 0, late: 0, ended_later: 0 }
   expect(rows).toEqual([none])
-  expect([right, ahead, behind].flatMap((each) => each.of('told'))).toEqual([])
+  expect([right, ahead, behind].flatMap((each) => each.of('aborted'))).toEqual([])
   await assertOnePlace(sql, schema)
   await assertRunsRecordedOnce(sql, schema)
 })

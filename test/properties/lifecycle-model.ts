@@ -1,11 +1,11 @@
 import { ALONE } from '../../src/worker/maintenance/expired-leases.ts'
 import type { Lapse } from '../../src/worker/maintenance/expired-leases.ts'
-import { BACKOFF_BASE, KEEP, LIMIT } from './lifecycle-kinds.ts'
+import { BACKOFF_BASE, KEEP, MAX_FAILURES } from './lifecycle-kinds.ts'
 import type { KindName } from './lifecycle-kinds.ts'
 
 /**
- * The whole life of jobs, without a database: what each move does, on plain values.
- * Instants are milliseconds; everything happens at `now`.
+ * A model of the job lifecycle without a database: each transition, on plain values. Times are in
+ * milliseconds; everything happens at `now`.
  */
 export interface Model {
   now: number
@@ -27,10 +27,10 @@ export interface Job {
   carry: number | null
   run: number
   failures: number
-  place: Place
+  status: JobStatus
   readonly journal: string[]
   readonly losses: LostRun[]
-  /** Its failures began at 0 again after this run. */
+  /** Its failure count was reset after this run. */
   forgivenRun: number
   /** The ids of jobs that were merged into it. */
   readonly mergedIds: string[]
@@ -44,7 +44,7 @@ export interface LostRun {
   readonly isSpared: boolean
 }
 
-export type Place = Pending | Running | Ended
+export type JobStatus = Pending | Running | Ended
 
 export interface Pending {
   readonly state: 'pending'
@@ -72,33 +72,33 @@ export interface Ended {
   readonly prune: number
 }
 
-/** Who runs what: the guard of everything a run writes. */
+/** Identifies a run. It fences everything that the run writes. */
 export interface Run {
   readonly id: string
   readonly run: number
   readonly worker: string
 }
 
-export type PendingJob = Job & { place: Pending }
-export type RunningJob = Job & { place: Running }
+export type PendingJob = Job & { status: Pending }
+export type RunningJob = Job & { status: Running }
 
 export function emptyModel(now: number): Model {
   return { now, jobs: new Map(), windows: new Map(), paused: new Set() }
 }
 
 export function isPending(job: Job): job is PendingJob {
-  return job.place.state === 'pending'
+  return job.status.state === 'pending'
 }
 
 export function isRunning(job: Job): job is RunningJob {
-  return job.place.state === 'running'
+  return job.status.state === 'running'
 }
 
-export function isExpired({ place }: PendingJob, now: number): boolean {
-  return place.expires !== null && place.expires <= now
+export function isExpired({ status }: PendingJob, now: number): boolean {
+  return status.expires !== null && status.expires <= now
 }
 
-/** By id, as everything is that has no order of its own. */
+/** All jobs, sorted by id. */
 export function jobsOf(model: Model): readonly Job[] {
   return [...model.jobs.values()].toSorted((a, b) => (a.id < b.id ? -1 : 1))
 }
@@ -107,15 +107,15 @@ export function jobsOf(model: Model): readonly Job[] {
 export function claimable(model: Model, at: number): readonly PendingJob[] {
   return jobsOf(model)
     .filter(isPending)
-    .filter((job) => job.place.due <= at && !isExpired(job, at) && !model.paused.has(job.queue))
+    .filter((job) => job.status.due <= at && !isExpired(job, at) && !model.paused.has(job.queue))
 }
 
 export function claim(job: PendingJob, worker: string, at: number): void {
-  const { due, expires } = job.place
+  const { due, expires } = job.status
   job.run += 1
   const ends = at + job.leaseMs
   Object.assign(job, {
-    place: { state: 'running', worker, began: at, ends, due, expires, isCancelled: false },
+    status: { state: 'running', worker, began: at, ends, due, expires, isCancelled: false },
   })
 }
 
@@ -123,63 +123,73 @@ export function claim(job: PendingJob, worker: string, at: number): void {
 export function held(model: Model, { id, run, worker }: Run): RunningJob | null {
   const job = model.jobs.get(id)
   if (job === undefined || !isRunning(job)) return null
-  return job.run === run && job.place.worker === worker ? job : null
+  return job.run === run && job.status.worker === worker ? job : null
 }
 
-export interface Fate {
+export interface RunEnd {
   readonly how: 'complete' | 'pause' | 'retry' | 'give-up' | 'undecodable' | 'release' | 'lapse'
-  /** Of a pause, or of a retry that says when; null: by the backoff. */
+  /** The delay of a pause or a retry; null: by the backoff. */
   readonly ms: number | null
-  /** What the run left; null: as it was. */
+  /** The new carry; null: unchanged. */
   readonly carry: number | null
   /** How an expired lease counts. */
   readonly lapse?: Lapse | undefined
 }
 
-/** What becomes of a job after a run. False where the job ended in place of going on as the run said. */
-export function settle(model: Model, job: RunningJob, fate: Fate): boolean {
-  const { how } = fate
+/**
+ * What becomes of a job after a run. False where the job ended instead of continuing as the run
+ * requested.
+ */
+export function settle(model: Model, job: RunningJob, runEnd: RunEnd): boolean {
+  const { how } = runEnd
   if (how === 'complete') return end(model, job, { state: 'completed' })
-  if (job.place.isCancelled) return !end(model, job, { state: 'cancelled' })
+  if (job.status.isCancelled) return !end(model, job, { state: 'cancelled' })
   const failures = job.failures + 1
-  const { due } = job.place
+  const { due } = job.status
   switch (how) {
     case 'pause':
-      return again(job, {
+      return requeue(job, {
         outcome: 'paused',
         reason: 'pause',
-        due: model.now + (fate.ms ?? 0),
-        ...left(fate),
+        due: model.now + (runEnd.ms ?? 0),
+        ...left(runEnd),
       })
     case 'release':
-      return again(job, { outcome: 'released', reason: 'release', due })
+      return requeue(job, { outcome: 'released', reason: 'release', due })
     case 'give-up':
       return end(model, job, { state: 'dead', reason: 'gave-up', failures })
     case 'undecodable':
       return end(model, job, { state: 'dead', reason: 'undecodable', failures })
     case 'retry': {
-      if (failures >= LIMIT) return end(model, job, { state: 'dead', reason: 'failed', failures })
-      const next = model.now + (fate.ms ?? BACKOFF_BASE * failures)
-      return again(job, { outcome: 'retried', reason: 'retry', due: next, failures, ...left(fate) })
+      if (failures >= MAX_FAILURES)
+        return end(model, job, { state: 'dead', reason: 'failed', failures })
+      const next = model.now + (runEnd.ms ?? BACKOFF_BASE * failures)
+      return requeue(job, {
+        outcome: 'retried',
+        reason: 'retry',
+        due: next,
+        failures,
+        ...left(runEnd),
+      })
     }
     case 'lapse':
-      return lapse(model, job, fate.lapse ?? ALONE)
+      return lapse(model, job, runEnd.lapse ?? ALONE)
   }
 }
 
 function lapse(model: Model, job: RunningJob, { isFailure, apartMs }: Lapse): boolean {
   const failures = job.failures + 1
-  if (isFailure && failures >= LIMIT) {
+  if (isFailure && failures >= MAX_FAILURES) {
     return end(model, job, { state: 'dead', reason: 'failed', failures })
   }
-  const { worker } = job.place
+  const { worker } = job.status
   job.losses.push({ worker, run: job.run, at: model.now, isSpared: !isFailure })
   const due = model.now + BACKOFF_BASE * failures + apartMs
   const counted = isFailure ? { failures } : {}
-  return again(job, { outcome: 'stale-recovered', reason: 'recover', due, ...counted })
+  return requeue(job, { outcome: 'stale-recovered', reason: 'recover', due, ...counted })
 }
 
-function left({ carry }: Fate): { carry?: number } {
+function left({ carry }: RunEnd): { carry?: number } {
   return carry === null ? {} : { carry }
 }
 
@@ -191,12 +201,12 @@ interface Return {
   readonly carry?: number
 }
 
-function again(job: RunningJob, { outcome, reason, due, ...rest }: Return): boolean {
-  const { expires } = job.place
+function requeue(job: RunningJob, { outcome, reason, due, ...rest }: Return): boolean {
+  const { expires } = job.status
   Object.assign(job, rest)
   job.journal.push(entry(outcome, job))
   Object.assign(job, {
-    place: { state: 'pending', due, expires, reason, isSibling: job.key !== null },
+    status: { state: 'pending', due, expires, reason, isSibling: job.key !== null },
   })
   return true
 }
@@ -210,55 +220,55 @@ export interface End {
 export function end(model: Model, job: Job, { state, reason, failures }: End): boolean {
   const prune = model.now + KEEP[state]
   job.failures = failures ?? job.failures
-  job.place = { state, reason: reason ?? null, at: model.now, prune }
+  job.status = { state, reason: reason ?? null, at: model.now, prune }
   return true
 }
 
-/** X1. Whether it applied. */
+/** Returns whether it applied. */
 export function cancel(model: Model, job: Job, isForced: boolean): boolean {
   if (isPending(job) || (isRunning(job) && isForced)) return end(model, job, { state: 'cancelled' })
   if (!isRunning(job)) return false
-  job.place = { ...job.place, isCancelled: true }
+  job.status = { ...job.status, isCancelled: true }
   return true
 }
 
-/** X2. */
+/** Retries a dead or cancelled job. Returns whether it applied. */
 export function redrive(model: Model, job: Job): boolean {
-  const { place } = job
-  if (place.state !== 'dead' && place.state !== 'cancelled') return false
-  job.journal.push(entry(place.state, job))
+  const { status } = job
+  if (status.state !== 'dead' && status.state !== 'cancelled') return false
+  job.journal.push(entry(status.state, job))
   job.failures = 0
   job.forgivenRun = job.run
   job.journal.push(entry('redriven', job))
   const isSibling = job.key !== null
-  job.place = { state: 'pending', due: model.now, expires: null, reason: 'redrive', isSibling }
+  job.status = { state: 'pending', due: model.now, expires: null, reason: 'redrive', isSibling }
   return true
 }
 
-/** X4. */
+/** Returns whether it applied. */
 export function reschedule(
   model: Model,
   job: Job,
   to: { readonly delay: number | null; readonly priority: number | null },
 ): boolean {
   if (!isPending(job)) return false
-  const { place } = job
+  const { status } = job
   job.priority = to.priority ?? job.priority
   if (to.delay !== null) {
-    const reason = place.reason === 'rerun' ? null : place.reason
-    job.place = { ...place, due: model.now + to.delay, reason }
+    const reason = status.reason === 'rerun' ? null : status.reason
+    job.status = { ...status, due: model.now + to.delay, reason }
   }
   job.journal.push(entry('rescheduled', job))
   return true
 }
 
-/** What expired ends, what is past its time goes. */
+/** Ends expired jobs, and deletes records whose retention is over. */
 export function housekeep(model: Model): void {
   for (const job of jobsOf(model).filter(isPending)) {
     if (isExpired(job, model.now)) expire(model, job)
   }
-  for (const { id, place } of jobsOf(model)) {
-    if ('prune' in place && place.prune < model.now) model.jobs.delete(id)
+  for (const { id, status } of jobsOf(model)) {
+    if ('prune' in status && status.prune < model.now) model.jobs.delete(id)
   }
 }
 
@@ -266,9 +276,11 @@ export function expire(model: Model, job: PendingJob): void {
   end(model, job, { state: 'dead', reason: 'expired' })
 }
 
-/** H4 by hand. How many went. */
+/** A manual cleanup. Returns how many records it deleted. */
 export function cleanUp(model: Model, olderThan: number): number {
-  const old = jobsOf(model).filter(({ place }) => 'at' in place && place.at < model.now - olderThan)
+  const old = jobsOf(model).filter(
+    ({ status }) => 'at' in status && status.at < model.now - olderThan,
+  )
   for (const { id } of old) model.jobs.delete(id)
   return old.length
 }
@@ -277,8 +289,8 @@ export function cleanUp(model: Model, olderThan: number): number {
 export function releaseReruns(model: Model): void {
   const running = new Set(jobsOf(model).filter(isRunning).map(keyText))
   for (const job of jobsOf(model).filter(isPending)) {
-    if (job.place.reason !== 'rerun' || running.has(keyText(job))) continue
-    job.place = { ...job.place, due: model.now, reason: null }
+    if (job.status.reason !== 'rerun' || running.has(keyText(job))) continue
+    job.status = { ...job.status, due: model.now, reason: null }
   }
 }
 
@@ -286,7 +298,7 @@ export function keyText({ kind, key }: Pick<Job, 'kind' | 'key'>): string {
   return `${kind} ${key ?? ''}`
 }
 
-/** An entry of the journal as the tables' picture shows it. */
+/** An entry of the journal as a snapshot shows it. */
 export function entry(outcome: string, { run, failures }: Job, decision = ''): string {
   return `${outcome} ${run}/${failures}${decision}`
 }

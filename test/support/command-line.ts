@@ -9,7 +9,7 @@ import { runInProcess } from './in-process.ts'
 import type { ProgramResult } from './in-process.ts'
 
 export interface CommandOptions {
-  /** Beside a bare environment: the test's own DATABASE_URL must not reach it. */
+  /** Added to a minimal environment, because the test's own DATABASE_URL must not reach the command. */
   readonly env?: Readonly<Record<string, string>> | undefined
   /** For `millrace`. Off by default, because a `.env` in the clone may name a real database. */
   readonly readsEnvFile?: boolean | undefined
@@ -20,23 +20,23 @@ const packageFolder = fileURLToPath(new URL('../../', import.meta.url))
 const main = join(packageFolder, 'dist', 'cli', 'main.js')
 
 /**
- * Runs the built command (`npm test` builds first) in this process, one at a time. What signals, crashes
- * or colours do needs `millraceProcess` or `startMillrace`.
+ * Runs the built command (`npm test` builds first) in this process, one at a time. Tests of
+ * signals, crashes or colours need `millraceProcess` or `startMillrace`.
  */
 export function millrace(
-  words: readonly string[],
+  args: readonly string[],
   { env = {}, input, readsEnvFile }: CommandOptions = {},
 ): Promise<ProgramResult> {
-  demandBuild()
-  return runInProcess(pathToFileURL(main), { words, env: environment(env, readsEnvFile), input })
+  assertBuilt()
+  return runInProcess(pathToFileURL(main), { args, env: environment(env, readsEnvFile), input })
 }
 
 /** As `millrace`, in a process of its own, as a shell would run it. */
 export async function millraceProcess(
-  words: readonly string[],
+  args: readonly string[],
   options: CommandOptions = {},
 ): Promise<ProgramResult> {
-  const child = startMillrace(words, options)
+  const child = startMillrace(args, options)
   child.stdin.on('error', () => undefined)
   child.stdin.end(options.input ?? '')
   const ended = new Promise<number | null>((resolve) => child.on('close', resolve))
@@ -46,15 +46,15 @@ export async function millraceProcess(
 
 /** Starts the built command and returns its process. The test ends it. */
 export function startMillrace(
-  words: readonly string[],
+  args: readonly string[],
   { env = {} }: CommandOptions = {},
 ): ChildProcessWithoutNullStreams {
-  demandBuild()
-  return spawn(process.execPath, [main, ...words], { cwd: packageFolder, env: environment(env) })
+  assertBuilt()
+  return spawn(process.execPath, [main, ...args], { cwd: packageFolder, env: environment(env) })
 }
 
-function demandBuild(): void {
-  if (!existsSync(main)) throw new Error(`${main} is not there. Run: npm run build`)
+function assertBuilt(): void {
+  if (!existsSync(main)) throw new Error(`${main} does not exist. Run: npm run build`)
 }
 
 function environment(

@@ -15,20 +15,21 @@ let server: Promise<string> | undefined
 
 /** The server of the test run, database `postgres`, as its superuser. The first test that needs it starts it. */
 export function postgresUrl(): Promise<string> {
-  server ??= askForServer()
+  server ??= requestServer()
   return server
 }
 
-async function askForServer(): Promise<string> {
-  const answer = await text(connect(inject('postgresPort'), '127.0.0.1'))
-  if (!answer.startsWith('postgres:')) throw new Error(`the tests have no PostgreSQL: ${answer}`)
-  return answer
+async function requestServer(): Promise<string> {
+  const response = await text(connect(inject('postgresPort'), '127.0.0.1'))
+  if (!response.startsWith('postgres:'))
+    throw new Error(`the tests have no PostgreSQL: ${response}`)
+  return response
 }
 
 /**
  * Creates an empty database, or a copy of `template` (which must have no connections meanwhile).
- * Files are copied as they are, half the work of writing each page to the log; some 30 ms, so one for
- * each test file is cheap.
+ * Copying the files is half the work of writing each page to the WAL. It takes about 30 ms, so one
+ * for each test file is cheap.
  */
 export async function freshDatabase(template = 'template1'): Promise<FreshDatabase> {
   const server = await postgresUrl()

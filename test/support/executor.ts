@@ -7,8 +7,8 @@ import { createNamespace } from '../../src/database/namespace.ts'
 import { NOON } from './mill.ts'
 
 /**
- * Lanes on a schema that is there, for tests of one part alone. Its clock stands still at noon by
- * default; a statement waits 20 s for its answer.
+ * An executor on an existing schema, for tests of one component. By default its clock is fixed at
+ * noon, and statements time out after 20 s.
  */
 export async function executorOn(
   { url, schema }: { readonly url: string; readonly schema: string },
@@ -16,7 +16,7 @@ export async function executorOn(
   timeoutMs = 20_000,
 ): Promise<Executor & AsyncDisposable> {
   const engine = await createEngine(url)
-  const statements = createExecutor({
+  const executor = createExecutor({
     engine,
     namespace: createNamespace(schema),
     origin: { schema, prefix: '' },
@@ -26,8 +26,8 @@ export async function executorOn(
     prepare: true,
   })
   async function close(): Promise<void> {
-    await statements.close()
+    await executor.close()
     await engine.close()
   }
-  return { ...statements, close, [Symbol.asyncDispose]: close }
+  return { ...executor, close, [Symbol.asyncDispose]: close }
 }

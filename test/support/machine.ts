@@ -4,11 +4,14 @@ import { createDatabaseClock } from '../../src/core/time/clock.ts'
 import type { DatabaseClock } from '../../src/core/time/clock.ts'
 import { NOON } from './mill.ts'
 
-/** The clocks of a machine, moved by hand, and the client's clock on them: anew for each test of a file. */
+/**
+ * The simulated clocks of a machine, and the client's clock on top of them. They are reset for each
+ * test.
+ */
 export interface Machine {
   wall: number
   monotonic: number
-  /** How long it slept: its time since the start goes on, monotonic time does not. */
+  /** How long it slept: uptime includes that, monotonic time does not. */
   slept: number
   readonly clock: DatabaseClock
   /** Time passes as in a suspended process: no timer fires. */
@@ -17,41 +20,41 @@ export interface Machine {
   passAwake(ms: number): void
 }
 
-const STEP = 500
+const STEP_MS = 500
 
 export function machine(): Machine {
   let clock: DatabaseClock | undefined
-  const made: Machine = {
+  const state: Machine = {
     wall: NOON,
     monotonic: 0,
     slept: 0,
     get clock() {
-      if (clock === undefined) throw new Error('there is a clock in a test only')
+      if (clock === undefined) throw new Error('the clock exists only inside a test')
       return clock
     },
     pass(ms) {
-      made.wall += ms
-      made.monotonic += ms
+      state.wall += ms
+      state.monotonic += ms
     },
     passAwake(ms) {
-      for (let left = ms; left > 0; left -= STEP) {
-        made.pass(Math.min(STEP, left))
-        vi.advanceTimersByTime(Math.min(STEP, left))
+      for (let left = ms; left > 0; left -= STEP_MS) {
+        state.pass(Math.min(STEP_MS, left))
+        vi.advanceTimersByTime(Math.min(STEP_MS, left))
       }
     },
   }
   beforeEach(() => {
-    Object.assign(made, { wall: NOON, monotonic: 1_000, slept: 0 })
+    Object.assign(state, { wall: NOON, monotonic: 1_000, slept: 0 })
     vi.useFakeTimers({ toFake: ['setInterval', 'clearInterval', 'setTimeout', 'clearTimeout'] })
-    vi.spyOn(Date, 'now').mockImplementation(() => made.wall)
-    vi.spyOn(performance, 'now').mockImplementation(() => made.monotonic)
-    vi.spyOn(os, 'uptime').mockImplementation(() => (made.monotonic + made.slept) / 1_000)
-    clock = createDatabaseClock(NOON - made.monotonic, globalThis)
+    vi.spyOn(Date, 'now').mockImplementation(() => state.wall)
+    vi.spyOn(performance, 'now').mockImplementation(() => state.monotonic)
+    vi.spyOn(os, 'uptime').mockImplementation(() => (state.monotonic + state.slept) / 1_000)
+    clock = createDatabaseClock(NOON - state.monotonic, globalThis)
   })
   afterEach(() => {
     clock?.close()
     vi.restoreAllMocks()
     vi.useRealTimers()
   })
-  return made
+  return state
 }

@@ -8,7 +8,7 @@ import type { ProgramResult } from './in-process.ts'
 
 const root = fileURLToPath(new URL('../../', import.meta.url))
 
-/** A TypeScript program on the built package, as it stands, in this process. */
+/** A TypeScript program on the built package, unchanged, in this process. */
 export async function runProgram(source: string): Promise<ProgramResult> {
   // In the package, so that it imports `millrace` by its name as an application does.
   mkdirSync(join(root, 'build'), { recursive: true })
@@ -24,12 +24,12 @@ export async function runProgram(source: string): Promise<ProgramResult> {
 
 /** The same in a process of its own, which must end by itself. */
 export function runProgramProcess(path: string): ProgramResult {
-  const done = spawnSync(process.execPath, ['--liftoff-only', 'scripts/run.mjs', path], {
+  const result = spawnSync(process.execPath, ['--liftoff-only', 'scripts/run.mjs', path], {
     cwd: root,
     encoding: 'utf8',
     timeout: 110_000,
   })
-  return withoutFailedRuns({ code: done.status, out: done.stdout, err: done.stderr })
+  return withoutFailedRuns({ code: result.status, out: result.stdout, err: result.stderr })
 }
 
 // Programs that demonstrate a failure log it, which is expected.

@@ -1,10 +1,10 @@
 import { once } from 'node:events'
 import { connect, createServer, type Socket } from 'node:net'
-import { delayLine, type DelayLine } from './delay-line.ts'
+import { createDelayLine, type DelayLine } from './delay-line.ts'
 
 /** A TCP proxy in front of the server that fails as networks and poolers do. */
 export interface Proxy extends AsyncDisposable {
-  /** The URL with this proxy in the server's place. */
+  /** The URL that connects through this proxy. */
   readonly url: string
   readonly port: number
   /**
@@ -14,7 +14,7 @@ export interface Proxy extends AsyncDisposable {
   freeze(name?: string): void
   /** All open connections die silently. New ones work. */
   bury(): void
-  /** Passes new data on again. Connections on which something was dropped stay dead. */
+  /** Forwards new data again. Connections on which something was dropped stay dead. */
   thaw(): void
   /** Accepts no new connections. Open ones stay. */
   refuseMore(): void
@@ -28,9 +28,9 @@ export interface Proxy extends AsyncDisposable {
   /** Resets every connection. */
   reset(): void
   /**
-   * Arms the proxy for the next message to the server that holds `text` (a statement's name): it is
-   * passed on, and once the server has answered, the connection is reset in place of the answer.
-   * Resolves when that has happened.
+   * Forwards the next message to the server that contains `text` (a statement's name), waits for
+   * the response, and then resets the connection instead of delivering it. Resolves when that has
+   * happened.
    */
   loseAnswer(text: string): Promise<void>
   /** How many connections were made to it. */
@@ -54,7 +54,7 @@ export async function proxyTo(target: string, options: ProxyOptions = {}): Promi
   let connections = 0
   let frozen: string | undefined
   let delayMs = 0
-  let loss: Loss | undefined
+  let loss: PendingLoss | undefined
 
   function track(socket: Socket): Socket {
     sockets.add(socket)
@@ -64,7 +64,7 @@ export async function proxyTo(target: string, options: ProxyOptions = {}): Promi
   }
 
   function forward(from: Socket, to: Socket, isDropped: () => boolean): (data: Buffer) => void {
-    const line = delayLine(to)
+    const line = createDelayLine(to)
     line.setDelay(delayMs)
     lines.add(line)
     from.on('close', () => lines.delete(line))
@@ -85,7 +85,7 @@ export async function proxyTo(target: string, options: ProxyOptions = {}): Promi
       const upstream = track(connect(Number(server.port), server.hostname))
       upstream.write(startup)
       open.set(client, upstream)
-      let losing: Loss | undefined
+      let losing: PendingLoss | undefined
       let tail: Buffer = Buffer.alloc(0)
       const isDropped = (): boolean => {
         // A connection on which something was lost passes nothing any more, either way.
@@ -94,21 +94,21 @@ export async function proxyTo(target: string, options: ProxyOptions = {}): Promi
         dead.set(client, upstream)
         return true
       }
-      const ask = forward(client, upstream, isDropped)
-      const answer = forward(upstream, client, isDropped)
+      const toServer = forward(client, upstream, isDropped)
+      const toClient = forward(upstream, client, isDropped)
       client.on('data', (data) => {
         if (loss !== undefined && data.includes(loss.text)) [losing, loss] = [loss, undefined]
-        ask(data)
+        toServer(data)
       })
       upstream.on('data', (data) => {
         if (losing === undefined) {
-          answer(data)
+          toClient(data)
           return
         }
         tail = Buffer.concat([tail, data]).subarray(-READY.length)
         if (!tail.equals(READY)) return
         client.resetAndDestroy()
-        losing.happened()
+        losing.onLost()
       })
       client.on('close', () => {
         open.delete(client)
@@ -158,8 +158,8 @@ export async function proxyTo(target: string, options: ProxyOptions = {}): Promi
       for (const socket of sockets) socket.resetAndDestroy()
     },
     loseAnswer: (text) =>
-      new Promise((happened) => {
-        loss = { text, happened }
+      new Promise((onLost) => {
+        loss = { text, onLost }
       }),
     get connections() {
       return connections
@@ -172,9 +172,9 @@ export async function proxyTo(target: string, options: ProxyOptions = {}): Promi
   }
 }
 
-interface Loss {
+interface PendingLoss {
   readonly text: string
-  readonly happened: () => void
+  readonly onLost: () => void
 }
 
 // ReadyForQuery, outside a transaction: only then is it certain that the statement has committed.

@@ -17,9 +17,9 @@ export interface ServerPair extends AsyncDisposable {
   /** Both hosts. */
   url(database: string): string
   /**
-   * SIGKILL to all processes of the primary, at once, or SIGSTOP, as a host that is gone without a
-   * word; then its standby is promoted. Resolves once the new primary takes writes. There is no standby
-   * then: see `rebuild`.
+   * Sends SIGKILL to all processes of the primary, or SIGSTOP to simulate an unreachable host, and
+   * promotes the standby. Resolves once the new primary accepts writes. There is no standby then:
+   * see `rebuild`.
    */
   failOver(signal?: 'SIGKILL' | 'SIGSTOP'): Promise<void>
   /** The old primary becomes the standby, and commits wait for it again. */
@@ -37,12 +37,12 @@ export async function startPair({ isSynchronous = true }: PairOptions = {}): Pro
   const ports = [await freePort(), await freePort()] as const
   let primary = await startServer({ port: ports[0], settings: SETTINGS })
   let standby: TestServer | undefined
-  let left: TestServer | undefined
+  let oldPrimary: TestServer | undefined
   const directories: string[] = []
 
-  async function closeLeft(): Promise<void> {
-    const old = left
-    left = undefined
+  async function closeOldPrimary(): Promise<void> {
+    const old = oldPrimary
+    oldPrimary = undefined
     if (old === undefined) return
     signalAll(old, 'SIGKILL')
     await old.kill()
@@ -53,7 +53,7 @@ export async function startPair({ isSynchronous = true }: PairOptions = {}): Pro
     const directory = mkdtempSync(join(tmpdir(), 'millrace-server-'))
     directories.push(directory)
     handOver(directory, serverAccount())
-    await copyOf(primary, join(directory, 'data'))
+    await baseBackup(primary, join(directory, 'data'))
     const primary_conninfo = `host=127.0.0.1 port=${primary.port} user=postgres application_name=standby`
     const settings = { ...SETTINGS, primary_conninfo }
     standby = await startServer({ port, directory, settings })
@@ -73,16 +73,16 @@ export async function startPair({ isSynchronous = true }: PairOptions = {}): Pro
       if (!isSynchronous) await lag(next)
       signalAll(primary, signal)
       await runSql(next.url(), 'select pg_promote(true, 30)')
-      left = primary
+      oldPrimary = primary
       primary = next
       standby = undefined
     },
     async rebuild() {
-      await closeLeft()
+      await closeOldPrimary()
       await addStandby(ports.find((port) => port !== primary.port) ?? ports[0])
     },
     async [Symbol.asyncDispose]() {
-      await closeLeft()
+      await closeOldPrimary()
       await standby?.close()
       await primary.close()
       for (const each of directories) rmSync(each, { recursive: true, force: true })
@@ -91,7 +91,7 @@ export async function startPair({ isSynchronous = true }: PairOptions = {}): Pro
 }
 
 /** A base backup of a running server, without the programs for it, which npm's packages lack. */
-async function copyOf(primary: TestServer, target: string): Promise<void> {
+async function baseBackup(primary: TestServer, target: string): Promise<void> {
   const source = join(primary.directory, 'data')
   const account = serverAccount()
   const client = new Client({ connectionString: primary.url() })
@@ -111,7 +111,7 @@ async function copyOf(primary: TestServer, target: string): Promise<void> {
   }
 }
 
-// Files that change meanwhile (tar exits with 1 then) are put right by the log, which is streamed.
+// Files that change meanwhile (tar exits with 1 then) are repaired from the WAL, which is streamed.
 const COPY = `
 mkdir -m 700 "$2" "$2/pg_wal"
 (tar -C "$1" --exclude=./pg_wal --exclude=./postmaster.pid --exclude=./postgresql.auto.conf -cf - . || [ $? = 1 ]) |
@@ -139,7 +139,7 @@ async function lag(standby: TestServer): Promise<void> {
   const pid = Number(row?.['pid'])
   process.kill(pid, 'SIGSTOP')
   await pause(LAG_MS)
-  // The promotion has already told it to end, so it reads no more of the data that waits for it.
+  // The promotion has already signalled it to exit, so it reads no more of the data that waits for it.
   setTimeout(() => process.kill(pid, 'SIGCONT'), 3 * LAG_MS)
 }
 

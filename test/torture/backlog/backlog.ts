@@ -10,16 +10,16 @@ import type { StepWorkerOptions } from './step-worker.ts'
 import type { StatementTime } from '../load/statement-times.ts'
 
 /**
- * What a claim costs in a database that holds millions of rows it has no use for, against one that
- * is almost empty: two namespaces of one database, a worker in each, claiming in turns, so that
- * whatever disturbs the machine disturbs both.
+ * Compares the cost of a claim in a database with millions of irrelevant rows and in an almost
+ * empty one. Two namespaces of one database have a worker each. They claim alternately, so that
+ * noise on the machine affects both.
  */
 export interface BacklogOptions extends BacklogSizes {
   /** Claims of each worker, for each variant. */
   readonly steps: number
-  /** Rows a claim. */
+  /** Rows per claim. */
   readonly slots: number
-  readonly say: (line: string) => void
+  readonly print: (line: string) => void
 }
 
 export interface BacklogReport {
@@ -36,24 +36,24 @@ export interface BacklogVariant {
 
 /** Milliseconds. */
 export interface ClaimCost {
-  /** What claims took in a step, statement by statement summed; one step for each element. */
+  /** The total time of the claim statements in each step. */
   readonly claims: readonly number[]
   /** Rows that were claimed in all steps. */
   readonly rows: number
   /** The first claim of all, which scans all rows before the due ones. */
   readonly first: number
-  /** What else went over the claiming connection in the steps: queries for priorities and for the next due time. */
-  readonly looks: readonly StatementTime[]
+  /** The other statements on the claim connection: queries for priorities and for the next due time. */
+  readonly probes: readonly StatementTime[]
   /** Entries of the claim index that were read in all, also by first claims and by scans from the start. */
   readonly entries: number
 }
 
-const FEW: BacklogSizes = { ready: 1_000, future: 0, finished: 0, unknown: 0 }
-const MOST_RATIO = 1.5
+const SMALL_SIZES: BacklogSizes = { ready: 1_000, future: 0, finished: 0, unknown: 0 }
+const MAX_RATIO = 1.5
 
 /** On an empty database, which only these workers use. */
 export async function backlog(url: string, options: BacklogOptions): Promise<BacklogReport> {
-  const { say } = options
+  const { print } = options
   const sql = new Client({ connectionString: url })
   await sql.connect()
   try {
@@ -62,9 +62,9 @@ export async function backlog(url: string, options: BacklogOptions): Promise<Bac
     for (const statistics of ['stale', 'fresh', 'missing'] as const) {
       for (const schema of ['small', 'full']) await setStatistics(sql, schema, statistics)
       for (const fairness of ['strict', 'rotate'] as const) {
-        const costs = await inTurns(url, sql, { ...options, fairness })
+        const costs = await measureAlternately(url, sql, { ...options, fairness })
         const variant = { statistics, fairness, ...costs }
-        say(variantText(variant))
+        print(variantText(variant))
         variants.push(variant)
       }
     }
@@ -77,15 +77,16 @@ export async function backlog(url: string, options: BacklogOptions): Promise<Bac
 async function fill(url: string, sql: Client, options: BacklogOptions): Promise<void> {
   const began = performance.now()
   for (const [schema, sizes] of [
-    ['small', FEW],
+    ['small', SMALL_SIZES],
     ['full', options],
   ] as const) {
     await (await open(url, { schema, migrate: 'auto', logger: false })).close()
     await fillBacklog(sql, schema, sizes)
   }
-  // The first change of a page after a checkpoint logs all of it: not while it is measured.
+  // The first change of a page after a checkpoint logs the whole page. No checkpoint must start
+  // during the measurement.
   await sql.query('checkpoint')
-  options.say(`filled in ${Math.round((performance.now() - began) / 1_000)} s`)
+  options.print(`filled in ${Math.round((performance.now() - began) / 1_000)} s`)
 }
 
 interface Pair<T> {
@@ -93,7 +94,7 @@ interface Pair<T> {
   readonly full: T
 }
 
-async function inTurns(
+async function measureAlternately(
   url: string,
   sql: Client,
   options: Omit<StepWorkerOptions, 'schema'> & { readonly steps: number },
@@ -101,7 +102,7 @@ async function inTurns(
   const small = await measured(url, sql, { ...options, schema: 'small' })
   const full = await measured(url, sql, { ...options, schema: 'full' })
   for (let step = 0; step < options.steps; step += 1) {
-    // Whoever goes first goes second next time.
+    // The order alternates.
     for (const each of step % 2 === 0 ? [small, full] : [full, small]) await each.step()
   }
   return { small: await small.cost(), full: await full.cost() }
@@ -109,7 +110,7 @@ async function inTurns(
 
 interface Measured {
   step(): Promise<void>
-  /** Ends it. */
+  /** Stops the worker and returns its costs. */
   cost(): Promise<ClaimCost>
 }
 
@@ -117,11 +118,11 @@ async function measured(url: string, sql: Client, options: StepWorkerOptions): P
   const { schema } = options
   const before = await entriesRead(sql, schema)
   const mill = await open(url, { schema, logger: false })
-  // The first claim, too, leaves behind what it found.
+  // The first claim also gets new jobs, so that the backlog stays the same.
   await enqueueSteps(mill, options.slots)
   const worker = await stepWorker(mill, options)
   const claims: number[] = []
-  const looks: StatementTime[] = []
+  const probes: StatementTime[] = []
   let rows = 0
   return {
     async step() {
@@ -130,15 +131,15 @@ async function measured(url: string, sql: Client, options: StepWorkerOptions): P
       const own = sent.filter(isClaim)
       claims.push(sum(own.map(({ ms }) => ms)))
       rows += sum(own.map((each) => each.rows))
-      looks.push(...sent.filter((each) => !isClaim(each)))
+      probes.push(...sent.filter((each) => !isClaim(each)))
     },
     async cost() {
       const first = sum(worker.first.filter(isClaim).map(({ ms }) => ms))
       await worker.stop()
-      // Sessions hand in their counts at their end.
+      // Sessions report their statistics when they end.
       await mill.close()
       const entries = (await entriesRead(sql, schema)) - before
-      return { claims, rows, first, looks, entries }
+      return { claims, rows, first, probes, entries }
     },
   }
 }
@@ -169,23 +170,23 @@ function variantText({ statistics, fairness, small, full }: BacklogVariant): str
   return `${statistics} statistics, ${fairness}: full ${costText(full)}, almost empty ${costText(small)}, ratio ${ratio.toFixed(2)}`
 }
 
-function costText({ claims, first, looks, rows, entries }: ClaimCost): string {
+function costText({ claims, first, probes, rows, entries }: ClaimCost): string {
   const each = Math.round(entries / rows)
-  return `${ms(median(claims))} (first ${ms(first)}; ${looksText(looks)}; ${each} entries a row)`
+  return `${ms(median(claims))} (first ${ms(first)}; ${formatProbes(probes)}; ${each} entries per row)`
 }
 
-function looksText(looks: readonly StatementTime[]): string {
-  const names = [...new Set(looks.map(({ statement }) => statement))]
+function formatProbes(probes: readonly StatementTime[]): string {
+  const names = [...new Set(probes.map(({ statement }) => statement))]
   const texts = names.map((name) => {
-    const times = looks.filter(({ statement }) => statement === name).map((each) => each.ms)
+    const times = probes.filter(({ statement }) => statement === name).map((each) => each.ms)
     return `${times.length} ${name} of ${ms(median(times))}`
   })
-  return texts.join(', ') || 'no looks'
+  return texts.join(', ') || 'no other statements'
 }
 
 function gateOf({ statistics, fairness, small, full }: BacklogVariant): Gate {
   const what = `claim time with a backlog, ${statistics} statistics, ${fairness}`
-  return atMost(MOST_RATIO, what, median(full.claims) / median(small.claims))
+  return atMost(MAX_RATIO, what, median(full.claims) / median(small.claims))
 }
 
 function ms(value: number): string {

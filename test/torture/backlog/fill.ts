@@ -12,15 +12,18 @@ export interface BacklogSizes {
   readonly unknown: number
 }
 
-/** What the planner knows of the tables: nothing, what was true when they were almost empty, or the truth. */
+/**
+ * What the planner knows of the tables: nothing, what was true when they were almost empty, or the
+ * current state.
+ */
 export type Statistics = 'missing' | 'stale' | 'fresh'
 
 const TABLES = ['jobs', 'ready', 'leases', 'finished', 'journal']
 
 /**
- * Writes the rows as they would stand there, straight into the tables of an empty namespace: jobs in
- * the order of their ids, bodies beside the places. Statistics stay those of an almost empty
- * database until `setStatistics`: autovacuum is kept away.
+ * Inserts the rows directly into the tables of an empty namespace, in the order of their ids.
+ * Autovacuum is off, so the statistics stay those of an almost empty database until
+ * `setStatistics`.
  */
 export async function fillBacklog(sql: Client, schema: string, sizes: BacklogSizes): Promise<void> {
   await sql.query(`set search_path to ${escapeIdentifier(schema)}`)
@@ -57,25 +60,26 @@ interface ReadyRows {
   readonly to: number
 }
 
-type ReadySort = Omit<ReadyRows, 'from' | 'to'>
+type ReadyProfile = Omit<ReadyRows, 'from' | 'to'>
 
 // A job is due two milliseconds after the one before it, the first an hour ago.
-const READY: ReadySort = {
+const READY: ReadyProfile = {
   letter: 'R',
   kind: 'step',
   level: 'case when i % 5 = 0 then 8 else 5 end',
   due: `interval '-1 hour' + i * interval '2 milliseconds'`,
 }
 
-// By fours: alone at a better priority, before the known ones, between them, before them at a worse priority.
-const UNKNOWN: ReadySort = {
+// In groups of four: alone at a better priority, before the known jobs, between them, and before
+// them at a worse priority.
+const UNKNOWN: ReadyProfile = {
   letter: 'U',
   kind: 'stranger',
   level: '(array[2, 5, 5, 8])[i % 4 + 1]',
   due: `case when i % 4 = 2 then interval '-1 hour' else interval '-2 hours' end + i * interval '2 milliseconds'`,
 }
 
-const FUTURE: ReadySort = {
+const FUTURE: ReadyProfile = {
   letter: 'S',
   kind: 'step',
   level: 'i % 5',
@@ -105,9 +109,9 @@ async function insertFinished(sql: Client, count: number): Promise<void> {
 
 async function insertBodies(
   sql: Client,
-  about: Pick<ReadyRows, 'letter' | 'kind' | 'level'> & { readonly numbers: string },
+  details: Pick<ReadyRows, 'letter' | 'kind' | 'level'> & { readonly numbers: string },
 ): Promise<void> {
-  const { letter, kind, level, numbers } = about
+  const { letter, kind, level, numbers } = details
   await sql.query(`
     insert into jobs (id, kind, queue, payload, priority, created_at)
     select ${idOf(letter)}, '${kind}', 'default', json_build_object('number', i), ${level}, ${NOW} - interval '6 hours'

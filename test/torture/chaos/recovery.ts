@@ -1,27 +1,26 @@
 import type { Fact } from '../history/fact.ts'
-import { grouped, historyOf } from '../history/history.ts'
+import { groupBy, historyOf } from '../history/history.ts'
 import type { FactOf, History } from '../history/history.ts'
 import { median } from '../ratio.ts'
-import type { Strike } from './crew.ts'
+import type { InjectedFault } from './fleet.ts'
 import { LEASE_MS } from './kinds.ts'
 
 /**
- * How long it takes until work goes on after a fault: from its end to the next settlement, by the
- * worker that it hit, or by any where it hit all; for a producer to its next answer. A worker that is killed settles nothing any more:
- * there it is the time from its end until the last of the jobs it had is begun elsewhere, which a
- * lease bounds. Pure: strikes and facts in, times out.
+ * The time from the end of a fault to the next settlement: by the worker that it hit, or by any
+ * worker if it hit all. For a producer, to its next successful enqueue. For a killed worker, until
+ * the last of its jobs has started elsewhere, which the lease bounds.
  */
 export interface Recovery {
   readonly how: string
-  /** Faults that no other met before work went on. */
-  readonly alone: Times
-  /** Those that another met, or found not yet recovered from one before. */
-  readonly met: Times
-  /** Faults behind which nothing came: something else ended the process first, or it had no jobs. */
+  /** Faults that overlapped no other before work resumed. */
+  readonly isolated: Times
+  /** Faults that overlapped another, or the recovery from one. */
+  readonly overlapping: Times
+  /** Faults with no later activity: something else ended the process first, or it had no jobs. */
   readonly unknown: number
 }
 
-/** Milliseconds; NaN of none. */
+/** Milliseconds; NaN if there are none. */
 export interface Times {
   readonly count: number
   readonly medianMs: number
@@ -29,31 +28,31 @@ export interface Times {
 }
 
 export function recoveriesOf(
-  strikes: readonly Strike[],
+  faults: readonly InjectedFault[],
   facts: readonly Fact[],
 ): readonly Recovery[] {
   const history = historyOf(facts, 0)
   const settled = history.of('settled')
-  const ofProcess = grouped<FactOf<'settled' | 'enqueued'>>(
+  const ofProcess = groupBy<FactOf<'settled' | 'enqueued'>>(
     [...settled, ...history.of('enqueued')],
     ({ process }) => process,
   )
   const killed = killedRuns(history)
-  return [...grouped(strikes, ({ how }) => how)].map(([how, found]) => {
-    const times = found.flatMap((strike): readonly Time[] => {
-      const [ms] = timesOf(strike)
+  return [...groupBy(faults, ({ how }) => how)].map(([how, found]) => {
+    const times = found.flatMap((fault): readonly Time[] => {
+      const [ms] = timesOf(fault)
       return ms === undefined
         ? []
-        : [{ ms, isMet: isMet({ ...strike, to: strike.to + ms }, strikes) }]
+        : [{ ms, overlaps: overlaps({ ...fault, to: fault.to + ms }, faults) }]
     })
-    const alone = timesIn(times.filter(({ isMet }) => !isMet))
-    const met = timesIn(times.filter(({ isMet }) => isMet))
-    return { how, alone, met, unknown: found.length - times.length }
+    const isolated = summarize(times.filter(({ overlaps }) => !overlaps))
+    const overlapping = summarize(times.filter(({ overlaps }) => overlaps))
+    return { how, isolated, overlapping, unknown: found.length - times.length }
   })
 
-  function timesOf(strike: Strike): readonly number[] {
-    const { how, target, to } = strike
-    if (how === 'kill') return untilElsewhere(strike, killed.get(target ?? '') ?? [])
+  function timesOf(fault: InjectedFault): readonly number[] {
+    const { how, target, to } = fault
+    if (how === 'kill') return timeUntilRestart(fault, killed.get(target ?? '') ?? [])
     const own = target === null ? settled : (ofProcess.get(target) ?? [])
     const next = firstAfter(own, to)
     return next === undefined ? [] : [next.at - to]
@@ -62,56 +61,59 @@ export function recoveriesOf(
 
 interface Time {
   readonly ms: number
-  readonly isMet: boolean
+  readonly overlaps: boolean
 }
 
-function timesIn(times: readonly Time[]): Times {
+function summarize(times: readonly Time[]): Times {
   const all = times.map(({ ms }) => ms)
   return { count: all.length, medianMs: median(all), maxMs: Math.max(...all) }
 }
 
-/** Whether another fault reached into the time from this one's begin to the end of its recovery. */
-function isMet(whole: Strike, strikes: readonly Strike[]): boolean {
-  return strikes.some(({ how, target, from, to }) => {
-    if (how === whole.how && from === whole.from) return false
-    const isSame = target === null || whole.target === null || target === whole.target
-    return isSame && from <= whole.to && to + (LINGERS[how] ?? SETTLES_DOWN) >= whole.from
+/** Whether another fault overlaps the time from this one's start to the end of its recovery. */
+function overlaps(fault: InjectedFault, faults: readonly InjectedFault[]): boolean {
+  return faults.some(({ how, target, from, to }) => {
+    if (how === fault.how && from === fault.from) return false
+    const isSame = target === null || fault.target === null || target === fault.target
+    return isSame && from <= fault.to && to + (AFTEREFFECT_MS[how] ?? SETTLE_MS) >= fault.from
   })
 }
 
-// Connections that are dead without saying so are given up after 30 s.
-const LINGERS: Readonly<Record<string, number>> = { blackhole: 35_000 }
+// Half-open connections time out after 30 s.
+const AFTEREFFECT_MS: Readonly<Record<string, number>> = { blackhole: 35_000 }
 
 /**
- * Jobs of killed workers that came elsewhere too late: later than a lease, what looking for lapsed
- * ones takes, and the time that others could do nothing because of what was done to all meanwhile, or
- * because they were not there yet.
+ * Reports killed workers whose jobs restarted too late. The bound is a lease, plus the delay of
+ * recovery, plus the time in which other faults or startups kept the other workers from recovering
+ * them.
  */
 export function lateRecoveries(
-  strikes: readonly Strike[],
+  faults: readonly InjectedFault[],
   facts: readonly Fact[],
 ): readonly string[] {
   const killed = killedRuns(historyOf(facts, 0))
-  const global = strikes.filter(({ how }) => how !== 'kill')
-  return strikes
+  const otherFaults = faults.filter(({ how }) => how !== 'kill')
+  return faults
     .filter(({ how }) => how === 'kill')
-    .flatMap((strike) => {
-      const name = strike.target ?? ''
-      const [tookMs = 0] = untilElsewhere(strike, killed.get(name) ?? [])
-      const until = strike.to + tookMs
-      const excused = global
-        .filter(({ from, to }) => from < until && to > strike.to - LEASE_MS)
-        .reduce((sum, { from, to }) => sum + (to - from) + SETTLES_DOWN, 0)
-      const bound = LEASE_MS + LOOKS + excused
+    .flatMap((fault) => {
+      const name = fault.target ?? ''
+      const [tookMs = 0] = timeUntilRestart(fault, killed.get(name) ?? [])
+      const until = fault.to + tookMs
+      const excused = otherFaults
+        .filter(({ from, to }) => from < until && to > fault.to - LEASE_MS)
+        .reduce((sum, { from, to }) => sum + (to - from) + SETTLE_MS, 0)
+      const bound = LEASE_MS + RECOVERY_DELAY_MS + excused
       if (tookMs <= bound) return []
-      return [`the jobs of ${name}, killed, were begun elsewhere after ${Math.round(tookMs)} ms`]
+      return [
+        `the jobs of ${name}, which was killed, restarted only after ${Math.round(tookMs)} ms`,
+      ]
     })
 }
 
-// A second of grace, a look each lease, one that is passed over by who doubts its clock, a backoff.
-const LOOKS = 10_000
-// After each fault that is over connections are made anew, and clocks are set.
-const SETTLES_DOWN = 5_000
+// A second of grace, one check per lease, one check skipped by a worker that doubts its clock, and
+// a backoff.
+const RECOVERY_DELAY_MS = 10_000
+// After each fault, clients reconnect and synchronise their clocks.
+const SETTLE_MS = 5_000
 
 interface LostRun {
   readonly beganAt: number
@@ -119,34 +121,37 @@ interface LostRun {
   readonly nextAt: number | undefined
 }
 
-/** By worker: the runs that were taken from it, and when they were begun elsewhere. */
+/** By worker: the runs that were taken from it, and when they restarted elsewhere. */
 function killedRuns(history: History): ReadonlyMap<string, readonly LostRun[]> {
-  const begun = grouped(history.of('began'), ({ job }) => job)
+  const started = groupBy(history.of('started'), ({ job }) => job)
   const lost = history.of('recorded').filter(({ outcome }) => outcome === 'stale-recovered')
   const runs = lost.map((record) => ({
     worker: record.worker,
     beganAt: record.startedAt,
-    nextAt: withoutParting(record, firstRunAfter(begun.get(record.job) ?? [], record.run)),
+    nextAt: withoutSpreadDelay(record, firstRunAfter(started.get(record.job) ?? [], record.run)),
   }))
-  return grouped(runs, ({ worker }) => worker)
+  return groupBy(runs, ({ worker }) => worker)
 }
 
-/** Jobs that are lost again and again are kept apart for longer than a backoff: that is no slowness. */
-function withoutParting(
+/** Jobs that are lost repeatedly are spread out for longer than a backoff. That delay is intended. */
+function withoutSpreadDelay(
   { recordedAt, dueAt }: FactOf<'recorded'>,
   nextAt: number | undefined,
 ): number | undefined {
   if (nextAt === undefined || dueAt === null) return nextAt
-  return nextAt - Math.max(0, dueAt - recordedAt - BACKOFF)
+  return nextAt - Math.max(0, dueAt - recordedAt - BACKOFF_MS)
 }
 
-const BACKOFF = 1_000
+const BACKOFF_MS = 1_000
 
-function firstRunAfter(begun: readonly FactOf<'began'>[], run: number): number | undefined {
-  return begun.find((each) => each.run > run)?.at
+function firstRunAfter(started: readonly FactOf<'started'>[], run: number): number | undefined {
+  return started.find((each) => each.run > run)?.at
 }
 
-function untilElsewhere({ from, to }: Strike, lost: readonly LostRun[]): readonly number[] {
+function timeUntilRestart(
+  { from, to }: InjectedFault,
+  lost: readonly LostRun[],
+): readonly number[] {
   const times = lost
     .filter(({ beganAt }) => beganAt <= from)
     .flatMap(({ nextAt }) => (nextAt === undefined || nextAt < to ? [] : [nextAt - to]))

@@ -1,22 +1,24 @@
 /**
- * One event, logged by the process that knows it first hand: a process of what it did itself, the
- * harness of what it did to the processes, the tables of what was left in the end. The checker
- * believes each and holds them against each other.
+ * One event, logged by whoever observed it: a process logs its own actions, the harness logs the
+ * faults, and the tables provide the final state. The checker compares them with each other.
  */
 export type Fact = { readonly at: number; readonly process: string } & About
 
-/** What was told. `at` is the machine's wall time in milliseconds, and the same clock for all processes. */
-export type About = OfJobs | OfRuns | OfSchedules | OfStreams | OfLocks | Struck
+/**
+ * The content of a fact. `at` is the machine's wall time in milliseconds, the same clock for all
+ * processes.
+ */
+export type About = JobFact | RunFact | ScheduleFact | StreamFact | LockFact | FaultInjected
 
-export type OfJobs = Enqueued | RolledBack | Unanswered | Placed | EndedWaiting | Recorded
+export type JobFact = Enqueued | RolledBack | InDoubt | Stored | EndedWaiting | Recorded
 
-/** The enqueue was acknowledged: its job must be there. */
+/** The enqueue was acknowledged: its job must exist. */
 export interface Enqueued {
   readonly what: 'enqueued'
   readonly job: string
   /** The number that the application gave to its enqueue. */
   readonly enqueue: number
-  /** Never before; and not at all after `expiresAt`, null for ever. */
+  /** It must not start before `dueAt` or after `expiresAt`. Null: it never expires. */
   readonly dueAt: number
   readonly expiresAt: number | null
 }
@@ -27,23 +29,26 @@ export interface RolledBack {
   readonly enqueue: number
 }
 
-/** The enqueue failed: its job may be there or not; with `beside`, if what was written beside it is. */
-export interface Unanswered {
-  readonly what: 'unanswered'
+/**
+ * The enqueue failed, so its job may or may not exist. With `hasOrderRow` it exists exactly if its
+ * order does.
+ */
+export interface InDoubt {
+  readonly what: 'in-doubt'
   readonly enqueue: number
-  readonly beside: boolean
+  readonly hasOrderRow: boolean
 }
 
 /** In the end the job was found in these tables. */
-export interface Placed {
-  readonly what: 'placed'
+export interface Stored {
+  readonly what: 'stored'
   readonly job: string
-  /** The number of its enqueue; null where the job does not say. */
+  /** The number of its enqueue; null if its input has none. */
   readonly enqueue: number | null
   readonly places: readonly string[]
 }
 
-/** The job ended while it waited, cancelled or expired: no run of it is its end. */
+/** The job ended while it waited, cancelled or expired: none of its runs ended it. */
 export interface EndedWaiting {
   readonly what: 'ended-waiting'
   readonly job: string
@@ -62,9 +67,9 @@ export interface Recorded {
   readonly dueAt: number | null
 }
 
-export type OfRuns = Joined | Began | Told | Returned | Settled | Effect
+export type RunFact = Joined | Started | Aborted | Returned | Settled | Effect
 
-/** A worker with its caps, begun. */
+/** A worker started, with these caps. */
 export interface Joined {
   readonly what: 'joined'
   readonly worker: string
@@ -74,8 +79,8 @@ export interface Joined {
 }
 
 /** The handler was called. */
-export interface Began {
-  readonly what: 'began'
+export interface Started {
+  readonly what: 'started'
   readonly job: string
   readonly run: number
   readonly worker: string
@@ -86,20 +91,20 @@ export interface Began {
 }
 
 /** Its signal aborted. */
-export interface Told {
-  readonly what: 'told'
+export interface Aborted {
+  readonly what: 'aborted'
   readonly job: string
   readonly run: number
 }
 
-/** The handler came to its end, whichever. */
+/** The handler returned or threw. */
 export interface Returned {
   readonly what: 'returned'
   readonly job: string
   readonly run: number
 }
 
-/** The worker was answered that its settlement applied, or that it missed. */
+/** The worker got the response that its settlement applied, or that it missed. */
 export interface Settled {
   readonly what: 'settled'
   readonly job: string
@@ -117,7 +122,7 @@ export interface Effect {
   readonly worker: string
 }
 
-export type OfSchedules = Due | Fired
+export type ScheduleFact = Due | Fired
 
 /** The schedule has a boundary then. */
 export interface Due {
@@ -133,7 +138,7 @@ export interface Fired {
   readonly boundary: number
 }
 
-export type OfStreams = Published | Sequenced | Follows | Saw
+export type StreamFact = Published | Sequenced | Follows | Saw
 
 /** The publisher's transaction was committed. */
 export interface Published {
@@ -166,9 +171,9 @@ export interface Saw {
   readonly offset: number
 }
 
-export type OfLocks = Took | Extended | LetGo | Lost
+export type LockFact = Took | Extended | LetGo | Lost
 
-/** The lock was given, by the database's clock `from` – `until`. */
+/** The lock was acquired for `from` – `until`, by the database's clock. */
 export interface Took {
   readonly what: 'took'
   readonly lock: string
@@ -177,7 +182,7 @@ export interface Took {
   readonly until: number
 }
 
-/** A renewal was answered. */
+/** A renewal succeeded. */
 export interface Extended {
   readonly what: 'extended'
   readonly lock: string
@@ -185,23 +190,23 @@ export interface Extended {
   readonly until: number
 }
 
-/** The holder claims it no longer; logged before it sends the release. */
+/** The holder gives up the lock; logged before it sends the release. */
 export interface LetGo {
   readonly what: 'let-go'
   readonly lock: string
   readonly token: number
 }
 
-/** The holder was told that it has lost it. */
+/** The holder was notified that it has lost the lock. */
 export interface Lost {
   readonly what: 'lost'
   readonly lock: string
   readonly token: number
 }
 
-/** Something that was done to a process, or with `to: null` for ever; to all of them where `target` is null. */
-export interface Struck {
-  readonly what: 'struck'
+/** A fault of one process, or of all if `target` is null. With `to: null` it is permanent. */
+export interface FaultInjected {
+  readonly what: 'fault'
   readonly how: string
   readonly target: string | null
   readonly from: number

@@ -1,40 +1,45 @@
-import { capFaults } from './caps.ts'
-import { effectFaults } from './effects.ts'
-import { eventFaults } from './events.ts'
+import { capViolations } from './caps.ts'
+import { effectViolations } from './effects.ts'
+import { eventViolations } from './events.ts'
 import type { Fact } from './fact.ts'
-import { fireFaults } from './fires.ts'
+import { scheduleViolations } from './schedules.ts'
 import { historyOf } from './history.ts'
-import { jobFaults } from './jobs.ts'
-import { lockFaults } from './locks.ts'
-import { runFaults } from './runs.ts'
-import { settlementFaults } from './settlements.ts'
-import { timeFaults } from './times.ts'
+import { jobViolations } from './jobs.ts'
+import { lockViolations } from './locks.ts'
+import { runViolations } from './runs.ts'
+import { settlementViolations } from './settlements.ts'
+import { timeViolations } from './times.ts'
 
 /**
- * The promise of Millrace, held against a history: every acknowledged job ended exactly once or
- * still waits; no two runs of a job at once under valid leases; run numbers grow; effects of
- * `run.transaction` exactly once; nothing started before it was due or after it expired; caps never
- * exceeded; each boundary of a schedule once; each event seen by each consumer, in order; one holder
- * of a lock at a time, with growing tokens. Pure: facts in, one sentence for each fault out.
+ * Checks a history against Millrace's guarantees, and returns a message for each violation:
+ *
+ * - every acknowledged job ended exactly once or still waits;
+ * - no two runs of a job overlap under valid leases, and run numbers increase;
+ * - effects of `run.transaction` happen exactly once;
+ * - nothing started before it was due or after it expired;
+ * - caps are never exceeded;
+ * - each boundary of a schedule is fired once;
+ * - each consumer sees each event, in order;
+ * - a lock has one holder at a time, with increasing tokens.
  */
 export function faultsOf(
   facts: readonly Fact[],
-  { skew = SKEW }: { readonly skew?: number } = {},
+  { skew = MAX_SKEW_MS }: { readonly skew?: number } = {},
 ): readonly string[] {
   const history = historyOf(facts, skew)
   return RULES.flatMap((rule) => rule(history))
 }
 
-// By so much, in milliseconds, may the clocks of two clients differ: each is off by up to half a round trip of 500.
-const SKEW = 500
+// How far the clocks of two clients may differ: each is off by up to half a round trip of 500 ms.
+const MAX_SKEW_MS = 500
 const RULES = [
-  jobFaults,
-  runFaults,
-  settlementFaults,
-  effectFaults,
-  timeFaults,
-  capFaults,
-  fireFaults,
-  eventFaults,
-  lockFaults,
+  jobViolations,
+  runViolations,
+  settlementViolations,
+  effectViolations,
+  timeViolations,
+  capViolations,
+  scheduleViolations,
+  eventViolations,
+  lockViolations,
 ]

@@ -1,16 +1,16 @@
-/** What a load's parent tells its processes. */
-export type Order =
+/** Messages from the parent to its processes. */
+export type Command =
   | { readonly what: 'go' }
-  /** How many jobs a second from now on; null: as fast as they are done. */
+  /** How many jobs per second from now on; null: as fast as they are done. */
   | { readonly what: 'rate'; readonly perSecond: number | null }
   /** How many jobs the workers have done so far. */
   | { readonly what: 'done'; readonly count: number }
-  /** Asks for a report, which is of the time since the last one. */
+  /** Requests a report on the time since the last one. */
   | { readonly what: 'report' }
   | { readonly what: 'stop' }
 
-/** What the processes tell. */
-export type News =
+/** Messages from the processes to their parent. */
+export type Message =
   | { readonly what: 'ready' }
   /** How many jobs were enqueued, or done, so far. */
   | { readonly what: 'count'; readonly count: number }
@@ -18,28 +18,28 @@ export type News =
 
 /** What a worker process saw since its last report; milliseconds. */
 export interface LoadReport {
-  readonly claims: Spread
+  readonly claims: Percentiles
   /** From the call of enqueue to the call of the handler. */
-  readonly starts: Spread
-  /** Processor time of the process since its start. */
+  readonly starts: Percentiles
+  /** CPU time of the process since its start. */
   readonly cpuMs: number
 }
 
-export interface Spread {
+export interface Percentiles {
   readonly count: number
   readonly p50: number
   readonly p99: number
 }
 
-/** How often counts are told. */
-export const TELL_EVERY = 50
+/** How often counts are reported. */
+export const REPORT_INTERVAL_MS = 50
 
-/** Hands each order of the parent to `take`. Without its parent a program has no reason to be. */
-export function onOrder(take: (order: Order) => void): void {
+/** Passes each command of the parent to `take`, and exits with the parent. */
+export function onCommand(take: (command: Command) => void): void {
   process.on('disconnect', () => process.exit())
   process.on('message', take)
 }
 
-export function tell(news: News): void {
-  process.send?.(news)
+export function sendToParent(message: Message): void {
+  process.send?.(message)
 }

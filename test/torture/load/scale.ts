@@ -12,19 +12,22 @@ import type { LoadProcess } from './processes.ts'
 
 /**
  * The same backlog drained by one worker process and by several, in turns: more processes must not
- * be slower together than one alone. Where the machine has no more cores than one process and its
- * server keep busy, as fast is all there is to gain.
+ * be slower together than one alone. If one process and the server already use all cores, equal
+ * speed is the best possible result.
  */
 export interface ScaleOptions {
   readonly jobs: number
   readonly rounds: number
-  /** The processes of the larger crew. */
+  /** The size of the larger fleet. */
   readonly processes: number
   /** Slots of each process. */
   readonly concurrency: number
-  /** Jobs a process that are drained before, not measured: it connects, and its code is compiled. */
+  /**
+   * Jobs per process that are drained before the measurement, while it connects and V8 compiles its
+   * code.
+   */
   readonly warm: number
-  readonly say: (line: string) => void
+  readonly print: (line: string) => void
 }
 
 export interface ScaleReport {
@@ -35,7 +38,7 @@ export interface ScaleReport {
 
 export interface Drain {
   readonly perSecond: number
-  /** Processor time a job, in microseconds; null where it cannot be read. */
+  /** CPU time per job, in microseconds; null where it cannot be read. */
   readonly nodeMicros: number
   readonly serverMicros: number | null
   /** The share of the jobs that each process did. */
@@ -43,14 +46,14 @@ export interface Drain {
 }
 
 export async function scale(server: TestServer, options: ScaleOptions): Promise<ScaleReport> {
-  const { rounds, processes, say } = options
+  const { rounds, processes, print } = options
   const alone: Drain[] = []
   const together: Drain[] = []
   for (let round = 0; round < rounds; round += 1) {
-    // Whoever goes first goes second next time.
+    // The order alternates.
     for (const count of round % 2 === 0 ? [1, processes] : [processes, 1]) {
       const drained = await drain(server, count, options)
-      say(drainText(count, drained))
+      print(drainText(count, drained))
       if (count === 1) alone.push(drained)
       else together.push(drained)
     }
@@ -61,36 +64,36 @@ export async function scale(server: TestServer, options: ScaleOptions): Promise<
   return { alone, together, gates: [atLeast(1, what, speed(together) / speed(alone))] }
 }
 
-let places = 0
+let databaseCount = 0
 
 const QUEUE = 'default'
 
 async function drain(server: TestServer, processes: number, options: ScaleOptions): Promise<Drain> {
-  places += 1
-  const name = `scale_${places}`
+  databaseCount += 1
+  const name = `scale_${databaseCount}`
   const url = await server.createDatabase(name)
-  const crew: LoadProcess[] = []
+  const fleet: LoadProcess[] = []
   const mill = await open(url, { migrate: 'auto', logger: false })
   try {
     for (let count = 0; count < processes; count += 1) {
-      crew.push(await loadWorker({ url, concurrency: options.concurrency }))
+      fleet.push(await loadWorker({ url, concurrency: options.concurrency }))
     }
     const warm = options.warm * processes
     await mill.enqueueMany(loadKind, loadInputs(warm))
-    for (const each of crew) each.order({ what: 'go' })
-    await untilDone(crew, warm)
+    for (const each of fleet) each.send({ what: 'go' })
+    await untilDone(fleet, warm)
     await mill.queues.pause(QUEUE)
     await mill.enqueueMany(loadKind, loadInputs(options.jobs))
     await runSql(url, 'checkpoint')
-    const drained = await timed(server, crew, {
+    const drained = await timed(server, fleet, {
       jobs: options.jobs,
-      begin: () => mill.queues.resume(QUEUE),
+      start: () => mill.queues.resume(QUEUE),
     })
-    await Promise.all(crew.map((each) => each.stop()))
+    await Promise.all(fleet.map((each) => each.stop()))
     await expectAllCompleted(url, warm + options.jobs)
     return drained
   } finally {
-    await Promise.all(crew.map((each) => each[Symbol.asyncDispose]()))
+    await Promise.all(fleet.map((each) => each[Symbol.asyncDispose]()))
     await mill.close()
     await runSql(server.url(), `drop database ${name} with (force)`)
   }
@@ -98,19 +101,19 @@ async function drain(server: TestServer, processes: number, options: ScaleOption
 
 async function timed(
   server: TestServer,
-  crew: readonly LoadProcess[],
-  { jobs, begin }: { readonly jobs: number; readonly begin: () => Promise<void> },
+  fleet: readonly LoadProcess[],
+  { jobs, start }: { readonly jobs: number; readonly start: () => Promise<void> },
 ): Promise<Drain> {
-  const earlier = crew.map(({ count }) => count)
-  const before = { node: await nodeMs(crew), server: serverCpuMs(server.pid) }
+  const earlier = fleet.map(({ count }) => count)
+  const before = { node: await nodeMs(fleet), server: serverCpuMs(server.pid) }
   const began = performance.now()
-  await begin()
+  await start()
   await untilDone(
-    crew,
+    fleet,
     earlier.reduce((sum, count) => sum + count, jobs),
   )
   const seconds = (performance.now() - began) / 1_000
-  const after = { node: await nodeMs(crew), server: serverCpuMs(server.pid) }
+  const after = { node: await nodeMs(fleet), server: serverCpuMs(server.pid) }
   return {
     perSecond: jobs / seconds,
     nodeMicros: ((after.node - before.node) * 1_000) / jobs,
@@ -118,23 +121,23 @@ async function timed(
       before.server === null || after.server === null
         ? null
         : ((after.server - before.server) * 1_000) / jobs,
-    shares: crew.map(({ count }, index) => (count - (earlier[index] ?? 0)) / jobs),
+    shares: fleet.map(({ count }, index) => (count - (earlier[index] ?? 0)) / jobs),
   }
 }
 
-async function untilDone(crew: readonly LoadProcess[], jobs: number): Promise<void> {
-  const done = (): number => crew.reduce((sum, each) => sum + each.count, 0)
+async function untilDone(fleet: readonly LoadProcess[], jobs: number): Promise<void> {
+  const done = (): number => fleet.reduce((sum, each) => sum + each.count, 0)
   await until(() => done() >= jobs, { ms: 600_000, every: 5 })
 }
 
-async function nodeMs(crew: readonly LoadProcess[]): Promise<number> {
-  const reports = await Promise.all(crew.map((each) => each.report()))
+async function nodeMs(fleet: readonly LoadProcess[]): Promise<number> {
+  const reports = await Promise.all(fleet.map((each) => each.report()))
   return reports.reduce((sum, { cpuMs }) => sum + cpuMs, 0)
 }
 
 function drainText(processes: number, drained: Drain): string {
   const { perSecond, nodeMicros, serverMicros, shares } = drained
   const parts = shares.map((share) => `${Math.round(share * 100)} %`).join(', ')
-  const cpu = `node ${Math.round(nodeMicros)} µs a job, server ${serverMicros === null ? '?' : Math.round(serverMicros)} µs`
+  const cpu = `node ${Math.round(nodeMicros)} µs per job, server ${serverMicros === null ? '?' : Math.round(serverMicros)} µs`
   return `${processes} process${processes === 1 ? '' : 'es'}: ${Math.round(perSecond)} jobs/s, ${cpu}, shares ${parts}`
 }

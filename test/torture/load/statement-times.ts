@@ -9,29 +9,29 @@ export interface StatementTime {
 
 /**
  * Listens to the statements that the clients of this process send on one lane, as any tracer would.
- * `schema` tells one client from another.
+ * `schema` selects one client.
  */
 export function statementTimes(
-  about: { readonly lane: string; readonly schema?: string },
-  told: (time: StatementTime) => void,
+  filter: { readonly lane: string; readonly schema?: string },
+  onStatement: (time: StatementTime) => void,
 ): () => void {
-  const begun = new WeakMap<object, number>()
+  const startTimes = new WeakMap<object, number>()
 
-  function isMeant(message: unknown): message is Message {
-    if (!isMessage(message) || message.lane !== about.lane) return false
-    return about.schema === undefined || message.origin.schema === about.schema
+  function isSelected(message: unknown): message is Message {
+    if (!isMessage(message) || message.lane !== filter.lane) return false
+    return filter.schema === undefined || message.origin.schema === filter.schema
   }
 
   function onStart(message: unknown): void {
-    if (isMeant(message)) begun.set(message, performance.now())
+    if (isSelected(message)) startTimes.set(message, performance.now())
   }
 
   function onEnd(message: unknown): void {
-    if (!isMeant(message)) return
+    if (!isSelected(message)) return
     const { statement, result } = message
-    const began = begun.get(message)
+    const began = startTimes.get(message)
     if (began === undefined || !Array.isArray(result)) return
-    told({ statement, ms: performance.now() - began, rows: rowsIn(result) })
+    onStatement({ statement, ms: performance.now() - began, rows: rowsIn(result) })
   }
 
   subscribe(START, onStart)
@@ -42,7 +42,7 @@ export function statementTimes(
   }
 }
 
-/** A claim answers one row, with the ids of its jobs in a text. */
+/** A claim returns one row, with the ids of its jobs in one string. */
 function rowsIn(result: readonly unknown[]): number {
   const [first] = result
   if (typeof first !== 'object' || first === null || !('ids' in first)) return result.length

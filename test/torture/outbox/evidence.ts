@@ -5,14 +5,14 @@ export interface OutboxEvidence {
   readonly committed: number
   readonly delivered: number
   readonly dead: number
-  /** Deliveries that were begun again: after a failure, or because their process was killed. */
-  readonly again: number
+  /** Deliveries that were restarted: after a failure, or because their process was killed. */
+  readonly redelivered: number
   /** Pairs of messages of a key of which one was committed before the other's commit began. */
   readonly ordered: number
   readonly violations: readonly string[]
 }
 
-// The first end of each message, or its death; and which of two must come first.
+// The first delivery or death of each message, and the pairs that have a required order.
 const FIRSTS = `
   with ended as (
     select d.key, d.id, min(d.n) as n from deliveries d where d.what in ('ends', 'dies') group by 1, 2
@@ -38,14 +38,14 @@ const VIOLATIONS: readonly (readonly [what: string, query: string])[] = [
     `${FIRSTS} select * from pairs where first_ended > second_ended`,
   ],
   [
-    'begun while another of its key was under way',
+    'started while another of its key was in progress',
     `select * from (
        select *, lag(id) over w as last_id, lag(what) over w as last_what from deliveries window w as (partition by key order by n)
      ) d
      where id <> last_id and (last_what not in ('ends', 'dies') or what <> 'begins')`,
   ],
   [
-    'begun again after another of its key was',
+    'restarted after another of its key had started',
     `select key, id from (
        select *, lag(id) over (partition by key order by n) is distinct from id as is_change from deliveries
      ) d
@@ -55,7 +55,7 @@ const VIOLATIONS: readonly (readonly [what: string, query: string])[] = [
   ['left with a turn', 'select key, job_id from millrace.outbox_heads'],
   ['left in the inbox', 'select job_id from millrace.outbox_inbox'],
   [
-    'in a place that it should not be in',
+    'in an unexpected state',
     `select id, state from millrace.all_jobs where state not in ('completed', 'dead')`,
   ],
 ]
@@ -81,14 +81,14 @@ export async function evidenceOf(url: string): Promise<OutboxEvidence> {
     committed: count('committed'),
     delivered: count('delivered'),
     dead: count('dead'),
-    again: count('begun') - count('delivered') - count('dead'),
+    redelivered: count('begun') - count('delivered') - count('dead'),
     ordered: count('ordered'),
     violations,
   }
 }
 
 export function outboxText(evidence: OutboxEvidence & { readonly kills: number }): string {
-  const { committed, delivered, dead, again, ordered, kills, violations } = evidence
-  const head = `${committed} messages were committed and ${delivered + dead} ended (${dead} dead), ${again} deliveries were begun again, ${kills} workers were killed; ${ordered} pairs had an order`
+  const { committed, delivered, dead, redelivered, ordered, kills, violations } = evidence
+  const head = `${committed} messages were committed and ${delivered + dead} ended (${dead} dead), ${redelivered} deliveries were restarted, ${kills} workers were killed; ${ordered} pairs had an order`
   return [head, ...violations.map((each) => `VIOLATION ${each}`)].join('\n')
 }

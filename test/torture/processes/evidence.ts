@@ -13,14 +13,14 @@ export interface Evidence {
   readonly failureLimit: number
 }
 
-/** The same as facts, for the checker of histories, and what else is known only there. */
-export interface Testimony extends Evidence {
+/** The evidence, and the same as facts for the history checker, which have more detail. */
+export interface FullEvidence extends Evidence {
   readonly facts: readonly Fact[]
 }
 
 export interface Enqueue {
   readonly number: number
-  /** The answer; null when it is not known, but that there must be one job. */
+  /** The id that the enqueue returned. Null if it is not known. */
   readonly id: string | null
   /** Whether there must be a job of this number. */
   readonly expected: 'there' | 'absent' | 'unknown'
@@ -61,18 +61,18 @@ export interface Execution {
   readonly worker: string
   readonly beganAt: number
   /** When its signal aborted. */
-  readonly toldAt: number | null
+  readonly abortedAt: number | null
   /** Null when its process was killed first. */
   readonly endedAt: number | null
 }
 
-/** Something that was done to the processes or to the server. */
+/** A fault of a process or of the server. */
 export interface Interruption {
   readonly what: 'kill' | 'terminate' | 'freeze' | 'disconnect' | 'crash' | 'kill-producer'
-  /** The worker it was done to; null for all of them. */
+  /** The worker that it hit; null for all of them. */
   readonly worker: string | null
   readonly from: number
-  /** When the process was itself again; Infinity when it never was. */
+  /** When the process had recovered; Infinity if it never did. */
   readonly to: number
 }
 

@@ -5,48 +5,48 @@ import { migrations } from 'millrace'
 import { runSql } from '../../support/sql.ts'
 import { until } from '../../support/until.ts'
 import { jobsOf, recordsOf } from './evidence.ts'
-import type { Interruption, Testimony } from './evidence.ts'
+import type { Interruption, FullEvidence } from './evidence.ts'
 import { readFacts } from '../history/log.ts'
 import { committedOrders, createOrders, effectFacts } from './orders.ts'
 import type { ProducerSettings } from './producer-process.ts'
 import { startProcess } from '../process.ts'
 import type { ProgramSettings, TortureProcess } from '../process.ts'
-import { readSaid } from './said.ts'
+import { readWarnings } from './warnings.ts'
 import { FAILURE_LIMIT } from './task.ts'
-import { enqueuesOf, executionsOf, strikeFacts, tableFacts } from './testimony.ts'
+import { enqueuesOf, executionsOf, faultFacts, tableFacts } from './convert-facts.ts'
 import type { WorkerSettings } from './worker-process.ts'
 
 /**
- * Workers and producers as processes of their own on one database, what was done to them, and all
- * that is known of it afterwards. What to do to them, and when, is the scenario's.
+ * Worker and producer processes on one database. It records the faults that the scenario injects,
+ * and collects the evidence afterwards.
  */
 export interface Processes {
   readonly url: string
-  /** The workers that live. */
+  /** The running workers. */
   readonly workers: ReadonlySet<TortureProcess>
   /** `folder`: another version of the package, see `startProcess`. */
   startWorker(folder?: string): Promise<TortureProcess>
-  /** SIGKILL, in the midst of whatever it does. */
+  /** SIGKILL, at any point of its work. */
   killWorker(worker: TortureProcess): Promise<void>
-  /** SIGTERM: it lets go of its runs and ends. */
+  /** SIGTERM: it releases its runs and exits. */
   terminateWorker(worker: TortureProcess): Promise<void>
-  /** Stops the process for a while, as a host does that was paused. */
+  /** Stops the process for a while, like a paused host. */
   freezeWorker(worker: TortureProcess, whileDoing: () => Promise<void>): Promise<void>
-  startProducer(settings: Production, folder?: string): Promise<TortureProcess>
+  startProducer(settings: ProducerOptions, folder?: string): Promise<TortureProcess>
   killProducer(producer: TortureProcess): Promise<void>
-  /** Notes what the scenario did by itself, to the server for instance. */
+  /** Records a fault that the scenario injects itself, such as one of the server. */
   interrupt(what: Interruption['what'], work: () => Promise<void>): Promise<void>
   /** Resolves when no job waits or runs any more. */
   untilDrained(ms: number): Promise<void>
-  /** Ends the workers and gives what is known. */
-  evidence(): Promise<Testimony>
-  /** What the processes warned of, and the errors that they told: for scenarios in which there is nothing to tell. */
-  said(): readonly string[]
-  /** Ends what still lives and removes the logs. */
+  /** Stops the workers and returns the evidence. */
+  evidence(): Promise<FullEvidence>
+  /** The warnings and errors of the processes, for scenarios that expect none. */
+  warnings(): readonly string[]
+  /** Kills the remaining processes and removes the logs. */
   close(): Promise<void>
 }
 
-type Production = Omit<ProducerSettings, keyof ProgramSettings>
+type ProducerOptions = Omit<ProducerSettings, keyof ProgramSettings>
 
 /** On an empty database. */
 export async function processes(
@@ -78,13 +78,13 @@ export function processesOn(url: string, concurrency: number): Processes {
   }
 
   async function interrupted(
-    about: Pick<Interruption, 'what' | 'worker'>,
+    details: Pick<Interruption, 'what' | 'worker'>,
     work: () => Promise<void>,
   ): Promise<void> {
     const from = Date.now()
     await work()
-    const to = about.what === 'kill' ? Number.POSITIVE_INFINITY : Date.now()
-    interruptions.push({ ...about, from, to })
+    const to = details.what === 'kill' ? Number.POSITIVE_INFINITY : Date.now()
+    interruptions.push({ ...details, from, to })
   }
 
   async function startWorker(folder?: string): Promise<TortureProcess> {
@@ -134,23 +134,23 @@ export function processesOn(url: string, concurrency: number): Processes {
     async evidence() {
       await Promise.all([...workers].map(terminateWorker))
       const [jobs, records] = [await jobsOf(url), await recordsOf(url)]
-      const told = logs.flatMap(readFacts)
+      const logged = logs.flatMap(readFacts)
       return {
-        enqueues: enqueuesOf(told, await committedOrders(url)),
+        enqueues: enqueuesOf(logged, await committedOrders(url)),
         jobs,
         records,
-        executions: executionsOf(told),
+        executions: executionsOf(logged),
         interruptions,
         failureLimit: FAILURE_LIMIT,
         facts: [
-          ...told,
-          ...strikeFacts(interruptions),
+          ...logged,
+          ...faultFacts(interruptions),
           ...tableFacts(jobs, records),
           ...(await effectFacts(url)),
         ],
       }
     },
-    said: () => logs.flatMap(readSaid),
+    warnings: () => logs.flatMap(readWarnings),
     close,
   }
 }

@@ -4,17 +4,17 @@ import { setTimeout as pause } from 'node:timers/promises'
 import { between, pick } from '../random.ts'
 import type { Random } from '../random.ts'
 
-/** What a job of the torture is told to do: the checker knows from it how the job must end. */
+/** The input of a job. The checker derives from it how the job must end. */
 export interface Task {
-  /** Known to the producer's log, and given once only. */
+  /** Unique, and logged by the producer. */
   readonly number: number
   /** How long a run takes. */
   readonly ms: number
-  /** A run that has fewer failures behind it fails. */
+  /** Runs fail until the job has this many failures. */
   readonly failures: number
   readonly ends: 'completed' | 'gave-up' | 'failed'
-  /** The run looks away from its signal. */
-  readonly isDeaf: boolean
+  /** The run ignores its abort signal. */
+  readonly ignoresAbort: boolean
   /** A run that succeeds writes its effect in `run.transaction`. */
   readonly isTransactional: boolean
 }
@@ -34,8 +34,8 @@ export const task: JobKind<TaskTypes> = defineJob('torture', {
   retry: { failures: FAILURE_LIMIT, backoff: { type: 'fixed', base: '200ms' } },
 })
 
-/** Work of all sorts: most of it short and good, some that fails, some longer than its lease. */
-export function anyTask(number: number, random: Random, leaseMs: number): Task {
+/** A random task: most are short and succeed, some fail, and some outlast their lease. */
+export function randomTask(number: number, random: Random, leaseMs: number): Task {
   if (random() < 0.002) {
     return { ...plainTask(number, random), ms: between(random, leaseMs, leaseMs * 2) }
   }
@@ -52,19 +52,19 @@ export function anyTask(number: number, random: Random, leaseMs: number): Task {
       ['gave-up', 2],
       ['failed', 2],
     ]),
-    isDeaf: random() < 0.1,
+    ignoresAbort: random() < 0.1,
     isTransactional: random() < 0.1,
   }
 }
 
-/** Work that always succeeds, and soon. */
+/** A short task that always succeeds. */
 export function plainTask(number: number, random: Random): Task {
   const work = { ms: between(random, 0, 20), failures: 0, ends: 'completed' } as const
-  return { number, ...work, isDeaf: false, isTransactional: false }
+  return { number, ...work, ignoresAbort: false, isTransactional: false }
 }
 
 export async function perform(input: Task, run: Run): Promise<void> {
-  await pause(input.ms, undefined, input.isDeaf ? {} : { signal: run.signal })
+  await pause(input.ms, undefined, input.ignoresAbort ? {} : { signal: run.signal })
   if (run.failures < input.failures || input.ends === 'failed') {
     throw new Error(`task ${input.number} fails as planned`)
   }

@@ -5,7 +5,7 @@ import type { Random } from '../random.ts'
 export interface Plan {
   readonly name: string
   readonly parts: readonly Part[]
-  /** The job gives up after its last part, and its parent goes on without it. */
+  /** The job gives up after its last part, and its parent continues without it. */
   readonly dies: boolean
 }
 
@@ -25,7 +25,8 @@ type Simple =
   | 'flaky-transaction'
   // A step that always gives up. The handler catches that.
   | 'refusal'
-  // A step that gives up in every second run. The job and its parents are dead until they are retried by hand.
+  // A step that gives up in every second run. The job and its parents are dead until they are
+  // retried manually.
   | 'outage'
   // A wait for a signal that is never sent.
   | 'timeout'
@@ -34,29 +35,29 @@ type Simple =
   // A child that ends only when it is cancelled with its parent.
   | 'orphan'
 
-interface Place {
+interface PlanPosition {
   readonly name: string
   readonly depth: number
-  /** Below a `callMany`, which would count a child that died of an outage, and go on. */
+  /** Below a `callMany`, which would count a child that died of an outage, and continue. */
   readonly isCounted: boolean
 }
 
-const DEEPEST = 3
+const MAX_DEPTH = 3
 
 export function randomPlan(random: Random, name: string): Plan {
   return planAt(random, { name, depth: 0, isCounted: false })
 }
 
-function planAt(random: Random, place: Place, dies = false): Plan {
-  const length = between(random, 1, DEEPEST + 1 - place.depth)
+function planAt(random: Random, position: PlanPosition, dies = false): Plan {
+  const length = between(random, 1, MAX_DEPTH + 1 - position.depth)
   const parts = Array.from({ length }, (_none, index) =>
-    partAt(random, { ...place, name: `${place.name}.${index}` }),
+    partAt(random, { ...position, name: `${position.name}.${index}` }),
   )
-  return { name: place.name, parts, dies }
+  return { name: position.name, parts, dies }
 }
 
-function partAt(random: Random, { name, depth, isCounted }: Place): Part {
-  const nested = DEEPEST - depth
+function partAt(random: Random, { name, depth, isCounted }: PlanPosition): Part {
+  const nested = MAX_DEPTH - depth
   const type = pick<Part['type']>(random, [
     ['step', 2],
     ['transaction', 3],

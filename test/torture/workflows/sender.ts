@@ -23,25 +23,29 @@ returning job_id, name`
 /** Returns whether there was something to do. */
 type Task = (application: Application) => Promise<boolean>
 
-/** Sends the signals that workflows ask for, cancels workflows and retries them, until `signal` aborts. */
+/**
+ * Sends the signals that workflows request, cancels workflows and retries them, until `signal`
+ * aborts.
+ */
 export async function send(
   application: Application,
   signal: AbortSignal,
   otherTasks: readonly Task[] = [],
 ): Promise<void> {
   async function repeat(work: Task, idleMs: number): Promise<void> {
-    while (!signal.aborted) if (!(await work(application).catch(unlessLasting))) await pause(idleMs)
+    while (!signal.aborted)
+      if (!(await work(application).catch(rethrowUnlessRetryable))) await pause(idleMs)
   }
   await Promise.all([
-    repeat(answerNext, 30),
-    repeat(answerNext, 50),
+    repeat(handleNextRequest, 30),
+    repeat(handleNextRequest, 50),
     repeat(retry, 200),
     ...otherTasks.map((task) => repeat(task, 100)),
   ])
 }
 
 /** A statement may time out while its process is frozen. The work is then still to do. */
-function unlessLasting(error: unknown): false {
+function rethrowUnlessRetryable(error: unknown): false {
   if (error instanceof DatabaseError && error.retryable) return false
   throw error
 }
@@ -52,13 +56,15 @@ async function retry({ mill, pool }: Application): Promise<boolean> {
   return rows.length > 0
 }
 
-/** The request is deleted in a transaction, so another sender answers it if this one is killed. */
-async function answerNext(application: Application): Promise<boolean> {
+/** The request is deleted in a transaction, so another sender handles it if this one is killed. */
+async function handleNextRequest(application: Application): Promise<boolean> {
   const tx = await application.pool.connect()
   try {
     await tx.query('begin')
     const [request] = (await tx.query<Request>(TAKE)).rows
-    await tx.query(request === undefined ? 'rollback' : await answer(request, tx, application))
+    await tx.query(
+      request === undefined ? 'rollback' : await handleRequest(request, tx, application),
+    )
     return request !== undefined
   } catch (error) {
     await tx.query('rollback')
@@ -68,7 +74,7 @@ async function answerNext(application: Application): Promise<boolean> {
   }
 }
 
-async function answer(
+async function handleRequest(
   { job_id: id, name }: Request,
   tx: PoolClient,
   { mill, random }: Application,

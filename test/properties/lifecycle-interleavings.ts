@@ -1,0 +1,66 @@
+import type { NewJob } from './lifecycle-enqueue.ts'
+import type { CompletedAction } from './lifecycle-apply.ts'
+import type { KindName } from './lifecycle-kinds.ts'
+
+/**
+ * What a mill does in one statement: an action, or a separate statement that belongs to one.
+ *
+ * - `sweep`: a keyed enqueue ends an expired job that holds its slot, whatever its outcome;
+ * - `poll`: jobs that waited for a run of their key become due when none is running.
+ */
+export type Step =
+  | { readonly step: 'action'; readonly done: CompletedAction }
+  | { readonly step: 'sweep'; readonly newJob: NewJob }
+  | { readonly step: 'poll' }
+
+export type Interleaving = readonly Step[]
+
+const POLL: Step = { step: 'poll' }
+
+/**
+ * The possible interleavings of concurrent actions: either order, and the other action may come
+ * between an action and its separate statement. Each ends with a poll, because workers poll every
+ * second.
+ */
+export function interleavingsOf(actions: readonly CompletedAction[]): readonly Interleaving[] {
+  const [one, other] = actions
+  if (one === undefined) return []
+  if (other === undefined) return [[stepOf(one), POLL]]
+  return [
+    { first: one, second: other },
+    { first: other, second: one },
+  ].flatMap(({ first, second }) =>
+    sweepsBefore(actions).flatMap((sweeps) =>
+      pollsAfter(first).map((polls) => [...sweeps, stepOf(first), ...polls, stepOf(second), POLL]),
+    ),
+  )
+}
+
+function stepOf(done: CompletedAction): Step {
+  return { step: 'action', done }
+}
+
+/**
+ * An enqueue that finds its slot taken again starts over (its write is guarded by the row that it
+ * read), but its sweep remains. So the sweeps may come before both actions.
+ */
+function sweepsBefore(actions: readonly CompletedAction[]): readonly Interleaving[] {
+  const sweeps = actions.flatMap(({ action }): Interleaving =>
+    action.do === 'enqueue' && SWEEPING.has(action.newJob.kind)
+      ? [{ step: 'sweep', newJob: action.newJob }]
+      : [],
+  )
+  return sweeps.length === 0 ? [[]] : [[], sweeps]
+}
+
+const SWEEPING: ReadonlySet<KindName> = new Set(['folds', 'debounced', 'live', 'rerun'])
+
+/**
+ * After a run has ended, a second statement checks for jobs that waited for it. An action in
+ * between may claim the job that just returned, or another one of its key. Then they keep waiting,
+ * for the new run.
+ */
+function pollsAfter({ action }: CompletedAction): readonly Interleaving[] {
+  const endsRun = action.do === 'settle' || (action.do === 'cancel' && action.force)
+  return endsRun ? [[], [POLL]] : [[]]
+}
