@@ -75,7 +75,7 @@ function testOn(name, native, suites) {
     env: {
       ...process.env,
       ...(native === undefined ? {} : { MILLRACE_TEST_NATIVE: native }),
-      MILLRACE_PLACES: isShort ? 'short' : 'all',
+      MILLRACE_ENVIRONMENTS: isShort ? 'short' : 'all',
     },
   })
   const counted = existsSync(results) ? JSON.parse(readFileSync(results, 'utf8')) : {}

@@ -15,7 +15,7 @@ export function dashboardApiPage(): string {
   const rows = [...TEXTS].map(([route, [answer, text]]) => {
     const [method, name] = route.split(' ')
     const path = name === 'metrics' ? name : `api/${name}`
-    const level = ROUTES.get(route)?.does === 'change' ? 'operate' : 'view'
+    const level = ROUTES.get(route)?.type === 'change' ? 'operate' : 'view'
     return `| ${method} | \`${path}\` | ${route.endsWith('health') ? 'none' : level} | ${answer} | ${text} |`
   })
   const files = FILES.map(([name, title]) => `### ${title}\n\n\`\`\`ts\n${typesIn(name)}\n\`\`\`\n`)
@@ -36,7 +36,7 @@ const FILES: readonly (readonly [name: string, title: string])[] = [
 function typesIn(name: string): string {
   const path = new URL(`../../src/dashboard/api-types/${name}.ts`, import.meta.url)
   const text = readFileSync(fileURLToPath(path), 'utf8')
-  return text.replaceAll(/^import .*\n/gm, '').trim()
+  return text.replaceAll(/^import [^']*'[^']*'\n/gm, '').trim()
 }
 
 const HEAD = `# JSON API of the dashboard
@@ -83,71 +83,71 @@ Errors are \`{ "error": { "code": "UNKNOWN_JOB", "message": "…" } }\`. [Errors
 
 type Text = readonly [answer: string, text: string]
 
-const CHANGED = '`ChangedAnswer`'
+const CHANGED = '`ChangeResponse`'
 const TEXTS: ReadonlyMap<string, Text> = new Map<string, Text>([
-  ['GET session', ['`SessionAnswer`', 'who looks, and what they may do']],
-  ['GET overview', ['`OverviewAnswer`', 'what needs attention, and the numbers of all queues']],
+  ['GET session', ['`SessionResponse`', 'who looks, and what they may do']],
+  ['GET overview', ['`OverviewResponse`', 'what needs attention, and the numbers of all queues']],
   [
     'GET doctor',
-    ['`DoctorAnswer`', 'what is wrong with the server and the jobs, and what was checked'],
+    ['`DoctorResponse`', 'what is wrong with the server and the jobs, and what was checked'],
   ],
   [
     'GET jobs',
     [
-      '`PageAnswer<JobAnswer>`',
+      '`PageResponse<JobResponse>`',
       'members of `JobsQuery` in the query string; dead jobs alone come in the order of their deaths',
     ],
   ],
-  ['POST jobs/query', ['`PageAnswer<JobAnswer>`', 'the same with `JobsQuery` as the body']],
+  ['POST jobs/query', ['`PageResponse<JobResponse>`', 'the same with `JobsQuery` as the body']],
   [
     'GET jobs/<id>',
     [
-      '`JobPageAnswer`',
+      '`JobPageResponse`',
       'the job, why it waits, its history. `full=true` has documents over 64 kB too',
     ],
   ],
   [
     'GET jobs/<id>/journal',
-    ['`PageAnswer<EntryAnswer>`', 'its history; `order`, `limit`, `cursor`'],
+    ['`PageResponse<EntryResponse>`', 'its history; `order`, `limit`, `cursor`'],
   ],
   [
     'GET jobs/<id>/steps',
     [
-      '`PageAnswer<StepAnswer>`',
+      '`PageResponse<StepResponse>`',
       'its steps; `order`, `limit`, `cursor`. `full=true` has values over 2 kB too',
     ],
   ],
-  ['GET jobs/<id>/children', ['`ChildrenAnswer`', 'its newest child jobs']],
+  ['GET jobs/<id>/children', ['`ChildrenResponse`', 'its newest child jobs']],
   ['POST jobs/signal', [CHANGED, '`SignalRequest`; `applied` is 0 if the job has ended']],
   ['POST jobs/cancel', [CHANGED, '`CancelRequest`']],
   ['POST jobs/retry', [CHANGED, '`RetryRequest`']],
   ['POST jobs/reschedule', [CHANGED, '`RescheduleRequest`']],
-  ['POST jobs/copy', ['`CopiedAnswer`', '`CopyRequest`']],
-  ['GET failures', ['`FailuresAnswer`', 'groups by kind and error; `last` such as `1h`, `kind`']],
-  ['GET queues', ['`QueuesAnswer`', 'queues, and the numbers of their kinds']],
-  ['GET queues/next', ['`NextAnswer`', 'the next jobs of `queue`, at most `limit`']],
+  ['POST jobs/copy', ['`CopyResponse`', '`CopyRequest`']],
+  ['GET failures', ['`FailuresResponse`', 'groups by kind and error; `last` such as `1h`, `kind`']],
+  ['GET queues', ['`QueuesResponse`', 'queues, and the numbers of their kinds']],
+  ['GET queues/next', ['`NextJobsResponse`', 'the next jobs of `queue`, at most `limit`']],
   ['POST queues/pause', ['', '`QueueRequest`']],
   ['POST queues/resume', ['', '`QueueRequest`']],
   ['POST queues/defaults', ['', '`QueueRequest`; `defaults` replaces those that were set']],
-  ['GET workers', ['`WorkersAnswer`', 'workers of the last day, with their running jobs']],
+  ['GET workers', ['`WorkersResponse`', 'workers of the last day, with their running jobs']],
   [
     'GET schedules',
     [
-      '`SchedulesAnswer`',
+      '`SchedulesResponse`',
       'all, or the one with `name`. Of more than 100 the list has the next time only',
     ],
   ],
   ['POST schedules/pause', ['', '`NameRequest`']],
   ['POST schedules/resume', ['', '`NameRequest`']],
-  ['POST schedules/run', ['`CopiedAnswer`', '`NameRequest`: enqueues its job now']],
-  ['GET streams', ['`StreamsAnswer`', 'streams with their consumers']],
+  ['POST schedules/run', ['`CopyResponse`', '`NameRequest`: enqueues its job now']],
+  ['GET streams', ['`StreamsResponse`', 'streams with their consumers']],
   [
     'GET streams/events',
-    ['`EventsAnswer`', 'events of `stream` after the offset `after`, at most `limit`'],
+    ['`EventsResponse`', 'events of `stream` after the offset `after`, at most `limit`'],
   ],
-  ['GET locks', ['`LocksAnswer`', 'at most 1,000; those after the name `after`']],
+  ['GET locks', ['`LocksResponse`', 'at most 1,000; those after the name `after`']],
   ['POST locks/release', ['', '`NameRequest`: its holder may still be at work']],
-  ['GET outboxes', ['`OutboxesAnswer`', 'keys that a dead message stops']],
+  ['GET outboxes', ['`OutboxesResponse`', 'keys that a dead message stops']],
   ['POST outboxes/skip', ['', '`SkipRequest`']],
   ['GET health', ['', '200 if the database answers within a second, else 503; no body']],
   ['GET metrics', ['text', 'metrics for Prometheus']],

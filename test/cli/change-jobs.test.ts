@@ -104,7 +104,7 @@ test.each([
   [['jobs', 'cancel', 'x'], 'pass the id'],
   [['jobs', 'retry', '--state', 'gone'], 'expected one of pending'],
   [['jobs', 'reschedule', UNKNOWN], 'pass at, delay or priority'],
-  [['jobs', 'reschedule', UNKNOWN, '--at', '2100-01-01', '--delay', '1s'], 'Pass one of them'],
+  [['jobs', 'reschedule', UNKNOWN, '--at', '2100-01-01', '--delay', '1s'], 'Pass only one of them'],
   [['jobs', 'reschedule', UNKNOWN, '--priority', '10'], '0 (first) to 9'],
   [['jobs', 'wait', 'x'], 'pass the id'],
   [['cleanup'], '--older-than 30d'],

@@ -34,7 +34,7 @@ test('jobs explain says in one sentence why a job waits, with the details below'
   expect(code).toBe(0)
   const [first, second] = out.split('\n')
   expect(first).toMatch(
-    /^it is not running because queue "quiet" is paused since \S+Z \(and 1 more\)$/,
+    /^it is not running because queue "quiet" has been paused since \S+Z \(and 1 more\)$/,
   )
   expect(second).toBe('  also: no-worker {"queue":"quiet","kind":"visit","lastSeenAt":null}')
 

@@ -3,5 +3,5 @@
  * MILLRACE_ENVIRONMENTS=all and adds these cases.
  */
 export function onlyInFullMatrix<T>(cases: readonly T[]): readonly T[] {
-  return process.env['MILLRACE_PLACES'] === 'all' ? cases : []
+  return process.env['MILLRACE_ENVIRONMENTS'] === 'all' ? cases : []
 }

@@ -10,7 +10,7 @@ test.each([
   ['sidekiq', 'pg-boss, graphile-worker, bullmq'],
   ['pg-boss --kind mail', 'write old=new'],
   ['pg-boss --kind a=b --kind a=c', 'a appears twice'],
-  ['pg-boss --kind a=millrace.b', 'belong to Millrace'],
+  ['pg-boss --kind a=millrace.b', 'reserved for Millrace'],
   ['pg-boss --priority top=1', 'an integer'],
   ['pg-boss --priority 1=10', '10'],
   ['pg-boss --ignore all', 'expected one of order'],

@@ -37,5 +37,7 @@ test('they work as callbacks of a Set and a Map, and still reject a string as op
   new Map([['key', 'b']]).forEach(pause)
   await until(async () => (await queues.list()).length === 2)
   // @ts-expect-error -- the reason is an option
-  await expect(queues.pause('c', 'maintenance')).rejects.toThrow('an object of: by, why')
+  await expect(queues.pause('c', 'maintenance')).rejects.toThrow(
+    'an object with the options: by, why',
+  )
 })

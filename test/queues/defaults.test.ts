@@ -132,7 +132,7 @@ test.each([
   [{ retry: { failures: 0 } }, '"retry.failures" got 0'],
   [{ queue: 'mail' }, 'queues.set() has no such option'],
   [{ lease: '-1s' }, '"lease" got "-1s"'],
-  [{ expires: new Date(1e12) }, 'for a queue, give a duration'],
+  [{ expires: new Date(1e12) }, 'for a queue, pass a duration'],
   [null, 'expected an object with the options'],
 ])('queues.set() rejects %j before any statement is sent', async (defaults, message) => {
   await using t = await setup()

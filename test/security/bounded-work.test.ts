@@ -91,7 +91,7 @@ test.each([
 
 test('an option with a very long name is rejected with the list of options and without a suggestion', () => {
   expect(() => checkOptions('enqueue()', { [long('d')]: 1 }, ['delay'])).toThrow(
-    /^option "d{100}\.\.\." got 1: enqueue\(\) has no such option\. It has: delay\.$/,
+    /^option "d{100}\.\.\." got 1: enqueue\(\) has no such option\. Valid options: delay\.$/,
   )
 })
 

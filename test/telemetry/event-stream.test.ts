@@ -102,7 +102,7 @@ test("with wake: 'poll' events can neither be received nor sent, and both are er
   const both = { events: true, wake: 'poll' } as const
   await expect(open(await databaseOfFile(), both)).rejects.toThrow('Remove one of the two options')
   const wrong: object = { events: 'yes' }
-  await expect(open(await databaseOfFile(), wrong)).rejects.toThrow('give true or false')
+  await expect(open(await databaseOfFile(), wrong)).rejects.toThrow('expected true or false')
 })
 
 test('an event is decoded unchanged, and anything invalid is left out', () => {

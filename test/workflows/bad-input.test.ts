@@ -60,7 +60,7 @@ test.each<[string, (run: Run<Flow>, mill: Mill) => unknown, RegExp]>([
   ],
   ['a sleep without a name', (run) => call(run.sleep, '1d'), /pass a name and then the time/],
   ['an empty name', (run) => run.step('', one), /InvalidNameError.*blank/],
-  ['no name', (run) => call(run.step, one), /InvalidNameError.*not text/],
+  ['no name', (run) => call(run.step, one), /InvalidNameError.*expected a string/],
   ['a long name', (run) => run.sleep('é'.repeat(101), 1), /InvalidNameError.*202 bytes/],
   ['a reserved name', (run) => run.call(child, 1, { name: 'millrace.x' }), /InvalidNameError/],
   [
@@ -188,9 +188,9 @@ test('a workflow method after the handler has returned is rejected', async () =>
 
 test.each([
   [{ 'a:b': typed() }, 'Declare only the part before it'],
-  [{ a: 'string' }, 'no Standard Schema'],
-  [['approved'], 'give a schema for each name'],
-  [z.object({ a: z.string() }), 'give a schema for each name'],
+  [{ a: 'string' }, 'not a Standard Schema'],
+  [['approved'], 'pass a schema for each name'],
+  [z.object({ a: z.string() }), 'pass a schema for each name'],
 ])('defineJob rejects invalid signals (%#)', (signals, cure) => {
   expect(() => call(defineJob, 'a', { signals })).toThrow(cure)
 })

@@ -226,7 +226,7 @@ test('signal counts the jobs that it found and those that have not ended', async
     '"dedupKey" got undefined',
   )
   await expect(mill.signal(flow, 'order 7', 'go')).rejects.toThrow(
-    'pass the id that enqueue() answered',
+    'pass the id that enqueue() returned',
   )
   // @ts-expect-error -- the kind has no such signal
   await expect(mill.signal(flow, ended.id, 'og')).rejects.toThrow('only these signals: go, other')

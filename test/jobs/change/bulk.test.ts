@@ -54,7 +54,7 @@ test.each<readonly [why: string, which: string | string[] | JobFilter, options: 
   ['no such option', { kind: 'visit', ...MISSPELT }, {}],
   ['no such option', { kind: 'visit' }, { reason: 'x' }],
   ['pass the id', ['01ARZ3NDEKTSV4RRFFQ69G5FAV', 'x'], {}],
-  ['pass a text', { kind: 'visit' }, { by: 7 }],
+  ['expected a string', { kind: 'visit' }, { by: 7 }],
 ])(
   'a bulk change rejects invalid arguments before it changes anything: %s',
   async (why, which, options) => {

@@ -74,7 +74,10 @@ describe('options are checked when the kind is defined', () => {
     [{ expireInSeconds: 3 }, 'Use timeout.'],
     [{ schema: z.string() }, 'Use input.'],
     [{ prioritty: 3 }, 'Did you mean priority?'],
-    [{ delay: '5s' }, 'It has: input, result, carry, dedup, merge, signals, steps, whenDead'],
+    [
+      { delay: '5s' },
+      'Valid options: input, result, carry, dedup, merge, signals, steps, whenDead',
+    ],
     [{ input: { userId: 'string' } }, 'it is not a Standard Schema'],
     [{ result: 'string' }, 'it is not a Standard Schema'],
     [{ queue: '' }, 'cannot be a queue'],
@@ -85,7 +88,10 @@ describe('options are checked when the kind is defined', () => {
     [{ priority: '5' }, 'from 0 (first) to 9 (last)'],
     [{ priority: 'urgent' }, 'option "priority" got "urgent"'],
     [{ priority: 'constructor' }, 'option "priority" got "constructor"'],
-    [{ retry: 3 }, 'option "retry" got 3: it takes an object of: failures, crashes, backoff'],
+    [
+      { retry: 3 },
+      'option "retry" got 3: expected an object with the options: failures, crashes, backoff',
+    ],
     [{ retry: { failures: 0 } }, 'from 1 (no retry) to 1000000'],
     [{ retry: { failures: Infinity } }, 'from 1 (no retry)'],
     [{ retry: { failures: 2.5 } }, 'from 1 (no retry)'],
@@ -97,7 +103,7 @@ describe('options are checked when the kind is defined', () => {
     [{ timeout: '25d' }, 'at most 24 days'],
     [{ expires: 0 }, '"expires" got 0'],
     [{ expires: new Date(NaN) }, '"expires" got "Invalid Date"'],
-    [{ keep: '7d' }, 'an object of: completed, cancelled, dead'],
+    [{ keep: '7d' }, 'an object with the options: completed, cancelled, dead'],
     [{ keep: { completed: 'always' } }, '"keep.completed" got "always"'],
     [{ keep: { failed: '1d' } }, 'Use dead.'],
   ])('%j', (options, message) => {

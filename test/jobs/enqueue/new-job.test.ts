@@ -64,7 +64,7 @@ describe('before any I/O', () => {
   test.each<[unknown, readonly (string | number)[], string]>([
     [{ items: [{ price: 5n }] }, ['items', 0, 'price'], 'items.0.price: JSON has no bigint'],
     [{ ratio: NaN }, ['ratio'], 'ratio: NaN would be stored as null'],
-    [{ at: new Date(0) }, ['at'], 'at: a Date would come back as text'],
+    [{ at: new Date(0) }, ['at'], 'at: a Date would come back as a string'],
     [new Map(), [], 'invalid input for "anything": a Map would be stored empty'],
   ])('an input that is not JSON-serializable: %o', (input, path, message) => {
     expect(preparing(anything, input)).toThrow(message)

@@ -23,7 +23,7 @@ test.each<[where: string, useLease: (mill: Mill, lease: number) => unknown]>([
     await using t = await setup()
     const attempt = async (): Promise<unknown> => useLease(t.mill, 1)
     await expect(attempt()).rejects.toThrow(InvalidOptionError)
-    await expect(attempt()).rejects.toThrow(/got 1: .* Give at least 10 ms/)
+    await expect(attempt()).rejects.toThrow(/got 1: .* Pass at least 10 ms/)
   },
 )
 

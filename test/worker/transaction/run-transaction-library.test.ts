@@ -196,5 +196,5 @@ test('functions of the caller can open the transaction, at any isolation level, 
   await bookOnce(bench, async (run) => {
     thrown = await thrownBy(run.transaction(openedBy('select 1', 'select 1'), async () => 1))
   })
-  expect(thrown).toMatchObject({ message: expect.stringContaining('or none was begun') })
+  expect(thrown).toMatchObject({ message: expect.stringContaining('or none was started') })
 })
