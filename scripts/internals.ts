@@ -4,7 +4,7 @@
  * which is not published.
  */
 export { connect } from '../src/client.ts'
-export { SEPARATOR } from '../src/core/json.ts'
+export { RECORD_SEPARATOR as SEPARATOR } from '../src/core/json.ts'
 export { createManualClock as manualClock } from '../src/core/time/manual-clock.ts'
 export { createEngine as engineFor } from '../src/database/connect.ts'
 export { PLAN_SETTINGS } from '../src/database/database.ts'

@@ -3,7 +3,7 @@ import { CLIENT_CONTEXT } from './core/contracts/client-context.ts'
 import type { ClientContext } from './core/contracts/client-context.ts'
 import { closeInOrder } from './core/async/closing.ts'
 import type { Origin } from './core/contracts/telemetry.ts'
-import { makeId } from './core/id.ts'
+import { createId } from './core/id.ts'
 import { rejectClosed, throwClosed } from './core/async/closed.ts'
 import type { Clock } from './core/time/clock.ts'
 import { createWarn } from './core/warn.ts'
@@ -16,7 +16,7 @@ import { createSharedNotifier } from './database/notifier/shared-notifier.ts'
 import type { SharedNotifier } from './database/notifier/shared-notifier.ts'
 import { createChannels } from './channels/channels.ts'
 import type { Channels } from './channels/channels.ts'
-import { startCheck, STATEMENT_TIMEOUT, createTiming } from './database/start.ts'
+import { startCheck, STATEMENT_TIMEOUT_MS, createTiming } from './database/start.ts'
 import { createEnqueuer } from './jobs/enqueue/enqueuer.ts'
 import type { JobKind } from './jobs/define/kind.ts'
 import { createJobs } from './jobs/create-jobs.ts'
@@ -165,7 +165,7 @@ export class Client implements Mill {
       stepError,
     })
     this.jobs = this.#jobs.jobs
-    const eventLane = (): Lane => lane(this.#notifier.isMade ? 'maintenance' : 'enqueue')
+    const eventLane = (): Lane => lane(this.#notifier.isCreated ? 'maintenance' : 'enqueue')
     this.#outlets = createEventOutlets({ clock, events, lane: eventLane, ...settings })
     this.outboxes = createOutboxes({ runner, hintUntil })
     this.queues = createQueues({ runner, queueSettings, warn })
@@ -284,7 +284,7 @@ export class Client implements Mill {
   }
 
   #newWorkerId(): string {
-    return workerId(makeId(this.#parts.executor.clock.now()).slice(-8).toLowerCase())
+    return workerId(createId(this.#parts.executor.clock.now()).slice(-8).toLowerCase())
   }
 
   readonly #hintUntil = (): string =>
@@ -315,7 +315,7 @@ async function createClient(
       namespace,
       origin,
       ...timing,
-      timeoutMs: STATEMENT_TIMEOUT,
+      timeoutMs: STATEMENT_TIMEOUT_MS,
       prepare: settings.prepare,
       connections: settings.connections,
     })

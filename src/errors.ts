@@ -47,7 +47,7 @@ export class InvalidNameError extends MillraceError {
   readonly value: string
 
   constructor(what: string, value: string, rule: string) {
-    super(`${shown(value)} cannot be ${/^[aeio]/.test(what) ? 'an' : 'a'} ${what}: ${rule}`)
+    super(`${describeValue(value)} cannot be ${/^[aeio]/.test(what) ? 'an' : 'a'} ${what}: ${rule}`)
     this.what = what
     this.value = value
   }
@@ -66,7 +66,7 @@ export class InvalidOptionError extends MillraceError {
 
   constructor(option: string, value: unknown, rule: string | BrokenRule) {
     const { text, ...options } = typeof rule === 'string' ? { text: rule } : rule
-    super(`option "${option}" got ${shown(value)}: ${text}`, options)
+    super(`option "${option}" got ${describeValue(value)}: ${text}`, options)
     this.option = option
     this.value = value
   }
@@ -165,7 +165,7 @@ export class CancelledError extends MillraceError {
 
   constructor(id: string, by: string | null) {
     super(
-      `job ${id} was cancelled${by === null ? '' : ` by ${shown(by)}`} while it ran. Stop its work and throw: the job ends cancelled, unless the run returns.`,
+      `job ${id} was cancelled${by === null ? '' : ` by ${describeValue(by)}`} while it ran. Stop its work and throw: the job ends cancelled, unless the run returns.`,
     )
     this.id = id
     this.by = by
@@ -198,7 +198,7 @@ export class UnknownJobError extends MillraceError {
   readonly id: string
 
   constructor(id: string) {
-    super(`there is no job ${shown(id)}; it may have been removed by retention (\`keep\`)`)
+    super(`there is no job ${describeValue(id)}; it may have been removed by retention (\`keep\`)`)
     this.id = id
   }
 }
@@ -281,7 +281,7 @@ recogniseInAllCopies({
 })
 
 /** Formats a value for an error message, truncated to 120 characters. */
-export function shown(value: unknown): string {
+export function describeValue(value: unknown): string {
   const text =
     typeof value === 'string'
       ? JSON.stringify(value)

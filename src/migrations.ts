@@ -4,8 +4,8 @@ import type { Database } from './database/connect.ts'
 import type { Engine, Session } from './database/database.ts'
 import { replaceLabel, readEnvironments } from './database/environment/environment.ts'
 import { grantRole, grantStatements } from './database/migrate/grants.ts'
-import { timeOf } from './database/connections/clock-sample.ts'
-import { migrateUp, MIGRATION_TIMEOUT } from './database/migrate/migrate.ts'
+import { currentTimestamp } from './database/connections/clock-sample.ts'
+import { migrateUp, MIGRATION_TIMEOUT_MS } from './database/migrate/migrate.ts'
 import type { Migrated } from './database/migrate/migrate.ts'
 import { exportMigrations } from './database/migrate/migration-export.ts'
 import { migrationStatus } from './database/migrate/migration-status.ts'
@@ -125,7 +125,7 @@ class DefaultMigrations implements Migrations {
     const session = await this.#connected()
     const labels = dryRun ? await readEnvironments(session, this.#namespace) : []
     if (dryRun) return { environment, former: labels.filter((label) => label !== environment) }
-    const now = await timeOf(session, this.#namespace)
+    const now = await currentTimestamp(session, this.#namespace)
     return {
       environment,
       former: await replaceLabel(session, this.#namespace, { environment, now }),
@@ -148,7 +148,7 @@ class DefaultMigrations implements Migrations {
     if (existing !== undefined && !existing.isLost) return existing
     this.#engine ??= createEngine(this.#database)
     const engine = await this.#engine
-    this.#session = engine.connect({ purpose: 'migrate', timeoutMs: MIGRATION_TIMEOUT })
+    this.#session = engine.connect({ purpose: 'migrate', timeoutMs: MIGRATION_TIMEOUT_MS })
     return this.#session
   }
 }

@@ -1,7 +1,7 @@
 import type { Queryable } from './database/database.ts'
 import { createBorrowedTransaction } from './database/drivers/borrowed.ts'
 import type { Executor, Runner } from './database/connections/executor.ts'
-import { inTurn } from './database/connections/calls-in-turn.ts'
+import { runSerially } from './database/connections/calls-in-turn.ts'
 import { createNotify } from './channels/notify.ts'
 import type { MessageProducer } from './core/contracts/message-producer.ts'
 import { createPendingWork } from './core/async/pending-work.ts'
@@ -80,7 +80,7 @@ export function createProducers(options: ProducersOptions): Producers {
     rejectIfClosed: ProducersOptions['rejectIfClosed'],
   ): Producer {
     const withRunner = <R>(work: (runner: Runner) => Promise<R>): Promise<R> =>
-      inTurn(holder, async () => {
+      runSerially(holder, async () => {
         const rejection = rejectIfClosed()
         if (rejection !== undefined) return rejection
         return work(await executor.borrow(transaction))

@@ -2,7 +2,7 @@ import { mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { expect, test, vi } from 'vitest'
-import { inTurn } from '../src/database/connections/calls-in-turn.ts'
+import { runSerially } from '../src/database/connections/calls-in-turn.ts'
 import { lockDirectory } from '../src/database/drivers/directory-lock.ts'
 import * as here from '../src/index.ts'
 import { collect } from './support/collect.ts'
@@ -98,14 +98,14 @@ test('an embedded directory that another copy has open is rejected, not opened t
 test('calls of two copies in one transaction run one after the other', async () => {
   const transaction = {}
   const steps: string[] = []
-  const first = inTurn(transaction, async () => {
+  const first = runSerially(transaction, async () => {
     steps.push('first begins')
     // Statements made by a call's own source belong to the call, whichever copy makes them.
-    await turnsThere.inTurn(transaction, async () => steps.push('within'))
+    await turnsThere.runSerially(transaction, async () => steps.push('within'))
     await Promise.resolve()
     steps.push('first ends')
   })
-  await Promise.all([first, turnsThere.inTurn(transaction, async () => steps.push('second'))])
+  await Promise.all([first, turnsThere.runSerially(transaction, async () => steps.push('second'))])
   expect(steps).toEqual(['first begins', 'within', 'first ends', 'second'])
 })
 

@@ -48,7 +48,7 @@ function read(path: string): string {
 
 async function migratedSchemaPage(): Promise<string> {
   // In a built clone it starts with the tables, and there is nothing to migrate.
-  const { database: instance } = await startPglite({ wantsTables: true })
+  const { database: instance } = await startPglite({ withTables: true })
   try {
     await using engine = createPgliteEngine({ instance })
     await using session = await engine.connect({ purpose: 'reference', timeoutMs: 60_000 })

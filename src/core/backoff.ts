@@ -1,6 +1,6 @@
 import { InvalidOptionError } from '../errors.ts'
 import type { Duration } from './time/duration.ts'
-import { milliseconds } from './time/duration.ts'
+import { checkDuration } from './time/duration.ts'
 import { halvesOf } from './id-halves.ts'
 import { checkOptions } from './names.ts'
 
@@ -147,7 +147,7 @@ function checkType(field: '' | '.type', value: unknown): BackoffType {
 }
 
 function millisecondsOr(field: string, value: unknown, fallback: number): number {
-  return value === undefined ? fallback : milliseconds(`retry.backoff.${field}`, value)
+  return value === undefined ? fallback : checkDuration(`retry.backoff.${field}`, value)
 }
 
 function checkFactor(type: BackoffType, value: unknown): number {

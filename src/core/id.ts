@@ -1,12 +1,12 @@
 import { decodeTime, encodeTime, incrementBase32, TIME_MAX, ulid } from 'ulid'
-import { DIGITS } from './id-halves.ts'
+import { BASE32_DIGITS } from './id-halves.ts'
 
 /**
  * Creates a new id: a ULID with the time `now`, in milliseconds since the Unix epoch. Each id is
  * greater than the one before in this process, even if the clock stands still or goes back. So jobs
  * of one producer sort in the order in which they were enqueued.
  */
-export function makeId(now: number): string {
+export function createId(now: number): string {
   // Limits the time to the range of a ULID. For 0 the package would read the machine's clock.
   const time = Math.min(Math.max(1, Math.floor(now)), TIME_MAX)
   if (time > lastTime) {
@@ -20,7 +20,7 @@ export function makeId(now: number): string {
 }
 
 /** Lets the next id have an earlier time than the last one. For tests whose clock was in the future. */
-export function forgetLastId(): void {
+export function resetLastId(): void {
   lastTime = 0
 }
 
@@ -33,7 +33,7 @@ export function isId(text: unknown): text is string {
  * The common prefix of all ids of this millisecond. It sorts before them, and after all earlier
  * ids.
  */
-export function idTime(milliseconds: number): string {
+export function idPrefixAt(milliseconds: number): string {
   return encodeTime(Math.min(Math.max(0, Math.floor(milliseconds)), TIME_MAX))
 }
 
@@ -43,7 +43,7 @@ export function timeOfId(id: string): number {
 }
 
 /** A random number in [0, 1). Apart from ids, this is the only randomness in the package. */
-export function chance(): number {
+export function secureRandom(): number {
   const [bits = 0] = globalThis.crypto.getRandomValues(new Uint32Array(1))
   return bits / 2 ** 32
 }
@@ -51,7 +51,9 @@ export function chance(): number {
 // Within a millisecond each id is the last one plus one, as the specification of ULIDs says. Mostly
 // only the last two characters change, so only these are counted. Counting in all 26 is slower and
 // leaves more garbage.
-const SUFFIXES = Array.from(DIGITS, (one) => Array.from(DIGITS, (other) => one + other)).flat()
+const SUFFIXES = Array.from(BASE32_DIGITS, (one) =>
+  Array.from(BASE32_DIGITS, (other) => one + other),
+).flat()
 let lastTime = 0
 let prefix = ''
 let suffixIndex = 0

@@ -18,7 +18,7 @@ export type Json =
   | { readonly [key: string]: Json }
 
 /** Separates JSON texts that are sent as one. No JSON text can contain it (RFC 7464). */
-export const SEPARATOR = '\u001E'
+export const RECORD_SEPARATOR = '\u001E'
 
 /**
  * `T` if it survives being stored as JSON. `Date`, `bigint`, `Map`, functions and the like become

@@ -46,7 +46,7 @@ export function checkOptions(
   where: string,
   options: unknown,
   known: readonly string[],
-): OptionsRead {
+): RawOptions {
   if (!isObject(options)) {
     throw new InvalidOptionError(
       where,
@@ -67,7 +67,7 @@ export function checkOptions(
 }
 
 /** Options whose names are checked, but not their values. */
-export type OptionsRead = Readonly<Record<string, unknown>>
+export type RawOptions = Readonly<Record<string, unknown>>
 
 function checkString(what: string, value: unknown, limit: number): string {
   if (typeof value !== 'string') {
@@ -99,7 +99,7 @@ function typeNameOf(value: unknown): string {
   return value === null ? 'null' : typeof value
 }
 
-function isObject(value: unknown): value is OptionsRead {
+function isObject(value: unknown): value is RawOptions {
   return typeof value === 'object' && value !== null && !Array.isArray(value)
 }
 

@@ -12,25 +12,25 @@ export function isPattern(text: string): boolean {
 }
 
 /** The queue name that a pattern without wildcards matches. */
-export function queueNamed(text: string): string {
+export function unescapeQueueName(text: string): string {
   return text.replaceAll('[*]', '*')
 }
 
 /** The pattern that matches only this queue. */
-export function textFor(queue: string): string {
+export function escapeQueueName(queue: string): string {
   return queue.replaceAll('*', '[*]')
 }
 
 /** The prefix of all queue names that the pattern matches. */
-export function beginningOf(text: string): string {
-  return queueNamed(text.split(ANY_STAR, 1)[0] ?? '')
+export function literalPrefixOf(text: string): string {
+  return unescapeQueueName(text.split(ANY_STAR, 1)[0] ?? '')
 }
 
 /**
  * Compares part by part. A regular expression could take very long for a pattern with many stars.
  */
-export function testOf(text: string): QueueMatcher {
-  const parts = text.split(ANY_STAR).map(queueNamed)
+export function createQueueMatcher(text: string): QueueMatcher {
+  const parts = text.split(ANY_STAR).map(unescapeQueueName)
   const first = parts.shift() ?? ''
   const last = parts.pop()
   if (last === undefined) return (queue) => queue === first

@@ -27,7 +27,7 @@ export function storableText(text: string, maxBytes: number): StorableText {
 }
 
 /** Quotes a string as one word for a POSIX shell. */
-export function shellWord(text: string): string {
+export function shellQuote(text: string): string {
   return /^[\w./:@-]+$/.test(text) ? text : `'${text.replaceAll("'", "'\\''")}'`
 }
 

@@ -137,7 +137,7 @@ export interface Engine extends AsyncDisposable {
    * Embedded databases only: starts a new database that already has the tables of the default
    * namespace. False: the database is not new, or the tables must be created by migrations.
    */
-  beginWithTables?(): Promise<boolean>
+  startWithTables?(): Promise<boolean>
   /**
    * Opens a new connection, never one of the application's. `drivers/session-settings.ts` has its
    * settings.

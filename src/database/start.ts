@@ -6,7 +6,7 @@ import type { Origin } from '../core/contracts/telemetry.ts'
 import { inspectDatabase } from './verify/check.ts'
 import { requireEnvironment, labelIfMissing } from './environment/environment.ts'
 import type { Engine, Queryable, Session } from './database.ts'
-import { dateHistory, migrateUp, MIGRATION_TIMEOUT } from './migrate/migrate.ts'
+import { dateHistory, migrateUp, MIGRATION_TIMEOUT_MS } from './migrate/migrate.ts'
 import type { Namespace } from './namespace.ts'
 
 export interface Timing {
@@ -16,7 +16,7 @@ export interface Timing {
 }
 
 /** If a statement takes longer, the connection counts as dead. */
-export const STATEMENT_TIMEOUT = 30_000
+export const STATEMENT_TIMEOUT_MS = 30_000
 
 /** The clock follows the database's time, unless a test passes a manual clock. */
 export function createTiming(manual: Clock | undefined): Timing {
@@ -36,8 +36,8 @@ export async function startCheck(
   { namespace, origin, clock, migrate, environment }: StartCheckOptions,
 ): Promise<void> {
   const isDefault = namespace.schema === 'millrace' && namespace.prefix === ''
-  if (migrate === 'auto' && isDefault && (await engine.beginWithTables?.()) === true)
-    await withSession(engine, STATEMENT_TIMEOUT, (session) => dateHistory(session, namespace))
+  if (migrate === 'auto' && isDefault && (await engine.startWithTables?.()) === true)
+    await withSession(engine, STATEMENT_TIMEOUT_MS, (session) => dateHistory(session, namespace))
   let { problems, warning } = await inspectDatabase(queryable, namespace)
   const hasTables = problems.every(({ code }) => code !== 'missing')
   // This comes before the migrations, which must not change the data of another environment.
@@ -46,7 +46,7 @@ export async function startCheck(
     hasTables &&
     (await requireEnvironment(queryable, namespace, environment))
   if (problems.length > 0 && migrate === 'auto') {
-    await withSession(engine, MIGRATION_TIMEOUT, (session) => migrateUp(session, namespace))
+    await withSession(engine, MIGRATION_TIMEOUT_MS, (session) => migrateUp(session, namespace))
     ;({ problems, warning } = await inspectDatabase(queryable, namespace))
   }
   if (problems.length > 0) throw new NotMigratedError(namespace.schema, problems)
@@ -56,7 +56,7 @@ export async function startCheck(
   }
   if (environment === undefined || isLabelled) return
   const now = new Date(clock.now()).toISOString()
-  await withSession(engine, STATEMENT_TIMEOUT, (session) =>
+  await withSession(engine, STATEMENT_TIMEOUT_MS, (session) =>
     labelIfMissing(session, namespace, { environment, now }),
   )
 }

@@ -59,7 +59,7 @@ export const NOW = '(select $now::text::timestamptz)'
  * How long the server has worked on the statement, in milliseconds, without the network and without
  * waiting for a connection. Only a duration: all points in time come from the client's clock.
  */
-export const WORKED =
+export const ELAPSED_MS =
   '(extract(epoch from clock_timestamp() - statement_timestamp()) * 1000)::float8'
 
 /**
@@ -80,7 +80,7 @@ export const firstRows = (ordered: string): string => `select * from (
   limit $most::int`
 
 /** The largest value of an `integer` column: run numbers, failures, counts. */
-export const LARGEST_INTEGER = 2_147_483_647
+export const MAX_INT4 = 2_147_483_647
 
 /** The text for one namespace, with `$1 … $n`. Each namespace renders a statement once. */
 export function render(statement: Statement<never>, namespace: Namespace): string {

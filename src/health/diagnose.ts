@@ -5,7 +5,7 @@ import { createEngine } from '../database/connect.ts'
 import type { Database } from '../database/connect.ts'
 import { createExecutor } from '../database/connections/executor.ts'
 import { createNamespace } from '../database/namespace.ts'
-import { createTiming, STATEMENT_TIMEOUT } from '../database/start.ts'
+import { createTiming, STATEMENT_TIMEOUT_MS } from '../database/start.ts'
 import { LIMITS } from './doctor/check.ts'
 import type { Limits } from './doctor/check.ts'
 import { runDiagnosis } from './doctor/examine.ts'
@@ -53,7 +53,7 @@ export async function diagnoseWithLimits(
       namespace,
       origin: { schema: namespace.schema, prefix: namespace.prefix },
       ...timing,
-      timeoutMs: STATEMENT_TIMEOUT,
+      timeoutMs: STATEMENT_TIMEOUT_MS,
       prepare: false,
     })
     try {

@@ -1,4 +1,4 @@
-import { milliseconds } from '../core/time/duration.ts'
+import { checkDuration } from '../core/time/duration.ts'
 import type { Duration } from '../core/time/duration.ts'
 import { InvalidOptionError } from '../errors.ts'
 import { queueCapsOf } from '../worker/claim/queues/served-queues.ts'
@@ -19,7 +19,7 @@ export function readTargets(
   const known = new Map(
     Object.entries(targets).map(([queue, target]) => [
       queue,
-      milliseconds(`targets.${queue}`, target),
+      checkDuration(`targets.${queue}`, target),
     ]),
   )
   // Names and patterns apply as in the limits of a worker.

@@ -1,6 +1,6 @@
 import { createHash } from 'node:crypto'
-import { DIGITS } from '../core/id-halves.ts'
-import { idTime } from '../core/id.ts'
+import { BASE32_DIGITS } from '../core/id-halves.ts'
+import { idPrefixAt } from '../core/id.ts'
 import type { OldJob } from './source.ts'
 
 /**
@@ -12,8 +12,10 @@ import type { OldJob } from './source.ts'
  */
 export function movedId(schema: string, { from, id, createdAt, sequence }: OldJob): string {
   const hash = createHash('sha256').update(JSON.stringify([schema, from, id]))
-  const digits = Array.from(hash.digest().subarray(0, 16), (byte) => DIGITS[byte % 32]).join('')
+  const digits = Array.from(hash.digest().subarray(0, 16), (byte) => BASE32_DIGITS[byte % 32]).join(
+    '',
+  )
   const position =
-    sequence === undefined ? '' : idTime(Number(BigInt(sequence) % 2n ** 30n)).slice(-6)
-  return idTime(createdAt) + position + digits.slice(position.length)
+    sequence === undefined ? '' : idPrefixAt(Number(BigInt(sequence) % 2n ** 30n)).slice(-6)
+  return idPrefixAt(createdAt) + position + digits.slice(position.length)
 }

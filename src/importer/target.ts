@@ -3,7 +3,7 @@ import { createEngine } from '../database/connect.ts'
 import { createExecutor } from '../database/connections/executor.ts'
 import type { Runner } from '../database/connections/executor.ts'
 import { createNamespace } from '../database/namespace.ts'
-import { createTiming, startCheck, STATEMENT_TIMEOUT } from '../database/start.ts'
+import { createTiming, startCheck, STATEMENT_TIMEOUT_MS } from '../database/start.ts'
 import type { KnownDefaults } from '../jobs/define/queue-defaults.ts'
 import type { NewJob } from '../jobs/enqueue/new-job.ts'
 import { createEventOutlets } from '../jobs/events/event-outlets.ts'
@@ -50,7 +50,7 @@ export async function withTarget<T>(
   const executor = createExecutor({
     engine,
     ...shared,
-    timeoutMs: STATEMENT_TIMEOUT,
+    timeoutMs: STATEMENT_TIMEOUT_MS,
     prepare: false,
   })
   const { events } = executor

@@ -2,7 +2,7 @@ import { instantText } from '../core/time/instant-text.ts'
 import type { Runner } from '../database/connections/executor.ts'
 import { hintUntil } from '../database/notifier/hint.ts'
 import type { Statement } from '../database/statement.ts'
-import { placeIndependent, placeKeyed } from '../jobs/dedup/place-statements.ts'
+import { insertIndependentJobs, insertKeyedJobs } from '../jobs/dedup/place-statements.ts'
 import { enqueueMissingJobs } from '../jobs/enqueue/enqueue-statements.ts'
 import { newJobRow } from '../jobs/enqueue/new-job.ts'
 import { messageRows } from '../outbox/message.ts'
@@ -45,10 +45,10 @@ async function writeBatch(
     rows.push(...(await runner.run(enqueueMissingJobs, { ...times, asks: serializeJobs(plain) })))
   }
   if (keyed.length > 0) {
-    const inserted = await runner.run(placeKeyed, { ...times, asks: serializeJobs(keyed) })
+    const inserted = await runner.run(insertKeyedJobs, { ...times, asks: serializeJobs(keyed) })
     const ids = new Set(inserted.map(({ id }) => id))
     const asks = serializeJobs(keyed.filter(({ job }) => !ids.has(job.id)))
-    rows.push(...inserted, ...(await runner.run(placeIndependent, { ...times, asks })))
+    rows.push(...inserted, ...(await runner.run(insertIndependentJobs, { ...times, asks })))
   }
   if (messages.length > 0) {
     rows.push(...(await runner.run(sendMessages, { ...times, messages: messageRows(messages) })))

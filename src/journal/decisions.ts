@@ -1,5 +1,5 @@
 import { checkOptions } from '../core/names.ts'
-import { saidText } from '../core/said-text.ts'
+import { decisionText } from '../core/said-text.ts'
 import { OPAQUE_LIMIT, statement } from '../database/statement.ts'
 import type { Statement } from '../database/statement.ts'
 
@@ -37,7 +37,7 @@ export function decisionParams(call: string, rest: readonly unknown[]): Decision
   const isCallback =
     typeof options === 'number' || collection instanceof Set || collection instanceof Map
   const { by, why } = checkOptions(call, isCallback ? {} : options, ['by', 'why'])
-  return { by: saidText('by', by), why: saidText('why', why) }
+  return { by: decisionText('by', by), why: decisionText('why', why) }
 }
 
 /**

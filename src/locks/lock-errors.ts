@@ -1,5 +1,5 @@
 import { recogniseInAllCopies } from '../core/copies.ts'
-import { MillraceError, shown } from '../errors.ts'
+import { MillraceError, describeValue } from '../errors.ts'
 
 /**
  * The lock is no longer held: it expired before it was renewed, a user released it manually, or its
@@ -13,7 +13,7 @@ export class LockLostError extends MillraceError {
 
   constructor(lock: string, token: number, options?: ErrorOptions) {
     super(
-      `lock ${shown(lock)} with token ${token} is lost, and another process may have it. Stop the work that it guards, and reject writes with older tokens. If the process was paused, choose a longer \`ttl\`.`,
+      `lock ${describeValue(lock)} with token ${token} is lost, and another process may have it. Stop the work that it guards, and reject writes with older tokens. If the process was paused, choose a longer \`ttl\`.`,
       options,
     )
     this.lock = lock
@@ -29,7 +29,7 @@ export class LockWaitError extends MillraceError {
 
   constructor(lock: string, waitMs: number) {
     super(
-      `lock ${shown(lock)} was not free within ${waitMs} ms. Pass a longer \`wait\`, or see who holds it with mill.locks.list().`,
+      `lock ${describeValue(lock)} was not free within ${waitMs} ms. Pass a longer \`wait\`, or see who holds it with mill.locks.list().`,
     )
     this.lock = lock
     this.waitMs = waitMs

@@ -1,5 +1,5 @@
 import type { Duration } from '../core/time/duration.ts'
-import { leaseMilliseconds, milliseconds } from '../core/time/duration.ts'
+import { checkLeaseDuration, checkDuration } from '../core/time/duration.ts'
 import { checkName, checkOptions } from '../core/names.ts'
 import { InvalidOptionError } from '../errors.ts'
 
@@ -54,7 +54,7 @@ export function lockWaitSettings(
   const { wait, signal } = options
   return {
     ...settingsOf(name, options),
-    waitMs: wait === undefined ? null : milliseconds('wait', wait),
+    waitMs: wait === undefined ? null : checkDuration('wait', wait),
     signal,
   }
 }
@@ -64,6 +64,6 @@ function settingsOf(name: string, { ttl, renew = true }: LockOptions): LockSetti
     throw new InvalidOptionError('renew', renew, 'expected true or false')
   }
   // A lock that is not renewed may be as short as the caller likes: some need only its token.
-  const ttlMs = renew ? leaseMilliseconds('ttl', ttl) : milliseconds('ttl', ttl)
+  const ttlMs = renew ? checkLeaseDuration('ttl', ttl) : checkDuration('ttl', ttl)
   return { name: checkName('lock', name), ttlMs, renews: renew }
 }

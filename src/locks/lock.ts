@@ -1,7 +1,7 @@
 import type { Clock } from '../core/time/clock.ts'
 import { dateFrom } from '../core/time/instant-text.ts'
 import type { Duration } from '../core/time/duration.ts'
-import { leaseMilliseconds } from '../core/time/duration.ts'
+import { checkLeaseDuration } from '../core/time/duration.ts'
 import { isOutage, withRetries } from '../database/connections/with-retries.ts'
 import type { RetryOptions } from '../database/connections/with-retries.ts'
 import { LockLostError } from './lock-errors.ts'
@@ -121,7 +121,7 @@ class OwnLock implements HeldLock {
   }
 
   async renew(ttl?: Duration): Promise<boolean> {
-    const ttlMs = ttl === undefined ? this.ttlMs : leaseMilliseconds('ttl', ttl)
+    const ttlMs = ttl === undefined ? this.ttlMs : checkLeaseDuration('ttl', ttl)
     if (this.#hasEnded) return false
     this.ttlMs = ttlMs
     const { renewal } = this.#context

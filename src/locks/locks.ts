@@ -1,4 +1,4 @@
-import { makeId } from '../core/id.ts'
+import { createId } from '../core/id.ts'
 import { pauseBriefly, rejectClosed } from '../core/async/closed.ts'
 import { notice } from '../core/contracts/telemetry.ts'
 import type { Executor } from '../database/connections/executor.ts'
@@ -215,7 +215,7 @@ export function createLocking(options: LockingOptions): Locking {
   }
 
   function newHolder(): string {
-    return makeId(clock.now())
+    return createId(clock.now())
   }
 
   function onEnd(lock: HeldLock, isLost: boolean): void {

@@ -8,7 +8,7 @@ import { pruneLocks, pruneLockWaiters } from './lock-admin-statements.ts'
  * A deleted lock loses its last token. The next one is still greater, because new tokens begin at
  * the clock's microseconds.
  */
-export async function forgetLocks(runner: Runner, limit: number): Promise<number> {
+export async function deleteOldLocks(runner: Runner, limit: number): Promise<number> {
   const [locks] = await runner.run(pruneLocks, { most: limit })
   const [waiters] = await runner.run(pruneLockWaiters, { most: limit })
   return Math.max(locks?.pruned ?? 0, waiters?.pruned ?? 0)

@@ -90,7 +90,7 @@ where (select sent from hints) is not null`,
 
 // Deletes the `outbox_line` rows of dead and cancelled messages whose record is gone. Until then
 // they keep their position, for a redrive.
-export const forgetMessages: Statement<
+export const pruneMessages: Statement<
   { after: string; most: number },
   { looked_at: number; last: string | null }
 > = statement(

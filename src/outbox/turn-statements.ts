@@ -33,7 +33,7 @@ const MAX_SCANNED_PER_KEY = 10
  * Whether the head still has the turn of its key: it is due, running, waiting for a retry, or dead
  * and halting the key. A message that waits for its turn does not have it.
  */
-export const HOLDS = `
+export const HOLDS_TURN = `
     coalesce(
       (select r.reason is distinct from 'line' from millrace.ready r where r.job_id = h.job_id limit 1),
       (select true from millrace.leases l where l.job_id = h.job_id limit 1),
@@ -80,7 +80,7 @@ k as materialized (
   select kind, key from arrived
 ),
 head as materialized (
-  select k.kind, k.key, h.tid, h.job_id, h.job_id is not null and ${HOLDS} as holds
+  select k.kind, k.key, h.tid, h.job_id, h.job_id is not null and ${HOLDS_TURN} as holds
   from k
   left join lateral (
     select ctid as tid, job_id
@@ -278,7 +278,7 @@ select
   (
     select json_agg(json_build_object('kind', h.kind, 'key', h.key))::text
     from slice h
-    where not ${HOLDS}
+    where not ${HOLDS_TURN}
   ) as keys,
   (select count(*) from slice)::int4 as looked_at,
   (select kind from latest) as last_kind,

@@ -3,7 +3,7 @@ import type { Clock } from '../core/time/clock.ts'
 import type { Lane } from '../database/connections/executor.ts'
 import type { WakeHint } from '../database/notifier/hint.ts'
 import { decodeJson } from '../core/json.ts'
-import { forgetMessages } from './outbox-admin-statements.ts'
+import { pruneMessages } from './outbox-admin-statements.ts'
 import { endedHeads, takeTurns } from './turn-statements.ts'
 import type { EndedHeadsRow, TurnRow } from './turn-statements.ts'
 
@@ -43,7 +43,7 @@ export interface TurnsOptions {
    * Called when messages have become due. Without notifications the worker would find them only at
    * its next poll.
    */
-  readonly onGiven: () => void
+  readonly onDue: () => void
   readonly onFailure: (error: unknown) => void
 }
 
@@ -112,7 +112,7 @@ export function createOutboxTurns(options: TurnsOptions): OutboxTurns {
     })
     if (row === undefined) return BUSY_POLL_INTERVAL_MS
     setBusy(row.is_busy)
-    if (row.given > 0) options.onGiven()
+    if (row.given > 0) options.onDue()
     if (row.is_more) markFree(keys)
     return row.is_more ? pauseBeforeRepeat(row) : pauseUntilNextScan()
   }
@@ -213,7 +213,7 @@ function createLineCleaner(lane: Lane): { next(): Promise<void> } {
   let after = '0'
   return {
     async next() {
-      const [row] = await lane.run(forgetMessages, { after, most: SCAN_BATCH_SIZE })
+      const [row] = await lane.run(pruneMessages, { after, most: SCAN_BATCH_SIZE })
       after = row === undefined || row.looked_at < SCAN_BATCH_SIZE ? '0' : (row.last ?? '0')
     },
   }

@@ -4,7 +4,7 @@ import type { Statement } from '../database/statement.ts'
 import { isPattern } from '../jobs/inspect/explain-statements.ts'
 import { decided } from '../journal/decisions.ts'
 import type { DecisionParams } from '../journal/decisions.ts'
-import { LIVING_COLUMNS, RECORD_PLACES } from '../jobs/inspect/inspect-statements.ts'
+import { LIVE_COLUMNS, RECORD_JOINS } from '../jobs/inspect/inspect-statements.ts'
 import type { JobRow } from '../jobs/inspect/inspect-statements.ts'
 
 /** The pause and the defaults of a queue. */
@@ -100,10 +100,10 @@ with next as materialized (
   order by r.priority, r.due_at, r.job_id
   limit $most::int
 )
-select ${LIVING_COLUMNS}
+select ${LIVE_COLUMNS}
 from next
 cross join lateral (select * from millrace.jobs j where j.id = next.job_id limit 1) j
-${RECORD_PLACES}
+${RECORD_JOINS}
 order by next.priority, next.due_at, next.job_id`,
 )
 

@@ -1,6 +1,6 @@
 import type { Duration } from '../core/time/duration.ts'
 import { checkOptions } from '../core/names.ts'
-import type { OptionsRead } from '../core/names.ts'
+import type { RawOptions } from '../core/names.ts'
 import type { OneOf } from '../core/one-of.ts'
 import { InvalidOptionError } from '../errors.ts'
 import type { InputOf, JobKind } from '../jobs/define/kind.ts'
@@ -85,7 +85,7 @@ const KNOWN_OPTIONS: readonly string[] = [
 ]
 const MAX_CATCH_UP = 1_000
 
-function stampedIn(checked: OptionsRead): EnqueueOptions {
+function stampedIn(checked: RawOptions): EnqueueOptions {
   if (checked['expires'] instanceof Date) throw expiresDateError(checked['expires'])
   // Checked when the job is prepared, like the options of `enqueue`.
   return Object.fromEntries(JOB_OPTIONS.map((option) => [option, checked[option]]))

@@ -1,5 +1,5 @@
 import { recogniseInAllCopies } from '../core/copies.ts'
-import { MillraceError, shown } from '../errors.ts'
+import { MillraceError, describeValue } from '../errors.ts'
 
 /** There is no schedule of this name. */
 export class UnknownScheduleError extends MillraceError {
@@ -8,7 +8,7 @@ export class UnknownScheduleError extends MillraceError {
 
   constructor(schedule: string) {
     super(
-      `there is no schedule ${shown(schedule)}. See mill.schedules.list(), or register it with mill.schedule().`,
+      `there is no schedule ${describeValue(schedule)}. See mill.schedules.list(), or register it with mill.schedule().`,
     )
     this.schedule = schedule
   }

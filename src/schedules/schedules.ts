@@ -1,4 +1,4 @@
-import { arrayText } from '../core/array-text.ts'
+import { toArrayLiteral } from '../core/array-text.ts'
 import { checkName, checkOptions } from '../core/names.ts'
 import { createWarn } from '../core/warn.ts'
 import { decisionParams } from '../journal/decisions.ts'
@@ -28,7 +28,7 @@ import type { ScheduleRow } from './statements.ts'
 import { boundaryAfter } from './time/timing.ts'
 import type { JobSummary } from '../jobs/inspect/list-options.ts'
 import { summaryOf } from '../jobs/inspect/records.ts'
-import { warnOfUndefined } from '../jobs/inspect/filter.ts'
+import { warnAboutUndefined } from '../jobs/inspect/filter.ts'
 
 // A schedule enqueues a job repeatedly. It is a row that says when it is due next. Any worker
 // that finds a due row fires it: it enqueues the job and sets the next time, in one commit
@@ -141,7 +141,7 @@ export function createSchedules(options: SchedulesOptions): SchedulesParts {
     const rows = (await runner().run(listSchedules, {})).filter((row) =>
       requested.has(row.schedule),
     )
-    const ids = arrayText(rows.flatMap((row) => row.last_job_id ?? []))
+    const ids = toArrayLiteral(rows.flatMap((row) => row.last_job_id ?? []))
     const fired = await runner().run(lastFiredJobs, { ids })
     const jobs = new Map(fired.map((job) => [job.id, summaryOf(job)]))
     return rows.map((row) => ({
@@ -193,7 +193,7 @@ export function createSchedules(options: SchedulesOptions): SchedulesParts {
       },
       async prune(declared, pruneOptions = {}) {
         const { dryRun, ...filter } = readPrune(declared, pruneOptions)
-        if ('prefix' in pruneOptions) warnOfUndefined({ prefix: pruneOptions.prefix }, warn)
+        if ('prefix' in pruneOptions) warnAboutUndefined({ prefix: pruneOptions.prefix }, warn)
         if (filter.prefix.endsWith('*'))
           warn('* is not a wildcard in the prefix of prune(). Leave it out.')
         const removed = dryRun
@@ -253,5 +253,5 @@ function readPrune(
     )
   }
   const names = [...declared].map((name) => checkName('schedule', name))
-  return { declared: arrayText(names), prefix, dryRun }
+  return { declared: toArrayLiteral(names), prefix, dryRun }
 }

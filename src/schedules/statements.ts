@@ -1,5 +1,5 @@
 import { HINTS_FIT } from '../database/notifier/notification-queue.ts'
-import { NO_BODIES, RECORD_PLACES, recordColumns } from '../jobs/inspect/inspect-statements.ts'
+import { NO_BODIES, RECORD_JOINS, recordColumns } from '../jobs/inspect/inspect-statements.ts'
 import type { JobRow } from '../jobs/inspect/inspect-statements.ts'
 import { decided } from '../journal/decisions.ts'
 import type { DecisionParams } from '../journal/decisions.ts'
@@ -247,7 +247,7 @@ export const lastFiredJobs: Statement<{ ids: string }, JobRow> = statement(
   `
 select ${recordColumns(NO_BODIES)}
 from millrace.jobs j
-${RECORD_PLACES}
+${RECORD_JOINS}
 where j.id = any ($ids::text::text[])
   and coalesce(r.job_id, l.job_id, f.job_id) is not null`,
 )

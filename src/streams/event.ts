@@ -1,5 +1,5 @@
 import type { PublishOptions, StreamDefinition } from '../core/contracts/event-producer.ts'
-import { isId, makeId } from '../core/id.ts'
+import { isId, createId } from '../core/id.ts'
 import { decodeJson, encodeJson, UnencodableError } from '../core/json.ts'
 import { plainValue } from '../core/json-text.ts'
 import { checkKey, checkOptions } from '../core/names.ts'
@@ -45,7 +45,7 @@ export function prepareEvent(
   { now, maxPayload }: EventContext,
 ): EventRow | Promise<EventRow> {
   const { name, data: schema } = sourceOf(stream)
-  const { key, id = makeId(now) } = event
+  const { key, id = createId(now) } = event
   if (!isId(id)) throw new InvalidOptionError('id', id, ULID_RULE)
   const data = encodeData(name, event.data, maxPayload)
   const row = {

@@ -1,4 +1,4 @@
-import { leaseMilliseconds } from '../core/time/duration.ts'
+import { checkLeaseDuration } from '../core/time/duration.ts'
 import type { Duration } from '../core/time/duration.ts'
 import type { StreamDefinition } from '../core/contracts/event-producer.ts'
 import { checkName, checkOptions } from '../core/names.ts'
@@ -85,7 +85,7 @@ function readerSetup(stream: StreamDefinition, options: SubscribeOptions): Reade
     leaseMs:
       lease === undefined
         ? DEFAULT_LEASE_MS
-        : leaseMilliseconds('lease', lease, { max: MAX_LEASE_MS }),
+        : checkLeaseDuration('lease', lease, { max: MAX_LEASE_MS }),
     onTrimmed: onTrimmedOption(onTrimmed),
     onInvalid: onInvalidOption(onInvalid),
     signal,

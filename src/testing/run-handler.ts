@@ -1,5 +1,5 @@
 import { createDatabaseClock, machineTime } from '../core/time/clock.ts'
-import { instant } from '../core/time/instant.ts'
+import { checkInstant } from '../core/time/instant.ts'
 import { checkOptions } from '../core/names.ts'
 import { InvalidOptionError, LeaseLostError, UnknownKindError } from '../errors.ts'
 import { definitionOf } from '../jobs/define/definition.ts'
@@ -13,15 +13,15 @@ import type { ClaimedRow } from '../worker/claim/claim-statements.ts'
 import { rowOf } from '../worker/claim/direct-start.ts'
 import type { HandledKind, Handlers } from '../worker/handlers.ts'
 import type { Middleware } from '../worker/middleware.ts'
-import { makeRun } from '../worker/run/execution.ts'
+import { createRun } from '../worker/run/execution.ts'
 import type { RunServices } from '../worker/run/run-parts.ts'
 import { createStoredValues } from '../worker/run/stored-values.ts'
-import { afterRefusal } from '../worker/settle/outcome.ts'
+import { afterUnreadable } from '../worker/settle/outcome.ts'
 import { handledKindsIn } from './handled-kinds.ts'
 import { reportOf } from './handler-report.ts'
 import type { Written } from './handler-report.ts'
 import type { HandlerReport } from './reports.ts'
-import { SUSPEND_AFTER } from '../worker/steps/late-handlers.ts'
+import { SUSPEND_DELAY_MS } from '../worker/steps/late-handlers.ts'
 
 export interface RunHandlerOptions<K extends JobKind = JobKind> {
   /** How many runs failed before this one. Default 0. */
@@ -91,7 +91,7 @@ export async function runHandler<K extends JobKind>(
   }
   const failures = checkInteger(0, 'failures', options.failures)
   const run = checkInteger(failures + 1, 'number', options.number)
-  const now = options.now === undefined ? machineTime() : instant('now', options.now)
+  const now = options.now === undefined ? machineTime() : checkInstant('now', options.now)
   const { maxPayload } = openSettings({ maxPayload: options.maxPayload }, false)
   const prepare: RunEnvironment['prepare'] = (ofKind, value, enqueueOptions) =>
     prepareJob(ofKind, value, { options: enqueueOptions, now, maxPayload })
@@ -130,7 +130,7 @@ function execute(
       throw error
     }
     const services: RunServices = {
-      readTexts: async () => true,
+      readLargeValues: async () => true,
       history: async (_id, limit) => history.slice(Math.max(0, history.length - limit)),
       async saveCarry(_run, text) {
         carry = text
@@ -142,10 +142,10 @@ function execute(
       clock,
       maxPayload: environment.maxPayload,
       signalListeners: new Map(),
-      onMistake: noop,
+      onMisuse: noop,
       onDeferFailure: noop,
       isTestKit: true,
-      lateHandlers: { patienceFor: () => SUSPEND_AFTER, wentOn: noop },
+      lateHandlers: { suspendDelayFor: () => SUSPEND_DELAY_MS, onLateResume: noop },
       // The log is empty, and no later run reads it.
       steps: {
         read: async () => ({ rows: [], lostRuns: [] }),
@@ -157,11 +157,11 @@ function execute(
         latestSignal: needsDatabase,
         retryChildren: needsDatabase,
       },
-      refused: async (job, _kind, error) => afterRefusal(job, error, 0),
+      onUnreadable: async (job, _kind, error) => afterUnreadable(job, error, 0),
       storedValues: createStoredValues(() => noop),
     }
     const abort = (): void => run.abort(signal?.reason)
-    const run = makeRun(row, handled, {
+    const run = createRun(row, handled, {
       worker: 'test',
       clock,
       services,
@@ -173,10 +173,10 @@ function execute(
       },
       onAborted: noop,
       onWritten: noop,
-      onRefused: noop,
+      onWriteError: noop,
     })
     signal?.addEventListener('abort', abort)
-    run.begin(now)
+    run.start(now)
     if (signal?.aborted === true) abort()
   }).finally(timers.close)
 }

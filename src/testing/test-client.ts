@@ -1,8 +1,8 @@
 import { clearInterval, setInterval } from 'node:timers'
 import { Client, connect } from '../client.ts'
 import type { Clock } from '../core/time/clock.ts'
-import { GRACE } from '../core/async/closing.ts'
-import { forgetLastId } from '../core/id.ts'
+import { SHUTDOWN_GRACE_MS } from '../core/async/closing.ts'
+import { resetLastId } from '../core/id.ts'
 import { createManualClock } from '../core/time/manual-clock.ts'
 import type { Engine } from '../database/database.ts'
 import { ClosedError } from '../errors.ts'
@@ -52,7 +52,7 @@ export async function startTestClient(setup: TestClientSetup): Promise<TestClien
   const isChecked = checked.has(namespace)
   const client = await connect(keptOpen(engine), { ...settings, schema, isChecked }, clock)
   checked.add(namespace)
-  if (openClients.size === 0) forgetLastId()
+  if (openClients.size === 0) resetLastId()
   openClients.add(client)
   const { context, own: workers } = Client.workersOf(client)
   const closed = new AbortController()
@@ -78,12 +78,12 @@ export async function startTestClient(setup: TestClientSetup): Promise<TestClien
     async close() {
       closed.abort(new ClosedError())
       // Grace periods would never end on a frozen clock.
-      const timer = setInterval(() => clock.leap(GRACE), CLOSE_TIMEOUT_MS)
+      const timer = setInterval(() => clock.leap(SHUTDOWN_GRACE_MS), CLOSE_TIMEOUT_MS)
       await drain?.catch(() => undefined)
       await client.close().finally(() => {
         clearInterval(timer)
         openClients.delete(client)
-        if (openClients.size === 0) forgetLastId()
+        if (openClients.size === 0) resetLastId()
       })
     },
   }

@@ -1,9 +1,9 @@
 import { machineTime } from '../core/time/clock.ts'
 import { closeInOrder } from '../core/async/closing.ts'
-import { milliseconds } from '../core/time/duration.ts'
-import { instant } from '../core/time/instant.ts'
+import { checkDuration } from '../core/time/duration.ts'
+import { checkInstant } from '../core/time/instant.ts'
 import { checkOptions } from '../core/names.ts'
-import { createTurns } from '../database/drivers/turns.ts'
+import { createMutex } from '../database/drivers/turns.ts'
 import { ClosedError, InvalidOptionError } from '../index.ts'
 import type { Duration, Mill } from '../index.ts'
 import { openSettings } from '../open-options.ts'
@@ -30,7 +30,7 @@ const OPTIONS = ['now', 'database', 'onTime', 'logger', 'maxPayload', 'tracing',
 export async function testMill(options: TestMillOptions = {}): Promise<TestMill> {
   checkOptions('testMill()', options, OPTIONS)
   const { now, database = 'memory:', onTime, logger = false, ...others } = options
-  const start = now === undefined ? machineTime() : instant('now', now)
+  const start = now === undefined ? machineTime() : checkInstant('now', now)
   if (onTime !== undefined && typeof onTime !== 'function') {
     throw new InvalidOptionError('onTime', onTime, 'pass a function of the new time.')
   }
@@ -41,7 +41,7 @@ export async function testMill(options: TestMillOptions = {}): Promise<TestMill>
     await namespace.release()
     throw error
   })
-  const serialize = createTurns()
+  const serialize = createMutex()
   let closing: Promise<void> | undefined
 
   function close(): Promise<void> {
@@ -77,8 +77,8 @@ export async function testMill(options: TestMillOptions = {}): Promise<TestMill>
 }
 
 function timeAfter(now: number, by: Duration | Date): number {
-  if (typeof by !== 'object') return now + milliseconds('advance', by, { zero: true })
-  const time = instant('advance', by)
+  if (typeof by !== 'object') return now + checkDuration('advance', by, { zero: true })
+  const time = checkInstant('advance', by)
   if (time >= now) return time
   const rule = `the clock shows ${new Date(now).toISOString()} and cannot go back. Start earlier with testMill({ now }).`
   throw new InvalidOptionError('advance', by, rule)

@@ -1,6 +1,6 @@
-import { stopping } from '../core/async/closing.ts'
+import { pendingShutdowns } from '../core/async/closing.ts'
 import type { Duration } from '../core/time/duration.ts'
-import { milliseconds } from '../core/time/duration.ts'
+import { checkDuration } from '../core/time/duration.ts'
 import { runDetached } from '../core/async/run-detached.ts'
 import type { OutboxDefinition } from '../core/contracts/message-producer.ts'
 import { pauseBriefly, rejectClosed } from '../core/async/closed.ts'
@@ -149,8 +149,8 @@ class JobWorker implements Worker<string> {
   stop(options: { grace?: Duration | undefined } = {}): Promise<void> {
     const { grace } = options
     const graceMs =
-      grace === undefined ? this.#options.graceMs : milliseconds('grace', grace, { zero: true })
-    if (this.#stopping === undefined) this.#stopping = stopping.track(this.#stop(graceMs))
+      grace === undefined ? this.#options.graceMs : checkDuration('grace', grace, { zero: true })
+    if (this.#stopping === undefined) this.#stopping = pendingShutdowns.track(this.#stop(graceMs))
     else this.#runningWorker?.stopNow()
     return this.#stopping
   }

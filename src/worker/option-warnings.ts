@@ -1,7 +1,7 @@
 import { definitionOf } from '../jobs/define/definition.ts'
 import type { Definition } from '../jobs/define/definition.ts'
 import { DEFAULT_POLICY } from '../jobs/define/policy.ts'
-import { isPattern, testOf } from '../core/queue-patterns.ts'
+import { isPattern, createQueueMatcher } from '../core/queue-patterns.ts'
 import type { CheckedWorkerOptions, WorkerSetup } from './options.ts'
 
 /** Lists the options of a worker that have no effect, for a warning at its start. */
@@ -22,7 +22,7 @@ export function ineffectiveOptions(
 
   const patterns = [...queueCaps.keys()].filter(isPattern)
   for (const [index, pattern] of patterns.entries()) {
-    const wider = patterns.slice(0, index).find((each) => testOf(each)(pattern))
+    const wider = patterns.slice(0, index).find((each) => createQueueMatcher(each)(pattern))
     if (wider === undefined) continue
     messages.push(
       `the limit for "${pattern}" has no effect, because "${wider}" matches first. Change their order.`,

@@ -1,6 +1,6 @@
-import { GRACE } from '../core/async/closing.ts'
+import { SHUTDOWN_GRACE_MS } from '../core/async/closing.ts'
 import type { Duration } from '../core/time/duration.ts'
-import { milliseconds } from '../core/time/duration.ts'
+import { checkDuration } from '../core/time/duration.ts'
 import { checkName, checkOptions } from '../core/names.ts'
 import { InvalidOptionError } from '../errors.ts'
 import { definitionOf } from '../jobs/define/definition.ts'
@@ -10,7 +10,7 @@ import { checkAbortMode } from './handlers.ts'
 import type { AbortMode, HandledKind } from './handlers.ts'
 import { checkMiddleware } from './middleware.ts'
 import type { Middleware } from './middleware.ts'
-import { textFor } from '../core/queue-patterns.ts'
+import { escapeQueueName } from '../core/queue-patterns.ts'
 import { queueCapsOf, servedQueues } from './claim/queues/served-queues.ts'
 import type { QueueCaps, ServedQueues } from './claim/queues/served-queues.ts'
 
@@ -137,9 +137,10 @@ export function checkWorkerOptions(options: WorkerOptions): CheckedWorkerOptions
       ahead === undefined || ahead === 0
         ? (ahead ?? DEFAULT_AHEAD)
         : checkPositiveInteger('ahead', ahead),
-    graceMs: grace === undefined ? GRACE : milliseconds('grace', grace, { zero: true }),
+    graceMs:
+      grace === undefined ? SHUTDOWN_GRACE_MS : checkDuration('grace', grace, { zero: true }),
     abort: checkAbortMode(options.abort) ?? 'at-stop',
-    pollMs: poll === undefined ? null : milliseconds('poll', poll, { max: LISTENING_POLL_MS }),
+    pollMs: poll === undefined ? null : checkDuration('poll', poll, { max: LISTENING_POLL_MS }),
     middleware: checkMiddleware(options.middleware),
   }
 }
@@ -168,7 +169,7 @@ export function setupOf(
 export function queuesOf(kinds: Iterable<JobKind>): readonly string[] {
   const queues = [...kinds].map((kind) => definitionOf(kind).settings.queue ?? DEFAULT_QUEUE)
   // A star in the queue of a kind is just a star.
-  return [...new Set(queues)].map(textFor)
+  return [...new Set(queues)].map(escapeQueueName)
 }
 
 function queuePatternsOf(queues: NonNullable<WorkerOptions['queues']>): readonly string[] {

@@ -1,6 +1,6 @@
 import { setImmediate, setTimeout } from 'node:timers'
 import { setTimeout as pause } from 'node:timers/promises'
-import { stopping } from '../core/async/closing.ts'
+import { pendingShutdowns } from '../core/async/closing.ts'
 import { outlivesTerminal } from './hangup.ts'
 
 /**
@@ -72,8 +72,8 @@ async function exitWithSignal(signal: NodeJS.Signals, removeListeners: () => voi
   process.once('exit', (code) => {
     if (code === 0) end()
   })
-  await stopping.idle()
+  await pendingShutdowns.idle()
   await pause(LINGER_MS, undefined, { ref: false })
-  await stopping.idle()
+  await pendingShutdowns.idle()
   end()
 }

@@ -73,7 +73,7 @@ export function startWorker(id: string, setup: WorkerSetup, context: WorkerConte
   const wakeup = createWakeup({ clock, slots })
 
   // What becomes of runs.
-  const lostClaims = createLostClaims({ ...shared, lane, seekMs: LOST_CLAIM_SEARCH_MS })
+  const lostClaims = createLostClaims({ ...shared, lane, searchTimeoutMs: LOST_CLAIM_SEARCH_MS })
   const successors = createSuccessors({ ...shared, notifier, kinds, pollMs, wakeup, warn: warn.of })
   const batchSettler = createBatchSettler({
     ...shared,

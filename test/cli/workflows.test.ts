@@ -3,7 +3,7 @@ import { GiveUp } from 'millrace'
 import { millrace } from '../support/command-line.ts'
 import { setup } from '../support/mill.ts'
 import {
-  begin,
+  startFlow,
   child,
   childrenOf,
   endOf,
@@ -15,7 +15,7 @@ import type { FlowHandler } from '../workflows/flows.ts'
 
 async function suspended(handler: FlowHandler) {
   const at = await setup()
-  const id = await begin(at.mill, handler)
+  const id = await startFlow(at.mill, handler)
   await untilSuspended(at.sql, id)
   const run = (...args: string[]) => millrace([...args, '-d', at.url, '-s', at.schema])
   return { ...at, id, run }
@@ -71,7 +71,7 @@ test('jobs signal wakes a workflow with the exact data, and warns of a name that
 test('jobs retry names the steps that followed the failure, and repeats completed ones only when confirmed', async () => {
   await using at = await setup()
   const run = (...args: string[]) => millrace(['jobs', ...args, '-d', at.url, '-s', at.schema])
-  const id = await begin(at.mill, async (each) => {
+  const id = await startFlow(at.mill, async (each) => {
     await each.step('charge', () => 1)
     await each
       .step('ship', () => fail(new GiveUp('no')))
@@ -136,7 +136,7 @@ test('jobs retry says why a hook blocks a workflow, and --force retries it', asy
 
 test('jobs signal stores a signal for a dead workflow, and warns of a misspelled name', async () => {
   await using at = await setup()
-  const id = await begin(at.mill, (each) => each.waitFor('go', { timeout: 1 }))
+  const id = await startFlow(at.mill, (each) => each.waitFor('go', { timeout: 1 }))
   await endOf(at, id)
   const send = (name: string) =>
     millrace(['jobs', 'signal', id, name, '-d', at.url, '-s', at.schema])

@@ -52,7 +52,7 @@ describe('a jump of the server clock', () => {
 
   test('is not followed after a reconnect either', () => {
     sample(0)
-    here.clock.distrust()
+    here.clock.invalidate()
     sample(HOURS)
     expect(here.clock.now()).toBe(here.wall)
   })
@@ -84,7 +84,7 @@ describe('a jump of the server clock', () => {
         here.clock.observe({ ...request, receivedAt: here.monotonic })
         expect(here.clock.now()).toBeGreaterThanOrEqual(before)
         before = here.clock.now()
-        here.clock.distrust()
+        here.clock.invalidate()
       }
     }
   })

@@ -215,8 +215,8 @@ describe('a sample is needed', () => {
 
   test('after a reconnect, which counts as one possible clock jump', () => {
     sample(0)
-    here.clock.distrust()
-    here.clock.distrust()
+    here.clock.invalidate()
+    here.clock.invalidate()
     expect(here.clock.needsSample()).toBe(true)
     expect(here.clock.clockJumps).toBe(1)
   })

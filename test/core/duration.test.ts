@@ -1,5 +1,5 @@
 import { describe, expect, test } from 'vitest'
-import { duration, milliseconds } from '../../src/core/time/duration.ts'
+import { duration, checkDuration } from '../../src/core/time/duration.ts'
 import { InvalidOptionError } from '../../src/errors.ts'
 
 test.each([
@@ -33,36 +33,36 @@ test('duration rejects values that are not strings, which plain JavaScript may p
 
 describe('an option of a duration', () => {
   test('takes a number as milliseconds', () => {
-    expect(milliseconds('delay', 1_500)).toBe(1_500)
+    expect(checkDuration('delay', 1_500)).toBe(1_500)
   })
 
   test('0 is an error unless the option allows it', () => {
-    expect(() => milliseconds('lease', 0)).toThrow('"lease" got 0: it must be more than 0')
-    expect(() => milliseconds('lease', '0s')).toThrow('more than 0')
-    expect(milliseconds('delay', 0, { zero: true })).toBe(0)
-    expect(milliseconds('delay', '0ms', { zero: true })).toBe(0)
+    expect(() => checkDuration('lease', 0)).toThrow('"lease" got 0: it must be more than 0')
+    expect(() => checkDuration('lease', '0s')).toThrow('more than 0')
+    expect(checkDuration('delay', 0, { zero: true })).toBe(0)
+    expect(checkDuration('delay', '0ms', { zero: true })).toBe(0)
   })
 
   test('a negative duration is an error even if 0 is allowed', () => {
-    expect(() => milliseconds('delay', -1, { zero: true })).toThrow('cannot be negative')
-    expect(() => milliseconds('delay', '-5s', { zero: true })).toThrow('"-5s": a duration cannot')
+    expect(() => checkDuration('delay', -1, { zero: true })).toThrow('cannot be negative')
+    expect(() => checkDuration('delay', '-5s', { zero: true })).toThrow('"-5s": a duration cannot')
   })
 
   test('a duration above the limit is an error and is not clamped', () => {
-    expect(milliseconds('expires', days(36_525))).toBe(days(36_525))
-    expect(() => milliseconds('expires', days(36_525) + 1)).toThrow('at most 36525 days')
-    expect(() => milliseconds('expires', '9999999999w')).toThrow('at most 36525 days')
-    expect(() => milliseconds('lease', '25d', { max: days(24) })).toThrow('at most 24 days')
-    expect(() => milliseconds('lease', Infinity, { max: days(24) })).toThrow('at most 24 days')
+    expect(checkDuration('expires', days(36_525))).toBe(days(36_525))
+    expect(() => checkDuration('expires', days(36_525) + 1)).toThrow('at most 36525 days')
+    expect(() => checkDuration('expires', '9999999999w')).toThrow('at most 36525 days')
+    expect(() => checkDuration('lease', '25d', { max: days(24) })).toThrow('at most 24 days')
+    expect(() => checkDuration('lease', Infinity, { max: days(24) })).toThrow('at most 24 days')
   })
 
   test('a fraction of a millisecond is an error that says what to do', () => {
-    expect(() => milliseconds('delay', 0.5)).toThrow('it must be whole milliseconds. Round it.')
-    expect(() => milliseconds('delay', '0.0001s')).toThrow('Round it.')
+    expect(() => checkDuration('delay', 0.5)).toThrow('it must be whole milliseconds. Round it.')
+    expect(() => checkDuration('delay', '0.0001s')).toThrow('Round it.')
   })
 
   test.each([[NaN], [5n], [true], [null], [{}], [['5m']], [new Date(0)]])('rejects %s', (value) => {
-    expect(() => milliseconds('delay', value)).toThrow(InvalidOptionError)
+    expect(() => checkDuration('delay', value)).toThrow(InvalidOptionError)
   })
 })
 

@@ -7,7 +7,7 @@ import type * as Id from '../../src/core/id.ts'
 // Test files share a process, in which ids only increase. A copy of its own keeps the times of this
 // file from the ids of others.
 const copy = '../../src/core/id.ts?copy'
-const { isId, makeId }: typeof Id = await import(copy)
+const { isId, createId: makeId }: typeof Id = await import(copy)
 
 const NOW = 1_800_000_000_000
 

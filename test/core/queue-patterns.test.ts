@@ -1,7 +1,12 @@
 import * as fc from 'fast-check'
 import { expect, test } from 'vitest'
 import { defineJob } from '../../src/index.ts'
-import { beginningOf, isPattern, testOf, textFor } from '../../src/core/queue-patterns.ts'
+import {
+  literalPrefixOf,
+  isPattern,
+  createQueueMatcher,
+  escapeQueueName,
+} from '../../src/core/queue-patterns.ts'
 import { queueCapsOf, servedQueues } from '../../src/worker/claim/queues/served-queues.ts'
 import { setup } from '../support/mill.ts'
 
@@ -22,7 +27,7 @@ const MATCHES: readonly (readonly [text: string, served: string, others: string]
 
 test.each(MATCHES)('a worker on %s serves %s, and not %s', async (text, served, others) => {
   const names = `${served} ${others}`.split(' ').filter((name) => name !== '')
-  expect(names.filter(testOf(text)).join(' ')).toBe(served)
+  expect(names.filter(createQueueMatcher(text)).join(' ')).toBe(served)
   expect(names.filter(servedQueues([text, 'else']).has).join(' ')).toBe(served)
 })
 
@@ -30,10 +35,10 @@ test('a queue name that was escaped means that queue alone, whatever characters 
   const name = fc.string({ unit: fc.constantFrom('*', '[', ']', 'a', '\\') })
   fc.assert(
     fc.property(name, name, (one, other) => {
-      const text = textFor(one)
+      const text = escapeQueueName(one)
       expect(isPattern(text)).toBe(false)
-      expect(testOf(text)(other)).toBe(one === other)
-      expect(one.startsWith(beginningOf(text))).toBe(true)
+      expect(createQueueMatcher(text)(other)).toBe(one === other)
+      expect(one.startsWith(literalPrefixOf(text))).toBe(true)
     }),
   )
 })
@@ -43,10 +48,10 @@ test('a few queues are looked up by name, many by a scan over their common prefi
   expect(servedQueues(['mail', 'images'])).toMatchObject({ names: ['mail', 'images'] })
   expect(servedQueues(['mail', 'm*', 'tenant-*'])).toMatchObject({
     names: null,
-    beginnings: ['m', 'tenant-'],
+    prefixes: ['m', 'tenant-'],
   })
-  expect(servedQueues(tenants)).toMatchObject({ names: null, beginnings: ['tenant-'] })
-  expect(servedQueues([...tenants, '💧', '💨']).beginnings).toEqual([''])
+  expect(servedQueues(tenants)).toMatchObject({ names: null, prefixes: ['tenant-'] })
+  expect(servedQueues([...tenants, '💧', '💨']).prefixes).toEqual([''])
 })
 
 test('the cap of a queue overrides that of a pattern, and the first matching pattern overrides later ones', () => {

@@ -1,10 +1,10 @@
 import { expect, test } from 'vitest'
 import { createManualClock } from '../../src/core/time/manual-clock.ts'
-import { createStepTime } from '../../src/core/time/step-time.ts'
+import { createTimeBudget } from '../../src/core/time/step-time.ts'
 
 test('no step starts that would end too late, if it takes as long as the last one', () => {
   const clock = createManualClock(0)
-  const time = createStepTime(clock, 1_000)
+  const time = createTimeBudget(clock, 1_000)
   clock.advance(300)
   expect(time.isOver()).toBe(false)
   clock.advance(350)
@@ -17,7 +17,7 @@ test('no step starts that would end too late, if it takes as long as the last on
 
 test('without a limit the time is never over', () => {
   const clock = createManualClock(0)
-  const time = createStepTime(clock, Infinity)
+  const time = createTimeBudget(clock, Infinity)
   clock.advance(1e9)
   expect(time.isOver()).toBe(false)
 })

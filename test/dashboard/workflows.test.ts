@@ -3,7 +3,7 @@ import { GiveUp } from 'millrace'
 import { setup } from '../support/mill.ts'
 import { until } from '../support/until.ts'
 import {
-  begin,
+  startFlow,
   child,
   endOf,
   fail,
@@ -17,7 +17,7 @@ test('values, errors and names of steps obey payloads and redact', async () => {
   await using at = await setup()
   const { mill } = at
   await workOnChildren(mill, () => 'diagnosis')
-  const id = await begin(mill, async (run) => {
+  const id = await startFlow(mill, async (run) => {
     await run.call(child, 1)
     await run.step('charge', () => ({ receipt: 'r-7', token: 'hunter2' }))
     await run.step('long', () => ({ text: 'x'.repeat(3_000), token: 'hunter2' }))
@@ -42,7 +42,7 @@ test('values, errors and names of steps obey payloads and redact', async () => {
 
 test('an operator sends a signal; a viewer, bad data and an unknown job are rejected', async () => {
   await using at = await setup()
-  const id = await begin(at.mill, (run) => run.waitFor('go:1'))
+  const id = await startFlow(at.mill, (run) => run.waitFor('go:1'))
   await untilSuspended(at.sql, id)
   const send = (more: object, level: 'view' | 'operate' = 'operate') =>
     boardOf(at.mill, { access: () => level }).post('api/jobs/signal', { id, name: 'go:1', ...more })
@@ -60,7 +60,7 @@ test('an operator sends a signal; a viewer, bad data and an unknown job are reje
 
 test('a signal that is sent again with its signalId is stored once', async () => {
   await using at = await setup()
-  const id = await begin(at.mill, (run) => run.sleep('a day', '1d'))
+  const id = await startFlow(at.mill, (run) => run.sleep('a day', '1d'))
   const board = boardOf(at.mill, { access: () => 'operate' })
   const send = (signalId: string) => board.post('api/jobs/signal', { id, name: 'go', signalId })
 

@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest'
 import { setup } from '../support/mill.ts'
-import { smallRole } from '../support/small-role.ts'
+import { createSmallRole } from '../support/small-role.ts'
 import { checkJobs } from './features/jobs.ts'
 import { checkKeys } from './features/keys.ts'
 import { checkLocks } from './features/locks.ts'
@@ -13,7 +13,7 @@ test.each([checkJobs, checkKeys, checkSchedules, checkOutbox, checkStreams, chec
   'every feature works for a role with two connections: %o',
   async (check) => {
     await using bench = await setup()
-    await using role = await smallRole(bench, 2)
+    await using role = await createSmallRole(bench, 2)
     const { schema, url } = bench
     // The application has connections of its own.
     const { transaction } = serverEnvironment({ url, schema })

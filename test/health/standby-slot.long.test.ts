@@ -5,7 +5,7 @@ import { join } from 'node:path'
 import { Client } from 'pg'
 import { expect, test } from 'vitest'
 import { diagnose, migrations } from 'millrace'
-import { handOver, serverAccount } from '../support/postgres-binaries.ts'
+import { chownTo, serverAccount } from '../support/postgres-binaries.ts'
 import { startServer } from '../support/postgres-server.ts'
 import { runSql } from '../support/sql.ts'
 import { until } from '../support/until.ts'
@@ -20,7 +20,7 @@ test.skipIf(!existsSync(NATIVE))(
     await using tables = migrations(primary.url())
     await tables.up()
     const directory = mkdtempSync(join(tmpdir(), 'millrace-server-'))
-    handOver(directory, serverAccount())
+    chownTo(directory, serverAccount())
     try {
       execFileSync(
         join(NATIVE, 'bin', 'pg_basebackup'),

@@ -8,7 +8,7 @@ import { expiredJobs, expireJobs, pruneJobs } from '../../src/jobs/retention-sta
 import { createCleaner } from '../../src/worker/maintenance/cleaner.ts'
 import { executorOn } from '../support/executor.ts'
 import { insertFinished } from '../support/finished.ts'
-import { assertOnePlace, manualSetup, NOON, places } from '../support/mill.ts'
+import { assertEachJobInOneTable, manualSetup, NOON, countRows } from '../support/mill.ts'
 import { until } from '../support/until.ts'
 
 const plain = defineJob('plain', { input: typed<{ n: number }>() })
@@ -42,7 +42,7 @@ test('a record past its retention is deleted with its body and its journal, but 
   await insertFinished(t.sql, { pruneAt: null })
   expect(await prune(executor.lane('prune'))).toBe(1)
   expect(await t.mill.jobs.get(gone)).toBeNull()
-  expect(await places(t.sql, t.schema)).toEqual({ jobs: 3, ready: 0, leases: 0, finished: 3 })
+  expect(await countRows(t.sql, t.schema)).toEqual({ jobs: 3, ready: 0, leases: 0, finished: 3 })
   const { rowCount } = await t.sql.query('select from journal')
   expect(rowCount).toBe(3)
 })
@@ -63,7 +63,7 @@ test('records are pruned in bounded batches, the oldest first, and never those o
     false,
   ])
   expect([await prune(lane, 2), await prune(lane, 2), await prune(lane, 2)]).toEqual([2, 1, 0])
-  expect(await places(t.sql, t.schema)).toEqual({ jobs: 1, ready: 1, leases: 0, finished: 0 })
+  expect(await countRows(t.sql, t.schema)).toEqual({ jobs: 1, ready: 1, leases: 0, finished: 0 })
 })
 
 test('a redrive before the prune keeps the body, and the prune leaves the job', async () => {
@@ -80,7 +80,7 @@ test('a redrive before the prune keeps the body, and the prune leaves the job', 
   expect(await t.mill.jobs.get(id)).toMatchObject({ state: 'pending', input: { n: 1 } })
   expect(await t.mill.jobs.get(other)).toBeNull()
   expect(await prune(executor.lane('prune'))).toBe(0)
-  await assertOnePlace(t.sql, t.schema)
+  await assertEachJobInOneTable(t.sql, t.schema)
 })
 
 test('a prune before the redrive makes that wait, and then there is nothing to redrive', async () => {
@@ -100,7 +100,7 @@ test('a prune before the redrive makes that wait, and then there is nothing to r
     return { redriven }
   })
   expect(await redriving.redriven).toBe(0)
-  expect(await places(t.sql, t.schema)).toEqual({ jobs: 0, ready: 0, leases: 0, finished: 0 })
+  expect(await countRows(t.sql, t.schema)).toEqual({ jobs: 0, ready: 0, leases: 0, finished: 0 })
   const { rowCount } = await t.sql.query('select from journal')
   expect(rowCount).toBe(0)
 })
@@ -118,7 +118,7 @@ test('a prune that is rolled back leaves everything to the redrive that waited',
   await expect(pruning).rejects.toThrow('rolled back')
   expect(await redriven).toBe(1)
   expect(await t.mill.jobs.get(id)).toMatchObject({ state: 'pending', input: { n: 1 } })
-  await assertOnePlace(t.sql, t.schema)
+  await assertEachJobInOneTable(t.sql, t.schema)
 })
 
 test('a job that is claimed after it was read as expired is left to its run', async () => {
@@ -162,7 +162,7 @@ test.each([
       clock: executor.clock,
       aheadMs: () => 499.5,
       lane: executor.lane('expire'),
-      everyMs: 1_000,
+      intervalMs: 1_000,
       onFailure: (error) => {
         throw error
       },

@@ -143,7 +143,7 @@ test('decisions are deleted after 90 days, but not that of a queue that is still
     clock,
     aheadMs: () => 0,
     lane: executor.lane('maintenance'),
-    everyMs: 1_000,
+    intervalMs: 1_000,
     onFailure: (error) => {
       throw error
     },

@@ -1,5 +1,5 @@
 import { afterAll, beforeAll, describe, expect, test } from 'vitest'
-import { makeId } from '../../src/core/id.ts'
+import { createId } from '../../src/core/id.ts'
 import { typed } from '../../src/core/schema.ts'
 import type { JournalEntry } from '../../src/jobs/job.ts'
 import type { ListOptions } from '../../src/jobs/inspect/list-options.ts'
@@ -48,7 +48,7 @@ test('the journal has an entry for each run with its times, worker, note, attach
 
 describe('a journal of 250 entries and an end', () => {
   let t: ManualSetup
-  const id = makeId(NOON)
+  const id = createId(NOON)
   beforeAll(async () => {
     t = await manualSetup()
     await t.sql.query(
@@ -65,7 +65,7 @@ describe('a journal of 250 entries and an end', () => {
     // Entries of other jobs lie in between.
     await t.sql.query(
       `insert into journal (job_id, at, run, failures, outcome) select $1, $2, 1, 1, 'paused' from generate_series(1, 20)`,
-      [makeId(NOON), new Date(NOON)],
+      [createId(NOON), new Date(NOON)],
     )
   })
   afterAll(() => t.close())
@@ -110,7 +110,7 @@ describe('a journal of 250 entries and an end', () => {
 
 test('entries of every outcome are read with their own type', async () => {
   await using t = await manualSetup()
-  const id = makeId(NOON)
+  const id = createId(NOON)
   const outcomes = [
     ['completed', {}],
     ['released', {}],
@@ -119,7 +119,7 @@ test('entries of every outcome are read with their own type', async () => {
     ['stale-recovered', { recovered_by: 'w2' }],
     ['dead', { reason: 'gave-up', error: '{"name":"E","message":"m"}' }],
     ['cancelled', { decided_by: 'ada', why: 'no need' }],
-    ['merged', { decision: 'replace', asked_id: makeId(NOON) }],
+    ['merged', { decision: 'replace', asked_id: createId(NOON) }],
     ['redriven', { decided_by: 'ada' }],
     ['rescheduled', {}],
   ] as const
@@ -156,7 +156,7 @@ test('entries of every outcome are read with their own type', async () => {
 
 test('the journal is empty for a job without a record, and for text that is not an id', async () => {
   await using t = await manualSetup()
-  for (const id of [makeId(NOON), 'nonsense', '\u0000']) {
+  for (const id of [createId(NOON), 'nonsense', '\u0000']) {
     expect(await t.mill.jobs.journal(id).page()).toEqual({ items: [], next: null })
   }
 })
@@ -168,7 +168,7 @@ test.each([
   Buffer.from('9'.repeat(30)).toString('base64url'),
 ])('the cursor %j is rejected', async (cursor) => {
   await using t = await manualSetup()
-  expect(() => t.mill.jobs.journal(makeId(NOON), { cursor })).toThrow(
+  expect(() => t.mill.jobs.journal(createId(NOON), { cursor })).toThrow(
     expect.objectContaining({ code: 'INVALID_OPTION', option: 'cursor' }),
   )
 })

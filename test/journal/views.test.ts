@@ -4,7 +4,7 @@ import { GiveUp } from '../../src/worker/settle/control-errors.ts'
 import type { JobRecord } from '../../src/jobs/define/kind.ts'
 import { defineJob } from '../../src/jobs/define/kind.ts'
 import { gate } from '../support/gate.ts'
-import { assertOnePlace, assertRunsRecordedOnce, setup } from '../support/mill.ts'
+import { assertEachJobInOneTable, assertRunsRecordedOnce, setup } from '../support/mill.ts'
 import type { Setup } from '../support/mill.ts'
 import { until } from '../support/until.ts'
 
@@ -82,7 +82,7 @@ test('the jobs of this test are in every state', async () => {
   const states = new Set(jobs.map(({ state }) => state))
   expect(states).toEqual(new Set(['pending', 'running', 'completed', 'dead']))
   expect(jobs).toHaveLength(20)
-  await assertOnePlace(t.sql, t.schema)
+  await assertEachJobInOneTable(t.sql, t.schema)
   await assertRunsRecordedOnce(t.sql, t.schema)
 })
 

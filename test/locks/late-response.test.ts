@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest'
-import { makeId } from '../../src/core/id.ts'
+import { createId } from '../../src/core/id.ts'
 import type { Lane } from '../../src/database/connections/executor.ts'
 import { createLockRenewal } from '../../src/locks/lock-renewal.ts'
 import type { RenewableLock } from '../../src/locks/lock-renewal.ts'
@@ -30,7 +30,7 @@ test('a lock whose response arrived after it expired is lost, and later locks ar
   })
   const lock = (name: string, endsAt: number): RenewableLock => ({
     name,
-    holder: makeId(clock.now()),
+    holder: createId(clock.now()),
     renews: true,
     ttlMs: 30_000,
     endsAt,

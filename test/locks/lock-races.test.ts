@@ -17,7 +17,7 @@ test('tryLock() retries after a lost response, and gets the same token', async (
   await using t = await setup()
   await using proxy = await proxyTo(t.url)
   await using cut = await setup({ schema: t.schema, database: proxy.url })
-  const lost = proxy.loseAnswer('insert into "')
+  const lost = proxy.dropResponse('insert into "')
   const lock = await cut.mill.tryLock('x', { ttl: '30s' })
   await lost
   expect(lock).not.toBeNull()
@@ -30,7 +30,7 @@ test('lock() retries after a lost response, and gets the same token', async () =
   await using t = await setup()
   await using proxy = await proxyTo(t.url)
   await using cut = await setup({ schema: t.schema, database: proxy.url })
-  const lost = proxy.loseAnswer('insert into "')
+  const lost = proxy.dropResponse('insert into "')
   const lock = await cut.mill.lock('x', { ttl: '30s' })
   await lost
   const [record] = await t.mill.locks.list()
@@ -59,7 +59,7 @@ test('release() retries after a lost response, and reports that the lock was hel
   await using proxy = await proxyTo(t.url)
   await using cut = await setup({ schema: t.schema, database: proxy.url })
   const lock = await cut.mill.tryLock('x', { ttl: '30s' })
-  const lost = proxy.loseAnswer('set holder = null')
+  const lost = proxy.dropResponse('set holder = null')
   expect(await lock?.release()).toBe(true)
   await lost
   expect(await t.mill.locks.list()).toEqual([])

@@ -1,7 +1,7 @@
 import type { Client } from 'pg'
 import { expect, test } from 'vitest'
 import { defineJob, open } from '../../src/index.ts'
-import { forgetLocks } from '../../src/locks/prune-locks.ts'
+import { deleteOldLocks } from '../../src/locks/prune-locks.ts'
 import { executorOn } from '../support/executor.ts'
 import { manualSetup, setup } from '../support/mill.ts'
 import { notices } from '../support/notices.ts'
@@ -77,10 +77,10 @@ test('locks that were free for a day and abandoned waits are removed, others are
   t.clock.advance(DAY)
   await t.mill.tryLock('held', { ttl: '1h' })
   const names = async () => (await t.sql.query('select name from locks order by 1')).rows
-  expect(await forgetLocks(lane, 10)).toBe(0)
+  expect(await deleteOldLocks(lane, 10)).toBe(0)
   expect(await names()).toEqual([{ name: 'held' }, { name: 'old' }])
   t.clock.advance(1)
-  expect(await forgetLocks(lane, 10)).toBe(1)
+  expect(await deleteOldLocks(lane, 10)).toBe(1)
   expect(await names()).toEqual([{ name: 'held' }])
   expect((await t.sql.query('select 1 from lock_waiters')).rows).toEqual([])
   const again = await t.mill.tryLock('old', { ttl: '1s' })

@@ -2,8 +2,8 @@ import { setTimeout as pause } from 'node:timers/promises'
 import { expect, test } from 'vitest'
 import type { Lock, Mill } from '../../src/index.ts'
 import { setup } from '../support/mill.ts'
-import type { About, Fact } from '../torture/history/fact.ts'
-import { faultsOf } from '../torture/history/faults.ts'
+import type { FactData, Fact } from '../torture/history/fact.ts'
+import { checkHistory } from '../torture/history/faults.ts'
 
 const TTL = 400
 const SECONDS = Number(process.env['STORM_SECONDS'] ?? 5)
@@ -20,7 +20,7 @@ test(
     const counts = { held: 0, stalled: 0, gaveUp: 0, refused: 0, cut: 0 }
 
     // In the order of events: all of them happen in this process.
-    function record(about: About): void {
+    function record(about: FactData): void {
       facts.push({ at: facts.length, process: 'storm', ...about })
     }
 
@@ -103,7 +103,7 @@ test(
       ...mills.flatMap((mill) => [actor(mill), actor(mill), actor(mill)]),
       cutter(),
     ])
-    expect([...violations, ...faultsOf(facts)]).toEqual([])
+    expect([...violations, ...checkHistory(facts)]).toEqual([])
     expect(counts.held).toBeGreaterThan(SECONDS)
     expect(counts.cut).toBeGreaterThan(0)
     await Promise.all(others.map((each) => each.close()))

@@ -9,14 +9,14 @@ import { setup } from '../support/mill.ts'
 import type { SetupOptions } from '../support/mill.ts'
 import { startOpenTelemetry } from '../support/open-telemetry.ts'
 import { until } from '../support/until.ts'
-import { begin, endOf, fail } from '../workflows/flows.ts'
+import { startFlow, endOf, fail } from '../workflows/flows.ts'
 
 const retry = { failures: 3, backoff: { type: 'fixed', base: 1 } } as const
 
 /** Runs a workflow with five failed attempts and no failed run. Closing the client writes its counts. */
 async function runWorkflow(options: SetupOptions): Promise<void> {
   await using at = await setup(options)
-  const id = await begin(at.mill, async (run) => {
+  const id = await startFlow(at.mill, async (run) => {
     await run.step('flaky', (_key, { attempt }) => attempt === 3 || fail(), { retry })
     await run.transaction('broken', async () => fail(), { retry }).catch(() => null)
     return 'done'
@@ -44,7 +44,7 @@ test('an attempt that a shutdown interrupts is not counted', async () => {
   await using t = await setup()
   await using at = await setup({ schema: t.schema })
   using step = gate()
-  await begin(at.mill, (run) =>
+  await startFlow(at.mill, (run) =>
     run.step('slow', () => {
       void step.enter('slow')
       return new Promise((_resolve, reject) => {

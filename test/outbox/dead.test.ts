@@ -2,7 +2,7 @@ import { expect, test } from 'vitest'
 import { typed } from '../../src/core/schema.ts'
 import { defineOutbox } from '../../src/outbox/outbox.ts'
 import { GiveUp } from '../../src/worker/settle/control-errors.ts'
-import { assertOnePlace, places, setup } from '../support/mill.ts'
+import { assertEachJobInOneTable, countRows, setup } from '../support/mill.ts'
 import type { Setup, SetupOptions } from '../support/mill.ts'
 import { until } from '../support/until.ts'
 
@@ -62,8 +62,8 @@ test('a key continues after a dead message; if that is retried, it is the next o
   await t.mill.jobs.cancel(e)
   await until(() => t.names.length === 5)
   expect(t.names.join('')).toBe('bdacf')
-  await until(async () => (await places(t.sql, t.schema)).finished === 6)
-  await assertOnePlace(t.sql, t.schema)
+  await until(async () => (await countRows(t.sql, t.schema)).finished === 6)
+  await assertEachJobInOneTable(t.sql, t.schema)
 })
 
 test("with onDead: 'halt' the key stops, others continue, and explain says so", async () => {

@@ -3,7 +3,7 @@ import { typed } from '../../src/core/schema.ts'
 import { defineJob } from '../../src/jobs/define/kind.ts'
 import { defineOutbox } from '../../src/outbox/outbox.ts'
 import { gate } from '../support/gate.ts'
-import { assertOnePlace, manualSetup, places, setup } from '../support/mill.ts'
+import { assertEachJobInOneTable, manualSetup, countRows, setup } from '../support/mill.ts'
 import type { Setup } from '../support/mill.ts'
 import { watchStatements } from '../support/statements.ts'
 import { until } from '../support/until.ts'
@@ -51,7 +51,7 @@ test('if the first message of a key is cancelled by force its run does not count
   await until(() => runs.names.length === 2)
   expect(runs.names).toEqual(['a', 'b'])
   runs.open()
-  await until(async () => (await places(t.sql, t.schema)).finished === 2)
+  await until(async () => (await countRows(t.sql, t.schema)).finished === 2)
   expect(await t.mill.jobs.get(id)).toMatchObject({ state: 'cancelled' })
 })
 
@@ -74,8 +74,8 @@ test('a message whose lease expired is recovered; if that makes it dead, the nex
   await until(() => names.length === 1)
   expect(names).toEqual(['next'])
   expect(await t.mill.jobs.get(id)).toMatchObject({ state: 'dead', reason: 'failed' })
-  await until(async () => (await places(t.sql, t.schema)).finished === 2)
-  await assertOnePlace(t.sql, t.schema)
+  await until(async () => (await countRows(t.sql, t.schema)).finished === 2)
+  await assertEachJobInOneTable(t.sql, t.schema)
 })
 
 test('a message released at shutdown is still the first one of its key', async () => {
@@ -149,7 +149,7 @@ test('a worker without outbox handlers sends no statements about outboxes', asyn
   await worker.start()
   await t.mill.send(mails, 'nobody delivers it')
   await t.mill.enqueue(plain, 'a job')
-  await until(async () => (await places(t.sql, t.schema)).finished === 1)
+  await until(async () => (await countRows(t.sql, t.schema)).finished === 1)
   await watched.quiet()
   expect(watched.names).toContain('complete_alike_runs')
   expect(watched.count('take_turns')).toBe(0)
@@ -165,7 +165,7 @@ test('messages without a key need no statement for their order', async () => {
   await watched.quiet()
   const turns = watched.count('take_turns')
   await t.mill.send(loose, 'no key')
-  await until(async () => (await places(t.sql, t.schema)).finished === 1)
+  await until(async () => (await countRows(t.sql, t.schema)).finished === 1)
   await watched.quiet()
   expect(watched.count('take_turns')).toBe(turns)
 })
@@ -186,7 +186,7 @@ test('many messages that arrive at once are put in order without pauses between 
     last.set(key ?? '', Number(name))
   })
   await worker.start()
-  await until(async () => (await places(t.sql, t.schema)).finished === 1_000)
+  await until(async () => (await countRows(t.sql, t.schema)).finished === 1_000)
   expect(disorder).toEqual([])
   expect(last.size).toBe(500)
   expect(watched.count('take_turns')).toBeGreaterThan(5)
@@ -213,7 +213,7 @@ test('a message that expires while it waits, or when it is the first of its key,
     { every: 20 },
   )
   expect(names).toEqual(['last'])
-  await until(async () => (await places(t.sql, t.schema)).finished === 3)
+  await until(async () => (await countRows(t.sql, t.schema)).finished === 3)
 })
 
 test('many cancelled messages in a row are skipped without pauses', async () => {

@@ -5,7 +5,7 @@ import type { Delivery } from '../../src/worker/deliver.ts'
 import { RetryIn } from '../../src/worker/settle/control-errors.ts'
 import type { Worker } from '../../src/worker/api.ts'
 import { gate } from '../support/gate.ts'
-import { assertOnePlace, manualSetup, places, setup } from '../support/mill.ts'
+import { assertEachJobInOneTable, manualSetup, countRows, setup } from '../support/mill.ts'
 import type { Setup } from '../support/mill.ts'
 import { until } from '../support/until.ts'
 
@@ -33,8 +33,8 @@ test('messages of a key are delivered in the order of their commits, not of the 
   const { names } = await startRecording(t)
   await until(() => names.length === 3)
   expect(names).toEqual(['sent second, committed first', 'between', 'sent first, committed last'])
-  await until(async () => (await places(t.sql, t.schema)).finished === 3)
-  await assertOnePlace(t.sql, t.schema)
+  await until(async () => (await countRows(t.sql, t.schema)).finished === 3)
+  await assertEachJobInOneTable(t.sql, t.schema)
 })
 
 test('messages of one transaction, or of one tick, are delivered in the order of the calls', async () => {
@@ -63,7 +63,7 @@ test('messages are not delivered after a rollback, not even one to a savepoint',
   await t.mill.in(held).send(mails, 'after', { key: 'k' })
   await held.query('commit')
   const { names } = await startRecording(t)
-  await until(async () => (await places(t.sql, t.schema)).finished === 2)
+  await until(async () => (await countRows(t.sql, t.schema)).finished === 2)
   expect(names).toEqual(['before', 'after'])
 })
 
@@ -93,7 +93,7 @@ test('messages of one key are delivered one at a time, messages of different key
   expect(runs.names.toSorted()).toEqual(['a1', 'b1'])
   runs.open()
   await until(() => runs.names.length === 4)
-  expect(runs.most).toBe(2)
+  expect(runs.peak).toBe(2)
 })
 
 test('a failed message is retried before the next one of its key', async () => {
@@ -109,7 +109,7 @@ test('a failed message is retried before the next one of its key', async () => {
   await t.mill.send(mails, 'elsewhere', { key: 'other' })
   await until(async () => {
     t.clock.advance(500)
-    return (await places(t.sql, t.schema)).finished === 3
+    return (await countRows(t.sql, t.schema)).finished === 3
   })
   expect(tries.filter((each) => !each.startsWith('elsewhere'))).toEqual([
     'bad 0',

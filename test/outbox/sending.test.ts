@@ -6,7 +6,7 @@ import { defineOutbox } from '../../src/outbox/outbox.ts'
 import type { Delivery } from '../../src/worker/deliver.ts'
 import { defineHandlers } from '../../src/worker/handlers.ts'
 import { databaseOfFile } from '../support/file-database.ts'
-import { places, setup } from '../support/mill.ts'
+import { countRows, setup } from '../support/mill.ts'
 import { proxyTo } from '../support/proxy.ts'
 import { watchStatements } from '../support/statements.ts'
 import { until } from '../support/until.ts'
@@ -42,7 +42,7 @@ test.each(INVALID_OPTIONS)(
     using watched = watchStatements(t.schema)
     await expect(t.mill.send(mails, 'hello', options)).rejects.toThrow(text)
     expect(watched.names).not.toContain('send_messages')
-    expect((await places(t.sql, t.schema)).jobs).toBe(0)
+    expect((await countRows(t.sql, t.schema)).jobs).toBe(0)
   },
 )
 
@@ -53,7 +53,7 @@ test('a message that does not match the schema, or that is too large, is rejecte
   await expect(t.mill.send(mails, 'x'.repeat(1_001), { key: 'k' })).rejects.toMatchObject({
     code: 'PAYLOAD_TOO_LARGE',
   })
-  expect((await places(t.sql, t.schema)).jobs).toBe(0)
+  expect((await countRows(t.sql, t.schema)).jobs).toBe(0)
 })
 
 test('anything but an outbox is rejected with an error that says so', async () => {
@@ -139,7 +139,7 @@ test('a worker accepts one handler per outbox', async () => {
 test('send() retries after a lost response, and the message exists once', async () => {
   await using proxy = await proxyTo(await databaseOfFile())
   await using t = await setup({ database: proxy.url })
-  const lost = proxy.loseAnswer('outbox_inbox')
+  const lost = proxy.dropResponse('outbox_inbox')
   const sent = ['second', 'third'].map((name) => t.mill.send(mails, name, { key: 'k' }))
   await lost
   const ids = (await Promise.all(sent)).map(({ id }) => id)

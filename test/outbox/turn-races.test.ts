@@ -9,7 +9,7 @@ import { takeTurns } from '../../src/outbox/turn-statements.ts'
 import type { TurnRow } from '../../src/outbox/turn-statements.ts'
 import { redriveJobs } from '../../src/jobs/change/redrive-statements.ts'
 import { untilBlocked } from '../support/blocked.ts'
-import { assertOnePlace, setup } from '../support/mill.ts'
+import { assertEachJobInOneTable, setup } from '../support/mill.ts'
 import type { Setup } from '../support/mill.ts'
 
 const mails = defineOutbox('mails', { message: typed<string>(), key: () => 'k', onDead: 'halt' })
@@ -62,7 +62,7 @@ test('if two sessions choose the next message of a key at once, only one message
   expect(await due(t)).toEqual(['a'])
   expect(await runTakeTurns(t, other)).toMatchObject({ given: 0, is_more: false })
   expect(await due(t)).toEqual(['a'])
-  await assertOnePlace(t.sql, t.schema)
+  await assertEachJobInOneTable(t.sql, t.schema)
 })
 
 test('if a session dies before it commits the next message, another session chooses it', async () => {
@@ -122,7 +122,7 @@ test('a statement that stalls while other sessions continue makes no second mess
   await t.mill.send(other, 'x2')
   expect(await runTakeTurns(t, t.sql)).toMatchObject({ given: 1 })
   expect(await due(t)).toEqual(['b', 'x2'])
-  await assertOnePlace(t.sql, t.schema)
+  await assertEachJobInOneTable(t.sql, t.schema)
 })
 
 test('the first message of a key is not changed if another session changed it meanwhile', async () => {
@@ -212,7 +212,7 @@ test('a dead message that is retried just as it is skipped is not lost', async (
   expect((await redriven).rows).toEqual([{ job_id: a }])
   expect(await runTakeTurns(t, t.sql)).toMatchObject({ given: 1 })
   expect(await due(t)).toEqual(['a'])
-  await assertOnePlace(t.sql, t.schema)
+  await assertEachJobInOneTable(t.sql, t.schema)
 })
 
 test('a waiting message that is rescheduled keeps its position in its key', async () => {

@@ -1,6 +1,11 @@
 import { expect, test } from 'vitest'
 import { defineJob, typed } from '../../src/index.ts'
-import { assertOnePlace, assertRunsRecordedOnce, places, setup } from '../support/mill.ts'
+import {
+  assertEachJobInOneTable,
+  assertRunsRecordedOnce,
+  countRows,
+  setup,
+} from '../support/mill.ts'
 import { until } from '../support/until.ts'
 import { startWorkerProcess } from '../support/worker-process.ts'
 
@@ -23,7 +28,7 @@ test('when one of three workers has a clock five minutes ahead and one behind, n
     visit,
     Array.from({ length: 45 }, () => ({ waitMs: 5_000 })),
   )
-  await until(async () => (await places(sql, schema)).leases === 45)
+  await until(async () => (await countRows(sql, schema)).leases === 45)
   const holders = await sql.query<{ worker: string }>('select distinct worker from leases')
   expect(holders.rows).toHaveLength(3)
   // And meanwhile jobs that are not due yet: no worker may start them early.
@@ -32,7 +37,7 @@ test('when one of three workers has a clock five minutes ahead and one behind, n
     Array.from({ length: 30 }, () => ({})),
     { delay: 8_000 },
   )
-  await until(async () => (await places(sql, schema)).finished === 75, { ms: 60_000 })
+  await until(async () => (await countRows(sql, schema)).finished === 75, { ms: 60_000 })
 
   const { rows } = await sql.query(`
     select
@@ -46,6 +51,6 @@ test('when one of three workers has a clock five minutes ahead and one behind, n
   const none = { again: 0, before_asked: 0, of_the_future: 0, early: 0, late: 0, ended_later: 0 }
   expect(rows).toEqual([none])
   expect([right, ahead, behind].flatMap((each) => each.of('aborted'))).toEqual([])
-  await assertOnePlace(sql, schema)
+  await assertEachJobInOneTable(sql, schema)
   await assertRunsRecordedOnce(sql, schema)
 })

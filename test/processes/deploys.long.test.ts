@@ -6,7 +6,12 @@ import { fileURLToPath } from 'node:url'
 import { expect, onTestFinished, test } from 'vitest'
 import { defineJob, typed } from '../../src/index.ts'
 import type { EnqueueOptions, WorkerOptions } from '../../src/index.ts'
-import { assertOnePlace, assertRunsRecordedOnce, places, setup } from '../support/mill.ts'
+import {
+  assertEachJobInOneTable,
+  assertRunsRecordedOnce,
+  countRows,
+  setup,
+} from '../support/mill.ts'
 import { until } from '../support/until.ts'
 
 const JOBS = 2_000
@@ -93,10 +98,10 @@ async function deploy(
     old = next
   }
   allow(Infinity)
-  await until(async () => (await places(sql, schema)).finished === JOBS)
+  await until(async () => (await countRows(sql, schema)).finished === JOBS)
   old.child.kill('SIGTERM')
   await old.closed
-  await assertOnePlace(sql, schema)
+  await assertEachJobInOneTable(sql, schema)
   await assertRunsRecordedOnce(sql, schema)
   const { rows: jobs } = await sql.query(
     'select payload as n, state, failures, worker from all_jobs',

@@ -3,7 +3,7 @@ import { freshDatabase } from '../support/database.ts'
 import { runSql } from '../support/sql.ts'
 import { until } from '../support/until.ts'
 import { isRecovered, violationsOf } from '../torture/processes/check.ts'
-import { faultsOf } from '../torture/history/faults.ts'
+import { checkHistory } from '../torture/history/faults.ts'
 import { processes } from '../torture/processes/processes.ts'
 
 const JOBS = 20_000
@@ -30,7 +30,7 @@ test('when a worker is killed none of 20 000 jobs is lost, and only those it was
     const evidence = await all.evidence()
 
     expect(violationsOf(evidence)).toEqual([])
-    expect(faultsOf(evidence.facts)).toEqual([])
+    expect(checkHistory(evidence.facts)).toEqual([])
     const { jobs, records, interruptions } = evidence
     expect(jobs.length).toBeGreaterThanOrEqual(JOBS)
     expect(records.filter(({ outcome }) => outcome === 'completed')).toHaveLength(jobs.length)

@@ -4,7 +4,12 @@ import { join } from 'node:path'
 import { expect, test } from 'vitest'
 import { defineJob, typed } from '../../src/index.ts'
 import { collect } from '../support/collect.ts'
-import { assertOnePlace, assertRunsRecordedOnce, places, setup } from '../support/mill.ts'
+import {
+  assertEachJobInOneTable,
+  assertRunsRecordedOnce,
+  countRows,
+  setup,
+} from '../support/mill.ts'
 import { until } from '../support/until.ts'
 import { startWorkerProcess } from '../support/worker-process.ts'
 
@@ -26,7 +31,7 @@ test('a worker suspended past its leases first checks the clock, aborts its lost
 
   await using second = await startWorkerProcess(bench)
   await until(() => second.of('returned').length === 2, { ms: 60_000 })
-  await until(async () => (await places(sql, schema)).finished === 2)
+  await until(async () => (await countRows(sql, schema)).finished === 2)
 
   const before = first.messages.length
   first.signal('SIGCONT')
@@ -49,7 +54,7 @@ test('a worker suspended past its leases first checks the clock, aborts its lost
       { outcome: 'completed', run: 2, worker: second.id },
     ])
   }
-  await assertOnePlace(sql, schema)
+  await assertEachJobInOneTable(sql, schema)
   await assertRunsRecordedOnce(sql, schema)
 })
 
@@ -63,7 +68,7 @@ test('a worker suspended past its leases continues with the runs that no other w
   const isLapsed = `select from leases where lease_ends_at < now() - interval '2 seconds'`
   await until(async () => (await sql.query(isLapsed)).rows.length === 1)
   only.signal('SIGCONT')
-  await until(async () => (await places(sql, schema)).finished === 1, { ms: 60_000 })
+  await until(async () => (await countRows(sql, schema)).finished === 1, { ms: 60_000 })
   expect(await mill.jobs.get(id)).toMatchObject({ state: 'completed', run: 1, failures: 0 })
   expect(only.of('aborted')).toEqual([])
 })
@@ -77,7 +82,7 @@ test('a handler that blocks its process past its lease is aborted because the le
   await until(() => first.of('started').length === 1)
   await sql.query(`update jobs set payload = '{}'`)
   await using second = await startWorkerProcess(bench)
-  await until(async () => (await places(sql, schema)).finished === 1, { ms: 60_000 })
+  await until(async () => (await countRows(sql, schema)).finished === 1, { ms: 60_000 })
   rmSync(folder, { recursive: true })
   await until(() => first.of('returned').length === 1, { ms: 60_000 })
   await until(() => first.of('notice').length > 0)

@@ -151,7 +151,7 @@ function assembleMill({ mill, executor, sql, time }: Parts): LifecycleMill {
       clock: executor.clock,
       aheadMs: () => 0,
       lane,
-      everyMs: 1_000,
+      intervalMs: 1_000,
       onFailure,
     })
   }

@@ -177,7 +177,11 @@ export function settle(model: Model, job: RunningJob, runEnd: RunEnd): boolean {
   }
 }
 
-function lapse(model: Model, job: RunningJob, { isFailure, apartMs }: Lapse): boolean {
+function lapse(
+  model: Model,
+  job: RunningJob,
+  { isFailure, extraDelayMs: apartMs }: Lapse,
+): boolean {
   const failures = job.failures + 1
   if (isFailure && failures >= MAX_FAILURES) {
     return end(model, job, { state: 'dead', reason: 'failed', failures })

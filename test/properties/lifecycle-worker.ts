@@ -71,7 +71,7 @@ export async function workerParts(executor: Executor): Promise<WorkerParts> {
       worker,
       clock,
       lane,
-      seekMs: 60_000,
+      searchTimeoutMs: 60_000,
       hintUntil,
     })
     const freed = createFreedKeys({ lane, mayWait: () => true, hintUntil, onFailure })
@@ -110,7 +110,7 @@ export async function workerParts(executor: Executor): Promise<WorkerParts> {
               count((row) => row.queue === queue),
             ),
           take: () => undefined,
-          give: () => undefined,
+          release: () => undefined,
           park: () => undefined,
           caps: createCaps({ kinds: new Map(), queueCaps: new Map() }),
           get busy() {
@@ -126,7 +126,7 @@ export async function workerParts(executor: Executor): Promise<WorkerParts> {
         queues: queueSettings,
         isListening: () => false,
         claimLane: executor.lane('claim'),
-        lookLane: lane,
+        scanLane: lane,
       }),
       settler: createBatchSettler({
         worker,
@@ -148,7 +148,7 @@ export async function workerParts(executor: Executor): Promise<WorkerParts> {
           has: (id, run) => known.get(keyOf({ id, run, worker }))?.isHeld === true,
         },
         lostClaims,
-        everyMs: () => 10_000,
+        intervalMs: () => 10_000,
         clockJumps: () => 0,
         hintUntil,
         onFailure,

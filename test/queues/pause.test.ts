@@ -7,7 +7,7 @@ import type { Runner } from '../../src/database/connections/executor.ts'
 import { gate } from '../support/gate.ts'
 import { executorOn } from '../support/executor.ts'
 import { beforeEach } from '../support/lane.ts'
-import { manualSetup, places, setup } from '../support/mill.ts'
+import { manualSetup, countRows, setup } from '../support/mill.ts'
 import { watchStatements } from '../support/statements.ts'
 import { until } from '../support/until.ts'
 
@@ -24,7 +24,7 @@ test('workers claim no jobs of a paused queue until it is resumed', async () => 
     started.push(name)
   })
   await worker.start()
-  await until(async () => (await places(sql, schema)).finished === 1)
+  await until(async () => (await countRows(sql, schema)).finished === 1)
   expect(started).toEqual(['free'])
   await mill.queues.resume('mail')
   await until(() => started.length === 2)
@@ -66,7 +66,7 @@ test.concurrent.each(['listen', 'poll'] as const)(
       await until(async () => (await elapsed(t, 'default')) > 1_200)
       const before = started.length
       await other.mill.enqueue(visit, 'held')
-      await until(async () => (await places(t.sql, t.schema)).ready === 1)
+      await until(async () => (await countRows(t.sql, t.schema)).ready === 1)
       expect(started).toHaveLength(before)
       const resumed = performance.now()
       await other.mill.queues.resume('default')

@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest'
-import { milliseconds } from '../../src/core/time/duration.ts'
+import { checkDuration } from '../../src/core/time/duration.ts'
 import { encodeJson } from '../../src/core/json.ts'
 import { checkKey, checkName, checkOptions } from '../../src/core/names.ts'
 import { recordError } from '../../src/core/recorded-error.ts'
@@ -50,8 +50,8 @@ test.each(HOSTILE)(
 )
 
 const READERS: readonly ((text: string) => unknown)[] = [
-  (text) => milliseconds('delay', text),
-  (text) => milliseconds('delay', `${text}s`),
+  (text) => checkDuration('delay', text),
+  (text) => checkDuration('delay', `${text}s`),
   (text) => checkName('queue', text),
   (text) => checkKey('key', text),
   (text) => checkOptions('enqueue()', { [text]: 1 }, ['delay', 'priority', 'expires']),

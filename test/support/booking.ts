@@ -2,7 +2,7 @@ import { defineJob, typed } from '../../src/index.ts'
 import type { JobKind, JobRecord, Run } from '../../src/index.ts'
 import { effects } from './effects.ts'
 import type { Effects } from './effects.ts'
-import { assertOnePlace, assertRunsRecordedOnce } from './mill.ts'
+import { assertEachJobInOneTable, assertRunsRecordedOnce } from './mill.ts'
 import type { Setup } from './mill.ts'
 import { until } from './until.ts'
 
@@ -39,13 +39,13 @@ export async function bookOnce(
   await worker.start()
   await until(async () => (await sql.query('select from timeline')).rows.length > 0)
   await worker.stop()
-  await assertOnePlace(sql, schema)
+  await assertEachJobInOneTable(sql, schema)
   await assertRunsRecordedOnce(sql, schema)
   return { id, job: await mill.jobs.get(id), runs: await done.runs() }
 }
 
 /** Before another `bookOnce` on the same setup. */
-export async function startAfresh({ sql }: Setup): Promise<void> {
+export async function resetTables({ sql }: Setup): Promise<void> {
   await sql.query('drop table effects; truncate jobs, ready, leases, finished, journal, carries')
 }
 

@@ -17,9 +17,9 @@ export interface Caller extends AsyncDisposable {
   transaction(work: (inside: Inside) => Promise<void>): Promise<void>
   rows(text: string): Promise<readonly Record<string, unknown>[]>
   /** Payloads received on the client's channel. */
-  readonly heard: readonly string[]
+  readonly received: readonly string[]
   /** Sends a notification on the channel, outside of any transaction. */
-  say(payload: string): Promise<void>
+  notify(payload: string): Promise<void>
 }
 
 export interface Inside {
@@ -37,10 +37,10 @@ export const CALLERS: readonly (readonly [name: string, open: () => Promise<Call
 async function pgCaller(): Promise<Caller> {
   const t = await setup()
   const caller = await t.session()
-  const heard: string[] = []
+  const received: string[] = []
   const { channel } = createNamespace(t.schema)
   await t.sql.query(`listen ${channel}`)
-  t.sql.on('notification', ({ payload = '' }) => heard.push(payload))
+  t.sql.on('notification', ({ payload = '' }) => received.push(payload))
   return {
     mill: t.mill,
     async transaction(work) {
@@ -56,8 +56,8 @@ async function pgCaller(): Promise<Caller> {
     async rows(text) {
       return (await t.sql.query<Record<string, unknown>>(text)).rows
     },
-    heard,
-    async say(payload) {
+    received,
+    async notify(payload) {
       await caller.query('select pg_notify($1, $2)', [channel, payload])
     },
     [Symbol.asyncDispose]: () => t.close(),
@@ -68,17 +68,17 @@ async function postgresJsCaller(): Promise<Caller> {
   const sql = postgres(await databaseOfFile(), { max: 2, onnotice: () => {} })
   const { schema } = createNamespace('t_postgres_js')
   const mill = await clientOf(sql, schema)
-  const heard: string[] = []
+  const received: string[] = []
   const { channel } = createNamespace(schema)
-  await sql.listen(channel, (payload) => heard.push(payload))
+  await sql.listen(channel, (payload) => received.push(payload))
   return {
     mill,
     async transaction(work) {
       await sql.begin((tx) => work({ producer: mill.in(tx), run: (text) => tx.unsafe(text) }))
     },
     rows: (text) => sql.unsafe(text.replace('from ', `from ${schema}.`)),
-    heard,
-    async say(payload) {
+    received,
+    async notify(payload) {
       await sql.notify(channel, payload)
     },
     async [Symbol.asyncDispose]() {
@@ -92,9 +92,9 @@ async function postgresJsCaller(): Promise<Caller> {
 async function pgliteCaller(): Promise<Caller> {
   const database = await PGlite.create()
   const mill = await clientOf(database, 'millrace')
-  const heard: string[] = []
+  const received: string[] = []
   const { channel } = createNamespace()
-  await database.listen(channel, (payload) => heard.push(payload))
+  await database.listen(channel, (payload) => received.push(payload))
   return {
     mill,
     async transaction(work) {
@@ -106,8 +106,8 @@ async function pgliteCaller(): Promise<Caller> {
       const named = text.replace('from ', 'from millrace.')
       return (await database.query<Record<string, unknown>>(named)).rows
     },
-    heard,
-    async say(payload) {
+    received,
+    async notify(payload) {
       await database.query('select pg_notify($1, $2)', [channel, payload])
     },
     async [Symbol.asyncDispose]() {

@@ -29,14 +29,14 @@ export function claimerOn(
       worker: 'ada',
       clock,
       lane: lookLane,
-      seekMs: 60_000,
+      searchTimeoutMs: 60_000,
       hintUntil: () => '-infinity',
     }),
     ratio: null,
     queues: { isPaused: () => false, ready: () => Promise.resolve() },
     isListening: () => false,
     claimLane: executor.lane('claim'),
-    lookLane,
+    scanLane: lookLane,
     ...options,
   })
 }

@@ -1,5 +1,5 @@
 import { DEFAULT_POLICY } from '../../src/jobs/define/policy.ts'
-import { afterLapse } from '../../src/worker/settle/interruptions.ts'
+import { afterLeaseExpiry } from '../../src/worker/settle/interruptions.ts'
 import { judgeLapse, lossesOf } from '../../src/worker/maintenance/expired-leases.ts'
 import { between, seededRandom } from '../torture/random.ts'
 
@@ -78,7 +78,7 @@ export function simulateCrashes(crashes: CrashScenario): CrashResult {
         crashes.limit,
         losses,
       )
-      const update = afterLapse({ id, run, failures, policy, remarks: {} }, lapse)
+      const update = afterLeaseExpiry({ id, run, failures, policy, remarks: {} }, lapse)
       job.failures = update.failures ?? failures
       job.lapses += 1
       if (!lapse.isFailure) job.spared += 1

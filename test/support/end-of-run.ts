@@ -2,8 +2,8 @@ import { createManualClock } from '../../src/core/time/manual-clock.ts'
 import type { ManualClock } from '../../src/core/time/manual-clock.ts'
 import type { JobKind, Run } from '../../src/index.ts'
 import type { ActiveRun } from '../../src/worker/run/active-run.ts'
-import { APART } from '../../src/worker/claim/claim-statements.ts'
-import { makeRun } from '../../src/worker/run/execution.ts'
+import { OMITTED } from '../../src/worker/claim/claim-statements.ts'
+import { createRun } from '../../src/worker/run/execution.ts'
 import { handledKind } from '../../src/worker/handlers.ts'
 import type { RunServices } from '../../src/worker/run/run-parts.ts'
 import { CLAIMED } from './claimed-row.ts'
@@ -12,7 +12,7 @@ import { NOON } from './mill.ts'
 interface RunSetup extends Partial<RunServices> {
   readonly clock?: ManualClock
   /** Receives the run before it starts. */
-  readonly made?: (run: ActiveRun) => void
+  readonly onCreated?: (run: ActiveRun) => void
 }
 
 /**
@@ -22,22 +22,22 @@ interface RunSetup extends Partial<RunServices> {
 export function endOfRun(
   kind: JobKind,
   handler: (input: unknown, run: Run) => unknown,
-  { clock = createManualClock(NOON), made, ...services }: RunSetup,
+  { clock = createManualClock(NOON), onCreated, ...services }: RunSetup,
 ): Promise<unknown> {
-  const row = { ...CLAIMED, payload: APART, options: '{"timeoutMs":5000,"failures":1}' }
+  const row = { ...CLAIMED, payload: OMITTED, options: '{"timeoutMs":5000,"failures":1}' }
   return new Promise((resolve) => {
-    const active = makeRun(row, handledKind(kind, handler), {
+    const active = createRun(row, handledKind(kind, handler), {
       worker: 'ada',
       clock,
       services: {
-        async readTexts(read) {
+        async readLargeValues(read) {
           read.payload = 'null'
           return true
         },
         clock,
-        onMistake: none,
+        onMisuse: none,
         onDeferFailure: none,
-        lateHandlers: { patienceFor: none, wentOn: none },
+        lateHandlers: { suspendDelayFor: none, onLateResume: none },
         maxPayload: 1_000,
         signalListeners: new Map(),
         steps: {
@@ -55,7 +55,7 @@ export function endOfRun(
         progress: none,
         prepareJob: none,
         transact: none,
-        refused: none,
+        onUnreadable: none,
         storedValues: { result: none, attachment: none },
         ...services,
       },
@@ -65,10 +65,10 @@ export function endOfRun(
         resolve(decided)
       },
       onWritten: none,
-      onRefused: none,
+      onWriteError: none,
     })
-    made?.(active)
-    active.begin(NOON)
+    onCreated?.(active)
+    active.start(NOON)
   })
 }
 

@@ -1,5 +1,5 @@
 /** Repeats `work` until `stop` is called. If `work` throws, `stop` throws that error. */
-export function endlessly(work: () => Promise<unknown>): { stop(): Promise<void> } {
+export function repeatUntilStopped(work: () => Promise<unknown>): { stop(): Promise<void> } {
   let isRunning = true
   async function run(): Promise<void> {
     while (isRunning) await work()

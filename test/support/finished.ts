@@ -1,5 +1,5 @@
 import type { Client } from 'pg'
-import { makeId } from '../../src/core/id.ts'
+import { createId } from '../../src/core/id.ts'
 import { NOON } from './mill.ts'
 
 /** A job as it ended. */
@@ -20,7 +20,7 @@ export interface FinishedRow {
 export async function insertFinished(sql: Client, row: FinishedRow = {}): Promise<string> {
   const { state = 'dead', kind = 'ended', pruneAt = null, run = 2, failures = 2 } = row
   const { priority = 5, dedupKey = null, options = null } = row
-  const id = makeId(NOON)
+  const id = createId(NOON)
   const at = new Date(NOON)
   await sql.query(
     `insert into jobs (id, kind, queue, payload, priority, created_at, dedup_key, options)

@@ -5,7 +5,7 @@ export interface Gate extends Disposable {
   /** How many are inside now. */
   readonly now: number
   /** The peak number that were inside at once. */
-  readonly most: number
+  readonly peak: number
   /** For handlers: resolves when the gate is open. */
   enter(name: string): Promise<void>
   /**
@@ -20,7 +20,7 @@ export function gate(): Gate {
   const waiting: (() => void)[] = []
   let isOpen = false
   let now = 0
-  let most = 0
+  let peak = 0
   function open(): void {
     isOpen = true
     for (const leave of waiting.splice(0)) leave()
@@ -30,13 +30,13 @@ export function gate(): Gate {
     get now() {
       return now
     },
-    get most() {
-      return most
+    get peak() {
+      return peak
     },
     async enter(name) {
       names.push(name)
       now += 1
-      most = Math.max(most, now)
+      peak = Math.max(peak, now)
       await new Promise<void>((resolve) => {
         if (isOpen) setImmediate(resolve)
         else waiting.push(resolve)

@@ -1,5 +1,5 @@
 import type { Client } from 'pg'
-import { makeId } from '../../src/core/id.ts'
+import { createId } from '../../src/core/id.ts'
 import { instantText } from '../../src/core/time/instant-text.ts'
 import { NOON } from './mill.ts'
 
@@ -19,7 +19,7 @@ export interface LeaseRow {
 /** Writes a lease and the body of its job. @returns the job's id. */
 export async function insertLease(sql: Client, row: LeaseRow): Promise<string> {
   const { kind, endsAt = NOON, dedupKey = null, options = null } = row
-  const id = makeId(NOON)
+  const id = createId(NOON)
   await sql.query(
     `insert into jobs (id, kind, queue, payload, priority, created_at, dedup_key, options)
      values ($1, $2, 'default', '"left"', 5, $3, $4, $5)`,

@@ -11,7 +11,7 @@ export interface Library {
   readonly open: number
   refuse(error: Error | undefined): void
   /** Delivers nothing from now on, as a pooler does. */
-  isDeaf: boolean
+  dropsNotifications: boolean
   isHalfOpen: boolean
   /** The usage of the notification queue that the server reports. */
   queue: NotifyQueue
@@ -22,12 +22,12 @@ export interface Library {
 const nothing = async () => {}
 const MORE_CHANNELS = { add: nothing, remove: nothing }
 
-export function listeningLibrary(): Library {
+export function createListeningLibrary(): Library {
   const live = new Set<ListenHandlers>()
   let attempts = 0
   let refusal: Error | undefined
   const notify = (payload: string) => {
-    if (!self.isDeaf) for (const handlers of live) handlers.onNotification(payload)
+    if (!self.dropsNotifications) for (const handlers of live) handlers.onNotification(payload)
   }
   const listening = (handlers: ListenHandlers): Listening => {
     const close = async () => void live.delete(handlers)
@@ -80,7 +80,7 @@ export function listeningLibrary(): Library {
     refuse: (error) => {
       refusal = error
     },
-    isDeaf: false,
+    dropsNotifications: false,
     isHalfOpen: false,
     queue: EMPTY_QUEUE,
     lose: () => {

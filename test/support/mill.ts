@@ -85,7 +85,7 @@ export interface RowCounts {
   readonly finished: number
 }
 
-export async function places(sql: Client, schema: string): Promise<RowCounts> {
+export async function countRows(sql: Client, schema: string): Promise<RowCounts> {
   const count = (table: string) =>
     `(select count(*)::int from ${quoted(schema)}.${table}) as ${table}`
   const { rows } = await sql.query<RowCounts>(
@@ -97,7 +97,7 @@ export async function places(sql: Client, schema: string): Promise<RowCounts> {
 }
 
 /** The invariant of the tables: every job has exactly one row in one of `ready`, `leases` and `finished`. */
-export async function assertOnePlace(sql: Client, schema: string): Promise<void> {
+export async function assertEachJobInOneTable(sql: Client, schema: string): Promise<void> {
   const at = quoted(schema)
   const { rows } = await sql.query(
     `with place as (

@@ -6,7 +6,7 @@ import type { Client } from 'pg'
  */
 
 /** pending → running, as a claim of the worker `stranger` would; expects one row. */
-export async function claimByHand(sql: Client, id: string): Promise<void> {
+export async function claimWithSql(sql: Client, id: string): Promise<void> {
   const { rowCount } = await sql.query(
     `with gone as (delete from ready where job_id = $1 returning *)
      insert into leases (
@@ -22,7 +22,7 @@ export async function claimByHand(sql: Client, id: string): Promise<void> {
 }
 
 /** running → pending, as the settlement of a failed run would. */
-export async function retryByHand(sql: Client, id: string): Promise<void> {
+export async function retryWithSql(sql: Client, id: string): Promise<void> {
   const { rowCount } = await sql.query(
     `with gone as (delete from leases where job_id = $1 returning *),
      logged as (

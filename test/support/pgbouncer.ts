@@ -4,7 +4,7 @@ import { once } from 'node:events'
 import { chmodSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import { handOver, serverAccount } from './postgres-binaries.ts'
+import { chownTo, serverAccount } from './postgres-binaries.ts'
 import { freePort } from './postgres-server.ts'
 
 /** PgBouncer in front of the server, with Debian's binary; it ends with the test. */
@@ -42,7 +42,7 @@ export async function startPgBouncer(
   const account = serverAccount()
   const directory = mkdtempSync(join(tmpdir(), 'millrace-pgbouncer-'))
   chmodSync(directory, 0o755)
-  handOver(directory, account)
+  chownTo(directory, account)
   const port = await freePort()
   writeFileSync(join(directory, 'users'), usersText(['postgres', ...(options.roles ?? [])]))
   writeFileSync(join(directory, 'ini'), iniText({ server, directory, port }, options))

@@ -26,7 +26,7 @@ export function planOf(sql: Client, mode: PlanMode, query: Query): Promise<PlanN
 }
 
 /** The same with actual numbers: the query is executed. */
-export function walkOf(sql: Client, mode: PlanMode, query: Query): Promise<PlanNode> {
+export function analyzedPlanOf(sql: Client, mode: PlanMode, query: Query): Promise<PlanNode> {
   return explain(sql, mode, { query, options: 'analyze, buffers, format json' })
 }
 
@@ -64,7 +64,7 @@ export function* nodesOf(node: PlanNode): Generator<PlanNode, void> {
 }
 
 /** Describes everything in a plan that a hot statement must not do. */
-export function faultsOf(plan: PlanNode): readonly string[] {
+export function planViolations(plan: PlanNode): readonly string[] {
   return [...nodesOf(plan)].flatMap((node) => {
     const type = node['Node Type']
     const table = node['Relation Name'] ?? node['Index Name'] ?? ''

@@ -52,7 +52,7 @@ export function postgresBinaries(native: string = packagedNative()): PostgresBin
 }
 
 /** Changes the owner of a directory to the account that runs the server. */
-export function handOver(directory: string, account: Account): void {
+export function chownTo(directory: string, account: Account): void {
   if (account.uid !== undefined && account.gid !== undefined) {
     chownSync(directory, account.uid, account.gid)
   }
@@ -83,7 +83,7 @@ function cacheDirectory(native: string, account: Account): string {
   const key = createHash('sha256').update(`${native}\n${built}`).digest('hex').slice(0, 12)
   const directory = join(tmpdir(), `millrace-postgres-${key}-${uid}`)
   mkdirSync(directory, { recursive: true })
-  handOver(directory, account)
+  chownTo(directory, account)
   return directory
 }
 

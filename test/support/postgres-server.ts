@@ -5,7 +5,7 @@ import { createServer } from 'node:net'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { quoted } from '../../src/database/namespace.ts'
-import { type Account, handOver, postgresBinaries } from './postgres-binaries.ts'
+import { type Account, chownTo, postgresBinaries } from './postgres-binaries.ts'
 import { runSql } from './sql.ts'
 
 /** A real PostgreSQL of the test's own. */
@@ -47,7 +47,7 @@ export async function startServer(options: ServerOptions = {}): Promise<TestServ
   const binaries = postgresBinaries(options.native)
   const directory = options.directory ?? mkdtempSync(join(tmpdir(), 'millrace-server-'))
   mkdirSync(directory, { recursive: true })
-  handOver(directory, binaries.account)
+  chownTo(directory, binaries.account)
   const data = join(directory, 'data')
   // `cp` as the server's account: the copies are then its own.
   const first = options.data ?? binaries.template

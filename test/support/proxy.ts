@@ -13,11 +13,11 @@ export interface Proxy extends AsyncDisposable {
    */
   freeze(name?: string): void
   /** All open connections die silently. New ones work. */
-  bury(): void
+  killSilently(): void
   /** Forwards new data again. Connections on which something was dropped stay dead. */
   thaw(): void
   /** Accepts no new connections. Open ones stay. */
-  refuseMore(): void
+  stopAccepting(): void
   /**
    * Ends the server's half of the connections that are dead, as keepalive does there after a while;
    * the clients do not notice.
@@ -32,7 +32,7 @@ export interface Proxy extends AsyncDisposable {
    * the response, and then resets the connection instead of delivering it. Resolves when that has
    * happened.
    */
-  loseAnswer(text: string): Promise<void>
+  dropResponse(text: string): Promise<void>
   /** How many connections were made to it. */
   readonly connections: number
   /** How many of them are dead: something on them was dropped. */
@@ -141,7 +141,7 @@ export async function proxyTo(target: string, options: ProxyOptions = {}): Promi
     thaw: () => {
       frozen = undefined
     },
-    bury: () => {
+    killSilently: () => {
       for (const [client, upstream] of open) dead.set(client, upstream)
     },
     forgetDead: () => {
@@ -151,13 +151,13 @@ export async function proxyTo(target: string, options: ProxyOptions = {}): Promi
       delayMs = ms
       for (const line of lines) line.setDelay(ms)
     },
-    refuseMore: () => {
+    stopAccepting: () => {
       listener.close()
     },
     reset: () => {
       for (const socket of sockets) socket.resetAndDestroy()
     },
-    loseAnswer: (text) =>
+    dropResponse: (text) =>
       new Promise((onLost) => {
         loss = { text, onLost }
       }),

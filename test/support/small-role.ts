@@ -16,7 +16,7 @@ export interface SmallRole extends AsyncDisposable {
 
 let roleCount = 0
 
-export async function smallRole(
+export async function createSmallRole(
   { url, schema }: Pick<Setup, 'url' | 'schema'>,
   connections: number,
 ): Promise<SmallRole> {

@@ -4,7 +4,7 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { setTimeout as pause } from 'node:timers/promises'
 import { Client } from 'pg'
-import { handOver, serverAccount } from './postgres-binaries.ts'
+import { chownTo, serverAccount } from './postgres-binaries.ts'
 import { freePort, startServer } from './postgres-server.ts'
 import type { TestServer } from './postgres-server.ts'
 import { runSql } from './sql.ts'
@@ -52,7 +52,7 @@ export async function startPair({ isSynchronous = true }: PairOptions = {}): Pro
   async function addStandby(port: number): Promise<void> {
     const directory = mkdtempSync(join(tmpdir(), 'millrace-server-'))
     directories.push(directory)
-    handOver(directory, serverAccount())
+    chownTo(directory, serverAccount())
     await baseBackup(primary, join(directory, 'data'))
     const primary_conninfo = `host=127.0.0.1 port=${primary.port} user=postgres application_name=standby`
     const settings = { ...SETTINGS, primary_conninfo }
@@ -105,7 +105,7 @@ async function baseBackup(primary: TestServer, target: string): Promise<void> {
     )
     writeFileSync(join(target, 'backup_label'), rows[0]?.labelfile ?? '')
     writeFileSync(join(target, 'standby.signal'), '')
-    for (const name of ['backup_label', 'standby.signal']) handOver(join(target, name), account)
+    for (const name of ['backup_label', 'standby.signal']) chownTo(join(target, name), account)
   } finally {
     await client.end()
   }

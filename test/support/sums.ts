@@ -3,7 +3,7 @@ import { typed } from '../../src/core/schema.ts'
 import type { JobKind } from '../../src/jobs/define/kind.ts'
 import { defineJob } from '../../src/jobs/define/kind.ts'
 import type { EnqueueOptions } from '../../src/jobs/define/options.ts'
-import { NOON, places } from './mill.ts'
+import { NOON, countRows } from './mill.ts'
 import type { Setup } from './mill.ts'
 import { until } from './until.ts'
 
@@ -86,7 +86,7 @@ export async function failedOnce(t: Setup, options: EnqueueOptions = {}): Promis
   await worker.start()
   await until(
     async () =>
-      (await places(t.sql, t.schema)).ready === 1 && (await waiting(t))[0]?.failures === 1,
+      (await countRows(t.sql, t.schema)).ready === 1 && (await waiting(t))[0]?.failures === 1,
   )
   return id
 }

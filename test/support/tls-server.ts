@@ -1,7 +1,7 @@
 import { writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { type Certificate, createCertificate } from './certificates.ts'
-import { handOver, serverAccount } from './postgres-binaries.ts'
+import { chownTo, serverAccount } from './postgres-binaries.ts'
 import { startServer } from './postgres-server.ts'
 import { runSql } from './sql.ts'
 
@@ -34,7 +34,7 @@ export async function startTlsServer(
   const path = (name: string): string => join(server.directory, 'data', name)
   function write(name: string, text: string): void {
     writeFileSync(path(name), text, { mode: 0o600 })
-    handOver(path(name), serverAccount())
+    chownTo(path(name), serverAccount())
   }
   for (const [name, { cert, key }] of Object.entries({
     server: certificate,

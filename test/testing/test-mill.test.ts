@@ -1,7 +1,7 @@
 import { Pool } from 'pg'
 import postgres from 'postgres'
 import { describe, expect, onTestFinished, test, vi } from 'vitest'
-import { makeId, timeOfId } from '../../src/core/id.ts'
+import { createId, timeOfId } from '../../src/core/id.ts'
 import { ClosedError, defineHandlers, defineJob, defineStream, typed } from '../../src/index.ts'
 import { testMill } from '../../src/testing/index.ts'
 import { databaseOfFile } from '../support/file-database.ts'
@@ -152,13 +152,13 @@ test('it works with postgres.js, and with jobs that SQL enqueued', async () => {
 })
 
 test('ids have the time of the test, and none of its future stays behind', async () => {
-  makeId(Date.now())
+  createId(Date.now())
   await using mill = await testMill({ now })
   expect(timeOfId((await mill.enqueue(remind, 'ada')).id)).toBe(now.getTime())
   mill.advance('5000w')
   await mill.enqueue(remind, 'ada')
   await mill.close()
-  expect(timeOfId(makeId(Date.now()))).toBeLessThanOrEqual(Date.now())
+  expect(timeOfId(createId(Date.now()))).toBeLessThanOrEqual(Date.now())
 })
 
 test('invalid arguments are rejected, and the error says how to fix them', async () => {

@@ -5,11 +5,11 @@ import { violationsOf } from './processes/check.ts'
 import { dashboardScenario } from './dashboard/scenario.ts'
 import { backlogScenario, scaleScenario, snapshotScenario } from './load/gates.ts'
 import { failover, failoverText } from './failover/failover.ts'
-import { faultsOf } from './history/faults.ts'
+import { checkHistory } from './history/faults.ts'
 import { countsText, lifecycle } from './lifecycle.ts'
 import { migrationsUnderLoad, rollouts } from './migrations/scenario.ts'
 import { parseTortureArgs, USAGE } from './options.ts'
-import type { TortureWords } from './options.ts'
+import type { TortureArgs } from './options.ts'
 import { outboxText } from './outbox/evidence.ts'
 import { outbox } from './outbox/outbox.ts'
 import { processes } from './processes/processes.ts'
@@ -23,7 +23,7 @@ import { isClean, killsText, transaction } from './transaction/transaction.ts'
 import { workflowsScenario } from './workflows/scenario.ts'
 
 /** Resolves to whether the scenario passed. */
-type Scenario = (args: TortureWords, print: (line: string) => void) => Promise<boolean>
+type Scenario = (args: TortureArgs, print: (line: string) => void) => Promise<boolean>
 
 const SCENARIOS: ReadonlyMap<string, Scenario> = new Map([
   ['processes', processesScenario],
@@ -43,7 +43,7 @@ const SCENARIOS: ReadonlyMap<string, Scenario> = new Map([
   ['dashboard', dashboardScenario],
 ])
 
-async function processesScenario(args: TortureWords): Promise<boolean> {
+async function processesScenario(args: TortureArgs): Promise<boolean> {
   const minutes = args.number('minutes', 5)
   const options = {
     seed: seedOf(args),
@@ -65,7 +65,7 @@ async function runStorm(options: StormOptions): Promise<boolean> {
       await storm(server, all, options)
       await all.untilDrained(DRAIN_TIMEOUT_MS).catch(print)
       const evidence = await all.evidence()
-      const violations = [...violationsOf(evidence), ...faultsOf(evidence.facts)]
+      const violations = [...violationsOf(evidence), ...checkHistory(evidence.facts)]
       print(summaryText(evidence, violations))
       return violations.length === 0
     } finally {
@@ -76,7 +76,7 @@ async function runStorm(options: StormOptions): Promise<boolean> {
   }
 }
 
-async function lifecycleScenario(args: TortureWords): Promise<boolean> {
+async function lifecycleScenario(args: TortureArgs): Promise<boolean> {
   const options = { seed: seedOf(args), sequences: args.number('sequences', 2_000) }
   print(`torture: lifecycle, seed ${options.seed}, ${options.sequences} sequences`)
   try {
@@ -88,7 +88,7 @@ async function lifecycleScenario(args: TortureWords): Promise<boolean> {
   }
 }
 
-async function transactionScenario(args: TortureWords): Promise<boolean> {
+async function transactionScenario(args: TortureArgs): Promise<boolean> {
   const [kills, workers] = [args.number('kills', 1_000), args.number('workers', 3)]
   const options = { seed: seedOf(args), kills, workers }
   print(`torture: transaction, seed ${options.seed}, ${kills} kills`)
@@ -97,7 +97,7 @@ async function transactionScenario(args: TortureWords): Promise<boolean> {
   return isClean(report)
 }
 
-async function schedulesScenario(args: TortureWords): Promise<boolean> {
+async function schedulesScenario(args: TortureArgs): Promise<boolean> {
   const [hours, kills] = [args.number('hours', 24), args.number('kills', 60)]
   const options = { seed: seedOf(args), hours, kills, processes: 5, workers: 2 }
   print(`torture: schedules, seed ${options.seed}, ${hours} hours`)
@@ -106,7 +106,7 @@ async function schedulesScenario(args: TortureWords): Promise<boolean> {
   return isExact(report)
 }
 
-async function streamsScenario(args: TortureWords): Promise<boolean> {
+async function streamsScenario(args: TortureArgs): Promise<boolean> {
   const minutes = args.number('minutes', 5)
   const options = {
     seed: seedOf(args),
@@ -120,7 +120,7 @@ async function streamsScenario(args: TortureWords): Promise<boolean> {
   return report.violations.length === 0
 }
 
-async function outboxScenario(args: TortureWords): Promise<boolean> {
+async function outboxScenario(args: TortureArgs): Promise<boolean> {
   const [minutes, workers] = [args.number('minutes', 2), args.number('workers', 4)]
   const options = { seed: seedOf(args), durationMs: minutes * 60_000, workers }
   print(`torture: outbox, seed ${options.seed}, ${minutes} minutes`)
@@ -129,7 +129,7 @@ async function outboxScenario(args: TortureWords): Promise<boolean> {
   return report.violations.length === 0
 }
 
-async function migrationsScenario(args: TortureWords): Promise<boolean> {
+async function migrationsScenario(args: TortureArgs): Promise<boolean> {
   const options = {
     seed: seedOf(args),
     workers: args.number('workers', 3),
@@ -141,13 +141,13 @@ async function migrationsScenario(args: TortureWords): Promise<boolean> {
   return migrationsUnderLoad(options, print)
 }
 
-async function rolloutScenario(args: TortureWords): Promise<boolean> {
+async function rolloutScenario(args: TortureArgs): Promise<boolean> {
   const options = { seed: seedOf(args), jobs: args.number('jobs', 300) }
   print(`torture: rollout, seed ${options.seed}`)
   return rollouts(options, print)
 }
 
-async function failoverScenario(args: TortureWords): Promise<boolean> {
+async function failoverScenario(args: TortureArgs): Promise<boolean> {
   const [kills, leaseMs] = [args.number('kills', 5), args.number('lease', 3_000)]
   const isSynchronous = !args.hasControl
   const how = { isSynchronous, isHung: args.isHung }
@@ -158,7 +158,7 @@ async function failoverScenario(args: TortureWords): Promise<boolean> {
   return (report.violations.length === 0) === isSynchronous
 }
 
-async function chaosScenario(args: TortureWords): Promise<boolean> {
+async function chaosScenario(args: TortureArgs): Promise<boolean> {
   const minutes = args.number('minutes', 10)
   const [seed, workers] = [seedOf(args), args.number('workers', 3)]
   print(`torture: chaos, seed ${seed}, ${minutes} minutes`)
@@ -175,7 +175,7 @@ async function chaosScenario(args: TortureWords): Promise<boolean> {
 
 const DRAIN_TIMEOUT_MS = 180_000
 
-function seedOf(args: TortureWords): number {
+function seedOf(args: TortureArgs): number {
   return args.number('seed', Date.now() % 1_000_000)
 }
 
@@ -184,7 +184,7 @@ function print(line: unknown): void {
 }
 
 /** `npm run torture`: scenario after scenario, all of them even after one that failed. */
-async function main(args: TortureWords): Promise<void> {
+async function main(args: TortureArgs): Promise<void> {
   const chosen = args.scenarios.map((name) => SCENARIOS.get(name))
   if (args.isHelp || chosen.includes(undefined)) {
     print(USAGE)

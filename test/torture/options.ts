@@ -136,7 +136,7 @@ const OPTIONS = {
 /** An option with a non-negative number. Its default depends on the scenario. */
 export type NumberOption = Exclude<keyof typeof OPTIONS, 'help' | 'control' | 'hang'>
 
-export interface TortureWords {
+export interface TortureArgs {
   /** In the order given. */
   readonly scenarios: readonly string[]
   readonly isHelp: boolean
@@ -146,7 +146,7 @@ export interface TortureWords {
 }
 
 /** Throws for an option that is unknown or not a number. */
-export function parseTortureArgs(argv: readonly string[]): TortureWords {
+export function parseTortureArgs(argv: readonly string[]): TortureArgs {
   const { values, positionals } = parseArgs({
     args: [...argv],
     allowPositionals: true,

@@ -4,7 +4,7 @@ import { gate } from '../support/gate.ts'
 import { setup } from '../support/mill.ts'
 import type { Setup } from '../support/mill.ts'
 import { notices } from '../support/notices.ts'
-import { smallRole } from '../support/small-role.ts'
+import { createSmallRole } from '../support/small-role.ts'
 import { until } from '../support/until.ts'
 
 const JOBS = 25
@@ -29,7 +29,7 @@ test.each([1, 2, 3, 4, 5, 6, 7, 8, 9, 10])(
   'a worker whose role may have %i connections runs each job once, and records it',
   async (connections) => {
     await using bench = await setup()
-    await using role = await smallRole(bench, connections)
+    await using role = await createSmallRole(bench, connections)
     await using small = await setup({ database: role.url, schema: bench.schema, migrate: 'check' })
     let calls = 0
     const worker = small.mill.worker({ concurrency: 5 }).handle(charge, () => {
@@ -58,7 +58,7 @@ test.each([
   ],
 ])('when the server runs out of connections, no run loses its record: %s', async (_, lost) => {
   await using bench = await setup()
-  await using role = await smallRole(bench, 12)
+  await using role = await createSmallRole(bench, 12)
   await using small = await setup({ database: role.url, schema: bench.schema, migrate: 'check' })
   using runs = gate()
   let calls = 0
@@ -79,7 +79,7 @@ test.each([
 test('a client that has to share its connections warns once, and says what helps', async () => {
   await using bench = await setup()
   using logged = notices(bench.schema)
-  await using role = await smallRole(bench, 2)
+  await using role = await createSmallRole(bench, 2)
   await using small = await setup({ database: role.url, schema: bench.schema, migrate: 'check' })
   const worker = small.mill.worker().handle(charge, () => undefined)
   await worker.start()
@@ -91,7 +91,7 @@ test('a client that has to share its connections warns once, and says what helps
 
 test('run.transaction gets one of two connections, and the rest of the worker shares the other', async () => {
   await using bench = await setup()
-  await using role = await smallRole(bench, 2)
+  await using role = await createSmallRole(bench, 2)
   await using small = await setup({ database: role.url, schema: bench.schema, migrate: 'check' })
   const worker = small.mill.worker().handle(charge, async (_, run) => {
     await run.transaction(async (tx) => void (await tx.query('select 1')))

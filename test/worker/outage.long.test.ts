@@ -6,8 +6,13 @@ import { createEngine } from '../../src/database/connect.ts'
 import type { Engine } from '../../src/database/database.ts'
 import { defineJob, typed } from '../../src/index.ts'
 import { openSettings } from '../../src/open-options.ts'
-import { endlessly } from '../support/endlessly.ts'
-import { assertOnePlace, assertRunsRecordedOnce, places, setup } from '../support/mill.ts'
+import { repeatUntilStopped } from '../support/endlessly.ts'
+import {
+  assertEachJobInOneTable,
+  assertRunsRecordedOnce,
+  countRows,
+  setup,
+} from '../support/mill.ts'
 import { startServer } from '../support/postgres-server.ts'
 import { proxyTo } from '../support/proxy.ts'
 import { until } from '../support/until.ts'
@@ -28,22 +33,22 @@ test('when all server processes are ended under load again and again, the worker
   })
   await worker.start()
   let enqueued = 0
-  const producing = endlessly(async () => {
+  const producing = repeatUntilStopped(async () => {
     const numbers = Array.from({ length: 20 }, (_, index) => enqueued + index)
     enqueued += numbers.length
     await mill.enqueueMany(visit, numbers)
   })
   for (let times = 1; times <= 5; times += 1) {
     const enough = times * 300
-    await until(async () => (await places(sql, schema)).finished >= enough, { ms: 60_000 })
+    await until(async () => (await countRows(sql, schema)).finished >= enough, { ms: 60_000 })
     await sql.query(`select pg_terminate_backend(pid) from pg_stat_activity
       where datname = current_database() and application_name like 'millrace%'`)
   }
   await producing.stop()
-  await until(async () => (await places(sql, schema)).finished === enqueued, { ms: 60_000 })
+  await until(async () => (await countRows(sql, schema)).finished === enqueued, { ms: 60_000 })
 
   expect(ran.size).toBe(enqueued)
-  await assertOnePlace(sql, schema)
+  await assertEachJobInOneTable(sql, schema)
   await assertRunsRecordedOnce(sql, schema)
   const { rows } = await sql.query(
     `select count(*) filter (where state <> 'completed')::int as other,
@@ -65,7 +70,7 @@ test('when PostgreSQL is gone for ten seconds under load, the worker resumes at 
   })
   await worker.start()
   const acknowledged: string[] = []
-  const producing = endlessly(async () => {
+  const producing = repeatUntilStopped(async () => {
     const enqueued = await mill.enqueue(visit, acknowledged.length).catch(() => undefined)
     if (enqueued !== undefined) acknowledged.push(enqueued.id)
   })
@@ -84,7 +89,7 @@ test('when PostgreSQL is gone for ten seconds under load, the worker resumes at 
   await using observer = await connectObserver(server.url(), schema)
   await until(
     async () => {
-      const { ready, leases } = await places(observer.sql, schema)
+      const { ready, leases } = await countRows(observer.sql, schema)
       return ready + leases === 0
     },
     { ms: 60_000 },
@@ -94,7 +99,7 @@ test('when PostgreSQL is gone for ten seconds under load, the worker resumes at 
     [acknowledged],
   )
   expect(rows).toEqual([{ completed: acknowledged.length }])
-  await assertOnePlace(observer.sql, schema)
+  await assertEachJobInOneTable(observer.sql, schema)
   await assertRunsRecordedOnce(observer.sql, schema)
 }, 180_000)
 
@@ -114,14 +119,14 @@ test('connections that stop responding, also that of the listener, are replaced 
   await mill.enqueueMany(visit, numbers)
   await until(() => ended.size > 50)
 
-  proxy.bury()
+  proxy.killSilently()
   const before = proxy.connections
-  await until(async () => (await places(sql, schema)).finished === 500, { ms: 60_000 })
+  await until(async () => (await countRows(sql, schema)).finished === 500, { ms: 60_000 })
   // A job that is enqueued while the listener receives nothing.
   await mill.enqueue(visit, 500)
   await until(() => ended.has(500), { ms: 60_000 })
   expect(proxy.connections).toBeGreaterThan(before)
-  await assertOnePlace(sql, schema)
+  await assertEachJobInOneTable(sql, schema)
   await assertRunsRecordedOnce(sql, schema)
 })
 

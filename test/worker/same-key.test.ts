@@ -1,8 +1,8 @@
 import { expect, test } from 'vitest'
-import { makeId } from '../../src/core/id.ts'
+import { createId } from '../../src/core/id.ts'
 import { defineJob, typed } from '../../src/index.ts'
 import { gate } from '../support/gate.ts'
-import { assertOnePlace, manualSetup, NOON } from '../support/mill.ts'
+import { assertEachJobInOneTable, manualSetup, NOON } from '../support/mill.ts'
 import { until } from '../support/until.ts'
 
 const visit = defineJob('visit', {
@@ -29,7 +29,7 @@ test('an uncommitted job with the same key delays no settlement, no batch and no
 
   // A transaction of the application enqueues the same key, and stays open.
   const application = await bench.session()
-  const uncommitted = makeId(NOON)
+  const uncommitted = createId(NOON)
   await application.query('begin')
   await application.query(
     `insert into jobs (id, kind, queue, payload, priority, created_at, dedup_key)
@@ -59,5 +59,5 @@ test('an uncommitted job with the same key delays no settlement, no batch and no
     { job_id: uncommitted, sibling: '' },
     { job_id: keyed.id, sibling: keyed.id },
   ])
-  await assertOnePlace(sql, schema)
+  await assertEachJobInOneTable(sql, schema)
 })

@@ -7,11 +7,11 @@ import { collect } from '../support/collect.ts'
 import { gate } from '../support/gate.ts'
 import type { Gate } from '../support/gate.ts'
 import {
-  assertOnePlace,
+  assertEachJobInOneTable,
   assertRunsRecordedOnce,
   manualSetup,
   NOON,
-  places,
+  countRows,
   setup,
 } from '../support/mill.ts'
 import type { Setup } from '../support/mill.ts'
@@ -61,7 +61,7 @@ test('a job that runs longer than the grace is released then, without a failure,
   runs.open()
   const next = mill.worker().handle(visit, () => 'of the next')
   await next.start()
-  await until(async () => (await places(sql, schema)).finished === 1)
+  await until(async () => (await countRows(sql, schema)).finished === 1)
   expect(await mill.jobs.get(id)).toMatchObject({ run: 2, failures: 0, result: 'of the next' })
   await assertRunsRecordedOnce(sql, schema)
 })
@@ -108,7 +108,7 @@ test('runs that end within the grace settle as usual', async () => {
     result: 'returns',
   })
   expect(await mill.jobs.get(bad?.id ?? '')).toMatchObject({ state: 'dead', failures: 1 })
-  await assertOnePlace(sql, schema)
+  await assertEachJobInOneTable(sql, schema)
 })
 
 test.each<[string, (run: Run) => unknown]>([
@@ -190,9 +190,9 @@ test('a worker claims nothing after its stop, and jobs of a claim in progress go
   await mill.enqueue(visit, 'y')
 
   expect(started).toEqual([])
-  expect(await places(sql, schema)).toMatchObject({ ready: 2, leases: 0 })
+  expect(await countRows(sql, schema)).toMatchObject({ ready: 2, leases: 0 })
   expect(await collect(mill.jobs.journal(id))).toEqual([])
-  await assertOnePlace(sql, schema)
+  await assertEachJobInOneTable(sql, schema)
 })
 
 test('closing the client during a stop does not cut the runs short', async () => {

@@ -1,13 +1,13 @@
 import { expect, test } from 'vitest'
-import { stopping } from '../../src/core/async/closing.ts'
+import { pendingShutdowns } from '../../src/core/async/closing.ts'
 import { ClosedError, defineJob, typed } from '../../src/index.ts'
 import { databaseOfFile } from '../support/file-database.ts'
 import { endKeptClients } from '../support/kept-clients.ts'
 import {
-  assertOnePlace,
+  assertEachJobInOneTable,
   assertRunsRecordedOnce,
   manualSetup,
-  places,
+  countRows,
   setup,
 } from '../support/mill.ts'
 import { until } from '../support/until.ts'
@@ -48,7 +48,7 @@ test('a second start changes nothing', async () => {
   await mill.enqueueMany(visit, [1, 2, 3, 4, 5, 6])
   await Promise.all([worker.start(), worker.start()])
   await worker.start()
-  await until(async () => (await places(sql, schema)).finished === 6)
+  await until(async () => (await countRows(sql, schema)).finished === 6)
   expect(max).toBeLessThanOrEqual(2)
 })
 
@@ -78,8 +78,8 @@ test('ten rounds on ten workers lose nothing, duplicate nothing, and leave nothi
     ends += 1
   })
   await rest.start()
-  await until(async () => (await places(sql, schema)).finished === 30)
-  await assertOnePlace(sql, schema)
+  await until(async () => (await countRows(sql, schema)).finished === 30)
+  await assertEachJobInOneTable(sql, schema)
   await assertRunsRecordedOnce(sql, schema)
   // An abandoned handler may have ended after its job was released: at least once, never twice settled.
   expect(ends).toBeGreaterThanOrEqual(30)
@@ -109,7 +109,7 @@ test('run() resolves when its signal has stopped the worker, and at once when th
   await mill.enqueue(visit, 1)
   await worker.run({ signal: controller.signal })
   expect(ends).toBe(1)
-  expect(await places(sql, schema)).toMatchObject({ finished: 1, leases: 0 })
+  expect(await countRows(sql, schema)).toMatchObject({ finished: 1, leases: 0 })
 
   const late = mill.worker().handle(visit, () => undefined)
   await late.run({ signal: controller.signal })
@@ -145,10 +145,10 @@ test('a worker can be disposed of with await using', async () => {
     await using worker = mill.worker().handle(visit, () => undefined)
     await mill.enqueue(visit, 1)
     await worker.start()
-    await until(async () => (await places(sql, schema)).finished === 1)
+    await until(async () => (await countRows(sql, schema)).finished === 1)
   }
   await mill.enqueue(visit, 2)
-  expect(await places(sql, schema)).toMatchObject({ ready: 1 })
+  expect(await countRows(sql, schema)).toMatchObject({ ready: 1 })
 })
 
 test('a closed client creates no worker and starts none', async () => {
@@ -168,7 +168,7 @@ test('a client with a worker that fails to stop still ends all its connections, 
   })
   await expect(mill.close()).rejects.toThrow('it does not stop')
   // A process that has to end waits for this.
-  await stopping.idle()
+  await pendingShutdowns.idle()
   const names = `select from pg_stat_activity
     where datname = current_database() and application_name like 'millrace%'`
   await until(async () => (await sql.query(names)).rows.length === 0)

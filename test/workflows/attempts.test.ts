@@ -7,7 +7,7 @@ import { gate } from '../support/gate.ts'
 import { manualSetup, NOON, setup } from '../support/mill.ts'
 import type { Setup } from '../support/mill.ts'
 import { until } from '../support/until.ts'
-import { begin, endOf, fail, flow, outcomesOf, workOn } from './flows.ts'
+import { startFlow, endOf, fail, flow, outcomesOf, workOn } from './flows.ts'
 import type { Flow } from './flows.ts'
 
 const fixed = (base: number, failures = 3) =>
@@ -30,7 +30,7 @@ const inDoubt = (error: unknown) => error instanceof StepFailedError && { inDoub
 test('other branches continue during the backoff of a step, and do not reset its count', async () => {
   await using t = await manualSetup()
   const calls: number[] = []
-  const id = await begin(
+  const id = await startFlow(
     t.mill,
     (run) => {
       const items = Array.from({ length: 8 }).keys()
@@ -69,7 +69,7 @@ test.each([
     await using t = await manualSetup()
     using refund = gate()
     const ship = vi.fn<() => never>(() => fail())
-    const id = await begin(
+    const id = await startFlow(
       t.mill,
       async (run) => {
         await Promise.race([
@@ -96,7 +96,7 @@ test.each([
 test('a signal that wakes the job does not shorten the backoff of a step', async () => {
   await using t = await manualSetup()
   let calls = 0
-  const id = await begin(t.mill, (run) =>
+  const id = await startFlow(t.mill, (run) =>
     Promise.all([
       run.waitFor('go'),
       run.step('ship', () => ++calls > 1 || fail(new RetryIn('2h'))),
@@ -118,7 +118,7 @@ test('a signal that wakes the job does not shorten the backoff of a step', async
 test('a step with retry is attempted in place, beyond the limit of the job, and finally runs', async () => {
   await using t = await setup()
   const seen: unknown[] = []
-  const id = await begin(t.mill, async (run) => {
+  const id = await startFlow(t.mill, async (run) => {
     await run.step('plain', (...args: unknown[]) => seen.push(args.length))
     await run
       .step('ship', (_key, { attempt }) => seen.push(attempt) && (attempt === 5 || fail()), {
@@ -165,7 +165,7 @@ test('a backoff over a minute frees the slot, and a shutdown uses up no attempt'
 test('the timeout of a step aborts its signal, and the step stays in doubt', async () => {
   await using t = await setup()
   const signals: AbortSignal[] = []
-  const id = await begin(t.mill, (run) =>
+  const id = await startFlow(t.mill, (run) =>
     run
       .step(
         'ship',
@@ -180,7 +180,7 @@ test('the timeout of a step aborts its signal, and the step stays in doubt', asy
 
 test('the timeout of a transaction rolls it back, so it is not in doubt', async () => {
   await using t = await setup()
-  const id = await begin(t.mill, (run) =>
+  const id = await startFlow(t.mill, (run) =>
     run
       .transaction('book', (tx) => tx.query('select pg_sleep(600)').then(() => 1), {
         timeout: 200,
@@ -197,7 +197,7 @@ test.each(['times out', 'is lost'])(
     await using t = await manualSetup()
     let calls = 0
     const handler = (run: Run<Flow>) => run.step('ship', () => ++calls && hang()).catch(inDoubt)
-    const id = await begin(t.mill, handler, {
+    const id = await startFlow(t.mill, handler, {
       retry: fixed(1, 2),
       timeout: how === 'times out' ? '5s' : undefined,
     })
@@ -218,7 +218,7 @@ test.each(['times out', 'is lost'])(
 
 test('a handler that hangs outside of steps is dead at its limit', async () => {
   await using t = await setup()
-  const id = await begin(t.mill, (run) => run.step('a', () => 1).then(hang), {
+  const id = await startFlow(t.mill, (run) => run.step('a', () => 1).then(hang), {
     retry: fixed(1, 1),
     timeout: 500,
   })
@@ -228,7 +228,7 @@ test('a handler that hangs outside of steps is dead at its limit', async () => {
 test('run.defer runs at a wait, a failure and the end, the last one first', async () => {
   await using t = await setup()
   const calls: string[] = []
-  const id = await begin(t.mill, async (run) => {
+  const id = await startFlow(t.mill, async (run) => {
     run.defer(() => calls.push(`first ${run.number}`))
     run.defer(() => Promise.resolve(calls.push(`second ${run.number}`)).then(() => fail()))
     await run.step('ship', () => run.number > 1 || fail())
@@ -265,7 +265,7 @@ test.each([
 
 test('a function with a default for its second parameter still compiles, and gets that default', async () => {
   await using t = await setup()
-  const id = await begin(t.mill, (run) =>
+  const id = await startFlow(t.mill, (run) =>
     run.step('charge', (_key: string, cents: number = 500) => cents),
   )
   expect(await endOf(t, id)).toBe(500)
@@ -273,7 +273,7 @@ test('a function with a default for its second parameter still compiles, and get
 
 test('a handler can compensate although its results have reached the limit', async () => {
   await using t = await setup()
-  const id = await begin(t.mill, async (run) => {
+  const id = await startFlow(t.mill, async (run) => {
     try {
       for (let page = 0; ; page += 1) await run.step(`page ${page}`, () => 'x'.repeat(250_000))
     } catch {

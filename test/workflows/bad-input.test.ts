@@ -3,7 +3,7 @@ import { z } from 'zod'
 import { defineJob, typed } from 'millrace'
 import type { Mill, Run } from 'millrace'
 import { setup } from '../support/mill.ts'
-import { begin, child, endOf, outcomesOf } from './flows.ts'
+import { startFlow, child, endOf, outcomesOf } from './flows.ts'
 import type { Flow } from './flows.ts'
 
 const one = () => 1
@@ -153,7 +153,7 @@ test.each<[string, (run: Run<Flow>, mill: Mill) => unknown, RegExp]>([
   ],
 ])('%s ends the job at once, with advice on the fix', async (_what, handler, error) => {
   await using t = await setup()
-  const id = await begin(t.mill, (run) => handler(run, t.mill))
+  const id = await startFlow(t.mill, (run) => handler(run, t.mill))
   expect(await endOf(t, id)).toMatch(error)
   expect(await outcomesOf(t.sql, id)).toEqual(['dead 1'])
 })
@@ -163,7 +163,7 @@ test('the worker warns of a sleep that the handler has not awaited', async () =>
   await using t = await setup({ logger: { ...console, warn } })
   await endOf(
     t,
-    await begin(t.mill, (run) => (void run.sleep('a day', '1d'), run.step('remind', one))),
+    await startFlow(t.mill, (run) => (void run.sleep('a day', '1d'), run.step('remind', one))),
   )
   expect(JSON.stringify(warn.mock.calls)).toMatch(/without awaiting ..a day/)
 })
@@ -175,14 +175,17 @@ async function send(run: Run<Flow>, name: string): Promise<void> {
 test('a handler that starts its steps with forEach gets a warning', async () => {
   const warn = vi.fn<(...values: unknown[]) => void>()
   await using t = await setup({ logger: { ...console, warn } })
-  await endOf(t, await begin(t.mill, (run) => ['a', 'b'].forEach((name) => void send(run, name))))
+  await endOf(
+    t,
+    await startFlow(t.mill, (run) => ['a', 'b'].forEach((name) => void send(run, name))),
+  )
   expect(JSON.stringify(warn.mock.calls)).toMatch(/before ..b.. had ended/)
 })
 
 test('a workflow method after the handler has returned is rejected', async () => {
   await using t = await setup()
   let kept: Run<Flow> | undefined
-  await endOf(t, await begin(t.mill, (run) => (kept = run).step('a', one)))
+  await endOf(t, await startFlow(t.mill, (run) => (kept = run).step('a', one)))
   await expect(kept?.step('b', one)).rejects.toThrow('Await run.step() before the run ends')
 })
 

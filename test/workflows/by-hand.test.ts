@@ -1,11 +1,11 @@
 import { expect, test } from 'vitest'
 import { defineJob, GiveUp, typed } from 'millrace'
 import { gate } from '../support/gate.ts'
-import { assertOnePlace, manualSetup, NOON, setup } from '../support/mill.ts'
+import { assertEachJobInOneTable, manualSetup, NOON, setup } from '../support/mill.ts'
 import type { Setup } from '../support/mill.ts'
 import { until } from '../support/until.ts'
 import {
-  begin,
+  startFlow,
   child,
   childrenOf,
   deleteChildren,
@@ -30,7 +30,7 @@ test('jobs.retry continues where the workflow stopped: a timeout that was handle
   await using t = await setup()
   const calls: string[] = []
   let isFixed = false
-  const id = await begin(t.mill, async (run) => {
+  const id = await startFlow(t.mill, async (run) => {
     await run.step('charge', () => calls.push('charge'))
     const got = await run.waitFor('go', { timeout: isFixed ? '1h' : 0 }).catch(() => 'timed out')
     await run.step('ship', () => calls.push('ship') && (isFixed || giveUp()))
@@ -55,7 +55,7 @@ test.each(['is dead', 'was retried manually', 'was deleted'])(
       await run.step('charge', (key) => charges.push(key))
       return run.step('ship', () => isFixed || giveUp())
     })
-    const id = await begin(t.mill, (run) => run.call(child, 1))
+    const id = await startFlow(t.mill, (run) => run.call(child, 1))
     expect(await endOf(t, id)).toContain('dead: CallFailedError')
     const [childId = ''] = await childrenOf(t.sql, id)
     isFixed = true
@@ -77,7 +77,7 @@ test('jobs.retry runs only those children of a callMany again that did not compl
     t.mill,
     (number, run) => ++runs && (number % 2 === 0 || run.number > 1 || giveUp()),
   )
-  const id = await begin(t.mill, async (run) => {
+  const id = await startFlow(t.mill, async (run) => {
     const counts = await run.callMany(child, Array.from({ length: 1_200 }).keys())
     return counts.dead === 0 ? counts : giveUp()
   })
@@ -95,7 +95,7 @@ test('a parent is retried while its cancelled child still runs: the child is ret
     t.mill,
     (_number, run) => run.number > 1 || slow.enter('').then(() => fail()),
   )
-  const id = await begin(t.mill, (run) => run.call(child, 1))
+  const id = await startFlow(t.mill, (run) => run.call(child, 1))
   await untilSuspended(t.sql, id)
   await until(() => slow.now)
   await t.mill.jobs.cancel(id)
@@ -111,7 +111,7 @@ test('a child that is retried manually while its siblings run counts by its new 
   await workOnChildren(t.mill, (number, run) =>
     number === 1 && run.number === 1 ? giveUp() : slow.enter(''),
   )
-  const id = await begin(t.mill, (run) => run.callMany(child, [1, 2]))
+  const id = await startFlow(t.mill, (run) => run.callMany(child, [1, 2]))
   await until(
     async () => (await t.sql.query(`select from children where outcome = 'dead'`)).rowCount,
   )
@@ -122,7 +122,7 @@ test('a child that is retried manually while its siblings run counts by its new 
 
 test('a suspended job: reschedule changes its priority but not its time, and cancel ends it at once', async () => {
   await using t = await manualSetup()
-  const id = await begin(t.mill, (run) => run.sleep('a second', '1s'))
+  const id = await startFlow(t.mill, (run) => run.sleep('a second', '1s'))
   await untilSuspended(t.sql, id)
   await t.mill.jobs.reschedule(id, { delay: '1d', priority: 0 })
   expect(await t.mill.jobs.get(id)).toMatchObject({ priority: 0, dueAt: new Date(NOON + 1_000) })
@@ -192,12 +192,12 @@ test('jobs.retry and retention at once: no deadlock, and the rows of a workflow 
 
   const { rows } = await t.sql.query('select job_id from ready order by 1')
   expect(await owners(t)).toEqual(rows.map(({ job_id }) => job_id))
-  await assertOnePlace(t.sql, t.schema)
+  await assertEachJobInOneTable(t.sql, t.schema)
 })
 
 test('a worker deletes the rows that the retention of an earlier release has left, and cancels the children', async () => {
   await using t = await manualSetup()
-  const gone = await begin(t.mill, (run) => run.call(child, 1))
+  const gone = await startFlow(t.mill, (run) => run.call(child, 1))
   const { id: kept } = await t.mill.enqueue(flow)
   for (const id of [gone, kept]) await untilSuspended(t.sql, id)
   const [orphan = ''] = await childrenOf(t.sql, gone)

@@ -1,11 +1,11 @@
 import { expect, test } from 'vitest'
 import { CallFailedError, defineJob, GiveUp } from 'millrace'
 import { gate } from '../support/gate.ts'
-import { assertOnePlace, manualSetup, setup } from '../support/mill.ts'
+import { assertEachJobInOneTable, manualSetup, setup } from '../support/mill.ts'
 import type { ManualSetup } from '../support/mill.ts'
 import { until } from '../support/until.ts'
 import {
-  begin,
+  startFlow,
   child,
   childrenOf,
   endOf,
@@ -45,7 +45,7 @@ test('callMany counts how its children ended, over several chunks, and reads its
     yield* numbers(4_500)
   }
   await workOnChildren(t.mill, (number) => number % 1_000 > 0 || fail(new GiveUp('no')))
-  const id = await begin(t.mill, async (run) => [
+  const id = await startFlow(t.mill, async (run) => [
     await run.callMany(child, [], { name: 'none' }),
     await run.callMany(child, inputs()),
   ])
@@ -61,7 +61,7 @@ test('callMany continues where it stopped when the source of its inputs failed',
   await using t = await setup()
   const ran: number[] = []
   await workOnChildren(t.mill, (number) => ran.push(number))
-  const id = await begin(t.mill, (run) =>
+  const id = await startFlow(t.mill, (run) =>
     run.callMany(
       child,
       (function* () {
@@ -152,7 +152,7 @@ test.each<[string, (t: ManualSetup, id: string) => unknown, unknown]>([
   ],
 ])('the parent learns of a child that %s', async (_how, end, expected) => {
   await using t = await manualSetup()
-  const id = await begin(t.mill, (run) =>
+  const id = await startFlow(t.mill, (run) =>
     run
       .call(child, 1, { expires: '1h', retry: { failures: 1 } })
       .catch((error) => error instanceof CallFailedError && `${error.state} ${error.cause?.name}`),
@@ -188,7 +188,7 @@ test("a child's record is deleted before its parent's worker is back, but not be
 test('a parent is cancelled while it starts children, and while one is being claimed: none survives', async () => {
   await using t = await manualSetup()
   using reading = gate()
-  const id = await begin(t.mill, (run) =>
+  const id = await startFlow(t.mill, (run) =>
     run.callMany(
       child,
       (async function* () {
@@ -209,7 +209,7 @@ test('a parent is cancelled while it starts children, and while one is being cla
   await claim.query('rollback')
 
   expect(await endOf(t, first ?? '')).toBe('cancelled')
-  await assertOnePlace(t.sql, t.schema)
+  await assertEachJobInOneTable(t.sql, t.schema)
 })
 
 test.each(['completes', 'dies', 'is cancelled', 'expires'])(
@@ -222,7 +222,7 @@ test.each(['completes', 'dies', 'is cancelled', 'expires'])(
       await Promise.race([run.call(child, 1), run.waitFor('go')])
       if (how === 'dies') throw new GiveUp('no')
     }
-    const id = await begin(t.mill, handler, { expires: '1h' })
+    const id = await startFlow(t.mill, handler, { expires: '1h' })
     const [childId = ''] = await childrenOf(t.sql, id)
     const [leafId = ''] = await childrenOf(t.sql, childId)
     await Promise.all([untilSuspended(t.sql, id), untilSuspended(await t.session(), childId)])
@@ -242,7 +242,7 @@ test('a hundred parallel calls end within a second: the parent is woken a few ti
     t.mill,
     (number) => new Promise((resolve) => ends.push(() => resolve(number))),
   )
-  const id = await begin(t.mill, (run) =>
+  const id = await startFlow(t.mill, (run) =>
     Promise.all(numbers(100).map((number) => run.call(child, number, { name: `call ${number}` }))),
   )
   await until(() => ends.length === 100)

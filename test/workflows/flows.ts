@@ -59,7 +59,7 @@ export async function workOnChildren(mill: Mill, handler: Handler<Child>): Promi
 }
 
 /** Starts a worker and one workflow, and returns its id. */
-export async function begin(
+export async function startFlow(
   mill: Mill,
   handler: FlowHandler,
   options: EnqueueOptions = {},

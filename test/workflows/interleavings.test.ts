@@ -5,7 +5,7 @@ import { manualSetup, setup } from '../support/mill.ts'
 import type { Setup } from '../support/mill.ts'
 import { until } from '../support/until.ts'
 import {
-  begin,
+  startFlow,
   child,
   childrenOf,
   deleteChildren,
@@ -33,7 +33,7 @@ async function holdFirstLinks(t: Setup) {
 test('the report of the last child is committed before that of the one before it', async () => {
   await using t = await manualSetup()
   await using other = await manualSetup({ schema: t.schema })
-  const id = await begin(t.mill, (run) => run.callMany(child, [1, 2]))
+  const id = await startFlow(t.mill, (run) => run.callMany(child, [1, 2]))
   const [first = '', last = ''] = await childrenOf(t.sql, id, 2)
   await untilSuspended(t.sql, id)
   const held = await holdFirstLinks(t)
@@ -54,7 +54,7 @@ test('the report of the last child is committed before that of the one before it
 
 test('a child is retried manually while its parent retries it: one waits for the other', async () => {
   await using t = await setup()
-  const id = await begin(t.mill, (run) => run.call(child, 1))
+  const id = await startFlow(t.mill, (run) => run.call(child, 1))
   const [childId = ''] = await childrenOf(t.sql, id)
   await t.mill.jobs.cancel(id)
   await endOf(t, childId)
@@ -72,7 +72,7 @@ test('a child that completes after it was cancelled is not started again when it
   await using t = await setup()
   using slow = gate()
   await workOnChildren(t.mill, () => slow.enter('once').then(() => 'a result'))
-  const id = await begin(t.mill, (run) => run.call(child, 1))
+  const id = await startFlow(t.mill, (run) => run.call(child, 1))
   await untilSuspended(t.sql, id)
   await until(() => slow.now)
   await t.mill.jobs.cancel(id)
@@ -86,7 +86,7 @@ test('a child that completes after it was cancelled is not started again when it
 
 test('callMany ends if it has neither children nor inputs after a retry', async () => {
   await using t = await setup()
-  const id = await begin(t.mill, (run) => run.callMany(child, run.number === 1 ? [1] : []))
+  const id = await startFlow(t.mill, (run) => run.callMany(child, run.number === 1 ? [1] : []))
   await untilSuspended(t.sql, id)
   await t.mill.jobs.cancel(id)
   await deleteChildren(t)
@@ -97,7 +97,7 @@ test('callMany ends if it has neither children nor inputs after a retry', async 
 test('a sleep that has lost a race does not overtake a winner that is slow to request its step', async () => {
   await using t = await manualSetup()
   const winners: string[] = []
-  const id = await begin(t.mill, async (run) => {
+  const id = await startFlow(t.mill, async (run) => {
     await run.step('first', () => 1)
     const work = async () => {
       for (let turn = 0; turn < 3; turn += 1) await nextTurn()

@@ -3,7 +3,7 @@ import { defineJob, StepFailedError, typed } from 'millrace'
 import { manualSetup, setup } from '../support/mill.ts'
 import type { ManualSetup } from '../support/mill.ts'
 import { until } from '../support/until.ts'
-import { begin, endOf, fail, flow, workOn } from './flows.ts'
+import { startFlow, endOf, fail, flow, workOn } from './flows.ts'
 import type { FlowHandler } from './flows.ts'
 
 const fixed = (base: number, failures: number) =>
@@ -53,7 +53,7 @@ test.each([
   async (failures, expected) => {
     await using t = await manualSetup()
     const { attempts, handler } = hangsOnce(failures)
-    const ids = [await begin(t.mill, handler), (await t.mill.enqueue(flow)).id]
+    const ids = [await startFlow(t.mill, handler), (await t.mill.enqueue(flow)).id]
     await until(() => (t.clock.advance(10), attempts.size === 2))
     await loseWorker(t, handler)
 
@@ -89,7 +89,7 @@ test.each([
 test('a step stays in doubt after a manual retry', async () => {
   await using t = await setup()
   let isRetried = false
-  const id = await begin(t.mill, (run) =>
+  const id = await startFlow(t.mill, (run) =>
     run
       .step('ship', () => (isRetried ? fail() : hang()), { timeout: 20, retry: fixed(1, 1) })
       .catch((error: unknown) => (isRetried ? inDoubt(error) : Promise.reject(error))),
@@ -103,7 +103,7 @@ test('a step stays in doubt after a manual retry', async () => {
 test('the timeout of a run counts only for the step that it interrupts', async () => {
   await using t = await manualSetup()
   const attempts: number[] = []
-  const id = await begin(
+  const id = await startFlow(
     t.mill,
     (run) =>
       Promise.all([
@@ -124,7 +124,7 @@ test('the timeout of a run counts only for the step that it interrupts', async (
 test('backoffs in place do not make the run time out, so the step reaches its own limit', async () => {
   await using t = await manualSetup()
   const attempts: number[] = []
-  const id = await begin(
+  const id = await startFlow(
     t.mill,
     (run) =>
       run
@@ -141,7 +141,7 @@ test('backoffs in place do not make the run time out, so the step reaches its ow
 test('errors outside of steps and failures of a step are counted separately', async () => {
   await using t = await manualSetup()
   const attempts: number[] = []
-  const id = await begin(t.mill, (run) => {
+  const id = await startFlow(t.mill, (run) => {
     if (run.number === 1 || run.number === 4) fail()
     return run
       .step('poll', (_key, { attempt }) => attempts.push(attempt) && fail(), {
@@ -163,7 +163,7 @@ test('a step that had lost a race when its worker crashed is not called again', 
     ])
     return run.step('debit', () => calls.push('debit') > 2 || hang())
   }
-  const id = await begin(t.mill, handler)
+  const id = await startFlow(t.mill, handler)
   await until(() => calls.length === 2)
   await loseWorker(t, handler)
 

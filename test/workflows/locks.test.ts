@@ -4,7 +4,7 @@ import type { Lock, Run } from 'millrace'
 import { gate } from '../support/gate.ts'
 import { manualSetup, setup } from '../support/mill.ts'
 import { until } from '../support/until.ts'
-import { begin, endOf, fail, flow, outcomesOf, untilSuspended } from './flows.ts'
+import { startFlow, endOf, fail, flow, outcomesOf, untilSuspended } from './flows.ts'
 
 test.each<[string, (run: Run) => unknown]>([
   ['a wait', (run) => run.sleep('a day', '1d')],
@@ -49,7 +49,7 @@ test('work that a step has left behind keeps the locks that it takes later', asy
   await using t = await setup()
   using later = gate()
   let taking: Promise<Lock> | undefined
-  const id = await begin(t.mill, async (run) => {
+  const id = await startFlow(t.mill, async (run) => {
     await run.step('connect', () => {
       taking = later.enter('').then(() => t.mill.lock('refresh', { ttl: '1m' }))
     })
@@ -65,7 +65,7 @@ test.each(['before', 'after'])(
   'a lock that is taken %s the suspension, around the promise of a helper, is released',
   async (when) => {
     await using t = await setup()
-    const id = await begin(t.mill, async (run) => {
+    const id = await startFlow(t.mill, async (run) => {
       const approve = async () => [await run.waitFor('go')]
       const approval = approve()
       const taken = gate()

@@ -2,7 +2,7 @@ import { expect, test } from 'vitest'
 import { GiveUp, JsonText } from 'millrace'
 import { manualSetup, NOON, setup } from '../support/mill.ts'
 import {
-  begin,
+  startFlow,
   child,
   childrenOf,
   endOf,
@@ -93,7 +93,7 @@ test('steps are listed in order, with values, errors and children, and in pages'
   await using t = await setup()
   const { jobs } = t.mill
   await workOnChildren(t.mill, (number) => number || fail(new GiveUp('zero')))
-  const id = await begin(t.mill, async (run) => {
+  const id = await startFlow(t.mill, async (run) => {
     await run.step('charge', () => ({ receipt: 7 }))
     await run.step('ship', () => fail(new GiveUp('no van'))).catch(() => null)
     await run.waitFor('go', { timeout: 0 }).catch(() => null)
@@ -126,7 +126,7 @@ test('steps are listed in order, with values, errors and children, and in pages'
 test('the filter parent lists, cancels and retries the children of one workflow', async () => {
   await using t = await setup()
   const { jobs } = t.mill
-  const parent = await begin(t.mill, (run) =>
+  const parent = await startFlow(t.mill, (run) =>
     Promise.all([run.callMany(child, numbers(2_100)), run.waitFor('go')]),
   )
   const other = await t.mill.enqueue(flow)

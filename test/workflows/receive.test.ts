@@ -6,7 +6,7 @@ import { databaseOfFile } from '../support/file-database.ts'
 import { manualSetup, setup } from '../support/mill.ts'
 import { until } from '../support/until.ts'
 import {
-  begin,
+  startFlow,
   child,
   endOf,
   fail,
@@ -47,7 +47,7 @@ test.each(['before the first run', 'while it is suspended', 'while it runs'])(
 
 test('a signal whose transaction commits after a later one is not lost', async () => {
   await using t = await setup()
-  const id = await begin(t.mill, collect)
+  const id = await startFlow(t.mill, collect)
   await t.sql.query('begin')
   await t.mill.in(t.sql).signal(flow, id, 'go', 'slow')
   await t.mill.signal(flow, id, 'go', 'fast')
@@ -76,7 +76,7 @@ test('a job stores one signal per name and id, also from calls at the same time'
 
 test('receives that wait at the same time get different signals', async () => {
   await using t = await setup()
-  const id = await begin(t.mill, async (run) => {
+  const id = await startFlow(t.mill, async (run) => {
     const events = await Promise.all(['a', 'b', 'c'].map((name) => run.receive(name, ['go'])))
     return events.map(({ data }) => data)
   })
@@ -90,7 +90,7 @@ test('receives that wait at the same time get different signals', async () => {
 
 test('a receive that has lost a race leaves the signal for the next one', async () => {
   await using t = await manualSetup()
-  const id = await begin(t.mill, async (run) => {
+  const id = await startFlow(t.mill, async (run) => {
     const loser = run.receive('loser', ['go'], { timeout: '1s' }).then((event) => event?.data)
     await Promise.race([loser, run.step('winner', () => 1)])
     await run.step('send', async () => void (await t.mill.signal(flow, id, 'go', 'kept')))
@@ -104,7 +104,7 @@ test('a receive that has lost a race leaves the signal for the next one', async 
 test('a receive returns null at its timeout, and a retry keeps that', async () => {
   await using t = await manualSetup()
   let isDown = true
-  const id = await begin(t.mill, async (run) => {
+  const id = await startFlow(t.mill, async (run) => {
     const event = await run.receive('event', ['go'], { timeout: '1s' })
     await run.step('go on', () => undefined)
     return isDown ? fail() : { event }
@@ -118,7 +118,7 @@ test('a receive returns null at its timeout, and a retry keeps that', async () =
 
 test('a signal wakes a receive, also if a step or a waitFor of its name has ended', async () => {
   await using t = await setup()
-  const id = await begin(t.mill, async (run) => {
+  const id = await startFlow(t.mill, async (run) => {
     await run.step('other', () => 1)
     const first = await run.waitFor('go')
     return [first, await run.receive('a', ['go']), await run.receive('b', ['other'])]
@@ -171,7 +171,7 @@ test.each([
   [['typo'], /only these signals: go, other/],
 ])('receive rejects the signals %j', async (signals, message) => {
   await using t = await manualSetup()
-  const id = await begin(t.mill, (run) => Reflect.apply(run.receive, run, ['event', signals]))
+  const id = await startFlow(t.mill, (run) => Reflect.apply(run.receive, run, ['event', signals]))
   expect(await endOf(t, id)).toMatch(message)
 })
 

@@ -5,7 +5,7 @@ import { runHandler, testMill } from 'millrace/testing'
 import { databaseOfFile } from '../support/file-database.ts'
 import { manualSetup, setup } from '../support/mill.ts'
 import { until } from '../support/until.ts'
-import { begin, child, childrenOf, endOf, flow, stepsOf, untilSuspended } from './flows.ts'
+import { startFlow, child, childrenOf, endOf, flow, stepsOf, untilSuspended } from './flows.ts'
 
 const loop = defineJob('loop', {
   input: z.array(z.string()),
@@ -57,7 +57,7 @@ test('a signal that waitFor has read is gone after a restart, and the next one c
 test('the id of a read signal counts for seven days after a restart, and then takes no space', async () => {
   await using t = await manualSetup()
   const received: unknown[] = []
-  const id = await begin(t.mill, async (run) => {
+  const id = await startFlow(t.mill, async (run) => {
     const { data } = await run.receive('next', ['go'])
     await run.step('note', () => void received.push(data))
     return run.restart()
@@ -101,7 +101,7 @@ test('a job that has restarted takes no merges, which would bring back its old k
 
 test('a restart cancels open children, and the same call starts a new one', async () => {
   await using t = await setup()
-  const id = await begin(t.mill, async (run) => {
+  const id = await startFlow(t.mill, async (run) => {
     await Promise.race([run.call(child, 1), run.receive('next', ['go'])])
     return run.restart()
   })
@@ -121,7 +121,7 @@ test('a restart cancels open children, and the same call starts a new one', asyn
 
 test('a job that is cancelled during its last run keeps its log', async () => {
   await using t = await setup()
-  const id = await begin(t.mill, async (run) => {
+  const id = await startFlow(t.mill, async (run) => {
     await run.step('charge', () => 1)
     await t.mill.jobs.cancel(run.id)
     return run.restart()
@@ -168,7 +168,7 @@ test.each([
   async (_what, isAwaited, expected) => {
     await using t = await manualSetup()
     let hasRestarted = false
-    const id = await begin(t.mill, async (run) => {
+    const id = await startFlow(t.mill, async (run) => {
       if (hasRestarted) return (await run.receive('left', ['go'], { timeout: 0 }))?.data ?? null
       const cancel = run.waitFor('go')
       await Promise.race([cancel.then(() => true), run.step('first', () => false)])

@@ -3,7 +3,7 @@ import { z } from 'zod'
 import { defineJob, GiveUp, typed } from 'millrace'
 import { manualSetup, setup } from '../support/mill.ts'
 import { until } from '../support/until.ts'
-import { begin, child, endOf, fail, flow, stepsOf, workOnChildren } from './flows.ts'
+import { startFlow, child, endOf, fail, flow, stepsOf, workOnChildren } from './flows.ts'
 
 const SLOW = { failures: 3, backoff: { type: 'fixed', base: '50s' } } as const
 
@@ -13,7 +13,7 @@ test.each([{ retry: SLOW }, {}])(
     await using t = await setup()
     const effects: string[] = []
     let isUp = false
-    const id = await begin(
+    const id = await startFlow(
       t.mill,
       async (run) => {
         try {
@@ -44,7 +44,7 @@ test('a retry does not attempt a step that has lost a race', async () => {
   await using t = await manualSetup()
   const effects: string[] = []
   let isUp = false
-  const id = await begin(t.mill, async (run) => {
+  const id = await startFlow(t.mill, async (run) => {
     await Promise.race([
       run.step('card', () => (isUp ? effects.push('card') : fail()), { retry: SLOW }),
       run.sleep('deadline', '1s'),
@@ -63,7 +63,7 @@ test('a retry does not attempt a step that has lost a race', async () => {
 test('a repeated call keeps its position among the steps for the next retry', async () => {
   await using t = await setup()
   await workOnChildren(t.mill, () => 1)
-  const id = await begin(t.mill, async (run) => {
+  const id = await startFlow(t.mill, async (run) => {
     await run.step('charge', () => 1)
     await run.call(child, 1, { name: 'invoice' })
     await run.step('ship', () => fail(new GiveUp('no')))
@@ -82,7 +82,7 @@ test.each(['waitFor', 'receive'])(
   'discardSignals makes a repeated %s get the next signal',
   async (method) => {
     await using t = await setup()
-    const id = await begin(t.mill, async (run) => {
+    const id = await startFlow(t.mill, async (run) => {
       const data =
         method === 'waitFor' ? await run.waitFor('go') : (await run.receive('go', ['go'])).data
       return data === 'bad' ? fail(new GiveUp('bad data')) : data
@@ -101,7 +101,7 @@ test.each([
   { goesOn: true, end: 'dead: GiveUp: not approved' },
 ])('a retry repeats the timeout of receive unless the handler continued: %o', async (row) => {
   await using t = await manualSetup()
-  const id = await begin(t.mill, async (run) => {
+  const id = await startFlow(t.mill, async (run) => {
     const event = await run.receive('approval', ['go'], { timeout: 100 })
     if (event !== null) return event.data
     if (row.goesOn) await run.step('refund', () => 1)
@@ -134,7 +134,7 @@ test('a signal that the schema rejects names discardSignals, which skips it', as
 
 test('restart rejects options', async () => {
   await using t = await setup()
-  const id = await begin(t.mill, (run) =>
+  const id = await startFlow(t.mill, (run) =>
     Reflect.apply(run.restart, run, [undefined, { delay: 1 }]),
   )
 

@@ -6,7 +6,7 @@ import { testMill } from 'millrace/testing'
 import { databaseOfFile } from '../support/file-database.ts'
 import { setup } from '../support/mill.ts'
 import {
-  begin,
+  startFlow,
   child,
   childrenOf,
   endOf,
@@ -113,7 +113,7 @@ test.each(SAGAS)(
   async (_how, thrown, isRepeated) => {
     await using t = await setup()
     const calls: string[] = []
-    const id = await begin(t.mill, async (run) => {
+    const id = await startFlow(t.mill, async (run) => {
       await run.step('card', () => calls.push('card') && giveUp()).catch(() => null)
       await run
         .step('ship', () => calls.push('ship') && (run.number > 1 || giveUp()))
@@ -137,7 +137,7 @@ test.each(SAGAS)(
 test('a failure stays recorded if the job is cancelled while the next step has no outcome', async () => {
   await using t = await setup()
   const calls: string[] = []
-  const id = await begin(t.mill, (run) =>
+  const id = await startFlow(t.mill, (run) =>
     run
       .step('card', () => calls.push('card') && giveUp())
       .catch(() =>
@@ -155,7 +155,7 @@ test('a failure stays recorded if the job is cancelled while the next step has n
 
 test('all parallel steps that failed are repeated if nothing followed them', async () => {
   await using t = await setup()
-  const id = await begin(t.mill, async (run) => {
+  const id = await startFlow(t.mill, async (run) => {
     const all = await Promise.allSettled(
       ['a', 'b'].map((name) => run.step(name, () => run.number > 1 || giveUp())),
     )
@@ -174,7 +174,7 @@ test('a child keeps a compensated failure when its parent is retried', async () 
       .step('ship', () => calls.push('ship') && giveUp())
       .catch(() => run.step('refund', () => calls.push('refund')).then(giveUp)),
   )
-  const id = await begin(t.mill, (run) => run.call(child, 1))
+  const id = await startFlow(t.mill, (run) => run.call(child, 1))
   await endOf(t, id)
   await t.mill.jobs.retry(id)
   expect(await endOf(t, id)).toContain('dead: CallFailedError')
@@ -192,7 +192,7 @@ test('with from, only completed steps get new keys, and keep them until they com
         (key) => keys.push(key.replace(run.id, 'id')) && (name !== failing || giveUp()),
       )
   }
-  const id = await begin(t.mill, handler)
+  const id = await startFlow(t.mill, handler)
   await endOf(t, id)
   async function retry(from?: string): Promise<readonly string[]> {
     keys = []
@@ -224,7 +224,9 @@ test('with from, only completed steps get new keys, and keep them until they com
 test('an unknown step changes nothing, and jobs without the step are skipped', async () => {
   await using t = await setup()
   let jobs = 0
-  const first = await begin(t.mill, (run) => run.step(`step ${Math.min(2, (jobs += 1))}`, giveUp))
+  const first = await startFlow(t.mill, (run) =>
+    run.step(`step ${Math.min(2, (jobs += 1))}`, giveUp),
+  )
   await endOf(t, first)
   const { id: second } = await t.mill.enqueue(flow)
   await endOf(t, second)
@@ -244,7 +246,7 @@ test('an unknown step changes nothing, and jobs without the step are skipped', a
 test('a signal by key is stored for a dead workflow, unless the key has a newer job', async () => {
   await using t = await setup()
   const dedup = 'order 7'
-  const id = await begin(t.mill, (run) => (run.number === 1 ? giveUp() : run.waitFor('go')), {
+  const id = await startFlow(t.mill, (run) => (run.number === 1 ? giveUp() : run.waitFor('go')), {
     dedup,
   })
   await endOf(t, id)
@@ -272,7 +274,7 @@ test('a child that was cancelled with its parent keeps a signal for the retry', 
     .worker()
     .handle(waiter, (_input, run) => run.waitFor('go'))
     .start()
-  const id = await begin(t.mill, (run) => run.call(waiter))
+  const id = await startFlow(t.mill, (run) => run.call(waiter))
   const [childId = ''] = await childrenOf(t.sql, id)
   for (const each of [id, childId]) await untilSuspended(t.sql, each)
   await t.mill.jobs.cancel(id)

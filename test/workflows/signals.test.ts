@@ -1,11 +1,11 @@
 import { expect, test } from 'vitest'
 import { z } from 'zod'
 import { defineJob, InvalidInputError, WaitTimeoutError } from 'millrace'
-import { makeId } from '../../src/core/id.ts'
+import { createId } from '../../src/core/id.ts'
 import { gate } from '../support/gate.ts'
 import { manualSetup, NOON, setup } from '../support/mill.ts'
 import { until } from '../support/until.ts'
-import { begin, child, endOf, fail, flow, stepsOf, untilSuspended, workOn } from './flows.ts'
+import { startFlow, child, endOf, fail, flow, stepsOf, untilSuspended, workOn } from './flows.ts'
 import type { FlowHandler } from './flows.ts'
 
 const HOUR = 3_600_000
@@ -26,7 +26,7 @@ test('a signal may arrive before the job has started; the first of a name counts
 test('a run gets a signal while one of its steps is running', async () => {
   await using t = await setup()
   using slow = gate()
-  const id = await begin(t.mill, async (run) => [
+  const id = await startFlow(t.mill, async (run) => [
     await Promise.race([run.step('slow', () => slow.enter('')), run.waitFor('go')]),
     run.number,
   ])
@@ -65,7 +65,7 @@ test.each(['listen', 'poll'] as const)(
 
 test('a signal in a transaction: open for a minute, rolled back, committed, committed after the end', async () => {
   await using t = await manualSetup()
-  const id = await begin(t.mill, (run) => run.waitFor('go'))
+  const id = await startFlow(t.mill, (run) => run.waitFor('go'))
   await untilSuspended(t.sql, id)
   const sendIn = async (data: string) => {
     const tx = await t.session()
@@ -111,7 +111,7 @@ test('signal and timeout in the same instant: one is recorded, and counts in eve
 
 test('a wait stays timed out when the signal arrives later', async () => {
   await using t = await setup()
-  const id = await begin(t.mill, async (run) => {
+  const id = await startFlow(t.mill, async (run) => {
     const error = await run.waitFor('go', { timeout: 1 }).catch((thrown) => thrown)
     await run.waitFor('other')
     return error instanceof WaitTimeoutError && error.message
@@ -126,7 +126,7 @@ test('a wait stays timed out when the signal arrives later', async () => {
 test('two signals of one name at once: every run gets the same one', async () => {
   await using t = await setup()
   const seen = new Set<unknown>()
-  const id = await begin(t.mill, async (run) => {
+  const id = await startFlow(t.mill, async (run) => {
     seen.add(await run.waitFor('go'))
     await run.waitFor('other')
   })
@@ -146,7 +146,7 @@ test('two signals of one name at once: every run gets the same one', async () =>
 test('of a signal and a sleep that are both over in the next run, the first winner wins again', async () => {
   await using t = await manualSetup()
   const winners: unknown[] = []
-  const id = await begin(t.mill, async (run) => {
+  const id = await startFlow(t.mill, async (run) => {
     const signal = run.waitFor('go')
     winners.push(await Promise.race([signal, run.sleep('a while', '1h').then(() => 'sleep')]))
     await signal
@@ -197,7 +197,7 @@ test('signals of running jobs do not hide the others', async () => {
     busy.map(({ id }) => id),
     'go',
   )
-  const id = await begin(t.mill, (run) => run.waitFor('go'))
+  const id = await startFlow(t.mill, (run) => run.waitFor('go'))
   await untilSuspended(t.sql, id)
   await t.sql.query('begin')
   await t.mill.in(t.sql).signal(flow, id, 'go', 7)
@@ -214,7 +214,7 @@ test('signal counts the jobs that it found and those that have not ended', async
   await mill.jobs.cancel(ended.id)
 
   expect(await mill.signal(flow, ended.id, 'go')).toEqual({ matched: 1, applied: 0 })
-  expect(await mill.signal(flow, [ofOtherKind.id, makeId(NOON)], 'go')).toEqual({
+  expect(await mill.signal(flow, [ofOtherKind.id, createId(NOON)], 'go')).toEqual({
     matched: 0,
     applied: 0,
   })

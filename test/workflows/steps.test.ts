@@ -5,13 +5,22 @@ import { gate } from '../support/gate.ts'
 import { manualSetup, NOON, setup } from '../support/mill.ts'
 import { proxyTo } from '../support/proxy.ts'
 import { until } from '../support/until.ts'
-import { begin, endOf, fail, flow, outcomesOf, stepsOf, untilSuspended, workOn } from './flows.ts'
+import {
+  startFlow,
+  endOf,
+  fail,
+  flow,
+  outcomesOf,
+  stepsOf,
+  untilSuspended,
+  workOn,
+} from './flows.ts'
 
 test('a completed step is not called again, and a failed one is called with the same key', async () => {
   await using t = await setup()
   const keys: string[] = []
   const caught = vi.fn<() => void>()
-  const id = await begin(t.mill, async (run) => {
+  const id = await startFlow(t.mill, async (run) => {
     const first = await run.step('charge', (key) => keys.push(key))
     await run.step('ship', (key) => keys.push(key) && run.number < 3 && fail()).catch(caught)
     return first
@@ -27,7 +36,7 @@ test('a step returns what was stored, in the first run too', async () => {
   await using t = await setup()
   const values: unknown[] = [undefined, null, { at: new Date(0) }, 'a\u0000b\uD800']
   const seen: unknown[] = []
-  const id = await begin(t.mill, async (run) => {
+  const id = await startFlow(t.mill, async (run) => {
     seen.push(await Promise.all(values.map((value, index) => run.step(`"${index}\\`, () => value))))
     if (run.number === 1) fail()
   })
@@ -40,7 +49,7 @@ test('a step returns what was stored, in the first run too', async () => {
 test('each step has all attempts: the failures return to 0 when a step ends', async () => {
   await using t = await setup()
   let calls = 0
-  const id = await begin(t.mill, async (run) => {
+  const id = await startFlow(t.mill, async (run) => {
     for (const name of ['a', 'b', 'c']) await run.step(name, () => ++calls % 3 === 0 || fail())
     return run.number
   })
@@ -52,7 +61,7 @@ test('a step fails at its limit, is caught and another follows; the next run tak
   const ship = vi.fn<() => never>(() => fail(Object.assign(new Error('no van'), { code: 'VAN' })))
   const refund = vi.fn<() => void>()
   const errors: unknown[] = []
-  const id = await begin(t.mill, async (run) => {
+  const id = await startFlow(t.mill, async (run) => {
     try {
       await run.step('ship', ship)
     } catch (error) {
@@ -74,7 +83,7 @@ test.each([
   ['from Promise.any', (error: unknown) => new AggregateError([error])],
 ])('a handler that throws a recorded failure %s is not retried', async (_how, wrap) => {
   await using t = await setup()
-  const id = await begin(t.mill, (run) =>
+  const id = await startFlow(t.mill, (run) =>
     run.step('ship', () => fail(new GiveUp('no'))).catch((error) => Promise.reject(wrap(error))),
   )
   await endOf(t, id)
@@ -83,7 +92,7 @@ test.each([
 
 test('RetryIn in a step sets the delay, and the journal names the step', async () => {
   await using t = await manualSetup()
-  await begin(t.mill, (run) => run.step('ship', () => fail(new RetryIn('2h'))))
+  await startFlow(t.mill, (run) => run.step('ship', () => fail(new RetryIn('2h'))))
   const entry = await until(
     async () => (await t.sql.query('select note, due_at from journal')).rows[0],
   )
@@ -95,7 +104,7 @@ test.each(['a step', 'the handler'])(
   async (who) => {
     await using t = await setup()
     using slow = gate()
-    const id = await begin(t.mill, async (run) => {
+    const id = await startFlow(t.mill, async (run) => {
       const other = run.step('slow', () => slow.enter('slow').then(() => run.checkpoint()))
       await run.step('first', () => 1)
       const once = () => {
@@ -115,8 +124,8 @@ test('the response to a record is lost: the step is not called again, and the ha
   await using proxy = await proxyTo(await databaseOfFile())
   await using t = await setup({ database: proxy.url })
   const charge = vi.fn<() => string>(() => 'a receipt')
-  const lost = proxy.loseAnswer('a receipt')
-  const id = await begin(t.mill, async (run) => [await run.step('charge', charge), run.number])
+  const lost = proxy.dropResponse('a receipt')
+  const id = await startFlow(t.mill, async (run) => [await run.step('charge', charge), run.number])
   await lost
 
   expect(await endOf(t, id)).toEqual(['a receipt', 1])
@@ -128,7 +137,7 @@ test("the lease is lost during a step: its record does not apply, and the other 
   using slow = gate()
   const signals: AbortSignal[] = []
   const seen: number[] = []
-  const id = await begin(t.mill, async (run) => {
+  const id = await startFlow(t.mill, async (run) => {
     signals.push(run.signal)
     seen.push(
       await run.step('charge', async () => (run.number > 1 ? 2 : slow.enter('').then(() => 1))),
@@ -156,7 +165,7 @@ test("the lease is lost during a step: its record does not apply, and the other 
 test('recovery forgets earlier failures if the lost run had recorded a step', async () => {
   await using t = await setup()
   using slow = gate()
-  const id = await begin(t.mill, async (run) => {
+  const id = await startFlow(t.mill, async (run) => {
     await run.step('charge', () => run.number === 3 || fail())
     if (run.number === 3) await slow.enter('')
     return run.failures
@@ -174,7 +183,7 @@ test('of two parallel steps the first winner wins again', async () => {
   await using t = await setup()
   using slow = gate()
   const winners: string[] = []
-  const id = await begin(t.mill, async (run) => {
+  const id = await startFlow(t.mill, async (run) => {
     await run.step('before', () => null)
     const both = [run.step('a', () => slow.enter('').then(() => 'a')), run.step('b', () => 'b')]
     winners.push(await Promise.race(both))

@@ -3,9 +3,18 @@ import { expect, test, vi } from 'vitest'
 import { defineJob } from 'millrace'
 import type { Middleware, Run } from 'millrace'
 import { gate } from '../support/gate.ts'
-import { manualSetup, NOON, places, setup } from '../support/mill.ts'
+import { manualSetup, NOON, countRows, setup } from '../support/mill.ts'
 import { until } from '../support/until.ts'
-import { begin, child, endOf, fail, flow, outcomesOf, stepsOf, untilSuspended } from './flows.ts'
+import {
+  startFlow,
+  child,
+  endOf,
+  fail,
+  flow,
+  outcomesOf,
+  stepsOf,
+  untilSuspended,
+} from './flows.ts'
 import type { Flow, FlowHandler } from './flows.ts'
 
 const DAY = 86_400_000
@@ -13,7 +22,7 @@ const DAY = 86_400_000
 test('a sleep suspends the run: no lease, no failures, and neither catch nor finally runs', async () => {
   await using t = await manualSetup()
   const blocks: string[] = []
-  const id = await begin(t.mill, async (run) => {
+  const id = await startFlow(t.mill, async (run) => {
     if (run.number === 1) fail()
     try {
       await run.sleep('until spring', new Date(NOON + 90 * DAY))
@@ -26,7 +35,7 @@ test('a sleep suspends the run: no lease, no failures, and neither catch nor fin
   })
   await until(async () => (t.clock.advance(1), (await outcomesOf(t.sql, id)).length === 2))
 
-  expect(await places(t.sql, t.schema)).toMatchObject({ ready: 1, leases: 0 })
+  expect(await countRows(t.sql, t.schema)).toMatchObject({ ready: 1, leases: 0 })
   expect(await t.mill.jobs.get(id)).toMatchObject({
     failures: 0,
     dueAt: new Date(NOON + 90 * DAY),
@@ -44,7 +53,7 @@ test('code outside a step takes long beside a wait: the run is suspended, and th
   await using t = await setup()
   using slow = gate()
   const resolvedRuns: number[] = []
-  const id = await begin(t.mill, async (run) => {
+  const id = await startFlow(t.mill, async (run) => {
     const outside = async () => {
       await slow.enter(`run ${run.number}`)
       const calls = [
@@ -85,7 +94,7 @@ test.each<[string, FlowHandler]>([
   ],
 ])('the loser of a Promise.%s does not suspend the code after it', async (_what, race) => {
   await using t = await setup()
-  const id = await begin(t.mill, async (run) => {
+  const id = await startFlow(t.mill, async (run) => {
     await race(run)
     // Real time, as the time before a suspension is.
     await pause(50)
@@ -117,7 +126,7 @@ test.each([[[]], [[(_job, next) => next()]]] satisfies [Middleware[]][])(
 
 test('a wait that the handler has not awaited yet does not suspend the run', async () => {
   await using t = await setup()
-  const id = await begin(t.mill, async (run) => {
+  const id = await startFlow(t.mill, async (run) => {
     void run.waitFor('go')
     await until(async () => (await stepsOf(t.sql, run.id)).length)
     await pause(50)
@@ -128,7 +137,7 @@ test('a wait that the handler has not awaited yet does not suspend the run', asy
 
 test('the loser of a race suspends the run when the handler awaits it later', async () => {
   await using t = await setup()
-  const id = await begin(t.mill, async (run) => {
+  const id = await startFlow(t.mill, async (run) => {
     const signal = run.waitFor('go')
     await Promise.race([signal, run.step('quick', () => 1)])
     await pause(30)
@@ -168,7 +177,7 @@ test('timeout limits one run, and the step that outlasts it is not recorded', as
     await run.step('slow', () => slow.enter(''))
     return afterStep(run)
   }
-  const id = await begin(t.mill, handler, { timeout: '15s' })
+  const id = await startFlow(t.mill, handler, { timeout: '15s' })
   await untilSuspended(t.sql, id)
   t.clock.leap(DAY)
   await until(() => (t.clock.advance(10), slow.now))

@@ -8,7 +8,7 @@ import type { Setup } from '../support/mill.ts'
 import { startPglite } from '../support/pglite.ts'
 import { proxyTo } from '../support/proxy.ts'
 import { until } from '../support/until.ts'
-import { begin, child, endOf, fail, flow, stepsOf, workOnChildren } from './flows.ts'
+import { startFlow, child, endOf, fail, flow, stepsOf, workOnChildren } from './flows.ts'
 
 async function bookings({ sql, schema }: Setup) {
   await sql.query('create table bookings (what text unique deferrable initially deferred)')
@@ -23,7 +23,7 @@ test('the writes of a named transaction happen once, on a connection of the work
   await using t = await setup()
   const { insert, all } = await bookings(t)
   const sql = postgres(t.url, { max: 1 })
-  const id = await begin(t.mill, async (run) => {
+  const id = await startFlow(t.mill, async (run) => {
     const results = await Promise.all([
       run.transaction('own', async (tx) => {
         await tx.query(insert, [`own in run ${run.number}`])
@@ -46,12 +46,12 @@ test('the response to the commit is lost: the step counts, also at its last atte
   await using t = await setup({ database: proxy.url })
   const { insert, all } = await bookings(t)
   let lost: Promise<void> | undefined
-  const id = await begin(
+  const id = await startFlow(
     t.mill,
     (run) =>
       run.transaction('book', async (tx) => {
         await tx.query(insert, ['once'])
-        lost = proxy.loseAnswer('commit')
+        lost = proxy.dropResponse('commit')
         return 'booked'
       }),
     { retry: { failures: 1 } },
@@ -66,7 +66,7 @@ test('a commit that the server rejects is a failure of the step', async () => {
   await using t = await setup()
   const { insert, all } = await bookings(t)
   const sql = postgres(t.url, { max: 1 })
-  const id = await begin(t.mill, (run) =>
+  const id = await startFlow(t.mill, (run) =>
     run
       .transaction('book', sql, async (tx) => {
         for (const what of ['twice', 'twice']) await tx.unsafe(insert, [what])
@@ -82,7 +82,7 @@ test('a transaction that is open when the handler returns is rolled back', async
   await using t = await setup()
   const { insert, all } = await bookings(t)
   using inside = gate()
-  const id = await begin(t.mill, async (run) => {
+  const id = await startFlow(t.mill, async (run) => {
     void run.transaction('book', (tx) => tx.query(insert, ['undone']).then(() => inside.enter('')))
     return until(() => inside.now)
   })
@@ -94,7 +94,7 @@ test("the embedded database runs workflows; a step in the application's own tran
   await using db = await startPglite()
   await using mill = await open(db, { migrate: 'auto', logger: false })
   await workOnChildren(mill, (number) => number + 1)
-  const id = await begin(
+  const id = await startFlow(
     mill,
     async (run) => {
       await run.transaction('right', db, (tx) => mill.in(tx).signal(flow, run.id, 'go', 1))

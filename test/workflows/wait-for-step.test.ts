@@ -16,7 +16,7 @@ import { gate } from '../support/gate.ts'
 import { manualSetup, setup } from '../support/mill.ts'
 import { watchStatements } from '../support/statements.ts'
 import { until } from '../support/until.ts'
-import { begin, child, endOf, fail, flow, workOn, workOnChildren } from './flows.ts'
+import { startFlow, child, endOf, fail, flow, workOn, workOnChildren } from './flows.ts'
 
 const UNKNOWN = '01ARZ3NDEKTSV4RRFFQ69G5FAV'
 const caught = (error: unknown) => error
@@ -42,7 +42,7 @@ test('the result of a step arrives while the job is running, and also after its 
 test('a step is found by its new name and by its old one', async () => {
   await using t = await setup()
   const { jobs } = t.mill
-  const id = await begin(t.mill, async (run) => {
+  const id = await startFlow(t.mill, async (run) => {
     await run.step('new', () => 1, { renamedFrom: 'old' })
     await run.step('before', () => 2)
   })
@@ -54,7 +54,7 @@ test('a step is found by its new name and by its old one', async () => {
 test('a failed attempt does not end the wait, but a failed step, call or wait for a signal does', async () => {
   await using t = await setup()
   await workOnChildren(t.mill, () => fail(new GiveUp('zero')))
-  const id = await begin(t.mill, async (run) => {
+  const id = await startFlow(t.mill, async (run) => {
     await run.step('flaky', () => run.number > 1 || fail())
     await run.step('ship', () => fail(new GiveUp('no van'))).catch(caught)
     await run.call(child, 0, { name: 'pack' }).catch(caught)
@@ -74,7 +74,7 @@ test('a failed attempt does not end the wait, but a failed step, call or wait fo
 
 test('if the job ends without the step, the error lists its steps', async () => {
   await using t = await setup()
-  const id = await begin(t.mill, async (run) => {
+  const id = await startFlow(t.mill, async (run) => {
     for (let n = 30; n > 0; n -= 1) await run.step(`s${n}`, () => n)
   })
   await t.sql.query(

@@ -7,7 +7,7 @@ import { createEmbeddedApplication, createServerApplication } from './applicatio
 import type { Application } from './application.ts'
 import { schemasOf } from './schemas.ts'
 import type { DemoSchemas } from './schemas.ts'
-import { shellWord } from '../../core/text.ts'
+import { shellQuote } from '../../core/text.ts'
 
 /**
  * The database of a demo: two schemas on a server, or an embedded database in a new directory. An
@@ -48,7 +48,7 @@ async function openEmbedded(config: Config): Promise<DemoDatabase> {
     schemas,
     database: directory,
     options: optionsText(directory, schemas),
-    cleanup: `rm -r ${shellWord(directory)}`,
+    cleanup: `rm -r ${shellQuote(directory)}`,
     keep() {
       isKept = true
     },
@@ -79,8 +79,8 @@ async function openServer(config: Config, database: string): Promise<DemoDatabas
 // A URL with a password is not printed. Other commands find it in DATABASE_URL.
 function optionsText(database: string | null, { schema, prefix }: DemoSchemas): string {
   return [
-    database === null ? '' : ` --database ${shellWord(database)}`,
-    schema === DEFAULT_SCHEMA ? '' : ` --schema ${shellWord(schema)}`,
-    prefix === '' ? '' : ` --prefix ${shellWord(prefix)}`,
+    database === null ? '' : ` --database ${shellQuote(database)}`,
+    schema === DEFAULT_SCHEMA ? '' : ` --schema ${shellQuote(schema)}`,
+    prefix === '' ? '' : ` --prefix ${shellQuote(prefix)}`,
   ].join('')
 }

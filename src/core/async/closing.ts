@@ -23,12 +23,12 @@ export interface Closing {
  * Kubernetes, ECS and Heroku kill a process 30 seconds after they signal it to stop. The remaining
  * time is for handing jobs back.
  */
-export const GRACE = 25_000
+export const SHUTDOWN_GRACE_MS = 25_000
 /**
  * All workers that are stopping and clients that are closing in this process. A shutdown waits for
  * them.
  */
-export const stopping: PendingWork = createPendingWork()
+export const pendingShutdowns: PendingWork = createPendingWork()
 // Time for a rollback after the cut-off. Work that only the application can end is left behind.
 const ROLLBACK_TIMEOUT_MS = 1_000
 
@@ -46,8 +46,8 @@ export function createClosing(clock: Clock, reason: () => Error): Closing {
     cutOff: cut.signal,
     start() {
       if (cancel !== undefined) return
-      cancel = clock.after(GRACE, () => cut.abort(reason()))
-      void stopping.track(new Promise<void>((resolve) => void (onEnd = resolve)))
+      cancel = clock.after(SHUTDOWN_GRACE_MS, () => cut.abort(reason()))
+      void pendingShutdowns.track(new Promise<void>((resolve) => void (onEnd = resolve)))
     },
     async waitFor(work) {
       const finished = new AbortController()

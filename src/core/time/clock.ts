@@ -52,7 +52,7 @@ export interface DatabaseClock extends Clock {
    * Discards the samples, so that the client takes a new one before its next statement. For
    * reconnects.
    */
-  distrust(): void
+  invalidate(): void
   /**
    * How often the clock became uncertain: after a suspension, a reconnect or a jump of the server's
    * clock.
@@ -207,7 +207,7 @@ export function createDatabaseClock(
           : SAMPLE_INTERVAL_MS)
       )
     },
-    distrust: invalidate,
+    invalidate,
     // Other timers may fire before the tick after a suspension, and read this. So it checks for
     // itself.
     get clockJumps() {

@@ -32,7 +32,7 @@ export interface DurationLimits {
  */
 export function duration(text: string): number {
   if (typeof text !== 'string') throw new InvalidOptionError('duration', text, GRAMMAR)
-  return milliseconds('duration', text, { zero: true })
+  return checkDuration('duration', text, { zero: true })
 }
 
 // A shorter lease would end before its holder knows that it has it, and would be taken over
@@ -40,12 +40,12 @@ export function duration(text: string): number {
 const MIN_LEASE_MS = 10
 
 /** Checks the length of a lease: of a job, a lock, or the name of a consumer. */
-export function leaseMilliseconds(
+export function checkLeaseDuration(
   option: string,
   value: unknown,
   limits: Pick<DurationLimits, 'max'> = {},
 ): number {
-  const found = milliseconds(option, value, limits)
+  const found = checkDuration(option, value, limits)
   if (found >= MIN_LEASE_MS) return found
   throw new InvalidOptionError(
     option,
@@ -55,7 +55,7 @@ export function leaseMilliseconds(
 }
 
 /** Checks the value of `option`, and returns it in milliseconds. */
-export function milliseconds(option: string, value: unknown, limits: DurationLimits = {}): number {
+export function checkDuration(option: string, value: unknown, limits: DurationLimits = {}): number {
   const found = typeof value === 'string' ? parseDurationText(value) : value
   if (typeof found !== 'number' || Number.isNaN(found)) {
     throw new InvalidOptionError(option, value, GRAMMAR)
@@ -71,7 +71,7 @@ const GRAMMAR =
 const DAY = 86_400_000
 
 /** Anything longer is a mistake in the unit, or a stand-in for "never". */
-export const LONGEST: number = 36_525 * DAY
+export const MAX_DURATION_MS: number = 36_525 * DAY
 
 type DurationText = `${number}${Unit}`
 
@@ -91,7 +91,7 @@ function parseDurationText(text: string): number | undefined {
 function problemOf(found: number, limits: DurationLimits): string | undefined {
   if (found < 0) return 'a duration cannot be negative. Pass a positive one.'
   if (found === 0) return limits.zero === true ? undefined : 'it must be more than 0.'
-  const max = limits.max ?? LONGEST
+  const max = limits.max ?? MAX_DURATION_MS
   if (found > max)
     return `it can be at most ${max < DAY ? ms(max) : `${max / DAY} days`}. Pass a shorter one.`
   return Number.isInteger(found) ? undefined : 'it must be whole milliseconds. Round it.'

@@ -4,7 +4,7 @@ import { InvalidOptionError } from '../../errors.ts'
  * Checks that the value of `option` is a valid Date, and returns its milliseconds since the Unix
  * epoch.
  */
-export function instant(option: string, value: unknown): number {
+export function checkInstant(option: string, value: unknown): number {
   if (!(value instanceof Date)) {
     throw new InvalidOptionError(option, value, 'it must be a Date. Pass new Date(…).')
   }

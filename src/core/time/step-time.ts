@@ -6,7 +6,7 @@ export interface TimeBudget {
   isOver(): boolean
 }
 
-export function createStepTime(clock: Clock, budgetMs: number): TimeBudget {
+export function createTimeBudget(clock: Clock, budgetMs: number): TimeBudget {
   let stepStart = clock.elapsed()
   const end = stepStart + budgetMs
   return {

@@ -11,7 +11,7 @@ import { bisectBatch } from './bisect-batch.ts'
 export interface Batcher<Item, Result> {
   add(item: Item): Promise<Result>
   /** Like `add`, but without a promise for each item, which matters for thousands of them. */
-  put(item: Waiting<Item, Result>): void
+  put(item: BatchEntry<Item, Result>): void
   /** The number of items without a result yet. */
   readonly size: number
   /** Resolves when all items added so far have a result. */
@@ -25,11 +25,11 @@ export interface BatcherOptions<Item, Result> {
   readonly bytes: (item: Item) => number
 }
 
-export const MOST_ROWS = 5_000
-export const MOST_BYTES = 8_000_000
+export const MAX_BATCH_ROWS = 5_000
+export const MAX_BATCH_BYTES = 8_000_000
 
 /** An item, and the callbacks that receive its result. */
-export interface Waiting<Item, Result> {
+export interface BatchEntry<Item, Result> {
   readonly item: Item
   resolve(result: Result): void
   reject(error: unknown): void
@@ -38,7 +38,7 @@ export interface Waiting<Item, Result> {
 export function createBatcher<Item, Result>(
   options: BatcherOptions<Item, Result>,
 ): Batcher<Item, Result> {
-  let waiting: Waiting<Item, Result>[] = []
+  let waiting: BatchEntry<Item, Result>[] = []
   let inFlight = 0
   let running: Promise<void> | undefined
   let added = 0
@@ -78,16 +78,16 @@ export function createBatcher<Item, Result>(
    * `bisectBatch` goes through a batch from the front, so a count says which items have their
    * result. If something else fails afterwards, its error goes to the remaining items only.
    */
-  async function settle(batch: readonly Waiting<Item, Result>[]): Promise<void> {
+  async function settle(batch: readonly BatchEntry<Item, Result>[]): Promise<void> {
     let settledCount = 0
     // The counts change before the result is delivered, so that the receiver reads a correct
     // `size`.
-    function next(): Waiting<Item, Result> | undefined {
+    function next(): BatchEntry<Item, Result> | undefined {
       inFlight -= 1
       settledCount += 1
       return batch[settledCount - 1]
     }
-    async function flush(entries: readonly Waiting<Item, Result>[]): Promise<void> {
+    async function flush(entries: readonly BatchEntry<Item, Result>[]): Promise<void> {
       for (const result of await options.flush(entries.map((each) => each.item))) {
         next()?.resolve(result)
       }
@@ -99,7 +99,7 @@ export function createBatcher<Item, Result>(
     }
   }
 
-  function put(item: Waiting<Item, Result>): void {
+  function put(item: BatchEntry<Item, Result>): void {
     added += 1
     waiting.push(item)
     running ??= run()
@@ -130,7 +130,7 @@ export function countFitting(sizes: readonly number[]): number {
   let count = 0
   for (const size of sizes) {
     bytes += size
-    if (count > 0 && (bytes > MOST_BYTES || count >= MOST_ROWS)) break
+    if (count > 0 && (bytes > MAX_BATCH_BYTES || count >= MAX_BATCH_ROWS)) break
     count += 1
   }
   return count

@@ -1,6 +1,6 @@
 import { AsyncLocalStorage } from 'node:async_hooks'
 import { shareWithAllCopies } from '../../core/copies.ts'
-import { createTurns } from '../drivers/turns.ts'
+import { createMutex } from '../drivers/turns.ts'
 import type { RunExclusive } from '../drivers/turns.ts'
 
 /**
@@ -9,10 +9,10 @@ import type { RunExclusive } from '../drivers/turns.ts'
  * already reported as enqueued. Calls made from within a call, such as inputs that enqueue jobs
  * themselves, belong to it and do not wait for its end.
  */
-export function inTurn<T>(transaction: object, work: () => Promise<T>): Promise<T> {
+export function runSerially<T>(transaction: object, work: () => Promise<T>): Promise<T> {
   if (current.getStore() === transaction) return work()
   let runExclusive = known.get(transaction)
-  if (runExclusive === undefined) known.set(transaction, (runExclusive = createTurns()))
+  if (runExclusive === undefined) known.set(transaction, (runExclusive = createMutex()))
   return runExclusive(() => current.run(transaction, work))
 }
 

@@ -26,7 +26,7 @@ export async function takeSample(
 }
 
 /** The current time as an ISO string, by the database's clock unless `clock` is passed. */
-export async function timeOf(
+export async function currentTimestamp(
   session: Session,
   namespace: Namespace,
   clock?: Clock,

@@ -20,11 +20,11 @@ export interface DedicatedLanes {
   run<T>(work: (lane: Lane, isShared: boolean) => Promise<T>): Promise<T>
 }
 
-export function createApartLanes(executor: Executor, purpose: string): DedicatedLanes {
+export function createDedicatedLanes(executor: Executor, purpose: string): DedicatedLanes {
   const { budget, closing } = executor
   const dedicated = `${purpose} apart`
   if (budget.max === null) {
-    const leastBusy = createFreestLane(executor, dedicated)
+    const leastBusy = createLeastBusyLane(executor, dedicated)
     return { run: (work) => leastBusy.run((lane) => work(lane, false)) }
   }
   const busy = new Set<string>()
@@ -46,7 +46,7 @@ export function createApartLanes(executor: Executor, purpose: string): Dedicated
   }
 }
 
-export function createFreestLane(executor: Executor, purpose: string): LeastBusyLane {
+export function createLeastBusyLane(executor: Executor, purpose: string): LeastBusyLane {
   const count = executor.engine.isSingleConnection ? 1 : MAX_LANES
   const busy: number[] = Array.from({ length: count }, () => 0)
   return {

@@ -83,7 +83,7 @@ export function openLane(purpose: string, dependencies: LaneDependencies): OpenL
     connected(session, isReconnect) {
       // The new connection may lead to another server, after a failover, so the clock is
       // synchronized again.
-      if (isReconnect) databaseClock?.distrust()
+      if (isReconnect) databaseClock?.invalidate()
       return check.connected(session)
     },
     borrow: () => shortage.borrowFor(purpose),

@@ -34,4 +34,4 @@ export type WritingLane = Pick<Lane, 'ready' | 'run'>
 /**
  * In characters. A batch of records of this size takes as long as one of thousands of small ones.
  */
-export const LARGE = 50_000
+export const LARGE_RECORD_LENGTH = 50_000

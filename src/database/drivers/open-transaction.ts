@@ -1,6 +1,6 @@
 import { DatabaseError } from '../../errors.ts'
 import type { Query, Row, TransactionSession } from '../database.ts'
-import { type RunExclusive, createTurns } from './turns.ts'
+import { type RunExclusive, createMutex } from './turns.ts'
 import type { Wire } from './wire.ts'
 
 /**
@@ -21,7 +21,7 @@ type Send = <T>(statement: SentStatement, send: (wire: Wire) => Promise<T>) => P
  */
 export class OpenTransaction implements TransactionSession {
   readonly #send: Send
-  readonly #runExclusive: RunExclusive = createTurns()
+  readonly #runExclusive: RunExclusive = createMutex()
   #failure: DatabaseError | undefined
   #isEnded = false
 

@@ -5,7 +5,7 @@ import { NO_IDLE_TIMEOUT, settingsSql, NO_TRANSACTION_TIMEOUT } from './session-
 import { startPglite } from './start-pglite.ts'
 import type { StartOptions } from './start-pglite.ts'
 import { translateError } from './translate-error.ts'
-import { withYielding, withWaitTimeout, type RunExclusive, createTurns } from './turns.ts'
+import { withYielding, withWaitTimeout, type RunExclusive, createMutex } from './turns.ts'
 import type { Wire } from './wire.ts'
 
 /** The part of a PGlite, or of a PGliteWorker, that Millrace uses. */
@@ -66,7 +66,7 @@ export function openPgliteConnection(
   if ('instance' in target) return sharedConnection(target.instance)
   return 'directory' in target
     ? directoryConnection(target.directory, withTables)
-    : ownConnection({ wantsTables: withTables })
+    : ownConnection({ withTables })
 }
 
 async function directoryConnection(
@@ -75,7 +75,7 @@ async function directoryConnection(
 ): Promise<PgliteConnection> {
   const unlock = lockDirectory(directory)
   try {
-    const connection = await ownConnection({ directory, wantsTables: withTables })
+    const connection = await ownConnection({ directory, withTables })
     return { ...connection, close: () => connection.close().finally(unlock) }
   } catch (error) {
     unlock()
@@ -87,7 +87,7 @@ async function ownConnection(options: StartOptions): Promise<PgliteConnection> {
   const started = await startPglite(options)
   const database: Pglite = started.database
   await database.exec(settingsSql({ ...PLAN_SETTINGS, ...NO_TIMEOUTS }))
-  const runExclusive = withYielding(withWaitTimeout(createTurns(), WAIT_TIMEOUT_MS, waitError))
+  const runExclusive = withYielding(withWaitTimeout(createMutex(), WAIT_TIMEOUT_MS, waitError))
   return {
     database,
     runExclusive,

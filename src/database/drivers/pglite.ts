@@ -34,7 +34,7 @@ class PgliteEngine implements Engine {
     this.#target = target
   }
 
-  async beginWithTables(): Promise<boolean> {
+  async startWithTables(): Promise<boolean> {
     if (this.#connection !== undefined) return false
     const { startedWithTables } = await this.#connected(true)
     return startedWithTables

@@ -15,7 +15,7 @@ import {
 import type { ConnectionInfo } from './session-settings.ts'
 import { createSession } from './session.ts'
 import { lastHostError } from './tls-error.ts'
-import { createTurns } from './turns.ts'
+import { createMutex } from './turns.ts'
 import { endIdleProcesses, createResponseWatchdog } from './unanswered.ts'
 import type { ResponseWatchdog } from './unanswered.ts'
 import { CONNECT_TIMEOUT_MS } from './wire.ts'
@@ -64,7 +64,7 @@ class ServerEngine implements Engine {
     if (options.isPipelined === true && !canPin) wire.disablePrepare?.()
     const session = createSession(wire, {
       canPin,
-      runExclusive: createTurns(),
+      runExclusive: createMutex(),
       timeoutMs: options.timeoutMs,
       ...(info.hasSettings
         ? {}

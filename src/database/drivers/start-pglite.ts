@@ -16,7 +16,7 @@ export interface StartOptions {
    * If the database is new, create it with the tables of the default namespace, if this package has
    * them.
    */
-  readonly wantsTables?: boolean | undefined
+  readonly withTables?: boolean | undefined
 }
 
 export interface StartedPglite {
@@ -31,7 +31,7 @@ export interface StartedPglite {
  * there are no such files, PGlite creates the database itself, which takes seconds.
  */
 export async function startPglite(options: StartOptions = {}): Promise<StartedPglite> {
-  const { directory, wantsTables: withTables = false } = options
+  const { directory, withTables = false } = options
   const [library, packed] = await Promise.all([
     importPglite(),
     isNew(directory) ? readNewDatabase(withTables) : undefined,

@@ -5,7 +5,7 @@ import { setImmediate } from 'node:timers/promises'
 export type RunExclusive = <T>(work: () => Promise<T>) => Promise<T>
 
 /** A mutex for a connection that only Millrace uses. Each call of `work` is a turn. */
-export function createTurns(): RunExclusive {
+export function createMutex(): RunExclusive {
   let last: Promise<unknown> = Promise.resolve()
   return (work) => {
     const turn = last.then(work)

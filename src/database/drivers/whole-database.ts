@@ -22,6 +22,6 @@ export function isWholeDatabase(value: unknown): boolean {
     isPglite ||
     isPostgresJs ||
     (isTypeOrm && !has(value, 'queryRunner')) ||
-    (other !== undefined && !other.isInside(value))
+    (other !== undefined && !other.isTransaction(value))
   )
 }

@@ -1,5 +1,5 @@
 import { recogniseInAllCopies } from '../../core/copies.ts'
-import { MillraceError, shown } from '../../errors.ts'
+import { MillraceError, describeValue } from '../../errors.ts'
 
 /**
  * The data belongs to another environment than the one passed to `open()`. Usually the database is
@@ -19,7 +19,7 @@ export class WrongEnvironmentError extends MillraceError {
     command: string,
   ) {
     super(
-      `schema ${shown(schema)} belongs to environment ${labels.map(shown).join(' and ')}, but this client's environment is ${shown(environment)}. ` +
+      `schema ${describeValue(schema)} belongs to environment ${labels.map(describeValue).join(' and ')}, but this client's environment is ${describeValue(environment)}. ` +
         `If it should not be connected to this database, correct its URL. If the database is a copy, run: ${command}`,
     )
     this.schema = schema

@@ -1,4 +1,4 @@
-import { shellWord } from '../../core/text.ts'
+import { shellQuote } from '../../core/text.ts'
 import { DatabaseError, NotMigratedError } from '../../errors.ts'
 import type { Queryable, Session } from '../database.ts'
 import { WrongEnvironmentError } from './environment-errors.ts'
@@ -64,7 +64,7 @@ export async function requireEnvironment(
 ): Promise<boolean> {
   const labels = await readEnvironments(queryable, namespace)
   if (labels.every((label) => label === environment)) return labels.length > 0
-  const command = migrationCommand(namespace, `label ${shellWord(environment)}`)
+  const command = migrationCommand(namespace, `label ${shellQuote(environment)}`)
   throw new WrongEnvironmentError({ schema: namespace.schema, environment }, labels, command)
 }
 

@@ -1,6 +1,6 @@
 import type { Clock } from '../../core/time/clock.ts'
 import { DatabaseError, MigrationError, NotMigratedError } from '../../errors.ts'
-import { timeOf } from '../connections/clock-sample.ts'
+import { currentTimestamp } from '../connections/clock-sample.ts'
 import type { Session, TransactionSession } from '../database.ts'
 import { expectedCatalogue, HISTORY, lookupNames, readCatalogue } from '../verify/catalogue.ts'
 import { encodingProblem } from '../encoding.ts'
@@ -64,7 +64,7 @@ export interface Migrated {
  * The timeout for the session. Building an index on a large table takes long, and so does waiting
  * for another process that builds one.
  */
-export const MIGRATION_TIMEOUT = 3_600_000
+export const MIGRATION_TIMEOUT_MS = 3_600_000
 
 /**
  * Throws `NotMigratedError` if the history has problems that need manual attention first, and
@@ -76,7 +76,7 @@ export async function migrateUp(
   options: MigrateOptions = {},
 ): Promise<Migrated> {
   const released = options.migrations ?? (await releasedMigrations())
-  const now = await timeOf(session, namespace, options.clock)
+  const now = await currentTimestamp(session, namespace, options.clock)
   const late = options.late === true
   const context: Context = { namespace, released, now, late, prepared: new Set() }
   const locked = <T>(
@@ -110,7 +110,7 @@ export async function migrateUp(
  * applied now, by this release.
  */
 export async function dateHistory(session: Session, namespace: Namespace): Promise<void> {
-  const now = await timeOf(session, namespace)
+  const now = await currentTimestamp(session, namespace)
   await session.query(bind(dateMigrations, { now, release: RELEASE }, namespace))
 }
 

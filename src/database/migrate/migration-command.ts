@@ -1,4 +1,4 @@
-import { shellWord } from '../../core/text.ts'
+import { shellQuote } from '../../core/text.ts'
 import type { Namespace } from '../namespace.ts'
 
 /**
@@ -38,5 +38,5 @@ const VERSION = /^\d+\.\d+\.\d+(?:-[\w.-]+)?$/
  * another option.
  */
 export function flag(name: string, value: string): string {
-  return `${name}${value.startsWith('-') ? '=' : ' '}${shellWord(value)}`
+  return `${name}${value.startsWith('-') ? '=' : ' '}${shellQuote(value)}`
 }

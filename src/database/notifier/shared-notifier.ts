@@ -1,4 +1,4 @@
-import { chance } from '../../core/id.ts'
+import { secureRandom } from '../../core/id.ts'
 import { runDetached } from '../../core/async/run-detached.ts'
 import type { Executor } from '../connections/executor.ts'
 import { createDisabledNotifier } from './disabled-notifier.ts'
@@ -11,13 +11,13 @@ import type { Notifier } from './notifier.ts'
  */
 export interface SharedNotifier {
   get(): Notifier
-  readonly isMade: boolean
+  readonly isCreated: boolean
   close(): Promise<void>
 }
 
 export function createSharedNotifier(executor: Executor, wake: 'listen' | 'poll'): SharedNotifier {
   const { engine, clock, namespace, origin } = executor
-  const options = { clock, random: chance, origin, others: executor }
+  const options = { clock, random: secureRandom, origin, others: executor }
   let isClosed = false
   let notifier: Notifier | undefined
   return {
@@ -31,7 +31,7 @@ export function createSharedNotifier(executor: Executor, wake: 'listen' | 'poll'
           : createDisabledNotifier()
       return notifier
     },
-    get isMade() {
+    get isCreated() {
       return notifier !== undefined
     },
     async close() {

@@ -1,7 +1,7 @@
 import { instantText } from '../../core/time/instant-text.ts'
 import type { Executor, Runner } from '../../database/connections/executor.ts'
 import { millraceCommand } from '../../database/migrate/migration-command.ts'
-import { ALIVE_FOR } from '../../jobs/stats/stats.ts'
+import { WORKER_ALIVE_TTL_MS } from '../../jobs/stats/stats.ts'
 import { haltedKeys } from '../../outbox/outbox-admin-statements.ts'
 import type { HaltedRow } from '../../outbox/outbox-admin-statements.ts'
 import { readQueues } from '../../queues/statements.ts'
@@ -80,7 +80,12 @@ export async function readFacts(
     pausedSince: new Map(
       queues.flatMap(({ queue, paused_at: since }) => (since === null ? [] : [[queue, since]])),
     ),
-    claimers: createClaimers({ workers, running, completed, aliveAfter: now - ALIVE_FOR }),
+    claimers: createClaimers({
+      workers,
+      running,
+      completed,
+      aliveAfter: now - WORKER_ALIVE_TTL_MS,
+    }),
     runs,
     lateSchedules: late,
     haltedKeys: halted,

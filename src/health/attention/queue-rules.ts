@@ -1,5 +1,5 @@
 import { formatNumber } from '../../core/numbers.ts'
-import { shellWord } from '../../core/text.ts'
+import { shellQuote } from '../../core/text.ts'
 import { flag } from '../../database/migrate/migration-command.ts'
 import { formatAge, formatCount, formatNames } from '../figures.ts'
 import type { Finding } from '../finding.ts'
@@ -98,7 +98,7 @@ export function pausedTooLong(facts: Facts): readonly Finding[] {
         level: 'warning',
         subject: queue,
         message: `the queue has been paused for ${formatAge(facts.now - since)}, and ${jobsText(due.map((jobs) => ({ jobs })))} due.`,
-        cure: facts.command(`queues resume ${shellWord(queue)}`),
+        cure: facts.command(`queues resume ${shellQuote(queue)}`),
         since: new Date(since),
       } as const
     })

@@ -1,6 +1,6 @@
 import { failsOften } from '../../core/failure-rate.ts'
 import { formatNumber } from '../../core/numbers.ts'
-import { shellWord } from '../../core/text.ts'
+import { shellQuote } from '../../core/text.ts'
 import { flag } from '../../database/migrate/migration-command.ts'
 import { formatAge, formatCount } from '../figures.ts'
 import type { Finding } from '../finding.ts'
@@ -46,7 +46,7 @@ export function lateSchedules({
         ? `Start a worker that has a handler for ${kind}; only such a worker can fire it: ${command('work <module>')}`
         : claimers.alive === 0
           ? `Start a worker for any kind: ${command('work <module>')}`
-          : `Look for errors in the logs of the workers. To run it now: ${command(`schedules run ${shellWord(schedule)}`)}`,
+          : `Look for errors in the logs of the workers. To run it now: ${command(`schedules run ${shellQuote(schedule)}`)}`,
       since: new Date(next),
     }
   })
@@ -63,7 +63,7 @@ export function haltedOutboxes({ now, command, haltedKeys }: Facts): readonly Fi
       level: 'warning',
       subject: outbox,
       message: `${formatCount(halted.length, 'key')} ${halted.length === 1 ? 'is' : 'are'} halted by a dead message, the first for ${formatAge(now - since)}. ${formatCount(waiting, 'message')} ${waiting === 1 ? 'waits' : 'wait'} behind.`,
-      cure: `To list them: ${command(`outboxes halted ${shellWord(outbox)}`)}. Send the dead message again: ${command('jobs retry <id>')}. Or continue without it: ${command(`outboxes skip ${shellWord(outbox)} <key>`)}`,
+      cure: `To list them: ${command(`outboxes halted ${shellQuote(outbox)}`)}. Send the dead message again: ${command('jobs retry <id>')}. Or continue without it: ${command(`outboxes skip ${shellQuote(outbox)} <key>`)}`,
       since: new Date(since),
     }
   })
@@ -75,7 +75,7 @@ export function stoppedConsumers({ now, command, idleConsumers }: Facts): readon
     level: 'warning',
     subject: stream,
     message: `consumer ${consumer} has ${formatCount(lag, 'event')} to read${since === null ? '' : `, the first for ${formatAge(now - since)}`}, and no process is running it.`,
-    cure: `Start the program that calls mill.subscribe or mill.consume with as: ${JSON.stringify(consumer)}. To see its offset: ${command(`streams offsets ${shellWord(stream)}`)}`,
+    cure: `Start the program that calls mill.subscribe or mill.consume with as: ${JSON.stringify(consumer)}. To see its offset: ${command(`streams offsets ${shellQuote(stream)}`)}`,
     since: since === null ? null : new Date(since),
   }))
 }

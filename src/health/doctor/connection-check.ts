@@ -1,7 +1,7 @@
 import { instantText } from '../../core/time/instant-text.ts'
 import { formatNumber } from '../../core/numbers.ts'
 import { quoted } from '../../database/namespace.ts'
-import { ALIVE_FOR } from '../../jobs/stats/stats.ts'
+import { WORKER_ALIVE_TTL_MS } from '../../jobs/stats/stats.ts'
 import { workerConnections } from '../../worker/maintenance/heartbeat-statements.ts'
 import { formatCount } from '../figures.ts'
 import type { Finding } from '../finding.ts'
@@ -53,7 +53,7 @@ export async function checkConnections(
       cure: (needed) => `alter database ${quoted(database)} connection limit ${needed}`,
     },
   ]
-  const aliveAfter = instantText(context.executor.clock.now() - ALIVE_FOR)
+  const aliveAfter = instantText(context.executor.clock.now() - WORKER_ALIVE_TTL_MS)
   const [live] = areTablesReadable
     ? await context.runner.run(workerConnections, {
         alive_after: aliveAfter,

@@ -1,4 +1,4 @@
-import { chance } from '../../core/id.ts'
+import { secureRandom } from '../../core/id.ts'
 import { wait } from '../../core/async/wait.ts'
 import type { Query, Queryable, Session, TransactionSession } from '../../database/database.ts'
 import { quoted } from '../../database/namespace.ts'
@@ -118,7 +118,7 @@ function poolerFinding(keepsSettings: boolean, keepsStatements: boolean): Findin
 
 /** Uses a unique channel, so that no other process is woken. */
 async function doNotificationsArrive({ executor, session }: CheckContext): Promise<boolean> {
-  const channel = `millrace_doctor_${Math.floor(chance() * 1e9)}`
+  const channel = `millrace_doctor_${Math.floor(secureRandom() * 1e9)}`
   const arrived = new AbortController()
   const handlers = { onNotification: () => arrived.abort(), onLost: () => undefined }
   try {

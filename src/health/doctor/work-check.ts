@@ -9,7 +9,7 @@ import type { LaterRow } from '../attention/facts-statements.ts'
 import type { CheckResult, CheckContext } from './check.ts'
 import { deadRows, expiredLeases } from './table-statements.ts'
 import { releasedMigrations } from '../../database/migration-files.ts'
-import { ALIVE_FOR } from '../../jobs/stats/stats.ts'
+import { WORKER_ALIVE_TTL_MS } from '../../jobs/stats/stats.ts'
 import { olderWorkers } from '../../worker/maintenance/heartbeat-statements.ts'
 
 const MAX_COUNTED_LEASES = 10_000
@@ -38,7 +38,7 @@ export async function checkLeases({
 /** Workers of an older release run alongside this one, but ignore options that they do not know. */
 export async function checkReleases({ runner, executor }: CheckContext): Promise<CheckResult> {
   const rows = await runner.run(olderWorkers, {
-    alive_after: instantText(executor.clock.now() - ALIVE_FOR),
+    alive_after: instantText(executor.clock.now() - WORKER_ALIVE_TTL_MS),
     schema_version: (await releasedMigrations()).length,
   })
   if (rows.length === 0) return { passed: ['no live worker runs an older release'] }

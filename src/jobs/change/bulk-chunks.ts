@@ -20,7 +20,7 @@ export interface Chunk {
 }
 
 /** How many jobs one statement changes. */
-export const CHUNK = 500
+export const CHUNK_SIZE = 500
 
 /** Where a change starts or resumes. */
 export interface BulkPosition {
@@ -59,9 +59,9 @@ export function* idChunks(
     if (!isId(id)) throw new InvalidOptionError('id', id, 'pass the id that enqueue() returned')
   }
   const ids = sorted.filter((id) => id > after)
-  for (let start = 0; start < ids.length; start += CHUNK) {
-    const chunk = ids.slice(start, start + CHUNK)
-    const last = start + CHUNK < ids.length ? (chunk.at(-1) ?? null) : null
+  for (let start = 0; start < ids.length; start += CHUNK_SIZE) {
+    const chunk = ids.slice(start, start + CHUNK_SIZE)
+    const last = start + CHUNK_SIZE < ids.length ? (chunk.at(-1) ?? null) : null
     yield { ids: chunk, states, areFound: false, last }
   }
 }

@@ -12,7 +12,7 @@ export interface JobStateRow {
 
 // The states of these jobs, in one snapshot; jobs without a record are left out. It runs after the change, to
 // distinguish jobs that were moving from jobs whose state does not allow the change.
-export const placesOfJobs: Statement<{ ids: string }, JobStateRow> = statement(
+export const statesOfJobs: Statement<{ ids: string }, JobStateRow> = statement(
   'places_of_jobs',
   `
 select x.id, case when r.here then 'pending' when l.here then 'running' else f.state end as state

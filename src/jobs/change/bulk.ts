@@ -1,15 +1,15 @@
 import type { Clock } from '../../core/time/clock.ts'
 import type { JobEvents } from '../../core/contracts/job-events.ts'
-import { milliseconds } from '../../core/time/duration.ts'
+import { checkDuration } from '../../core/time/duration.ts'
 import type { Duration } from '../../core/time/duration.ts'
-import { saidText } from '../../core/said-text.ts'
-import { createStepTime } from '../../core/time/step-time.ts'
+import { decisionText } from '../../core/said-text.ts'
+import { createTimeBudget } from '../../core/time/step-time.ts'
 import { wait } from '../../core/async/wait.ts'
 import type { Warn } from '../../core/warn.ts'
 import type { Runner } from '../../database/connections/executor.ts'
 import { DatabaseError } from '../../errors.ts'
 import {
-  CHUNK,
+  CHUNK_SIZE,
   idChunks,
   idsText,
   matchingChunks,
@@ -18,10 +18,10 @@ import {
   parseBulkCursor,
 } from './bulk-chunks.ts'
 import type { Chunk } from './bulk-chunks.ts'
-import { placesOfJobs } from './bulk-statements.ts'
+import { statesOfJobs } from './bulk-statements.ts'
 import type { Cursor, JobFilter } from '../inspect/list-options.ts'
 import { cursorOf } from '../inspect/listing.ts'
-import { warnAboutFilter, warnOfUndefined } from '../inspect/filter.ts'
+import { warnAboutFilter, warnAboutUndefined } from '../inspect/filter.ts'
 import type { JobState } from '../job.ts'
 
 /** An id, or several. */
@@ -123,21 +123,21 @@ export async function changeJobs(
   const { dryRun = false, onProgress, signal, within } = options
   const { clock } = context
   const { states } = change
-  const time = createStepTime(
+  const time = createTimeBudget(
     clock,
-    within === undefined ? Infinity : milliseconds('within', within),
+    within === undefined ? Infinity : checkDuration('within', within),
   )
   const start = parseBulkCursor(options.cursor, clock)
   if (!isIds(which)) {
     warnAboutFilter(requireRestriction(which), context.warn)
-    warnOfUndefined(which, context.warn)
+    warnAboutUndefined(which, context.warn)
   }
   const chunks = isIds(which)
     ? idChunks(which, states, start)
     : matchingChunks(which, states, {
         start,
         runner: context.runner,
-        chunkSize: dryRun ? DRY_RUN_CHUNK_SIZE : CHUNK,
+        chunkSize: dryRun ? DRY_RUN_CHUNK_SIZE : CHUNK_SIZE,
       })
   let matched = 0
   let applied = 0
@@ -170,7 +170,7 @@ async function countChunk(
 ): Promise<Changed> {
   await preview?.(idsText(ids), idsText(states))
   if (areFound) return { matched: ids.length, applied: 0 }
-  const rows = await runner().run(placesOfJobs, { ids: idsText(ids) })
+  const rows = await runner().run(statesOfJobs, { ids: idsText(ids) })
   return { matched: rows.length, applied: 0 }
 }
 
@@ -199,7 +199,7 @@ async function changeChunk(
       applied += 1
     }
     if (remaining.size === 0) break
-    const rows = await context.runner().run(placesOfJobs, { ids: idsText(remaining) })
+    const rows = await context.runner().run(statesOfJobs, { ids: idsText(remaining) })
     remaining.clear()
     for (const { id, state } of rows) (states.includes(state) ? remaining : skipped).add(id)
     if (remaining.size === 0) break
@@ -214,7 +214,7 @@ function lockedError(ids: ReadonlySet<string>): DatabaseError {
   const [first = ''] = ids
   return new DatabaseError(
     `${ids.size === 1 ? `job ${first} is` : `${ids.size} jobs, starting with ${first}, are`} locked by an open transaction. End that transaction (pg_stat_activity lists it) and call again. Jobs changed so far stay changed.`,
-    { sqlstate: '55P03', statement: placesOfJobs.name, retryable: true, outcomeUnknown: false },
+    { sqlstate: '55P03', statement: statesOfJobs.name, retryable: true, outcomeUnknown: false },
   )
 }
 
@@ -223,5 +223,5 @@ export function decisionFromOptions({ by, why }: StepOptions): {
   readonly by: string | null
   readonly why: string | null
 } {
-  return { by: saidText('by', by), why: saidText('why', why) }
+  return { by: decisionText('by', by), why: decisionText('why', why) }
 }

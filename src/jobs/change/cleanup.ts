@@ -1,8 +1,8 @@
-import { arrayText } from '../../core/array-text.ts'
+import { toArrayLiteral } from '../../core/array-text.ts'
 import type { Duration } from '../../core/time/duration.ts'
-import { milliseconds } from '../../core/time/duration.ts'
+import { checkDuration } from '../../core/time/duration.ts'
 import { instantText } from '../../core/time/instant-text.ts'
-import { instant } from '../../core/time/instant.ts'
+import { checkInstant } from '../../core/time/instant.ts'
 import { checkOptions } from '../../core/names.ts'
 import { confirmedTime } from '../../core/time/clock-jumps.ts'
 import { InvalidOptionError } from '../../errors.ts'
@@ -11,7 +11,7 @@ import type { Bulk, BulkContext, Changed } from './bulk.ts'
 import { cleanUpFinished, countFinished } from './cleanup-statements.ts'
 import type { CleanupParams, CleanupRow } from './cleanup-statements.ts'
 import type { JobKind } from '../define/kind.ts'
-import { kindOption, warnAboutFilter, warnOfUndefined } from '../inspect/filter.ts'
+import { kindOption, warnAboutFilter, warnAboutUndefined } from '../inspect/filter.ts'
 
 /** Which records of ended jobs to delete. */
 export interface CleanupFilter {
@@ -41,7 +41,7 @@ export async function cleanUp(
   checkOptions('cleanup()', options, BULK_OPTIONS)
   const params = cleanupParams(filter, confirmedTime(context.clock.now(), context.aheadMs()))
   warnAboutFilter({ kind: filter.kind }, context.warn)
-  warnOfUndefined(filter, context.warn)
+  warnAboutUndefined(filter, context.warn)
   const { dryRun = false, onProgress, signal } = options
   const statement = dryRun ? countFinished : cleanUpFinished
   const bound = dryRun ? DRY_RUN_BATCH_SIZE : BATCH_SIZE
@@ -86,10 +86,10 @@ function cleanupParams(
   }
   const before =
     finishedBefore instanceof Date
-      ? instant('finishedBefore', finishedBefore)
-      : now - milliseconds('finishedBefore', finishedBefore, { zero: true })
+      ? checkInstant('finishedBefore', finishedBefore)
+      : now - checkDuration('finishedBefore', finishedBefore, { zero: true })
   return {
-    states: arrayText(state === undefined ? END_STATES : [state]),
+    states: toArrayLiteral(state === undefined ? END_STATES : [state]),
     before: instantText(before),
     kind: kind === undefined ? null : kindOption(kind),
   }

@@ -1,7 +1,7 @@
 import { statement } from '../../database/statement.ts'
 import type { Statement } from '../../database/statement.ts'
 import { hintsOf } from '../enqueue/enqueue-statements.ts'
-import { RECORD_PLACES } from '../inspect/inspect-statements.ts'
+import { RECORD_JOINS } from '../inspect/inspect-statements.ts'
 
 export type CopyParams = {
   readonly id: string
@@ -32,7 +32,7 @@ with source as materialized (
     coalesce($payload::text::json, j.payload) as payload, j.options,
     case when j.options ->> 'leaseMs' ~ '^\\d{1,10}$' then (j.options ->> 'leaseMs')::bigint else 60000 end as lease_ms
   from millrace.jobs j
-  ${RECORD_PLACES}
+  ${RECORD_JOINS}
   where j.id = $id::text
 ),
 body as (

@@ -1,5 +1,5 @@
-import { saidText } from '../../core/said-text.ts'
-import { isId, makeId } from '../../core/id.ts'
+import { decisionText } from '../../core/said-text.ts'
+import { isId, createId } from '../../core/id.ts'
 import { instantText } from '../../core/time/instant-text.ts'
 import { checkOptions } from '../../core/names.ts'
 import { withRetries } from '../../database/connections/with-retries.ts'
@@ -40,7 +40,7 @@ export async function copy(
   checkOptions('copy()', options, ['input', 'by', 'why', 'id'])
   const { clock, runner, events, hintUntil, maxPayload } = context
   const { input } = options
-  const decision = { by: saidText('by', options.by), why: saidText('why', options.why) }
+  const decision = { by: decisionText('by', options.by), why: decisionText('why', options.why) }
   const payload =
     input === undefined ? null : encodeInput({ name: `copy of ${id}` }, input, maxPayload)
   if (options.id !== undefined && !isId(options.id)) {
@@ -48,7 +48,7 @@ export async function copy(
   }
   if (!isId(id)) throw new UnknownJobError(id)
   const now = clock.now()
-  const copyId = options.id ?? makeId(now)
+  const copyId = options.id ?? createId(now)
   const params = { id, copy: copyId, payload, ...decision, now: instantText(now) }
   // After a lost response the same id is sent again, and nothing is written twice.
   const [copied] = await withRetries({ clock, until: retryUntil(clock) }, () =>

@@ -1,5 +1,5 @@
 import { checkName, checkOptions } from '../../core/names.ts'
-import { InvalidOptionError, shown } from '../../errors.ts'
+import { InvalidOptionError, describeValue } from '../../errors.ts'
 import { changeJobs, decisionFromOptions, STEP_OPTIONS } from './bulk.ts'
 import type { BulkContext, Change, ChangedStep, Ids, StepOptions } from './bulk.ts'
 import type { JobFilter } from '../inspect/list-options.ts'
@@ -139,7 +139,7 @@ function addSteps(steps: Map<string, KindStep>, kind: string, names: readonly st
 }
 
 function unknownStepError(from: string | undefined, names: readonly string[]): InvalidOptionError {
-  const listed = names.slice(0, MAX_NAMED).map(shown).join(', ')
+  const listed = names.slice(0, MAX_NAMED).map(describeValue).join(', ')
   const known =
     names.length === 0
       ? 'No steps are recorded.'

@@ -1,7 +1,7 @@
 import type { Duration } from '../../core/time/duration.ts'
-import { milliseconds } from '../../core/time/duration.ts'
+import { checkDuration } from '../../core/time/duration.ts'
 import { instantText } from '../../core/time/instant-text.ts'
-import { instant } from '../../core/time/instant.ts'
+import { checkInstant } from '../../core/time/instant.ts'
 import { checkOptions } from '../../core/names.ts'
 import { InvalidOptionError } from '../../errors.ts'
 import { changeJobs, decisionFromOptions, STEP_OPTIONS } from './bulk.ts'
@@ -62,8 +62,8 @@ function toRescheduleParams(
     throw new InvalidOptionError('reschedule', to, 'pass at, delay or priority')
   }
   return {
-    due_at: at === undefined ? null : instantText(instant('at', at)),
-    delay_ms: delay === undefined ? null : milliseconds('delay', delay, { zero: true }),
+    due_at: at === undefined ? null : instantText(checkInstant('at', at)),
+    delay_ms: delay === undefined ? null : checkDuration('delay', delay, { zero: true }),
     priority: priority === undefined ? null : (readOption('priority', priority).priority ?? null),
   }
 }

@@ -8,7 +8,7 @@ export const hasSteps = (row: string): string =>
       ) is true)`
 
 /** The id of a pending workflow with the kind and dedup key of this row, or null. */
-export const begunWorkflow = (row: string): string => `(
+export const startedWorkflow = (row: string): string => `(
       select w.job_id
       from millrace.ready w
       where w.kind = ${row}.kind and w.dedup_key = ${row}.dedup_key and w.sibling > '' and ${hasSteps('w')}

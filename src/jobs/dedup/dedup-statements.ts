@@ -1,7 +1,7 @@
 import { statement } from '../../database/statement.ts'
 import type { Statement } from '../../database/statement.ts'
 import { hintsOf } from '../enqueue/enqueue-statements.ts'
-import { begunWorkflow, hasSteps } from './begun-workflows.ts'
+import { startedWorkflow, hasSteps } from './begun-workflows.ts'
 
 /** What the database has for a new job whose key is taken. */
 export interface KeyLookup {
@@ -92,15 +92,15 @@ left join lateral (
 ) c on true
 left join lateral (select payload, created_at from millrace.jobs where id = c.job_id limit 1) b on true`
 
-export const lookAtKeys: Statement<{ asks: string }, KeyLookup> = statement(
+export const lookUpKeys: Statement<{ asks: string }, KeyLookup> = statement(
   'look_at_keys',
   lookupSql('null', 'true'),
 )
 
 // The same if a waiting job has run before, and so may be a workflow. It takes longer to plan.
-export const lookBesideWorkflows: Statement<{ asks: string }, KeyLookup> = statement(
+export const lookUpKeysWithWorkflows: Statement<{ asks: string }, KeyLookup> = statement(
   'look_beside_workflows',
-  lookupSql(begunWorkflow('x'), `not ${hasSteps('r')}`),
+  lookupSql(startedWorkflow('x'), `not ${hasSteps('r')}`),
 )
 
 /** A waiting job after one or more merges (`merge-plan.ts`). Omitted fields do not change. */
@@ -227,11 +227,12 @@ where (select sent from hints) is not null`,
 )
 
 // After a lost response: were these jobs merged? The time shows that this call did it.
-export const mergedAsks: Statement<{ ids: string; asked_at: string }, { id: string }> = statement(
-  'merged_asks',
-  `
+export const mergedRequests: Statement<{ ids: string; asked_at: string }, { id: string }> =
+  statement(
+    'merged_asks',
+    `
 select asked_id as id
 from millrace.journal
 where asked_id = any ($ids::text::text[])
   and at = $asked_at::text::timestamptz`,
-)
+  )

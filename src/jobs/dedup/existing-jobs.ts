@@ -1,6 +1,6 @@
 import { readJournals } from '../inspect/journals.ts'
 import type { EnqueueResult } from '../job.ts'
-import { lookAtKeys, lookBesideWorkflows, mergeIntoKeys } from './dedup-statements.ts'
+import { lookUpKeys, lookUpKeysWithWorkflows, mergeIntoKeys } from './dedup-statements.ts'
 import type { KeyLookup, MergeEntry } from './dedup-statements.ts'
 import { timingParams } from './keyed-context.ts'
 import type { KeyedContext, KeyedWrite, KeyGroup, Outcomes } from './keyed-context.ts'
@@ -9,7 +9,11 @@ import type { KeyedJob } from './keyed-job.ts'
 import { decideMerge, hasMergeFunction } from './merge-decision.ts'
 import { mergePlanOf, withMerge } from './merge-plan.ts'
 import type { MergePlan } from './merge-plan.ts'
-import { placeBesideWorkflows, placeIndependent, placeKeyed } from './place-statements.ts'
+import {
+  insertBesideWorkflows,
+  insertIndependentJobs,
+  insertKeyedJobs,
+} from './place-statements.ts'
 import { announceRerun } from './rerun-statements.ts'
 
 /** The decisions about the new jobs of one key. Jobs that it omits are decided in the next attempt. */
@@ -30,9 +34,11 @@ export async function resolveConflicts(
 ): Promise<void> {
   const { runner } = write
   const requests = JSON.stringify(groups.flatMap((group) => lookupRequestsOf(group, write)))
-  const found = await runner.run(lookAtKeys, { asks: requests })
+  const found = await runner.run(lookUpKeys, { asks: requests })
   const mayHaveWorkflow = found.some(({ run }) => run !== null && run > 0)
-  const rows = mayHaveWorkflow ? await runner.run(lookBesideWorkflows, { asks: requests }) : found
+  const rows = mayHaveWorkflow
+    ? await runner.run(lookUpKeysWithWorkflows, { asks: requests })
+    : found
   const lookups = new Map(rows.map((lookup) => [lookup.asked, lookup]))
   const merging = groups.filter((group) => group.some(hasMergeFunction))
   const journals = await readJournals(
@@ -65,7 +71,7 @@ function lookupRequestsOf(
   [first, ...rest]: KeyGroup,
   { isUncertain }: KeyedContext,
 ): readonly object[] {
-  const known = rest.filter(({ hasGivenId: hasCustomId }) => hasCustomId || isUncertain)
+  const known = rest.filter(({ hasCustomId }) => hasCustomId || isUncertain)
   return [
     { id: first.id, kind: first.kind, dedup_key: first.keyed.key },
     ...known.map(({ id }) => ({ id })),
@@ -111,7 +117,7 @@ async function addMerge(
     if (plan.row.entries.length > 0) return false
     decision.independent.push(job)
     // With a custom id it may be the oldest job of the key now.
-    return !job.hasGivenId
+    return !job.hasCustomId
   } else {
     decision.plan = withMerge(
       plan,
@@ -143,7 +149,7 @@ async function writeMerges(decisions: readonly KeyDecision[], write: KeyedWrite)
 
 async function insertIndependent(jobs: readonly KeyedJob[], write: KeyedWrite): Promise<void> {
   if (jobs.length === 0) return
-  await write.runner.run(placeIndependent, { asks: keyedRows(jobs), ...timingParams(write) })
+  await write.runner.run(insertIndependentJobs, { asks: keyedRows(jobs), ...timingParams(write) })
   for (const job of jobs) write.outcomes.set(job.id, insertedResult(job))
 }
 
@@ -153,7 +159,7 @@ async function insertBesideRunning(
   mayHaveWorkflow: boolean,
 ): Promise<void> {
   if (jobs.length === 0) return
-  const statement = mayHaveWorkflow ? placeBesideWorkflows : placeKeyed
+  const statement = mayHaveWorkflow ? insertBesideWorkflows : insertKeyedJobs
   const rows = await write.runner.run(statement, {
     asks: keyedRows(jobs, true),
     ...timingParams(write),

@@ -44,7 +44,7 @@ export interface ThrottleRow {
 // call, not with the current time: so the second of two jobs in one call never finds the window of
 // the first over. `is true` keeps the planner from the index on `until`, which cannot find a key. The
 // waiting job is found by its key, because a plan from when `ready` was empty may search an id in any index.
-export const throttleAsk: Statement<
+export const insertThrottled: Statement<
   { asks: string; asked_at: string; hint_until: string },
   ThrottleRow
 > = statement(

@@ -1,7 +1,7 @@
 import { setImmediate as nextTurn } from 'node:timers/promises'
 import { instantText } from '../../core/time/instant-text.ts'
 import { runDetached } from '../../core/async/run-detached.ts'
-import { MOST_BYTES } from '../../database/connections/batcher.ts'
+import { MAX_BATCH_BYTES } from '../../database/connections/batcher.ts'
 import type { Executor, Lane, Runner } from '../../database/connections/executor.ts'
 import type { LanePool } from '../../database/connections/lane-pool.ts'
 import { KEYED_BATCHES } from '../../database/connections/lane-traits.ts'
@@ -90,7 +90,8 @@ export function createKeyedBatches({
     let [keys, bytes] = [0, 0]
     let isLocking: boolean | undefined
     for (const [key, calls] of waiting) {
-      if (keys === MAX_MERGE_BATCH_SIZE || batch.size === MAX_CALLS || bytes >= MOST_BYTES) break
+      if (keys === MAX_MERGE_BATCH_SIZE || batch.size === MAX_CALLS || bytes >= MAX_BATCH_BYTES)
+        break
       if (busy.has(key)) continue
       if (calls[0] !== undefined && mayBeSlow(calls[0])) {
         waiting.delete(key)
@@ -100,7 +101,7 @@ export function createKeyedBatches({
       const before = batch.size
       for (const call of calls) {
         isLocking ??= needsTransaction(call)
-        const fits = batch.size < MAX_CALLS && bytes < MOST_BYTES && !batch.has(call.job.id)
+        const fits = batch.size < MAX_CALLS && bytes < MAX_BATCH_BYTES && !batch.has(call.job.id)
         if (!fits || needsTransaction(call) !== isLocking || mayBeSlow(call)) break
         batch.set(call.job.id, call)
         bytes += bytesOf(call.job)

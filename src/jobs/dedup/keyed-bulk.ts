@@ -1,4 +1,4 @@
-import { MOST_BYTES, MOST_ROWS } from '../../database/connections/batcher.ts'
+import { MAX_BATCH_BYTES, MAX_BATCH_ROWS } from '../../database/connections/batcher.ts'
 import type { Runner } from '../../database/connections/executor.ts'
 import { withSavepoint } from '../../database/connections/savepoint.ts'
 import { DatabaseError } from '../../errors.ts'
@@ -89,7 +89,7 @@ export function createKeyedBulk({ hintUntil, keyed }: KeyedBulkOptions): KeyedBu
   ): Promise<Results> {
     const results = new Map<string, EnqueueResult>()
     const merging = jobs.filter((job) => !neverMerges(job))
-    for (const batch of batchesOf(merging, MOST_ROWS)) {
+    for (const batch of batchesOf(merging, MAX_BATCH_ROWS)) {
       const inserted = await insertKeyed(batch, runner, { hintUntil, requestedAt })
       for (const job of batch) if (inserted.has(job.id)) results.set(job.id, insertedResult(job))
     }
@@ -153,7 +153,7 @@ function* batchesOf(
   let bytes = 0
   for (const job of jobs) {
     const size = bytesOf(job)
-    if (batch.length > 0 && (batch.length === maxSize || bytes + size > MOST_BYTES)) {
+    if (batch.length > 0 && (batch.length === maxSize || bytes + size > MAX_BATCH_BYTES)) {
       yield batch
       batch = []
       bytes = 0

@@ -5,13 +5,13 @@ import type { EnqueueResult } from '../job.ts'
 import { mergeIntoKeys } from './dedup-statements.ts'
 import { resolveConflicts } from './existing-jobs.ts'
 import { lockKeysOf } from './key-order.ts'
-import { throttleAsk } from './key-statements.ts'
+import { insertThrottled } from './key-statements.ts'
 import { timingParams } from './keyed-context.ts'
 import type { KeyedContext, KeyedWrite, KeyGroup, Outcomes } from './keyed-context.ts'
 import { existingResult, insertedResult, keyedRows, keyOf, neverMerges } from './keyed-job.ts'
 import type { KeyedJob } from './keyed-job.ts'
-import { placeKeyed } from './place-statements.ts'
-import { placeUnlessRecorded } from './record-statements.ts'
+import { insertKeyedJobs } from './place-statements.ts'
+import { insertUnlessRecorded } from './record-statements.ts'
 
 // Each further attempt means that another call or a worker has changed a job of the key.
 const MAX_ATTEMPTS = 100
@@ -81,7 +81,10 @@ export async function insertKeyed(
   runner: Runner,
   context: Pick<KeyedContext, 'hintUntil' | 'requestedAt'>,
 ): Promise<ReadonlySet<string>> {
-  const rows = await runner.run(placeKeyed, { asks: keyedRows(jobs), ...timingParams(context) })
+  const rows = await runner.run(insertKeyedJobs, {
+    asks: keyedRows(jobs),
+    ...timingParams(context),
+  })
   return new Set(rows.map(({ id }) => id))
 }
 
@@ -105,8 +108,8 @@ async function writeOnce(
   write: KeyedWrite,
   mayInsert: boolean,
 ): Promise<void> {
-  await insertOrKeep(throttleAsk, groupsWith('throttle', groups), write)
-  await insertOrKeep(placeUnlessRecorded, groupsWith('record', groups), write)
+  await insertOrKeep(insertThrottled, groupsWith('throttle', groups), write)
+  await insertOrKeep(insertUnlessRecorded, groupsWith('record', groups), write)
   const others = groups.filter(([first]) => !neverMerges(first))
   if (others.length === 0) return
   const firstJobs = others.map(([first]) => first)
@@ -126,7 +129,7 @@ function groupsWith(type: DedupMode['type'], groups: readonly KeyGroup[]): reado
 
 /** Creates the first job of each key that has no throttle window or record. The others get the job that has the key. */
 async function insertOrKeep(
-  statement: typeof throttleAsk,
+  statement: typeof insertThrottled,
   groups: readonly KeyGroup[],
   write: KeyedWrite,
 ): Promise<void> {
@@ -147,6 +150,6 @@ async function insertOrKeep(
     // A repeated id returns its own job, which says nothing about the key.
     if (row.created_at !== null || isUncertain) continue
     for (const job of rest)
-      if (!job.hasGivenId) outcomes.set(job.id, existingResult(job, id, 'kept'))
+      if (!job.hasCustomId) outcomes.set(job.id, existingResult(job, id, 'kept'))
   }
 }

@@ -126,20 +126,20 @@ select body.id
 from body
 where (select sent from hints) is not null`
 
-export const placeKeyed: Statement<KeyedInsertParams, InsertedRow> = statement(
+export const insertKeyedJobs: Statement<KeyedInsertParams, InsertedRow> = statement(
   'place_keyed',
   insertIfKeyFree('true'),
 )
 
 // The same for keys that a pending workflow has. It takes longer to plan.
-export const placeBesideWorkflows: Statement<KeyedInsertParams, InsertedRow> = statement(
+export const insertBesideWorkflows: Statement<KeyedInsertParams, InsertedRow> = statement(
   'place_beside_workflows',
   insertIfKeyFree(`(x.is_live or not ${hasSteps('r')})`),
 )
 
 // A second job with the same key, because `merge` decided `independent`. Its id is its `sibling`,
 // as with a job that is retried, so the unique index allows it.
-export const placeIndependent: Statement<KeyedInsertParams, InsertedRow> = statement(
+export const insertIndependentJobs: Statement<KeyedInsertParams, InsertedRow> = statement(
   'place_independent',
   `
 with ${KEYED},

@@ -16,7 +16,7 @@ import type { KeyedInsertParams } from './place-statements.ts'
 //
 // A client that defines the kind with another scope takes no lock. If it has just inserted the key, no id is returned,
 // and the next attempt finds its job.
-export const placeUnlessRecorded: Statement<KeyedInsertParams, ThrottleRow> = statement(
+export const insertUnlessRecorded: Statement<KeyedInsertParams, ThrottleRow> = statement(
   'place_unless_recorded',
   `
 with ${KEYED},

@@ -2,7 +2,7 @@ import { HINTS_FIT } from '../../database/notifier/notification-queue.ts'
 import { statement } from '../../database/statement.ts'
 import type { Statement } from '../../database/statement.ts'
 import { hintsOf } from '../enqueue/enqueue-statements.ts'
-import { begunWorkflow } from './begun-workflows.ts'
+import { startedWorkflow } from './begun-workflows.ts'
 
 // Notifies workers that a job waits for a rerun, so that they check for it. They receive it when the new
 // job is committed.
@@ -20,7 +20,7 @@ export interface ReleasedRow {
 }
 
 /** The batch size of one statement. If it releases this many, there may be more. */
-export const MOST_RELEASED = 500
+export const RELEASE_BATCH_SIZE = 500
 
 const RELEASED = `
 changed as (
@@ -50,8 +50,8 @@ with due as materialized (
       where l.kind = r.kind and l.dedup_key = r.dedup_key
       limit 1
     ) is null
-    and ${begunWorkflow('r')} is null
-  limit ${MOST_RELEASED}
+    and ${startedWorkflow('r')} is null
+  limit ${RELEASE_BATCH_SIZE}
   for update skip locked
 ),
 ${RELEASED}`,
@@ -80,7 +80,7 @@ due as materialized (
         where l.kind = k.kind and l.dedup_key = k.dedup_key
         limit 1
       ) is null
-      and ${begunWorkflow('k')} is null
+      and ${startedWorkflow('k')} is null
     for update skip locked
   ) w
 ),

@@ -1,7 +1,7 @@
-import { milliseconds } from '../../core/time/duration.ts'
+import { checkDuration } from '../../core/time/duration.ts'
 import type { Duration } from '../../core/time/duration.ts'
 import { checkKey, checkOptions } from '../../core/names.ts'
-import type { OptionsRead } from '../../core/names.ts'
+import type { RawOptions } from '../../core/names.ts'
 import type { OneOf } from '../../core/one-of.ts'
 import { InvalidOptionError } from '../../errors.ts'
 
@@ -83,7 +83,7 @@ export function keyOf(rule: DedupRule | null, input: unknown, call: unknown): st
   return key === undefined ? null : checkKey('dedup key', key)
 }
 
-function readMode(options: OptionsRead): DedupMode {
+function readMode(options: RawOptions): DedupMode {
   const { scope, rerun, throttle, debounce, atMost } = options
   const modes = [scope, throttle, debounce].filter((mode) => mode !== undefined)
   if (modes.length > 1) {
@@ -96,13 +96,13 @@ function readMode(options: OptionsRead): DedupMode {
     throw new InvalidOptionError('dedup.atMost', atMost, 'it requires debounce')
   }
   if (throttle !== undefined) {
-    return { type: 'throttle', windowMs: milliseconds('dedup.throttle', throttle) }
+    return { type: 'throttle', windowMs: checkDuration('dedup.throttle', throttle) }
   }
   if (debounce !== undefined) {
     return {
       type: 'debounce',
-      windowMs: milliseconds('dedup.debounce', debounce),
-      atMostMs: atMost === undefined ? null : milliseconds('dedup.atMost', atMost),
+      windowMs: checkDuration('dedup.debounce', debounce),
+      atMostMs: atMost === undefined ? null : checkDuration('dedup.atMost', atMost),
     }
   }
   return readScope(scope, rerun)

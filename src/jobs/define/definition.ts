@@ -1,5 +1,5 @@
 import { decodeJson, encodeJson } from '../../core/json.ts'
-import type { OptionsRead } from '../../core/names.ts'
+import type { RawOptions } from '../../core/names.ts'
 import { checkOptions } from '../../core/names.ts'
 import type { Schema } from '../../core/schema.ts'
 import { isSchema } from '../../core/schema.ts'
@@ -146,7 +146,7 @@ function hookProblem({ hooks, input, derived, settings }: Definition): string | 
   return null
 }
 
-function readCarry({ carry }: OptionsRead): CarrySource | null {
+function readCarry({ carry }: RawOptions): CarrySource | null {
   if (carry === undefined) return null
   if (isDerivation(carry)) return { from: carry }
   // A copy, so that jobs do not change if the caller changes the object later.
@@ -169,7 +169,7 @@ function isDerivation(value: unknown): value is Derived['from'] {
   return typeof value === 'function'
 }
 
-function readSchema(option: 'input' | 'result', raw: OptionsRead): Schema | null {
+function readSchema(option: 'input' | 'result', raw: RawOptions): Schema | null {
   const schema = raw[option]
   if (schema === undefined) return null
   if (isSchema(schema)) return schema

@@ -1,7 +1,7 @@
-import { milliseconds } from '../../core/time/duration.ts'
+import { checkDuration } from '../../core/time/duration.ts'
 import type { Duration } from '../../core/time/duration.ts'
-import { instant } from '../../core/time/instant.ts'
-import type { OptionsRead } from '../../core/names.ts'
+import { checkInstant } from '../../core/time/instant.ts'
+import type { RawOptions } from '../../core/names.ts'
 import { checkOptions } from '../../core/names.ts'
 import type { OneOf } from '../../core/one-of.ts'
 import { InvalidOptionError } from '../../errors.ts'
@@ -119,7 +119,7 @@ function plainStamp(definition: Definition, defaultsOf: DefaultsOf): Stamp {
 function stampFrom(
   definition: Definition,
   overrides: Settings,
-  { raw, defaultsOf }: { readonly raw: OptionsRead; readonly defaultsOf: DefaultsOf },
+  { raw, defaultsOf }: { readonly raw: RawOptions; readonly defaultsOf: DefaultsOf },
 ): Stamp {
   const own = { ...definition.settings, ...overrides }
   const queue = own.queue ?? DEFAULT_QUEUE
@@ -185,12 +185,12 @@ function valueOr(raw: number | null | undefined, fallback: number | null): numbe
   return raw === undefined ? fallback : raw
 }
 
-function timingFrom({ delay, at }: OptionsRead): Pick<Stamp, 'delayMs' | 'at'> {
+function timingFrom({ delay, at }: RawOptions): Pick<Stamp, 'delayMs' | 'at'> {
   if (delay !== undefined && at !== undefined) {
     throw new InvalidOptionError('delay', delay, '`at` is also set. Pass only one of them.')
   }
   return {
-    delayMs: delay === undefined ? null : milliseconds('delay', delay, { zero: true }),
-    at: at === undefined ? null : instant('at', at),
+    delayMs: delay === undefined ? null : checkDuration('delay', delay, { zero: true }),
+    at: at === undefined ? null : checkInstant('at', at),
   }
 }

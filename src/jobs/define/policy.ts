@@ -1,6 +1,6 @@
 import type { Curve } from '../../core/backoff.ts'
 import { BACKOFF_TYPES, DEFAULT_CURVE } from '../../core/backoff.ts'
-import { LONGEST } from '../../core/time/duration.ts'
+import { MAX_DURATION_MS } from '../../core/time/duration.ts'
 import { decodeJson } from '../../core/json.ts'
 
 /** The options that a worker needs to run a job and to decide what follows. They are stored with the job. */
@@ -153,12 +153,12 @@ function curveFrom(backoff: unknown): Curve {
   }
 }
 
-function numberOr(value: unknown, fallback: number, max: number = LONGEST): number {
+function numberOr(value: unknown, fallback: number, max: number = MAX_DURATION_MS): number {
   return isInRange(value, max) ? value : fallback
 }
 
 function nullableNumberOr(value: unknown, fallback: number | null): number | null {
-  return value === null ? null : isInRange(value, LONGEST) ? value : fallback
+  return value === null ? null : isInRange(value, MAX_DURATION_MS) ? value : fallback
 }
 
 // With a longer time the next date would be invalid, and the outcome of the run could never be written.

@@ -1,9 +1,9 @@
 import type { Backoff, Curve } from '../../core/backoff.ts'
 import { resolveBackoff } from '../../core/backoff.ts'
-import { leaseMilliseconds, milliseconds } from '../../core/time/duration.ts'
+import { checkLeaseDuration, checkDuration } from '../../core/time/duration.ts'
 import type { Duration } from '../../core/time/duration.ts'
-import { instant } from '../../core/time/instant.ts'
-import type { OptionsRead } from '../../core/names.ts'
+import { checkInstant } from '../../core/time/instant.ts'
+import type { RawOptions } from '../../core/names.ts'
 import { checkName, checkOptions } from '../../core/names.ts'
 import { InvalidOptionError } from '../../errors.ts'
 
@@ -98,7 +98,7 @@ export function readOption(option: StampedOption, value: unknown): Settings {
 }
 
 /** Checks the options that are set. One that is undefined counts as not set. */
-export function readOptions(options: OptionsRead): Settings {
+export function readOptions(options: RawOptions): Settings {
   const settings: Settings = {}
   for (const option of STAMPED_OPTIONS) {
     const value = options[option]
@@ -111,8 +111,8 @@ const READERS: Readonly<Record<StampedOption, (value: unknown) => Settings>> = {
   queue: (value) => ({ queue: checkName('queue', value) }),
   priority: (value) => ({ priority: readPriority(value) }),
   retry: readRetry,
-  lease: (value) => ({ leaseMs: leaseMilliseconds('lease', value, { max: MAX_TIMER_MS }) }),
-  timeout: (value) => ({ timeoutMs: milliseconds('timeout', value, { max: MAX_TIMER_MS }) }),
+  lease: (value) => ({ leaseMs: checkLeaseDuration('lease', value, { max: MAX_TIMER_MS }) }),
+  timeout: (value) => ({ timeoutMs: checkDuration('timeout', value, { max: MAX_TIMER_MS }) }),
   expires: readExpires,
   keep: readKeep,
 }
@@ -181,8 +181,8 @@ function readLimit(name: keyof typeof LIMITS, value: unknown): number {
 
 function readExpires(value: unknown): Settings {
   return value instanceof Date
-    ? { expiresAfterMs: null, expiresAt: instant('expires', value) }
-    : { expiresAfterMs: milliseconds('expires', value), expiresAt: null }
+    ? { expiresAfterMs: null, expiresAt: checkInstant('expires', value) }
+    : { expiresAfterMs: checkDuration('expires', value), expiresAt: null }
 }
 
 function readKeep(value: unknown): Settings {
@@ -200,5 +200,5 @@ function readKeep(value: unknown): Settings {
 }
 
 function readRetention(option: string, value: unknown): number | null {
-  return value === 'forever' ? null : milliseconds(option, value, { zero: true })
+  return value === 'forever' ? null : checkDuration(option, value, { zero: true })
 }

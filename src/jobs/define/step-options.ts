@@ -2,7 +2,7 @@ import { DEFAULT_CURVE } from '../../core/backoff.ts'
 import type { Curve } from '../../core/backoff.ts'
 import type { Duration } from '../../core/time/duration.ts'
 import { checkOptions } from '../../core/names.ts'
-import type { OptionsRead } from '../../core/names.ts'
+import type { RawOptions } from '../../core/names.ts'
 import { readOption } from './stamped-options.ts'
 import type { Retry } from './stamped-options.ts'
 
@@ -29,7 +29,7 @@ export const ATTEMPT_OPTIONS: readonly string[] = ['retry', 'timeout']
 export const DEFAULT_STEP_BACKOFF: Curve = Object.freeze({ ...DEFAULT_CURVE, capMs: 30_000 })
 
 /** Throws `InvalidOptionError`. */
-export function readAttemptOptions({ retry, timeout }: OptionsRead): AttemptSettings {
+export function readAttemptOptions({ retry, timeout }: RawOptions): AttemptSettings {
   if (retry !== undefined) checkOptions('the retry of a step', retry, ['failures', 'backoff'])
   return {
     ...(retry !== undefined && { isInPlace: true, ...readOption('retry', retry) }),

@@ -1,13 +1,16 @@
 import { instantText } from '../../core/time/instant-text.ts'
 import { collect, iterateUntilAborted } from '../../core/async/iterable.ts'
 import type { Executor, Lane, Runner } from '../../database/connections/executor.ts'
-import { createApartLanes, createFreestLane } from '../../database/connections/freest-lane.ts'
+import {
+  createDedicatedLanes,
+  createLeastBusyLane,
+} from '../../database/connections/freest-lane.ts'
 import { createLanePool } from '../../database/connections/lane-pool.ts'
 import { allowIdling } from '../../database/connections/lock-wait.ts'
 import { forever, withRetries } from '../../database/connections/with-retries.ts'
 import { withSavepoint } from '../../database/connections/savepoint.ts'
 import { DatabaseError } from '../../errors.ts'
-import { mergedAsks } from '../dedup/dedup-statements.ts'
+import { mergedRequests } from '../dedup/dedup-statements.ts'
 import { isKeyed } from '../dedup/keyed-job.ts'
 import { createKeyedBulk } from '../dedup/keyed-bulk.ts'
 import type { KeyedBulkOptions, KeyedAttempt, IndexedJob } from '../dedup/keyed-bulk.ts'
@@ -44,8 +47,8 @@ export function createBulkEnqueue(options: BulkOptions): BulkEnqueue {
   const { executor, hintUntil } = options
   const { clock } = executor
   const keyedBulk = createKeyedBulk(options)
-  const writing = createFreestLane(executor, 'enqueue many')
-  const reading = createApartLanes(executor, 'enqueue many')
+  const writing = createLeastBusyLane(executor, 'enqueue many')
+  const reading = createDedicatedLanes(executor, 'enqueue many')
   const waiting = createLanePool(executor, 'enqueue many keyed')
 
   async function own(chunks: NewJobChunks): Promise<readonly EnqueueResult[]> {
@@ -185,7 +188,7 @@ export function createBulkEnqueue(options: BulkOptions): BulkEnqueue {
 }
 
 function mayWaitForLock(job: NewJob): boolean {
-  return isKeyed(job) || job.hasGivenId
+  return isKeyed(job) || job.hasCustomId
 }
 
 /** A batch, and the statement that writes its jobs without a key. */
@@ -206,7 +209,7 @@ async function* prepareBatches(
   for await (const batch of batches) {
     const late = new Set<NewJob>()
     for (const job of batch.jobs) {
-      if (!job.hasGivenId) continue
+      if (!job.hasCustomId) continue
       if (isKeyed(job)) keyedIds.add(job.id)
       else if (keyedIds.has(job.id)) late.add(job)
     }
@@ -236,5 +239,5 @@ async function wereWritten(
   const merged = results.find(({ outcome }) => outcome !== 'kept')
   if (merged === undefined) return true
   const params = { ids: `{${merged.asked}}`, asked_at: requestedAt }
-  return (await runner.run(mergedAsks, params)).length > 0
+  return (await runner.run(mergedRequests, params)).length > 0
 }

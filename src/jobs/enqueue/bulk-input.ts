@@ -1,5 +1,5 @@
 import { buffered } from '../../core/async/iterable.ts'
-import { MOST_BYTES, MOST_ROWS } from '../../database/connections/batcher.ts'
+import { MAX_BATCH_BYTES, MAX_BATCH_ROWS } from '../../database/connections/batcher.ts'
 import type { NewJob } from './new-job.ts'
 import { bytesOf } from './insert.ts'
 
@@ -57,7 +57,7 @@ export async function* batchesOf(chunks: NewJobChunks): Batches {
   for await (const chunk of chunks) {
     for (const job of chunk) {
       const size = bytesOf(job)
-      if (jobs.length > 0 && (jobs.length === MOST_ROWS || bytes + size > MOST_BYTES)) {
+      if (jobs.length > 0 && (jobs.length === MAX_BATCH_ROWS || bytes + size > MAX_BATCH_BYTES)) {
         yield { jobs, isLast: false }
         jobs = []
         bytes = 0

@@ -17,7 +17,7 @@ export interface DirectStart {
   /** The statement is being sent. The lease starts at this time, in milliseconds since the epoch. */
   sent(now: number): void
   /** The insert has committed: the run can start. */
-  begun(): void
+  committed(): void
   /** The insert has failed. If that is uncertain, the lease may exist, or may still appear. */
   failed(isUncertain: boolean): void
 }
@@ -65,7 +65,7 @@ export function insertStarting(
       for (const start of starts.values()) start.failed(isUncertain)
       throw error
     }
-    for (const start of starts.values()) start.begun()
+    for (const start of starts.values()) start.committed()
     return 'all'
   }
 }
@@ -115,7 +115,7 @@ function byPriority(a: NewJob, b: NewJob): number {
 }
 
 /** Only jobs that are due now and certainly new: other statements check whether an id exists. */
-function mayStart({ hasGivenId: hasCustomId, stamp }: NewJob): boolean {
+function mayStart({ hasCustomId, stamp }: NewJob): boolean {
   const { delayMs, at, expiresAfterMs, expiresAt } = stamp
   return !hasCustomId && (delayMs ?? at ?? expiresAfterMs ?? expiresAt) === null
 }

@@ -5,7 +5,7 @@ import { createBatcher } from '../../database/connections/batcher.ts'
 import type { Batcher } from '../../database/connections/batcher.ts'
 import type { Executor } from '../../database/connections/executor.ts'
 import { createLanePool } from '../../database/connections/lane-pool.ts'
-import { LARGE, createLargeLane } from '../../database/connections/large-lane.ts'
+import { LARGE_RECORD_LENGTH, createLargeLane } from '../../database/connections/large-lane.ts'
 import type { WritingLane } from '../../database/connections/large-lane.ts'
 import { forever, withRetries } from '../../database/connections/with-retries.ts'
 import type { DatabaseError } from '../../errors.ts'
@@ -173,8 +173,8 @@ export function createEnqueuer(options: EnqueuerOptions): Enqueuer {
   const writer: JobWriter = {
     enqueue(job) {
       if (isKeyed(job)) return pending.track(keyedBatches.add(job))
-      if (job.hasGivenId) return pending.track(enqueueById(job))
-      return (job.payload.length > LARGE ? largeBatches : batches).add(job)
+      if (job.hasCustomId) return pending.track(enqueueById(job))
+      return (job.payload.length > LARGE_RECORD_LENGTH ? largeBatches : batches).add(job)
     },
     enqueueMany: (chunks) => pending.track(bulk.own(chunks)),
     async enqueueOn(runner, job) {

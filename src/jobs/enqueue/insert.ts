@@ -1,6 +1,6 @@
 import type { Clock } from '../../core/time/clock.ts'
 import { instantText } from '../../core/time/instant-text.ts'
-import { SEPARATOR } from '../../core/json.ts'
+import { RECORD_SEPARATOR } from '../../core/json.ts'
 import type { Runner } from '../../database/connections/executor.ts'
 import { dueHint } from '../../database/notifier/hint.ts'
 import { DatabaseError } from '../../errors.ts'
@@ -28,8 +28,7 @@ export type Inserted = ReadonlySet<string> | 'all'
  * the caller passed their ids, or if they were sent before and the response was lost (`isUncertain`).
  */
 export function insertFor(jobs: readonly NewJob[], isUncertain: boolean): Insert {
-  if (isUncertain || jobs.some(({ hasGivenId: hasCustomId }) => hasCustomId))
-    return insertMissing(jobs)
+  if (isUncertain || jobs.some(({ hasCustomId }) => hasCustomId)) return insertMissing(jobs)
   return insertNew(jobs)
 }
 
@@ -50,7 +49,7 @@ function insertNew(jobs: readonly NewJob[]): Insert {
     }
   }
   const ids = `{${jobs.map(({ id }) => id).join(',')}}`
-  const payloads = jobs.map(({ payload }) => payload).join(SEPARATOR)
+  const payloads = jobs.map(({ payload }) => payload).join(RECORD_SEPARATOR)
   return async (runner, timing) => {
     // The spread comes last: properties after a spread are slow in V8.
     await runner.run(enqueueAlikeJobs, { ids, payloads, ...commonParams(first, timing) })

@@ -1,4 +1,4 @@
-import { isId, makeId } from '../../core/id.ts'
+import { isId, createId } from '../../core/id.ts'
 import { instantText } from '../../core/time/instant-text.ts'
 import { plainValue } from '../../core/json-text.ts'
 import type { Warn } from '../../core/warn.ts'
@@ -19,7 +19,7 @@ import { warnAboutOptions } from './option-warnings.ts'
 export interface NewJob {
   readonly id: string
   /** The caller chose the id, so a job may have it already, also one in a transaction that is still open. */
-  readonly hasGivenId: boolean
+  readonly hasCustomId: boolean
   readonly kind: string
   /** The input as JSON text. */
   readonly payload: string
@@ -111,7 +111,7 @@ function newJobFrom(checked: CheckedInput, stamp: Stamp, context: NewJobContext)
   const hasCustomId = options.id !== undefined
   const job: NewJob = {
     id: idFrom(context),
-    hasGivenId: hasCustomId,
+    hasCustomId,
     kind: definition.name,
     payload,
     keyed,
@@ -133,7 +133,7 @@ function dedupSettingsFrom(
 
 function idFrom({ options, now }: NewJobContext): string {
   const { id } = options
-  if (id === undefined) return makeId(now)
+  if (id === undefined) return createId(now)
   if (isId(id)) return id
   throw new InvalidOptionError(
     'id',

@@ -21,7 +21,7 @@ export async function addUpRollups(
 }
 
 /** Deletes sums by minute after a little over a day, and by hour after 90 days. Returns how many. */
-export async function forgetRollups(
+export async function deleteOldRollups(
   lane: Lane,
   clock: Pick<Clock, 'now'>,
   batchSize: number,

@@ -1,6 +1,6 @@
 import { statement } from '../../database/statement.ts'
 import type { Statement } from '../../database/statement.ts'
-import { NO_BODIES, RECORD_PLACES, recordColumns } from './inspect-statements.ts'
+import { NO_BODIES, RECORD_JOINS, recordColumns } from './inspect-statements.ts'
 import type { JobRow } from './inspect-statements.ts'
 import { errorMatches } from './match-statements.ts'
 
@@ -69,7 +69,7 @@ left join (
   select ${microseconds('found.finished_at')} as died_at, found.nth, ${recordColumns(NO_BODIES)}
   from found
   cross join lateral (select * from millrace.jobs j where j.id = found.job_id limit 1) j
-  ${RECORD_PLACES}
+  ${RECORD_JOINS}
 ) m on true
 order by m.nth`,
 )

@@ -1,9 +1,9 @@
 import type { Clock } from '../../core/time/clock.ts'
-import { milliseconds } from '../../core/time/duration.ts'
+import { checkDuration } from '../../core/time/duration.ts'
 import { isId } from '../../core/id.ts'
 import { dateFrom } from '../../core/time/instant-text.ts'
 import { checkOptions } from '../../core/names.ts'
-import { createStepTime } from '../../core/time/step-time.ts'
+import { createTimeBudget } from '../../core/time/step-time.ts'
 import type { Runner } from '../../database/connections/executor.ts'
 import type { JobKind } from '../define/kind.ts'
 import { listDead } from './dead-statements.ts'
@@ -30,7 +30,7 @@ export function listDeadJobs<K extends JobKind>(
   checkOptions('filter', filter, ['kind', 'queue', 'error'])
   checkOptions('list options', options, ['limit', 'cursor', 'within', 'signal'])
   const { within, signal, ...rest } = options
-  const withinMs = within === undefined ? Infinity : milliseconds('within', within)
+  const withinMs = within === undefined ? Infinity : checkDuration('within', within)
   const error = filter.error === undefined ? null : errorKeyOption(filter.error)
   const params = {
     kinds: namesOrNull('kind', filter.kind),
@@ -42,7 +42,7 @@ export function listDeadJobs<K extends JobKind>(
 
   /** Keeps reading until the page is full, nothing is left, or its time is over. */
   async function read({ after, limit }: PageQuery): Promise<SearchedPage<DeadSummary<K>>> {
-    const time = createStepTime(clock, withinMs)
+    const time = createTimeBudget(clock, withinMs)
     const items: DeadSummary<K>[] = []
     let cursor = after === null ? NEWEST : parseKey(after)
     let count = 0

@@ -5,7 +5,7 @@ import type { Runner } from '../../database/connections/executor.ts'
 import { UnknownJobError } from '../../errors.ts'
 import { AHEAD_LIMIT, explainJob } from './explain-statements.ts'
 import type { ExplainRow } from './explain-statements.ts'
-import { ALIVE_FOR } from '../stats/stats.ts'
+import { WORKER_ALIVE_TTL_MS } from '../stats/stats.ts'
 import type { Count } from '../stats/stats.ts'
 import { suspendedReason, suspendedText } from './suspended.ts'
 import type { SuspendedReason } from './suspended.ts'
@@ -77,7 +77,7 @@ export interface ExplainReport {
 export async function explain(id: string, runner: Runner, clock: Clock): Promise<ExplainReport> {
   if (!isId(id)) throw new UnknownJobError(id)
   const now = clock.now()
-  const alive_after = instantText(now - ALIVE_FOR)
+  const alive_after = instantText(now - WORKER_ALIVE_TTL_MS)
   const [row] = await runner.run(explainJob, { id, alive_after, now: instantText(now) })
   if (row === undefined) throw new UnknownJobError(id)
   const reasons = row.state === 'pending' ? reasonsOf(row, now) : []

@@ -1,8 +1,8 @@
-import { arrayText } from '../../core/array-text.ts'
+import { toArrayLiteral } from '../../core/array-text.ts'
 import { AS_COUNTED } from '../../core/contracts/counted-filter.ts'
-import { idTime, isId } from '../../core/id.ts'
+import { idPrefixAt, isId } from '../../core/id.ts'
 import { instantText } from '../../core/time/instant-text.ts'
-import { instant } from '../../core/time/instant.ts'
+import { checkInstant } from '../../core/time/instant.ts'
 import { checkOptions } from '../../core/names.ts'
 import type { Warn } from '../../core/warn.ts'
 import { InvalidOptionError } from '../../errors.ts'
@@ -46,7 +46,7 @@ export function filterParams(filter: JobFilter): FilterParams {
     created_before: instantOrNull('createdBefore', filter.createdBefore),
     error_name: error?.name ?? null,
     error_message: error?.message ?? null,
-    states: arrayText(statesOf(filter)),
+    states: toArrayLiteral(statesOf(filter)),
     kinds: namesOrNull('kind', filter.kind),
     queues: namesOrNull('queue', filter.queue),
     waiting: waitingOrNull(filter),
@@ -74,7 +74,7 @@ export function warnAboutFilter(filter: JobFilter, warn: Warn): void {
 }
 
 /** A field that is undefined does not restrict a change. Callers rely on that, but it may be a mistake. */
-export function warnOfUndefined(filter: object, warn: Warn): void {
+export function warnAboutUndefined(filter: object, warn: Warn): void {
   for (const [option, value] of Object.entries(filter)) {
     if (value !== undefined) continue
     warn(
@@ -116,8 +116,11 @@ export function listedIds({ createdAfter, createdBefore, finishedBefore }: JobFi
   const until = [createdBefore, finishedBefore].flatMap((each) => each?.getTime() ?? [])
   return {
     after:
-      createdAfter === undefined ? ALL_IDS.after : idTime(createdAfter.getTime() - MAX_ID_AGE_MS),
-    before: until.length === 0 ? ALL_IDS.before : idTime(Math.min(...until) + MAX_CLOCK_SKEW_MS),
+      createdAfter === undefined
+        ? ALL_IDS.after
+        : idPrefixAt(createdAfter.getTime() - MAX_ID_AGE_MS),
+    before:
+      until.length === 0 ? ALL_IDS.before : idPrefixAt(Math.min(...until) + MAX_CLOCK_SKEW_MS),
   }
 }
 
@@ -151,7 +154,7 @@ function waitingOrNull(filter: JobFilter): string | null {
   const prefix = AS_COUNTED in filter ? COUNTED_PREFIX : ''
   const invalid = names?.find((name) => !WAITING.includes(name))
   if (invalid === undefined)
-    return names === undefined ? null : arrayText(names.map((name) => prefix + name))
+    return names === undefined ? null : toArrayLiteral(names.map((name) => prefix + name))
   throw new InvalidOptionError('waiting', invalid, `pass one of ${WAITING.join(', ')}`)
 }
 
@@ -159,7 +162,7 @@ export function namesOrNull(option: 'kind' | 'queue', value: JobFilter['kind']):
   const names = toArray(value)?.map((each: unknown) =>
     nameOf(option, each, ', or an array of them'),
   )
-  return names === undefined ? null : arrayText(names)
+  return names === undefined ? null : toArrayLiteral(names)
 }
 
 /** The name of one kind. Throws `InvalidOptionError`. */
@@ -185,7 +188,7 @@ function parentOrNull(parent: string | undefined): string | null {
 }
 
 function instantOrNull(option: string, value: Date | undefined): string | null {
-  return value === undefined ? null : instantText(instant(option, value))
+  return value === undefined ? null : instantText(checkInstant(option, value))
 }
 
 function textOrNull(option: string, value: string | undefined): string | null {

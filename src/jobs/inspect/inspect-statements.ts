@@ -117,9 +117,9 @@ export const recordColumns = (bodies: BodyColumns): string => `
   ${bodies.error} as error`
 
 /** The columns of a job that has not ended, without its bodies. */
-export const LIVING_COLUMNS: string = recordColumns({ ...NO_BODIES, error: 'null::text' })
+export const LIVE_COLUMNS: string = recordColumns({ ...NO_BODIES, error: 'null::text' })
 
-export const RECORD_PLACES = `
+export const RECORD_JOINS = `
 left join lateral (select * from millrace.ready r where r.job_id = j.id limit 1) r on true
 left join lateral (select * from millrace.leases l where l.job_id = j.id limit 1) l on true
 left join lateral (select * from millrace.finished f where f.job_id = j.id limit 1) f on true`
@@ -129,7 +129,7 @@ export const getJob: Statement<{ id: string }, JobRow> = statement(
   `
 select ${recordColumns(BODIES)}
 from millrace.jobs j
-${RECORD_PLACES}
+${RECORD_JOINS}
 where j.id = $id::text
   and coalesce(r.job_id, l.job_id, f.job_id) is not null`,
 )
@@ -165,7 +165,7 @@ left join (
   select ${recordColumns(BODIES_IF_REQUESTED)}
   from found
   cross join lateral (select * from millrace.jobs j where j.id = found.job_id limit 1) j
-  ${RECORD_PLACES}
+  ${RECORD_JOINS}
 ) m on true
 order by m.id ${order}`,
   )

@@ -1,10 +1,10 @@
 import type { Clock } from '../../core/time/clock.ts'
-import { milliseconds } from '../../core/time/duration.ts'
-import { idTime, isId, timeOfId } from '../../core/id.ts'
-import { instant } from '../../core/time/instant.ts'
+import { checkDuration } from '../../core/time/duration.ts'
+import { idPrefixAt, isId, timeOfId } from '../../core/id.ts'
+import { checkInstant } from '../../core/time/instant.ts'
 import type { Documents } from '../../core/json-text.ts'
 import { checkOptions } from '../../core/names.ts'
-import { createStepTime } from '../../core/time/step-time.ts'
+import { createTimeBudget } from '../../core/time/step-time.ts'
 import type { Runner } from '../../database/connections/executor.ts'
 import { InvalidOptionError } from '../../errors.ts'
 import { jobJournalNewest, jobJournalOldest } from '../../journal/statements.ts'
@@ -88,7 +88,7 @@ export function createInspector(
     const bound = filter.schedule === undefined ? boundOf(params) : FIRED_SCAN_SIZE
     const isOldest = options.order === 'oldest'
     const list = statementsFor(params)
-    const time = createStepTime(clock, withinOf(options))
+    const time = createTimeBudget(clock, withinOf(options))
     const all = idsFrom(options, trustsIds(options) ? listedIds(filter) : ALL_IDS)
     const items: T[] = []
     let last = query.after
@@ -214,17 +214,17 @@ function rangeFrom(last: string | null, isOldest: boolean, { after, before }: Id
 /** The ids from the time at which the list begins. */
 function idsFrom({ from, order }: Pick<JobListOptions, 'from' | 'order'>, all: IdRange): IdRange {
   if (from === undefined) return all
-  const at = instant('from', from)
+  const at = checkInstant('from', from)
   if (order === 'oldest') {
-    const first = idTime(at)
+    const first = idPrefixAt(at)
     return first > all.after ? { ...all, after: first } : all
   }
-  const next = idTime(at + 1)
+  const next = idPrefixAt(at + 1)
   return next < all.before ? { ...all, before: next } : all
 }
 
 function withinOf({ within }: Pick<JobListOptions, 'within'>): number {
-  return within === undefined ? Number.POSITIVE_INFINITY : milliseconds('within', within)
+  return within === undefined ? Number.POSITIVE_INFINITY : checkDuration('within', within)
 }
 
 function hasBodies({ bodies = true }: { readonly bodies?: unknown }): boolean {

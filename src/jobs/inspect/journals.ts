@@ -1,4 +1,4 @@
-import { arrayText } from '../../core/array-text.ts'
+import { toArrayLiteral } from '../../core/array-text.ts'
 import type { Runner } from '../../database/connections/executor.ts'
 import { newestJournals } from '../../journal/statements.ts'
 import type { JournalEntry } from '../job.ts'
@@ -14,7 +14,10 @@ export async function readJournals(
 ): Promise<ReadonlyMap<string, readonly JournalEntry[]>> {
   const journals = new Map<string, JournalEntry[]>()
   if (ids.length === 0) return journals
-  for (const row of await runner.run(newestJournals, { ids: arrayText(ids), most: KEPT_ENTRIES })) {
+  for (const row of await runner.run(newestJournals, {
+    ids: toArrayLiteral(ids),
+    most: KEPT_ENTRIES,
+  })) {
     const entry = entryOf(row)
     const entries = journals.get(row.job_id) ?? []
     if (entry !== null) entries.push(entry)

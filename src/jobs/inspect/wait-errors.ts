@@ -1,5 +1,5 @@
 import { recogniseInAllCopies } from '../../core/copies.ts'
-import { MillraceError, shown } from '../../errors.ts'
+import { MillraceError, describeValue } from '../../errors.ts'
 
 /** How many steps the message names. */
 export const MAX_SHOWN_STEPS = 20
@@ -21,10 +21,10 @@ export class StepNotReachedError extends MillraceError {
     },
   ) {
     const { id, state, steps } = job
-    const names = steps.map((name, index) => (index < MAX_SHOWN_STEPS ? shown(name) : '…'))
+    const names = steps.map((name, index) => (index < MAX_SHOWN_STEPS ? describeValue(name) : '…'))
     const found = names.length === 0 ? 'It has no steps' : `Its steps are ${names.join(', ')}`
     super(
-      `job ${id} is ${state}, and the step ${shown(step)} has no result. ${found}. Check the name, or see how the job ended with jobs.get().`,
+      `job ${id} is ${state}, and the step ${describeValue(step)} has no result. ${found}. Check the name, or see how the job ended with jobs.get().`,
     )
     this.id = id
     this.step = step

@@ -1,6 +1,6 @@
 import type { Clock } from '../../core/time/clock.ts'
 import { pauseBriefly } from '../../core/async/closed.ts'
-import { milliseconds } from '../../core/time/duration.ts'
+import { checkDuration } from '../../core/time/duration.ts'
 import type { Duration } from '../../core/time/duration.ts'
 import { isId } from '../../core/id.ts'
 import { checkOptions } from '../../core/names.ts'
@@ -16,7 +16,7 @@ import {
   WaitTimeoutError,
   ClosedError,
   DatabaseError,
-  shown,
+  describeValue,
 } from '../../errors.ts'
 import { readAwaitedSteps } from './awaited-steps.ts'
 import type { AwaitedStep } from './awaited-steps.ts'
@@ -68,7 +68,7 @@ export async function waitUntil<T>(
 ): Promise<T> {
   if (options.signal?.aborted === true) await pauseBriefly()
   if (!isId(id)) throw new InvalidOptionError('id', id, 'pass the id that enqueue() returned')
-  const timeoutMs = options.timeout === undefined ? null : milliseconds('timeout', options.timeout)
+  const timeoutMs = options.timeout === undefined ? null : checkDuration('timeout', options.timeout)
   const over = new AbortController()
   const stop = timeoutMs === null ? undefined : clock.after(timeoutMs, () => over.abort())
   const { signal } = options
@@ -88,7 +88,7 @@ export async function waitUntil<T>(
 
 function timeoutError(id: string, ms: number, step: AwaitedStep | undefined): WaitTimeoutError {
   if (step === undefined) return new WaitTimeoutError(id, ms)
-  const text = `the step ${shown(step.name)} of job ${id} had no result after ${ms} ms; the job continues. Wait again, pass a longer \`timeout\`, or see why with jobs.steps() and jobs.explain().`
+  const text = `the step ${describeValue(step.name)} of job ${id} had no result after ${ms} ms; the job continues. Wait again, pass a longer \`timeout\`, or see why with jobs.steps() and jobs.explain().`
   return new WaitTimeoutError(id, ms, text)
 }
 

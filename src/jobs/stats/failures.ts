@@ -1,5 +1,5 @@
 import type { Clock } from '../../core/time/clock.ts'
-import { milliseconds } from '../../core/time/duration.ts'
+import { checkDuration } from '../../core/time/duration.ts'
 import type { Duration } from '../../core/time/duration.ts'
 import { instantText } from '../../core/time/instant-text.ts'
 import { checkOptions } from '../../core/names.ts'
@@ -60,7 +60,7 @@ export async function readFailures(
   clock: Clock,
 ): Promise<Failures> {
   checkOptions('failures()', options, ['last', 'kind'])
-  const last = options.last === undefined ? DEFAULT_PERIOD_MS : milliseconds('last', options.last)
+  const last = options.last === undefined ? DEFAULT_PERIOD_MS : checkDuration('last', options.last)
   const from = clock.now() - last
   const rows = await runner.run(failureGroups, {
     after: instantText(from),

@@ -1,7 +1,7 @@
 import type { Clock } from '../../core/time/clock.ts'
 import { percentilesOf } from '../../core/time/duration-buckets.ts'
 import type { Percentiles } from '../../core/time/duration-buckets.ts'
-import { milliseconds } from '../../core/time/duration.ts'
+import { checkDuration } from '../../core/time/duration.ts'
 import type { Duration } from '../../core/time/duration.ts'
 import { dateFrom, instantText } from '../../core/time/instant-text.ts'
 import { decodeJson } from '../../core/json.ts'
@@ -118,12 +118,12 @@ function sumOf(counts: readonly number[]): number {
 function readRatesOptions(options: RatesOptions): { lastMs: number; everyMs: number } {
   checkOptions('rates', options, ['last', 'every'])
   const { last = HOUR, every } = options
-  const lastMs = milliseconds('last', last, { max: MAX_PERIOD_MS })
+  const lastMs = checkDuration('last', last, { max: MAX_PERIOD_MS })
   const unit = lastMs > MAX_PERIOD_BY_MINUTE_MS ? HOUR : MINUTE
   const defaultEveryMs =
     STEPS.find((step) => step >= unit && lastMs / step <= MAX_DEFAULT_STEPS) ?? DAY
   const everyMs =
-    every === undefined ? defaultEveryMs : milliseconds('every', every, { max: MAX_PERIOD_MS })
+    every === undefined ? defaultEveryMs : checkDuration('every', every, { max: MAX_PERIOD_MS })
   if (everyMs % unit !== 0) {
     throw new InvalidOptionError('every', every, unit === HOUR ? WHOLE_HOURS : WHOLE_MINUTES)
   }

@@ -60,14 +60,14 @@ export interface Stats {
 }
 
 /** A worker that has not reported for this long counts as dead. It reports twice as often. */
-export const ALIVE_FOR = 120_000
+export const WORKER_ALIVE_TTL_MS = 120_000
 const THROUGHPUT_WINDOW_MS = 60_000
 
 export async function readStats(runner: Runner, clock: Clock): Promise<Stats> {
   const now = clock.now()
   const rows = await runner.run(jobStats, {
     rolled_after: instantText(now - THROUGHPUT_WINDOW_MS),
-    alive_after: instantText(now - ALIVE_FOR),
+    alive_after: instantText(now - WORKER_ALIVE_TTL_MS),
     now: instantText(now),
   })
   const queues = rows.flatMap(toQueueStats)

@@ -1,5 +1,5 @@
 import type { RecordedError } from '../../core/recorded-error.ts'
-import { shown } from '../../errors.ts'
+import { describeValue } from '../../errors.ts'
 
 /** Why the hook of a job blocks its retry. Only a workflow has `hook-has-run`. */
 export type HookState = 'hook-unfinished' | 'hook-has-run' | null
@@ -114,8 +114,8 @@ function endedBy(error: RecordedError | null): (step: StepFacts) => boolean {
     if (type === 'call') return text.includes(`See job ${child}.`)
     const start =
       type === 'step'
-        ? `StepFailedError: the step ${shown(name)} has failed`
-        : `WaitTimeoutError: the signal ${shown(name)} did not arrive`
+        ? `StepFailedError: the step ${describeValue(name)} has failed`
+        : `WaitTimeoutError: the signal ${describeValue(name)} did not arrive`
     return thrown.some((line) => line.replace(PREFIX, '').startsWith(start))
   }
 }

@@ -1,5 +1,5 @@
 import type { Clock } from '../../core/time/clock.ts'
-import { makeId } from '../../core/id.ts'
+import { createId } from '../../core/id.ts'
 import { plainValue } from '../../core/json-text.ts'
 import { checkKey, checkOptions } from '../../core/names.ts'
 import { validate } from '../../core/schema.ts'
@@ -7,7 +7,7 @@ import type { Runner } from '../../database/connections/executor.ts'
 import { withRetries } from '../../database/connections/with-retries.ts'
 import { InvalidOptionError } from '../../errors.ts'
 import {
-  CHUNK,
+  CHUNK_SIZE,
   idChunks,
   idsText,
   matchingChunks,
@@ -70,7 +70,7 @@ export function createSendSignal(options: SendSignalOptions): SendSignal {
     return matchingChunks({ ...which, kind }, RECEIVING, {
       start,
       runner: searcher,
-      chunkSize: CHUNK,
+      chunkSize: CHUNK_SIZE,
       byKey: matchingReceivers,
     })
   }
@@ -78,7 +78,7 @@ export function createSendSignal(options: SendSignalOptions): SendSignal {
   function keyOf(name: string, callOptions: unknown): string | null {
     const { id } = checkOptions('signal()', callOptions, ['id'])
     if (id !== undefined) return `id:${name.length}:${name}:${checkKey('signal id', id)}`
-    return isOwn ? makeId(clock.now()) : null
+    return isOwn ? createId(clock.now()) : null
   }
 
   function retrying<T>(send: () => Promise<T>): Promise<T> {

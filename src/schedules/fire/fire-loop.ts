@@ -1,4 +1,4 @@
-import { arrayText } from '../../core/array-text.ts'
+import { toArrayLiteral } from '../../core/array-text.ts'
 import { createBackgroundLoop } from '../../core/async/background-loop.ts'
 import type { Lane } from '../../database/connections/executor.ts'
 import { bisectBatch } from '../../database/connections/bisect-batch.ts'
@@ -54,7 +54,7 @@ export function createFireLoop(options: FireLoopOptions): FireLoop {
     clock,
     async () => untilPolledFire() || fireDue().catch(pauseAfterFailure),
   )
-  const names = arrayText([...kinds.keys()])
+  const names = toArrayLiteral([...kinds.keys()])
   const keyed = createKeyedFires({
     ...options,
     onDone: loop.wake,

@@ -1,5 +1,5 @@
 import { instantText } from '../../core/time/instant-text.ts'
-import { makeId } from '../../core/id.ts'
+import { createId } from '../../core/id.ts'
 import type { Executor, Lane, Runner } from '../../database/connections/executor.ts'
 import { withShortLocks } from '../../database/connections/lock-wait.ts'
 import { DatabaseError } from '../../errors.ts'
@@ -29,7 +29,7 @@ export interface FireContext {
    * Called when a merge function threw; the job is then enqueued without a merge. Without this
    * callback, the caller gets the error.
    */
-  readonly onRefused?: ((error: unknown) => void) | undefined
+  readonly onMergeError?: ((error: unknown) => void) | undefined
 }
 
 /** The current time, minus the possible error of the clock, so that nothing fires early. */
@@ -51,7 +51,7 @@ export function dueFire(row: ScheduleRow, now: number): FireRow {
     expected: instantText(nextFireAt),
     next: next === null ? null : instantText(next),
     is_manual: false,
-    asks: boundaries.map((at) => ({ id: makeId(now), boundary: instantText(at) })),
+    asks: boundaries.map((at) => ({ id: createId(now), boundary: instantText(at) })),
   }
 }
 
@@ -145,7 +145,7 @@ async function writeJob(
   runner: Runner,
   context: FireContext,
 ): Promise<EnqueueResult> {
-  const { write, kinds, onRefused: onMergeError } = context
+  const { write, kinds, onMergeError } = context
   try {
     return await write(runner, await firedJob(row, kinds))
   } catch (error) {

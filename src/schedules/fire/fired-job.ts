@@ -27,7 +27,7 @@ export async function firedJob(
   const { definition, parsed } = await mergingOf(row, kinds)
   return {
     id: row.id,
-    hasGivenId: false,
+    hasCustomId: false,
     kind: row.kind,
     payload: row.payload,
     keyed: { key: row.dedup_key, mode: modeFrom(row.dedup), definition, parsed },

@@ -1,4 +1,4 @@
-import { makeId } from '../../core/id.ts'
+import { createId } from '../../core/id.ts'
 import { instantText } from '../../core/time/instant-text.ts'
 import { DatabaseError } from '../../errors.ts'
 import type { EnqueueResult } from '../../jobs/job.ts'
@@ -42,7 +42,7 @@ export async function runNow(
 const MAX_ATTEMPTS = 100
 
 function manualFire({ schedule, revision }: ScheduleRow, at: number): FireRow {
-  const asks = [{ id: makeId(at), boundary: instantText(at) }]
+  const asks = [{ id: createId(at), boundary: instantText(at) }]
   return { schedule, revision, expected: null, next: null, is_manual: true, asks }
 }
 

@@ -1,5 +1,5 @@
-import { duration, milliseconds } from '../../core/time/duration.ts'
-import type { OptionsRead } from '../../core/names.ts'
+import { duration, checkDuration } from '../../core/time/duration.ts'
+import type { RawOptions } from '../../core/names.ts'
 import { InvalidOptionError } from '../../errors.ts'
 import { checkCron, cronPattern } from './cron.ts'
 import { intervalIn } from './cron-names.ts'
@@ -18,7 +18,7 @@ export type Timing =
  * Checks `cron`, `every` and `timezone`. Throws `InvalidOptionError`. Bad input cannot make it
  * slow.
  */
-export function readTiming({ cron, every, timezone }: OptionsRead): Timing {
+export function readTiming({ cron, every, timezone }: RawOptions): Timing {
   if (cron !== undefined && every !== undefined) {
     throw new InvalidOptionError('every', every, '`cron` is set too. Pass only one of them.')
   }
@@ -67,7 +67,7 @@ const MIN_INTERVAL_MS = 100
 export const UTC = 'UTC'
 
 function readEvery(every: unknown): number {
-  const everyMs = milliseconds('every', every)
+  const everyMs = checkDuration('every', every)
   if (everyMs >= MIN_INTERVAL_MS) return everyMs
   throw new InvalidOptionError(
     'every',
@@ -85,7 +85,7 @@ function readInterval(cron: unknown, interval: string): number {
     throw new InvalidOptionError('cron', cron, "expected a duration, like '@every 5m' or '1h30m'.")
   }
   const everyMs = parts.reduce((sum, part) => sum + duration(part), 0)
-  if (everyMs >= MIN_INTERVAL_MS) return milliseconds('cron', everyMs)
+  if (everyMs >= MIN_INTERVAL_MS) return checkDuration('cron', everyMs)
   throw new InvalidOptionError(
     'cron',
     cron,

@@ -7,9 +7,9 @@ import { forever, isOutage, withRetries } from '../../database/connections/with-
 import { LeaseLostError } from '../../errors.ts'
 import type { StreamWakeups } from './stream-wakeups.ts'
 import {
-  keepConsumer,
-  lookAtConsumer,
-  makeConsumer,
+  renewConsumer,
+  readConsumer,
+  insertConsumer,
   releaseConsumer,
   takeConsumer,
 } from './consumer-statements.ts'
@@ -96,7 +96,7 @@ export async function takeWhenFree(
             holder,
             lease_ms: leaseMs,
           })
-          const [row] = await lane().run(lookAtConsumer, consumerKey)
+          const [row] = await lane().run(readConsumer, consumerKey)
           if (row === undefined) await createConsumer(options)
           return { taken, row }
         },
@@ -118,7 +118,7 @@ export async function takeWhenFree(
  * waits for it, up to a second at a time.
  */
 async function createConsumer({ consumerKey, blockingLane }: ConsumerOptions): Promise<void> {
-  await withShortLocks(blockingLane(), (runner) => runner.run(makeConsumer, consumerKey))
+  await withShortLocks(blockingLane(), (runner) => runner.run(insertConsumer, consumerKey))
 }
 
 function untilFree(row: ConsumerRow, now: number): number {
@@ -180,14 +180,14 @@ function createLease(
   async function saveOnce(): Promise<void> {
     const offset = acknowledged
     const params = { ...consumerKey, token, offset, lease_ms: leaseMs }
-    const [row] = await lane().run(keepConsumer, params)
+    const [row] = await lane().run(renewConsumer, params)
     if (row !== undefined) {
       leaseEndsAt = row.lease_ends_at
       saved = offset
       return
     }
     // The row was locked, or the lease is lost.
-    const [now] = await lane().run(lookAtConsumer, consumerKey)
+    const [now] = await lane().run(readConsumer, consumerKey)
     if (now === undefined || now.token !== token || now.holder === null) lose()
   }
 
@@ -215,7 +215,7 @@ function createLease(
     const [row] = await lane().run(releaseConsumer, last)
     if (row !== undefined && row.freed > 0) return true
     // The row was locked, or the name is free already, or another process has it.
-    const [now] = await lane().run(lookAtConsumer, consumerKey)
+    const [now] = await lane().run(readConsumer, consumerKey)
     return now?.token !== token || now.holder === null
   }
 
@@ -243,7 +243,7 @@ function createLease(
     async readSavedOffset() {
       const [now] = await withRetries(
         { clock, until: forever, isTransient: isOutage, signal, onFailure },
-        () => lane().run(lookAtConsumer, consumerKey),
+        () => lane().run(readConsumer, consumerKey),
       )
       if (now?.token !== token) lose()
       lost.signal.throwIfAborted()

@@ -6,7 +6,7 @@ import type { Statement } from '../../database/statement.ts'
 export type ConsumerKey = { readonly stream: string; readonly consumer: string }
 
 // Creates the row of a new consumer. Waits for an open transaction that creates the same one.
-export const makeConsumer: Statement<ConsumerKey, { consumer: string }> = statement(
+export const insertConsumer: Statement<ConsumerKey, { consumer: string }> = statement(
   'make_consumer',
   `
 insert into millrace.consumers (stream, consumer, token)
@@ -58,7 +58,7 @@ export interface ConsumerRow {
 
 // Reads the row after `take_consumer`. That must be a separate statement, because a batch of the
 // previous holder may have been committed between the snapshot and the lock of `take_consumer`.
-export const lookAtConsumer: Statement<ConsumerKey, ConsumerRow> = statement(
+export const readConsumer: Statement<ConsumerKey, ConsumerRow> = statement(
   'look_at_consumer',
   `
 select
@@ -78,7 +78,7 @@ const GUARD = `
 
 // Renews the lease and saves the acknowledged offset, if it is greater. A locked row is skipped.
 // `look_at_consumer` then tells whether the lease is lost.
-export const keepConsumer: Statement<
+export const renewConsumer: Statement<
   ConsumerKey & { token: number; offset: number | null; lease_ms: number },
   { lease_ends_at: number }
 > = statement(

@@ -1,5 +1,5 @@
 import { instantText } from '../../core/time/instant-text.ts'
-import { instant } from '../../core/time/instant.ts'
+import { checkInstant } from '../../core/time/instant.ts'
 import type { Runner } from '../../database/connections/executor.ts'
 import { InvalidOptionError } from '../../errors.ts'
 import { firstEventSince, streamEnds } from './position-statements.ts'
@@ -22,7 +22,7 @@ export function checkFrom(from: unknown): From {
   if (from === undefined || from === 'saved') return 'saved'
   if (from === 'start' || from === 'end') return from
   if (typeof from === 'number') return checkOffset('from', from, 1)
-  if (from instanceof Date) return new Date(instant('from', from))
+  if (from instanceof Date) return new Date(checkInstant('from', from))
   throw new InvalidOptionError('from', from, "pass 'saved', 'start', 'end', an offset or a Date")
 }
 

@@ -1,7 +1,7 @@
-import { milliseconds } from '../../core/time/duration.ts'
+import { checkDuration } from '../../core/time/duration.ts'
 import type { Duration } from '../../core/time/duration.ts'
 import { instantText } from '../../core/time/instant-text.ts'
-import { instant } from '../../core/time/instant.ts'
+import { checkInstant } from '../../core/time/instant.ts'
 import { checkOptions } from '../../core/names.ts'
 import type { Runner } from '../../database/connections/executor.ts'
 import { InvalidOptionError } from '../../errors.ts'
@@ -53,7 +53,7 @@ function limitOf(options: TrimOptions, now: number): Limit {
   const { before } = checkOptions('trim()', options, ['before'])
   if (typeof before === 'number') return { before: checkOffset('before', before, 1), since: null }
   const since =
-    before instanceof Date ? instant('before', before) : now - milliseconds('before', before)
+    before instanceof Date ? checkInstant('before', before) : now - checkDuration('before', before)
   return { before: null, since: instantText(since) }
 }
 

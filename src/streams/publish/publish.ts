@@ -8,9 +8,13 @@ import type {
 import { checkName, checkOptions } from '../../core/names.ts'
 import { createPendingWork } from '../../core/async/pending-work.ts'
 import type { PendingWork } from '../../core/async/pending-work.ts'
-import { createBatcher, MOST_BYTES, MOST_ROWS } from '../../database/connections/batcher.ts'
+import {
+  createBatcher,
+  MAX_BATCH_BYTES,
+  MAX_BATCH_ROWS,
+} from '../../database/connections/batcher.ts'
 import type { Executor, Lane, Runner } from '../../database/connections/executor.ts'
-import { createApartLanes } from '../../database/connections/freest-lane.ts'
+import { createDedicatedLanes } from '../../database/connections/freest-lane.ts'
 import { allowIdling } from '../../database/connections/lock-wait.ts'
 import { withRetries } from '../../database/connections/with-retries.ts'
 import { withSavepoint } from '../../database/connections/savepoint.ts'
@@ -72,7 +76,7 @@ export function createPublisher({
   const { clock } = executor
   const preparing = createPendingWork()
   const writing = createPendingWork()
-  const openLane = createApartLanes(executor, 'publish many')
+  const openLane = createDedicatedLanes(executor, 'publish many')
   const runSave = createSaveRunner(executor)
   const lane = (): Runner & { ready(): Promise<void> } => executor.lane('publish')
   const batches = createBatcher<EventRow, true>({
@@ -237,7 +241,7 @@ function createChunkBuilder(): ChunkBuilder {
   return {
     add(row) {
       const size = bytesOf(row)
-      const isFull = chunk.length === MOST_ROWS || bytes + size > MOST_BYTES
+      const isFull = chunk.length === MAX_BATCH_ROWS || bytes + size > MAX_BATCH_BYTES
       const full = isFull && chunk.length > 0 ? [chunk] : NONE
       if (full !== NONE) {
         chunk = []

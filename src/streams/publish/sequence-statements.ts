@@ -1,5 +1,5 @@
 import { HINTS_FIT } from '../../database/notifier/notification-queue.ts'
-import { statement, WORKED } from '../../database/statement.ts'
+import { statement, ELAPSED_MS } from '../../database/statement.ts'
 import type { Statement } from '../../database/statement.ts'
 
 export interface SequencedRow {
@@ -24,7 +24,7 @@ export const sequenceEvents: Statement<
   `
 select
   s.moved, s.skipped, s.head::float8 as head, s.head_place::float8 as head_place,
-  ${WORKED} as worked
+  ${ELAPSED_MS} as worked
 from millrace.sequence_events(
   $stream::text,
   $mark::float8::bigint,
@@ -43,7 +43,7 @@ export interface LateRow {
 
 // Scans for events before `mark` that were committed late. It changes nothing. `count` makes the
 // server finish the scan before it responds, so that `worked` is its whole time.
-export const lookBeforeMark: Statement<{ stream: string; mark: number }, LateRow> = statement(
+export const findLateEvent: Statement<{ stream: string; mark: number }, LateRow> = statement(
   'look_before_mark',
   `
 with late as materialized (
@@ -54,7 +54,7 @@ with late as materialized (
   order by place
   limit 1
 )
-select late.place::float8 as place, ${WORKED} as worked
+select late.place::float8 as place, ${ELAPSED_MS} as worked
 from (select count(*) as found from late) walked
 left join late on walked.found > 0`,
 )

@@ -2,7 +2,7 @@ import type { Clock } from '../../core/time/clock.ts'
 import { wait } from '../../core/async/wait.ts'
 import type { Lane } from '../../database/connections/executor.ts'
 import { createInboxPosition } from './inbox-position.ts'
-import { lookBeforeMark, sequenceEvents, waitingStreams } from './sequence-statements.ts'
+import { findLateEvent, sequenceEvents, waitingStreams } from './sequence-statements.ts'
 
 /**
  * Assigns offsets to events. That happens after the commit: each reader first calls
@@ -138,7 +138,7 @@ function createSequencer(stream: string, options: SequencersOptions): Sequencer 
 
   async function scanOnce(): Promise<LateScanResult> {
     const startedAt = clock.elapsed()
-    const [row] = await scanLane().run(lookBeforeMark, { stream, mark: position.at })
+    const [row] = await scanLane().run(findLateEvent, { stream, mark: position.at })
     scannedAt = clock.elapsed()
     scanDurations = [costOf(row, startedAt), ...scanDurations].slice(0, SCAN_SAMPLES)
     const place = row?.place ?? null

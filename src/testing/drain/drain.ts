@@ -1,5 +1,5 @@
 import { setTimeout as pause } from 'node:timers/promises'
-import { milliseconds } from '../../core/time/duration.ts'
+import { checkDuration } from '../../core/time/duration.ts'
 import { checkOptions } from '../../core/names.ts'
 import { runDetached } from '../../core/async/run-detached.ts'
 import { untilAborted } from '../../core/async/wait.ts'
@@ -41,7 +41,7 @@ export async function drain(
 ): Promise<RunReport[]> {
   checkOptions('drain()', options, ['for', 'limit', 'middleware', 'stubs'])
   const { for: duration = 0, limit = DEFAULT_LIMIT } = options
-  const until = test.clock.now() + milliseconds('for', duration, { zero: true })
+  const until = test.clock.now() + checkDuration('for', duration, { zero: true })
   if (!Number.isInteger(limit) || limit < 1) {
     throw new InvalidOptionError('limit', limit, 'pass an integer of at least 1.')
   }

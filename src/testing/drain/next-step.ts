@@ -1,10 +1,10 @@
 import type { Statement } from '../../database/statement.ts'
 import { unlistedStatement } from '../../database/statement.ts'
-import { HOLDS } from '../../outbox/turn-statements.ts'
+import { HOLDS_TURN } from '../../outbox/turn-statements.ts'
 import { LEASE_GRACE_MS } from '../../worker/lease/lease-renewal.ts'
-import { arrayText } from '../../core/array-text.ts'
+import { toArrayLiteral } from '../../core/array-text.ts'
 import type { Runner } from '../../database/connections/executor.ts'
-import { begunWorkflow } from '../../jobs/dedup/begun-workflows.ts'
+import { startedWorkflow } from '../../jobs/dedup/begun-workflows.ts'
 import { IS_EARLY, isLive } from '../../jobs/workflow/signal-statements.ts'
 
 /** One thing that a worker would do. */
@@ -26,7 +26,7 @@ export async function nextAction(
   runner: Runner,
   kinds: Iterable<string>,
 ): Promise<DrainAction | undefined> {
-  const [action] = await runner.run(soonestStep, { kinds: arrayText([...kinds]) })
+  const [action] = await runner.run(soonestStep, { kinds: toArrayLiteral([...kinds]) })
   return action
 }
 
@@ -61,13 +61,13 @@ steps (type, rank, due_at, subject, detail) as (
     from millrace.ready r
     where r.reason = 'rerun'
       and not exists (select from millrace.leases l where l.kind = r.kind and l.dedup_key = r.dedup_key)
-      and ${begunWorkflow('r')} is null
+      and ${startedWorkflow('r')} is null
     limit 1
   )
   union all (select 'turn', 4, '-infinity', job_id, '[]' from millrace.outbox_inbox order by arrival limit 1)
   union all (
     select 'turn', 5, '-infinity', h.job_id, json_build_array(json_build_object('kind', h.kind, 'key', h.key))::text
-    from millrace.outbox_heads h where not ${HOLDS} limit 1
+    from millrace.outbox_heads h where not ${HOLDS_TURN} limit 1
   )
   union all (
     select 'fire', 6, next_fire_at, schedule, ''

@@ -1,4 +1,4 @@
-import { arrayText } from '../../core/array-text.ts'
+import { toArrayLiteral } from '../../core/array-text.ts'
 import { releaseReruns } from '../../jobs/dedup/rerun-statements.ts'
 import { takeTurns } from '../../outbox/turn-statements.ts'
 import { dueFire, fireKeyed, firePlain } from '../../schedules/fire/fire.ts'
@@ -45,7 +45,7 @@ export function createDrainActions({
   const lane = executor.lane('claim')
   const tracked = createTrackedRuns()
   const shared = { worker, clock, events, aheadMs, hintUntil, lane, tracked, onFailure: rethrow }
-  const lostClaims = createLostClaims({ ...shared, seekMs: 0 })
+  const lostClaims = createLostClaims({ ...shared, searchTimeoutMs: 0 })
   const kinds = new Map([...setup.kinds].map(([name, { kind }]) => [name, kind]))
   const workflows = { ...shared, runner: lane, isStopped: () => false }
   let last: DrainAction | undefined
@@ -59,7 +59,7 @@ export function createDrainActions({
 
   return {
     async recover(action) {
-      await createRecovery({ ...shared, lostClaims, clockJumps, everyMs: () => 0 }).sweep()
+      await createRecovery({ ...shared, lostClaims, clockJumps, intervalMs: () => 0 }).sweep()
       return isNew(action)
     },
     async relatives(action) {
@@ -70,7 +70,7 @@ export function createDrainActions({
       const { woken } = await wakeSuspended({ ...workflows, gatherMs: 0 })
       return isNew(action) || woken > 0
     },
-    expire: async () => (await createCleaner({ ...shared, everyMs: 0 }).expire()) > 0,
+    expire: async () => (await createCleaner({ ...shared, intervalMs: 0 }).expire()) > 0,
     async rerun() {
       const [row] = await lane.run(releaseReruns, { hint_until: hintUntil() })
       return row !== undefined && row.released > 0
@@ -84,7 +84,7 @@ export function createDrainActions({
       return row !== undefined && (!row.is_more || row.given + row.cleared > 0)
     },
     async fire() {
-      const params = { kinds: arrayText([...kinds.keys()]), most: 1, are_plain: false }
+      const params = { kinds: toArrayLiteral([...kinds.keys()]), most: 1, are_plain: false }
       const [row] = await lane.run(soonestSchedules, params)
       // A worker of the test may have been faster.
       if (row === undefined || (row.next_fire_at ?? 0) > clock.now()) return true
@@ -105,7 +105,7 @@ export function createDrainActions({
         queues: context.queueSettings,
         isListening: () => false,
         claimLane: lane,
-        lookLane: lane,
+        scanLane: lane,
       }).claim()
       for (const row of jobs) await run(row)
       return jobs.length > 0

@@ -34,7 +34,7 @@ export async function acquireEmbedded(): Promise<TestNamespace> {
 
 async function startEmbedded(): Promise<TestNamespace> {
   const engine = await createEngine()
-  await engine.beginWithTables?.()
+  await engine.startWithTables?.()
   const session = await openSession(engine)
   const namespace: TestNamespace = {
     engine,

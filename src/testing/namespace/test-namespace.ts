@@ -1,6 +1,6 @@
 import type { Engine, Session } from '../../database/database.ts'
 import { quoted } from '../../database/namespace.ts'
-import { STATEMENT_TIMEOUT } from '../../database/start.ts'
+import { STATEMENT_TIMEOUT_MS } from '../../database/start.ts'
 
 /** A namespace that one test has for itself. It is empty when the test gets it. */
 export interface TestNamespace {
@@ -12,7 +12,7 @@ export interface TestNamespace {
 }
 
 export function openSession(engine: Engine): Promise<Session> {
-  return engine.connect({ purpose: 'testing', timeoutMs: STATEMENT_TIMEOUT, prepare: false })
+  return engine.connect({ purpose: 'testing', timeoutMs: STATEMENT_TIMEOUT_MS, prepare: false })
 }
 
 // From the catalogue, so that a new table needs no entry here. One without pages never had a row.

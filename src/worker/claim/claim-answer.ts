@@ -1,5 +1,5 @@
-import { decodeJson, SEPARATOR } from '../../core/json.ts'
-import { APART } from './claim-statements.ts'
+import { decodeJson, RECORD_SEPARATOR } from '../../core/json.ts'
+import { OMITTED } from './claim-statements.ts'
 import type {
   ClaimResponse,
   ClaimDefaultParams,
@@ -151,7 +151,7 @@ type OwnValues = Pick<ClaimedRow, 'job_id' | 'due_at' | 'payload' | 'decoded' | 
 
 /** Whether the payload or the carry was too long for the claim. It is read when the run starts. */
 export function isCutShort({ payload, carry }: ClaimedRow): boolean {
-  return payload === APART || carry === APART
+  return payload === OMITTED || carry === OMITTED
 }
 
 type Shared = Omit<ClaimDefaults, 'options'> &
@@ -202,7 +202,7 @@ interface Payloads {
 /** Payloads come in the order of their ids. Most of the time the jobs have the same order. */
 function parsePayloads({ ids, body_ids: payloadIds, payloads }: ClaimResponse): Payloads {
   const values = decodeBatch(payloads)
-  const texts = values === null ? split(payloads, SEPARATOR) : []
+  const texts = values === null ? split(payloads, RECORD_SEPARATOR) : []
   if (payloadIds === ids) return { texts, values: values ?? [], indexOf: (_id, index) => index }
   const indexById = new Map(split(payloadIds, ',').map((id, index) => [id, index]))
   return { texts, values: values ?? [], indexOf: (id) => indexById.get(id) ?? -1 }
@@ -219,7 +219,7 @@ const MAX_BATCH_DECODE_LENGTH = 250_000
 function decodeBatch(payloads: string | null): readonly unknown[] | null {
   if (payloads === null || payloads.length > MAX_BATCH_DECODE_LENGTH) return null
   try {
-    return parseArray<unknown>(inBrackets(payloads.replaceAll(SEPARATOR, ',')))
+    return parseArray<unknown>(inBrackets(payloads.replaceAll(RECORD_SEPARATOR, ',')))
   } catch {
     return null
   }

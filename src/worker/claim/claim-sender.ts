@@ -44,7 +44,7 @@ export function createClaimSender(options: ClaimSenderOptions): ClaimSender {
   return async (plan, { max, idle, now, dueBefore }) => {
     const statement = plan.mustCount ? claimJobsWithinCaps : claimJobs
     const sent = defaults
-    const claim = lostClaims.begin(now)
+    const claim = lostClaims.markSent(now)
     let isCommitted = false
     try {
       const [response] = await options.claimLane.run(statement, {
@@ -59,13 +59,13 @@ export function createClaimSender(options: ClaimSenderOptions): ClaimSender {
       })
       isCommitted = true
       const jobs = claimedRows(response, { defaults: sent, now, claim })
-      lostClaims.answered(now)
+      lostClaims.markResolved(now)
       defaults = defaultsFrom(jobs, sent)
       return { jobs: inOrder(jobs, plan), isTruncated: response?.is_truncated === true }
     } catch (error) {
       const isUncertain = error instanceof DatabaseError && error.outcomeUnknown
-      if (isCommitted || isUncertain) lostClaims.lost(now, claim)
-      else lostClaims.answered(now)
+      if (isCommitted || isUncertain) lostClaims.markLost(now, claim)
+      else lostClaims.markResolved(now)
       throw error
     }
   }

@@ -1,4 +1,4 @@
-import { LARGEST_INTEGER, NOW, statement } from '../../database/statement.ts'
+import { MAX_INT4, NOW, statement } from '../../database/statement.ts'
 import type { Statement } from '../../database/statement.ts'
 import { FIRST_DUE, PROBES, WITHIN_CAPS } from './due-rows.ts'
 import type { ProbeParams } from './due-rows.ts'
@@ -70,7 +70,7 @@ export type UnusualJob = readonly [
 export type Stamp = readonly [id: string, options: string | null]
 
 /** Placeholder for a value that is read later, with `claimed_texts`. It is not valid JSON. */
-export const APART = '*'
+export const OMITTED = '*'
 
 export type ClaimDefaultParams = {
   readonly usual_kind: string
@@ -111,7 +111,7 @@ gone as (
   delete from millrace.ready
   where ctid = any (array(select tid from chosen limit ${limit}))
   returning
-    job_id, queue, kind, priority, due_at, expires_at, least(lease_ms, ${LARGEST_INTEGER}) as lease_ms, run, failures,
+    job_id, queue, kind, priority, due_at, expires_at, least(lease_ms, ${MAX_INT4}) as lease_ms, run, failures,
     dedup_key
 ),
 leased as (
@@ -121,7 +121,7 @@ leased as (
   )
   select
     job_id, $worker::text, queue, kind, priority, ${NOW}, ${NOW} + ${leaseMs} * interval '1 millisecond',
-    due_at, expires_at, ${LEASE}, case when run < ${LARGEST_INTEGER} then run + 1 else 2 end, failures, dedup_key,
+    due_at, expires_at, ${LEASE}, case when run < ${MAX_INT4} then run + 1 else 2 end, failures, dedup_key,
     $claim::int
   from gone
   where (job_id = any (array(
@@ -146,7 +146,7 @@ const carryOf = (text: string): string => `
 // compressed.
 const unlessLong = (json: string): string => `
       case
-        when pg_column_size(${json}) > 2000 and octet_length(${json}::text) > 100000 then '${APART}'
+        when pg_column_size(${json}) > 2000 and octet_length(${json}::text) > 100000 then '${OMITTED}'
         else ${json}::text
       end`
 

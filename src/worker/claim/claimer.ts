@@ -83,7 +83,7 @@ export interface ClaimerOptions {
   readonly claimLane: Lane
   readonly nextDueReader?: NextDueReader
   /** For rescans, which may be slow. */
-  readonly lookLane: Lane
+  readonly scanLane: Lane
 }
 
 // If the response is lost, all jobs of the claim have to be returned.
@@ -171,7 +171,7 @@ export function createClaimer(options: ClaimerOptions): Claimer {
     const found = queueFinder === null ? { turn } : { turn: 0, mayHave: queueFinder.mayHave }
     const plan = planClaim(
       space,
-      { slots: withoutPaused(slots), positions, most: limit, share, ...found },
+      { slots: withoutPaused(slots), positions, limit, share, ...found },
       queues,
     )
     return ratio === null ? plan : withRotation(plan, { priorities, ratio })
@@ -228,12 +228,12 @@ export function createClaimer(options: ClaimerOptions): Claimer {
   }
 
   function allProbes(room: Room): ClaimPlan {
-    const state = { slots: withoutPaused(room), positions, turn: 0, most: MAX_CLAIM_SIZE }
+    const state = { slots: withoutPaused(room), positions, turn: 0, limit: MAX_CLAIM_SIZE }
     return planClaim(space, state, queueFinder?.busy(withoutPaused(room)))
   }
 
   async function scanBeforePositions(): Promise<ScanResult> {
-    const rows = await options.lookLane.run(
+    const rows = await options.scanLane.run(
       lookBeforeMarks,
       probeParams(allProbes(ROOM_FOR_ALL).rows),
     )

@@ -33,7 +33,7 @@ export interface DirectStartsOptions {
   readonly isBehind: () => boolean
   readonly wakeup: Wakeup
   readonly slots: Slots
-  readonly lostClaims: Pick<LostClaims, 'begin' | 'answered' | 'lost'>
+  readonly lostClaims: Pick<LostClaims, 'markSent' | 'markResolved' | 'markLost'>
   readonly take: (rows: readonly ClaimedRow[]) => void
   /** A new job found no free slot: the claim loop will find it in this queue. */
   readonly onDeclined: (queue: string) => void
@@ -56,7 +56,7 @@ export function createDirectStarts(options: DirectStartsOptions): DirectStarts {
     function start(): void {
       const rows = [rowOf(job, sentAt)]
       options.take(rows)
-      lostClaims.answered(sentAt)
+      lostClaims.markResolved(sentAt)
       close()
     }
 
@@ -64,14 +64,14 @@ export function createDirectStarts(options: DirectStartsOptions): DirectStarts {
       worker,
       sent(instant) {
         sentAt = instant
-        lostClaims.begin(instant)
+        lostClaims.markSent(instant)
       },
       // In a later turn of the event loop, so that `enqueue` returns before the job starts.
-      begun: () => void setImmediate(start),
+      committed: () => void setImmediate(start),
       failed(isUncertain) {
-        slots.give(kind, queue)
-        if (isUncertain) lostClaims.lost(sentAt, job.id)
-        else lostClaims.answered(sentAt)
+        slots.release(kind, queue)
+        if (isUncertain) lostClaims.markLost(sentAt, job.id)
+        else lostClaims.markResolved(sentAt)
         if (isUncertain) wakeup.wake()
         else wakeup.slotFreed()
         close()

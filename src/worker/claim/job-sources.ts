@@ -1,4 +1,4 @@
-import { chance } from '../../core/id.ts'
+import { secureRandom } from '../../core/id.ts'
 import type { LostClaims } from '../maintenance/lost-claims.ts'
 import type { WorkerSetup } from '../options.ts'
 import type { WorkerContext } from '../worker-context.ts'
@@ -44,7 +44,7 @@ export function createJobSources(options: JobSourcesOptions): JobSources {
   const space = spaceOf(setup)
   const lane = executor.lane('maintenance')
   const claimLane = executor.lane('claim')
-  const lanes = { claimLane, lookLane: lane, isListening: () => notifier.isListening }
+  const lanes = { claimLane, scanLane: lane, isListening: () => notifier.isListening }
   const positions = createScanPositions()
   const queueFinder = createQueueFinder({ clock, served, space, positions, ...lanes })
   const replicas = createReplicas({
@@ -52,7 +52,7 @@ export function createJobSources(options: JobSourcesOptions): JobSources {
     clock,
     lane,
     isListening: lanes.isListening,
-    random: chance,
+    random: secureRandom,
     onFailure: warn('notifications could not be divided among the workers'),
   })
   const claimLoop = createClaimLoop({
@@ -85,7 +85,7 @@ export function createJobSources(options: JobSourcesOptions): JobSources {
     }),
     onClaimed: prefetch.claimed,
     onDuration: prefetch.claimTook,
-    pollMs: () => (notifier.isListening && !lostClaims.areSought ? pollMs : setup.fallbackPollMs),
+    pollMs: () => (notifier.isListening && !lostClaims.isSearching ? pollMs : setup.fallbackPollMs),
     isBehind: options.isBehind,
     take: options.take,
     onFailure: warn('jobs could not be claimed'),

@@ -1,4 +1,4 @@
-import { arrayText } from '../../core/array-text.ts'
+import { toArrayLiteral } from '../../core/array-text.ts'
 import type { Clock } from '../../core/time/clock.ts'
 import type { Runner } from '../../database/connections/executor.ts'
 import type { QueueSettings } from '../../queues/queue-settings.ts'
@@ -29,7 +29,7 @@ const POLL_TTL_MS = 1_100
 
 export function createNextDueReader(options: NextDueReaderOptions): NextDueReader {
   const { clock, lane } = options
-  const kinds = arrayText(options.kinds)
+  const kinds = toArrayLiteral(options.kinds)
   let polledAt = Number.NEGATIVE_INFINITY
   return async (params) => {
     if (options.isListening() || clock.elapsed() - polledAt < MIN_INTERVAL_MS)

@@ -1,4 +1,4 @@
-import { statement, WORKED } from '../../database/statement.ts'
+import { statement, ELAPSED_MS } from '../../database/statement.ts'
 import type { Statement } from '../../database/statement.ts'
 import { QUEUE_ROWS } from '../../queues/statements.ts'
 import { MAY_FIRE } from '../../schedules/statements.ts'
@@ -149,7 +149,7 @@ hidden as materialized (
     limit 1
   ) d
 )
-select h.queue, h.level, h.lane, h.due_at, h.job_id, ${WORKED} as worked
+select h.queue, h.level, h.lane, h.due_at, h.job_id, ${ELAPSED_MS} as worked
 from (select count(*) as found from hidden) all_walked
 left join hidden h on all_walked.found > 0`,
 )

@@ -87,7 +87,7 @@ export function planClaim(
     readonly positions: ScanPositions
     /** Which queue comes first. */
     readonly turn: number
-    readonly most: number
+    readonly limit: number
     /** At most this many jobs of one queue, so that jobs of other queues need not wait behind them. */
     readonly share?: number
     /** Whether a probe may find anything. Default: all may. */
@@ -95,7 +95,7 @@ export function planClaim(
   },
   queues: readonly string[] = space.queues,
 ): ClaimPlan {
-  const { slots, most: limit, share = limit } = state
+  const { slots, limit, share = limit } = state
   const lanes = space.lanes.map((lane, index) => ({
     ...lane,
     index,

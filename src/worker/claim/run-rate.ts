@@ -27,7 +27,7 @@ export class RunRate {
     return this.#running
   }
 
-  began(now: number): void {
+  started(now: number): void {
     if (this.#running === 0) this.#since = now
     this.#running += 1
   }

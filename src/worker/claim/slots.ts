@@ -17,7 +17,7 @@ export interface Slots {
   freeOfKind(kind: string): number
   freeOfQueue(queue: string): number
   take(kind: string, queue: string): void
-  give(kind: string, queue: string): void
+  release(kind: string, queue: string): void
   /**
    * This many more jobs wait for the limit of their kind or queue. They leave the worker's slots to
    * others.
@@ -59,7 +59,7 @@ export function createSlots(options: SlotOptions): Slots {
     freeOfKind: (kind) => within(caps.ofKind(kind)),
     freeOfQueue: (queue) => within(caps.ofQueue(queue)),
     take: (kind, queue) => count(kind, queue, 1),
-    give: (kind, queue) => count(kind, queue, -1),
+    release: (kind, queue) => count(kind, queue, -1),
     park(by) {
       taken -= by
     },

@@ -1,5 +1,5 @@
 import type { Duration } from '../../core/time/duration.ts'
-import { leaseMilliseconds } from '../../core/time/duration.ts'
+import { checkLeaseDuration } from '../../core/time/duration.ts'
 import { checkOptions } from '../../core/names.ts'
 import { InvalidOptionError, UnknownKindError } from '../../errors.ts'
 import { definitionOf } from '../../jobs/define/definition.ts'
@@ -52,7 +52,7 @@ export function checkClaim(options: ClaimOptions<readonly JobKind[]>): CheckedCl
     kinds,
     served: servedQueues(queues === undefined ? queuesOf(kinds.values()) : queuePatternsOf(queues)),
     limit: limitOf(raw['limit']),
-    leaseMs: lease === undefined ? null : leaseMilliseconds('lease', lease, { max: MAX_LEASE_MS }),
+    leaseMs: lease === undefined ? null : checkLeaseDuration('lease', lease, { max: MAX_LEASE_MS }),
     isStrict: strictOf(raw['strict']),
   }
 }

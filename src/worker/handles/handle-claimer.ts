@@ -66,7 +66,7 @@ export function createHandleClaimer(options: HandleClaimerOptions): HandleClaime
     worker,
     clock,
     lane: executor.lane('maintenance'),
-    seekMs: SEARCH_TIMEOUT_MS,
+    searchTimeoutMs: SEARCH_TIMEOUT_MS,
     hintUntil,
     events: executor.events,
   })
@@ -103,10 +103,10 @@ export function createHandleClaimer(options: HandleClaimerOptions): HandleClaime
       freeOfQueue: (queue: string) => (queueSettings.isPaused(queue) ? 0 : limit),
     }
     const positions = createScanPositions()
-    const lanes = { claimLane: executor.lane('claim'), lookLane: executor.lane('maintenance') }
+    const lanes = { claimLane: executor.lane('claim'), scanLane: executor.lane('maintenance') }
     const queueFinder = createQueueFinder({ clock, served, space, positions, ...lanes })
     await queueFinder?.search()
-    const state = { slots: room, positions, turn, most: limit }
+    const state = { slots: room, positions, turn, limit }
     const plan = planClaim(space, state, queueFinder?.next(limit, room))
     if (plan.rows.length === 0) return { rows: [], dueBefore: Number.POSITIVE_INFINITY }
     turn += 1
@@ -115,7 +115,7 @@ export function createHandleClaimer(options: HandleClaimerOptions): HandleClaime
     const instant = Math.max(clock.now(), lastInstant + 1)
     lastInstant = instant
     const dueBefore = latestDueTime(instant, executor.aheadMs())
-    const claim = lostClaims.begin(instant)
+    const claim = lostClaims.markSent(instant)
     try {
       const rows = await executor.lane('claim').run(claimHandles, {
         ...probeParams(plan.rows),
@@ -126,25 +126,25 @@ export function createHandleClaimer(options: HandleClaimerOptions): HandleClaime
         due_before: instantText(dueBefore),
         now: instantText(instant),
       })
-      lostClaims.answered(instant)
+      lostClaims.markResolved(instant)
       emitStarted(executor.events, rows, { worker, now: instant })
       return { rows: inOrder(rows, plan), dueBefore }
     } catch (error) {
       if (error instanceof DatabaseError && error.outcomeUnknown) searchFor(instant, claim)
-      else lostClaims.answered(instant)
+      else lostClaims.markResolved(instant)
       throw error
     }
   }
 
   function searchFor(instant: number, claim: number): void {
-    lostClaims.lost(instant, claim)
+    lostClaims.markLost(instant, claim)
     searching ??= runDetached(searchLoop).finally(() => {
       searching = undefined
     })
   }
 
   async function searchLoop(): Promise<void> {
-    while (lostClaims.areSought && !signal.aborted) {
+    while (lostClaims.isSearching && !signal.aborted) {
       await wait(clock, SEARCH_INTERVAL_MS, signal)
       await lostClaims.returnAll().catch(warn(SEARCH_FAILED))
     }

@@ -1,5 +1,5 @@
 import type { Duration } from '../../core/time/duration.ts'
-import { leaseMilliseconds, milliseconds } from '../../core/time/duration.ts'
+import { checkLeaseDuration, checkDuration } from '../../core/time/duration.ts'
 import { checkOptions } from '../../core/names.ts'
 import type { TraceContext } from '../../core/contracts/tracing.ts'
 import type { CarryOf, JobKind, NameOf, ParsedOf, ResultOf } from '../../jobs/define/kind.ts'
@@ -141,7 +141,7 @@ export function createHandle(parts: HandleParts, services: HandleServices): Hand
     const cause = error ?? new Error('retry() was called without an error')
     const update = afterThrow(job, cause, state.changedCarry())
     if (delay === undefined || update.outcome !== 'retried') return update
-    return { ...update, delay_ms: milliseconds('delay', delay, { zero: true }) }
+    return { ...update, delay_ms: checkDuration('delay', delay, { zero: true }) }
   }
 
   const handle: Handle<JobKind> = {
@@ -179,7 +179,7 @@ export function createHandle(parts: HandleParts, services: HandleServices): Hand
       }),
     release: () => decide(() => afterRelease(job)),
     async heartbeat(extend) {
-      const extendMs = extend === undefined ? leaseMs : leaseMilliseconds('extend', extend)
+      const extendMs = extend === undefined ? leaseMs : checkLeaseDuration('extend', extend)
       if (decision !== undefined && (await hasEnded(decision))) return false
       const ends = await services.extend(job, extendMs)
       if (ends === null) return false

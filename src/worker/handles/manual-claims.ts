@@ -12,7 +12,7 @@ import type { CheckedClaim, ClaimOptions } from './claim-options.ts'
 import type { ClaimedRow } from '../claim/claim-statements.ts'
 import { isInstance } from '../is-instance.ts'
 import { inputOf } from '../run/run-values.ts'
-import { afterRefusedRecord, afterUndecodable } from '../settle/outcome.ts'
+import { afterRejectedRecord, afterUndecodable } from '../settle/outcome.ts'
 import type { RunOfJob } from '../settle/outcome.ts'
 import { createFreedKeys } from '../maintenance/freed-keys.ts'
 import { extendLease } from './handle-statements.ts'
@@ -22,7 +22,7 @@ import type { Handle, Settled } from './handle.ts'
 import { createStoredValues } from '../run/stored-values.ts'
 import { createUnreadableJobs } from '../unreadable/unreadable-jobs.ts'
 import { createRunState } from '../run/run-state.ts'
-import { createBatchSettler, isRecordRefused, needsRepair } from '../settle/batch-settler.ts'
+import { createBatchSettler, isRecordRejected, needsRepair } from '../settle/batch-settler.ts'
 import { settlementOf } from '../settle/settlement.ts'
 import { settleStrictly } from './strict-settlement.ts'
 import { createWarnings } from '../warnings.ts'
@@ -139,7 +139,7 @@ export function createManualClaims(options: ManualClaimsOptions): ManualClaims {
       const isNotJson = isRead ? row.carry !== null : isInstance(error, SyntaxError)
       const update = isNotJson
         ? afterUndecodable(job, error)
-        : await unreadableJobs.refused(job, row.kind, error)
+        : await unreadableJobs.onUnreadable(job, row.kind, error)
       await settler
         .settle(settlementOf(row, { update, worker }))
         .catch(warn.of('a claimed job cannot be read'))
@@ -211,7 +211,7 @@ async function settleWithFallback(
   try {
     return await settle(settled)
   } catch (error) {
-    const update = isRecordRefused(error) ? afterRefusedRecord(job, settled.update, error) : null
+    const update = isRecordRejected(error) ? afterRejectedRecord(job, settled.update, error) : null
     if (update === null) throw error
     if (update.outcome !== settled.update.outcome && needsRepair(error)) throw error
     return settleWithFallback(job, { ...settled, update }, settle)

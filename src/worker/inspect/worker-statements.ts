@@ -1,6 +1,6 @@
 import { statement } from '../../database/statement.ts'
 import type { Statement } from '../../database/statement.ts'
-import { LIVING_COLUMNS } from '../../jobs/inspect/inspect-statements.ts'
+import { LIVE_COLUMNS } from '../../jobs/inspect/inspect-statements.ts'
 import type { JobRow } from '../../jobs/inspect/inspect-statements.ts'
 
 /** A worker with one of its jobs. A worker without jobs has one row, in which the job's id is null. */
@@ -78,7 +78,7 @@ known as (
 select k.holder, k.began_at, k.seen_at, k.is_alive, k.concurrency, k.busy, k.queues, k.kinds, k.stall, m.*
 from known k
 left join (
-  select ${LIVING_COLUMNS}
+  select ${LIVE_COLUMNS}
   from listed l
   cross join lateral (select * from millrace.jobs j where j.id = l.job_id limit 1) j
   left join (select (null::millrace.ready).*) r on true

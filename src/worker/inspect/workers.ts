@@ -4,7 +4,7 @@ import type { Runner } from '../../database/connections/executor.ts'
 import type { JobRow } from '../../jobs/inspect/inspect-statements.ts'
 import type { JobSummary } from '../../jobs/inspect/list-options.ts'
 import { summaryOf } from '../../jobs/inspect/records.ts'
-import { ALIVE_FOR } from '../../jobs/stats/stats.ts'
+import { WORKER_ALIVE_TTL_MS } from '../../jobs/stats/stats.ts'
 import { WORKER_ROW_TTL_MS } from '../maintenance/heartbeat.ts'
 import { listWorkers } from './worker-statements.ts'
 import type { WorkerRow } from './worker-statements.ts'
@@ -83,7 +83,7 @@ export function createWorkers({ runner, clock }: WorkersOptions): Workers {
       const now = clock.now()
       const rows = await runner().run(listWorkers, {
         seen_after: instantText(now - WORKER_ROW_TTL_MS),
-        alive_after: instantText(now - ALIVE_FOR),
+        alive_after: instantText(now - WORKER_ALIVE_TTL_MS),
         now: instantText(now),
       })
       const ofWorker = new Map<string, WorkerRow[]>()

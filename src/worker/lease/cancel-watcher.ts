@@ -1,4 +1,4 @@
-import { arrayText } from '../../core/array-text.ts'
+import { toArrayLiteral } from '../../core/array-text.ts'
 import type { Clock } from '../../core/time/clock.ts'
 import { createSleeper } from '../../core/async/wait.ts'
 import type { Lane } from '../../database/connections/executor.ts'
@@ -20,7 +20,7 @@ export interface CancelWatcher {
   run(): Promise<void>
   onHint(hint: WakeHint): void
   /** A run started. The worker may have read its cancel request already. */
-  noticed(run: TrackedRun): void
+  onRunAdded(run: TrackedRun): void
   stop(): void
 }
 
@@ -106,7 +106,7 @@ export function createCancelWatcher(options: CancelWatcherOptions): CancelWatche
     )
     if (orphans.length === 0) return
     const rows = await lane.run(forcedCancels, {
-      ids: arrayText(orphans.map(({ id }) => id)),
+      ids: toArrayLiteral(orphans.map(({ id }) => id)),
       worker,
     })
     const forced = new Set(rows.map((row) => keyOf(row.job_id, row.run)))
@@ -132,7 +132,7 @@ export function createCancelWatcher(options: CancelWatcherOptions): CancelWatche
       isHinted = true
       sleeper.wake()
     },
-    noticed(each) {
+    onRunAdded(each) {
       abortIfCancelled(each)
       if (!isIdle) return
       polledAt = clock.elapsed()

@@ -22,7 +22,7 @@ export interface LeaseRenewal {
   /** Checks which leases still exist, without renewing them, and aborts the runs of the others. */
   check(): Promise<void>
   /** A run was added whose lease may need renewal, or may end, sooner than those before. */
-  noticed(run: TrackedRun): void
+  onRunAdded(run: TrackedRun): void
   stop(): void
 }
 
@@ -229,7 +229,7 @@ export function createLeaseRenewal(options: LeaseRenewalOptions): LeaseRenewal {
   return {
     run,
     check,
-    noticed(each) {
+    onRunAdded(each) {
       if (abortTime(each) < nextAbort) scheduleCheck()
       if (each.renewAt < nextRenewal) sleeper.wake()
     },

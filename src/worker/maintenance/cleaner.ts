@@ -5,13 +5,13 @@ import type { JobEvents } from '../../core/contracts/job-events.ts'
 import type { Lane, Runner } from '../../database/connections/executor.ts'
 import { bisectBatch } from '../../database/connections/bisect-batch.ts'
 import { pruneLeftovers } from '../../jobs/workflow/child-statements.ts'
-import { forgetLocks } from '../../locks/prune-locks.ts'
+import { deleteOldLocks } from '../../locks/prune-locks.ts'
 import { decodePolicy } from '../../jobs/define/policy.ts'
 import { pruneThrottles } from '../../jobs/dedup/key-statements.ts'
 import { expiredJobs, expireJobs, pruneJobs, trimJournal } from '../../jobs/retention-statements.ts'
-import { kept } from '../settle/outcome.ts'
+import { keepFields } from '../settle/outcome.ts'
 import { pruneDecisions } from '../../journal/decisions.ts'
-import { addUpRollups, forgetRollups } from '../../jobs/events/old-rollups.ts'
+import { addUpRollups, deleteOldRollups } from '../../jobs/events/old-rollups.ts'
 
 /**
  * Expires jobs whose start deadline has passed, and deletes records, throttle windows, locks and
@@ -33,7 +33,7 @@ export interface CleanerOptions {
   readonly aheadMs: () => number
   readonly lane: Lane
   readonly events?: JobEvents | undefined
-  readonly everyMs: number
+  readonly intervalMs: number
   /** Assigns offsets to events in streams without a reader. */
   readonly sequenceStreams?: ((isStopped: () => boolean) => Promise<void>) | undefined
   readonly onFailure: (error: unknown) => void
@@ -51,7 +51,7 @@ const RECORDS_PASS_INTERVAL = 5
 const WINDOWS_PASS_INTERVAL = 10
 
 export function createCleaner(options: CleanerOptions): Cleaner {
-  const { clock, everyMs: intervalMs } = options
+  const { clock, intervalMs } = options
   // The clock may be ahead, by days if the worker started during a jump of the server's. So every
   // statement gets a time that has certainly passed.
   const safeClock = { now: (): number => clock.now() - Math.ceil(options.aheadMs()) }
@@ -65,9 +65,9 @@ export function createCleaner(options: CleanerOptions): Cleaner {
     return intervalMs
   })
   const trim = createJournalTrim(lane)
-  const pruneLocks: CleanupTask = (size) => forgetLocks(lane, size)
+  const pruneLocks: CleanupTask = (size) => deleteOldLocks(lane, size)
   const sumRollups: CleanupTask = (size) => addUpRollups(lane, safeClock, size)
-  const pruneRollups: CleanupTask = (size) => forgetRollups(lane, safeClock, size)
+  const pruneRollups: CleanupTask = (size) => deleteOldRollups(lane, safeClock, size)
   const pruneLeftovers: CleanupTask = createLeftoverPruning(lane)
   let passes = 0
   let hadRecords = false
@@ -131,7 +131,7 @@ export function createCleaner(options: CleanerOptions): Cleaner {
     if (expired.length === 0) return 0
     const jobs = expired.map(({ job_id, options: stamped }) => ({
       id: job_id,
-      ...kept(decodePolicy(stamped).keep.dead),
+      ...keepFields(decodePolicy(stamped).keep.dead),
     }))
     let ended = 0
     await bisectBatch(

@@ -14,15 +14,15 @@ import type { ExpiredLeaseRow, LostRow } from '../lease/lease-statements.ts'
 export interface Lapse {
   readonly isFailure: boolean
   /** Other jobs that were lost with the same worker. */
-  readonly beside: number
+  readonly otherJobs: number
   /** A further delay before its next run, in milliseconds. */
-  readonly apartMs: number
+  readonly extraDelayMs: number
   /** How often its lease has expired, this time included. */
   readonly crashes: number
 }
 
 /** The job was lost alone, or its worker is still alive. */
-export const ALONE: Lapse = { isFailure: true, beside: 0, apartMs: 0, crashes: 1 }
+export const ALONE: Lapse = { isFailure: true, otherJobs: 0, extraDelayMs: 0, crashes: 1 }
 
 /** What each dead worker had, by the worker's name. */
 export type Losses = ReadonlyMap<string, Loss>
@@ -76,8 +76,8 @@ export function judgeLapse(row: ExpiredLeaseRow, limit: number, losses: Losses):
     isFailure:
       limit === 1 || isLostMostOften || spared >= MAX_SPARED || isFirstOfTen(row, limit, own),
     crashes,
-    beside: loss.jobs.size - 1,
-    apartMs: lapses === 0 ? 0 : extraDelay(row, lapses, loss.seenAt),
+    otherJobs: loss.jobs.size - 1,
+    extraDelayMs: lapses === 0 ? 0 : extraDelay(row, lapses, loss.seenAt),
   }
 }
 

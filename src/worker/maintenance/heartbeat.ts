@@ -2,10 +2,10 @@ import { createBackgroundLoop } from '../../core/async/background-loop.ts'
 import type { Clock } from '../../core/time/clock.ts'
 import { instantText } from '../../core/time/instant-text.ts'
 import type { Lane } from '../../database/connections/executor.ts'
-import { LARGEST_INTEGER } from '../../database/statement.ts'
+import { MAX_INT4 } from '../../database/statement.ts'
 import type { WorkerSetup } from '../options.ts'
 import { forgetWorker, tellWorker } from './heartbeat-statements.ts'
-import { queueNamed } from '../../core/queue-patterns.ts'
+import { unescapeQueueName } from '../../core/queue-patterns.ts'
 import type { Slots } from '../claim/slots.ts'
 import { releasedMigrations } from '../../database/migration-files.ts'
 import type { StallReports } from './stall-reports.ts'
@@ -59,10 +59,10 @@ export function createHeartbeat(options: HeartbeatOptions): Heartbeat {
     return lane.run(tellWorker, {
       worker,
       started_at: startedAt,
-      concurrency: Math.min(setup.concurrency, LARGEST_INTEGER),
+      concurrency: Math.min(setup.concurrency, MAX_INT4),
       busy: slots.busy,
       queues: JSON.stringify(
-        capsByName(setup.queues, (text) => setup.queueCaps.get(queueNamed(text))),
+        capsByName(setup.queues, (text) => setup.queueCaps.get(unescapeQueueName(text))),
       ),
       kinds: JSON.stringify(
         capsByName(setup.kinds.keys(), (kind) => setup.kinds.get(kind)?.concurrency),
@@ -89,5 +89,5 @@ function capsByName(
 
 function jsonCap(cap: number | null | undefined): number | null {
   const isNone = cap === null || cap === undefined || cap === Number.POSITIVE_INFINITY
-  return isNone ? null : Math.min(cap, LARGEST_INTEGER)
+  return isNone ? null : Math.min(cap, MAX_INT4)
 }

@@ -2,7 +2,7 @@ import { instantText } from '../../core/time/instant-text.ts'
 import type { Clock } from '../../core/time/clock.ts'
 import type { JobEvents } from '../../core/contracts/job-events.ts'
 import type { Lane } from '../../database/connections/executor.ts'
-import { LARGEST_INTEGER } from '../../database/statement.ts'
+import { MAX_INT4 } from '../../database/statement.ts'
 import { afterUnstarted } from '../settle/outcome.ts'
 import { strayLeases } from '../lease/lease-statements.ts'
 import type { ExpiredLeaseRow } from '../lease/lease-statements.ts'
@@ -18,18 +18,18 @@ import { NO_CLAIM } from '../claim/claim-statements.ts'
  */
 export interface LostClaims {
   /** A claim is sent at this time. Returns a new claim number for it. */
-  begin(instant: number): number
-  answered(instant: number): void
+  markSent(instant: number): number
+  markResolved(instant: number): void
   /** No response came, and none will. `key`: the claim number, or the job id of a direct start. */
-  lost(instant: number, key: number | string): void
+  markLost(instant: number, key: number | string): void
   /** Whether a lost claim created this lease. The time alone does not tell: two claims may share it. */
   has(lease: ExpiredLeaseRow): boolean
   /** Whether a claim of this time still waits for its response. */
-  isUnderWay(startedAt: number): boolean
+  isInFlight(startedAt: number): boolean
   /** Finds the leases of lost claims and puts their jobs back. */
   returnAll(): Promise<void>
   /** Whether there are lost claims to search for. */
-  readonly areSought: boolean
+  readonly isSearching: boolean
 }
 
 export interface LostClaimsOptions {
@@ -37,7 +37,7 @@ export interface LostClaimsOptions {
   readonly clock: Clock
   readonly lane: Lane
   /** How long to search for a lost claim: one lease. */
-  readonly seekMs: number
+  readonly searchTimeoutMs: number
   readonly hintUntil: () => string
   readonly events?: JobEvents | undefined
 }
@@ -85,20 +85,20 @@ export function createLostClaims(options: LostClaimsOptions): LostClaims {
   }
 
   return {
-    begin(instant) {
+    markSent(instant) {
       inFlight.set(instant, (inFlight.get(instant) ?? 0) + 1)
-      lastClaim = (lastClaim % LARGEST_INTEGER) + 1
+      lastClaim = (lastClaim % MAX_INT4) + 1
       return lastClaim
     },
     has,
-    answered: removeInFlight,
-    lost(instant, key) {
+    markResolved: removeInFlight,
+    markLost(instant, key) {
       removeInFlight(instant)
-      lost.set(key, { instant, until: clock.elapsed() + options.seekMs })
+      lost.set(key, { instant, until: clock.elapsed() + options.searchTimeoutMs })
     },
-    isUnderWay: (startedAt) => inFlight.has(startedAt),
+    isInFlight: (startedAt) => inFlight.has(startedAt),
     returnAll,
-    get areSought() {
+    get isSearching() {
       return lost.size > 0
     },
   }

@@ -56,7 +56,7 @@ export function createMaintenance(options: MaintenanceOptions): Maintenance {
     ...shared,
     tracked,
     lostClaims,
-    everyMs: () => recoveryInterval(tracked, shortest),
+    intervalMs: () => recoveryInterval(tracked, shortest),
     clockJumps,
     onFailure: warn('jobs of expired leases could not be recovered'),
   })
@@ -65,7 +65,7 @@ export function createMaintenance(options: MaintenanceOptions): Maintenance {
   }
   const cleaner = createCleaner({
     ...shared,
-    everyMs: CLEANUP_INTERVAL_MS,
+    intervalMs: CLEANUP_INTERVAL_MS,
     sequenceStreams: context.sequenceStreams,
     onFailure: warn('maintenance failed'),
   })
@@ -76,7 +76,7 @@ export function createMaintenance(options: MaintenanceOptions): Maintenance {
     kinds,
     write: context.writeJob,
     writeMany: context.writeJobs,
-    onRefused: warn('a merge function failed, so the job of a schedule was enqueued by itself'),
+    onMergeError: warn('a merge function failed, so the job of a schedule was enqueued by itself'),
     onFailure: warn('a schedule could not be fired'),
   })
   const reread = createReread({

@@ -1,4 +1,4 @@
-import { arrayText } from '../../core/array-text.ts'
+import { toArrayLiteral } from '../../core/array-text.ts'
 import { createBackgroundLoop } from '../../core/async/background-loop.ts'
 import type { Clock } from '../../core/time/clock.ts'
 import type { JobEvents } from '../../core/contracts/job-events.ts'
@@ -8,7 +8,7 @@ import { bisectBatch } from '../../database/connections/bisect-batch.ts'
 import { definitionOf } from '../../jobs/define/definition.ts'
 import type { JobKind } from '../../jobs/define/kind.ts'
 import { DEFAULT_POLICY, decodePolicy } from '../../jobs/define/policy.ts'
-import { afterInterruption, afterLapse } from '../settle/interruptions.ts'
+import { afterInterruption, afterLeaseExpiry } from '../settle/interruptions.ts'
 import { afterUnstarted } from '../settle/outcome.ts'
 import { ALONE, judgeLapse, lossesOf } from './expired-leases.ts'
 import type { Losses } from './expired-leases.ts'
@@ -52,7 +52,7 @@ export interface RecoveryOptions {
    * The maximum interval, in milliseconds: shorter than the leases, so that none starts and expires
    * unseen.
    */
-  readonly everyMs: () => number
+  readonly intervalMs: () => number
   /** Grows when the clock was found wrong. Then nothing is recovered for one renewal period. */
   readonly clockJumps: () => number
   readonly hintUntil: () => string
@@ -76,7 +76,7 @@ export function createRecovery(options: RecoveryOptions): Recovery {
 
   /** One pass, and how long to wait after it. */
   async function pass(): Promise<number> {
-    const intervalMs = options.everyMs()
+    const intervalMs = options.intervalMs()
     if (mustHoldOff()) return intervalMs
     try {
       const next = await sweep(intervalMs)
@@ -99,7 +99,7 @@ export function createRecovery(options: RecoveryOptions): Recovery {
     // After a failover another server's clock counts, and it may be behind.
     mark = Number.NEGATIVE_INFINITY
     if (clock.elapsed() < holdsAgainAt) return false
-    holdsAgainAt = clock.elapsed() + HOLD_OFF_PERIODS * options.everyMs()
+    holdsAgainAt = clock.elapsed() + HOLD_OFF_PERIODS * options.intervalMs()
     return true
   }
 
@@ -163,7 +163,7 @@ export function createRecovery(options: RecoveryOptions): Recovery {
       (row) => row.worker !== worker || tracked.wasLeft(row.job_id, row.run),
     )
     if (lost.length === 0) return NO_LOSSES
-    const workers = arrayText([...new Set(lost.map((row) => row.worker))])
+    const workers = toArrayLiteral([...new Set(lost.map((row) => row.worker))])
     return lossesOf(await lane.run(lostTogether, { workers }))
   }
 
@@ -174,15 +174,15 @@ export function createRecovery(options: RecoveryOptions): Recovery {
     const job = { id, run, failures, policy, remarks: {} }
     const lapse = judgeLapse(row, policy.failures, losses)
     if (row.worker !== worker)
-      return [{ ...lease, failures, ...afterLapse(job, lapse, row.has_last_attempt) }]
-    if (tracked.has(id, run) || lostClaims.isUnderWay(row.started_at)) return []
+      return [{ ...lease, failures, ...afterLeaseExpiry(job, lapse, row.has_last_attempt) }]
+    if (tracked.has(id, run) || lostClaims.isInFlight(row.started_at)) return []
     if (lostClaims.has(row)) return [{ ...lease, ...afterUnstarted(row) }]
     if (tracked.wasLeft(id, run)) {
       return [
         {
           ...lease,
           failures,
-          ...afterLapse(job, { ...ALONE, crashes: lapse.crashes }, row.has_last_attempt),
+          ...afterLeaseExpiry(job, { ...ALONE, crashes: lapse.crashes }, row.has_last_attempt),
         },
       ]
     }
@@ -191,7 +191,7 @@ export function createRecovery(options: RecoveryOptions): Recovery {
 
   return {
     run: loop.run,
-    sweep: () => sweep(options.everyMs()),
+    sweep: () => sweep(options.intervalMs()),
     wake: loop.wake,
     stop: loop.stop,
   }

@@ -4,7 +4,7 @@ import type { Lane } from '../../database/connections/executor.ts'
 import type { WakeHint } from '../../database/notifier/hint.ts'
 import { definitionOf } from '../../jobs/define/definition.ts'
 import type { JobKind } from '../../jobs/define/kind.ts'
-import { MOST_RELEASED, releaseReruns } from '../../jobs/dedup/rerun-statements.ts'
+import { RELEASE_BATCH_SIZE, releaseReruns } from '../../jobs/dedup/rerun-statements.ts'
 import { createFreedKeys } from './freed-keys.ts'
 import type { SettledRow } from '../settle/settle-statements.ts'
 
@@ -60,7 +60,7 @@ export function createReruns(options: RerunsOptions): Reruns {
   async function poll(): Promise<void> {
     const [row] = await lane.run(releaseReruns, { hint_until: hintUntil() })
     isWaiting = row?.waiting === true
-    if ((row?.released ?? 0) >= MOST_RELEASED) loop.wake()
+    if ((row?.released ?? 0) >= RELEASE_BATCH_SIZE) loop.wake()
   }
 
   /** Without notifications the worker must check more often. */

@@ -50,7 +50,7 @@ export function createSuccessors(options: SuccessorsOptions): Successors {
     lane: executor.lane('turns'),
     outboxes,
     pollMs,
-    onGiven: wakeup.wake,
+    onDue: wakeup.wake,
     onFailure: warn('the next messages of an outbox could not be released'),
   })
   return {

@@ -1,6 +1,6 @@
-import { arrayText } from '../../core/array-text.ts'
+import { toArrayLiteral } from '../../core/array-text.ts'
 import { createBackgroundLoop } from '../../core/async/background-loop.ts'
-import { createBatcher, MOST_BYTES } from '../../database/connections/batcher.ts'
+import { createBatcher, MAX_BATCH_BYTES } from '../../database/connections/batcher.ts'
 import type { Batcher } from '../../database/connections/batcher.ts'
 import type { Executor } from '../../database/connections/executor.ts'
 import type { WakeHint } from '../../database/notifier/hint.ts'
@@ -9,7 +9,7 @@ import type { JobKind } from '../../jobs/define/kind.ts'
 import { createRelatives } from '../../jobs/workflow/relatives.ts'
 import { wakeSuspended } from '../../jobs/workflow/wake.ts'
 import { depthOf } from '../steps/child-jobs.ts'
-import type { WorkflowFacts, WorkflowServices } from '../steps/workflow-host.ts'
+import type { WorkflowSummary, WorkflowServices } from '../steps/workflow-host.ts'
 import { checkSuspensionsOf, releaseSuspensions } from './suspensions.ts'
 
 /**
@@ -29,7 +29,7 @@ export interface SettledRun {
   readonly id: string
   readonly options: string | null
   /** Undefined: the handler used no workflow method. */
-  readonly asWorkflow: WorkflowFacts | undefined
+  readonly asWorkflow: WorkflowSummary | undefined
 }
 
 export interface WorkflowsOptions {
@@ -93,7 +93,7 @@ export function createWorkflows(options: WorkflowsOptions): Workflows {
     if (now - checkedAt < (hasWorkflows || hasSuspensions ? ACTIVE_INTERVAL_MS : IDLE_INTERVAL_MS))
       return
     const is_thorough = !hasWorkflows || now - checkedThoroughlyAt >= IDLE_INTERVAL_MS
-    const kinds = arrayText(options.kinds.map(({ name }) => name))
+    const kinds = toArrayLiteral(options.kinds.map(({ name }) => name))
     hasSuspensions = await checkSuspensionsOf(shared.runner, { worker, kinds, is_thorough })
     checkedAt = now
     if (is_thorough) checkedThoroughlyAt = now
@@ -142,7 +142,7 @@ function batcherOf(work: (ids: readonly string[]) => Promise<void>): Batcher<str
   return createBatcher<string, null>({
     flush: (ids) => work(ids).then(() => ids.map(() => null)),
     // Other maintenance waits for the same connection.
-    bytes: () => MOST_BYTES / BATCH_SIZE,
+    bytes: () => MAX_BATCH_BYTES / BATCH_SIZE,
   })
 }
 

@@ -3,7 +3,7 @@ import type { NewJob } from '../../jobs/enqueue/new-job.ts'
 import { decodePolicy, stricter } from '../../jobs/define/policy.ts'
 import type { Policy } from '../../jobs/define/policy.ts'
 import type { ClaimedRow } from '../claim/claim-statements.ts'
-import { afterRefusedRecord, NO_REMARKS } from '../settle/outcome.ts'
+import { afterRejectedRecord, NO_REMARKS } from '../settle/outcome.ts'
 import type { Remarks } from '../settle/outcome.ts'
 import type { JobUpdate } from '../settle/settle-statements.ts'
 import type { Settlement } from '../settle/settlement.ts'
@@ -11,7 +11,7 @@ import type { EndedRun } from '../settle/settler.ts'
 import { NO_FOLLOW_UPS } from './handler-end.ts'
 import type { HandlerEnd, RunServices } from './run-parts.ts'
 import type { WaitingRun } from './waiting-runs.ts'
-import type { WorkflowFacts } from '../steps/workflow-host.ts'
+import type { WorkflowSummary } from '../steps/workflow-host.ts'
 import type { AbortMode } from '../handlers.ts'
 import { LeaseLostError } from '../../errors.ts'
 import { LazyAbortController } from '../lazy-abort-controller.ts'
@@ -37,13 +37,13 @@ export interface ActiveRun extends WaitingRun, EndedRun {
   /** How long the job had been due when it started, rounded to milliseconds. */
   readonly waitedMs: number
   /** Undefined: its handler has used no workflow method. */
-  readonly asWorkflow: WorkflowFacts | undefined
+  readonly asWorkflow: WorkflowSummary | undefined
   /** Its index in the `RunSet`. */
   index: number
   /** Why its signal was aborted. */
   readonly abortReason: Error | undefined
   /** Calls the handler. */
-  begin(now: number): void
+  start(now: number): void
   /** The worker stops. `mode` is its option `abort`. */
   shutDown(reason: Error, mode: AbortMode): void
   /** The grace period is over: ends the run, even if the handler has not ended. */
@@ -63,7 +63,7 @@ export interface ExecuteContext {
   /** The run is recorded. `isApplied` is false if the lease was lost: then nothing was written. */
   readonly onWritten: (run: ActiveRun, isApplied: boolean) => void
   /** The run could not be recorded. */
-  readonly onRefused: (run: ActiveRun, error: unknown) => void
+  readonly onWriteError: (run: ActiveRun, error: unknown) => void
 }
 
 /** The data of a run: its job, its lease, its signal and, once it has ended, its settlement. */
@@ -79,7 +79,7 @@ export abstract class RunData implements ActiveRun {
   isLeaseLost = false
   index = -1
   ranMs: number | undefined = undefined
-  asWorkflow: WorkflowFacts | undefined = undefined
+  asWorkflow: WorkflowSummary | undefined = undefined
   /** Set when the run ends. */
   update!: JobUpdate
   followUps: readonly NewJob[] = NO_FOLLOW_UPS
@@ -94,7 +94,7 @@ export abstract class RunData implements ActiveRun {
     this.context = context
   }
 
-  abstract begin(now: number): void
+  abstract start(now: number): void
   abstract shutDown(reason: Error, mode: AbortMode): void
   abstract abandon(): void
   abstract release(): void
@@ -178,11 +178,11 @@ export abstract class RunData implements ActiveRun {
   }
 
   reject(error: unknown): void {
-    this.context.onRefused(this, error)
+    this.context.onWriteError(this, error)
   }
 
   shrinkRecord(cause: unknown): boolean {
-    const update = afterRefusedRecord(this, this.update, cause)
+    const update = afterRejectedRecord(this, this.update, cause)
     if (update === null) return false
     this.update = update
     // A dead job enqueues none.

@@ -32,7 +32,11 @@ import type { RunState } from './run-state.ts'
 import { inputOf, isThenable } from './run-values.ts'
 import { closeRun } from './run-workflow.ts'
 
-export function makeRun(row: ClaimedRow, handled: HandledKind, context: ExecuteContext): ActiveRun {
+export function createRun(
+  row: ClaimedRow,
+  handled: HandledKind,
+  context: ExecuteContext,
+): ActiveRun {
   return new Execution(row, handled, context)
 }
 
@@ -80,7 +84,7 @@ class Execution extends RunData implements RunInternals {
     return this.#settlement
   }
 
-  begin(now: number): void {
+  start(now: number): void {
     this.startedAt = now
     if (isCutShort(this.row)) void this.#loadAndStart()
     else this.#read()
@@ -89,7 +93,7 @@ class Execution extends RunData implements RunInternals {
   async #loadAndStart(): Promise<void> {
     let isLoaded: boolean
     try {
-      isLoaded = await this.services.readTexts(this.row)
+      isLoaded = await this.services.readLargeValues(this.row)
     } catch (error) {
       await this.#rejectInput(error)
       return
@@ -162,7 +166,7 @@ class Execution extends RunData implements RunInternals {
     this.#cancelTimeout?.()
     const update = isNotJson
       ? afterUndecodable(this, error)
-      : await this.services.refused(this, this.kind, error)
+      : await this.services.onUnreadable(this, this.kind, error)
     this.decide(ended(update))
   }
 

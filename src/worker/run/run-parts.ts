@@ -9,13 +9,13 @@ import type { SelfSettlement } from '../transaction/self-settlement.ts'
 import type { UnreadableJobs } from '../unreadable/unreadable-jobs.ts'
 import type { LazyAbortController } from '../lazy-abort-controller.ts'
 import type { JobUpdate } from '../settle/settle-statements.ts'
-import type { WorkflowFacts, WorkflowServices } from '../steps/workflow-host.ts'
+import type { WorkflowSummary, WorkflowServices } from '../steps/workflow-host.ts'
 import type { RunTransaction } from '../transaction/settle-in-transaction.ts'
 
 /** What a run needs from its worker. */
 export interface RunServices extends WorkflowServices {
   readonly onDeferFailure: (kind: string, problem: unknown) => void
-  readonly readTexts: ReadLargeValues
+  readonly readLargeValues: ReadLargeValues
   readonly history: (id: string, limit: number) => Promise<readonly JournalEntry[]>
   /** False: the lease is lost, and nothing was written. */
   readonly saveCarry: (
@@ -29,7 +29,7 @@ export interface RunServices extends WorkflowServices {
   /** Gets the arguments of `run.transaction`: `fn`, or a database and `fn`. */
   readonly transact: (run: RunTransaction, args: readonly unknown[]) => Promise<unknown>
   /** Decides about a job that this release cannot read. */
-  readonly refused: UnreadableJobs['refused']
+  readonly onUnreadable: UnreadableJobs['onUnreadable']
   readonly storedValues: StoredValues
 }
 
@@ -45,7 +45,7 @@ export interface RunInternals extends RunOfJob {
   readonly services: RunServices
   readonly startedAt: number
   readonly leaseEndsAt: number
-  asWorkflow: WorkflowFacts | undefined
+  asWorkflow: WorkflowSummary | undefined
   /** Ends the run. Only the first call counts. */
   decide(end: HandlerEnd): void
   /**

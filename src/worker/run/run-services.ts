@@ -1,5 +1,5 @@
 import type { Lane } from '../../database/connections/executor.ts'
-import { LARGE, createLargeLane } from '../../database/connections/large-lane.ts'
+import { LARGE_RECORD_LENGTH, createLargeLane } from '../../database/connections/large-lane.ts'
 import { isOutage, withRetries } from '../../database/connections/with-retries.ts'
 import { InvalidOptionError } from '../../errors.ts'
 import { readJournal } from '../../jobs/inspect/inspect.ts'
@@ -56,7 +56,7 @@ export function createRunServices(options: ServicesOptions): RunServices {
       hintUntil,
       warn,
     }),
-    onMistake: forEachKind((kind) =>
+    onMisuse: forEachKind((kind) =>
       warn(`the workflow of kind "${kind}" misuses a workflow method`),
     ),
     onDeferFailure: forEachKind((kind) =>
@@ -69,13 +69,18 @@ export function createRunServices(options: ServicesOptions): RunServices {
       executor.events.emitStepFailure(job)
       context.tracing?.stepFailed?.(job)
     },
-    readTexts: createLargeValueReader(executor, warn),
+    readLargeValues: createLargeValueReader(executor, warn),
     history: (id, limit) => readJournal(read(), id, limit),
     async saveCarry({ id, run }, carry) {
       const end = clock.now() + CHECKPOINT_RETRY_TIMEOUT_MS
       // Writing the same carry twice does no harm, so there is no check before a retry.
       const saved = await withRetries({ clock, until: () => end, isTransient: isOutage }, () =>
-        (carry.length > LARGE ? largeCarries : carries).run(saveCarry, { id, run, worker, carry }),
+        (carry.length > LARGE_RECORD_LENGTH ? largeCarries : carries).run(saveCarry, {
+          id,
+          run,
+          worker,
+          carry,
+        }),
       )
       return saved.length > 0
     },
@@ -90,7 +95,7 @@ export function createRunServices(options: ServicesOptions): RunServices {
         return foreignTransaction(run, { db: first, fn: second }, transactions)
       throw new InvalidOptionError('transaction', second, 'pass a function of the transaction.')
     },
-    refused: createUnreadableJobs({ lane: read(), warn }).refused,
+    onUnreadable: createUnreadableJobs({ lane: read(), warn }).onUnreadable,
     storedValues: createStoredValues(warn),
   }
 }

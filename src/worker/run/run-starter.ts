@@ -32,7 +32,7 @@ export function createRunStarter(origin: Origin, tracing: JobTracing | undefined
       observe(run, resolve)
     })
     void runChannel.tracePromise(() => {
-      run.begin(run.startedAt)
+      run.start(run.startedAt)
       return decided
     }, context)
   }
@@ -46,7 +46,7 @@ export function createRunStarter(origin: Origin, tracing: JobTracing | undefined
     })
     span.within(() => {
       if (isObserved) startObserved(run)
-      else run.begin(run.startedAt)
+      else run.start(run.startedAt)
     })
   }
 
@@ -56,7 +56,7 @@ export function createRunStarter(origin: Origin, tracing: JobTracing | undefined
       const resource = new AsyncResource('millrace.run')
       if (tracing !== undefined) resource.runInAsyncScope(startTraced, undefined, run, isObserved)
       else if (isObserved) resource.runInAsyncScope(startObserved, undefined, run)
-      else resource.runInAsyncScope(run.begin, run, run.startedAt)
+      else resource.runInAsyncScope(run.start, run, run.startedAt)
     },
     ended: (run, end) => observers.get(run)?.(end),
   }

@@ -1,7 +1,7 @@
 import { shareWithAllCopies } from '../../core/copies.ts'
 import type { Duration } from '../../core/time/duration.ts'
-import { milliseconds } from '../../core/time/duration.ts'
-import { instant } from '../../core/time/instant.ts'
+import { checkDuration } from '../../core/time/duration.ts'
+import { checkInstant } from '../../core/time/instant.ts'
 import { checkOptions } from '../../core/names.ts'
 import type { OneOf } from '../../core/one-of.ts'
 import { recordError } from '../../core/recorded-error.ts'
@@ -177,8 +177,8 @@ export function dueTimeOf(until: unknown): DueTime {
     throw new InvalidOptionError('pause', until, 'pass either "for" or "until".')
   }
   return duration === undefined
-    ? { due_ms: instant('until', date) }
-    : { delay_ms: milliseconds('for', duration) }
+    ? { due_ms: checkInstant('until', date) }
+    : { delay_ms: checkDuration('for', duration) }
 }
 
 /** What `run.pause` returns. */

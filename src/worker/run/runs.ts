@@ -7,7 +7,7 @@ import { isLastChance } from '../claim/last-chance.ts'
 import type { Prefetch } from '../claim/prefetch.ts'
 import type { ClaimedRow } from '../claim/claim-statements.ts'
 import type { Settler } from '../settle/settler.ts'
-import { makeRun } from './execution.ts'
+import { createRun } from './execution.ts'
 import type { ActiveRun, ExecuteContext } from './active-run.ts'
 import type { HandlerEnd, RunServices } from './run-parts.ts'
 import type { LeaseRenewal } from '../lease/lease-renewal.ts'
@@ -64,8 +64,8 @@ export interface RunsOptions {
   readonly wakeup: Pick<Wakeup, 'slotFreed'>
   readonly prefetch: Pick<Prefetch, 'rate'>
   readonly tracked: TrackedRuns
-  readonly leases: Pick<LeaseRenewal, 'noticed'>
-  readonly cancels: Pick<CancelWatcher, 'noticed'>
+  readonly leases: Pick<LeaseRenewal, 'onRunAdded'>
+  readonly cancels: Pick<CancelWatcher, 'onRunAdded'>
   readonly settler: Settler
   /** Called for each run whose outcome is stored. */
   readonly onRecorded: (run: ActiveRun) => void
@@ -88,7 +88,7 @@ export function createRuns(options: RunsOptions): Runs {
     onAborted,
     onEnd,
     onWritten,
-    onRefused: onWriteError,
+    onWriteError,
   }
   const unrecordedRuns = createUnrecordedRuns(worker, executor)
   const active = createRunSet()
@@ -129,7 +129,7 @@ export function createRuns(options: RunsOptions): Runs {
         releaseSlot(row)
         continue
       }
-      const run = makeRun(row, handled, context)
+      const run = createRun(row, handled, context)
       // After a failover that lost the claim, a job may be claimed again with the same run number
       // while its first run is still here.
       if (tracked.add(run)) claimed.push(run)
@@ -141,7 +141,7 @@ export function createRuns(options: RunsOptions): Runs {
   }
 
   function releaseSlot({ kind, queue }: Pick<ActiveRun, 'kind' | 'queue'>): void {
-    slots.give(kind, queue)
+    slots.release(kind, queue)
     wakeup.slotFreed()
   }
 
@@ -150,7 +150,7 @@ export function createRuns(options: RunsOptions): Runs {
     let [soonest] = claimed
     if (soonest === undefined) return
     for (const run of claimed) if (run.leaseMs < soonest.leaseMs) soonest = run
-    leases.noticed(soonest)
+    leases.onRunAdded(soonest)
   }
 
   /**
@@ -203,13 +203,13 @@ export function createRuns(options: RunsOptions): Runs {
 
   function start(run: ActiveRun, now: number, isObserved: boolean): void {
     active.add(run)
-    options.cancels.noticed(run)
+    options.cancels.onRunAdded(run)
     run.startedAt = now
     events.emit('started', run)
     tickBudget.started(now)
     unwritten += 1
-    options.prefetch.rate.began(now)
-    for (const { rate } of slots.caps.of(run)) rate.began(now)
+    options.prefetch.rate.started(now)
+    for (const { rate } of slots.caps.of(run)) rate.started(now)
     stalls.started()
     starter.start(run, isObserved)
   }
@@ -223,7 +223,7 @@ export function createRuns(options: RunsOptions): Runs {
     active.remove(run)
     stalls.ended(run, endedAt)
     starter.ended(run, end)
-    slots.give(run.kind, run.queue)
+    slots.release(run.kind, run.queue)
     startWaiting()
     wakeup.slotFreed()
     if (end.type === 'update') settler.write(run)

@@ -2,8 +2,8 @@ import type { Clock } from '../../core/time/clock.ts'
 import type { JobEvents } from '../../core/contracts/job-events.ts'
 import type { JobTracing } from '../../core/contracts/tracing.ts'
 import { createBatcher } from '../../database/connections/batcher.ts'
-import type { Batcher, Waiting } from '../../database/connections/batcher.ts'
-import { LARGE } from '../../database/connections/large-lane.ts'
+import type { Batcher, BatchEntry } from '../../database/connections/batcher.ts'
+import { LARGE_RECORD_LENGTH } from '../../database/connections/large-lane.ts'
 import type { WritingLane } from '../../database/connections/large-lane.ts'
 import { withRetries } from '../../database/connections/with-retries.ts'
 import { DatabaseError } from '../../errors.ts'
@@ -33,7 +33,7 @@ export interface BatchSettler {
   /** True if the update was applied. False if this worker no longer had the lease: nothing was written. */
   settle(settlement: Settlement): Promise<boolean>
   /** The same, but calls `resolve` or `reject` of the argument: this saves a promise for each run. */
-  put(settlement: Waiting<Settlement, boolean>): void
+  put(settlement: BatchEntry<Settlement, boolean>): void
   /** How many settlements are not written yet. */
   readonly size: number
   /** Resolves when all settlements are written or given up. */
@@ -129,7 +129,7 @@ export function createBatchSettler(options: BatchSettlerOptions): BatchSettler {
   const small = batcherOn(options.lane)
   const large = batcherOn(options.largeLane ?? options.lane)
   const batcherFor = (settlement: Settlement): Batcher<Settlement, boolean> =>
-    bytesOf(settlement) > LARGE ? large : small
+    bytesOf(settlement) > LARGE_RECORD_LENGTH ? large : small
   return {
     settle: (settlement) => batcherFor(settlement).add(settlement),
     put: (waiting) => batcherFor(waiting.item).put(waiting),
@@ -167,7 +167,7 @@ export function createTransientCheck(): (error: DatabaseError) => boolean {
  * Whether this very record cannot be written: the server rejected it, or it is too long for a string.
  * If false, the database was unreachable or had an error of its own, and the record is not the cause.
  */
-export function isRecordRefused(error: unknown): boolean {
+export function isRecordRejected(error: unknown): boolean {
   if (!(error instanceof DatabaseError)) return error instanceof RangeError
   return mayBeDataError(error)
 }

@@ -1,6 +1,6 @@
 import { recogniseInAllCopies } from '../../core/copies.ts'
 import type { Duration } from '../../core/time/duration.ts'
-import { milliseconds } from '../../core/time/duration.ts'
+import { checkDuration } from '../../core/time/duration.ts'
 
 /** Throw this in a handler: the job is dead at once and is not retried. */
 export class GiveUp extends Error {
@@ -20,7 +20,7 @@ export class RetryIn extends Error {
   constructor(delay: Duration, why = 'the handler requested a later run', options?: ErrorOptions) {
     super(why, options)
     this.name = 'RetryIn'
-    this.delayMs = milliseconds('delay', delay, { zero: true })
+    this.delayMs = checkDuration('delay', delay, { zero: true })
   }
 }
 

@@ -8,7 +8,7 @@ import {
   backoff,
   encodedError,
   ifCancelled,
-  kept,
+  keepFields,
   nextFailureCount,
 } from './outcome.ts'
 import type { RunOfJob } from './outcome.ts'
@@ -73,9 +73,9 @@ export function afterShutdown(job: RunOfJob, thrown?: unknown): JobUpdate {
  * its process would do so forever. It counts as a crash if the job has a limit for those, and otherwise
  * as a failure, unless another job was the likely cause (`isFailure`).
  */
-export function afterLapse(
+export function afterLeaseExpiry(
   job: RunOfJob,
-  { isFailure, beside, apartMs, crashes }: Lapse = ALONE,
+  { isFailure, otherJobs: beside, extraDelayMs: apartMs, crashes }: Lapse = ALONE,
   hasLastAttempt = false,
 ): JobUpdate {
   const { policy } = job
@@ -116,6 +116,6 @@ function limitText(crashes: number): string {
 }
 
 function dead({ policy, remarks }: RunOfJob, error: string): JobUpdate {
-  const keep = { ...kept(policy.keep.dead), ...ifCancelled(policy) }
+  const keep = { ...keepFields(policy.keep.dead), ...ifCancelled(policy) }
   return { outcome: 'dead', reason: 'failed', ...keep, ...remarks, error }
 }

@@ -1,11 +1,11 @@
 import { DEFAULT_CURVE, retryDelay } from '../../core/backoff.ts'
 import { encodeJson } from '../../core/json.ts'
 import { recordError } from '../../core/recorded-error.ts'
-import { LARGEST_INTEGER } from '../../database/statement.ts'
+import { MAX_INT4 } from '../../database/statement.ts'
 import { storableText } from '../../core/text.ts'
 import { decodePolicy } from '../../jobs/define/policy.ts'
 import type { Policy } from '../../jobs/define/policy.ts'
-import { MOST_REFUSALS, NOT_CALLED } from '../unreadable/unreadable-statements.ts'
+import { MAX_UNREADABLE_RUNS, NOT_CALLED } from '../unreadable/unreadable-statements.ts'
 import type { JobUpdate, Restart } from './settle-statements.ts'
 import { controlErrorOf, GiveUp, RetryIn } from './control-errors.ts'
 import type { ClaimedRow } from '../claim/claim-statements.ts'
@@ -41,7 +41,7 @@ const MIN_KEEP_MS = 60_000
 
 /** The handler returned. `result` is JSON, or undefined if the kind has no result. */
 export function afterReturn(job: RunOfJob, result: string | undefined): JobUpdate {
-  const { keep_ms } = kept(job.policy.keep.completed)
+  const { keep_ms } = keepFields(job.policy.keep.completed)
   const { note, attachment } = job.remarks
   if ((note ?? attachment ?? result) !== undefined) {
     return { outcome: 'completed', keep_ms, note, attachment, result }
@@ -132,9 +132,9 @@ export function afterRecordedFailure(job: RunOfJob, error: unknown): JobUpdate {
  * is due again later. `before`: how many such runs came directly before. After about a week
  * the job is dead.
  */
-export function afterRefusal(job: RunOfJob, error: unknown, before: number): JobUpdate {
+export function afterUnreadable(job: RunOfJob, error: unknown, before: number): JobUpdate {
   const unreadableRuns = before + 1
-  if (unreadableRuns >= MOST_REFUSALS)
+  if (unreadableRuns >= MAX_UNREADABLE_RUNS)
     return { ...dead(job, 'undecodable', error), note: NOT_CALLED }
   const recorded = recordError(error)
   return {
@@ -162,7 +162,7 @@ export function afterUndecodable(job: RunOfJob, error: unknown): JobUpdate {
  * note, attachment and result, and a new note says why. The second time, the job is dead. Null:
  * there is nothing smaller to write, or the job was put back and will run again anyway.
  */
-export function afterRefusedRecord(
+export function afterRejectedRecord(
   job: RunOfJob,
   update: JobUpdate,
   cause: unknown,
@@ -202,7 +202,7 @@ export function afterUnstarted({
 }
 
 /** How long the record of a finished job is kept. Without `keep_ms`: forever. */
-export function kept(keep: number | null): { keep_ms?: number } {
+export function keepFields(keep: number | null): { keep_ms?: number } {
   return keep === null ? {} : { keep_ms: Math.max(keep, MIN_KEEP_MS) }
 }
 
@@ -218,7 +218,7 @@ export function backoff(job: RunOfJob, failures: number): number {
 
 /** Stops at the largest value of the column: with a larger one the run could never be settled. */
 export function nextFailureCount({ failures }: RunOfJob): number {
-  return Math.min(failures + 1, LARGEST_INTEGER)
+  return Math.min(failures + 1, MAX_INT4)
 }
 
 function dead(
@@ -230,7 +230,7 @@ function dead(
     outcome: 'dead',
     reason,
     failures: nextFailureCount(job),
-    ...kept(job.policy.keep.dead),
+    ...keepFields(job.policy.keep.dead),
     ...ifCancelled(job.policy),
     ...job.remarks,
     error: encodedError(error),
@@ -247,6 +247,6 @@ function carryFields(carry: string | undefined): { carry?: string } {
 }
 
 export function ifCancelled({ keep }: Policy): { cancelled_keep_ms?: number } {
-  const { keep_ms } = kept(keep.cancelled)
+  const { keep_ms } = keepFields(keep.cancelled)
   return keep_ms === undefined ? {} : { cancelled_keep_ms: keep_ms }
 }

@@ -1,10 +1,10 @@
-import { arrayText } from '../../core/array-text.ts'
+import { toArrayLiteral } from '../../core/array-text.ts'
 import type { Runner } from '../../database/connections/executor.ts'
 import { NOW, statement } from '../../database/statement.ts'
 import type { Statement } from '../../database/statement.ts'
 import { DatabaseError } from '../../errors.ts'
-import { CHUNK, idsText } from '../../jobs/change/bulk-chunks.ts'
-import { placesOfJobs } from '../../jobs/change/bulk-statements.ts'
+import { CHUNK_SIZE, idsText } from '../../jobs/change/bulk-chunks.ts'
+import { statesOfJobs } from '../../jobs/change/bulk-statements.ts'
 import { cancelJobs } from '../../jobs/change/cancel-statements.ts'
 import type { CancelledRow } from '../../jobs/change/cancel-statements.ts'
 import type { Restart } from './settle-statements.ts'
@@ -27,11 +27,11 @@ export async function restart(
   { id, run }: Pick<RestartParams, 'id' | 'run'>,
   { input, unused }: Restart,
 ): Promise<readonly CancelledRow[]> {
-  const params = { id, run, input, unused: arrayText(unused) }
+  const params = { id, run, input, unused: toArrayLiteral(unused) }
   const open = (await runner.run(restartJob, params)).map(({ child_id }) => child_id)
   const cancelled: CancelledRow[] = []
-  for (let start = 0; start < open.length; start += CHUNK)
-    cancelled.push(...(await cancelChildren(runner, open.slice(start, start + CHUNK))))
+  for (let start = 0; start < open.length; start += CHUNK_SIZE)
+    cancelled.push(...(await cancelChildren(runner, open.slice(start, start + CHUNK_SIZE))))
   return cancelled
 }
 
@@ -42,7 +42,7 @@ async function cancelChildren(
 ): Promise<readonly CancelledRow[]> {
   const rows = await runner.run(cancelJobs, { ...CANCEL_PARAMS, ids: idsText(ids) })
   const done = new Set(rows.map(({ job_id }) => job_id))
-  const others = await runner.run(placesOfJobs, { ids: idsText(ids.filter((id) => !done.has(id))) })
+  const others = await runner.run(statesOfJobs, { ids: idsText(ids.filter((id) => !done.has(id))) })
   const locked = others.find(({ state }) => state === 'pending' || state === 'running')
   if (locked === undefined) return rows
   throw new DatabaseError(

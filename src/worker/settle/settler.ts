@@ -1,6 +1,6 @@
 import { wait } from '../../core/async/wait.ts'
 import type { Executor } from '../../database/connections/executor.ts'
-import type { Waiting } from '../../database/connections/batcher.ts'
+import type { BatchEntry } from '../../database/connections/batcher.ts'
 import { createLanePool } from '../../database/connections/lane-pool.ts'
 import { isKeyed } from '../../jobs/dedup/keyed-job.ts'
 import type { ClaimedRow } from '../claim/claim-statements.ts'
@@ -8,7 +8,7 @@ import type { Wakeup } from '../claim/wakeup.ts'
 import { afterUnstarted } from './outcome.ts'
 import { settleKeyed } from './keyed-settlement.ts'
 import type { KeyedSettlementOptions } from './keyed-settlement.ts'
-import { isRecordRefused, needsRepair } from './batch-settler.ts'
+import { isRecordRejected, needsRepair } from './batch-settler.ts'
 import type { BatchSettler } from './batch-settler.ts'
 import type { JobUpdate } from './settle-statements.ts'
 import { settlementOf } from './settlement.ts'
@@ -37,7 +37,7 @@ export interface Settler {
 }
 
 /** A run whose handler has ended. It is its own settlement, and receives the result itself. */
-export interface EndedRun extends Settlement, Waiting<Settlement, boolean> {
+export interface EndedRun extends Settlement, BatchEntry<Settlement, boolean> {
   update: JobUpdate
   followUps: Settlement['followUps']
   /** Switches to a smaller update, after the database rejected the last one. False: there is none. */
@@ -107,7 +107,7 @@ export function createSettler(options: SettlerOptions): Settler {
     // The smallest record makes the job dead. That is right only if its own data is the cause, which
     // includes the jobs that it enqueues.
     const canEndJob = !isRepairable || (followUps?.length ?? 0) > 0
-    const isSmaller = isRecordRefused(error) && run.shrinkRecord(error)
+    const isSmaller = isRecordRejected(error) && run.shrinkRecord(error)
     if (isSmaller && (canEndJob || run.update.outcome === update.outcome)) write(run)
     else if (isRepairable && !signal.aborted && clock.now() < run.leaseEndsAt) {
       warnNotSettledYet(error)
@@ -159,6 +159,6 @@ function needsOwnTransaction({ followUps, update }: Settlement): boolean {
   if (followUps === undefined || followUps.length === 0) return false
   return (
     followUps.length > MAX_BATCHED_FOLLOW_UPS ||
-    followUps.some((job) => job.hasGivenId || isKeyed(job))
+    followUps.some((job) => job.hasCustomId || isKeyed(job))
   )
 }

@@ -1,4 +1,4 @@
-import { arrayText } from '../../core/array-text.ts'
+import { toArrayLiteral } from '../../core/array-text.ts'
 import { notice } from '../../core/contracts/telemetry.ts'
 import { createBatcher } from '../../database/connections/batcher.ts'
 import type { Executor } from '../../database/connections/executor.ts'
@@ -31,7 +31,7 @@ export function createUnrecordedRuns(worker: string, executor: Executor): Unreco
   async function findCancels(
     runs: readonly UnrecordedRun[],
   ): Promise<readonly (ForcedCancelRow | undefined)[]> {
-    const ids = arrayText(runs.map(({ id }) => id))
+    const ids = toArrayLiteral(runs.map(({ id }) => id))
     const rows = await executor.lane('read').run(forcedCancels, { ids, worker })
     const found = new Map(rows.map((row) => [`${row.run} ${row.job_id}`, row]))
     return runs.map(({ id, run }) => found.get(`${run} ${id}`))

@@ -7,7 +7,7 @@ import {
   CancelledError,
   LeaseLostError,
   RunTimeoutError,
-  shown,
+  describeValue,
   ShutdownError,
 } from '../../errors.ts'
 import { DEFAULT_STEP_BACKOFF } from '../../jobs/define/step-options.ts'
@@ -201,7 +201,7 @@ function startTimeout({
   if (timeoutMs === undefined) return { timeout: undefined, cancel: () => undefined }
   const controller = new AbortController()
   const cancel = workflow.host.services.clock.after(timeoutMs, () => {
-    const message = `the step ${shown(step.name)} took longer than its timeout of ${timeoutMs} ms`
+    const message = `the step ${describeValue(step.name)} took longer than its timeout of ${timeoutMs} ms`
     controller.abort(new DOMException(message, 'TimeoutError'))
   })
   return { timeout: controller.signal, cancel }

@@ -1,4 +1,4 @@
-import { shown } from '../../errors.ts'
+import { describeValue } from '../../errors.ts'
 import type { Recorder, Step } from './recorder.ts'
 import type { Abandonment } from './workflow-host.ts'
 
@@ -109,9 +109,9 @@ export class Backoffs {
         type: 'suspended',
         until,
         failures,
-        note: `waits to retry the step ${shown(first.step.name)}`,
+        note: `waits to retry the step ${describeValue(first.step.name)}`,
       }
-    const note = `at the step ${shown(failed.step.name)}`
+    const note = `at the step ${describeValue(failed.step.name)}`
     return { type: 'failed', error: failed.thrown?.error, note, retry: { failures, at: until } }
   }
 

@@ -2,7 +2,7 @@ import { isIterable } from '../../core/async/iterable.ts'
 import { checkName, checkOptions } from '../../core/names.ts'
 import { inSection } from '../../core/run-scope.ts'
 import { wait } from '../../core/async/wait.ts'
-import { InvalidOptionError, shown } from '../../errors.ts'
+import { InvalidOptionError, describeValue } from '../../errors.ts'
 import { definitionOf } from '../../jobs/define/definition.ts'
 import type { JobKind } from '../../jobs/define/kind.ts'
 import { STAMPED_OPTIONS } from '../../jobs/define/stamped-options.ts'
@@ -126,7 +126,7 @@ async function nextChunk(
 ): Promise<ChildChunk | undefined> {
   try {
     const next = await inSection(
-      `the inputs of ${shown(step.name)}`,
+      `the inputs of ${describeValue(step.name)}`,
       () => source.next(),
       workflow.scope,
     )

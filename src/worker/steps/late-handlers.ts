@@ -12,9 +12,9 @@ import type { Warnings } from '../warnings.ts'
  */
 export interface LateHandlers {
   /** How long a run of this job may have only waits before it is suspended, in milliseconds. */
-  patienceFor(id: string): number
+  suspendDelayFor(id: string): number
   /** A suspended handler resumed, `afterMs` after its last step. */
-  wentOn(job: { readonly id: string; readonly kind: string }, afterMs: number): void
+  onLateResume(job: { readonly id: string; readonly kind: string }, afterMs: number): void
 }
 
 export interface LateHandlersOptions {
@@ -24,7 +24,7 @@ export interface LateHandlersOptions {
   readonly warn: Warnings['of']
 }
 
-export const SUSPEND_AFTER = 10
+export const SUSPEND_DELAY_MS = 10
 /** How long after its suspension a handler can still be detected. */
 export const CONFIRM_DELAY_MS = 60_000
 const MAX_SUSPEND_DELAY_MS = 2 * CONFIRM_DELAY_MS
@@ -47,8 +47,8 @@ export function createLateHandlers({
     ),
   )
   return {
-    patienceFor: (id) => suspendDelays.get(id) ?? SUSPEND_AFTER,
-    wentOn({ id, kind }, afterMs) {
+    suspendDelayFor: (id) => suspendDelays.get(id) ?? SUSPEND_DELAY_MS,
+    onLateResume({ id, kind }, afterMs) {
       warnForKind(kind, `job ${id} took ${Math.round(afterMs)} ms outside of steps`)
       if (2 * afterMs > MAX_SUSPEND_DELAY_MS) return
       suspendDelays.set(id, 2 * afterMs)

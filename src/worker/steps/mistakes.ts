@@ -1,4 +1,4 @@
-import { shown } from '../../errors.ts'
+import { describeValue } from '../../errors.ts'
 import type { Recorder, Step } from './recorder.ts'
 
 /** Detects misuse of workflow methods that does not fail the run, such as a missing `await`. */
@@ -24,17 +24,17 @@ export class MisuseDetector {
   warn(): void {
     const { host, log } = this.#recorder
     const misuse = log.duplicate ?? this.#missingAwait()
-    if (misuse !== undefined) host.services.onMistake(host.handled.kind.name, misuse)
+    if (misuse !== undefined) host.services.onMisuse(host.handled.kind.name, misuse)
   }
 
   #missingAwait(): string | undefined {
     const [forgotten] = this.#unawaited
     if (forgotten !== undefined)
-      return `it returned without awaiting ${shown(forgotten)}. Add the await.`
+      return `it returned without awaiting ${describeValue(forgotten)}. Add the await.`
     // No outcome has arrived since this step started, so it has not lost a race to one.
     if (this.#lastStep?.delivered !== this.#recorder.queue.delivered) return undefined
     const { name, promise } = this.#lastStep.step
     if (!promise.isAwaited) return undefined
-    return `it returned before ${shown(name)} had ended. Await the function that calls it: use Promise.all with map, not forEach.`
+    return `it returned before ${describeValue(name)} had ended. Await the function that calls it: use Promise.all with map, not forEach.`
   }
 }

@@ -1,4 +1,4 @@
-import { InvalidOptionError, shown } from '../../errors.ts'
+import { InvalidOptionError, describeValue } from '../../errors.ts'
 import type { Outcome, Recorder, Step } from './recorder.ts'
 import { SPLIT_WORK_ADVICE } from './step-log.ts'
 import type { ReadStepRow, StepRow, StepType } from './step-statements.ts'
@@ -134,7 +134,7 @@ export class OpenWaits {
       .slice(0, MAX_WAITS_IN_NOTE)
       .map(
         ({ row, signals = [row.name] }) =>
-          `${TYPE_LABELS[row.type]} ${signals.map(shown).join(' or ')}`,
+          `${TYPE_LABELS[row.type]} ${signals.map(describeValue).join(' or ')}`,
       )
     const more =
       awaited.length > MAX_WAITS_IN_NOTE ? ` and ${awaited.length - MAX_WAITS_IN_NOTE} more` : ''

@@ -1,4 +1,4 @@
-import { milliseconds } from '../../core/time/duration.ts'
+import { checkDuration } from '../../core/time/duration.ts'
 import { encodeJson } from '../../core/json.ts'
 import { checkName, checkOptions } from '../../core/names.ts'
 import { recordError } from '../../core/recorded-error.ts'
@@ -39,7 +39,7 @@ export function prepareReceive(
   const signals = names.map(String)
   const accepts = JSON.stringify(signals)
   const { timeout } = checkOptions('run.receive()', options, ['timeout'])
-  const timeoutMs = timeout === undefined ? null : milliseconds('timeout', timeout, { zero: true })
+  const timeoutMs = timeout === undefined ? null : checkDuration('timeout', timeout, { zero: true })
 
   async function parse({ value }: Outcome): Promise<Received | null> {
     if (value === null) return null

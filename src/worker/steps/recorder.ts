@@ -1,4 +1,4 @@
-import { LeaseLostError, shown } from '../../errors.ts'
+import { LeaseLostError, describeValue } from '../../errors.ts'
 import { HandledFailures } from './handled-failures.ts'
 import type { OutcomePromise } from './outcome-promise.ts'
 import { OutcomeQueue } from './outcome-queue.ts'
@@ -7,7 +7,7 @@ import { asRecorded } from './step-errors.ts'
 import { StepLog } from './step-log.ts'
 import type { StepRef } from './step-log.ts'
 import type { StepRow } from './step-statements.ts'
-import type { StepFailure, WorkflowFacts, WorkflowHost } from './workflow-host.ts'
+import type { StepFailure, WorkflowSummary, WorkflowHost } from './workflow-host.ts'
 
 /** A call of a workflow method. */
 export interface StepRequest extends StepRef {
@@ -43,7 +43,7 @@ interface Listeners {
 }
 
 /** Writes each outcome to the log before the handler gets it, and knows whether any work of the run is in flight. */
-export class Recorder implements WorkflowFacts {
+export class Recorder implements WorkflowSummary {
   readonly host: WorkflowHost
   readonly log: StepLog = new StepLog()
   readonly queue: OutcomeQueue
@@ -87,7 +87,7 @@ export class Recorder implements WorkflowFacts {
   /** The same for the work of a step. If it rejects, the run fails. */
   track(step: string, work: Promise<unknown>): void {
     work.catch((error: unknown) => {
-      this.#onFailure({ type: 'failed', error, note: `at the step ${shown(step)}` })
+      this.#onFailure({ type: 'failed', error, note: `at the step ${describeValue(step)}` })
     })
     this.hold(work)
   }

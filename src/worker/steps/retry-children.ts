@@ -1,6 +1,6 @@
 import type { Executor } from '../../database/connections/executor.ts'
 import { LeaseLostError } from '../../errors.ts'
-import { CHUNK, idsText } from '../../jobs/change/bulk-chunks.ts'
+import { CHUNK_SIZE, idsText } from '../../jobs/change/bulk-chunks.ts'
 import { planJobs, retryPlanned } from '../../jobs/change/planned-retries.ts'
 import { notifyParents } from '../../jobs/workflow/child-statements.ts'
 import { lockLease } from '../transaction/transaction-statements.ts'
@@ -44,7 +44,7 @@ export function retryChildren(
   return executor.lane('settle alone').transaction(async (runner) => {
     const locked = await runner.run(lockLease, { id, run, worker })
     if (locked.length === 0) throw new LeaseLostError(id, run)
-    const links = await runner.run(reopenChildren, { ...call, id, run, most: CHUNK })
+    const links = await runner.run(reopenChildren, { ...call, id, run, most: CHUNK_SIZE })
     const reopened = links.filter(({ state }) => state !== 'moving' && state !== 'deleted')
     const params = { ids: idsText(reopened.map((link) => link.child_id)), hint_until: hintUntil() }
     const jobs = await planJobs(runner, { ids: params.ids, states: RETRY_PARAMS.states })
@@ -54,6 +54,6 @@ export function retryChildren(
     const deleted = links.filter(({ state }) => state === 'deleted')
     const moving = links.find(({ state }) => state === 'moving')
     if (moving !== undefined) return { next: moving.position - 1, mustWait: true, deleted }
-    return { next: links[CHUNK - 1]?.position ?? null, mustWait: false, deleted }
+    return { next: links[CHUNK_SIZE - 1]?.position ?? null, mustWait: false, deleted }
   })
 }

@@ -1,9 +1,9 @@
 import ms from 'ms'
-import { milliseconds } from '../../core/time/duration.ts'
-import { instant } from '../../core/time/instant.ts'
+import { checkDuration } from '../../core/time/duration.ts'
+import { checkInstant } from '../../core/time/instant.ts'
 import { checkName, checkOptions } from '../../core/names.ts'
 import { validate } from '../../core/schema.ts'
-import { InvalidOptionError, shown, WaitTimeoutError } from '../../errors.ts'
+import { InvalidOptionError, describeValue, WaitTimeoutError } from '../../errors.ts'
 import { definitionOf } from '../../jobs/define/definition.ts'
 import { signalSchema } from '../../jobs/define/signals.ts'
 import { signalLabel } from '../../jobs/workflow/send-signal.ts'
@@ -23,8 +23,8 @@ export function prepareSleep(workflow: Workflow, [name, until]: readonly unknown
   const checked = checkName('step name', name)
   const end =
     until instanceof Date
-      ? instant('until', until)
-      : workflow.host.services.clock.now() + milliseconds('until', until, { zero: true })
+      ? checkInstant('until', until)
+      : workflow.host.services.clock.now() + checkDuration('until', until, { zero: true })
   return {
     name: checked,
     type: 'sleep',
@@ -47,7 +47,7 @@ export function prepareWaitFor(
   const schema = signalSchema(definitionOf(kind), args)
   const name = String(args)
   const { timeout } = checkOptions('run.waitFor()', options, ['timeout'])
-  const timeoutMs = timeout === undefined ? null : milliseconds('timeout', timeout, { zero: true })
+  const timeoutMs = timeout === undefined ? null : checkDuration('timeout', timeout, { zero: true })
   const parse = ({ value }: Outcome): unknown =>
     validate(schema, signalLabel(kind.name, name), decodeValue(value))
 
@@ -91,6 +91,6 @@ function timeoutError({ host }: Workflow, { name, started_at, until }: StepRow):
   return new WaitTimeoutError(
     host.id,
     timeoutMs,
-    `the signal ${shown(name)} did not arrive within ${ms(timeoutMs, { long: true })}. Catch this in the handler, or retry the job to wait again.`,
+    `the signal ${describeValue(name)} did not arrive within ${ms(timeoutMs, { long: true })}. Catch this in the handler, or retry the job to wait again.`,
   )
 }

@@ -1,6 +1,6 @@
 import { recogniseInAllCopies } from '../../core/copies.ts'
 import type { RecordedError } from '../../core/recorded-error.ts'
-import { MillraceError, shown } from '../../errors.ts'
+import { MillraceError, describeValue } from '../../errors.ts'
 import { controlErrorOf, GiveUp } from '../settle/control-errors.ts'
 
 const STEP_ADVICE =
@@ -20,9 +20,12 @@ export class StepFailedError extends MillraceError {
     cause: RecordedError,
     options: { readonly inDoubt?: boolean | undefined } = {},
   ) {
-    super(`the step ${shown(step)} has failed permanently: ${cause.message}\n${STEP_ADVICE}`, {
-      cause: asError(cause),
-    })
+    super(
+      `the step ${describeValue(step)} has failed permanently: ${cause.message}\n${STEP_ADVICE}`,
+      {
+        cause: asError(cause),
+      },
+    )
     this.step = step
     this.inDoubt = options.inDoubt === true
   }

@@ -1,5 +1,5 @@
 import { byteLength } from '../../core/text.ts'
-import { InvalidOptionError, shown } from '../../errors.ts'
+import { InvalidOptionError, describeValue } from '../../errors.ts'
 import type { LostRun, ReadStepRow, StepRow, StepType } from './step-statements.ts'
 import type { StoredLog } from './step-store.ts'
 
@@ -74,7 +74,7 @@ export class StepLog {
   use({ name, type, renamedFrom = name }: StepRef): void {
     const taken = [name, renamedFrom].find((each) => this.#used.has(each))
     if (taken !== undefined) {
-      const rule = `the step ${shown(taken)} exists already. ${duplicateNameAdvice(type, taken)}`
+      const rule = `the step ${describeValue(taken)} exists already. ${duplicateNameAdvice(type, taken)}`
       this.#duplicate ??= new InvalidOptionError('name', taken, rule)
     }
     if (this.#duplicate !== undefined) throw this.#duplicate

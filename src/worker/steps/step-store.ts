@@ -1,4 +1,4 @@
-import { arrayText } from '../../core/array-text.ts'
+import { toArrayLiteral } from '../../core/array-text.ts'
 import { instantText } from '../../core/time/instant-text.ts'
 import { createBatcher } from '../../database/connections/batcher.ts'
 import type { Executor, Runner } from '../../database/connections/executor.ts'
@@ -185,7 +185,7 @@ export function createStepStore(options: StepStoreOptions): StepStore {
       )
     },
     async markHandled(run, names) {
-      const params = { id: run.id, run: run.run, worker, names: arrayText(names) }
+      const params = { id: run.id, run: run.run, worker, names: toArrayLiteral(names) }
       return (await retryWhileLeased([{ run }], () => lane.run(markHandled, params))).length > 0
     },
     async latestSignal(run, name) {

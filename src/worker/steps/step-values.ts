@@ -1,6 +1,6 @@
 import { decodeJson, encodeJson, UnencodableError } from '../../core/json.ts'
 import { byteLength } from '../../core/text.ts'
-import { PayloadTooLargeError, shown } from '../../errors.ts'
+import { PayloadTooLargeError, describeValue } from '../../errors.ts'
 import { asFinal } from '../final-errors.ts'
 
 /**
@@ -16,12 +16,16 @@ export function encodeResult(step: string, value: unknown, maxBytes: number): st
   } catch (cause) {
     const reason = cause instanceof Error ? cause.message : 'see the cause'
     throw asFinal(
-      new TypeError(`the result of step ${shown(step)} cannot be stored: ${reason}`, { cause }),
+      new TypeError(`the result of step ${describeValue(step)} cannot be stored: ${reason}`, {
+        cause,
+      }),
     )
   }
   const bytes = byteLength(text)
   if (bytes <= maxBytes) return text
-  throw asFinal(new PayloadTooLargeError(`the result of step ${shown(step)}`, bytes, maxBytes))
+  throw asFinal(
+    new PayloadTooLargeError(`the result of step ${describeValue(step)}`, bytes, maxBytes),
+  )
 }
 
 /** A value of the log, of the type that its row says. */

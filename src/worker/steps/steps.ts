@@ -1,6 +1,6 @@
 import { checkName, checkOptions } from '../../core/names.ts'
 import { inSection } from '../../core/run-scope.ts'
-import { InvalidOptionError, shown } from '../../errors.ts'
+import { InvalidOptionError, describeValue } from '../../errors.ts'
 import { definitionOf } from '../../jobs/define/definition.ts'
 import { ATTEMPT_OPTIONS, readAttemptOptions } from '../../jobs/define/step-options.ts'
 import type { AttemptSettings } from '../../jobs/define/step-options.ts'
@@ -172,7 +172,7 @@ function wrapStepFunction(
   name: string,
   fn: unknown,
 ): (attempt: Attempt, args: readonly unknown[]) => Promise<unknown> {
-  const section = `the step ${shown(name)}`
+  const section = `the step ${describeValue(name)}`
   if (typeof fn !== 'function') {
     throw new InvalidOptionError('fn', fn, `pass a function that does the work of ${section}.`)
   }

@@ -13,7 +13,7 @@ export interface WorkflowServices {
   readonly clock: Clock
   readonly steps: StepStore
   readonly lateHandlers: LateHandlers
-  readonly onMistake: (kind: string, misuse: unknown) => void
+  readonly onMisuse: (kind: string, misuse: unknown) => void
   readonly maxPayload: number
   /** In the testing kit the clock stands still during a run, so a step is retried in place at once. It has no maintenance loop. */
   readonly isTestKit?: boolean | undefined
@@ -47,7 +47,7 @@ export interface WorkflowHost extends StepOwner {
 }
 
 /** What the worker needs to know of a workflow when its run ends. */
-export interface WorkflowFacts {
+export interface WorkflowSummary {
   /** The run has recorded an outcome, so the failures before it no longer count. */
   readonly hasProgressed: boolean
   readonly hasChildren: boolean

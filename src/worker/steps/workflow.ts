@@ -61,7 +61,7 @@ export class Workflow {
     this.host = host
     this.scope = scope ?? createRunScope()
     this.#isScoped = scope !== undefined
-    this.#suspendDelayMs = host.services.lateHandlers.patienceFor(host.id)
+    this.#suspendDelayMs = host.services.lateHandlers.suspendDelayFor(host.id)
     this.recorder = new Recorder(host, {
       onCaughtUp: () => this.#caughtUp(),
       onFailure: (failure) => this.#abandon(failure),
@@ -115,7 +115,10 @@ export class Workflow {
     const { id, handled, services } = this.host
     const lateMs = Math.max(0, machineTime() - this.#suspendedAt)
     this.#suspendedAt = undefined
-    services.lateHandlers.wentOn({ id, kind: handled.kind.name }, this.#suspendDelayMs + lateMs)
+    services.lateHandlers.onLateResume(
+      { id, kind: handled.kind.name },
+      this.#suspendDelayMs + lateMs,
+    )
   }
 
   /** If the run fails with this error because of a step, the job continues regardless of its failure count. */

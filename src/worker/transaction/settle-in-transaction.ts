@@ -8,7 +8,7 @@ import { asFinal } from '../final-errors.ts'
 import { hasNoData } from '../settle/outcome.ts'
 import { settledRuns } from '../settle/settle-statements.ts'
 import type { JobUpdate } from '../settle/settle-statements.ts'
-import { isRecordRefused } from '../settle/batch-settler.ts'
+import { isRecordRejected } from '../settle/batch-settler.ts'
 import type { ConnectionHolds } from './connection-holds.ts'
 import type { TransactionPool } from './transaction-pool.ts'
 import { completeRun, lockLease, NO_LEASE } from './transaction-statements.ts'
@@ -147,7 +147,7 @@ async function lockAndSettle<T>(
       if (error instanceof DatabaseError && error.sqlstate === NO_LEASE)
         throw new LeaseLostError(run.id, run.run)
       // The record was rejected because of its note, attachment or result. That would happen again in the next run.
-      throw !hasNoData(update) && isRecordRefused(error) ? asFinal(error) : error
+      throw !hasNoData(update) && isRecordRejected(error) ? asFinal(error) : error
     })
   if (lastRunner !== undefined) return value
   // After the settlement, because a new job may have the dedup key of this one, which must be

@@ -58,7 +58,7 @@ export async function openOn(
   work: (tx: unknown) => Promise<unknown>,
 ): Promise<unknown> {
   const library = libraryOf(db)
-  if (library?.isInside(db) ?? isInside(db)) throw invalidDbError(db, ALREADY_IN_TRANSACTION)
+  if (library?.isTransaction(db) ?? isInside(db)) throw invalidDbError(db, ALREADY_IN_TRANSACTION)
   if (library?.open !== undefined) return library.open(db, work)
   const open = ['begin', 'transaction'].find((name) => hasMethod(db, name))
   if (open !== undefined) return callMethod(db, open, work)

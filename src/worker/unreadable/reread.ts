@@ -1,4 +1,4 @@
-import { arrayText } from '../../core/array-text.ts'
+import { toArrayLiteral } from '../../core/array-text.ts'
 import type { Clock } from '../../core/time/clock.ts'
 import { createSleeper, untilAborted } from '../../core/async/wait.ts'
 import type { Lane } from '../../database/connections/executor.ts'
@@ -62,7 +62,7 @@ export function createReread({ clock, lane, setup, hintUntil, onFailure }: Rerea
   }
 
   async function check(): Promise<void> {
-    const { names, beginnings: prefixes } = setup.served
+    const { names, prefixes } = setup.served
     if (names !== null) await checkQueues(names)
     for (const prefix of prefixes) await checkQueuesWithPrefix(prefix)
   }
@@ -85,15 +85,15 @@ export function createReread({ clock, lane, setup, hintUntil, onFailure }: Rerea
   }
 
   async function checkQueues(names: readonly string[]): Promise<void> {
-    const params = { queues: arrayText(names), note: NOT_CALLED }
-    const all = arrayText([...setup.kinds.keys()])
+    const params = { queues: toArrayLiteral(names), note: NOT_CALLED }
+    const all = toArrayLiteral([...setup.kinds.keys()])
     const samples = await lane.run(refusedInputs, { ...params, kinds: all })
     const readable = new Set(samples.map(({ kind }) => kind))
     for (const { kind, payload } of samples) {
       if (readable.has(kind) && !(await canRead(kind, payload))) readable.delete(kind)
     }
     if (readable.size === 0) return
-    const kinds = arrayText([...readable])
+    const kinds = toArrayLiteral([...readable])
     let freed = MAX_FREED
     while (freed === MAX_FREED && !signal.aborted) {
       const [row] = await lane.run(freeRefused, { ...params, kinds, hint_until: hintUntil() })

@@ -1,7 +1,7 @@
-import { arrayText } from '../../core/array-text.ts'
+import { toArrayLiteral } from '../../core/array-text.ts'
 import { createBatcher } from '../../database/connections/batcher.ts'
 import type { Lane } from '../../database/connections/executor.ts'
-import { afterRefusal } from '../settle/outcome.ts'
+import { afterUnreadable } from '../settle/outcome.ts'
 import type { RunOfJob } from '../settle/outcome.ts'
 import { NOT_CALLED, refusalsBefore } from './unreadable-statements.ts'
 import type { JobUpdate } from '../settle/settle-statements.ts'
@@ -19,7 +19,7 @@ import type { Warnings } from '../warnings.ts'
  */
 export interface UnreadableJobs {
   /** Decides what becomes of the job. Never rejects. */
-  refused(job: RunOfJob, kind: string, error: unknown): Promise<JobUpdate>
+  onUnreadable(job: RunOfJob, kind: string, error: unknown): Promise<JobUpdate>
 }
 
 export interface UnreadableJobsOptions {
@@ -41,7 +41,7 @@ export function createUnreadableJobs({ lane, warn }: UnreadableJobsOptions): Unr
   // was running.
   const earlierRejections = createBatcher<string, number>({
     async flush(ids) {
-      const rows = await lane.run(refusalsBefore, { ids: arrayText(ids), note: NOT_CALLED })
+      const rows = await lane.run(refusalsBefore, { ids: toArrayLiteral(ids), note: NOT_CALLED })
       const found = new Map(rows.map((row) => [row.job_id, row.refusals]))
       return ids.map((id) => found.get(id) ?? 0)
     },
@@ -49,11 +49,11 @@ export function createUnreadableJobs({ lane, warn }: UnreadableJobsOptions): Unr
   })
 
   return {
-    async refused(job, kind, error) {
+    async onUnreadable(job, kind, error) {
       warnOfKind(kind, error)
       // If the count cannot be read, this counts as the first time. The job only comes back sooner.
       const before = job.run === 1 ? 0 : await earlierRejections.add(job.id).catch(() => 0)
-      return afterRefusal(job, error, before)
+      return afterUnreadable(job, error, before)
     },
   }
 }

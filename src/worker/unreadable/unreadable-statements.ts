@@ -9,7 +9,7 @@ import type { Statement } from '../../database/statement.ts'
 export const NOT_CALLED = 'the handler was not called: this worker cannot read the job'
 
 /** After this many unreadable runs in a row a job is dead. That takes about a week. */
-export const MOST_REFUSALS = 100
+export const MAX_UNREADABLE_RUNS = 100
 
 // Counts them back to the last run that was something else: a pause, a failure or a redrive. Runs that were
 // released, as at a shutdown, are left out, because that worker did not try to read the job.
@@ -30,7 +30,7 @@ cross join lateral (
       from millrace.journal j
       where j.job_id = x.id and j.outcome <> 'released'
       order by j.id desc
-      limit ${MOST_REFUSALS}
+      limit ${MAX_UNREADABLE_RUNS}
     ) e
   ) newest
   where newest.is_in_row

@@ -3,7 +3,7 @@ import { defineJob, GiveUp } from 'millrace'
 import { describe, expect, test } from 'vitest'
 import { until } from '../../support/until.ts'
 import {
-  begin,
+  startFlow,
   child,
   endOf,
   fail,
@@ -22,7 +22,7 @@ describe.skipIf(hasNoBrowser)('a workflow', () => {
   test('is found from the overview, and gets its signal by keyboard', async () => {
     const at = await show({ at: '/locks' })
     const { page } = at
-    const id = await begin(at.mill, async (run) => {
+    const id = await startFlow(at.mill, async (run) => {
       await run.step('charge', () => ({ receipt: 7 }))
       return Promise.race([run.waitFor('go'), run.sleep('deadline', '3d')])
     })
@@ -60,7 +60,7 @@ describe.skipIf(hasNoBrowser)('a workflow', () => {
     const at = await show()
     const { page } = at
     const keys: string[] = []
-    const id = await begin(at.mill, async (run) => {
+    const id = await startFlow(at.mill, async (run) => {
       await run.step('charge', (key) => keys.push(key))
       return run
         .step('ship', () => keys.length > 1 || fail(new GiveUp('no van')))
@@ -94,7 +94,7 @@ describe.skipIf(hasNoBrowser)('a workflow', () => {
         )
       return number > 1 || fail(new GiveUp('out of stock'))
     })
-    const id = await begin(at.mill, (run) => run.call(child, 0, { name: 'pack' }))
+    const id = await startFlow(at.mill, (run) => run.call(child, 0, { name: 'pack' }))
     await endOf(at, id)
     await at.go(`/jobs/${id}`)
     await page.getByRole('button', { name: 'Child jobs of child' }).click()
@@ -110,7 +110,7 @@ describe.skipIf(hasNoBrowser)('a workflow', () => {
   test('has earlier steps and long values on demand, and no actions for a viewer', async () => {
     const at = await show({ access: () => 'view', payloads: 'view' })
     const { page } = at
-    const id = await begin(at.mill, async (run) => {
+    const id = await startFlow(at.mill, async (run) => {
       await run.step('first', () => `long ${'x'.repeat(3_000)}`)
       for (let count = 0; count < 60; count += 1) await run.step(`line ${count}`, () => count)
       await run.waitFor('go:2030-99-99T00:00:00Z')
@@ -140,7 +140,7 @@ describe.skipIf(hasNoBrowser)('a workflow', () => {
 
   test('with hostile names stays text, accessible and within the screen', async () => {
     const { mill, page, go } = await show()
-    const id = await begin(mill, async (run) => {
+    const id = await startFlow(mill, async (run) => {
       for (const name of HOSTILE) await run.step(name, () => ({ [name]: name }))
       await run.step('fails', () => fail(new GiveUp(HOSTILE.join()))).catch(() => null)
       await Promise.all(

@@ -3,8 +3,8 @@ import { describe, expect, test } from 'vitest'
 import {
   createBatcher,
   countFitting,
-  MOST_BYTES,
-  MOST_ROWS,
+  MAX_BATCH_BYTES,
+  MAX_BATCH_ROWS,
 } from '../../../src/database/connections/batcher.ts'
 import { DatabaseError } from '../../../src/errors.ts'
 
@@ -226,16 +226,16 @@ describe('a batch that fails', () => {
 
 describe('the size of a batch', () => {
   test('is limited in rows and bytes, but a batch has at least one item', () => {
-    expect(countFitting(Array.from({ length: 12_000 }, one))).toBe(MOST_ROWS)
-    expect(countFitting(Array.from({ length: MOST_ROWS }, one))).toBe(MOST_ROWS)
-    expect(countFitting([MOST_BYTES, 1])).toBe(1)
-    expect(countFitting([MOST_BYTES - 1, 1, 1])).toBe(2)
-    expect(countFitting([2 * MOST_BYTES, 1])).toBe(1)
+    expect(countFitting(Array.from({ length: 12_000 }, one))).toBe(MAX_BATCH_ROWS)
+    expect(countFitting(Array.from({ length: MAX_BATCH_ROWS }, one))).toBe(MAX_BATCH_ROWS)
+    expect(countFitting([MAX_BATCH_BYTES, 1])).toBe(1)
+    expect(countFitting([MAX_BATCH_BYTES - 1, 1, 1])).toBe(2)
+    expect(countFitting([2 * MAX_BATCH_BYTES, 1])).toBe(1)
     expect(countFitting([])).toBe(0)
   })
 
   test('never loses an item: all batches together have every item', () => {
-    const sizes = fc.array(fc.integer({ min: 0, max: MOST_BYTES + 10 }), { maxLength: 40 })
+    const sizes = fc.array(fc.integer({ min: 0, max: MAX_BATCH_BYTES + 10 }), { maxLength: 40 })
     fc.assert(
       fc.property(sizes, (input) => {
         let left = input
@@ -248,7 +248,7 @@ describe('the size of a batch', () => {
         expect(pieces.flat()).toEqual(input)
         for (const piece of pieces) {
           const bytes = piece.reduce((sum, each) => sum + each, 0)
-          expect(piece.length === 1 || bytes <= MOST_BYTES).toBe(true)
+          expect(piece.length === 1 || bytes <= MAX_BATCH_BYTES).toBe(true)
         }
       }),
     )

@@ -7,7 +7,7 @@ import { executorOn } from '../../support/executor.ts'
 import { gate } from '../../support/gate.ts'
 import { manualSetup, setup } from '../../support/mill.ts'
 import { notices } from '../../support/notices.ts'
-import { smallRole } from '../../support/small-role.ts'
+import { createSmallRole } from '../../support/small-role.ts'
 import { watchStatements } from '../../support/statements.ts'
 import { until } from '../../support/until.ts'
 
@@ -29,7 +29,7 @@ test.each([4, 7])(
   'with a budget of %d the server never refuses a connection, and calls from inside transactions get through',
   async (connections) => {
     await using fixture = await setup()
-    await using role = await smallRole(fixture, connections)
+    await using role = await createSmallRole(fixture, connections)
     using log = notices(fixture.schema)
     await using mill = await open(role.url, { schema: fixture.schema, connections, logger: false })
     let [inside, maxInside, consumed] = [0, 0, 0]
@@ -90,7 +90,7 @@ test('leases are renewed while their runs wait for the only transaction connecti
   await until(
     async () => (await sql.query(`select from finished where run = 1`)).rowCount === jobs.length,
   )
-  expect(runs.most).toBe(1)
+  expect(runs.peak).toBe(1)
   expect(log.messages.filter((message) => message.includes(WAITED))).toHaveLength(1)
 })
 

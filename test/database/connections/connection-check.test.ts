@@ -61,7 +61,7 @@ test('an idle connection that the network dropped is noticed within seconds, and
   await using t = await setup()
   const lane = t.lane('enqueue')
   await lane.run(selectOne, {})
-  t.proxy.bury()
+  t.proxy.killSilently()
   t.advance(60_000)
   const startedAt = performance.now()
   const results = await Promise.all([lane.run(selectOne, {}), lane.run(selectOne, {})])

@@ -7,7 +7,7 @@ import { boundTransaction } from '../../../src/worker/transaction/transaction-st
 import { executorOn } from '../../support/executor.ts'
 import { setup } from '../../support/mill.ts'
 import { notices } from '../../support/notices.ts'
-import { smallRole } from '../../support/small-role.ts'
+import { createSmallRole } from '../../support/small-role.ts'
 
 async function sessionOf(lane: Lane): Promise<number | undefined> {
   const [row] = await lane.run(boundTransaction, { idle_ms: '0' })
@@ -16,7 +16,7 @@ async function sessionOf(lane: Lane): Promise<number | undefined> {
 
 test('large records delay renewals only if the server allows no other connection', async () => {
   await using fixture = await setup()
-  await using role = await smallRole(fixture, 2)
+  await using role = await createSmallRole(fixture, 2)
   await using executor = await executorOn({ url: role.url, schema: fixture.schema })
   const renewals = await sessionOf(executor.lane('renew'))
   const claims = await sessionOf(executor.lane('claim'))
@@ -27,7 +27,7 @@ test('large records delay renewals only if the server allows no other connection
 
 test('lists delay other reads, and no enqueue, if the server allows no other connection', async () => {
   await using fixture = await setup()
-  await using role = await smallRole(fixture, 2)
+  await using role = await createSmallRole(fixture, 2)
   await using executor = await executorOn({ url: role.url, schema: fixture.schema })
   const enqueues = await sessionOf(executor.lane('enqueue'))
   const reads = await sessionOf(executor.lane('read'))

@@ -2,7 +2,7 @@ import { expect, test } from 'vitest'
 import { createManualClock } from '../../../src/core/time/manual-clock.ts'
 import type { Session } from '../../../src/database/database.ts'
 import { createSession } from '../../../src/database/drivers/session.ts'
-import { createTurns } from '../../../src/database/drivers/turns.ts'
+import { createMutex } from '../../../src/database/drivers/turns.ts'
 import { createConnectionBudget } from '../../../src/database/connections/connection-budget.ts'
 import { createLaneConnection } from '../../../src/database/connections/lane-connection.ts'
 
@@ -20,7 +20,7 @@ function session(): Session {
     destroy: end,
     end: async () => end(),
   }
-  return createSession(wire, { runExclusive: createTurns(), timeoutMs: 1_000 })
+  return createSession(wire, { runExclusive: createMutex(), timeoutMs: 1_000 })
 }
 
 test('only a lost connection makes the clock uncertain, not one that was given to another lane', async () => {

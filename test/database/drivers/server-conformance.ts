@@ -200,7 +200,7 @@ export function serverConformance(engineOn: (url: string) => Engine): void {
       const session = await engine.connect({ ...OPTIONS, timeoutMs: 600_000 })
       const waiting = failure(session.query(query('select pg_sleep(60)')))
       first.freeze()
-      first.refuseMore()
+      first.stopAccepting()
       const next = await engine.connect(OPTIONS)
       expect(await waiting).toMatchObject({ retryable: true, outcomeUnknown: true })
       expect(session.isLost).toBe(true)

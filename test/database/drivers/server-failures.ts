@@ -155,7 +155,7 @@ export function serverFailures(engineOn: (url: string) => Engine): void {
       await using engine = engineOn(proxy.url)
       const session = await engine.connect({ ...OPTIONS, timeoutMs: 30_000 })
       const pid = await pidOf(session)
-      proxy.bury()
+      proxy.killSilently()
       const startedAt = performance.now()
       const error = await failure(session.query(backendPid))
       expect(performance.now() - startedAt).toBeLessThan(15_000)

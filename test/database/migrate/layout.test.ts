@@ -1,5 +1,5 @@
 import { afterAll, beforeAll, describe, expect, test } from 'vitest'
-import { makeId } from '../../../src/core/id.ts'
+import { createId } from '../../../src/core/id.ts'
 import { manualSetup, NOON } from '../../support/mill.ts'
 import type { ManualSetup } from '../../support/mill.ts'
 
@@ -14,7 +14,7 @@ type Columns = Readonly<Record<string, unknown>>
 const at = new Date(NOON)
 const ROWS: Readonly<Record<string, () => Columns>> = {
   jobs: () => ({
-    id: makeId(NOON),
+    id: createId(NOON),
     kind: 'k',
     queue: 'q',
     payload: '{}',
@@ -22,7 +22,7 @@ const ROWS: Readonly<Record<string, () => Columns>> = {
     created_at: at,
   }),
   ready: () => ({
-    job_id: makeId(NOON),
+    job_id: createId(NOON),
     kind: 'k',
     queue: 'q',
     due_at: at,
@@ -32,7 +32,7 @@ const ROWS: Readonly<Record<string, () => Columns>> = {
     priority: 5,
   }),
   leases: () => ({
-    job_id: makeId(NOON),
+    job_id: createId(NOON),
     worker: 'w',
     kind: 'k',
     queue: 'q',
@@ -45,7 +45,7 @@ const ROWS: Readonly<Record<string, () => Columns>> = {
     priority: 5,
   }),
   finished: () => ({
-    job_id: makeId(NOON),
+    job_id: createId(NOON),
     state: 'completed',
     kind: 'k',
     queue: 'q',
@@ -53,7 +53,7 @@ const ROWS: Readonly<Record<string, () => Columns>> = {
     run: 1,
     failures: 0,
   }),
-  journal: () => ({ job_id: makeId(NOON), at, run: 1, failures: 0, outcome: 'retried' }),
+  journal: () => ({ job_id: createId(NOON), at, run: 1, failures: 0, outcome: 'retried' }),
 }
 
 async function insert(table: string, changes: Columns = {}): Promise<void> {
@@ -100,7 +100,7 @@ describe('the constraints of the tables reject', () => {
     ['leases', 'job_id', 'leases_pkey'],
     ['finished', 'job_id', 'finished_pkey'],
   ])('%s with an id twice', async (table, column, constraint) => {
-    const id = makeId(NOON)
+    const id = createId(NOON)
     await insert(table, { [column]: id })
     await expect(insert(table, { [column]: id })).rejects.toMatchObject({
       code: '23505',
@@ -123,7 +123,7 @@ describe('the constraints of the tables reject', () => {
   })
 
   test('the same requested id in two journal entries', async () => {
-    const merged = { outcome: 'merged', asked_id: makeId(NOON) }
+    const merged = { outcome: 'merged', asked_id: createId(NOON) }
     await insert('journal', merged)
     await expect(insert('journal', merged)).rejects.toMatchObject({ constraint: 'journal_asked' })
   })

@@ -5,7 +5,7 @@ import { migrateUp } from '../../../src/database/migrate/migrate.ts'
 import type { Migrated } from '../../../src/database/migrate/migrate.ts'
 import { createNamespace } from '../../../src/database/namespace.ts'
 import { createManualClock } from '../../../src/core/time/manual-clock.ts'
-import { startCheck, STATEMENT_TIMEOUT } from '../../../src/database/start.ts'
+import { startCheck, STATEMENT_TIMEOUT_MS } from '../../../src/database/start.ts'
 import { freshDatabase } from '../../support/database.ts'
 import { sessionOn } from '../../support/migrated.ts'
 import { laterMigration, newestReleased, withLater } from '../../support/migrations.ts'
@@ -88,7 +88,7 @@ test('a step may take longer than the statement timeout of the clients that migr
        execute function public.stall()`,
   )
   const start = async () => {
-    await using session = await engine.connect({ purpose: 'test', timeoutMs: STATEMENT_TIMEOUT })
+    await using session = await engine.connect({ purpose: 'test', timeoutMs: STATEMENT_TIMEOUT_MS })
     await startCheck(session, engine, {
       namespace,
       origin: namespace,

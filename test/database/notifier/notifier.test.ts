@@ -11,7 +11,7 @@ import {
 } from '../../../src/database/notifier/notifier.ts'
 import { logNotices } from '../../../src/telemetry/logger.ts'
 import { databaseUrl, freshDatabase } from '../../support/database.ts'
-import { listeningLibrary } from '../../support/listening-library.ts'
+import { createListeningLibrary } from '../../support/listening-library.ts'
 import type { Library } from '../../support/listening-library.ts'
 import { startPglite } from '../../support/pglite.ts'
 import { runSql } from '../../support/sql.ts'
@@ -33,7 +33,7 @@ const started: Notifier[] = []
 
 function setup(random = () => 0.5, configure: (library: Library) => void = () => {}): Fixture {
   const clock = createManualClock(0)
-  const library = listeningLibrary()
+  const library = createListeningLibrary()
   configure(library)
   const hints: WakeHint[] = []
   const notifier = createNotifier(library.engine, CHANNEL, { origin: ORIGIN, clock, random })
@@ -96,7 +96,7 @@ test('a connection that delivers no notifications never counts as listening, and
   const fixture = setup(
     () => 1,
     (deaf) => {
-      deaf.isDeaf = true
+      deaf.dropsNotifications = true
     },
   )
   const warnings: string[] = []

@@ -5,10 +5,10 @@ import type { Query } from '../../../src/database/database.ts'
 import { createNamespace } from '../../../src/database/namespace.ts'
 import type { Namespace } from '../../../src/database/namespace.ts'
 import { bind } from '../../../src/database/statement.ts'
-import { forgetMessages, skipHalted } from '../../../src/outbox/outbox-admin-statements.ts'
+import { pruneMessages, skipHalted } from '../../../src/outbox/outbox-admin-statements.ts'
 import { endedHeads, takeTurns } from '../../../src/outbox/turn-statements.ts'
 import { setup } from '../../support/mill.ts'
-import { faultsOf, indexesOf, planOf } from '../../support/plan.ts'
+import { planViolations, indexesOf, planOf } from '../../support/plan.ts'
 import type { PlanMode } from '../../support/plan.ts'
 import { SEEDED_AT as now } from '../../support/seed.ts'
 
@@ -41,7 +41,7 @@ const SAMPLES: readonly Sample[] = [
     reads: ['outbox_heads_pkey', 'ready_pkey', 'leases_pkey', 'finished_pkey', 'outbox_line_pkey'],
   },
   {
-    query: (namespace) => bind(forgetMessages, { after: '0', most: 5_000 }, namespace),
+    query: (namespace) => bind(pruneMessages, { after: '0', most: 5_000 }, namespace),
     reads: ['outbox_line_over', 'jobs_pkey'],
   },
   {
@@ -94,7 +94,10 @@ async function findPlanProblems(
       const read = indexesOf(plan)
       // In a table of one page a look-up by id costs the same with every index.
       const missing = isTiny ? [] : reads.filter((index) => !read.has(index))
-      const messages = [...faultsOf(plan), ...missing.map((index) => `does not read ${index}`)]
+      const messages = [
+        ...planViolations(plan),
+        ...missing.map((index) => `does not read ${index}`),
+      ]
       found.push(...messages.map((message) => `${statement.name}, ${mode}, ${state}: ${message}`))
     }
   }

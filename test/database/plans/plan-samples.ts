@@ -1,5 +1,5 @@
-import { SEPARATOR } from '../../../src/core/json.ts'
-import { matchingJobs, placesOfJobs } from '../../../src/jobs/change/bulk-statements.ts'
+import { RECORD_SEPARATOR } from '../../../src/core/json.ts'
+import { matchingJobs, statesOfJobs } from '../../../src/jobs/change/bulk-statements.ts'
 import { cancelJobs, forceCancelJobs } from '../../../src/jobs/change/cancel-statements.ts'
 import { cleanUpFinished, countFinished } from '../../../src/jobs/change/cleanup-statements.ts'
 import { redriveJobs } from '../../../src/jobs/change/redrive-statements.ts'
@@ -7,7 +7,7 @@ import { rescheduleJobs } from '../../../src/jobs/change/reschedule-statements.t
 import { filterParams } from '../../../src/jobs/inspect/filter.ts'
 import { endedJobs } from '../../../src/jobs/inspect/wait-statements.ts'
 import { cancelledRuns } from '../../../src/worker/lease/cancel-statements.ts'
-import { lookAtKeys, mergeIntoKeys } from '../../../src/jobs/dedup/dedup-statements.ts'
+import { lookUpKeys, mergeIntoKeys } from '../../../src/jobs/dedup/dedup-statements.ts'
 import {
   enqueuedJobs,
   enqueueAlikeJobs,
@@ -22,9 +22,9 @@ import {
   listJobsNewest,
   listJobsOldest,
 } from '../../../src/jobs/inspect/inspect-statements.ts'
-import { pruneThrottles, throttleAsk } from '../../../src/jobs/dedup/key-statements.ts'
-import { placeIndependent, placeKeyed } from '../../../src/jobs/dedup/place-statements.ts'
-import { placeUnlessRecorded } from '../../../src/jobs/dedup/record-statements.ts'
+import { pruneThrottles, insertThrottled } from '../../../src/jobs/dedup/key-statements.ts'
+import { insertIndependentJobs, insertKeyedJobs } from '../../../src/jobs/dedup/place-statements.ts'
+import { insertUnlessRecorded } from '../../../src/jobs/dedup/record-statements.ts'
 import { releaseReruns, releaseRerunsOf } from '../../../src/jobs/dedup/rerun-statements.ts'
 import {
   expiredJobs,
@@ -117,7 +117,7 @@ const requests = JSON.stringify(
   })),
 )
 const newIds = `{${numbers.map((each) => `02${String(each).padStart(24, '0')}`).join(',')}}`
-const payloads = numbers.map(() => '{"n":1}').join(SEPARATOR)
+const payloads = numbers.map(() => '{"n":1}').join(RECORD_SEPARATOR)
 const alike = {
   kind: 'greet',
   queue: 'default',
@@ -226,24 +226,27 @@ export const SAMPLES: readonly PlanSample[] = [
   hot(enqueueStartingJobs, { asks: requests, hint_until: now, now }, []),
   hot(enqueueStartingJob, { id: seededId('R', 1), payload: '{}', worker, ...alike }, []),
   hot(enqueueMissingJobs, { asks: requests, hint_until: now, now }, []),
-  hot(placeKeyed, { asks: keyedRequests, ...requestTimes }, [
+  hot(insertKeyedJobs, { asks: keyedRequests, ...requestTimes }, [
     'ready_key',
     'leases_key',
     'jobs_pkey',
     'journal_asked',
   ]),
-  hot(placeIndependent, { asks: keyedRequests, ...requestTimes }, []),
-  hot(lookAtKeys, { asks: keyed(100), now }, KEY_LOOKUP),
+  hot(insertIndependentJobs, { asks: keyedRequests, ...requestTimes }, []),
+  hot(lookUpKeys, { asks: keyed(100), now }, KEY_LOOKUP),
   {
     // The row itself is found by its physical location.
     ...hot(mergeIntoKeys, { merges, ...requestTimes }, ['jobs_pkey', 'journal_asked']),
     mayRead: ['ready_pkey', 'carries_pkey'],
   },
   {
-    ...hot(throttleAsk, { asks: keyedRequests, ...requestTimes }, ['jobs_pkey', 'throttles_pkey']),
+    ...hot(insertThrottled, { asks: keyedRequests, ...requestTimes }, [
+      'jobs_pkey',
+      'throttles_pkey',
+    ]),
     mayRead: ['finished_pkey', 'leases_pkey', 'ready_key'],
   },
-  hot(placeUnlessRecorded, { asks: keyedRequests, ...requestTimes }, ['jobs_pkey', 'jobs_key']),
+  hot(insertUnlessRecorded, { asks: keyedRequests, ...requestTimes }, ['jobs_pkey', 'jobs_key']),
   rare(pruneThrottles, { most: 1_000, now }, ['throttles_until']),
   rare(releaseReruns, { hint_until: now, now }, ['ready_rerun', 'leases_key']),
   rare(releaseRerunsOf, { keys: JSON.stringify([key]), hint_until: now, now }, [
@@ -261,7 +264,7 @@ export const SAMPLES: readonly PlanSample[] = [
   hot(expireJobs, { jobs: expired, now }, ['ready_pkey']),
   rare(lockLivingLease, { ...runOf, worker, now }, ['leases_pkey']),
   rare(settledRuns, { runs, worker }, ['finished_pkey', 'journal_job']),
-  rare(placesOfJobs, { ids: ids('F') }, ['ready_pkey', 'leases_pkey', 'finished_pkey']),
+  rare(statesOfJobs, { ids: ids('F') }, ['ready_pkey', 'leases_pkey', 'finished_pkey']),
   rare(
     redriveJobs,
     {

@@ -4,7 +4,7 @@ import type { Query } from '../../../src/database/database.ts'
 import { createNamespace } from '../../../src/database/namespace.ts'
 import { setup } from '../../support/mill.ts'
 import type { Setup } from '../../support/mill.ts'
-import { faultsOf, indexesOf, nodesOf, planOf, walkOf } from '../../support/plan.ts'
+import { planViolations, indexesOf, nodesOf, planOf, analyzedPlanOf } from '../../support/plan.ts'
 import type { PlanMode, PlanNode } from '../../support/plan.ts'
 import { seed } from '../../support/seed.ts'
 import { SAMPLES } from './plan-samples.ts'
@@ -54,7 +54,7 @@ test('a claim does not try to lock rows that another transaction is claiming', a
   if (claim === undefined) throw new Error('there is no sample of claim_jobs')
   // The rows that the scan returns are those it tries to lock.
   async function tried(query: Query): Promise<number | undefined> {
-    const walk = await walkOf(t.sql, 'force_custom_plan', query)
+    const walk = await analyzedPlanOf(t.sql, 'force_custom_plan', query)
     return [...nodesOf(walk)].find((node) => node['Node Type'] === 'LockRows')?.Plans?.at(-1)?.[
       'Actual Rows'
     ]
@@ -92,7 +92,7 @@ async function findPlanProblems(t: Setup, rows: number): Promise<readonly string
   for (const mode of MODES) {
     for (const sample of [...SAMPLES, ...WORKFLOW_SAMPLES]) {
       const plan = await planOf(t.sql, mode, sample.query(createNamespace(t.schema)))
-      const messages = [...faultsOf(plan), ...wrongIndexes(plan, sample, rows)]
+      const messages = [...planViolations(plan), ...wrongIndexes(plan, sample, rows)]
       found.push(...messages.map((message) => `${sample.name}, ${mode}: ${message}`))
     }
   }

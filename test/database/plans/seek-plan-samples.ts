@@ -14,7 +14,7 @@ const { rows } = planClaim(
     slots: { freeOfKind: () => 9, freeOfQueue: () => 9 },
     positions: createScanPositions(),
     turn: 0,
-    most: 1,
+    limit: 1,
   },
 )
 const seek = {

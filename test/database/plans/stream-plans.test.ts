@@ -9,9 +9,9 @@ import { listConsumers, trimEvents } from '../../../src/streams/inspect/admin-st
 import * as consumers from '../../../src/streams/consume/consumer-statements.ts'
 import * as positions from '../../../src/streams/consume/position-statements.ts'
 import { readEvents, readEventsOfKey } from '../../../src/streams/inspect/read-statements.ts'
-import { lookBeforeMark, waitingStreams } from '../../../src/streams/publish/sequence-statements.ts'
+import { findLateEvent, waitingStreams } from '../../../src/streams/publish/sequence-statements.ts'
 import { setup } from '../../support/mill.ts'
-import { faultsOf, indexesOf, planOf } from '../../support/plan.ts'
+import { planViolations, indexesOf, planOf } from '../../support/plan.ts'
 import type { PlanMode } from '../../support/plan.ts'
 import { SEEDED_AT as now } from '../../support/seed.ts'
 
@@ -36,7 +36,7 @@ const SAMPLES: readonly Sample[] = [
     reads: ['events_key'],
   },
   {
-    query: (namespace) => bind(lookBeforeMark, { stream, mark: 5 }, namespace),
+    query: (namespace) => bind(findLateEvent, { stream, mark: 5 }, namespace),
     reads: ['event_inbox_pkey'],
   },
   { query: (namespace) => bind(waitingStreams, {}, namespace), reads: ['event_inbox_pkey'] },
@@ -58,7 +58,7 @@ const SAMPLES: readonly Sample[] = [
     reads: ['consumers_pkey'],
   },
   {
-    query: (namespace) => bind(consumers.keepConsumer, { ...holder, offset: 5 }, namespace),
+    query: (namespace) => bind(consumers.renewConsumer, { ...holder, offset: 5 }, namespace),
     reads: ['consumers_pkey'],
   },
   {
@@ -120,7 +120,10 @@ async function findPlanProblems(
       const read = indexesOf(plan)
       // In a table of one page a look-up by id costs the same with every index.
       const missing = isTiny ? [] : reads.filter((index) => !read.has(index))
-      const messages = [...faultsOf(plan), ...missing.map((index) => `does not read ${index}`)]
+      const messages = [
+        ...planViolations(plan),
+        ...missing.map((index) => `does not read ${index}`),
+      ]
       found.push(...messages.map((message) => `${statement.name}, ${mode}, ${state}: ${message}`))
     }
   }

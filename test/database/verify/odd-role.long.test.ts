@@ -6,7 +6,7 @@ import { z } from 'zod'
 import { defineJob } from '../../../src/jobs/define/kind.ts'
 import { collect } from '../../support/collect.ts'
 import { databaseOfFile } from '../../support/file-database.ts'
-import { assertOnePlace, assertRunsRecordedOnce, setup } from '../../support/mill.ts'
+import { assertEachJobInOneTable, assertRunsRecordedOnce, setup } from '../../support/mill.ts'
 import type { SetupOptions } from '../../support/mill.ts'
 import { runSql } from '../../support/sql.ts'
 import { until } from '../../support/until.ts'
@@ -83,7 +83,7 @@ async function runLifecycle(options: SetupOptions): Promise<Readonly<Record<stri
     return jobs.length === 3
   })
   await worker.stop()
-  await assertOnePlace(t.sql, t.schema)
+  await assertEachJobInOneTable(t.sql, t.schema)
   await assertRunsRecordedOnce(t.sql, t.schema)
   const ids = [one.id, ...many.map(({ id }) => id)]
   return {

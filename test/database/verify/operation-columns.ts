@@ -3,7 +3,7 @@ import {
   matchingJobs,
   matchingKeyed,
   matchingReceivers,
-  placesOfJobs,
+  statesOfJobs,
 } from '../../../src/jobs/change/bulk-statements.ts'
 import { copyJob } from '../../../src/jobs/change/copy-statements.ts'
 import { listDead } from '../../../src/jobs/inspect/dead-statements.ts'
@@ -221,7 +221,7 @@ export const listColumns: readonly Described[] = [
     last_died_at: 'text',
     looked: 'int4',
   }),
-  columnsOf(placesOfJobs, { id: 'text', state: 'text' }),
+  columnsOf(statesOfJobs, { id: 'text', state: 'text' }),
   columnsOf(matchingJobs, { id: 'text', looked_until: 'text' }),
   columnsOf(matchingChildren, { id: 'text', looked_until: 'text' }),
   columnsOf(matchingReceivers, { id: 'text', looked_until: 'text' }),

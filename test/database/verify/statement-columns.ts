@@ -3,7 +3,7 @@ import { describedStatement } from '../../../src/database/verify/describe.ts'
 import { requireTransaction } from '../../../src/database/drivers/borrowed.ts'
 import { cancelJobs, forceCancelJobs } from '../../../src/jobs/change/cancel-statements.ts'
 import { cleanUpFinished, countFinished } from '../../../src/jobs/change/cleanup-statements.ts'
-import { placeUnlessRecorded } from '../../../src/jobs/dedup/record-statements.ts'
+import { insertUnlessRecorded } from '../../../src/jobs/dedup/record-statements.ts'
 import { explainJob } from '../../../src/jobs/inspect/explain-statements.ts'
 import { failureGroups } from '../../../src/jobs/stats/failures-statements.ts'
 import { redriveJobs } from '../../../src/jobs/change/redrive-statements.ts'
@@ -154,16 +154,16 @@ export const COLUMNS: Readonly<Record<string, Readonly<Record<string, string>>>>
     columnsOf(enqueueStartingJob, {}),
     columnsOf(enqueueMissingJobs, { id: 'text' }),
     columnsOf(enqueuedJobs, { id: 'text' }),
-    columnsOf(places.placeKeyed, { id: 'text' }),
-    columnsOf(places.placeIndependent, { id: 'text' }),
-    columnsOf(dedup.lookAtKeys, KEY_LOOKUP),
-    columnsOf(dedup.lookBesideWorkflows, KEY_LOOKUP),
-    columnsOf(places.placeBesideWorkflows, { id: 'text' }),
+    columnsOf(places.insertKeyedJobs, { id: 'text' }),
+    columnsOf(places.insertIndependentJobs, { id: 'text' }),
+    columnsOf(dedup.lookUpKeys, KEY_LOOKUP),
+    columnsOf(dedup.lookUpKeysWithWorkflows, KEY_LOOKUP),
+    columnsOf(places.insertBesideWorkflows, { id: 'text' }),
     columnsOf(dedup.mergeIntoKeys, { job_id: 'text' }),
     columnsOf(newestJournals, ENTRY),
-    columnsOf(dedup.mergedAsks, { id: 'text' }),
+    columnsOf(dedup.mergedRequests, { id: 'text' }),
     columnsOf(keys.lockKeys, { locked: 'int4' }),
-    ...[keys.throttleAsk, placeUnlessRecorded].map((each) =>
+    ...[keys.insertThrottled, insertUnlessRecorded].map((each) =>
       columnsOf(each, { asked: 'text', job_id: 'text', is_new: 'bool', created_at: 'float8' }),
     ),
     columnsOf(keys.pruneThrottles, { pruned: 'int4' }),
@@ -173,7 +173,7 @@ export const COLUMNS: Readonly<Record<string, Readonly<Record<string, string>>>>
     columnsOf(sendMessages, { id: 'text' }),
     columnsOf(turning.takeTurns, TURNS),
     columnsOf(turning.endedHeads, ENDED_HEADS),
-    columnsOf(outboxAdmin.forgetMessages, { looked_at: 'int4', last: 'text' }),
+    columnsOf(outboxAdmin.pruneMessages, { looked_at: 'int4', last: 'text' }),
     columnsOf(outboxAdmin.haltedKeys, HALTED),
     columnsOf(listOutboxes, {
       outbox: 'text',
@@ -242,14 +242,14 @@ export const COLUMNS: Readonly<Record<string, Readonly<Record<string, string>>>>
     columnsOf(firing.markFires, { schedule: 'text' }),
     columnsOf(publishEvents, { published: 'int4' }),
     columnsOf(sequencing.sequenceEvents, SEQUENCED),
-    columnsOf(sequencing.lookBeforeMark, { place: 'float8', worked: 'float8' }),
+    columnsOf(sequencing.findLateEvent, { place: 'float8', worked: 'float8' }),
     columnsOf(sequencing.waitingStreams, { stream: 'text' }),
     columnsOf(reading.readEvents, EVENT),
     columnsOf(reading.readEventsOfKey, EVENT),
-    columnsOf(consumers.makeConsumer, { consumer: 'text' }),
+    columnsOf(consumers.insertConsumer, { consumer: 'text' }),
     columnsOf(consumers.takeConsumer, { token: 'float8' }),
-    columnsOf(consumers.lookAtConsumer, CONSUMER),
-    columnsOf(consumers.keepConsumer, { lease_ends_at: 'float8' }),
+    columnsOf(consumers.readConsumer, CONSUMER),
+    columnsOf(consumers.renewConsumer, { lease_ends_at: 'float8' }),
     columnsOf(consumers.releaseConsumer, { freed: 'int4' }),
     columnsOf(consumers.moveConsumer, { token: 'float8' }),
     columnsOf(consumers.saveOffset, { head: 'float8', is_saved: 'bool' }),

@@ -4,7 +4,7 @@ import { afterAll, beforeAll, describe, expect, test } from 'vitest'
 import { sampleClock } from '../../../src/database/connections/clock-sample.ts'
 import { createNodePostgresEngine } from '../../../src/database/drivers/node-postgres.ts'
 import { createNamespace } from '../../../src/database/namespace.ts'
-import { bind, render, WORKED } from '../../../src/database/statement.ts'
+import { bind, render, ELAPSED_MS } from '../../../src/database/statement.ts'
 import type { Parameters } from '../../../src/database/statement.ts'
 import { expectedCatalogue, sequencesOf } from '../../../src/database/verify/catalogue.ts'
 import { databaseOfFile } from '../../support/file-database.ts'
@@ -130,7 +130,7 @@ describe("the database's clock", () => {
 
   test('is read by no other statement, except to measure how long a statement took', () => {
     const reading = statements
-      .filter(({ text }) => CLOCK.test(text.replaceAll(WORKED, '')))
+      .filter(({ text }) => CLOCK.test(text.replaceAll(ELAPSED_MS, '')))
       .map(({ name }) => name)
     // The doctor compares the server's clock with the times in its tables.
     // The start time of a transaction only identifies it.

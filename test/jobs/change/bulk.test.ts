@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest'
 import { defineJob, InvalidOptionError, typed } from '../../../src/index.ts'
 import type { CancelOptions, JobFilter } from '../../../src/index.ts'
-import { assertOnePlace, places, setup } from '../../support/mill.ts'
+import { assertEachJobInOneTable, countRows, setup } from '../../support/mill.ts'
 
 const visit = defineJob('visit', { input: typed<string>() })
 
@@ -17,13 +17,13 @@ test('a bulk change can count its matches in a dry run, runs in chunks with prog
     matched: 1_200,
     applied: 0,
   })
-  expect(await places(sql, schema)).toMatchObject({ ready: 1_201 })
+  expect(await countRows(sql, schema)).toMatchObject({ ready: 1_201 })
 
   const stop = new AbortController()
   const onProgress = (): void => stop.abort(new Error('enough'))
   const stopped = mill.jobs.cancel(filter, { signal: stop.signal, onProgress })
   await expect(stopped).rejects.toThrow('enough')
-  expect(await places(sql, schema)).toMatchObject({ ready: 701, finished: 500 })
+  expect(await countRows(sql, schema)).toMatchObject({ ready: 701, finished: 500 })
 
   const progress: number[] = []
   const rest = await mill.jobs.cancel(filter, { onProgress: (done) => progress.push(done) })
@@ -32,7 +32,7 @@ test('a bulk change can count its matches in a dry run, runs in chunks with prog
   expect(await mill.jobs.list({ state: 'pending' }).page()).toMatchObject({
     items: [{ input: 'other' }],
   })
-  await assertOnePlace(sql, schema)
+  await assertEachJobInOneTable(sql, schema)
 })
 
 test('jobs that are enqueued after a bulk change began are not matched, so that it ends', async () => {
@@ -63,6 +63,6 @@ test.each<readonly [why: string, which: string | string[] | JobFilter, options: 
     const cancelled = bench.mill.jobs.cancel(which, options satisfies CancelOptions)
     await expect(cancelled).rejects.toThrow(InvalidOptionError)
     await expect(cancelled).rejects.toThrow(why)
-    expect(await places(bench.sql, bench.schema)).toMatchObject({ ready: 1 })
+    expect(await countRows(bench.sql, bench.schema)).toMatchObject({ ready: 1 })
   },
 )

@@ -1,8 +1,8 @@
 import { expect, test } from 'vitest'
 import { defineJob, typed } from '../../../src/index.ts'
 import type { JobFilter } from '../../../src/index.ts'
-import { assertOnePlace, assertRunsRecordedOnce, setup } from '../../support/mill.ts'
-import { claimByHand, retryByHand } from '../../support/moves.ts'
+import { assertEachJobInOneTable, assertRunsRecordedOnce, setup } from '../../support/mill.ts'
+import { claimWithSql, retryWithSql } from '../../support/moves.ts'
 import { watchStatements } from '../../support/statements.ts'
 import { until } from '../../support/until.ts'
 
@@ -18,7 +18,7 @@ test.each([
   const { id } = await mill.enqueue(visit, 'x')
   using statements = watchStatements(schema)
   await sql.query('begin')
-  await claimByHand(sql, id)
+  await claimWithSql(sql, id)
 
   const cancelled = mill.jobs.cancel(id, { ...request, ...how })
   // It has missed the job at least once before the claim commits.
@@ -27,7 +27,7 @@ test.each([
 
   expect(await cancelled).toMatchObject({ matched: 1, applied: 1 })
   expect(await mill.jobs.get(id)).toMatchObject(found)
-  await assertOnePlace(sql, schema)
+  await assertEachJobInOneTable(sql, schema)
 })
 
 test('a cancel that comes before the claim leaves nothing to claim', async () => {
@@ -36,8 +36,8 @@ test('a cancel that comes before the claim leaves nothing to claim', async () =>
   const other = await bench.session()
   const { id } = await mill.enqueue(visit, 'x')
   await mill.jobs.cancel(id)
-  await expect(claimByHand(sql, id)).rejects.toThrow('was not pending')
-  await expect(claimByHand(other, id)).rejects.toThrow('was not pending')
+  await expect(claimWithSql(sql, id)).rejects.toThrow('was not pending')
+  await expect(claimWithSql(other, id)).rejects.toThrow('was not pending')
 })
 
 test.each<readonly [how: string, which: (id: string) => string | JobFilter, force: boolean]>([
@@ -49,10 +49,10 @@ test.each<readonly [how: string, which: (id: string) => string | JobFilter, forc
   await using bench = await setup()
   const { mill, sql, schema } = bench
   const { id } = await mill.enqueue(visit, 'x')
-  await claimByHand(sql, id)
+  await claimWithSql(sql, id)
   using statements = watchStatements(schema)
   await sql.query('begin')
-  await retryByHand(sql, id)
+  await retryWithSql(sql, id)
 
   const cancelled = mill.jobs.cancel(which(id), { ...request, force })
   await until(() => statements.count('places_of_jobs') > 0)
@@ -60,7 +60,7 @@ test.each<readonly [how: string, which: (id: string) => string | JobFilter, forc
 
   expect(await cancelled).toMatchObject({ matched: 1, applied: 1 })
   expect(await mill.jobs.get(id)).toMatchObject({ state: 'cancelled', run: 1, ...request })
-  await assertOnePlace(sql, schema)
+  await assertEachJobInOneTable(sql, schema)
   await assertRunsRecordedOnce(sql, schema)
 })
 
@@ -81,7 +81,7 @@ test.each([false, true])(
       const state = cancelled.applied === 0 ? 'pending' : 'cancelled'
       expect(await mill.jobs.get(id)).toMatchObject({ state })
     }
-    await assertOnePlace(sql, schema)
+    await assertEachJobInOneTable(sql, schema)
   },
 )
 
@@ -91,7 +91,7 @@ test('a cancel of pending jobs leaves a job that was claimed meanwhile', async (
   const { id } = await mill.enqueue(visit, 'x')
   using statements = watchStatements(schema)
   await sql.query('begin')
-  await claimByHand(sql, id)
+  await claimWithSql(sql, id)
   const cancelled = mill.jobs.cancel({ kind: visit, state: 'pending' })
   await until(() => statements.count('places_of_jobs') > 0)
   await sql.query('commit')

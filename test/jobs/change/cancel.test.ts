@@ -2,9 +2,14 @@ import { describe, expect, test } from 'vitest'
 import { CancelledError, defineJob, GiveUp, LeaseLostError, typed } from '../../../src/index.ts'
 import type { Run } from '../../../src/index.ts'
 import { collect } from '../../support/collect.ts'
-import { assertOnePlace, assertRunsRecordedOnce, places, setup } from '../../support/mill.ts'
+import {
+  assertEachJobInOneTable,
+  assertRunsRecordedOnce,
+  countRows,
+  setup,
+} from '../../support/mill.ts'
 import type { Setup } from '../../support/mill.ts'
-import { claimByHand } from '../../support/moves.ts'
+import { claimWithSql } from '../../support/moves.ts'
 import { until } from '../../support/until.ts'
 
 const visit = defineJob('visit', { input: typed<string>() })
@@ -32,7 +37,7 @@ function aborted({ signal }: Run): Promise<unknown> {
 }
 
 async function assertConsistent({ sql, schema }: Setup): Promise<void> {
-  await assertOnePlace(sql, schema)
+  await assertEachJobInOneTable(sql, schema)
   await assertRunsRecordedOnce(sql, schema)
 }
 
@@ -110,7 +115,7 @@ describe('a running job', () => {
     await using bench = await setup()
     const { mill, sql } = bench
     const { id } = await mill.enqueue(visit, 'x')
-    await claimByHand(sql, id)
+    await claimWithSql(sql, id)
 
     await mill.jobs.cancel(id, request)
     const { rows } = await sql.query('select cancel_requested_at from leases')
@@ -170,14 +175,14 @@ describe('a running job', () => {
     await mill.jobs.cancel(id, request)
     await worker.stop({ grace: 0 })
     expect(await mill.jobs.get(id)).toMatchObject({ state: 'cancelled', ...request })
-    expect(await places(sql, schema)).toMatchObject({ ready: 0, leases: 0, finished: 1 })
+    expect(await countRows(sql, schema)).toMatchObject({ ready: 0, leases: 0, finished: 1 })
   })
 
   test('a job whose worker died is recovered as cancelled', async () => {
     await using bench = await setup()
     const { mill, sql } = bench
     const { id } = await mill.enqueue(visit, 'x')
-    await claimByHand(sql, id)
+    await claimWithSql(sql, id)
     await mill.jobs.cancel(id, request)
     await sql.query(`update leases set lease_ends_at = now() - interval '1 minute'`)
     const worker = mill.worker().handle(visit, () => undefined)
@@ -217,7 +222,7 @@ describe('force', () => {
     const { mill, sql } = bench
     const keyed = defineJob('keyed', { dedup: { key: 'k', scope: 'live', rerun: true } })
     const { id } = await mill.enqueue(keyed)
-    await claimByHand(sql, id)
+    await claimWithSql(sql, id)
     const again = await mill.enqueue(keyed)
 
     await mill.jobs.cancel(id, { force: true })

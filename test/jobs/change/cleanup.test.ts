@@ -4,7 +4,7 @@ import { InvalidOptionError } from '../../../src/errors.ts'
 import type { CleanupFilter } from '../../../src/jobs/change/cleanup.ts'
 import { defineJob } from '../../../src/jobs/define/kind.ts'
 import { insertFinished } from '../../support/finished.ts'
-import { assertOnePlace, manualSetup, NOON, places, setup } from '../../support/mill.ts'
+import { assertEachJobInOneTable, manualSetup, NOON, countRows, setup } from '../../support/mill.ts'
 import type { Setup } from '../../support/mill.ts'
 
 const visit = defineJob('visit', { input: typed<string>() })
@@ -40,7 +40,7 @@ test('a cleanup removes records that ended strictly before the given time, with 
   expect(done).toEqual({ matched: 1, applied: 1 })
   expect(await mill.jobs.get(before)).toBeNull()
   expect(await counts(t)).toEqual({ finished: 1, jobs: 2, journal: 1, carries: 1 })
-  await assertOnePlace(sql, t.schema)
+  await assertEachJobInOneTable(sql, t.schema)
 })
 
 test('a duration means longer ago than that; state and kind narrow the match; a dry run counts', async () => {
@@ -63,7 +63,7 @@ test('a duration means longer ago than that; state and kind narrow the match; a 
     { matched: 1, applied: 1 },
     { matched: 1, applied: 1 },
   ])
-  expect(await places(sql, t.schema)).toMatchObject({ finished: 1 })
+  expect(await countRows(sql, t.schema)).toMatchObject({ finished: 1 })
 })
 
 test('many records are removed in batches with progress, the oldest first, and a signal stops between two', async () => {

@@ -10,9 +10,9 @@ import {
   typed,
   UnknownJobError,
 } from '../../../src/index.ts'
-import { makeId } from '../../../src/core/id.ts'
+import { createId } from '../../../src/core/id.ts'
 import { collect } from '../../support/collect.ts'
-import { assertOnePlace, places, setup } from '../../support/mill.ts'
+import { assertEachJobInOneTable, countRows, setup } from '../../support/mill.ts'
 import { until } from '../../support/until.ts'
 
 const charge = defineJob('charge', {
@@ -45,7 +45,7 @@ test('a copy has the stored options and no dedup key, and names its original', a
   expect(await collect(mill.jobs.journal(copy.id))).toMatchObject([
     { outcome: 'rescheduled', by: 'ada', why: 'the card works again', note: `copy of ${id}` },
   ])
-  await assertOnePlace(t.sql, t.schema)
+  await assertEachJobInOneTable(t.sql, t.schema)
 })
 
 test('copies dead, running and rescheduled jobs, with another input if one is passed', async () => {
@@ -67,14 +67,14 @@ test('the same id creates one copy, even from two sessions at once', async () =>
   await using t = await setup()
   await using other = await setup({ schema: t.schema })
   const { id } = await t.mill.enqueue(charge, { cents: 5 }, { delay: '1h' })
-  const copy = makeId(Date.now())
+  const copy = createId(Date.now())
   const calls = Array.from({ length: 10 }, (_, call) =>
     (call % 2 === 0 ? t : other).mill.jobs.copy(id, { id: copy }),
   )
   expect(new Set((await Promise.all(calls)).map((enqueued) => enqueued.id))).toEqual(
     new Set([copy]),
   )
-  expect(await places(t.sql, t.schema)).toMatchObject({ jobs: 2, ready: 2 })
+  expect(await countRows(t.sql, t.schema)).toMatchObject({ jobs: 2, ready: 2 })
   expect(await collect(t.mill.jobs.journal(copy))).toHaveLength(1)
 })
 
@@ -87,8 +87,8 @@ test('rejects inputs that cannot be stored, and jobs that do not exist', async (
   await expect(mill.jobs.copy(id, { input: 1n })).rejects.toThrow(InvalidInputError)
   await expect(mill.jobs.copy(id, { id: 'mine' })).rejects.toThrow(InvalidOptionError)
   await expect(mill.jobs.copy('nonsense')).rejects.toThrow(UnknownJobError)
-  await expect(mill.jobs.copy(makeId(Date.now()))).rejects.toThrow(UnknownJobError)
-  expect((await places(t.sql, t.schema)).jobs).toBe(1)
+  await expect(mill.jobs.copy(createId(Date.now()))).rejects.toThrow(UnknownJobError)
+  expect((await countRows(t.sql, t.schema)).jobs).toBe(1)
 })
 
 test('the copy of a scheduled job belongs to no schedule', async () => {

@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest'
 import { collect } from '../../support/collect.ts'
 import { insertFinished } from '../../support/finished.ts'
-import { assertOnePlace, manualSetup, places } from '../../support/mill.ts'
+import { assertEachJobInOneTable, manualSetup, countRows } from '../../support/mill.ts'
 import { typed } from '../../../src/core/schema.ts'
 import { defineJob } from '../../../src/jobs/define/kind.ts'
 
@@ -30,8 +30,8 @@ test('a filter redrives the dead and cancelled jobs among its matches, in chunks
   })
 
   expect(progress).toEqual([500, 505])
-  expect(await places(t.sql, t.schema)).toMatchObject({ ready: 506, finished: 4 })
-  await assertOnePlace(t.sql, t.schema)
+  expect(await countRows(t.sql, t.schema)).toMatchObject({ ready: 506, finished: 4 })
+  await assertEachJobInOneTable(t.sql, t.schema)
 })
 
 test('a filter with a state redrives jobs in that state only, and none if it is another state', async () => {

@@ -2,8 +2,8 @@ import { expect, test } from 'vitest'
 import { defineJob, InvalidOptionError, typed } from '../../../src/index.ts'
 import type { Reschedule } from '../../../src/index.ts'
 import { collect } from '../../support/collect.ts'
-import { assertOnePlace, manualSetup, NOON, setup } from '../../support/mill.ts'
-import { claimByHand } from '../../support/moves.ts'
+import { assertEachJobInOneTable, manualSetup, NOON, setup } from '../../support/mill.ts'
+import { claimWithSql } from '../../support/moves.ts'
 import { watchStatements } from '../../support/statements.ts'
 import { until } from '../../support/until.ts'
 
@@ -30,7 +30,7 @@ test.each<readonly [what: string, to: Reschedule, dueAt: number, priority: numbe
   expect(await collect(t.mill.jobs.journal(id))).toMatchObject([
     { outcome: 'rescheduled', by: 'ada', dueAt: new Date(dueAt) },
   ])
-  await assertOnePlace(t.sql, t.schema)
+  await assertEachJobInOneTable(t.sql, t.schema)
 })
 
 test('a reschedule wakes a sleeping worker', async () => {
@@ -60,7 +60,7 @@ test('a reschedule leaves running and ended jobs as they are; a filter matches p
   const { mill, sql } = t
   const jobs = await mill.enqueueMany(visit, ['a', 'b', 'c'])
   const [claimed = '', ended = '', left = ''] = jobs.map(({ id }) => id)
-  await claimByHand(sql, claimed)
+  await claimWithSql(sql, claimed)
   await mill.jobs.cancel(ended)
   t.clock.advance(1_000)
 
@@ -80,7 +80,7 @@ test('a reschedule waits for another session that has locked the job', async () 
   const { id } = await mill.enqueue(visit, 'x')
   using statements = watchStatements(schema)
   await sql.query('begin')
-  await claimByHand(sql, id)
+  await claimWithSql(sql, id)
   const moved = mill.jobs.reschedule(id, { priority: 'low' })
   await until(() => statements.count('places_of_jobs') > 0)
   await sql.query('rollback')
@@ -92,7 +92,7 @@ test('a job that waits for a running job of its key no longer waits once it is r
   await using t = await manualSetup()
   const keyed = defineJob('keyed', { dedup: { key: 'k', scope: 'live', rerun: true } })
   const { id } = await t.mill.enqueue(keyed)
-  await claimByHand(t.sql, id)
+  await claimWithSql(t.sql, id)
   const again = await t.mill.enqueue(keyed)
   await t.mill.jobs.reschedule(again.id, { delay: '1m' })
   expect(await t.mill.jobs.get(again.id)).toMatchObject({ dueAt: new Date(NOON + 60_000) })

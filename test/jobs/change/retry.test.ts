@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest'
-import { makeId } from '../../../src/core/id.ts'
+import { createId } from '../../../src/core/id.ts'
 import { typed } from '../../../src/core/schema.ts'
 import { parseHint } from '../../../src/database/notifier/hint.ts'
 import { createNamespace } from '../../../src/database/namespace.ts'
@@ -8,11 +8,11 @@ import { GiveUp } from '../../../src/worker/settle/control-errors.ts'
 import { collect } from '../../support/collect.ts'
 import { insertFinished } from '../../support/finished.ts'
 import {
-  assertOnePlace,
+  assertEachJobInOneTable,
   assertRunsRecordedOnce,
   manualSetup,
   NOON,
-  places,
+  countRows,
   setup,
 } from '../../support/mill.ts'
 import { watchStatements } from '../../support/statements.ts'
@@ -38,7 +38,7 @@ test('a redriven job is pending again with the same id, its failures are forgott
     { outcome: 'completed', run: 2 },
   ])
   expect(await t.mill.jobs.get(id)).toMatchObject({ state: 'completed', run: 2, failures: 0 })
-  await assertOnePlace(t.sql, t.schema)
+  await assertEachJobInOneTable(t.sql, t.schema)
   await assertRunsRecordedOnce(t.sql, t.schema)
 })
 
@@ -101,7 +101,7 @@ test('a redriven job with a key is pending beside another job with the same key'
   await t.sql.query(
     `insert into ready (job_id, queue, kind, due_at, lease_ms, run, failures, priority, dedup_key)
      values ($1, 'ended', 'ended', $2, 1, 0, 0, 5, 'k')`,
-    [makeId(NOON), new Date(NOON)],
+    [createId(NOON), new Date(NOON)],
   )
   expect(await t.mill.jobs.retry(id)).toMatchObject({ matched: 1, applied: 1 })
   const { rows } = await t.sql.query('select sibling from ready where job_id = $1', [id])
@@ -113,7 +113,7 @@ test('a redrive matches pending, running and completed jobs but leaves them alon
   const kind = defineJob('plain', { input: typed<{ n: number }>() })
   const waiting = (await t.mill.enqueue(kind, { n: 1 })).id
   const completed = await insertFinished(t.sql, { state: 'completed' })
-  const changed = await t.mill.jobs.retry([waiting, completed, makeId(NOON)])
+  const changed = await t.mill.jobs.retry([waiting, completed, createId(NOON)])
   expect(changed).toMatchObject({ matched: 2, applied: 0 })
   expect(await t.mill.jobs.get(completed)).toMatchObject({ state: 'completed' })
   expect(await t.mill.jobs.get(waiting)).toMatchObject({ state: 'pending', waiting: 'due' })
@@ -122,7 +122,7 @@ test('a redrive matches pending, running and completed jobs but leaves them alon
 test('many ids are redriven in chunks, and an id passed twice counts once', async () => {
   await using t = await manualSetup()
   const ids: string[] = []
-  for (let n = 0; n < 1_100; n += 1) ids.push(makeId(NOON))
+  for (let n = 0; n < 1_100; n += 1) ids.push(createId(NOON))
   await t.sql.query(
     `insert into jobs (id, kind, queue, payload, priority, created_at)
      select id, 'k', 'q', '1', 5, $2 from unnest($1::text[]) id`,
@@ -137,7 +137,7 @@ test('many ids are redriven in chunks, and an id passed twice counts once', asyn
   const changed = await t.mill.jobs.retry([...ids, ...ids.slice(0, 10)])
   expect(changed).toMatchObject({ matched: 1_100, applied: 1_100 })
   expect(statements.count('redrive_jobs')).toBe(3)
-  expect(await places(t.sql, t.schema)).toEqual({
+  expect(await countRows(t.sql, t.schema)).toEqual({
     jobs: 1_100,
     ready: 1_100,
     leases: 0,
@@ -178,7 +178,7 @@ test('two clients that redrive one job at once move it once', async () => {
     { outcome: 'redriven', n: 40 },
     { outcome: 'retried', n: 40 },
   ])
-  await assertOnePlace(t.sql, t.schema)
+  await assertEachJobInOneTable(t.sql, t.schema)
 })
 
 test('the name of the caller is kept as far as the server can store it: U+0000 becomes U+FFFD', async () => {

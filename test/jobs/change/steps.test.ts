@@ -3,7 +3,7 @@ import { defineJob, InvalidOptionError } from '../../../src/index.ts'
 import type { ChangedStep, JobFilter, StepOptions } from '../../../src/index.ts'
 import { collect } from '../../support/collect.ts'
 import { insertFinished } from '../../support/finished.ts'
-import { assertOnePlace, setup } from '../../support/mill.ts'
+import { assertEachJobInOneTable, setup } from '../../support/mill.ts'
 import type { Setup } from '../../support/mill.ts'
 
 const BROKEN = { state: 'dead', error: { name: 'HttpError', message: 'status 503' } } as const
@@ -79,7 +79,7 @@ test('a retry in steps retries each job once, although the jobs fail again and s
      ) j`,
   )
   expect(rows).toEqual([{ jobs: 1_100, most: 1 }])
-  await assertOnePlace(t.sql, t.schema)
+  await assertEachJobInOneTable(t.sql, t.schema)
 })
 
 test('two people who retry the same jobs at once retry each of them once', async () => {
@@ -93,7 +93,7 @@ test('two people who retry the same jobs at once retry each of them once', async
      from journal where outcome = 'redriven'`,
   )
   expect(rows).toEqual([{ entries: 1_500, jobs: 1_500, ada }])
-  await assertOnePlace(t.sql, t.schema)
+  await assertEachJobInOneTable(t.sql, t.schema)
 })
 
 test('an array of ids can be changed in steps, and jobs enqueued meanwhile are left out of a filter', async () => {

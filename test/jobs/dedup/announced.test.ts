@@ -5,7 +5,7 @@ import { createNamespace } from '../../../src/database/namespace.ts'
 import { defineJob } from '../../../src/jobs/define/kind.ts'
 import { setup } from '../../support/mill.ts'
 import type { Setup } from '../../support/mill.ts'
-import { claimByHand } from '../../support/moves.ts'
+import { claimWithSql } from '../../support/moves.ts'
 import { until } from '../../support/until.ts'
 
 const greet = defineJob('greet', { input: typed<{ n: number }>() })
@@ -92,7 +92,7 @@ test("with wake: 'poll' an enqueue sends no notification", async () => {
 test("cancels and pauses are announced, also by a client with wake: 'poll'", async () => {
   await using t = await setup({ wake: 'poll' })
   const [plain, forced] = await t.mill.enqueueMany(greet, [{ n: 1 }, { n: 2 }])
-  for (const job of [plain, forced]) await claimByHand(t.sql, job?.id ?? '')
+  for (const job of [plain, forced]) await claimWithSql(t.sql, job?.id ?? '')
   const received = await listen(t)
   await t.mill.queues.pause('mail')
   await t.mill.queues.set('mail', { priority: 'low' })

@@ -144,7 +144,7 @@ test.each(['place_keyed', 'merge_into_keys'])(
   async (name) => {
     await using proxy = await proxyTo(await databaseOfFile())
     await using t = await setup({ database: proxy.url })
-    const lost = proxy.loseAnswer(name)
+    const lost = proxy.dropResponse(name)
 
     const results = await Promise.all([1, 10, 100].map((n) => t.mill.enqueue(added, { n })))
 

@@ -2,9 +2,9 @@ import { expect, test } from 'vitest'
 import { typed } from '../../../src/core/schema.ts'
 import { defineJob } from '../../../src/jobs/define/kind.ts'
 import { untilBlocked } from '../../support/blocked.ts'
-import { assertOnePlace, places, setup } from '../../support/mill.ts'
+import { assertEachJobInOneTable, countRows, setup } from '../../support/mill.ts'
 import type { Setup } from '../../support/mill.ts'
-import { claimByHand } from '../../support/moves.ts'
+import { claimWithSql } from '../../support/moves.ts'
 import { proxyTo } from '../../support/proxy.ts'
 import { watchStatements } from '../../support/statements.ts'
 
@@ -142,7 +142,7 @@ test('two calls with the same keys in opposite orders do not deadlock', async ()
     inserted.push(outcomes.filter((outcome) => outcome === 'inserted').length)
   }
   expect(inserted).toEqual([...Array(4).fill(keys.length), ...Array(16).fill(0)])
-  await assertOnePlace(t.sql, t.schema)
+  await assertEachJobInOneTable(t.sql, t.schema)
 })
 
 test('a call that the server ends because of a deadlock is repeated, and takes effect once', async () => {
@@ -178,7 +178,7 @@ test('a call whose commit got no response is looked up, and takes effect once', 
   await using other = await setup({ schema: t.schema, database: proxy.url, wake: 'poll' })
   await t.mill.enqueue(item, { key: 'a', n: 0 })
   const only = async (items: readonly Item[]): Promise<string> => {
-    const lost = proxy.loseAnswer('commit\0')
+    const lost = proxy.dropResponse('commit\0')
     const results = await other.mill.enqueueMany(item, items)
     await lost
     return results.map(({ outcome }) => outcome).join(' ')
@@ -186,7 +186,7 @@ test('a call whose commit got no response is looked up, and takes effect once', 
   expect(await only([{ key: 'a', n: 1 }])).toBe('replaced')
   const three = [{ key: 'a', n: 2 }, { key: 'b', n: 2 }, { n: 2 }]
   expect(await only(three)).toBe('replaced inserted inserted')
-  expect(await places(t.sql, t.schema)).toMatchObject({ ready: 3 })
+  expect(await countRows(t.sql, t.schema)).toMatchObject({ ready: 3 })
   const { rowCount } = await t.sql.query('select from journal')
   expect(rowCount).toBe(2)
 })
@@ -198,7 +198,7 @@ test('the first jobs of many keys are inserted together', async () => {
   const results = await t.mill.enqueueMany(item, inputs)
   expect(results.every(({ outcome }) => outcome === 'inserted')).toBe(true)
   expect(statements.count('place_keyed')).toBe(2)
-  expect(await places(t.sql, t.schema)).toMatchObject({ ready: 6_000 })
+  expect(await countRows(t.sql, t.schema)).toMatchObject({ ready: 6_000 })
 })
 
 test('waiting jobs are merged together, with the same results as one by one', async () => {
@@ -246,12 +246,12 @@ test('the first jobs of many keys with live scope are inserted together, without
 test('with live scope one call keeps the running jobs of its keys, and inserts jobs for the others', async () => {
   await using t = await setup()
   const { id } = await t.mill.enqueue(live, { key: 'b', n: 1 })
-  await claimByHand(t.sql, id)
+  await claimWithSql(t.sql, id)
   const items = ['a', 'b', 'c', 'b'].map((key, n) => ({ key, n }))
   const results = await t.mill.enqueueMany(live, items)
   expect(results.map(({ outcome }) => outcome)).toEqual(['inserted', 'kept', 'inserted', 'kept'])
   expect(results[1]?.id).toBe(id)
-  expect(await places(t.sql, t.schema)).toMatchObject({ ready: 2, leases: 1 })
+  expect(await countRows(t.sql, t.schema)).toMatchObject({ ready: 2, leases: 1 })
 })
 
 test('a call that waits for a key of an open transaction delays no call without keys', async () => {

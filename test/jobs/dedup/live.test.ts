@@ -4,7 +4,7 @@ import type { Schema } from '../../../src/core/schema.ts'
 import { typed } from '../../../src/core/schema.ts'
 import { defineJob } from '../../../src/jobs/define/kind.ts'
 import { gate } from '../../support/gate.ts'
-import { places, setup } from '../../support/mill.ts'
+import { countRows, setup } from '../../support/mill.ts'
 import { until } from '../../support/until.ts'
 
 const input = typed<{ n: number }>()
@@ -19,7 +19,7 @@ test('with live scope an enqueue during the run returns kept, with the id of the
   await until(() => runs.now === 1)
   const kept = await t.mill.enqueue(sync, { n: 2 })
   expect(kept).toMatchObject({ id, outcome: 'kept' })
-  expect(await places(t.sql, t.schema)).toMatchObject({ jobs: 1, ready: 0, leases: 1 })
+  expect(await countRows(t.sql, t.schema)).toMatchObject({ jobs: 1, ready: 0, leases: 1 })
   runs.open()
   await until(async () => (await t.mill.jobs.get(id))?.state === 'completed')
   expect(await t.mill.enqueue(sync, { n: 3 })).toMatchObject({ outcome: 'inserted' })
@@ -78,7 +78,7 @@ test('an enqueue waits for an earlier one of its key, and sees what became of th
   await worker.start()
   await until(() => runs.now === 1)
   expect(await t.mill.enqueue(sync, { n: 3 })).toMatchObject({ id: first.id, outcome: 'kept' })
-  expect(await places(t.sql, t.schema)).toMatchObject({ jobs: 1 })
+  expect(await countRows(t.sql, t.schema)).toMatchObject({ jobs: 1 })
   runs.open()
 })
 
@@ -114,7 +114,7 @@ test('when a pending job is claimed during the merge decision, no second job of 
   await until(() => runs.now === 1)
   decide?.()
   expect(await enqueued).toMatchObject({ id, outcome: 'kept' })
-  expect(await places(t.sql, t.schema)).toMatchObject({ jobs: 1, leases: 1 })
+  expect(await countRows(t.sql, t.schema)).toMatchObject({ jobs: 1, leases: 1 })
   runs.open()
 })
 
@@ -154,6 +154,6 @@ test('a run that enqueues its own key does not get its own job back', async () =
   await worker.start()
   await t.mill.enqueue(sync, { n: 1 })
   await until(() => runs.length === 3)
-  await until(async () => (await places(t.sql, t.schema)).finished === 3)
+  await until(async () => (await countRows(t.sql, t.schema)).finished === 3)
   expect(runs).toEqual([1, 2, 3])
 })

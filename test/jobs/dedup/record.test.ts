@@ -4,7 +4,7 @@ import { testMill } from 'millrace/testing'
 import { untilBlocked } from '../../support/blocked.ts'
 import { databaseOfFile } from '../../support/file-database.ts'
 import { gate } from '../../support/gate.ts'
-import { assertOnePlace, places, setup } from '../../support/mill.ts'
+import { assertEachJobInOneTable, countRows, setup } from '../../support/mill.ts'
 import { proxyTo } from '../../support/proxy.ts'
 import { until } from '../../support/until.ts'
 
@@ -96,7 +96,7 @@ test.each([
   await untilBlocked(t.sql)
   await held.query(end)
   expect(await second).toMatchObject({ outcome })
-  expect(await places(t.sql, t.schema)).toMatchObject({ jobs: 1 })
+  expect(await countRows(t.sql, t.schema)).toMatchObject({ jobs: 1 })
 })
 
 test('clients that race with each other and with a worker create one job for each key', async () => {
@@ -116,7 +116,7 @@ test('clients that race with each other and with a worker create one job for eac
     expect(new Set(results.map(({ id }) => id)).size).toBe(1)
     expect(results.filter(({ outcome }) => outcome === 'inserted')).toHaveLength(1)
   }
-  await assertOnePlace(t.sql, t.schema)
+  await assertEachJobInOneTable(t.sql, t.schema)
 })
 
 test.each([
@@ -150,7 +150,7 @@ test('run.enqueue and tx.enqueue find the record', async () => {
   await worker.start()
   for (const { id } of await t.mill.enqueueMany(parent, [false, true]))
     expect(await t.mill.jobs.wait(id)).toMatchObject({ state: 'completed' })
-  expect(await places(t.sql, t.schema)).toMatchObject({ jobs: 4, ready: 1 })
+  expect(await countRows(t.sql, t.schema)).toMatchObject({ jobs: 4, ready: 1 })
 })
 
 test.each(['enqueue', 'enqueueMany'])(
@@ -159,7 +159,7 @@ test.each(['enqueue', 'enqueueMany'])(
     await using direct = await setup()
     await using proxy = await proxyTo(direct.url)
     await using t = await setup({ schema: direct.schema, database: proxy.url, wake: 'poll' })
-    const lost = proxy.loseAnswer('commit\0')
+    const lost = proxy.dropResponse('commit\0')
     const results = await (method === 'enqueue'
       ? Promise.all([t.mill.enqueue(ship, A), t.mill.enqueue(ship, A)])
       : t.mill.enqueueMany(ship, [A, A]))
@@ -168,7 +168,7 @@ test.each(['enqueue', 'enqueueMany'])(
       { outcome: 'inserted' },
       { id: results[0]?.id, outcome: 'kept' },
     ])
-    expect(await places(t.sql, t.schema)).toMatchObject({ jobs: 1 })
+    expect(await countRows(t.sql, t.schema)).toMatchObject({ jobs: 1 })
   },
 )
 

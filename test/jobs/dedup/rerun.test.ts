@@ -4,9 +4,9 @@ import { defineJob } from '../../../src/jobs/define/kind.ts'
 import type { Worker } from '../../../src/worker/api.ts'
 import { gate } from '../../support/gate.ts'
 import type { Gate } from '../../support/gate.ts'
-import { assertOnePlace, manualSetup, places, setup } from '../../support/mill.ts'
+import { assertEachJobInOneTable, manualSetup, countRows, setup } from '../../support/mill.ts'
 import type { ManualSetup, SetupOptions } from '../../support/mill.ts'
-import { claimByHand } from '../../support/moves.ts'
+import { claimWithSql } from '../../support/moves.ts'
 import { isListening } from '../../support/sums.ts'
 import { watchStatements } from '../../support/statements.ts'
 import { until } from '../../support/until.ts'
@@ -46,9 +46,9 @@ test('jobs enqueued during a run lead to one more run right after it, with the l
   t.runs.open()
   await until(() => t.runs.names.length === 2)
   expect(t.runs.names).toEqual(['1', '3'])
-  expect(t.runs.most).toBe(1)
-  await until(async () => (await places(t.sql, t.schema)).finished === 2)
-  await assertOnePlace(t.sql, t.schema)
+  expect(t.runs.peak).toBe(1)
+  await until(async () => (await countRows(t.sql, t.schema)).finished === 2)
+  await assertEachJobInOneTable(t.sql, t.schema)
 })
 
 test('a repeated enqueue that was merged before starts no other rerun', async () => {
@@ -70,7 +70,7 @@ test('a rerun that is committed after the run has ended is due at once', async (
   await held.query('begin')
   await t.mill.in(held).enqueue(build, { n: 2 })
   t.runs.open()
-  await until(async () => (await places(t.sql, t.schema)).finished === 1)
+  await until(async () => (await countRows(t.sql, t.schema)).finished === 1)
   await held.query('commit')
   await until(() => t.runs.names.length === 2)
 })
@@ -81,7 +81,7 @@ test('without notifications a rerun is due within a second', async () => {
   await held.query('begin')
   await t.mill.in(held).enqueue(build, { n: 2 })
   t.runs.open()
-  await until(async () => (await places(t.sql, t.schema)).finished === 1)
+  await until(async () => (await countRows(t.sql, t.schema)).finished === 1)
   await held.query('commit')
   // The worker checks once a second on its clock, and needs two checks.
   await until(
@@ -146,7 +146,7 @@ test('when the released job is claimed again at once, its rerun waits for that r
   const third = await until(async () => (await claimed())[0])
   expect(third).toMatchObject({ id: rerun.id, input: { n: 2 } })
   await third.complete()
-  await assertOnePlace(t.sql, t.schema)
+  await assertEachJobInOneTable(t.sql, t.schema)
 })
 
 test('a worker that does not know of reruns makes them due too', async () => {
@@ -174,7 +174,7 @@ test('a rerun enqueued by a client without notifications is due within a minute,
   const runs: number[] = []
   await using worker = t.mill.worker().handle(build, ({ n }) => void runs.push(n))
   const { id } = await t.mill.enqueue(build, { n: 1 })
-  await claimByHand(t.sql, id)
+  await claimWithSql(t.sql, id)
   await worker.start()
   await until(() => isListening(t))
   using statements = watchStatements(t.schema)
@@ -233,6 +233,6 @@ test('a queue with many keys is drained with one rerun for each', async () => {
   const enqueued = await t.mill.enqueueMany(keyed, [...keys, ...keys])
   expect(enqueued.filter(({ outcome }) => outcome === 'inserted')).toHaveLength(20)
   runs.open()
-  await until(async () => (await places(t.sql, t.schema)).finished === 40)
+  await until(async () => (await countRows(t.sql, t.schema)).finished === 40)
   expect(runs.names).toHaveLength(40)
 })

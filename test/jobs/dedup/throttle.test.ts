@@ -7,7 +7,7 @@ import type { Parameters } from '../../../src/database/statement.ts'
 import { createNamespace } from '../../../src/database/namespace.ts'
 import { instantText } from '../../../src/core/time/instant-text.ts'
 import { untilBlocked } from '../../support/blocked.ts'
-import { manualSetup, places, setup } from '../../support/mill.ts'
+import { manualSetup, countRows, setup } from '../../support/mill.ts'
 import type { ManualSetup } from '../../support/mill.ts'
 import { proxyTo } from '../../support/proxy.ts'
 import { until } from '../../support/until.ts'
@@ -105,7 +105,7 @@ test('two jobs of a throttled key may wait, from two windows', async () => {
   await t.mill.enqueue(digest, { to: 'ada', n: 1 }, { delay: '1h' })
   t.clock.advance(10_000)
   await t.mill.enqueue(digest, { to: 'ada', n: 2 })
-  expect(await places(t.sql, t.schema)).toMatchObject({ ready: 2 })
+  expect(await countRows(t.sql, t.schema)).toMatchObject({ ready: 2 })
 })
 
 test('many sessions that enqueue a throttled key get one job; a rollback frees the window', async () => {
@@ -165,11 +165,11 @@ test('an enqueue whose response was lost starts one window', async () => {
   await using t = await setup()
   await using proxy = await proxyTo(t.url)
   await using other = await setup({ schema: t.schema, database: proxy.url, wake: 'poll' })
-  const lost = proxy.loseAnswer('set until = excluded.until')
+  const lost = proxy.dropResponse('set until = excluded.until')
   const result = await other.mill.enqueue(digest, { to: 'ada', n: 1 })
   await lost
   expect(result).toEqual({ id: result.asked, outcome: 'inserted', asked: result.asked })
-  expect(await places(t.sql, t.schema)).toMatchObject({ ready: 1 })
+  expect(await countRows(t.sql, t.schema)).toMatchObject({ ready: 1 })
 })
 
 test('throttle windows that ended a minute ago are pruned in batches, and no others', async () => {

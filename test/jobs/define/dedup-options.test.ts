@@ -2,7 +2,7 @@ import { expect, test } from 'vitest'
 import { typed } from '../../../src/core/schema.ts'
 import { defineJob } from '../../../src/jobs/define/kind.ts'
 import { untilBlocked } from '../../support/blocked.ts'
-import { assertOnePlace, manualSetup, places, setup } from '../../support/mill.ts'
+import { assertEachJobInOneTable, manualSetup, countRows, setup } from '../../support/mill.ts'
 import type { Setup } from '../../support/mill.ts'
 import { proxyTo } from '../../support/proxy.ts'
 import { until } from '../../support/until.ts'
@@ -39,7 +39,7 @@ test('jobs with the same kind and key are one pending job, others are separate',
   ]
   expect(others.map(({ outcome }) => outcome)).toEqual(Array(4).fill('inserted'))
   expect(await payloads(t)).toContainEqual({ n: 2, key: 'a' })
-  expect(await places(t.sql, t.schema)).toMatchObject({ ready: 5 })
+  expect(await countRows(t.sql, t.schema)).toMatchObject({ ready: 5 })
 })
 
 test('the key of the call overrides that of the kind', async () => {
@@ -69,7 +69,7 @@ test('a new job does not merge with an expired one, but ends it', async () => {
   expect(fresh).toMatchObject({ outcome: 'inserted' })
   expect(await t.mill.jobs.get(old.id)).toMatchObject({ state: 'dead', reason: 'expired' })
   expect(await t.mill.jobs.get(fresh.id)).toMatchObject({ state: 'pending' })
-  await assertOnePlace(t.sql, t.schema)
+  await assertEachJobInOneTable(t.sql, t.schema)
 })
 
 test('a job that expires during the merge decision is not merged with, and stops nothing', async () => {
@@ -122,7 +122,7 @@ test.each<readonly [what: string, text: string, outcome: string]>([
   await using proxy = await proxyTo(t.url)
   await using other = await setup({ schema: t.schema, database: proxy.url, wake: 'poll' })
   if (what === 'merged') await t.mill.enqueue(page, { n: 1, key: 'a' })
-  const lost = proxy.loseAnswer(text)
+  const lost = proxy.dropResponse(text)
   const result = await other.mill.enqueue(page, { n: 2, key: 'a' })
   await lost
   expect(result.outcome).toBe(outcome)
@@ -144,7 +144,7 @@ test('of many first enqueues of a key one inserts the job, though another is rol
   const [first] = results
   expect(results.map(({ id }) => id)).toEqual(Array(5).fill(first?.id))
   expect(results.filter(({ outcome }) => outcome === 'inserted')).toHaveLength(1)
-  expect(await places(t.sql, t.schema)).toMatchObject({ jobs: 1, ready: 1 })
+  expect(await countRows(t.sql, t.schema)).toMatchObject({ jobs: 1, ready: 1 })
   await Promise.all(clients.map((client) => client.close()))
 })
 
@@ -200,11 +200,11 @@ test('a run that returns does not wait for an uncommitted job of its key, nor do
     throw new Error('not today')
   })
   await worker.start()
-  await until(async () => (await places(t.sql, t.schema)).leases === 21)
+  await until(async () => (await countRows(t.sql, t.schema)).leases === 21)
   await held.query('begin')
   const uncommitted = await t.mill.in(held).enqueue(page, { n: 2, key: 'a' })
   release?.()
-  await until(async () => (await places(t.sql, t.schema)).ready === 21)
+  await until(async () => (await countRows(t.sql, t.schema)).ready === 21)
   await held.query('commit')
   expect(uncommitted.outcome).toBe('inserted')
   const ids = [first, ...rest].map(({ id }) => id)
@@ -231,9 +231,9 @@ test('jobs of one key whose leases expire together all come back, beside one tha
   await worker.start()
   await t.mill.enqueue(page, { n: 4, key: 'b' })
   await until(() => runs.includes(4))
-  await until(async () => (await places(t.sql, t.schema)).leases === 0)
+  await until(async () => (await countRows(t.sql, t.schema)).leases === 0)
   t.clock.advance(3_600_000)
   await until(() => runs.length === 4)
   expect(runs.toSorted((a, b) => a - b)).toEqual([1, 2, 3, 4])
-  await assertOnePlace(t.sql, t.schema)
+  await assertEachJobInOneTable(t.sql, t.schema)
 })

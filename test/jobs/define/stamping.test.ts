@@ -3,7 +3,7 @@ import { z } from 'zod'
 import { typed } from '../../../src/core/schema.ts'
 import { InvalidOptionError } from '../../../src/errors.ts'
 import { defineJob } from '../../../src/jobs/define/kind.ts'
-import { manualSetup, NOON, places, setup } from '../../support/mill.ts'
+import { manualSetup, NOON, countRows, setup } from '../../support/mill.ts'
 import type { ManualSetup } from '../../support/mill.ts'
 import { until } from '../../support/until.ts'
 
@@ -120,7 +120,7 @@ test('delay and at together are an error, and nothing is written', async () => {
   const kind = defineJob('plain', { input })
   // @ts-expect-error one of the two
   await expect(t.mill.enqueue(kind, { n: 1 }, both)).rejects.toThrow(InvalidOptionError)
-  expect(await places(t.sql, t.schema)).toMatchObject({ jobs: 0 })
+  expect(await countRows(t.sql, t.schema)).toMatchObject({ jobs: 0 })
 })
 
 test.each([
@@ -184,7 +184,7 @@ describe('before anything is written', () => {
     // @ts-expect-error out of range by type, or by value
     const enqueued = t.mill.enqueue(defineJob('plain', { input }), { n: 1 }, options)
     await expect(enqueued).rejects.toMatchObject({ code: 'INVALID_OPTION', option })
-    expect(await places(t.sql, t.schema)).toMatchObject({ jobs: 0 })
+    expect(await countRows(t.sql, t.schema)).toMatchObject({ jobs: 0 })
   })
 })
 

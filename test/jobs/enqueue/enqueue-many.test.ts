@@ -1,11 +1,11 @@
 import { expect, test } from 'vitest'
 import { z } from 'zod'
-import { makeId } from '../../../src/core/id.ts'
+import { createId } from '../../../src/core/id.ts'
 import { typed } from '../../../src/core/schema.ts'
 import { InvalidInputError } from '../../../src/errors.ts'
 import { defineJob } from '../../../src/jobs/define/kind.ts'
 import { liveHeap } from '../../support/heap.ts'
-import { assertOnePlace, NOON, places, setup } from '../../support/mill.ts'
+import { assertEachJobInOneTable, NOON, countRows, setup } from '../../support/mill.ts'
 import { watchStatements } from '../../support/statements.ts'
 
 const greet = defineJob('greet', { input: z.object({ n: z.number().max(1_000_000) }) })
@@ -40,7 +40,7 @@ test('100 000 inputs of a generator go in one call, in chunks, and memory stays 
   const results = await t.mill.enqueueMany(long, inputs())
 
   expect(results).toHaveLength(100_000)
-  expect(await places(t.sql, t.schema)).toMatchObject({ jobs: 100_000, ready: 100_000 })
+  expect(await countRows(t.sql, t.schema)).toMatchObject({ jobs: 100_000, ready: 100_000 })
   expect(statements.count('enqueue_alike_jobs')).toBe(20)
   // Inputs are read at most two statements ahead: together they would be more than 50 MB.
   expect(furthest).toBeLessThanOrEqual(10_001)
@@ -56,14 +56,14 @@ test('large payloads go in several statements, with at most 8 MB in one', async 
     numbers(100).map(({ n }) => ({ n, text })),
   )
   expect(statements.count('enqueue_alike_jobs')).toBe(3)
-  expect(await places(t.sql, t.schema)).toMatchObject({ jobs: 100 })
+  expect(await countRows(t.sql, t.schema)).toMatchObject({ jobs: 100 })
 })
 
 test('an invalid input far into a bulk enqueue undoes everything before it', async () => {
   await using t = await setup()
   const inputs = numbers(12_000).map((input) => (input.n === 11_000 ? { n: 2_000_000 } : input))
   await expect(t.mill.enqueueMany(greet, inputs)).rejects.toThrow(InvalidInputError)
-  expect(await places(t.sql, t.schema)).toEqual({ jobs: 0, ready: 0, leases: 0, finished: 0 })
+  expect(await countRows(t.sql, t.schema)).toEqual({ jobs: 0, ready: 0, leases: 0, finished: 0 })
   // And the connection is still usable.
   expect(await t.mill.enqueueMany(greet, numbers(6_000))).toHaveLength(6_000)
 })
@@ -71,7 +71,7 @@ test('an invalid input far into a bulk enqueue undoes everything before it', asy
 test('an error of the input generator is thrown to the caller, and nothing is written', async () => {
   await using t = await setup()
   await expect(t.mill.enqueueMany(greet, brokenOff())).rejects.toThrow('the file ended')
-  expect(await places(t.sql, t.schema)).toMatchObject({ jobs: 0 })
+  expect(await countRows(t.sql, t.schema)).toMatchObject({ jobs: 0 })
 })
 
 test('the generator of the inputs may enqueue jobs itself', async () => {
@@ -84,7 +84,7 @@ test('the generator of the inputs may enqueue jobs itself', async () => {
     yield* numbers(100)
   }
   expect(await t.mill.enqueueMany(greet, inputs())).toHaveLength(5_600)
-  expect(await places(t.sql, t.schema)).toMatchObject({ ready: 5_602 })
+  expect(await countRows(t.sql, t.schema)).toMatchObject({ ready: 5_602 })
 })
 
 test('options are the same for all jobs, or computed from the input and its index', async () => {
@@ -105,8 +105,8 @@ test('options are the same for all jobs, or computed from the input and its inde
 
 test('a repeated id returns kept, in the same statement, in a later one, and from before', async () => {
   await using t = await setup()
-  const id = makeId(NOON)
-  const known = makeId(NOON)
+  const id = createId(NOON)
+  const known = createId(NOON)
   await t.mill.enqueue(greet, { n: 0 }, { id: known })
   const again = new Map([
     [0, id],
@@ -126,8 +126,8 @@ test('a repeated id returns kept, in the same statement, in a later one, and fro
     'kept',
     'inserted',
   ])
-  expect(await places(t.sql, t.schema)).toMatchObject({ jobs: 5_998, ready: 5_998 })
-  await assertOnePlace(t.sql, t.schema)
+  expect(await countRows(t.sql, t.schema)).toMatchObject({ jobs: 5_998, ready: 5_998 })
+  await assertEachJobInOneTable(t.sql, t.schema)
 })
 
 test('an empty input creates no jobs and sends no statement', async () => {
@@ -141,7 +141,7 @@ test('an invalid input is rejected with its issues and path, and the job before 
   await using t = await setup()
   const enqueued = t.mill.enqueueMany(greet, [{ n: 1 }, { n: 2_000_000 }])
   await expect(enqueued).rejects.toMatchObject({ code: 'INVALID_INPUT', issues: [{ path: ['n'] }] })
-  expect(await places(t.sql, t.schema)).toMatchObject({ jobs: 0 })
+  expect(await countRows(t.sql, t.schema)).toMatchObject({ jobs: 0 })
 })
 
 async function* brokenOff(): AsyncGenerator<{ n: number }, void> {

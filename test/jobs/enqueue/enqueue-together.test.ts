@@ -4,7 +4,7 @@ import { defineJob } from '../../../src/jobs/define/kind.ts'
 import { typed } from '../../../src/core/schema.ts'
 import { DatabaseError } from '../../../src/errors.ts'
 import { untilBlocked } from '../../support/blocked.ts'
-import { assertOnePlace, manualSetup, places, setup } from '../../support/mill.ts'
+import { assertEachJobInOneTable, manualSetup, countRows, setup } from '../../support/mill.ts'
 import { watchStatements } from '../../support/statements.ts'
 
 const greet = defineJob('greet', { input: typed<{ n: number }>() })
@@ -18,7 +18,7 @@ test('calls made at once go in one statement, however many they are', async () =
   expect(statements.count('enqueue_alike_jobs')).toBe(1)
   expect(new Set(results.map(({ id }) => id)).size).toBe(200)
   expect(new Set(results.map(({ outcome }) => outcome))).toEqual(new Set(['inserted']))
-  expect(await places(t.sql, t.schema)).toMatchObject({ jobs: 200, ready: 200 })
+  expect(await countRows(t.sql, t.schema)).toMatchObject({ jobs: 200, ready: 200 })
 })
 
 test('calls that arrive while a statement runs go together in the next', async () => {
@@ -40,7 +40,7 @@ test('calls that arrive while a statement runs go together in the next', async (
     'enqueue_job',
     'enqueue_alike_jobs',
   ])
-  expect(await places(t.sql, t.schema)).toMatchObject({ jobs: 101, ready: 101 })
+  expect(await countRows(t.sql, t.schema)).toMatchObject({ jobs: 101, ready: 101 })
 })
 
 test('jobs of calls made in one tick run in the order of the calls', async () => {
@@ -66,8 +66,8 @@ test('a job that the server rejects fails alone, and the others of its statement
     sqlstate: '23514',
     statement: 'enqueue_job',
   })
-  expect(await places(t.sql, t.schema)).toMatchObject({ jobs: 19, ready: 19 })
-  await assertOnePlace(t.sql, t.schema)
+  expect(await countRows(t.sql, t.schema)).toMatchObject({ jobs: 19, ready: 19 })
+  await assertEachJobInOneTable(t.sql, t.schema)
 })
 
 test('jobs enqueued before close are written, later calls are rejected', async () => {
@@ -77,7 +77,7 @@ test('jobs enqueued before close are written, later calls are rejected', async (
   const results = await Promise.all(enqueued)
   await closing
   expect(results).toHaveLength(300)
-  expect(await places(t.sql, t.schema)).toMatchObject({ jobs: 300 })
+  expect(await countRows(t.sql, t.schema)).toMatchObject({ jobs: 300 })
   await expect(t.mill.enqueue(greet, { n: 1 })).rejects.toMatchObject({ code: 'CLOSED' })
 })
 
@@ -92,5 +92,5 @@ test('close also waits for jobs that still wait for the settings of their queue,
   const enqueued = [t.mill.enqueue(greet, { n: 1 }), t.mill.enqueue(checked, { n: 2 })]
   await t.mill.close()
   expect(await Promise.all(enqueued)).toHaveLength(2)
-  expect(await places(t.sql, t.schema)).toMatchObject({ jobs: 3 })
+  expect(await countRows(t.sql, t.schema)).toMatchObject({ jobs: 3 })
 })

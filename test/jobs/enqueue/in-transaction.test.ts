@@ -6,7 +6,7 @@ import { defineJob } from '../../../src/jobs/define/kind.ts'
 import { CALLERS } from '../../support/callers.ts'
 import type { Caller } from '../../support/callers.ts'
 import { databaseOfFile } from '../../support/file-database.ts'
-import { places, setup } from '../../support/mill.ts'
+import { countRows, setup } from '../../support/mill.ts'
 import { until } from '../../support/until.ts'
 
 const greet = defineJob('greet', { input: z.object({ n: z.number().max(1_000_000) }) })
@@ -27,11 +27,11 @@ describe.each(CALLERS)('in %s', (_name, open) => {
 
   /** The notifications on the channel while `work` ran. */
   async function hints(work: () => Promise<unknown>): Promise<readonly string[]> {
-    const before = caller.heard.length
+    const before = caller.received.length
     await work()
-    await caller.say('the end')
-    await until(() => caller.heard.at(-1) === 'the end')
-    return caller.heard.slice(before, -1)
+    await caller.notify('the end')
+    await until(() => caller.received.at(-1) === 'the end')
+    return caller.received.slice(before, -1)
   }
 
   test('a commit makes the job and its notification visible, and neither is seen before', async () => {
@@ -40,7 +40,7 @@ describe.each(CALLERS)('in %s', (_name, open) => {
     const received = await hints(() =>
       caller.transaction(async ({ producer }) => {
         id = (await producer.enqueue(greet, { n: 1 })).id
-        wasSeen = caller.heard.some((payload) => payload.startsWith('due'))
+        wasSeen = caller.received.some((payload) => payload.startsWith('due'))
       }),
     )
     expect(await waiting(id)).toBe(1)
@@ -157,7 +157,7 @@ test.each(['repeatable read', 'serializable'])(
     const many = await inside.enqueueMany(greet, numbers(5_001))
     await t.sql.query('commit')
     expect([one.outcome, again.outcome, many.length]).toEqual(['inserted', 'kept', 5_001])
-    expect(await places(t.sql, t.schema)).toMatchObject({ jobs: 5_002, ready: 5_002 })
+    expect(await countRows(t.sql, t.schema)).toMatchObject({ jobs: 5_002, ready: 5_002 })
   },
 )
 

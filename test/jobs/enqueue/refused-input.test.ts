@@ -2,7 +2,7 @@ import { afterAll, beforeAll, beforeEach, expect, test } from 'vitest'
 import { z } from 'zod'
 import { typed } from '../../../src/core/schema.ts'
 import { defineJob } from '../../../src/jobs/define/kind.ts'
-import { places, setup } from '../../support/mill.ts'
+import { countRows, setup } from '../../support/mill.ts'
 import type { Setup } from '../../support/mill.ts'
 import { watchStatements } from '../../support/statements.ts'
 import type { Statements } from '../../support/statements.ts'
@@ -36,7 +36,7 @@ test.each([
   const enqueued = t.mill.enqueue(anything, input)
   await expect(enqueued).rejects.toMatchObject({ code: 'INVALID_INPUT', issues: [{ path }] })
   expect(statements.names).toEqual([])
-  expect(await places(t.sql, t.schema)).toMatchObject({ jobs: 0 })
+  expect(await countRows(t.sql, t.schema)).toMatchObject({ jobs: 0 })
 })
 
 test('a number of 20 digits comes back as JavaScript rounds it, digits in a string as they are', async () => {

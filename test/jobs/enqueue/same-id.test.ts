@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest'
-import { makeId } from '../../../src/core/id.ts'
+import { createId } from '../../../src/core/id.ts'
 import { instantText } from '../../../src/core/time/instant-text.ts'
 import { typed } from '../../../src/core/schema.ts'
 import { InvalidOptionError } from '../../../src/errors.ts'
@@ -7,7 +7,7 @@ import { enqueueJobs, enqueueMissingJobs } from '../../../src/jobs/enqueue/enque
 import { defineJob } from '../../../src/jobs/define/kind.ts'
 import { executorOn } from '../../support/executor.ts'
 import { databaseOfFile } from '../../support/file-database.ts'
-import { assertOnePlace, NOON, places, setup } from '../../support/mill.ts'
+import { assertEachJobInOneTable, NOON, countRows, setup } from '../../support/mill.ts'
 import { proxyTo } from '../../support/proxy.ts'
 import { watchStatements } from '../../support/statements.ts'
 import { until } from '../../support/until.ts'
@@ -23,19 +23,19 @@ test('the result has the id of the job, the outcome inserted, and the id of the 
 
 test('a second enqueue of an id changes nothing and returns kept', async () => {
   await using t = await setup()
-  const id = makeId(NOON)
+  const id = createId(NOON)
   const first = await t.mill.enqueue(greet, { n: 1 }, { id })
   const second = await t.mill.enqueue(greet, { n: 2 }, { id, priority: 'high' })
   expect([first.outcome, second.outcome]).toEqual(['inserted', 'kept'])
   expect(second).toEqual({ id, outcome: 'kept', asked: id })
   const job = await t.mill.jobs.get(greet, id)
   expect(job).toMatchObject({ input: { n: 1 }, priority: 5 })
-  expect(await places(t.sql, t.schema)).toMatchObject({ jobs: 1, ready: 1 })
+  expect(await countRows(t.sql, t.schema)).toMatchObject({ jobs: 1, ready: 1 })
 })
 
 test('an id passed twice in one statement inserts the first job and keeps it', async () => {
   await using t = await setup()
-  const id = makeId(NOON)
+  const id = createId(NOON)
   const results = await Promise.all([1, 2, 3].map((n) => t.mill.enqueue(greet, { n }, { id })))
   expect(results.map(({ outcome }) => outcome)).toEqual(['inserted', 'kept', 'kept'])
   expect(await t.mill.jobs.get(greet, id)).toMatchObject({ input: { n: 1 } })
@@ -44,19 +44,19 @@ test('an id passed twice in one statement inserts the first job and keeps it', a
 test('two clients that enqueue one id at once create one job, and one of them gets kept', async () => {
   await using t = await setup()
   await using other = await setup({ schema: t.schema })
-  const ids = Array.from({ length: 50 }, () => makeId(NOON))
+  const ids = Array.from({ length: 50 }, () => createId(NOON))
   const [mine, theirs] = await Promise.all([
     Promise.all(ids.map((id) => t.mill.enqueue(greet, { n: 1 }, { id }))),
     Promise.all(ids.toReversed().map((id) => other.mill.enqueue(greet, { n: 2 }, { id }))),
   ])
   const inserted = [...mine, ...theirs].filter(({ outcome }) => outcome === 'inserted')
   expect(inserted.map(({ id }) => id).toSorted()).toEqual(ids)
-  await assertOnePlace(t.sql, t.schema)
+  await assertEachJobInOneTable(t.sql, t.schema)
 })
 
 test('an enqueue waits for an open transaction with the same id, and no other enqueue waits with it', async () => {
   await using t = await setup()
-  const id = makeId(NOON)
+  const id = createId(NOON)
   await t.sql.query('begin')
   await t.mill.in(t.sql).enqueue(greet, { n: 1 }, { id })
   const waiting = t.mill.enqueue(greet, { n: 2 }, { id })
@@ -64,13 +64,13 @@ test('an enqueue waits for an open transaction with the same id, and no other en
   expect(others.map(({ outcome }) => outcome)).toEqual(['inserted', 'inserted'])
   await t.sql.query('commit')
   expect(await waiting).toMatchObject({ id, outcome: 'kept' })
-  expect(await places(t.sql, t.schema)).toMatchObject({ jobs: 3, ready: 3 })
+  expect(await countRows(t.sql, t.schema)).toMatchObject({ jobs: 3, ready: 3 })
 })
 
 test('jobs with other ids do not wait for an open transaction, alone or in bulk, however many others wait', async () => {
   await using t = await setup()
   const { mill, sql } = t
-  const [id, ...others] = Array.from({ length: 8 }, () => makeId(NOON))
+  const [id, ...others] = Array.from({ length: 8 }, () => createId(NOON))
   if (id === undefined) throw new Error('no id')
   await sql.query('begin')
   await mill.in(sql).enqueue(greet, { n: 1 }, { id })
@@ -84,7 +84,7 @@ test('jobs with other ids do not wait for an open transaction, alone or in bulk,
       index % 2 === 0 ? bulk(one) : mill.enqueue(greet, { n: 3 }, { id: one }),
     ),
   )
-  expect(await places(sql, t.schema)).toMatchObject({ jobs: 8 })
+  expect(await countRows(sql, t.schema)).toMatchObject({ jobs: 8 })
   await sql.query('commit')
   const results = (await Promise.all(waiting)).flat()
   expect(results.map(({ outcome }) => outcome)).toEqual(results.map(() => 'kept'))
@@ -92,7 +92,7 @@ test('jobs with other ids do not wait for an open transaction, alone or in bulk,
 
 test('an id whose transaction was rolled back can be used again', async () => {
   await using t = await setup()
-  const id = makeId(NOON)
+  const id = createId(NOON)
   await t.sql.query('begin')
   await t.mill.in(t.sql).enqueue(greet, { n: 1 }, { id })
   const waiting = t.mill.enqueue(greet, { n: 2 }, { id })
@@ -114,7 +114,7 @@ test('the id of an ended job returns kept too, and the job does not run again', 
   expect(await t.mill.enqueue(once, { n: 1 }, { id })).toMatchObject({ outcome: 'kept' })
   await worker.stop()
   expect(runs).toBe(1)
-  expect(await places(t.sql, t.schema)).toEqual({ jobs: 1, ready: 0, leases: 0, finished: 1 })
+  expect(await countRows(t.sql, t.schema)).toEqual({ jobs: 1, ready: 0, leases: 0, finished: 1 })
 })
 
 test('an id that is not a canonical ULID is rejected before anything is written', async () => {
@@ -131,7 +131,7 @@ test('an id that is not a canonical ULID is rejected before anything is written'
   const results = await Promise.allSettled(enqueued)
   const reasons = results.map((each) => (each.status === 'rejected' ? each.reason : each.value))
   expect(reasons).toEqual(wrong.map(() => expect.any(InvalidOptionError)))
-  expect(await places(t.sql, t.schema)).toMatchObject({ jobs: 0 })
+  expect(await countRows(t.sql, t.schema)).toMatchObject({ jobs: 0 })
 })
 
 test('when the response is lost after the commit, the client looks the job up: one job, reported as inserted', async () => {
@@ -140,15 +140,15 @@ test('when the response is lost after the commit, the client looks the job up: o
   using statements = watchStatements(t.schema)
   await t.mill.enqueue(greet, { n: 0 })
 
-  const lost = proxy.loseAnswer('enqueue_alike_jobs')
+  const lost = proxy.dropResponse('enqueue_alike_jobs')
   const enqueued = [1, 2, 3].map((n) => t.mill.enqueue(greet, { n }))
   await lost
-  expect(await places(t.sql, t.schema)).toMatchObject({ jobs: 4, ready: 4 })
+  expect(await countRows(t.sql, t.schema)).toMatchObject({ jobs: 4, ready: 4 })
 
   const results = await Promise.all(enqueued)
   expect(results.map(({ outcome }) => outcome)).toEqual(['inserted', 'inserted', 'inserted'])
   expect(statements.count('enqueued_jobs')).toBe(1)
-  expect(await places(t.sql, t.schema)).toMatchObject({ jobs: 4, ready: 4 })
+  expect(await countRows(t.sql, t.schema)).toMatchObject({ jobs: 4, ready: 4 })
 })
 
 test('with keep: 0 and a job that already ran, a lost response still means one run', async () => {
@@ -163,12 +163,12 @@ test('with keep: 0 and a job that already ran, a lost response still means one r
   await worker.start()
 
   await producer.mill.enqueue(once, { n: 0 })
-  const lost = proxy.loseAnswer('enqueue_job')
+  const lost = proxy.dropResponse('enqueue_job')
   const enqueued = producer.mill.enqueue(once, { n: 1 })
   await lost
   const { outcome } = await enqueued
   expect(outcome).toBe('inserted')
-  await until(async () => (await places(t.sql, t.schema)).finished === 2)
+  await until(async () => (await countRows(t.sql, t.schema)).finished === 2)
   await worker.stop()
   expect(runs).toBe(2)
 })
@@ -180,7 +180,7 @@ test('an enqueue that never reached the server is written once the connection is
   proxy.reset()
   const { outcome } = await t.mill.enqueue(greet, { n: 1 })
   expect(outcome).toBe('inserted')
-  expect(await places(t.sql, t.schema)).toMatchObject({ jobs: 2, ready: 2 })
+  expect(await countRows(t.sql, t.schema)).toMatchObject({ jobs: 2, ready: 2 })
 })
 
 test('a first attempt that reaches the server after its retry fails, and writes nothing', async () => {
@@ -188,7 +188,7 @@ test('a first attempt that reaches the server after its retry fails, and writes 
   await using executor = await executorOn(t)
   const lane = executor.lane('enqueue')
   const { id } = await t.mill.enqueue(greet, { n: 1 })
-  const rows = [makeId(NOON), id].map((each) => ({
+  const rows = [createId(NOON), id].map((each) => ({
     id: each,
     kind: 'greet',
     queue: 'default',
@@ -198,15 +198,15 @@ test('a first attempt that reaches the server after its retry fails, and writes 
   }))
   const asks = { asks: JSON.stringify(rows), hint_until: '-infinity', now: instantText(NOON) }
   await expect(lane.run(enqueueJobs, asks)).rejects.toMatchObject({ sqlstate: '23505' })
-  expect(await places(t.sql, t.schema)).toMatchObject({ jobs: 1, ready: 1 })
+  expect(await countRows(t.sql, t.schema)).toMatchObject({ jobs: 1, ready: 1 })
   expect(await lane.run(enqueueMissingJobs, asks)).toEqual([{ id: rows[0]?.id }])
-  expect(await places(t.sql, t.schema)).toMatchObject({ jobs: 2, ready: 2 })
+  expect(await countRows(t.sql, t.schema)).toMatchObject({ jobs: 2, ready: 2 })
 })
 
 test('enqueueMany of several statements whose commit got no response reports what was written', async () => {
   await using proxy = await proxyTo(await databaseOfFile())
   await using t = await setup({ database: proxy.url })
-  const lost = proxy.loseAnswer('commit\u0000')
+  const lost = proxy.dropResponse('commit\u0000')
   const enqueued = t.mill.enqueueMany(
     greet,
     Array.from({ length: 5_001 }, (_, n) => ({ n })),
@@ -214,5 +214,5 @@ test('enqueueMany of several statements whose commit got no response reports wha
   await lost
   const results = await enqueued
   expect(new Set(results.map(({ outcome }) => outcome))).toEqual(new Set(['inserted']))
-  expect(await places(t.sql, t.schema)).toMatchObject({ jobs: 5_001, ready: 5_001 })
+  expect(await countRows(t.sql, t.schema)).toMatchObject({ jobs: 5_001, ready: 5_001 })
 })

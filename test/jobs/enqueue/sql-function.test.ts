@@ -4,7 +4,7 @@ import { isId } from '../../../src/core/id.ts'
 import { createNamespace } from '../../../src/database/namespace.ts'
 import { typed } from '../../../src/core/schema.ts'
 import { defineJob } from '../../../src/jobs/define/kind.ts'
-import { assertOnePlace, places, setup } from '../../support/mill.ts'
+import { assertEachJobInOneTable, countRows, setup } from '../../support/mill.ts'
 import type { Setup } from '../../support/mill.ts'
 import { until } from '../../support/until.ts'
 
@@ -92,7 +92,7 @@ test('the same id again changes nothing, also between the function and the clien
   expect(await enqueue(`'greet', '{"n":2}', id => '${id}'`)).toBe(id)
   expect(await t.mill.enqueue(greet, { n: 3 }, { id })).toMatchObject({ outcome: 'kept' })
   expect(await t.mill.jobs.get(greet, id)).toMatchObject({ input: { n: 1 } })
-  await assertOnePlace(t.sql, t.schema)
+  await assertEachJobInOneTable(t.sql, t.schema)
 })
 
 test('a json text comes back exactly, with its duplicate keys and long numbers', async () => {
@@ -163,9 +163,9 @@ describe('it rejects, with the value and the rule,', () => {
     [`'greet', id => '01arz3ndektsv4rrffq69g5fav'`, 'is not a ULID in canonical text'],
     [`'greet', id => ''`, "'' is not a ULID"],
   ])('enqueue(%s)', async (args, message) => {
-    const before = await places(t.sql, t.schema)
+    const before = await countRows(t.sql, t.schema)
     await expect(enqueue(args)).rejects.toThrow(message)
-    expect(await places(t.sql, t.schema)).toEqual(before)
+    expect(await countRows(t.sql, t.schema)).toEqual(before)
   })
 })
 

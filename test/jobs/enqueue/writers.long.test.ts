@@ -2,7 +2,12 @@ import { setTimeout as pause } from 'node:timers/promises'
 import { expect, test } from 'vitest'
 import { typed } from '../../../src/core/schema.ts'
 import { defineJob } from '../../../src/jobs/define/kind.ts'
-import { assertOnePlace, assertRunsRecordedOnce, places, setup } from '../../support/mill.ts'
+import {
+  assertEachJobInOneTable,
+  assertRunsRecordedOnce,
+  countRows,
+  setup,
+} from '../../support/mill.ts'
 import { until } from '../../support/until.ts'
 
 const KEYS = 10
@@ -58,13 +63,13 @@ test('8 writers enqueue 10 keys while their jobs of 2 ms run: none is lost, none
 
   await Promise.all([poll(), ...clients.map(({ mill }, writer) => write(mill, writer))])
   await until(async () => {
-    const { ready, leases } = await places(t.sql, t.schema)
+    const { ready, leases } = await countRows(t.sql, t.schema)
     return ready + leases === 0
   })
   expect(doubled).toEqual([])
   expect(enqueued).toBeGreaterThan(100)
   expect(done).toBe(enqueued)
-  await assertOnePlace(t.sql, t.schema)
+  await assertEachJobInOneTable(t.sql, t.schema)
   await assertRunsRecordedOnce(t.sql, t.schema)
   await Promise.all(clients.map((client) => client.close()))
 })

@@ -5,7 +5,7 @@ import type { RateSeries } from '../../../src/index.ts'
 import { createJobEvents } from '../../../src/core/contracts/job-events.ts'
 import { createNamespace } from '../../../src/database/namespace.ts'
 import { bind } from '../../../src/database/statement.ts'
-import { forgetRollups } from '../../../src/jobs/events/old-rollups.ts'
+import { deleteOldRollups } from '../../../src/jobs/events/old-rollups.ts'
 import { createRollups } from '../../../src/jobs/events/rollups.ts'
 import { sumRollups } from '../../../src/jobs/events/rollup-statements.ts'
 import { executorOn } from '../../support/executor.ts'
@@ -148,7 +148,7 @@ test('totals never fall while counts are written, summed and pruned', async () =
     for (let each = 0; each < 50; each += 1) {
       await count(writer, NOON - 100 * 24 * HOUR, 1)
       await sum(t, worker)
-      await forgetRollups(executor.lane('maintenance'), t.clock, 1_000)
+      await deleteOldRollups(executor.lane('maintenance'), t.clock, 1_000)
     }
     isOver = true
   })()

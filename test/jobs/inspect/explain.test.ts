@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest'
 import { defineJob, UnknownJobError } from '../../../src/index.ts'
 import type { ExplainReport } from '../../../src/index.ts'
-import { makeId } from '../../../src/core/id.ts'
+import { createId } from '../../../src/core/id.ts'
 import { gate } from '../../support/gate.ts'
 import { manualSetup, setup } from '../../support/mill.ts'
 import type { ManualSetup } from '../../support/mill.ts'
@@ -197,7 +197,7 @@ test('for a job that does not wait explain says what it does instead', async () 
 test('explaining an unknown job is an error', async () => {
   await using t = await manualSetup()
   await expect(t.mill.jobs.explain('no id')).rejects.toThrow(UnknownJobError)
-  await expect(t.mill.jobs.explain(makeId(t.clock.now()))).rejects.toThrow(UnknownJobError)
+  await expect(t.mill.jobs.explain(createId(t.clock.now()))).rejects.toThrow(UnknownJobError)
 })
 
 test('a claim takes the jobs for which explain reports no reason to wait, and leaves the others', async () => {

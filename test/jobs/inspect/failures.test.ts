@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest'
 import { defineJob, errorKey, GiveUp, InvalidOptionError, typed } from '../../../src/index.ts'
 import type { DeadFilter, DeadListOptions, FailuresOptions } from '../../../src/index.ts'
-import { idTime } from '../../../src/core/id.ts'
+import { idPrefixAt } from '../../../src/core/id.ts'
 import { collect } from '../../support/collect.ts'
 import { insertFinished } from '../../support/finished.ts'
 import { manualSetup, NOON, setup } from '../../support/mill.ts'
@@ -164,7 +164,7 @@ test.each<[filter: object, options: object, failures: object]>([
   [{ state: 'dead' }, { order: 'oldest' }, { since: '1h' }],
   [
     { error: 'TypeError' },
-    { cursor: Buffer.from(idTime(NOON)).toString('base64url') },
+    { cursor: Buffer.from(idPrefixAt(NOON)).toString('base64url') },
     { last: 0 },
   ],
   [{ error: { name: 'TypeError' } }, { within: 'soon' }, { kind: 7 }],

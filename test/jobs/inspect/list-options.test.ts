@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest'
-import { idTime } from '../../../src/core/id.ts'
+import { idPrefixAt } from '../../../src/core/id.ts'
 import { typed } from '../../../src/core/schema.ts'
 import { statementChannel } from '../../../src/core/contracts/telemetry.ts'
 import type { JobFilter, JobListOptions } from '../../../src/jobs/inspect/list-options.ts'
@@ -18,7 +18,7 @@ async function ids(t: ManualSetup, filter: JobFilter): Promise<string[]> {
   return found
 }
 
-const idOf = (time: number): string => `${idTime(time)}${'0'.repeat(16)}`
+const idOf = (time: number): string => `${idPrefixAt(time)}${'0'.repeat(16)}`
 
 async function end({ sql }: ManualSetup, id: string, state: 'completed' | 'dead'): Promise<void> {
   await sql.query(

@@ -1,5 +1,5 @@
 import { afterAll, beforeAll, expect, test } from 'vitest'
-import { idTime } from '../../../src/core/id.ts'
+import { idPrefixAt } from '../../../src/core/id.ts'
 import { PLAN_SETTINGS } from '../../../src/database/database.ts'
 import { createNamespace } from '../../../src/database/namespace.ts'
 import { bind } from '../../../src/database/statement.ts'
@@ -15,7 +15,7 @@ import type { JobFilter } from '../../../src/jobs/inspect/list-options.ts'
 import { jobStats } from '../../../src/jobs/stats/stats-statements.ts'
 import { NOON, setup } from '../../support/mill.ts'
 import type { Setup } from '../../support/mill.ts'
-import { buffersOf, faultsOf, indexesOf, walkOf } from '../../support/plan.ts'
+import { buffersOf, planViolations, indexesOf, analyzedPlanOf } from '../../support/plan.ts'
 
 const FINISHED = 20_000
 const SECOND = 1_000
@@ -24,7 +24,9 @@ const at = (second: number): Date => new Date(NOON + second * SECOND)
 /** One job a second, of which one in 500 is dead, one in 500 cancelled, and one in 1 000 fired by a schedule. */
 async function fill({ sql }: Setup): Promise<void> {
   await sql.query(`set enable_seqscan = on`)
-  const times = Array.from({ length: FINISHED }, (_each, second) => idTime(at(second).getTime()))
+  const times = Array.from({ length: FINISHED }, (_each, second) =>
+    idPrefixAt(at(second).getTime()),
+  )
   await sql.query(
     `insert into jobs (id, kind, queue, payload, priority, created_at, schedule, boundary)
      select time || '0000000000000000', case when i % 1000 = 0 then 'rare' else 'greet' end, 'default', '{"n":1}', 5,
@@ -81,8 +83,8 @@ test.each<[string, JobFilter, number]>([
     const page = { ...PAGE, ...listedIds(filter), bound: boundOf(params) }
     const query = bind(listJobsNewest, { ...params, ...page }, createNamespace(t.schema))
     for (const mode of ['force_custom_plan', 'force_generic_plan'] as const) {
-      const plan = await walkOf(t.sql, mode, query)
-      expect(faultsOf(plan)).toEqual([])
+      const plan = await analyzedPlanOf(t.sql, mode, query)
+      expect(planViolations(plan)).toEqual([])
       expect(buffersOf(plan)).toBeLessThan(maxBuffers)
     }
   },
@@ -92,7 +94,7 @@ test('the jobs of a schedule are found by their own index', async () => {
   const params = filterParams({ schedule: 'nightly' })
   const query = bind(listFiredNewest, { ...params, ...PAGE }, createNamespace(t.schema))
   for (const mode of ['force_custom_plan', 'force_generic_plan'] as const) {
-    const plan = await walkOf(t.sql, mode, query)
+    const plan = await analyzedPlanOf(t.sql, mode, query)
     expect(indexesOf(plan)).toContain('jobs_fires')
     expect(buffersOf(plan)).toBeLessThan(500)
   }
@@ -112,7 +114,7 @@ test('a page of children costs the same however many the parent has', async () =
       createNamespace(t.schema),
     )
     for (const mode of ['force_custom_plan', 'force_generic_plan'] as const) {
-      const plan = await walkOf(t.sql, mode, query)
+      const plan = await analyzedPlanOf(t.sql, mode, query)
       expect(indexesOf(plan)).toContain('children_list')
       expect(buffersOf(plan)).toBeLessThan(400)
     }
@@ -122,7 +124,7 @@ test('a page of children costs the same however many the parent has', async () =
 test('dead jobs are counted without a scan over completed ones', async () => {
   const now = instantText(NOON)
   const params = { rolled_after: now, alive_after: now, now }
-  const plan = await walkOf(
+  const plan = await analyzedPlanOf(
     t.sql,
     'force_custom_plan',
     bind(jobStats, params, createNamespace(t.schema)),
@@ -140,7 +142,7 @@ test('pending and running jobs of a key are found by the indexes of keys', async
   const params = filterParams({ kind: 'greet', dedupKey: 'key 7', state: ['pending', 'running'] })
   const query = bind(listKeyedNewest, { ...params, ...PAGE }, createNamespace(t.schema))
   for (const mode of ['force_custom_plan', 'force_generic_plan'] as const) {
-    const plan = await walkOf(t.sql, mode, query)
+    const plan = await analyzedPlanOf(t.sql, mode, query)
     expect([...indexesOf(plan)]).toEqual(expect.arrayContaining(['ready_key', 'leases_key']))
     expect(buffersOf(plan)).toBeLessThan(50)
   }

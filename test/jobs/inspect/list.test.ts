@@ -1,5 +1,5 @@
 import { afterAll, beforeAll, describe, expect, test } from 'vitest'
-import { makeId } from '../../../src/core/id.ts'
+import { createId } from '../../../src/core/id.ts'
 import { instantText } from '../../../src/core/time/instant-text.ts'
 import { typed } from '../../../src/core/schema.ts'
 import { createNamespace } from '../../../src/database/namespace.ts'
@@ -233,7 +233,7 @@ async function end({ sql, clock }: ManualSetup, id: string, n: number): Promise<
 test('a filter that matches little over many rows finds it, in bounded steps', async () => {
   await using t = await manualSetup()
   await seed(t.sql, { ready: 20_000, leases: 100, finished: 20_000 })
-  const rare = makeId(1)
+  const rare = createId(1)
   await t.mill.enqueue(other, { n: 1 }, { id: rare, queue: 'rare' })
   using statements = watchStatements(t.schema)
   expect(await ids(t, { queue: 'rare' })).toEqual([rare])
@@ -296,5 +296,5 @@ test('get returns a job with its state, or null if there is no record of it', as
   })
   expect(await t.mill.jobs.get(greet, id)).toMatchObject({ id })
   expect(await t.mill.jobs.get(other, id)).toBeNull()
-  for (const no of [makeId(NOON), 'nonsense \u0000']) expect(await t.mill.jobs.get(no)).toBeNull()
+  for (const no of [createId(NOON), 'nonsense \u0000']) expect(await t.mill.jobs.get(no)).toBeNull()
 })

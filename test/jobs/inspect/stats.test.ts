@@ -1,8 +1,8 @@
 import { expect, test } from 'vitest'
 import { defineJob, defineOutbox, GiveUp, typed } from '../../../src/index.ts'
 import type { QueueStats, Stats } from '../../../src/index.ts'
-import { assertOnePlace, manualSetup, setup } from '../../support/mill.ts'
-import { endlessly } from '../../support/endlessly.ts'
+import { assertEachJobInOneTable, manualSetup, setup } from '../../support/mill.ts'
+import { repeatUntilStopped } from '../../support/endlessly.ts'
 import { until } from '../../support/until.ts'
 
 const visit = defineJob('visit')
@@ -149,7 +149,7 @@ test('all statistics are of one snapshot: while jobs move none is counted twice 
     visit,
     Array.from({ length: 50 }, () => undefined),
   )
-  const moving = endlessly(async () => {
+  const moving = repeatUntilStopped(async () => {
     const claimed = await mill.claim({ kinds: [visit], limit: 20 })
     await Promise.all(claimed.map((each) => each.release()))
   })
@@ -159,7 +159,7 @@ test('all statistics are of one snapshot: while jobs move none is counted twice 
   }
   await moving.stop()
   expect([...seen]).toEqual([50])
-  await assertOnePlace(t.sql, t.schema)
+  await assertEachJobInOneTable(t.sql, t.schema)
 })
 
 test('throughput is what clients counted in the last minute, written every ten seconds', async () => {

@@ -11,7 +11,7 @@ import { getSchedule } from '../../../src/schedules/statements.ts'
 import { untilBlocked } from '../../support/blocked.ts'
 import { executorOn } from '../../support/executor.ts'
 import { databaseOfFile } from '../../support/file-database.ts'
-import { assertOnePlace, manualSetup, NOON, places, setup } from '../../support/mill.ts'
+import { assertEachJobInOneTable, manualSetup, NOON, countRows, setup } from '../../support/mill.ts'
 import { proxyTo } from '../../support/proxy.ts'
 import { until } from '../../support/until.ts'
 import { boundariesOf, nextOf, startUnrelatedWorker } from './fired.ts'
@@ -26,7 +26,7 @@ test('a fire whose commit succeeded but whose response was lost is not repeated'
   await using t = await manualSetup({ database: proxy.url })
   await t.mill.schedule('s', { every: '1m', kind: sweep })
   await startUnrelatedWorker(t.mill)
-  const lost = proxy.loseAnswer('on conflict (schedule, boundary)')
+  const lost = proxy.dropResponse('on conflict (schedule, boundary)')
   t.clock.advance(MINUTE)
   await lost
   await until(async () => (await nextOf(t.mill, 's')) === NOON + 2 * MINUTE)
@@ -58,7 +58,7 @@ test('if a worker dies after updating a schedule and before enqueueing its job, 
     return (await boundariesOf(t.mill, 's')).length === 1
   })
   expect(await boundariesOf(t.mill, 's')).toEqual([NOON + MINUTE])
-  await assertOnePlace(t.sql, t.schema)
+  await assertEachJobInOneTable(t.sql, t.schema)
 })
 
 test.each([
@@ -130,7 +130,7 @@ test.each([
     expect(await lane.run(fireSchedules, params)).toEqual([])
     expect(await lane.run(beginFire, params)).toEqual([])
     expect((await t.sql.query('select xmin::text from schedules')).rows).toEqual(before)
-    expect(await places(t.sql, t.schema)).toMatchObject({ jobs: 0, ready: 0 })
+    expect(await countRows(t.sql, t.schema)).toMatchObject({ jobs: 0, ready: 0 })
   },
 )
 
@@ -154,7 +154,7 @@ test('of two fires with the same snapshot the second one does nothing', async ()
   expect(await lane.run(fireSchedules, early)).toHaveLength(1)
   await gate.query('select pg_advisory_unlock(31)')
   expect((await missed).rows).toEqual([])
-  expect(await places(t.sql, t.schema)).toMatchObject({ jobs: 1, ready: 1 })
+  expect(await countRows(t.sql, t.schema)).toMatchObject({ jobs: 1, ready: 1 })
   expect(await nextOf(t.mill, 's')).toBe(NOON + 2 * MINUTE)
 })
 
@@ -169,7 +169,7 @@ test('a schedule resumed after a month fires at its next time, and does not catc
   t.clock.advance(5 * SECOND)
   await until(async () => (await boundariesOf(t.mill, 's')).length === 1)
   expect(performance.now() - startedAt).toBeLessThan(5_000)
-  expect((await places(t.sql, t.schema)).jobs).toBe(1)
+  expect((await countRows(t.sql, t.schema)).jobs).toBe(1)
 })
 
 test('if two workers fire a schedule at once, only one job is enqueued', async () => {
@@ -182,7 +182,7 @@ test('if two workers fire a schedule at once, only one job is enqueued', async (
   await t.mill.schedules.pause('s')
   const fired = await boundariesOf(t.mill, 's')
   expect(new Set(fired).size).toBe(fired.length)
-  await assertOnePlace(t.sql, t.schema)
+  await assertEachJobInOneTable(t.sql, t.schema)
 })
 
 /** The fire that a worker computes at one minute past noon. */

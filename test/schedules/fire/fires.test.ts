@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest'
 import { defineJob, typed } from '../../../src/index.ts'
-import { manualSetup, NOON, places, setup } from '../../support/mill.ts'
+import { manualSetup, NOON, countRows, setup } from '../../support/mill.ts'
 import { notices } from '../../support/notices.ts'
 import { until } from '../../support/until.ts'
 import { boundariesOf, nextOf, startUnrelatedWorker } from './fired.ts'
@@ -142,7 +142,7 @@ test('more due schedules than one query returns are all fired', async () => {
   }
   await startUnrelatedWorker(t.mill)
   t.clock.advance(HOUR)
-  await until(async () => (await places(t.sql, t.schema)).ready === 130)
+  await until(async () => (await countRows(t.sql, t.schema)).ready === 130)
 })
 
 test.each(['listen', 'poll'] as const)(

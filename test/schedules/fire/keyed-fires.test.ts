@@ -5,7 +5,7 @@ import { createEnqueuer } from '../../../src/jobs/enqueue/enqueuer.ts'
 import { createFireLoop } from '../../../src/schedules/fire/fire-loop.ts'
 import { untilBlocked } from '../../support/blocked.ts'
 import { executorOn } from '../../support/executor.ts'
-import { assertOnePlace, manualSetup, NOON, places } from '../../support/mill.ts'
+import { assertEachJobInOneTable, manualSetup, NOON, countRows } from '../../support/mill.ts'
 import type { ManualSetup } from '../../support/mill.ts'
 import { notices } from '../../support/notices.ts'
 import { until } from '../../support/until.ts'
@@ -45,7 +45,7 @@ test('fires with a dedup key are merged into the waiting job, and its journal sa
   expect(await t.mill.schedules.list()).toMatchObject([
     { lastJobId: id, lastFireAt: new Date(NOON + 2 * MINUTE) },
   ])
-  expect((await places(t.sql, t.schema)).jobs).toBe(1)
+  expect((await countRows(t.sql, t.schema)).jobs).toBe(1)
 })
 
 test('the first fire with a dedup key creates a job, and later ones are merged into it', async () => {
@@ -122,7 +122,7 @@ test('if a merge function throws, the fire creates a job of its own, and the err
   await until(async () => (await boundariesOf(t.mill, 's')).length === 1)
   expect(logged.messages.some((message) => message.includes('merge function'))).toBe(true)
   await expect(t.mill.schedules.runNow('s')).rejects.toThrow('not those two')
-  await assertOnePlace(t.sql, t.schema)
+  await assertEachJobInOneTable(t.sql, t.schema)
 })
 
 test("with scope: 'live' a schedule creates no second job while the first one runs", async () => {

@@ -1,6 +1,6 @@
 import postgres from 'postgres'
 import { expect, test } from 'vitest'
-import { GRACE } from '../../../src/core/async/closing.ts'
+import { SHUTDOWN_GRACE_MS } from '../../../src/core/async/closing.ts'
 import { manualSetup, setup } from '../../support/mill.ts'
 import { projection } from '../../support/projection.ts'
 import { numbered, orders, range, savedOffset } from '../../support/streams.ts'
@@ -21,7 +21,7 @@ test('a batch that closes its client is rolled back after the time limit, and is
     await mill.close()
   })
   await until(() => isClosing)
-  clock.advance(GRACE)
+  clock.advance(SHUTDOWN_GRACE_MS)
   await consuming
   await mill.close()
   expect(await seen.events()).toEqual([])
@@ -50,7 +50,7 @@ test('if that batch uses the caller’s own library, it commits with its offset 
     isClosed = true
   })
   await until(() => isClosing)
-  clock.advance(GRACE)
+  clock.advance(SHUTDOWN_GRACE_MS)
   await until(() => {
     clock.advance(ROLLBACK_TIMEOUT_MS)
     return isClosed

@@ -121,7 +121,7 @@ test('if the response to a commit is lost, the consumer checks the offset, and e
   await mill.consume(orders, { as: 'a', limit: 2, signal: stop.signal }, async (events, tx) => {
     batches += 1
     await seen.write(tx, events, 'a')
-    lost ??= proxy.loseAnswer('commit')
+    lost ??= proxy.dropResponse('commit')
     if (events.at(-1)?.data.n === 4) stop.abort()
   })
   await lost

@@ -41,7 +41,7 @@ test.each<[string, Reading]>([
     const sessions = `select from pg_stat_activity
       where datname = current_database() and application_name like 'millrace consumers%'`
     await until(async () => (await other.sql.query(sessions)).rows.length === 2)
-    proxy.refuseMore()
+    proxy.stopAccepting()
     proxy.reset()
     await until(() => logged.messages.some((message) => message.startsWith('events could not')))
     stop.abort()
@@ -63,7 +63,7 @@ test.each<[string, Reading]>([
     const stop = new AbortController()
     const ended = reading(bench.mill, stop.signal, () => {
       if (stop.signal.aborted) return
-      proxy.refuseMore()
+      proxy.stopAccepting()
       proxy.reset()
       bench.clock.advance(60_000)
       void until(() => logged.messages.length > 3).then(() => stop.abort())
@@ -85,7 +85,7 @@ test('a client closes at once while a batch waits for a connection that it canno
   using logged = notices(bench.schema)
   await bench.mill.publish(orders, { n: 1 })
   const ended = bench.mill.consume(orders, { as: 'free' }, async () => {
-    proxy.refuseMore()
+    proxy.stopAccepting()
     proxy.reset()
   })
   ended.catch(() => undefined)
@@ -101,7 +101,7 @@ test('a consumer that begins at the end of a stream begins there even if its con
   await using bench = await setup({ database: proxy.url })
   const { mill } = bench
   await mill.publish(orders, { n: 1 })
-  const lost = proxy.loseAnswer('as first')
+  const lost = proxy.dropResponse('as first')
   const taking = takeUntil(mill.subscribe(orders, { as: 'a', from: 'end' }), 2)
   await lost
   await until(async () => (await mill.streams.consumers(orders))[0]?.offset === 1)

@@ -65,7 +65,7 @@ test('a subscriber whose connections die silently renews its lease on a new one 
   await mine.next()
   const { rows } = await sql.query('select lease_ends_at from consumers')
   using logged = notices(bench.schema)
-  proxy.bury()
+  proxy.killSilently()
   clock.advance(10_000)
   await until(() => logged.facts.some(({ error }) => String(error).includes('keep_consumer')))
   const later = 'select from consumers where lease_ends_at > $1'

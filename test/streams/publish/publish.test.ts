@@ -148,7 +148,7 @@ test('publish() retries after a lost response, and the event exists once', async
   await using bench = await setup({ database: proxy.url })
   const { mill, sql } = bench
   await mill.publish(orders, { n: 1 })
-  const lost = proxy.loseAnswer('publish_events')
+  const lost = proxy.dropResponse('publish_events')
   await mill.publish(orders, { n: 2 })
   await lost
   expect((await sql.query('select from event_inbox')).rows).toHaveLength(3)

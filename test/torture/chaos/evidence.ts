@@ -3,7 +3,7 @@ import { violationsOf } from '../processes/check.ts'
 import { jobsOf, recordsOf } from '../processes/evidence.ts'
 import type { Interruption, RunRecord, TortureJob } from '../processes/evidence.ts'
 import type { Fact } from '../history/fact.ts'
-import { faultsOf } from '../history/faults.ts'
+import { checkHistory } from '../history/faults.ts'
 import { readFacts } from '../history/log.ts'
 import { committedOrders, effectFacts } from '../processes/orders.ts'
 import { evidenceOf as outboxEvidence } from '../outbox/evidence.ts'
@@ -54,7 +54,7 @@ export async function chaosEvidence(
     messages: outbox.committed,
     starved: starved.size,
     violations: [
-      ...faultsOf(facts),
+      ...checkHistory(facts),
       ...(await taskViolations(url, { jobs, records, logged, interruptions, starved })),
       ...(await invariantViolations(url, facts)),
       ...lateRecoveries([...faults, ...startups], facts),

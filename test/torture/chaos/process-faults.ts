@@ -113,7 +113,7 @@ export function processFaults({
       // Either kills idle connections too, or only those on which something is sent meanwhile.
       const hitsAllConnections = random() < 0.5
       return async (member) => {
-        if (hitsAllConnections) member.proxy.bury()
+        if (hitsAllConnections) member.proxy.killSilently()
         member.proxy.freeze()
         await pause(ms)
         member.proxy.thaw()

@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest'
-import type { About, Fact } from '../history/fact.ts'
+import type { FactData, Fact } from '../history/fact.ts'
 import type { InjectedFault } from './fleet.ts'
 import { LEASE_MS } from './kinds.ts'
 import { lateRecoveries, recoveriesOf } from './recovery.ts'
@@ -8,7 +8,7 @@ const NONE = { count: 0, medianMs: Number.NaN, maxMs: Number.NEGATIVE_INFINITY }
 const RUN = { job: 'J', run: 1, worker: 'A' } as const
 const OF_KIND = { kind: 'k', queue: 'q', isTransactional: false } as const
 
-function fact(at: number, process: string, details: About): Fact {
+function fact(at: number, process: string, details: FactData): Fact {
   return { at, process, ...details }
 }
 

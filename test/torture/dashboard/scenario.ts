@@ -1,6 +1,6 @@
 import { SERVER_SETTINGS } from '../../../bench/environment.ts'
 import { startServer } from '../../support/postgres-server.ts'
-import type { TortureWords } from '../options.ts'
+import type { TortureArgs } from '../options.ts'
 import { gateText, holds } from '../ratio.ts'
 import { measureDashboard } from './dashboard.ts'
 import { isWithinBudget, requestTimesText } from './look-times.ts'
@@ -8,7 +8,7 @@ import { COUNTING_SETTINGS } from './server-work.ts'
 
 /** Resolves to whether each request stays within its budget, and fifty viewers cost as much as one. */
 export async function dashboardScenario(
-  args: TortureWords,
+  args: TortureArgs,
   log: (line: string) => void,
 ): Promise<boolean> {
   const [jobs, rounds] = [args.number('jobs', 5_000_000), args.number('rounds', 20)]

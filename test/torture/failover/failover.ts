@@ -8,7 +8,7 @@ import { jobsOf, recordsOf } from '../processes/evidence.ts'
 import { PULSE_MS, SCHEDULE, startLoad, STREAM } from './load.ts'
 import type { FailoverLoad } from './load.ts'
 import type { Fact } from '../history/fact.ts'
-import { faultsOf } from '../history/faults.ts'
+import { checkHistory } from '../history/faults.ts'
 import { createOrders, effectFacts } from '../processes/orders.ts'
 import { tableFacts } from '../processes/convert-facts.ts'
 
@@ -128,7 +128,7 @@ async function report({ pair, load, failovers, faults }: Ended): Promise<Failove
   const facts = [...load.facts, ...faults, ...(await factsOf(url, load.facts))]
   const counts: Record<string, number> = {}
   for (const { what } of facts) counts[what] = (counts[what] ?? 0) + 1
-  return { failovers, counts, violations: faultsOf(facts) }
+  return { failovers, counts, violations: checkHistory(facts) }
 }
 
 /** The facts in the tables of the last primary. */

@@ -1,9 +1,9 @@
 import { setTimeout as pause } from 'node:timers/promises'
 import { defineStream, open, typed } from 'millrace'
 import type { Mill } from 'millrace'
-import { makeId } from '../../../src/core/id.ts'
+import { createId } from '../../../src/core/id.ts'
 import { failoverWorker, pulse } from './worker-process.ts'
-import type { About, Fact } from '../history/fact.ts'
+import type { FactData, Fact } from '../history/fact.ts'
 import { seededRandom } from '../random.ts'
 import { randomTask, task } from '../processes/task.ts'
 
@@ -36,7 +36,7 @@ export interface LoadOptions {
  */
 export async function startLoad(url: string, options: LoadOptions): Promise<FailoverLoad> {
   const facts: Fact[] = []
-  const createEmitter = (process: string) => (details: About) => {
+  const createEmitter = (process: string) => (details: FactData) => {
     facts.push({ at: Date.now(), process, ...details })
   }
   const over = new AbortController()
@@ -79,7 +79,7 @@ export async function startLoad(url: string, options: LoadOptions): Promise<Fail
 
 interface LoopContext {
   readonly mill: Mill
-  readonly emit: (details: About) => void
+  readonly emit: (details: FactData) => void
   readonly signal: AbortSignal
 }
 
@@ -111,7 +111,7 @@ async function runProducer(
 async function runPublisher({ mill, emit, signal }: LoopContext): Promise<void> {
   for (let n = 1; !signal.aborted; n += 1) {
     await pause(INTERVAL_MS)
-    const id = makeId(Date.now())
+    const id = createId(Date.now())
     await mill.publish(moves, { n }, { id }).then(
       () => emit({ what: 'published', stream: STREAM, event: id }),
       () => undefined,
@@ -167,7 +167,7 @@ async function runConsumer({ mill, emit, signal }: LoopContext): Promise<void> {
   }
 }
 
-const ACTIVITIES: readonly (readonly [part: string, what: About['what']])[] = [
+const ACTIVITIES: readonly (readonly [part: string, what: FactData['what']])[] = [
   ['an enqueue', 'enqueued'],
   ['a run', 'started'],
   ['a settlement', 'settled'],

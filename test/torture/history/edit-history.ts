@@ -1,18 +1,18 @@
-import type { About, Fact } from './fact.ts'
+import type { FactData, Fact } from './fact.ts'
 import { validHistory } from './valid-history.ts'
 
 // For the tests of the checker: the valid history with one fact changed, removed or duplicated.
 
 export type Fields = Readonly<Record<string, unknown>>
 
-export function at(what: About['what'], fields: Fields): number {
+export function at(what: FactData['what'], fields: Fields): number {
   const found = validHistory().find((fact) => matches(fact, what, fields))
   if (found === undefined) throw new Error(`there is no ${what} in the valid history`)
   return found.at
 }
 
 export function without(
-  what: About['what'],
+  what: FactData['what'],
   fields: Fields,
   facts: readonly Fact[] = validHistory(),
 ): readonly Fact[] {
@@ -20,7 +20,7 @@ export function without(
 }
 
 export function changed(
-  what: About['what'],
+  what: FactData['what'],
   fields: Fields,
   changes: Fields,
   facts: readonly Fact[] = validHistory(),
@@ -29,7 +29,7 @@ export function changed(
 }
 
 export function moved(
-  what: About['what'],
+  what: FactData['what'],
   fields: Fields,
   to: number,
   facts: readonly Fact[] = validHistory(),
@@ -39,7 +39,7 @@ export function moved(
 
 /** The valid history with a changed copy of the matching facts. */
 export function duplicated(
-  what: About['what'],
+  what: FactData['what'],
   fields: Fields,
   changes: Fields = {},
 ): readonly Fact[] {
@@ -47,7 +47,7 @@ export function duplicated(
   return [...validHistory(), ...copies.map((fact) => ({ ...fact, ...changes }))]
 }
 
-function matches(fact: Fact, what: About['what'], fields: Fields): boolean {
+function matches(fact: Fact, what: FactData['what'], fields: Fields): boolean {
   const own = new Map<string, unknown>(Object.entries(fact))
   return (
     fact.what === what && Object.entries(fields).every(([name, value]) => own.get(name) === value)

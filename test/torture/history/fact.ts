@@ -2,13 +2,13 @@
  * One event, logged by whoever observed it: a process logs its own actions, the harness logs the
  * faults, and the tables provide the final state. The checker compares them with each other.
  */
-export type Fact = { readonly at: number; readonly process: string } & About
+export type Fact = { readonly at: number; readonly process: string } & FactData
 
 /**
  * The content of a fact. `at` is the machine's wall time in milliseconds, the same clock for all
  * processes.
  */
-export type About = JobFact | RunFact | ScheduleFact | StreamFact | LockFact | FaultInjected
+export type FactData = JobFact | RunFact | ScheduleFact | StreamFact | LockFact | FaultInjected
 
 export type JobFact = Enqueued | RolledBack | InDoubt | Stored | EndedWaiting | Recorded
 

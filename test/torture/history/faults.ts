@@ -22,7 +22,7 @@ import { timeViolations } from './times.ts'
  * - each consumer sees each event, in order;
  * - a lock has one holder at a time, with increasing tokens.
  */
-export function faultsOf(
+export function checkHistory(
   facts: readonly Fact[],
   { skew = MAX_SKEW_MS }: { readonly skew?: number } = {},
 ): readonly string[] {

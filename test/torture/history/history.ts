@@ -1,8 +1,8 @@
-import type { About, Fact } from './fact.ts'
+import type { FactData, Fact } from './fact.ts'
 
 /** Facts in time order, grouped by type. */
 export interface History {
-  of<What extends About['what']>(what: What): readonly FactOf<What>[]
+  of<What extends FactData['what']>(what: What): readonly FactOf<What>[]
   /**
    * How far a database time may differ from the machine's, in milliseconds. Each client
    * synchronises its clock with the database's, with some error.
@@ -16,7 +16,7 @@ export interface History {
  */
 export const CLOCK_TOLERANCE_MS = 25
 
-export type FactOf<What extends About['what']> = Extract<Fact, { readonly what: What }>
+export type FactOf<What extends FactData['what']> = Extract<Fact, { readonly what: What }>
 
 export function historyOf(facts: readonly Fact[], skew: number): History {
   const ordered = facts.toSorted((one, other) => one.at - other.at)
@@ -24,7 +24,7 @@ export function historyOf(facts: readonly Fact[], skew: number): History {
   for (const fact of ordered) add(known, fact.what, fact)
   return {
     skew,
-    of<What extends About['what']>(what: What): readonly FactOf<What>[] {
+    of<What extends FactData['what']>(what: What): readonly FactOf<What>[] {
       return (known.get(what) ?? []).filter((fact): fact is FactOf<What> => fact.what === what)
     },
   }

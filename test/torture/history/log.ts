@@ -1,11 +1,11 @@
 import { existsSync, openSync, readFileSync, writeSync } from 'node:fs'
-import type { About, Fact } from './fact.ts'
+import type { FactData, Fact } from './fact.ts'
 
 /**
  * Appends facts to the log file of a process as JSON lines. Writes are synchronous, so they survive
  * SIGKILL. An incomplete last line is ignored.
  */
-export type FactLog = (details: About) => void
+export type FactLog = (details: FactData) => void
 
 /** `now` is the machine's wall time: a process whose clock is set wrong on purpose passes one that is right. */
 export function createFactLog(

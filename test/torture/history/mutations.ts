@@ -1,4 +1,4 @@
-import type { About, Fact } from './fact.ts'
+import type { FactData, Fact } from './fact.ts'
 import type { FactOf } from './history.ts'
 
 /** Returns the history with one violation added, or undefined if the mutation does not apply to it. */
@@ -53,7 +53,7 @@ export const MUTATIONS: ReadonlyMap<string, Mutation> = new Map<string, Mutation
   ['a token went back', change('took', () => ({ token: 0 }), isNotFirst)],
 ])
 
-type What = About['what']
+type What = FactData['what']
 type Which<W extends What> = (fact: FactOf<W>, facts: readonly Fact[]) => boolean
 type Changes<W extends What> = (fact: FactOf<W>) => Readonly<Record<string, unknown>>
 

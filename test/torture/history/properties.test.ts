@@ -1,14 +1,14 @@
 import * as fc from 'fast-check'
 import { expect, test } from 'vitest'
 import type { Fact } from './fact.ts'
-import { faultsOf } from './faults.ts'
+import { checkHistory } from './faults.ts'
 import { buildHistory, histories } from './generated.ts'
 import { MUTATIONS } from './mutations.ts'
 
 test('a history that keeps all promises has no violations', () => {
   fc.assert(
     fc.property(histories, (spec) => {
-      expect(faultsOf(buildHistory(spec))).toEqual([])
+      expect(checkHistory(buildHistory(spec))).toEqual([])
     }),
     { numRuns: 300 },
   )
@@ -22,7 +22,7 @@ test.each([...MUTATIONS])('the checker detects in any history that %s', (_what, 
       const mutant = mutation(facts, which)
       if (mutant === undefined) return
       mutated += 1
-      expect(faultsOf(mutant)).not.toEqual([])
+      expect(checkHistory(mutant)).not.toEqual([])
     }),
     { numRuns: 60 },
   )

@@ -1,9 +1,9 @@
-import type { About, Fact } from './fact.ts'
+import type { FactData, Fact } from './fact.ts'
 
 /** Builds a history whose facts are a millisecond apart, unless `advance` adds more. */
 export interface HistoryBuilder {
   readonly facts: readonly Fact[]
-  emit(process: string, details: About): void
+  emit(process: string, details: FactData): void
   advance(ms: number): number
 }
 

@@ -2,7 +2,7 @@ import { environmentOf } from '../../../bench/environment.ts'
 import { startMeasuredServer } from '../../../bench/measured-server.ts'
 import type { TestServer } from '../../support/postgres-server.ts'
 import { backlog } from '../backlog/backlog.ts'
-import type { TortureWords } from '../options.ts'
+import type { TortureArgs } from '../options.ts'
 import { gateText, holds } from '../ratio.ts'
 import type { Gate } from '../ratio.ts'
 import { scale } from './scale.ts'
@@ -12,7 +12,7 @@ import { snapshot } from './snapshot.ts'
  * Performance scenarios, which pass or fail by their gates. Each has its own server with the
  * benchmark settings.
  */
-export type GateScenario = (args: TortureWords, print: Print) => Promise<boolean>
+export type GateScenario = (args: TortureArgs, print: Print) => Promise<boolean>
 
 type Print = (line: string) => void
 

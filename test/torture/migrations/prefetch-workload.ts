@@ -1,6 +1,6 @@
 import { runSql } from '../../support/sql.ts'
 import { violationsOf } from '../processes/check.ts'
-import { faultsOf } from '../history/faults.ts'
+import { checkHistory } from '../history/faults.ts'
 import { createOrders } from '../processes/orders.ts'
 import type { TortureProcess } from '../process.ts'
 import { processesOn } from '../processes/processes.ts'
@@ -57,7 +57,7 @@ export const prefetchWorkload: CreateWorkload = async (url, { seed }) => {
       for (const producer of producers) await producer.terminate()
       await all.untilDrained(TIMEOUT_MS)
       const evidence = await all.evidence()
-      return [...violationsOf(evidence), ...faultsOf(evidence.facts)]
+      return [...violationsOf(evidence), ...checkHistory(evidence.facts)]
     },
     [Symbol.asyncDispose]: all.close,
   }

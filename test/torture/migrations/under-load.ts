@@ -2,7 +2,7 @@ import { runSql } from '../../support/sql.ts'
 import { until } from '../../support/until.ts'
 import { violationsOf } from '../processes/check.ts'
 import type { FullEvidence } from '../processes/evidence.ts'
-import { faultsOf } from '../history/faults.ts'
+import { checkHistory } from '../history/faults.ts'
 import { createOrders } from '../processes/orders.ts'
 import { processesOn } from '../processes/processes.ts'
 import type { Processes } from '../processes/processes.ts'
@@ -79,7 +79,7 @@ export async function migrateUnderLoad(
       await deadlocksOf(url),
       await all.evidence(),
     ]
-    const violations = [...violationsOf(evidence), ...faultsOf(evidence.facts)]
+    const violations = [...violationsOf(evidence), ...checkHistory(evidence.facts)]
     const found = { warnings, deadlocks, evidence, violations }
     return { killedInside, concurrentResults, endedMeanwhile, endedSideBySide, ...found }
   } finally {

@@ -7,7 +7,7 @@ import { Client } from 'pg'
 import { open } from 'millrace'
 import { until } from '../../support/until.ts'
 import type { Fact } from '../history/fact.ts'
-import { faultsOf } from '../history/faults.ts'
+import { checkHistory } from '../history/faults.ts'
 import { between, seededRandom } from '../random.ts'
 import type { Random } from '../random.ts'
 
@@ -180,7 +180,7 @@ async function reportOf(sql: Client, end: number): Promise<Omit<DayReport, 'kill
     keyed: keyed.length,
     fired: fired.filter(({ made }) => made === 'job').length,
     merged: fired.filter(({ made }) => made === 'merge').length,
-    violations: faultsOf([...plain, ...keyed, ...facts]),
+    violations: checkHistory([...plain, ...keyed, ...facts]),
   }
 }
 

@@ -1,6 +1,6 @@
 import { runSql } from '../../support/sql.ts'
 import type { Fact } from '../history/fact.ts'
-import { faultsOf } from '../history/faults.ts'
+import { checkHistory } from '../history/faults.ts'
 
 /** What a storm over streams left behind. */
 export interface StreamEvidence {
@@ -36,7 +36,7 @@ export async function evidenceOf(
     committed: committed.length,
     events: events.length,
     repeated: seen.length - offsets.size,
-    violations: faultsOf([...follows, ...committed, ...events, ...seen]),
+    violations: checkHistory([...follows, ...committed, ...events, ...seen]),
   }
 }
 

@@ -1,6 +1,6 @@
 import { startServer } from '../../support/postgres-server.ts'
 import { runSql } from '../../support/sql.ts'
-import type { TortureWords } from '../options.ts'
+import type { TortureArgs } from '../options.ts'
 import { stormWorkflows } from './storm.ts'
 
 const MAX_SHOWN = 30
@@ -10,7 +10,7 @@ from (select outcome, count(*) from millrace.timeline group by outcome) counted`
 
 /** Resolves to whether all workflows ended as the model says, and the ledger balances. */
 export async function workflowsScenario(
-  args: TortureWords,
+  args: TortureArgs,
   print: (line: string) => void,
 ): Promise<boolean> {
   const [seed, minutes] = [args.number('seed', Date.now() % 1e6), args.number('minutes', 10)]

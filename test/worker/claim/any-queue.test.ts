@@ -2,10 +2,10 @@ import { describe, expect, test } from 'vitest'
 import { defineJob, typed } from '../../../src/index.ts'
 import { gate } from '../../support/gate.ts'
 import {
-  assertOnePlace,
+  assertEachJobInOneTable,
   assertRunsRecordedOnce,
   manualSetup,
-  places,
+  countRows,
   setup,
 } from '../../support/mill.ts'
 import { watchStatements } from '../../support/statements.ts'
@@ -31,7 +31,7 @@ describe.each([{ wake: 'listen' }, { wake: 'poll' }] as const)('with wake: $wake
       expect(await other.mill.jobs.wait(id)).toMatchObject({ state: 'completed' })
     }
     expect(started).toEqual(['tenant-1', 'tenant-2', 'tenant-1'])
-    expect(await places(t.sql, t.schema)).toMatchObject({ ready: 1, finished: 3 })
+    expect(await countRows(t.sql, t.schema)).toMatchObject({ ready: 1, finished: 3 })
   })
 })
 
@@ -64,9 +64,9 @@ test('two workers on all queues run each job of 300 queues once', async () => {
       .start()
   }
   await t.mill.enqueueMany(visit, names(300), (name) => ({ queue: `${name} more` }))
-  await until(async () => (await places(t.sql, t.schema)).finished === 600)
+  await until(async () => (await countRows(t.sql, t.schema)).finished === 600)
   expect(started.toSorted()).toEqual([...names(300), ...names(300)].toSorted())
-  await assertOnePlace(t.sql, t.schema)
+  await assertEachJobInOneTable(t.sql, t.schema)
   await assertRunsRecordedOnce(t.sql, t.schema)
 })
 
@@ -122,7 +122,7 @@ test('a cap for a pattern holds for each queue separately', async () => {
   expect(runs.names.toSorted().join('')).toBe('abbc')
   runs.open()
   await until(() => runs.names.length === inputs.length)
-  expect(runs.most).toBe(4)
+  expect(runs.peak).toBe(4)
 })
 
 test('jobs of a kind at its cap stay in their queues, and are claimed when a slot of the kind is free', async () => {
@@ -143,7 +143,7 @@ test('jobs of a kind at its cap stay in their queues, and are claimed when a slo
   runs.open()
   // Long before any poll.
   await until(() => runs.names.length === 60, { ms: 10_000 })
-  expect(runs.most).toBe(2)
+  expect(runs.peak).toBe(2)
 })
 
 test('a worker claims nothing from a paused queue until it is resumed', async () => {
@@ -205,8 +205,8 @@ test('jobs of kinds that the worker does not know stay pending, and hide none of
     .handle(visit, (name) => void started.push(name))
     .start()
   await until(() => started.length === 30)
-  await until(async () => (await places(t.sql, t.schema)).finished === 30)
-  expect(await places(t.sql, t.schema)).toMatchObject({ ready: 300, leases: 0 })
+  await until(async () => (await countRows(t.sql, t.schema)).finished === 30)
+  expect(await countRows(t.sql, t.schema)).toMatchObject({ ready: 300, leases: 0 })
 })
 
 test('explain knows workers on patterns, and the list of queues contains no pattern', async () => {

@@ -3,7 +3,7 @@ import { expect, test } from 'vitest'
 import { defineJob, typed } from '../../../src/index.ts'
 import type { EnqueueOptions } from '../../../src/index.ts'
 import { gate } from '../../support/gate.ts'
-import { assertRunsRecordedOnce, manualSetup, places } from '../../support/mill.ts'
+import { assertRunsRecordedOnce, manualSetup, countRows } from '../../support/mill.ts'
 import { watchStatements } from '../../support/statements.ts'
 import { until } from '../../support/until.ts'
 
@@ -52,18 +52,18 @@ test('jobs that wait for the limit of their kind leave the other slots free, and
   const { t, runs, worker } = await withHungRuns(() => ({}))
   await using _t = t
   using _runs = runs
-  await until(async () => (await places(t.sql, t.schema)).leases > 3)
+  await until(async () => (await countRows(t.sql, t.schema)).leases > 3)
 
   const { id } = await t.mill.enqueue(mail)
   await until(async () => (await t.mill.jobs.get(id))?.state === 'completed')
   await until(async () => {
     t.clock.advance(500)
-    return (await places(t.sql, t.schema)).leases === 2
+    return (await countRows(t.sql, t.schema)).leases === 2
   })
 
   runs.open()
   await worker.stop()
-  expect(runs.most).toBe(2)
+  expect(runs.peak).toBe(2)
   await assertRunsRecordedOnce(t.sql, t.schema)
 })
 

@@ -17,7 +17,7 @@ test('a worker runs as many jobs at once as its concurrency allows, while many w
   await until(() => runs.now === 7)
   runs.open()
   await until(() => runs.names.length === 200)
-  expect(runs.most).toBe(7)
+  expect(runs.peak).toBe(7)
 })
 
 test('a kind at its own cap leaves the other slots to other kinds', async () => {
@@ -39,7 +39,7 @@ test('a kind at its own cap leaves the other slots to other kinds', async () => 
   expect(heavies.now).toBe(3)
   heavies.open()
   await until(() => heavies.names.length === 100)
-  expect([heavies.most, lights.most]).toEqual([3, 5])
+  expect([heavies.peak, lights.peak]).toEqual([3, 5])
 })
 
 test('other kinds do not starve a capped kind', async () => {
@@ -59,7 +59,7 @@ test('other kinds do not starve a capped kind', async () => {
   lights.open()
   await until(() => heavies.names.length === 5)
   await until(() => lights.names.length === 300)
-  expect(heavies.most).toBe(1)
+  expect(heavies.peak).toBe(1)
 })
 
 test('a kind at its cap leaves its jobs to another worker', async () => {
@@ -105,7 +105,7 @@ test('the cap of a queue counts the jobs of all its kinds and priorities', async
   await until(() => rest.names.length === 40)
   mail.open()
   await until(() => mail.names.length === 40)
-  expect(mail.most).toBe(2)
+  expect(mail.peak).toBe(2)
 })
 
 test('caps of kind and queue hold together', async () => {
@@ -126,7 +126,7 @@ test('caps of kind and queue hold together', async () => {
   heavies.open()
   lights.open()
   await until(() => heavies.names.length === 60 && lights.names.length === 60)
-  expect([heavies.most, lights.most]).toEqual([2, 5])
+  expect([heavies.peak, lights.peak]).toEqual([2, 5])
 })
 
 function inputs(count: number): readonly string[] {

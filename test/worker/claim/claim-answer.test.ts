@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest'
 import { defineJob, typed } from '../../../src/index.ts'
-import { SEPARATOR } from '../../../src/core/json.ts'
+import { RECORD_SEPARATOR } from '../../../src/core/json.ts'
 import { claimJobs } from '../../../src/worker/claim/claim-statements.ts'
 import type { ClaimedRow } from '../../../src/worker/claim/claim-statements.ts'
 import {
@@ -34,7 +34,7 @@ test('a claimed job is complete, whatever columns the response left out', () => 
     due: [NOON * 1_000, NOON * 1_000, NOON * 1_000 + 1].join(','),
     unusual: JSON.stringify([['B', 'call', 'calls', 0, 5_000, 2, 1, '{"page":2}']]),
     body_ids: 'A,B',
-    payloads: ['1', '{"of":"B"}'].join(SEPARATOR),
+    payloads: ['1', '{"of":"B"}'].join(RECORD_SEPARATOR),
     is_truncated: false,
     stamps: JSON.stringify([['B', null]]),
   }
@@ -69,7 +69,7 @@ test.each([
     due: '0,0',
     unusual: null,
     body_ids: 'A,B',
-    payloads: payloads.join(SEPARATOR),
+    payloads: payloads.join(RECORD_SEPARATOR),
     is_truncated: false,
     stamps: null,
   }

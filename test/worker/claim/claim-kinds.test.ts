@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest'
 import { defineHandlers, defineJob, typed, UnknownKindError } from '../../../src/index.ts'
 import { handledKind } from '../../../src/worker/handlers.ts'
-import { assertOnePlace, places, setup } from '../../support/mill.ts'
+import { assertEachJobInOneTable, countRows, setup } from '../../support/mill.ts'
 import { until } from '../../support/until.ts'
 
 const known = defineJob('known', { input: typed<string>() })
@@ -17,16 +17,16 @@ test('jobs of kinds that a worker does not handle stay pending for other workers
   await mill.enqueue(unknown, 'b')
   await mill.enqueue(known, 'a')
   await first.start()
-  await until(async () => (await places(sql, schema)).finished === 1)
-  expect(await places(sql, schema)).toMatchObject({ ready: 1, leases: 0 })
+  await until(async () => (await countRows(sql, schema)).finished === 1)
+  expect(await countRows(sql, schema)).toMatchObject({ ready: 1, leases: 0 })
 
   const second = mill.worker().handle(unknown, (name) => {
     started.push(name)
   })
   await second.start()
-  await until(async () => (await places(sql, schema)).finished === 2)
+  await until(async () => (await countRows(sql, schema)).finished === 2)
   expect(started).toEqual(['a', 'b'])
-  await assertOnePlace(sql, schema)
+  await assertEachJobInOneTable(sql, schema)
 })
 
 test('a thousand jobs of unknown kinds in front hide none of those behind them', async () => {
@@ -47,9 +47,9 @@ test('a thousand jobs of unknown kinds in front hide none of those behind them',
     started += 1
   })
   await worker.start()
-  await until(async () => (await places(sql, schema)).finished === 50)
+  await until(async () => (await countRows(sql, schema)).finished === 50)
   expect(started).toBe(50)
-  expect(await places(sql, schema)).toMatchObject({ ready: 1_000, leases: 0 })
+  expect(await countRows(sql, schema)).toMatchObject({ ready: 1_000, leases: 0 })
 })
 
 test('handling a kind twice is an error that names it, in a worker as in handlers', async () => {

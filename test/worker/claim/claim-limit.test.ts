@@ -7,7 +7,7 @@ import {
   claimJobs,
   claimJobsWithinCaps,
 } from '../../../src/worker/claim/claim-statements.ts'
-import { places, setup } from '../../support/mill.ts'
+import { countRows, setup } from '../../support/mill.ts'
 import type { Setup } from '../../support/mill.ts'
 import { nodesOf, planOf } from '../../support/plan.ts'
 import type { PlanMode } from '../../support/plan.ts'
@@ -85,7 +85,10 @@ test.each(MODES)(
       await t.sql.query(`set plan_cache_mode = ${mode}`)
       await t.sql.query({ ...claim, values: [...claim.values] })
       taken += LIMIT
-      expect(await places(t.sql, t.schema)).toMatchObject({ ready: 2_000 - taken, leases: taken })
+      expect(await countRows(t.sql, t.schema)).toMatchObject({
+        ready: 2_000 - taken,
+        leases: taken,
+      })
     }
   },
   60_000,

@@ -53,7 +53,7 @@ test('a freed slot wakes a worker that found all its slots taken when it was abo
   const running = loop.run()
   await until(() => options.wakeup.isIdle)
   expect(claims).toBe(1)
-  free.give('visit', 'default')
+  free.release('visit', 'default')
   options.wakeup.slotFreed()
   await until(() => claims === 2)
   loop.stop()

@@ -3,7 +3,12 @@ import { defineJob, typed } from '../../../src/index.ts'
 import type { WorkerOptions } from '../../../src/index.ts'
 import { gate } from '../../support/gate.ts'
 import type { Gate } from '../../support/gate.ts'
-import { assertOnePlace, assertRunsRecordedOnce, manualSetup, places } from '../../support/mill.ts'
+import {
+  assertEachJobInOneTable,
+  assertRunsRecordedOnce,
+  manualSetup,
+  countRows,
+} from '../../support/mill.ts'
 import type { ManualSetup } from '../../support/mill.ts'
 import { watchStatements } from '../../support/statements.ts'
 import { until } from '../../support/until.ts'
@@ -25,7 +30,7 @@ async function startWithBacklog(bench: ManualSetup, runs: Gate, options: WorkerO
     .handle(visit, (number) => (number < QUICK ? undefined : runs.enter(String(number))))
   await worker.start()
   await until(() => runs.now === SLOTS)
-  await until(async () => (await places(sql, schema)).finished === QUICK)
+  await until(async () => (await countRows(sql, schema)).finished === QUICK)
   return { worker, ids: jobs.map(({ id }) => id) }
 }
 
@@ -34,10 +39,15 @@ test('while runs are short a worker claims more jobs than it has slots, and runs
   const { sql, schema } = bench
   using runs = gate()
   await startWithBacklog(bench, runs)
-  expect(await places(sql, schema)).toEqual({ jobs: JOBS, ready: 0, leases: 16, finished: QUICK })
+  expect(await countRows(sql, schema)).toEqual({
+    jobs: JOBS,
+    ready: 0,
+    leases: 16,
+    finished: QUICK,
+  })
   expect(runs.names).toEqual(['4', '5'])
   runs.open()
-  await until(async () => (await places(sql, schema)).finished === JOBS)
+  await until(async () => (await countRows(sql, schema)).finished === JOBS)
   expect(runs.names).toEqual(numbers(JOBS).slice(QUICK).map(String))
   await assertRunsRecordedOnce(sql, schema)
 })
@@ -51,7 +61,7 @@ test('short runs that were claimed together are settled together', async () => {
   // Four slots: without it they would be written four by four.
   await using worker = mill.worker({ concurrency: 4 }).handle(visit, () => undefined)
   await worker.start()
-  await until(async () => (await places(sql, schema)).finished === jobs)
+  await until(async () => (await countRows(sql, schema)).finished === jobs)
   const claims = statements.count('claim_jobs')
   expect(statements.count('complete_alike_runs')).toBeLessThanOrEqual(claims * 2)
   await assertRunsRecordedOnce(sql, schema)
@@ -61,7 +71,7 @@ test('with ahead: 0 a worker claims only as many jobs as it has free slots', asy
   await using bench = await manualSetup()
   using runs = gate()
   await startWithBacklog(bench, runs, { ahead: 0 })
-  const { leases, ready } = await places(bench.sql, bench.schema)
+  const { leases, ready } = await countRows(bench.sql, bench.schema)
   expect({ leases, ready }).toEqual({ leases: SLOTS, ready: JOBS - QUICK - SLOTS })
 })
 
@@ -71,14 +81,14 @@ test('jobs claimed ahead go back to their position without a run when the worker
   using runs = gate()
   const { worker } = await startWithBacklog(bench, runs)
   const stopped = worker.stop()
-  await until(async () => (await places(sql, schema)).ready === 14)
+  await until(async () => (await countRows(sql, schema)).ready === 14)
   runs.open()
   await stopped
-  expect(await places(sql, schema)).toEqual({ jobs: JOBS, ready: 14, leases: 0, finished: 6 })
+  expect(await countRows(sql, schema)).toEqual({ jobs: JOBS, ready: 14, leases: 0, finished: 6 })
   const { rows } = await sql.query('select distinct reason, failures, run from ready')
   expect(rows).toEqual([{ reason: 'release', failures: 0, run: 0 }])
   expect((await sql.query('select from journal')).rows).toEqual([])
-  await assertOnePlace(sql, schema)
+  await assertEachJobInOneTable(sql, schema)
   await assertRunsRecordedOnce(sql, schema)
 })
 
@@ -91,7 +101,7 @@ test('a job that was claimed ahead and is cancelled before it starts never runs'
   await mill.jobs.cancel(id, { by: 'ops' })
   await until(async () => (await mill.jobs.get(id))?.state === 'cancelled')
   runs.open()
-  await until(async () => (await places(bench.sql, bench.schema)).finished === JOBS)
+  await until(async () => (await countRows(bench.sql, bench.schema)).finished === JOBS)
   expect(runs.names).not.toContain('19')
 })
 
@@ -101,12 +111,12 @@ test('jobs claimed ahead from a queue that is paused go back, and run once it is
   using runs = gate()
   await startWithBacklog(bench, runs)
   await mill.queues.pause('default')
-  await until(async () => (await places(sql, schema)).ready === 14)
+  await until(async () => (await countRows(sql, schema)).ready === 14)
   runs.open()
-  await until(async () => (await places(sql, schema)).finished === 6)
+  await until(async () => (await countRows(sql, schema)).finished === 6)
   expect(runs.names).toEqual(['4', '5'])
   await mill.queues.resume('default')
-  await until(async () => (await places(sql, schema)).finished === JOBS)
+  await until(async () => (await countRows(sql, schema)).finished === JOBS)
   await assertRunsRecordedOnce(sql, schema)
 })
 
@@ -121,7 +131,7 @@ test('jobs claimed ahead that wait far longer than expected go back, so that ano
   clock.advance(1_000)
   await until(() => elsewhere.now === 3)
   expect(runs.now).toBe(SLOTS)
-  expect((await places(sql, schema)).leases).toBe(SLOTS + 3)
+  expect((await countRows(sql, schema)).leases).toBe(SLOTS + 3)
 })
 
 test('jobs whose next failure would be the last are claimed only for free slots', async () => {
@@ -134,8 +144,8 @@ test('jobs whose next failure would be the last are claimed only for free slots'
     .handle(once, (number) => (number < QUICK ? undefined : runs.enter(String(number))))
   await worker.start()
   await until(() => runs.now === SLOTS)
-  await until(async () => (await places(sql, schema)).finished === QUICK)
-  expect((await places(sql, schema)).leases).toBe(SLOTS)
+  await until(async () => (await countRows(sql, schema)).finished === QUICK)
+  expect((await countRows(sql, schema)).leases).toBe(SLOTS)
 })
 
 function numbers(count: number): readonly number[] {

@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest'
 import { defineJob } from '../../../src/index.ts'
 import { untilBlocked } from '../../support/blocked.ts'
-import { manualSetup, places } from '../../support/mill.ts'
+import { manualSetup, countRows } from '../../support/mill.ts'
 import { until } from '../../support/until.ts'
 
 const visit = defineJob('visit', { lease: '60s' })
@@ -31,7 +31,7 @@ test('a job whose claim arrives when its lease is nearly over goes back, and the
   expect(clock.now() - freedAt).toBeLessThan(900)
   await until(async () => {
     clock.advance(100)
-    return (await places(sql, schema)).finished === 2
+    return (await countRows(sql, schema)).finished === 2
   })
   expect(runs.toSorted()).toEqual([`${first.id} 1`, `${second.id} 1`])
   const { rows } = await sql.query('select min(started_at) as at from finished')

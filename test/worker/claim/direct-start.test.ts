@@ -4,7 +4,12 @@ import { defineJob, typed } from '../../../src/index.ts'
 import { collect } from '../../support/collect.ts'
 import { gate } from '../../support/gate.ts'
 import { databaseOfFile } from '../../support/file-database.ts'
-import { assertOnePlace, assertRunsRecordedOnce, places, setup } from '../../support/mill.ts'
+import {
+  assertEachJobInOneTable,
+  assertRunsRecordedOnce,
+  countRows,
+  setup,
+} from '../../support/mill.ts'
 import type { Setup } from '../../support/mill.ts'
 import { proxyTo } from '../../support/proxy.ts'
 import { watchStatements } from '../../support/statements.ts'
@@ -22,7 +27,7 @@ test('an idle worker starts a job that its own client enqueues, in the same stat
   using statements = watchStatements(schema)
   const { id, outcome } = await mill.enqueue(visit, 'a')
   expect(outcome).toBe('inserted')
-  await until(async () => (await places(sql, schema)).finished === 1)
+  await until(async () => (await countRows(sql, schema)).finished === 1)
   expect(statements.count('enqueue_starting_job')).toBe(1)
   expect(statements.count('claim_jobs')).toBe(0)
   expect(await mill.jobs.get(id)).toMatchObject({
@@ -32,7 +37,7 @@ test('an idle worker starts a job that its own client enqueues, in the same stat
     worker: worker.id,
     result: 'a',
   })
-  await assertOnePlace(sql, schema)
+  await assertEachJobInOneTable(sql, schema)
   await assertRunsRecordedOnce(sql, schema)
 })
 
@@ -55,7 +60,7 @@ test('jobs that are due later, may exist already or belong to other workers are 
   await sql.query('begin')
   await mill.in(sql).enqueue(visit, 'in a transaction')
   await sql.query('commit')
-  await until(async () => (await places(sql, schema)).finished === 5)
+  await until(async () => (await countRows(sql, schema)).finished === 5)
   expect(statements.names.filter((name) => name.startsWith('enqueue_starting'))).toEqual([])
 })
 
@@ -76,10 +81,10 @@ test('of jobs enqueued together those with the highest priority start directly, 
   )
   await until(() => runs.now === 2)
   expect(runs.names).toEqual(['high 2', 'normal 1'])
-  expect(await places(sql, schema)).toMatchObject({ ready: 2, leases: 2 })
+  expect(await countRows(sql, schema)).toMatchObject({ ready: 2, leases: 2 })
   runs.open()
-  await until(async () => (await places(sql, schema)).finished === 4)
-  expect(runs.most).toBe(2)
+  await until(async () => (await countRows(sql, schema)).finished === 4)
+  expect(runs.peak).toBe(2)
   expect(runs.names).toEqual(['high 2', 'normal 1', 'normal 3', 'low 0'])
 })
 
@@ -112,15 +117,15 @@ test('a job whose direct start got no response goes back to its position, and ru
   await using worker = mill.worker({ poll: '1s' }).handle(visit, (name) => name)
   await worker.start()
   await untilIdle(t)
-  const lost = proxy.loseAnswer('enqueue_starting_job')
+  const lost = proxy.dropResponse('enqueue_starting_job')
   const enqueued = mill.enqueue(visit, 'a')
   await lost
   const { id, outcome } = await enqueued
   expect(outcome).toBe('inserted')
-  await until(async () => (await places(sql, schema)).finished === 1)
+  await until(async () => (await countRows(sql, schema)).finished === 1)
   expect(await mill.jobs.get(id)).toMatchObject({ state: 'completed', run: 1, failures: 0 })
   expect(await collect(mill.jobs.journal(id))).toMatchObject([{ outcome: 'completed', run: 1 }])
-  await assertOnePlace(sql, schema)
+  await assertEachJobInOneTable(sql, schema)
   await assertRunsRecordedOnce(sql, schema)
 })
 
@@ -140,7 +145,7 @@ test('a job whose direct start failed is enqueued without it, and its slot is fr
   )
   using statements = watchStatements(schema)
   const { id } = await mill.enqueue(visit, 'a')
-  await until(async () => (await places(sql, schema)).finished === 1)
+  await until(async () => (await countRows(sql, schema)).finished === 1)
   expect(await mill.jobs.get(id)).toMatchObject({ state: 'completed', run: 1 })
   const enqueued = statements.names.filter((name) => name.startsWith('enqueue_'))
   expect(enqueued).toEqual(['enqueue_starting_job', 'enqueue_job'])
@@ -167,7 +172,7 @@ test('a direct start whose response arrives after its lease is over runs nothing
   await until(async () => (await sql.query(over)).rows.length === 1)
   proxy.delay(0)
   const { id } = await enqueued
-  await until(async () => (await places(sql, t.schema)).finished === 1)
+  await until(async () => (await countRows(sql, t.schema)).finished === 1)
   expect(await direct.mill.jobs.get(id)).toMatchObject({ state: 'completed', run: 1 })
   expect(started).toEqual([1])
   const claimedLater = `select from all_jobs where started_at > created_at + interval '0.9 seconds'`
@@ -195,7 +200,7 @@ test('a direct start whose response arrives after the stop puts the job back wit
   const { id } = await enqueued
   await stopped
   expect(started).toEqual([])
-  expect(await places(sql, schema)).toMatchObject({ ready: 1, leases: 0 })
+  expect(await countRows(sql, schema)).toMatchObject({ ready: 1, leases: 0 })
   expect(await mill.jobs.get(id)).toMatchObject({ state: 'pending', failures: 0 })
   await assertRunsRecordedOnce(sql, schema)
 })

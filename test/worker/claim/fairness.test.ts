@@ -2,7 +2,7 @@ import { expect, test } from 'vitest'
 import { defineJob, typed } from '../../../src/index.ts'
 import type { Mill, Priority, WorkerOptions } from '../../../src/index.ts'
 import { gate } from '../../support/gate.ts'
-import { assertOnePlace, places, setup } from '../../support/mill.ts'
+import { assertEachJobInOneTable, countRows, setup } from '../../support/mill.ts'
 import { watchStatements } from '../../support/statements.ts'
 import { until } from '../../support/until.ts'
 
@@ -52,8 +52,8 @@ test('ten priorities get their turns, and all their jobs run', async () => {
   expect(counted(started)).toEqual(
     Object.fromEntries(priorities.map((priority) => [priority, 120])),
   )
-  await until(async () => (await places(sql, schema)).finished === 1_200)
-  await assertOnePlace(sql, schema)
+  await until(async () => (await countRows(sql, schema)).finished === 1_200)
+  await assertEachJobInOneTable(sql, schema)
 })
 
 test('when the priority whose turn it is has no jobs, another one takes the slot at once', async () => {
@@ -141,9 +141,9 @@ test('caps of kind, queue and worker hold while priorities take turns', async ()
   visits.open()
   guests.open()
   await until(() => visits.names.length === 240 && guests.names.length === 240)
-  expect(visits.most).toBe(3)
+  expect(visits.peak).toBe(3)
   expect(max).toBeLessThanOrEqual(5)
-  expect(guests.most).toBeLessThanOrEqual(12)
+  expect(guests.peak).toBeLessThanOrEqual(12)
 })
 
 test('where only one priority has jobs, claims use the simple statement', async () => {
@@ -168,10 +168,10 @@ test('two workers that rotate priorities leave no job behind', async () => {
     }),
   )
   await Promise.all(workers.map((worker) => worker.start()))
-  await until(async () => (await places(sql, schema)).finished === 2_100)
+  await until(async () => (await countRows(sql, schema)).finished === 2_100)
   expect(new Set(started).size).toBe(2_100)
   expect(started).toHaveLength(2_100)
-  await assertOnePlace(sql, schema)
+  await assertEachJobInOneTable(sql, schema)
 })
 
 test.each([

@@ -4,7 +4,7 @@ import { isLastChance } from '../../../src/worker/claim/last-chance.ts'
 import { createSlots } from '../../../src/worker/claim/slots.ts'
 import { claimerOn } from '../../support/claimer.ts'
 import { executorOn } from '../../support/executor.ts'
-import { assertRunsRecordedOnce, manualSetup, places } from '../../support/mill.ts'
+import { assertRunsRecordedOnce, manualSetup, countRows } from '../../support/mill.ts'
 import { watchStatements } from '../../support/statements.ts'
 import { until } from '../../support/until.ts'
 
@@ -49,7 +49,7 @@ test.each([
     })
     const { jobs } = await claimerOn(executor, 'visit', { slots }).claim()
     expect(jobs.map((job) => job.decoded)).toEqual(numbers(expected ? 3 : 5))
-    expect((await places(sql, schema)).leases).toBe(jobs.length)
+    expect((await countRows(sql, schema)).leases).toBe(jobs.length)
     expect(isLastChance({ options, run: run + 1, failures })).toBe(expected)
   },
 )
@@ -70,7 +70,7 @@ test.each([
       .worker({ concurrency: 2, queues })
       .handle(visit, (n) => void started.push(n))
       .start()
-    await until(async () => (await places(sql, schema)).finished === 1_000)
+    await until(async () => (await countRows(sql, schema)).finished === 1_000)
     expect(started).toEqual(numbers(1_000))
     expect(
       statements.count('claim_jobs') + statements.count('claim_jobs_within_caps'),

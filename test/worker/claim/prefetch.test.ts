@@ -3,7 +3,7 @@ import { createManualClock } from '../../../src/core/time/manual-clock.ts'
 import type { ManualClock } from '../../../src/core/time/manual-clock.ts'
 import { createPrefetch } from '../../../src/worker/claim/prefetch.ts'
 import type { Prefetch } from '../../../src/worker/claim/prefetch.ts'
-import { SEPARATOR } from '../../../src/core/json.ts'
+import { RECORD_SEPARATOR } from '../../../src/core/json.ts'
 import { claimedRows } from '../../../src/worker/claim/claim-answer.ts'
 import { CLAIMED } from '../../support/claimed-row.ts'
 import { NOON } from '../../support/mill.ts'
@@ -38,7 +38,7 @@ test('runs that block the event loop start one after another, so fewer of them s
   const { prefetch, clock } = createFixture(10)
   for (let run = 0; run < 200; run += 1) {
     const at = clock.now()
-    prefetch.rate.began(at)
+    prefetch.rate.started(at)
     clock.advance(5)
     prefetch.rate.ended(clock.now())
   }
@@ -63,8 +63,8 @@ test('long runs stop claims ahead before any of them ends', () => {
 
 test('a few long runs do not stop the prefetching for the short ones beside them', () => {
   const { prefetch, clock } = createFixture(12)
-  prefetch.rate.began(clock.now())
-  prefetch.rate.began(clock.now())
+  prefetch.rate.started(clock.now())
+  prefetch.rate.started(clock.now())
   runs(prefetch, clock, 5_000, 5)
   expect(prefetch.maxWaiting()).toBeGreaterThanOrEqual(100)
 })
@@ -92,7 +92,9 @@ test('large payloads that were decoded with their claim count by the length of t
   const { prefetch, clock } = createFixture(10)
   runs(prefetch, clock, 50, 0)
   const ids = Array.from({ length: 10 }, (_, index) => `${index}`).join(',')
-  const payloads = ids.replaceAll(/\d/g, `"${'x'.repeat(20_000)}"`).replaceAll(',', SEPARATOR)
+  const payloads = ids
+    .replaceAll(/\d/g, `"${'x'.repeat(20_000)}"`)
+    .replaceAll(',', RECORD_SEPARATOR)
   const nothingElse = { unusual: null, is_truncated: false, stamps: null }
   const response = { ids, due: ids, body_ids: ids, payloads, ...nothingElse }
   const { kind, queue, priority, lease_ms } = CLAIMED
@@ -129,10 +131,10 @@ function createFixture(
 
 /** Ten at the same time, of which the last ten keep running. */
 function runs(prefetch: Prefetch, clock: ManualClock, count: number, ms: number): void {
-  for (let run = 0; run < 10; run += 1) prefetch.rate.began(clock.now())
+  for (let run = 0; run < 10; run += 1) prefetch.rate.started(clock.now())
   for (let ended = 0; ended < count; ended += 1) {
     if (ended % 10 === 0) clock.advance(ms)
     prefetch.rate.ended(clock.now())
-    prefetch.rate.began(clock.now())
+    prefetch.rate.started(clock.now())
   }
 }

@@ -27,7 +27,7 @@ function rowsOf(
     slots: { freeOfKind: () => 5, freeOfQueue: () => 10 },
     positions,
     turn: 3,
-    most: 10,
+    limit: 10,
   }).rows
 }
 

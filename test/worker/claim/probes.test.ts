@@ -34,7 +34,7 @@ function plan(
   change: { room?: Room; turn?: number; limit?: number } = {},
 ): ClaimPlan {
   const { room = AMPLE, turn = 0, limit = 10 } = change
-  return planClaim(space, { slots: room, positions: createScanPositions(), turn, most: limit })
+  return planClaim(space, { slots: room, positions: createScanPositions(), turn, limit })
 }
 
 function waiting(...known: readonly number[]): Priorities {
@@ -214,7 +214,7 @@ test('no scan position ever passes a due job that could have been claimed and wa
         const waiting = inputs.map((each) => row(each))
         const positions = createScanPositions()
         const room: Room = { ...AMPLE, freeOfKind: () => cap }
-        const claimPlan = planClaim(space, { slots: room, positions, turn: 0, most: limit })
+        const claimPlan = planClaim(space, { slots: room, positions, turn: 0, limit })
         const claimed = inOrder(claimBy(claimPlan, waiting, limit), claimPlan)
         recordScan(claimPlan, claimed, { space, positions, now: NOW, limit })
         for (const left of waiting.filter((each) => !claimed.includes(each))) {

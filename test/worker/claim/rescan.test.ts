@@ -16,7 +16,7 @@ test.each([
     const lane = workingFor(executor.lane('maintenance'), 100)
     const claims = claimerOn(executor, 'visit', {
       isListening: () => isListening,
-      lookLane: beforeEach(lane, () => Promise.resolve(clock.advance(100))),
+      scanLane: beforeEach(lane, () => Promise.resolve(clock.advance(100))),
     })
     await claims.claim()
     for (let scan = 0; scan < 3; scan += 1) await claims.rescan()
@@ -32,7 +32,7 @@ test('scans that waited long for a connection delay the next one by no more than
   const { clock } = t
   await using executor = await executorOn(t, clock)
   const claims = claimerOn(executor, 'visit', {
-    lookLane: beforeEach(executor.lane('maintenance'), () => Promise.resolve(clock.advance(900))),
+    scanLane: beforeEach(executor.lane('maintenance'), () => Promise.resolve(clock.advance(900))),
   })
   await claims.claim()
   for (let scan = 0; scan < 4; scan += 1) {
@@ -45,7 +45,7 @@ test('a resync during a scan for missed jobs starts another one', async () => {
   await using t = await manualSetup()
   await using executor = await executorOn(t, t.clock)
   const claims = claimerOn(executor, 'visit', {
-    lookLane: beforeEach(executor.lane('maintenance'), () => {
+    scanLane: beforeEach(executor.lane('maintenance'), () => {
       if (isFirst) claims.requestRescan()
       isFirst = false
       return Promise.resolve()

@@ -29,7 +29,7 @@ test('the free slots of a kind in a queue are limited by both caps and by the wo
   expect([slots.free(), slots.freeOfKind('heavy'), slots.freeOfQueue('mail')]).toEqual([1, 1, 1])
   slots.take('light', 'mail')
   expect([slots.free(), slots.freeOfKind('heavy'), slots.freeOfQueue('mail')]).toEqual([0, 0, 0])
-  slots.give('heavy', 'mail')
+  slots.release('heavy', 'mail')
   expect([slots.free(), slots.freeOfKind('heavy'), slots.freeOfQueue('mail')]).toEqual([1, 1, 1])
 })
 
@@ -55,7 +55,7 @@ test('after any sequence of taken and freed slots no count is negative, above it
         const first = inside[0]
         if (leaves && first !== undefined) {
           inside.shift()
-          slots.give(first.kind, first.queue)
+          slots.release(first.kind, first.queue)
         } else if (slots.freeOfKind(kind) > 0 && slots.freeOfQueue(queue) > 0) {
           inside.push({ kind, queue })
           slots.take(kind, queue)

@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest'
 import { defineJob, typed } from '../../../src/index.ts'
-import { assertOnePlace, places, setup } from '../../support/mill.ts'
+import { assertEachJobInOneTable, countRows, setup } from '../../support/mill.ts'
 import { watchStatements } from '../../support/statements.ts'
 import { until } from '../../support/until.ts'
 
@@ -29,8 +29,8 @@ test('a worker drains 20 000 jobs that waited before its start at full speed at 
   expect(statements.count('claim_jobs')).toBeLessThan(JOBS / SLOTS)
   expect(performance.now() - startedAt).toBeLessThan(MAX_DURATION_MS)
   await worker.stop()
-  expect(await places(t.sql, schema)).toMatchObject({ ready: 0, leases: 0, finished: JOBS })
-  await assertOnePlace(t.sql, schema)
+  expect(await countRows(t.sql, schema)).toMatchObject({ ready: 0, leases: 0, finished: JOBS })
+  await assertEachJobInOneTable(t.sql, schema)
 }, 300_000)
 
 // It takes two seconds; at one claim per poll it would take a hundred minutes.

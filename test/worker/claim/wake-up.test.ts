@@ -1,10 +1,10 @@
 import { expect, test } from 'vitest'
-import { makeId } from '../../../src/core/id.ts'
+import { createId } from '../../../src/core/id.ts'
 import { defineJob, typed } from '../../../src/index.ts'
 import { manualSetup, setup } from '../../support/mill.ts'
 import type { Setup, SetupOptions } from '../../support/mill.ts'
 import { watchStatements } from '../../support/statements.ts'
-import { endlessly } from '../../support/endlessly.ts'
+import { repeatUntilStopped } from '../../support/endlessly.ts'
 import { until } from '../../support/until.ts'
 
 const visit = defineJob('visit', { input: typed<string>() })
@@ -113,7 +113,7 @@ test('a job that commits late is found while a stream of others keeps the worker
   await sql.query('begin')
   await mill.in(sql).enqueue(visit, 'late')
   await until(() => isOld(bench))
-  const stream = endlessly(() =>
+  const stream = repeatUntilStopped(() =>
     mill.enqueueMany(
       visit,
       Array.from({ length: 50 }, () => 'more'),
@@ -182,7 +182,7 @@ test.each(LISTENER_OR_NOT)(
 
 /** A job called `old`, due long ago, without a notification. */
 async function insertUnannouncedJob(sql: Setup['sql']): Promise<void> {
-  const id = makeId(1)
+  const id = createId(1)
   await sql.query(
     `insert into jobs (id, kind, queue, payload, priority, created_at)
      values ($1, 'visit', 'default', '"old"', 5, now())`,

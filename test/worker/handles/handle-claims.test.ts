@@ -1,13 +1,13 @@
 import { expect, test } from 'vitest'
-import { makeId } from '../../../src/core/id.ts'
+import { createId } from '../../../src/core/id.ts'
 import { defineJob, typed } from '../../../src/index.ts'
 import { collect } from '../../support/collect.ts'
 import { databaseOfFile } from '../../support/file-database.ts'
 import {
-  assertOnePlace,
+  assertEachJobInOneTable,
   assertRunsRecordedOnce,
   manualSetup,
-  places,
+  countRows,
   setup,
 } from '../../support/mill.ts'
 import { proxyTo } from '../../support/proxy.ts'
@@ -37,7 +37,7 @@ test('two clients that claim at once never get the same job', async () => {
   const ids = claimed.flat().map(({ id }) => id)
   expect(new Set(ids).size).toBe(ids.length)
   await Promise.all(claimed.flat().map((handle) => handle.complete()))
-  expect((await places(t.sql, t.schema)).finished).toBe(ids.length)
+  expect((await countRows(t.sql, t.schema)).finished).toBe(ids.length)
 })
 
 test('jobs of a manual claim whose response was lost go back without a failure', async () => {
@@ -45,7 +45,7 @@ test('jobs of a manual claim whose response was lost go back without a failure',
   await using t = await setup({ database: proxy.url })
   const { mill, sql, schema } = t
   const { id } = await mill.enqueue(ping, undefined, { retry: { failures: 1 } })
-  const lost = proxy.loseAnswer('claim_handles')
+  const lost = proxy.dropResponse('claim_handles')
   const claimed = mill.claim({ kinds: [ping] })
   await lost
   const [handle] = await claimed
@@ -53,7 +53,7 @@ test('jobs of a manual claim whose response was lost go back without a failure',
   expect(await handle?.complete()).toBe(true)
   const journal = await collect(mill.jobs.journal(id))
   expect(journal.map(({ outcome }) => outcome)).toEqual(['completed'])
-  await assertOnePlace(sql, schema)
+  await assertEachJobInOneTable(sql, schema)
   await assertRunsRecordedOnce(sql, schema)
 })
 
@@ -64,7 +64,7 @@ test('a settlement whose response was lost takes effect once, with strict or wit
     await t.mill.enqueue(ping)
     const [handle] = await t.mill.claim({ kinds: [ping], strict })
     // A strict settlement is a transaction: the response to its commit is lost.
-    const lost = proxy.loseAnswer(strict ? 'commit\0' : 'complete_alike_runs')
+    const lost = proxy.dropResponse(strict ? 'commit\0' : 'complete_alike_runs')
     const completed = handle?.complete()
     await lost
     expect(await completed).toBe(true)
@@ -99,7 +99,7 @@ test('a manual claim takes nothing from a paused queue', async () => {
 test('a job that cannot be read ends dead, and the claim does not return it', async () => {
   await using t = await setup()
   const { mill, sql } = t
-  const id = makeId(1)
+  const id = createId(1)
   await sql.query(
     `insert into ready (job_id, queue, kind, due_at, lease_ms, run, failures, priority)
      values ($1, 'default', 'ping', now() - interval '1 minute', 60000, 0, 0, 5)`,
@@ -166,7 +166,7 @@ test('a settlement that cannot reach the database rejects after its time limit',
   await using t = await manualSetup({ database: proxy.url })
   await t.mill.enqueue(ping)
   const [handle] = await t.mill.claim({ kinds: [ping], lease: '1s' })
-  proxy.refuseMore()
+  proxy.stopAccepting()
   proxy.reset()
   let end: unknown
   handle?.complete().catch((error: unknown) => {

@@ -2,10 +2,10 @@ import { expect, test } from 'vitest'
 import { defineJob, typed } from '../../../src/index.ts'
 import { collect } from '../../support/collect.ts'
 import {
-  assertOnePlace,
+  assertEachJobInOneTable,
   assertRunsRecordedOnce,
   manualSetup,
-  places,
+  countRows,
   setup,
 } from '../../support/mill.ts'
 import { until } from '../../support/until.ts'
@@ -40,7 +40,7 @@ test('a claimed job has its input and its methods, and completes with its result
     state: 'completed',
     result: { receipt: 'r1' },
   })
-  await assertOnePlace(sql, schema)
+  await assertEachJobInOneTable(sql, schema)
   await assertRunsRecordedOnce(sql, schema)
 })
 
@@ -188,7 +188,7 @@ test('with strict every method returns false after the end of the lease', async 
     await f?.heartbeat(),
   ]
   expect(results).toEqual([false, false, false, false, false, false])
-  expect(await places(sql, schema)).toEqual({ jobs: 6, ready: 0, leases: 5, finished: 1 })
+  expect(await countRows(sql, schema)).toEqual({ jobs: 6, ready: 0, leases: 5, finished: 1 })
 })
 
 test('a claimed job that is never settled is recovered as a failure, and a later settlement returns false', async () => {
@@ -202,7 +202,7 @@ test('a claimed job that is never settled is recovered as a failure, and a later
   expect(await handle?.complete()).toBe(false)
   const [entry] = await collect(mill.jobs.journal(id))
   expect(entry).toMatchObject({ outcome: 'stale-recovered', recoveredBy: worker.id, failures: 1 })
-  await assertOnePlace(sql, schema)
+  await assertEachJobInOneTable(sql, schema)
 })
 
 test('a pause with a carry that JSON cannot hold settles nothing, a result that it cannot hold completes the job without it', async () => {

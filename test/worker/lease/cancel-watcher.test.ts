@@ -86,7 +86,7 @@ test('a cancel that arrives before its run started reaches the run when it start
   const reasons: Error[] = []
   const run = liveRun(id, reasons)
   bench.tracked.add(run)
-  bench.watcher.noticed(run)
+  bench.watcher.onRunAdded(run)
   expect(reasons[0]).toMatchObject({ code: 'CANCELLED', id, by: 'ada' })
 })
 
@@ -119,7 +119,7 @@ test.each([
   const run = liveRun('01ARZ3NDEKTSV4RRFFQ69G5FAV')
   tracked.add(run)
   await until(() => clock.timers === 1)
-  watcher.noticed(run)
+  watcher.onRunAdded(run)
   for (let polls = 1; polls <= 3; polls += 1) {
     for (let passed = 0; passed < intervalMs; passed += 1_000) {
       expect(counts.polls).toBe(polls - 1)

@@ -91,7 +91,7 @@ function setup(): Bench {
       }
       held.add(id)
       tracked.add(run)
-      leases.noticed(run)
+      leases.onRunAdded(run)
       return Object.assign(run, { reasons })
     },
     async [Symbol.asyncDispose]() {

@@ -2,7 +2,12 @@ import { expect, test } from 'vitest'
 import { defineJob, LeaseLostError, typed } from '../../../src/index.ts'
 import type { Run } from '../../../src/index.ts'
 import { gate } from '../../support/gate.ts'
-import { assertOnePlace, assertRunsRecordedOnce, manualSetup, places } from '../../support/mill.ts'
+import {
+  assertEachJobInOneTable,
+  assertRunsRecordedOnce,
+  manualSetup,
+  countRows,
+} from '../../support/mill.ts'
 import type { ManualSetup } from '../../support/mill.ts'
 import { notices } from '../../support/notices.ts'
 import { watchStatements } from '../../support/statements.ts'
@@ -40,7 +45,7 @@ test('a run whose lease expired and whose job another worker took is not settled
   await quick.start()
   await until(async () => {
     second.clock.advance(1_000)
-    return (await places(second.sql, second.schema)).finished === 1
+    return (await countRows(second.sql, second.schema)).finished === 1
   })
 
   stalled.open()
@@ -52,7 +57,7 @@ test('a run whose lease expired and whose job another worker took is not settled
     result: 'of the second',
     worker: quick.id,
   })
-  await assertOnePlace(second.sql, second.schema)
+  await assertEachJobInOneTable(second.sql, second.schema)
   await assertRunsRecordedOnce(second.sql, second.schema)
 })
 
@@ -77,7 +82,7 @@ test('a run that lost its job is aborted at its next renewal, and what it throws
   expect(runs[0]?.signal.reason).toMatchObject({ id, run: 1, code: 'LEASE_LOST' })
 
   await worker.stop()
-  expect(await places(sql, schema)).toMatchObject({ leases: 1, finished: 0, ready: 0 })
+  expect(await countRows(sql, schema)).toMatchObject({ leases: 1, finished: 0, ready: 0 })
   const { rows } = await sql.query('select * from journal')
   expect(rows).toEqual([])
 })
@@ -110,7 +115,7 @@ test('a worker that cannot renew aborts its runs before their leases end', async
   await other.query('rollback')
   stays.open()
   // A run whose lease expired can still settle while no other worker took the job.
-  await until(async () => (await places(sql, bench.schema)).finished === 1)
+  await until(async () => (await countRows(sql, bench.schema)).finished === 1)
   expect(await mill.jobs.get(id)).toMatchObject({ state: 'completed', run: 1 })
 })
 
@@ -135,7 +140,7 @@ test('after a failover that forgot the claim, the old worker settles nothing of 
     run: 1,
     worker: 'another:1:worker',
   })
-  expect(await places(sql, schema)).toMatchObject({ leases: 1, finished: 0 })
+  expect(await countRows(sql, schema)).toMatchObject({ leases: 1, finished: 0 })
 })
 
 test('a run that lost its lease keeps its slot while its handler continues, and stop does not wait for it', async () => {
@@ -156,7 +161,7 @@ test('a run that lost its lease keeps its slot while its handler continues, and 
   await statements.quiet()
   expect(runs.names).toEqual(['lost'])
   await worker.stop()
-  expect(await places(sql, bench.schema)).toMatchObject({ leases: 1, ready: 1 })
+  expect(await countRows(sql, bench.schema)).toMatchObject({ leases: 1, ready: 1 })
 })
 
 async function waiters({ sql }: ManualSetup): Promise<number> {

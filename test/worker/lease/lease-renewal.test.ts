@@ -6,7 +6,7 @@ import { settleRun } from '../../../src/worker/settle/settle-statements.ts'
 import { executorOn } from '../../support/executor.ts'
 import { gate } from '../../support/gate.ts'
 import { insertLease } from '../../support/leases.ts'
-import { assertOnePlace, manualSetup, NOON, places, setup } from '../../support/mill.ts'
+import { assertEachJobInOneTable, manualSetup, NOON, countRows, setup } from '../../support/mill.ts'
 import { until } from '../../support/until.ts'
 
 const visit = defineJob('visit', { input: typed<string>(), lease: '30s' })
@@ -25,7 +25,7 @@ test('a lease is renewed when a third of it has passed, as long as the run lives
     await until(async () => (await leaseEnd(sql)) === NOON + passed + 30_000)
   }
   runs.open()
-  await until(async () => (await places(sql, bench.schema)).finished === 1)
+  await until(async () => (await countRows(sql, bench.schema)).finished === 1)
 })
 
 test('a job far longer than its lease never gets a second run while its worker lives', async () => {
@@ -43,7 +43,7 @@ test('a job far longer than its lease never gets a second run while its worker l
   }
   expect(runs.names).toEqual(['long'])
   runs.open()
-  await until(async () => (await places(sql, schema)).finished === 1)
+  await until(async () => (await countRows(sql, schema)).finished === 1)
   expect(await mill.jobs.get(id)).toMatchObject({ state: 'completed', run: 1, failures: 0 })
 })
 
@@ -115,7 +115,7 @@ test('a settlement that waits for a renewal takes effect once that is committed'
     return { settling }
   })
   expect(await settle.settling).toMatchObject([{ id, run: 1, outcome: 'completed' }])
-  expect(await places(sql, schema)).toMatchObject({ leases: 0, finished: 1 })
+  expect(await countRows(sql, schema)).toMatchObject({ leases: 0, finished: 1 })
 })
 
 test('a hundred leases are renewed while they are settled in other orders, without a deadlock or a loss', async () => {
@@ -145,8 +145,8 @@ test('a hundred leases are renewed while they are settled in other orders, witho
     await Promise.all([...settling, ...renewing])
     expect((await Promise.all(settling)).flat()).toHaveLength(100)
   }
-  expect(await places(sql, schema)).toMatchObject({ leases: 0, finished: 800 })
-  await assertOnePlace(sql, schema)
+  expect(await countRows(sql, schema)).toMatchObject({ leases: 0, finished: 800 })
+  await assertEachJobInOneTable(sql, schema)
 })
 
 test('a renewal extends only the leases of its own runs, not those of a lost claim, another run or another worker', async () => {

@@ -3,7 +3,7 @@ import { defineJob, typed } from '../../../src/index.ts'
 import { gate } from '../../support/gate.ts'
 import { insertLease } from '../../support/leases.ts'
 import { untilBlocked } from '../../support/blocked.ts'
-import { assertOnePlace, places, setup } from '../../support/mill.ts'
+import { assertEachJobInOneTable, countRows, setup } from '../../support/mill.ts'
 import { recovery } from '../../support/recovery.ts'
 import { until } from '../../support/until.ts'
 
@@ -24,9 +24,9 @@ test('a run of a job that has already ended changes nothing, and the job is not 
     [ended?.id],
   )
   runs.open()
-  await until(async () => (await places(sql, schema)).finished === 2)
+  await until(async () => (await countRows(sql, schema)).finished === 2)
   await worker.stop()
-  expect(await places(sql, schema)).toMatchObject({ ready: 0, finished: 2 })
+  expect(await countRows(sql, schema)).toMatchObject({ ready: 0, finished: 2 })
 })
 
 test('recovery removes a leftover lease of a job that has ended, and the job stays as it ended', async () => {
@@ -40,8 +40,8 @@ test('recovery removes a leftover lease of a job that has ended, and the job sta
   )
   await using here = await recovery(bench)
   await here.sweep()
-  expect(await places(sql, schema)).toMatchObject({ ready: 0, leases: 0, finished: 1 })
-  await assertOnePlace(sql, schema)
+  expect(await countRows(sql, schema)).toMatchObject({ ready: 0, leases: 0, finished: 1 })
+  await assertEachJobInOneTable(sql, schema)
 })
 
 test('when a claim meets a leftover lease that recovery removes, the job stays in exactly one table', async () => {
@@ -75,5 +75,5 @@ test('when a claim meets a leftover lease that recovery removes, the job stays i
   await gatekeeper.query(`select pg_advisory_unlock(${LOCK_KEY})`)
   await swept
   await worker.stop()
-  await assertOnePlace(sql, schema)
+  await assertEachJobInOneTable(sql, schema)
 })

@@ -3,7 +3,7 @@ import { defineJob, typed } from '../../../src/index.ts'
 import { createCleaner } from '../../../src/worker/maintenance/cleaner.ts'
 import { executorOn } from '../../support/executor.ts'
 import { untilBlocked } from '../../support/blocked.ts'
-import { manualSetup, places } from '../../support/mill.ts'
+import { manualSetup, countRows } from '../../support/mill.ts'
 import { until } from '../../support/until.ts'
 import { cleanUp } from '../../../src/jobs/change/cleanup.ts'
 
@@ -27,7 +27,7 @@ test('a cleaning step that fails stops no other, and is tried again with fewer r
         throw timeout
       },
     },
-    everyMs: 60_000,
+    intervalMs: 60_000,
     onFailure: (error) => failures.push(error),
   })
   await cleaner.sweep()
@@ -57,7 +57,7 @@ test('a worker claims while its cleaner waits for a lock of another session', as
   await mill.enqueueMany(defineJob('noop', { input: typed<null>() }), [null, null])
   await until(() => runs === 2)
   await other.query('rollback')
-  await until(async () => (await places(sql, schema)).finished === 2)
+  await until(async () => (await countRows(sql, schema)).finished === 2)
 })
 
 test('nothing is deleted by age until a jump of the clock is confirmed', async () => {
@@ -82,7 +82,7 @@ test('nothing is deleted by age until a jump of the clock is confirmed', async (
   const tables = ['locks', 'lock_waiters', 'finished', 'throttles', 'decisions', 'rollups']
   async function tablesLeft(aheadMs: () => number): Promise<readonly string[]> {
     const context = { clock: other.clock, aheadMs }
-    await createCleaner({ ...context, lane, everyMs: 0, onFailure: () => undefined }).sweep()
+    await createCleaner({ ...context, lane, intervalMs: 0, onFailure: () => undefined }).sweep()
     await cleanUp(
       { finishedBefore: '30d' },
       {},

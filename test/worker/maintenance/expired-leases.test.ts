@@ -142,7 +142,7 @@ test('jobs that were lost together come back after their backoff, and those lost
   const extraDelays = (lapses: number): number[] =>
     ids.map((id) => {
       const lost = ids.map((each) => ({ ...own, job_id: each, lapses }))
-      return judgeLapse({ ...row, job_id: id }, 10, lossesOf(lost)).apartMs
+      return judgeLapse({ ...row, job_id: id }, 10, lossesOf(lost)).extraDelayMs
     })
   expect(new Set(extraDelays(0))).toEqual(new Set([0]))
   expect(new Set(extraDelays(1)).size).toBeGreaterThan(5)

@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest'
-import { makeId } from '../../../src/core/id.ts'
+import { createId } from '../../../src/core/id.ts'
 import { createJournalTrim } from '../../../src/worker/maintenance/cleaner.ts'
 import { executorOn } from '../../support/executor.ts'
 import { manualSetup, NOON } from '../../support/mill.ts'
@@ -27,7 +27,7 @@ async function runsOf({ sql }: Setup): Promise<readonly unknown[]> {
 test('a job keeps its newest 1 000 journal entries, and jobs with fewer keep all', async () => {
   await using t = await manualSetup()
   await using statements = await executorOn(t)
-  const [long, longer, short] = [makeId(NOON), makeId(NOON), makeId(NOON)]
+  const [long, longer, short] = [createId(NOON), createId(NOON), createId(NOON)]
   await write(t, [long], 1_300)
   await write(t, [longer, short], 900)
   await write(t, [longer], 3_000)
@@ -51,7 +51,7 @@ test('a job keeps its newest 1 000 journal entries, and jobs with fewer keep all
 test('entries that were checked are not checked again, later ones are', async () => {
   await using t = await manualSetup()
   await using statements = await executorOn(t)
-  const [first, second] = [makeId(NOON), makeId(NOON)]
+  const [first, second] = [createId(NOON), createId(NOON)]
   const trim = createJournalTrim(statements.lane('maintenance'))
   await write(t, [first], 1_000)
   expect(await trim.batch(500)).toBe(0)
@@ -63,7 +63,7 @@ test('entries that were checked are not checked again, later ones are', async ()
 test('two workers at once trim the same entries once', async () => {
   await using t = await manualSetup()
   await using statements = await executorOn(t)
-  const id = makeId(NOON)
+  const id = createId(NOON)
   await write(t, [id], 1_400)
   const lanes = ['one', 'two'].map((purpose) => createJournalTrim(statements.lane(purpose)))
   const gone = await Promise.all(lanes.map((each) => each.batch(1_000)))

@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest'
-import { makeId } from '../../../src/core/id.ts'
+import { createId } from '../../../src/core/id.ts'
 import { defineJob, typed } from '../../../src/index.ts'
 import { createLostClaims } from '../../../src/worker/maintenance/lost-claims.ts'
 import { collect } from '../../support/collect.ts'
@@ -8,11 +8,11 @@ import { gate } from '../../support/gate.ts'
 import { insertLease } from '../../support/leases.ts'
 import { databaseOfFile } from '../../support/file-database.ts'
 import {
-  assertOnePlace,
+  assertEachJobInOneTable,
   assertRunsRecordedOnce,
   manualSetup,
   NOON,
-  places,
+  countRows,
   setup,
 } from '../../support/mill.ts'
 import { proxyTo } from '../../support/proxy.ts'
@@ -30,18 +30,18 @@ test('jobs of a claim whose response was lost go back in a moment, without a fai
     started.push(name)
   })
   const ids = await mill.enqueueMany(visit, ['a', 'b', 'c'])
-  const lost = proxy.loseAnswer('claim_jobs')
+  const lost = proxy.dropResponse('claim_jobs')
   await worker.start()
   await lost
   // Long before a lease ends: that would be a minute.
   await until(() => started.length === 3)
-  await until(async () => (await places(sql, schema)).finished === 3)
+  await until(async () => (await countRows(sql, schema)).finished === 3)
 
   expect(started.toSorted()).toEqual(['a', 'b', 'c'])
   const journal = await collect(mill.jobs.journal(ids[0]?.id ?? ''))
   expect(journal).toMatchObject([{ outcome: 'completed', run: 1, worker: worker.id }])
   expect(await mill.jobs.get(ids[1]?.id ?? '')).toMatchObject({ state: 'completed', failures: 0 })
-  await assertOnePlace(sql, schema)
+  await assertEachJobInOneTable(sql, schema)
   await assertRunsRecordedOnce(sql, schema)
 })
 
@@ -51,11 +51,11 @@ test('a worker that is stopped before its next claim puts back the jobs of a los
   const { mill, sql, schema } = bench
   const worker = mill.worker().handle(visit, () => undefined)
   await mill.enqueueMany(visit, ['a', 'b', 'c'])
-  const lost = proxy.loseAnswer('claim_jobs')
+  const lost = proxy.dropResponse('claim_jobs')
   await worker.start()
   await lost
   await worker.stop()
-  expect(await places(sql, schema)).toMatchObject({ ready: 3, leases: 0 })
+  expect(await countRows(sql, schema)).toMatchObject({ ready: 3, leases: 0 })
 })
 
 test('jobs of a lost claim that commits after the first search for it go back soon, even while every slot is taken', async () => {
@@ -88,8 +88,8 @@ test('jobs of a lost claim that commits after the first search for it go back so
   expect((await sql.query('select from ready')).rows).toHaveLength(1)
   expect(runs.names).toHaveLength(1)
   runs.open()
-  await until(async () => (await places(sql, schema)).finished === 2)
-  await assertOnePlace(sql, schema)
+  await until(async () => (await countRows(sql, schema)).finished === 2)
+  await assertEachJobInOneTable(sql, schema)
   await assertRunsRecordedOnce(sql, schema)
 })
 
@@ -103,10 +103,10 @@ test('a job that runs is not put back, though a lost claim was sent in the same 
     worker: 'me',
     clock: here.clock,
     lane: here.lane('maintenance'),
-    seekMs: 60_000,
+    searchTimeoutMs: 60_000,
     hintUntil: () => '-infinity',
   })
-  lostClaims.lost(NOON - 60_000, leftover)
+  lostClaims.markLost(NOON - 60_000, leftover)
   await lostClaims.returnAll()
   expect(await mill.jobs.get(running)).toMatchObject({ state: 'running' })
   expect(await mill.jobs.get(leftover)).toMatchObject({ state: 'pending', failures: 0 })
@@ -128,11 +128,11 @@ test('a leftover lease of a pending job fails no claim, and the queue continues'
     [id],
   )
   await worker.start()
-  await until(async () => (await places(sql, schema)).finished === 1)
+  await until(async () => (await countRows(sql, schema)).finished === 1)
   expect(started).toEqual(['behind it'])
   // The lease stays the job's only state row: its worker settles it, or it expires.
   expect(await mill.jobs.get(id)).toMatchObject({ state: 'running', worker: 'nobody', run: 7 })
-  await assertOnePlace(sql, schema)
+  await assertEachJobInOneTable(sql, schema)
 })
 
 test('a job without a payload ends dead, undecodable, and the queue continues', async () => {
@@ -142,7 +142,7 @@ test('a job without a payload ends dead, undecodable, and the queue continues', 
   const worker = mill.worker().handle(visit, (name) => {
     started.push(name)
   })
-  const id = makeId(1)
+  const id = createId(1)
   await sql.query(
     `insert into ready (job_id, queue, kind, due_at, lease_ms, run, failures, priority)
      values ($1, 'default', 'visit', now() - interval '1 minute', 60000, 0, 0, 5)`,
@@ -150,7 +150,7 @@ test('a job without a payload ends dead, undecodable, and the queue continues', 
   )
   await mill.enqueue(visit, 'behind it')
   await worker.start()
-  await until(async () => (await places(sql, schema)).finished === 2)
+  await until(async () => (await countRows(sql, schema)).finished === 2)
   expect(started).toEqual(['behind it'])
   const { rows } = await sql.query(
     'select state, reason, run, error from finished where job_id = $1',

@@ -20,27 +20,27 @@ function createEmptyLostClaims(): LostClaims {
     worker: 'host:1:a',
     clock,
     lane: nothingFound,
-    seekMs: SEARCH_TIMEOUT_MS,
+    searchTimeoutMs: SEARCH_TIMEOUT_MS,
     hintUntil: () => 'infinity',
   })
 }
 
 test('a claim is in progress until its response arrives, and leaves nothing behind', async () => {
   const lostClaims = createEmptyLostClaims()
-  lostClaims.begin(1)
-  expect(lostClaims.isUnderWay(1)).toBe(true)
-  lostClaims.answered(1)
-  expect(lostClaims.isUnderWay(1)).toBe(false)
-  expect(lostClaims.areSought).toBe(false)
+  lostClaims.markSent(1)
+  expect(lostClaims.isInFlight(1)).toBe(true)
+  lostClaims.markResolved(1)
+  expect(lostClaims.isInFlight(1)).toBe(false)
+  expect(lostClaims.isSearching).toBe(false)
 })
 
 test('jobs of a claim whose response was lost are searched for until one lease has passed', async () => {
   const lostClaims = createEmptyLostClaims()
-  lostClaims.lost(2, lostClaims.begin(2))
-  expect(lostClaims.isUnderWay(2)).toBe(false)
+  lostClaims.markLost(2, lostClaims.markSent(2))
+  expect(lostClaims.isInFlight(2)).toBe(false)
   await lostClaims.returnAll()
-  expect(lostClaims.areSought).toBe(true)
+  expect(lostClaims.isSearching).toBe(true)
   clock.advance(SEARCH_TIMEOUT_MS + 1)
   await lostClaims.returnAll()
-  expect(lostClaims.areSought).toBe(false)
+  expect(lostClaims.isSearching).toBe(false)
 })

@@ -6,7 +6,7 @@ import { collect } from '../../support/collect.ts'
 import { executorOn } from '../../support/executor.ts'
 import { beforeEach } from '../../support/lane.ts'
 import { insertLease } from '../../support/leases.ts'
-import { assertOnePlace, NOON, places, setup } from '../../support/mill.ts'
+import { assertEachJobInOneTable, NOON, countRows, setup } from '../../support/mill.ts'
 import { recovery } from '../../support/recovery.ts'
 
 const visit = defineJob('visit', { input: typed<string>() })
@@ -27,7 +27,7 @@ test('a lease that its worker renews while recovery takes it stays', async () =>
   await recovering.sweep()
   expect(await bench.mill.jobs.get(renewed)).toMatchObject({ state: 'running', failures: 0 })
   expect(await bench.mill.jobs.get(expired)).toMatchObject({ state: 'pending', failures: 1 })
-  await assertOnePlace(sql, schema)
+  await assertEachJobInOneTable(sql, schema)
 })
 
 test('recovery skips a lease that is being renewed, and does not wait', async () => {
@@ -62,7 +62,7 @@ test('a run that completes while recovery takes its job stays completed', async 
   await recovering.sweep()
   expect(await bench.mill.jobs.get(id)).toMatchObject({ state: 'completed', run: 1 })
   expect(await collect(bench.mill.jobs.journal(id))).toMatchObject([{ outcome: 'completed' }])
-  await assertOnePlace(bench.sql, bench.schema)
+  await assertEachJobInOneTable(bench.sql, bench.schema)
 })
 
 test('an expired lease whose job was claimed again meanwhile belongs to its new worker', async () => {
@@ -89,7 +89,7 @@ test('two leases of one key that expire together both go back, and all others wi
   await insertLease(sql, { kind: 'visit', dedupKey: 'other' })
   await insertLease(sql, { kind: 'visit' })
   await recovering.sweep()
-  expect(await places(sql, schema)).toMatchObject({ leases: 0, ready: 4 })
+  expect(await countRows(sql, schema)).toMatchObject({ leases: 0, ready: 4 })
   const { rows } = await sql.query<{ sibling: string }>(
     `select sibling from ready where dedup_key = 'k' order by job_id`,
   )

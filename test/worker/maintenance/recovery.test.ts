@@ -4,7 +4,7 @@ import { createTrackedRuns } from '../../../src/worker/lease/tracked-runs.ts'
 import { collect } from '../../support/collect.ts'
 import { beforeEach } from '../../support/lane.ts'
 import { insertLease, leaseAgain } from '../../support/leases.ts'
-import { assertOnePlace, manualSetup, NOON, places, setup } from '../../support/mill.ts'
+import { assertEachJobInOneTable, manualSetup, NOON, countRows, setup } from '../../support/mill.ts'
 import { recovery } from '../../support/recovery.ts'
 import { watchStatements } from '../../support/statements.ts'
 import { until } from '../../support/until.ts'
@@ -35,7 +35,7 @@ test('a job whose lease expired waits for its own backoff, counts a failure, and
       dueAt: new Date(NOON + 14_000),
     },
   ])
-  await assertOnePlace(sql, schema)
+  await assertEachJobInOneTable(sql, schema)
 })
 
 test('a job whose lease expires at the limit of failures is dead', async () => {
@@ -74,7 +74,7 @@ test('jobs that only ran beside a crash count no failure, and their records say 
   expect(await mill.jobs.get(single)).toMatchObject({ state: 'dead', reason: 'failed' })
   const { rows } = await sql.query('select job_id from errors')
   expect(rows).toEqual([{ job_id: single }])
-  await assertOnePlace(sql, schema)
+  await assertEachJobInOneTable(sql, schema)
 })
 
 // Of ten failures one may be such an expired lease.
@@ -150,7 +150,7 @@ test('when many workers recover at once each job is moved by one of them, and no
     'select count(*)::int as moved, sum(failures)::int as failures from journal',
   )
   expect(rows).toEqual([{ moved: 40, failures: 0 }])
-  await assertOnePlace(sql, schema)
+  await assertEachJobInOneTable(sql, schema)
   await Promise.all(recoverers.map((each) => each[Symbol.asyncDispose]()))
 })
 
@@ -161,7 +161,7 @@ test('recovery leaves leases that expired less than a second ago, or have not ex
   await insertLease(sql, { kind: 'visit', endsAt: NOON + 1_001 })
   await insertLease(sql, { kind: 'visit', endsAt: NOON + 5_000 })
   expect(await recovering.sweep()).toBe(NOON + 1_001)
-  expect(await places(sql, schema)).toMatchObject({ leases: 2, ready: 0 })
+  expect(await countRows(sql, schema)).toMatchObject({ leases: 2, ready: 0 })
 })
 
 test('one pass of recovery moves any number of jobs, in batches', async () => {
@@ -173,7 +173,7 @@ test('one pass of recovery moves any number of jobs, in batches', async () => {
   await sql.query(`insert into leases (job_id, worker, queue, kind, started_at, lease_ends_at, due_at, lease_ms, run, failures, priority)
     select id, 'gone', 'default', 'visit', '2025-06-15', '2025-06-15', '2025-06-15', 60000, 1, 0, 5 from jobs`)
   await recovering.sweep()
-  expect(await places(sql, schema)).toMatchObject({ leases: 0, ready: 1_234 })
+  expect(await countRows(sql, schema)).toMatchObject({ leases: 0, ready: 1_234 })
 })
 
 test('a worker does not recover its own running jobs, and puts back other expired leases of its own without a failure', async () => {
@@ -219,7 +219,7 @@ test('a worker recovers jobs at its start, and at regular times while it works',
   expect(journal[0]?.at.getTime()).toBeGreaterThan(NOON + 61_000)
   await until(async () => {
     clock.advance(500)
-    return (await places(sql, schema)).finished === 2
+    return (await countRows(sql, schema)).finished === 2
   })
   expect(started).toHaveLength(2)
 })
@@ -231,7 +231,7 @@ test('where leases are short, one that expired is found soon after its end', asy
   const worker = mill.worker().handle(quick, () => undefined)
   await mill.enqueue(quick)
   await worker.start()
-  await until(async () => (await places(sql, schema)).finished === 1)
+  await until(async () => (await countRows(sql, schema)).finished === 1)
   using statements = watchStatements(schema)
   clock.advance(10_000)
   await statements.quiet()

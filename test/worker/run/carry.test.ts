@@ -224,7 +224,7 @@ test('the default carry may depend on the input, and is computed at each run tha
 
 test('a stored carry that cannot be read ends the job dead before its handler is called', async () => {
   const end = await endOfRun(walk, none, {
-    async readTexts(row) {
+    async readLargeValues(row) {
       row.payload = '"x"'
       row.carry = '{"page":'
       return true

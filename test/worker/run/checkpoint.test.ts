@@ -99,7 +99,7 @@ test('a checkpoint whose response was lost is repeated, and the run continues', 
   let lost: Promise<void> | undefined
   const worker = mill.worker().handle(copy, async (_input, run) => {
     run.carry.line = 9
-    lost = proxy.loseAnswer('for key share')
+    lost = proxy.dropResponse('for key share')
     await run.checkpoint()
   })
   const { id } = await mill.enqueue(copy)

@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest'
 import { defineJob } from '../../../src/index.ts'
-import { places, setup } from '../../support/mill.ts'
+import { countRows, setup } from '../../support/mill.ts'
 import { until } from '../../support/until.ts'
 
 const ping = defineJob('ping')
@@ -17,7 +17,7 @@ test('the failures option of a worker may lower the limit of a job, never raise 
     throw new Error('never works')
   })
   await worker.start()
-  await until(async () => (await places(t.sql, t.schema)).finished === 2)
+  await until(async () => (await countRows(t.sql, t.schema)).finished === 2)
   expect(await mill.jobs.get(ids[0] ?? '')).toMatchObject({ state: 'dead', failures: 2, run: 2 })
   expect(await mill.jobs.get(ids[1] ?? '')).toMatchObject({ state: 'dead', failures: 1, run: 1 })
   expect(() => mill.worker({ failures: 0 })).toThrow('"failures" got 0')

@@ -1,13 +1,13 @@
 import { setTimeout as pause } from 'node:timers/promises'
 import { expect, test } from 'vitest'
 import * as z from 'zod'
-import { makeId } from '../../../src/core/id.ts'
+import { createId } from '../../../src/core/id.ts'
 import { defineJob, InvalidOptionError, typed } from '../../../src/index.ts'
 import type { Run } from '../../../src/index.ts'
 import { collect } from '../../support/collect.ts'
 import { databaseOfFile } from '../../support/file-database.ts'
 import {
-  assertOnePlace,
+  assertEachJobInOneTable,
   assertRunsRecordedOnce,
   manualSetup,
   NOON,
@@ -44,7 +44,7 @@ async function runOnce(
   await worker.start()
   await until(async () => (await sql.query('select from timeline')).rows.length > 0)
   await worker.stop()
-  await assertOnePlace(sql, schema)
+  await assertEachJobInOneTable(sql, schema)
   await assertRunsRecordedOnce(sql, schema)
   const jobs = await collect(mill.jobs.list({}, { order: 'oldest' }))
   const enqueued = jobs.filter((job) => job.id !== id).map((job) => [job.kind, job.input] as const)
@@ -182,7 +182,7 @@ test('a follow-up whose id or key an open transaction holds delays no other run'
   await using bench = await setup()
   const { mill, sql } = bench
   const app = await bench.session()
-  const id = makeId(NOON)
+  const id = createId(NOON)
   await app.query('begin')
   await mill.in(app).enqueue(next, 'mine', { id })
   await mill.in(app).enqueue(keyed, 'mine')
@@ -220,7 +220,7 @@ test('hundreds of follow-ups of one run are all written', async () => {
 test('a settlement whose response was lost writes its follow-ups once', async () => {
   await using proxy = await proxyTo(await databaseOfFile())
   await using bench = await setup({ database: proxy.url })
-  const lost = proxy.loseAnswer('settle_runs')
+  const lost = proxy.dropResponse('settle_runs')
   const { id, enqueued } = await runOnce(bench, (run) => run.enqueue(next, 'a'))
   await lost
   expect(enqueued).toEqual([['next', 'a']])

@@ -4,7 +4,7 @@ import { defineJob, GiveUp, RetryIn, typed } from '../../../src/index.ts'
 import type { JobRecord, JournalEntry, Run } from '../../../src/index.ts'
 import { collect } from '../../support/collect.ts'
 import {
-  assertOnePlace,
+  assertEachJobInOneTable,
   assertRunsRecordedOnce,
   manualSetup,
   NOON,
@@ -34,7 +34,7 @@ async function runOnce(
   await worker.start()
   await until(async () => (await sql.query('select from timeline')).rows.length === 1)
   await worker.stop()
-  await assertOnePlace(sql, schema)
+  await assertEachJobInOneTable(sql, schema)
   await assertRunsRecordedOnce(sql, schema)
   const job = await mill.jobs.get(id)
   if (job === null) throw new Error('the job has no record')

@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest'
 import { defineJob, typed } from '../../../src/index.ts'
 import { untilBlocked } from '../../support/blocked.ts'
-import { assertOnePlace, manualSetup, places } from '../../support/mill.ts'
+import { assertEachJobInOneTable, manualSetup, countRows } from '../../support/mill.ts'
 import { until } from '../../support/until.ts'
 
 const visit = defineJob('visit', { input: typed<number>() })
@@ -18,7 +18,7 @@ test('jobs of a queue that is paused during their claim go back, and none of the
   await worker.start()
   // From these the worker learns that runs are short.
   await mill.enqueueMany(visit, [-1, -1, -1, -1])
-  await until(async () => (await places(sql, schema)).finished === 4)
+  await until(async () => (await countRows(sql, schema)).finished === 4)
   const other = await session()
   await other.query('begin')
   await other.query('lock table leases in share mode')
@@ -29,8 +29,8 @@ test('jobs of a queue that is paused during their claim go back, and none of the
   await untilBlocked(sql)
   await mill.queues.pause('default')
   await other.query('rollback')
-  await until(async () => (await places(sql, schema)).ready === JOBS, { ms: 5_000 })
+  await until(async () => (await countRows(sql, schema)).ready === JOBS, { ms: 5_000 })
   expect(done).toBe(4)
   await worker.stop()
-  await assertOnePlace(sql, schema)
+  await assertEachJobInOneTable(sql, schema)
 })

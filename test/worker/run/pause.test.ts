@@ -2,7 +2,12 @@ import { expect, test } from 'vitest'
 import { defineJob, InvalidOptionError, typed } from '../../../src/index.ts'
 import type { HandlerReturn, JobRecord, JournalEntry, Run } from '../../../src/index.ts'
 import { collect } from '../../support/collect.ts'
-import { assertOnePlace, assertRunsRecordedOnce, manualSetup, NOON } from '../../support/mill.ts'
+import {
+  assertEachJobInOneTable,
+  assertRunsRecordedOnce,
+  manualSetup,
+  NOON,
+} from '../../support/mill.ts'
 import type { ManualSetup } from '../../support/mill.ts'
 import { until } from '../../support/until.ts'
 
@@ -21,7 +26,7 @@ async function runOnce(
   await worker.start()
   await until(async () => (await sql.query('select from timeline')).rows.length > 0)
   await worker.stop()
-  await assertOnePlace(sql, schema)
+  await assertEachJobInOneTable(sql, schema)
   await assertRunsRecordedOnce(sql, schema)
   return { job: await mill.jobs.get(id), journal: await collect(mill.jobs.journal(id)) }
 }

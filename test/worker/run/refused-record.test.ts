@@ -1,7 +1,12 @@
 import { expect, test } from 'vitest'
 import { defineJob, typed } from '../../../src/index.ts'
 import { gate } from '../../support/gate.ts'
-import { assertOnePlace, assertRunsRecordedOnce, places, setup } from '../../support/mill.ts'
+import {
+  assertEachJobInOneTable,
+  assertRunsRecordedOnce,
+  countRows,
+  setup,
+} from '../../support/mill.ts'
 import { watchStatements } from '../../support/statements.ts'
 import { until } from '../../support/until.ts'
 
@@ -28,9 +33,9 @@ test('when one of 500 results cannot be stored, 499 jobs settle, and the one is 
   await worker.start()
   await until(() => runs.now === 500)
   runs.open()
-  await until(async () => (await places(sql, schema)).leases === 0)
+  await until(async () => (await countRows(sql, schema)).leases === 0)
 
-  expect(await places(sql, schema)).toMatchObject({ finished: 500, ready: 0 })
+  expect(await countRows(sql, schema)).toMatchObject({ finished: 500, ready: 0 })
   expect(await mill.jobs.get(enqueued[313]?.id ?? '')).toMatchObject({
     state: 'completed',
     run: 1,
@@ -39,7 +44,7 @@ test('when one of 500 results cannot be stored, 499 jobs settle, and the one is 
   })
   // The batch is bisected, not written row by row.
   expect(statements.count('settle_runs')).toBeLessThan(60)
-  await assertOnePlace(sql, schema)
+  await assertEachJobInOneTable(sql, schema)
   await assertRunsRecordedOnce(sql, schema)
 })
 

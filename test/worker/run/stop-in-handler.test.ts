@@ -2,7 +2,12 @@ import { expect, test } from 'vitest'
 import { defineJob, ShutdownError, typed } from '../../../src/index.ts'
 import type { Run } from '../../../src/index.ts'
 import { gate } from '../../support/gate.ts'
-import { assertOnePlace, assertRunsRecordedOnce, manualSetup, places } from '../../support/mill.ts'
+import {
+  assertEachJobInOneTable,
+  assertRunsRecordedOnce,
+  manualSetup,
+  countRows,
+} from '../../support/mill.ts'
 import { until } from '../../support/until.ts'
 
 const visit = defineJob('visit', { input: typed<number>() })
@@ -24,14 +29,14 @@ test('a handler that stops its worker at once also stops the jobs that were clai
   await mill.enqueueMany(visit, [0, 1, 2])
   await worker.start()
   await until(() => stopped !== undefined)
-  await until(async () => (await places(sql, schema)).finished === 1)
+  await until(async () => (await countRows(sql, schema)).finished === 1)
   // Runs that started are aborted; jobs that did not are pending again.
   expect(seen.map((run) => run.signal.reason)).toEqual(
     seen.map(() => expect.any(ShutdownError) as unknown),
   )
   runs.open()
   await stopped
-  await assertOnePlace(sql, schema)
+  await assertEachJobInOneTable(sql, schema)
   await assertRunsRecordedOnce(sql, schema)
 })
 
@@ -59,6 +64,6 @@ test('jobs that wait behind a run that stops the worker go back, and none starts
   })
   await until(() => isStopped, { ms: 5_000 })
   expect(late, 'runs that started after the stop').toBe(0)
-  expect(await places(sql, schema)).toMatchObject({ ready: 18, leases: 0, finished: 2 })
+  expect(await countRows(sql, schema)).toMatchObject({ ready: 18, leases: 0, finished: 2 })
   await assertRunsRecordedOnce(sql, schema)
 })

@@ -3,7 +3,7 @@ import { defineJob, RunTimeoutError, typed } from '../../../src/index.ts'
 import type { Run } from '../../../src/index.ts'
 import { collect } from '../../support/collect.ts'
 import { gate } from '../../support/gate.ts'
-import { assertRunsRecordedOnce, manualSetup, NOON, places } from '../../support/mill.ts'
+import { assertRunsRecordedOnce, manualSetup, NOON, countRows } from '../../support/mill.ts'
 import { until } from '../../support/until.ts'
 
 const visit = defineJob('visit', {
@@ -45,7 +45,7 @@ test('a run whose handler never returns fails when its time is up, and its slot 
 
   // What the abandoned handler returns later is ignored.
   runs.open()
-  await until(async () => (await places(sql, schema)).finished === 1)
+  await until(async () => (await countRows(sql, schema)).finished === 1)
   expect(await mill.jobs.get(stuck.id)).toMatchObject({ state: 'pending', failures: 1 })
   await assertRunsRecordedOnce(sql, schema)
 })
@@ -60,7 +60,7 @@ test('a run that ends in time is not aborted, and leaves no timer behind', async
   })
   await mill.enqueue(visit, 'quick')
   await worker.start()
-  await until(async () => (await places(sql, schema)).finished === 1)
+  await until(async () => (await countRows(sql, schema)).finished === 1)
   clock.advance(10_000)
   expect(seen[0]?.signal.aborted).toBe(false)
   await bench.close()

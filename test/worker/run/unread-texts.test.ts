@@ -5,8 +5,8 @@ import { createManualClock } from '../../../src/core/time/manual-clock.ts'
 import type { Lane } from '../../../src/database/connections/executor.ts'
 import { DatabaseError, defineJob, LeaseLostError, typed } from '../../../src/index.ts'
 import type { ActiveRun } from '../../../src/worker/run/active-run.ts'
-import { APART } from '../../../src/worker/claim/claim-statements.ts'
-import { afterRefusal } from '../../../src/worker/settle/outcome.ts'
+import { OMITTED } from '../../../src/worker/claim/claim-statements.ts'
+import { afterUnreadable } from '../../../src/worker/settle/outcome.ts'
 import { createLargeValueReader } from '../../../src/worker/run/left-out-texts.ts'
 import { claimerOn } from '../../support/claimer.ts'
 import { endOfRun, none } from '../../support/end-of-run.ts'
@@ -22,11 +22,11 @@ test('a claim does not read large values: the worker reads them when the run sta
   await t.mill.enqueueMany(read, [LONG, 'short'])
   await using executor = await executorOn(t)
   const { jobs } = await claimerOn(executor, 'read').claim()
-  expect(jobs.map(({ payload }) => payload)).toEqual([APART, '"short"'])
+  expect(jobs.map(({ payload }) => payload)).toEqual([OMITTED, '"short"'])
 })
 
 test('a claimed job whose large values cannot be read goes back without a failure', async () => {
-  const end = await endOfRun(read, none, { readTexts: () => Promise.resolve(false) })
+  const end = await endOfRun(read, none, { readLargeValues: () => Promise.resolve(false) })
   expect(end).toMatchObject({ type: 'update', update: { outcome: 'released' } })
 })
 
@@ -44,8 +44,8 @@ test('a job whose large value the server cannot read comes back after growing de
     run: () => Promise.reject(corrupt),
   })
   const end = await endOfRun(read, none, {
-    readTexts: createLargeValueReader({ ...executor, lane: broken }, () => () => undefined),
-    refused: async (job, _kind, error) => afterRefusal(job, error, 0),
+    readLargeValues: createLargeValueReader({ ...executor, lane: broken }, () => () => undefined),
+    onUnreadable: async (job, _kind, error) => afterUnreadable(job, error, 0),
   })
   expect(end).toMatchObject({ type: 'update', update: { outcome: 'retried', reason: 'retry' } })
 })
@@ -60,7 +60,7 @@ test('the timeout of a run starts when its large values have been read', async (
     },
     {
       clock,
-      async readTexts(row) {
+      async readLargeValues(row) {
         clock.advance(60_000)
         row.payload = '"long"'
         return true
@@ -77,13 +77,13 @@ test('a job that this release cannot read counts no failure when the journal is 
   const strict = defineJob('read', { input: z.number() })
   const end = await endOfRun(strict, none, {
     clock,
-    async readTexts(row) {
+    async readLargeValues(row) {
       row.payload = '"long"'
       return true
     },
-    async refused(job, _kind, error) {
+    async onUnreadable(job, _kind, error) {
       clock.advance(60_000)
-      return afterRefusal(job, error, 0)
+      return afterUnreadable(job, error, 0)
     },
   })
   expect(end).toMatchObject({ type: 'update', update: { outcome: 'retried', reason: 'retry' } })
@@ -107,10 +107,10 @@ test('a schema that responds after the timeout of the run does not bring the job
   })
   const end = endOfRun(slow, none, {
     clock,
-    async refused(job, _kind, error) {
+    async onUnreadable(job, _kind, error) {
       finishValidation?.()
       await nextTurn()
-      return afterRefusal(job, error, 0)
+      return afterUnreadable(job, error, 0)
     },
   })
   await until(() => finishValidation !== undefined)
@@ -131,7 +131,7 @@ test('a run that lost its lease during its settlement is aborted when that has n
       abortReason = run.signal.reason
     },
     {
-      made: (run) => (active = run),
+      onCreated: (run) => (active = run),
       async transact(run) {
         if ('onSettling' in run) run.onSettling()
         // As the lease renewal does.

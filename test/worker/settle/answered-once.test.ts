@@ -2,7 +2,7 @@ import { expect, test } from 'vitest'
 import { defineJob, typed } from '../../../src/index.ts'
 import { untilBlocked } from '../../support/blocked.ts'
 import { gate } from '../../support/gate.ts'
-import { assertRunsRecordedOnce, manualSetup, places, setup } from '../../support/mill.ts'
+import { assertRunsRecordedOnce, manualSetup, countRows, setup } from '../../support/mill.ts'
 import { until } from '../../support/until.ts'
 
 const visit = defineJob('visit', {
@@ -36,13 +36,13 @@ test('a worker stops also after a batch in which one record is rejected, one is 
   await until(() => runs.now === 3)
   runs.open()
   // The rejected one goes with the next batch, so all three are resolved by then.
-  await until(async () => (await places(sql, schema)).finished === 2)
+  await until(async () => (await countRows(sql, schema)).finished === 2)
   let isStopped = false
   void worker.stop({ grace: 0 }).then(() => {
     isStopped = true
   })
   await until(() => isStopped, { ms: 5_000 })
-  expect(await places(sql, schema)).toMatchObject({ finished: 2, ready: 0, leases: 1 })
+  expect(await countRows(sql, schema)).toMatchObject({ finished: 2, ready: 0, leases: 1 })
   const jobs = await Promise.all(enqueued.map(({ id }) => mill.jobs.get(id)))
   expect(jobs).toMatchObject([
     { state: 'completed', run: 1, result: 1 },
@@ -73,7 +73,7 @@ test('a worker that waited until ended runs were written continues afterwards, a
     Array.from({ length: JOBS }, (_, index) => index),
   )
   await until(() => done >= 2_000)
-  await until(async () => (await places(sql, schema)).leases === done)
+  await until(async () => (await countRows(sql, schema)).leases === done)
   await other.query('rollback')
-  await until(async () => (await places(sql, schema)).finished === JOBS + 1, { ms: 10_000 })
+  await until(async () => (await countRows(sql, schema)).finished === JOBS + 1, { ms: 10_000 })
 })

@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest'
-import { makeId } from '../../../src/core/id.ts'
+import { createId } from '../../../src/core/id.ts'
 import { createManualClock } from '../../../src/core/time/manual-clock.ts'
 import type { Lane } from '../../../src/database/connections/executor.ts'
 import { createEndNotices } from '../../../src/worker/settle/end-notices.ts'
@@ -38,7 +38,7 @@ test('a worker announces only the ends of jobs that a client waits for, those of
   await using t = await manualSetup()
   await using statements = await executorOn(t)
   const { waits, sent } = createFixture(statements.lane('announce'))
-  const [first, second, third] = [makeId(NOON), makeId(NOON), makeId(NOON)]
+  const [first, second, third] = [createId(NOON), createId(NOON), createId(NOON)]
   waits.onHint({ type: 'wait', id: first })
   waits.onHint({ type: 'wait', id: second })
   waits.onHint({ type: 'wait', id: 'no id, "}' })
@@ -54,7 +54,7 @@ test('a worker remembers the newest 10 000 waits, for an hour', async () => {
   await using t = await manualSetup()
   await using statements = await executorOn(t)
   const { waits, sent, clock } = createFixture(statements.lane('announce'))
-  const ids = Array.from({ length: 10_001 }, () => makeId(NOON))
+  const ids = Array.from({ length: 10_001 }, () => createId(NOON))
   for (const id of ids) waits.onHint({ type: 'wait', id })
   const [oldest = '', second = ''] = ids
   waits.settled(oldest)

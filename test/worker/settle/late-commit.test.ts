@@ -4,7 +4,7 @@ import { defineJob, typed } from '../../../src/index.ts'
 import type { Mill } from '../../../src/index.ts'
 import { untilBlocked } from '../../support/blocked.ts'
 import { databaseOfFile } from '../../support/file-database.ts'
-import { places, setup } from '../../support/mill.ts'
+import { countRows, setup } from '../../support/mill.ts'
 import { notices } from '../../support/notices.ts'
 import { proxyTo } from '../../support/proxy.ts'
 import { until } from '../../support/until.ts'
@@ -60,9 +60,9 @@ test.each(CASES)(
     await untilBlocked(sql, 2)
     await letCommit()
     await ended
-    await until(async () => (await places(sql, schema)).finished === 1)
+    await until(async () => (await countRows(sql, schema)).finished === 1)
     expect(await mill.jobs.get(id)).toMatchObject({ state: 'completed', run: 1, failures: 0 })
-    await until(async () => (await places(sql, schema)).leases === 0)
+    await until(async () => (await countRows(sql, schema)).leases === 0)
     expect(log.messages.filter((message) => message.includes('lost its lease'))).toEqual([])
   },
 )

@@ -2,7 +2,12 @@ import { expect, test } from 'vitest'
 import { defineJob, typed } from '../../../src/index.ts'
 import { gate } from '../../support/gate.ts'
 import { databaseOfFile } from '../../support/file-database.ts'
-import { assertOnePlace, assertRunsRecordedOnce, places, setup } from '../../support/mill.ts'
+import {
+  assertEachJobInOneTable,
+  assertRunsRecordedOnce,
+  countRows,
+  setup,
+} from '../../support/mill.ts'
 import { notices } from '../../support/notices.ts'
 import { proxyTo } from '../../support/proxy.ts'
 import { watchStatements } from '../../support/statements.ts'
@@ -46,14 +51,14 @@ test.each([
     await mill.enqueueMany<typeof noResult | typeof visit>(kind, names)
     await worker.start()
     await until(() => runs.now === 3)
-    const lost = proxy.loseAnswer(statement)
+    const lost = proxy.dropResponse(statement)
     runs.open()
     await lost
     await until(() => statements.count('settled_runs') === 1)
     await statements.quiet()
 
-    expect(await places(sql, schema)).toEqual(settled)
-    await assertOnePlace(sql, schema)
+    expect(await countRows(sql, schema)).toEqual(settled)
+    await assertEachJobInOneTable(sql, schema)
     await assertRunsRecordedOnce(sql, schema)
     expect(statements.count(statement)).toBe(1)
     expect(log.messages.filter((message) => message.includes('lost its lease'))).toEqual([])
@@ -79,7 +84,7 @@ test('a settlement that did not commit is repeated until it has', async () => {
   await sql.query('select pg_terminate_backend($1)', [backend.pid])
   await until(() => statements.count('settled_runs') >= 1)
   await blocker.query('rollback')
-  await until(async () => (await places(sql, schema)).finished === 1)
+  await until(async () => (await countRows(sql, schema)).finished === 1)
   expect(await mill.jobs.get(id)).toMatchObject({ state: 'completed', run: 1, result: 'a' })
   await assertRunsRecordedOnce(sql, schema)
   expect(log.messages.filter((message) => message.includes('lost its lease'))).toEqual([])
@@ -106,7 +111,7 @@ test('a deadlock, a serialization failure or a full disk counts no failure of th
   const worker = mill.worker().handle(visit, (name) => name)
   const { id } = await mill.enqueue(visit, 'a')
   await worker.start()
-  await until(async () => (await places(sql, schema)).finished === 1)
+  await until(async () => (await countRows(sql, schema)).finished === 1)
   expect(await mill.jobs.get(id)).toMatchObject({ state: 'completed', run: 1, failures: 0 })
 })
 
@@ -133,7 +138,7 @@ test('a settlement that is rejected until the lease has ended counts no failure,
     log.messages.some((message) => message.startsWith('a run could not be settled')),
   )
   await sql.query('drop trigger full_disk on finished')
-  await until(async () => (await places(sql, schema)).finished === 1, { ms: 25_000 })
+  await until(async () => (await countRows(sql, schema)).finished === 1, { ms: 25_000 })
   expect(calls).toBe(2)
   // Its own worker put it back: a lease in its name that it does not run.
   expect(await mill.jobs.get(id)).toMatchObject({ state: 'completed', run: 2, failures: 0 })

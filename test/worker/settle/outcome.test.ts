@@ -1,6 +1,6 @@
 import * as fc from 'fast-check'
 import { expect, test } from 'vitest'
-import { makeId } from '../../../src/core/id.ts'
+import { createId } from '../../../src/core/id.ts'
 import { GiveUp, LeaseLostError, RetryIn, ShutdownError } from '../../../src/index.ts'
 import { DEFAULT_POLICY } from '../../../src/jobs/define/policy.ts'
 import type { Policy } from '../../../src/jobs/define/policy.ts'
@@ -12,7 +12,7 @@ import {
   encodedError,
 } from '../../../src/worker/settle/outcome.ts'
 import type { RunOfJob } from '../../../src/worker/settle/outcome.ts'
-import { afterLapse, isShutdown } from '../../../src/worker/settle/interruptions.ts'
+import { afterLeaseExpiry, isShutdown } from '../../../src/worker/settle/interruptions.ts'
 
 const DAY = 86_400_000
 const policy: Policy = {
@@ -20,7 +20,7 @@ const policy: Policy = {
   failures: 3,
   backoff: { type: 'linear', baseMs: 1_000, factor: 2, capMs: 60_000, jitter: 0 },
 }
-const id = makeId(1)
+const id = createId(1)
 
 function run(change: Partial<RunOfJob> = {}): RunOfJob {
   return {
@@ -104,7 +104,7 @@ test.each([
   [1, { outcome: 'stale-recovered', reason: 'recover', failures: 2, delay_ms: 2_000 }],
   [2, { outcome: 'dead', reason: 'failed', failures: 3, keep_ms: 30 * DAY }],
 ])('an expired lease after %d failures of 3 counts as one more', (failures, expected) => {
-  const update = afterLapse(run({ failures, remarks: {} }))
+  const update = afterLeaseExpiry(run({ failures, remarks: {} }))
   expect(update).toMatchObject(expected)
   expect(JSON.parse(update.error ?? '')).toMatchObject({ code: 'LEASE_LOST' })
 })
@@ -176,7 +176,7 @@ test('delays are integer milliseconds, failures never decrease, and the last fai
           failures,
           policy: { ...DEFAULT_POLICY, failures: limit, backoff: curve },
         })
-        for (const update of [afterThrow(job, new Error('x')), afterLapse(job)]) {
+        for (const update of [afterThrow(job, new Error('x')), afterLeaseExpiry(job)]) {
           expect(update.failures).toBe(failures + 1)
           expect(update.outcome === 'dead').toBe(failures + 1 >= limit)
           expect(Number.isInteger(update.delay_ms ?? 0)).toBe(true)

@@ -12,7 +12,7 @@ import {
 import { claimerOn } from '../../support/claimer.ts'
 import { collect } from '../../support/collect.ts'
 import { executorOn } from '../../support/executor.ts'
-import { assertOnePlace, assertRunsRecordedOnce, manualSetup } from '../../support/mill.ts'
+import { assertEachJobInOneTable, assertRunsRecordedOnce, manualSetup } from '../../support/mill.ts'
 
 const visit = defineJob('visit')
 const worker = 'ada'
@@ -65,7 +65,7 @@ test.each([
       worker: null,
       startedAt: null,
     })
-    await assertOnePlace(sql, schema)
+    await assertEachJobInOneTable(sql, schema)
     await assertRunsRecordedOnce(sql, schema)
   },
 )

@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest'
 import { defineJob, typed } from '../../../src/index.ts'
-import { manualSetup, places } from '../../support/mill.ts'
+import { manualSetup, countRows } from '../../support/mill.ts'
 import { watchStatements } from '../../support/statements.ts'
 import { until } from '../../support/until.ts'
 
@@ -29,7 +29,7 @@ test('a worker whose runs are written one by one, because their follow-ups have 
   )
   await worker.start()
   await until(() => done >= 2_000)
-  await until(async () => (await places(sql, schema)).leases === done)
+  await until(async () => (await countRows(sql, schema)).leases === done)
   await statements.quiet()
   expect(done).toBeLessThan(JOBS)
   await other.query('rollback')

@@ -2,7 +2,7 @@ import { expect, test } from 'vitest'
 import { defineJob, defineStream, typed } from '../../../src/index.ts'
 import { effects } from '../../support/effects.ts'
 import { databaseOfFile } from '../../support/file-database.ts'
-import { assertOnePlace, assertRunsRecordedOnce, setup } from '../../support/mill.ts'
+import { assertEachJobInOneTable, assertRunsRecordedOnce, setup } from '../../support/mill.ts'
 import { proxyTo } from '../../support/proxy.ts'
 import type { Proxy } from '../../support/proxy.ts'
 import { until } from '../../support/until.ts'
@@ -46,7 +46,7 @@ test('a run whose transaction is on a dead connection does not keep its job', as
   await until(async () => (await mill.jobs.get(id))?.state === 'completed')
   expect(await done.runs()).toEqual([2])
   await worker.stop()
-  await assertOnePlace(sql, schema)
+  await assertEachJobInOneTable(sql, schema)
   await assertRunsRecordedOnce(sql, schema)
 })
 

@@ -1,7 +1,7 @@
 import postgres from 'postgres'
 import { expect, test } from 'vitest'
 import { defineJob, InvalidOptionError } from '../../../src/index.ts'
-import { bookOnce, startAfresh, thrownBy } from '../../support/booking.ts'
+import { bookOnce, resetTables, thrownBy } from '../../support/booking.ts'
 import { freshDatabase } from '../../support/database.ts'
 import { gate } from '../../support/gate.ts'
 import { manualSetup, setup } from '../../support/mill.ts'
@@ -42,7 +42,7 @@ test('in a transaction of postgres.js effects and settlement commit together, or
   })
   expect(result).toBe(7)
   expect(committed).toMatchObject({ runs: [1], job: { state: 'completed' } })
-  await startAfresh(bench)
+  await resetTables(bench)
   const undone = await bookOnce(bench, (run, done) =>
     run.transaction(db, async (tx) => {
       await tx.unsafe(done.insert, [run.id, run.number])
@@ -74,7 +74,7 @@ test('any object with transaction(fn) will do, and one that opens no transaction
   )
   expect(committed).toMatchObject({ runs: [1], job: { state: 'completed' } })
 
-  await startAfresh(bench)
+  await resetTables(bench)
   const swallowing = {
     transaction: (fn: (tx: typeof client) => Promise<unknown>) =>
       db.transaction(fn).catch(() => undefined),
@@ -83,7 +83,7 @@ test('any object with transaction(fn) will do, and one that opens no transaction
     run.transaction(swallowing, () => Promise.reject(new Error('unheard'))),
   )
   expect(swallowed).toMatchObject({ job: { state: 'pending', failures: 1 } })
-  await startAfresh(bench)
+  await resetTables(bench)
 
   const inside = { ...db, rollback: () => undefined }
   let thrown: unknown
@@ -121,7 +121,7 @@ test('a transaction on another database is an error that says so, not a lost lea
     thrown.push(await thrownBy(run.transaction(elsewhere, fn)))
     return run.pause({ for: '1m' })
   })
-  await startAfresh(bench)
+  await resetTables(bench)
   await bookOnce(bench, async (run) => {
     thrown.push(await thrownBy(run.transaction(migrated, fn)))
   })
@@ -191,7 +191,7 @@ test('functions of the caller can open the transaction, at any isolation level, 
     ),
   )
   expect(committed).toMatchObject({ runs: [1], job: { state: 'completed' } })
-  await startAfresh(bench)
+  await resetTables(bench)
   let thrown: unknown
   await bookOnce(bench, async (run) => {
     thrown = await thrownBy(run.transaction(openedBy('select 1', 'select 1'), async () => 1))

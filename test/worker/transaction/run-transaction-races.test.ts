@@ -164,7 +164,7 @@ test('when the response to a commit is lost, the client checks it and reports th
   const { job, runs } = await bookOnce(bench, async (run, done) => {
     result = await run.transaction(async (tx) => {
       await tx.query(done.insert, [run.id, run.number])
-      lost = proxy.loseAnswer('commit')
+      lost = proxy.dropResponse('commit')
       return 'there'
     })
   })

@@ -3,7 +3,7 @@ import * as z from 'zod'
 import { defineJob, defineOutbox, typed } from '../../../src/index.ts'
 import type { JobKind } from '../../../src/index.ts'
 import { collect } from '../../support/collect.ts'
-import { assertOnePlace, assertRunsRecordedOnce, manualSetup } from '../../support/mill.ts'
+import { assertEachJobInOneTable, assertRunsRecordedOnce, manualSetup } from '../../support/mill.ts'
 import type { ManualSetup } from '../../support/mill.ts'
 import { notices } from '../../support/notices.ts'
 import { watchStatements } from '../../support/statements.ts'
@@ -81,7 +81,7 @@ test('a new required field kills none of the jobs that wait, and is reported onc
   // One of each worker.
   expect(warnings).toHaveLength(3)
   expect(warnings[0]).toContain('cannot be read by this worker')
-  await assertOnePlace(sql, schema)
+  await assertEachJobInOneTable(sql, schema)
   // Fixed: the field has a default.
   const fixed = defineJob('mail', {
     input: z.object({ to: z.string(), locale: z.string().default('en') }),

@@ -5,7 +5,7 @@ import type { Library } from './library.ts'
 export const drizzle: Library = {
   name: 'Drizzle',
   matches: (db) => hasMethod(db, 'execute') && has(db, 'session') && has(db, 'dialect'),
-  isInside: (db) => hasMethod(db, 'rollback'),
+  isTransaction: (db) => hasMethod(db, 'rollback'),
   // Drizzle sends statements after the end of a transaction too. Only its driver knows of the end.
   senderOf(tx) {
     const client = property(property(tx, 'session'), 'client')

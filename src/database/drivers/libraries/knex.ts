@@ -8,7 +8,7 @@ export const knex: Library = {
     hasMethod(db, 'raw') &&
     hasMethod(db, 'transaction') &&
     !objection.matches(db),
-  isInside: (db) => property(db, 'isTransaction') === true,
+  isTransaction: (db) => property(db, 'isTransaction') === true,
   senderOf: (trx) => ({
     // Knex would take each `?` for a placeholder, also in the name of a schema. It passes `options`
     // to pg as they are, and its logs and errors show only the name of the statement.
@@ -23,6 +23,6 @@ export const objection: Library = {
   name: 'Objection',
   hasOtherQuery: true,
   matches: (model) => hasMethod(model, 'bindKnex'),
-  isInside: (model) => knex.isInside(callMethod(model, 'knex')),
+  isTransaction: (model) => knex.isTransaction(callMethod(model, 'knex')),
   senderOf: (model) => knex.senderOf(callMethod(model, 'knex')),
 }

@@ -4,7 +4,7 @@ import type { Library } from './library.ts'
 export const kysely: Library = {
   name: 'Kysely',
   matches: (db) => hasMethod(db, 'executeQuery') && hasMethod(db, 'withoutPlugins'),
-  isInside: (db) => property(db, 'isTransaction') === true,
+  isTransaction: (db) => property(db, 'isTransaction') === true,
   senderOf(trx) {
     // Plugins would rename columns and parse strings that look like JSON.
     const plain = callMethod(trx, 'withoutPlugins')

@@ -11,7 +11,7 @@ export interface Library {
   /** True for its databases and its transactions. */
   matches(value: unknown): boolean
   /** False for a whole database. */
-  isInside(value: unknown): boolean
+  isTransaction(value: unknown): boolean
   /** Undefined if the transaction is on a driver that Millrace does not know. */
   senderOf(tx: unknown): Sender | undefined
   /** Calls `work` once, in a new transaction. Default: `db.transaction(work)`. */

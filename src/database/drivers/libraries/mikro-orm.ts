@@ -7,7 +7,7 @@ import type { Library } from './library.ts'
 export const mikroOrm: Library = {
   name: 'MikroORM',
   matches: (db) => hasMethod(managerOf(db), 'getTransactionContext'),
-  isInside: (db) => contextOf(db) !== undefined,
+  isTransaction: (db) => contextOf(db) !== undefined,
   senderOf(em) {
     const context = contextOf(em)
     return [kysely, knex].find((library) => library.matches(context))?.senderOf(context)

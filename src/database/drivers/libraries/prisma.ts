@@ -4,7 +4,7 @@ import type { Library } from './library.ts'
 export const prisma: Library = {
   name: 'Prisma',
   matches: (db) => hasMethod(db, '$queryRawUnsafe'),
-  isInside: (db) => !hasMethod(db, '$connect'),
+  isTransaction: (db) => !hasMethod(db, '$connect'),
   senderOf: (tx) => ({
     async send({ text, values }) {
       try {

@@ -5,7 +5,7 @@ import type { Library } from './library.ts'
 export const sequelize: Library = {
   name: 'Sequelize',
   matches: (db) => hasMethod(db, 'getQueryInterface') || hasMethod(db, 'afterCommit'),
-  isInside: (db) => hasMethod(db, 'afterCommit'),
+  isTransaction: (db) => hasMethod(db, 'afterCommit'),
   // `sequelize.query` would take each `$` for a parameter, also in the name of a schema.
   senderOf(tx) {
     const client = property(tx, 'connection') ?? callMethod(tx, 'getConnectionIfExists')

@@ -5,7 +5,7 @@ export const slonik: Library = {
   name: 'Slonik',
   hasOtherQuery: true,
   matches: (db) => hasMethod(db, 'maybeOneFirst'),
-  isInside: (db) => !hasMethod(db, 'end'),
+  isTransaction: (db) => !hasMethod(db, 'end'),
   senderOf: (tx) => ({
     send: ({ text, values }) =>
       callMethod(tx, 'query', {

@@ -71,7 +71,7 @@ export interface QueueFinderOptions {
   readonly isListening?: () => boolean
   readonly claimLane: Lane
   /** For searches, which may be slow. */
-  readonly lookLane: Lane
+  readonly scanLane: Lane
 }
 
 // In one claim. Each takes the server some microseconds.
@@ -105,7 +105,7 @@ export function createQueueFinder(options: QueueFinderOptions): QueueFinder | nu
     if (queues.length === 0) return
     const plan = planClaim(
       { ...space, queues },
-      { slots: ROOM_FOR_ALL, positions, turn: 0, most: 1 },
+      { slots: ROOM_FOR_ALL, positions, turn: 0, limit: 1 },
     )
     try {
       const rows = await options.claimLane.run(nextDueByQueue, probeParams(plan.rows))
@@ -131,11 +131,11 @@ export function createQueueFinder(options: QueueFinderOptions): QueueFinder | nu
 
   async function searchAll(): Promise<ScanResult> {
     const until = instantText(clock.now() + HORIZON_MS)
-    let starts = served.beginnings.map((text) => ({ beginning: text, queue: text, level: -1 }))
+    let starts = served.prefixes.map((text) => ({ beginning: text, queue: text, level: -1 }))
     let found = false
     let worked = 0
     while (starts.length > 0) {
-      const rows = await options.lookLane.run(seekQueues, {
+      const rows = await options.scanLane.run(seekQueues, {
         starts: JSON.stringify(starts),
         lanes,
         until,

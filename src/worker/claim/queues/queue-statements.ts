@@ -1,4 +1,4 @@
-import { statement, WORKED } from '../../../database/statement.ts'
+import { statement, ELAPSED_MS } from '../../../database/statement.ts'
 import type { Statement } from '../../../database/statement.ts'
 import { SOONEST } from '../peek-statements.ts'
 import type { PeekParams } from '../peek-statements.ts'
@@ -104,7 +104,7 @@ found as materialized (
   ) d on true
   where d.job_id is not null or l.place = $most::int
 )
-select f.beginning, f.queue, f.level, f.is_last, f.lane, f.due_at, f.job_id, ${WORKED} as worked
+select f.beginning, f.queue, f.level, f.is_last, f.lane, f.due_at, f.job_id, ${ELAPSED_MS} as worked
 from (select count(*) as found from found) all_walked
 left join found f on all_walked.found > 0`,
 )

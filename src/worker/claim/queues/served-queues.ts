@@ -1,4 +1,9 @@
-import { beginningOf, isPattern, queueNamed, testOf } from '../../../core/queue-patterns.ts'
+import {
+  literalPrefixOf,
+  isPattern,
+  unescapeQueueName,
+  createQueueMatcher,
+} from '../../../core/queue-patterns.ts'
 
 /**
  * The queues that a worker claims from. If they are few names, each claim probes all of them.
@@ -8,7 +13,7 @@ export interface ServedQueues {
   /** The queues that each claim probes; null if the worker first finds those with due jobs. */
   readonly names: readonly string[] | null
   /** The worker searches the queues whose names have one of these prefixes. */
-  readonly beginnings: readonly string[]
+  readonly prefixes: readonly string[]
   has(queue: string): boolean
 }
 
@@ -21,12 +26,12 @@ const MAX_PREFIXES = 32
 
 /** Reads the names and patterns of the option `queues`. */
 export function servedQueues(entries: readonly string[]): ServedQueues {
-  const patterns = entries.filter(isPattern).map(testOf)
-  const names = new Set(entries.filter((entry) => !isPattern(entry)).map(queueNamed))
+  const patterns = entries.filter(isPattern).map(createQueueMatcher)
+  const names = new Set(entries.filter((entry) => !isPattern(entry)).map(unescapeQueueName))
   const areFew = patterns.length === 0 && names.size <= MAX_NAMED_QUEUES
   return {
     names: areFew ? [...names] : null,
-    beginnings: areFew ? [] : prefixesOf(entries),
+    prefixes: areFew ? [] : prefixesOf(entries),
     has: (queue) => names.has(queue) || patterns.some((matches) => matches(queue)),
   }
 }
@@ -37,10 +42,10 @@ export function servedQueues(entries: readonly string[]): ServedQueues {
  */
 export function queueCapsOf(limits: ReadonlyMap<string, number>): QueueCaps {
   const patterns = [...limits].flatMap(([entry, cap]) =>
-    isPattern(entry) ? [{ matches: testOf(entry), cap }] : [],
+    isPattern(entry) ? [{ matches: createQueueMatcher(entry), cap }] : [],
   )
   const named = [...limits].flatMap(([entry, cap]) =>
-    isPattern(entry) ? [] : [[queueNamed(entry), cap] as const],
+    isPattern(entry) ? [] : [[unescapeQueueName(entry), cap] as const],
   )
   const caps = new Map(named)
   if (patterns.length === 0) return caps
@@ -55,7 +60,7 @@ export function queueCapsOf(limits: ReadonlyMap<string, number>): QueueCaps {
  * prefix.
  */
 function prefixesOf(entries: readonly string[]): readonly string[] {
-  const sorted = [...new Set(entries.map(beginningOf))].toSorted()
+  const sorted = [...new Set(entries.map(literalPrefixOf))].toSorted()
   const disjoint: string[] = []
   for (const each of sorted) {
     const last = disjoint.at(-1)

@@ -1,6 +1,6 @@
 import type { VNode } from 'preact'
 import { useState } from 'preact/hooks'
-import { testOf } from '../../../../core/queue-patterns.ts'
+import { createQueueMatcher } from '../../../../core/queue-patterns.ts'
 import type {
   NextJobsResponse,
   QueueResponse,
@@ -125,7 +125,7 @@ function Actions({ queue, settings, isPaused }: ActionsProps): VNode | null {
 function Workers({ queue }: { queue: string }): VNode {
   const { data } = useQuery<WorkersResponse>('workers')
   const workers = (data?.workers ?? []).filter(
-    ({ isAlive, queues }) => isAlive && queues.some(({ name }) => testOf(name)(queue)),
+    ({ isAlive, queues }) => isAlive && queues.some(({ name }) => createQueueMatcher(name)(queue)),
   )
   return (
     <section>
