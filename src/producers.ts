@@ -1,7 +1,7 @@
 import type { Queryable } from './database/database.ts'
 import { createBorrowedTransaction } from './database/drivers/borrowed.ts'
 import type { Executor, Runner } from './database/connections/executor.ts'
-import { runSerially } from './database/connections/calls-in-turn.ts'
+import { runSerially } from './database/connections/run-serially.ts'
 import { createNotify } from './channels/notify.ts'
 import type { MessageProducer } from './core/contracts/message-producer.ts'
 import { createPendingWork } from './core/async/pending-work.ts'

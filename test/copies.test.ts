@@ -2,7 +2,7 @@ import { mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { expect, test, vi } from 'vitest'
-import { runSerially } from '../src/database/connections/calls-in-turn.ts'
+import { runSerially } from '../src/database/connections/run-serially.ts'
 import { lockDirectory } from '../src/database/drivers/directory-lock.ts'
 import * as here from '../src/index.ts'
 import { collect } from './support/collect.ts'
@@ -12,7 +12,7 @@ import { until } from './support/until.ts'
 // All modules are loaded again, as in a monorepo with two versions or a dependency that is installed twice.
 vi.resetModules()
 const there = await import('../src/index.ts')
-const turnsThere = await import('../src/database/connections/calls-in-turn.ts')
+const turnsThere = await import('../src/database/connections/run-serially.ts')
 const locksThere = await import('../src/database/drivers/directory-lock.ts')
 vi.resetModules()
 const define = await import('../src/define.ts')

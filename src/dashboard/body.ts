@@ -1,4 +1,4 @@
-import { HttpError } from './refusal.ts'
+import { HttpError } from './http-error.ts'
 
 export const MAX_BODY_BYTES: number = 1_000_000
 

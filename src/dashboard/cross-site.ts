@@ -1,4 +1,4 @@
-import { HttpError } from './refusal.ts'
+import { HttpError } from './http-error.ts'
 
 /**
  * Rejects requests that a page of another site sent with the cookies or the password of a viewer.

@@ -1,5 +1,5 @@
 import { InvalidOptionError } from '../errors.ts'
-import { HttpError } from './refusal.ts'
+import { HttpError } from './http-error.ts'
 
 /**
  * The fields of a query string or a JSON body. All values are untrusted: each getter validates its value

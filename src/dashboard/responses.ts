@@ -1,5 +1,5 @@
 import type { ErrorResponse } from './api-types/requests.ts'
-import type { HttpError } from './refusal.ts'
+import type { HttpError } from './http-error.ts'
 import type { Target } from './target.ts'
 
 const POLICY = [

@@ -8,7 +8,7 @@ import { createNamespace } from '../database/namespace.ts'
 import { createTiming, STATEMENT_TIMEOUT_MS } from '../database/start.ts'
 import { LIMITS } from './doctor/check.ts'
 import type { Limits } from './doctor/check.ts'
-import { runDiagnosis } from './doctor/examine.ts'
+import { runDiagnosis } from './doctor/run-diagnosis.ts'
 import type { Diagnosis } from './finding.ts'
 import { readTargets } from './targets.ts'
 

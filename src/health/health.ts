@@ -5,7 +5,7 @@ import type { Executor, Runner } from '../database/connections/executor.ts'
 import { attention } from './attention/attention.ts'
 import { readFacts } from './attention/facts.ts'
 import { LIMITS } from './doctor/check.ts'
-import { runDiagnosis } from './doctor/examine.ts'
+import { runDiagnosis } from './doctor/run-diagnosis.ts'
 import type { Diagnosis, Finding } from './finding.ts'
 import { readTargets } from './targets.ts'
 

@@ -1,5 +1,5 @@
 import { checkOptions } from '../core/names.ts'
-import { decisionText } from '../core/said-text.ts'
+import { decisionText } from '../core/decision-text.ts'
 import { OPAQUE_LIMIT, statement } from '../database/statement.ts'
 import type { Statement } from '../database/statement.ts'
 

@@ -1,6 +1,6 @@
 import { sum } from '../core/numbers.ts'
 import type { Count, DurationCounts } from '../index.ts'
-import type { Snapshot, KindSnapshot } from './facts.ts'
+import type { Snapshot, KindSnapshot } from './snapshot.ts'
 import type { Histogram, Metric, Sample } from './text-format.ts'
 
 /** All metrics, in the order in which they are written. */

@@ -1,7 +1,7 @@
 import type { IncomingMessage, ServerResponse } from 'node:http'
 import { contextOf } from '../core/contracts/client-context.ts'
 import type { Mill } from '../index.ts'
-import { readSnapshot } from './facts.ts'
+import { readSnapshot } from './snapshot.ts'
 import { metricsOf } from './families.ts'
 import { CONTENT_TYPE, formatMetrics } from './text-format.ts'
 

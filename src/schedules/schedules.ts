@@ -1,4 +1,4 @@
-import { toArrayLiteral } from '../core/array-text.ts'
+import { toArrayLiteral } from '../core/array-literal.ts'
 import { checkName, checkOptions } from '../core/names.ts'
 import { createWarn } from '../core/warn.ts'
 import { decisionParams } from '../journal/decisions.ts'

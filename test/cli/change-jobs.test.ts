@@ -5,7 +5,7 @@ import { millrace } from '../support/command-line.ts'
 import { databaseOfFile } from '../support/file-database.ts'
 import type { ProgramResult } from '../support/in-process.ts'
 import { schemaOf } from '../support/migrated-template.ts'
-import { freshNamespace } from './place.ts'
+import { freshNamespace } from './namespace.ts'
 
 interface Fixture extends AsyncDisposable {
   readonly mill: Mill

@@ -5,8 +5,8 @@ import { createInterface } from 'node:readline'
 import { text } from 'node:stream/consumers'
 import { afterAll, beforeAll, expect, test } from 'vitest'
 import { millrace, startMillrace } from '../support/command-line.ts'
-import { freshNamespace } from './place.ts'
-import type { TestNamespace } from './place.ts'
+import { freshNamespace } from './namespace.ts'
+import type { TestNamespace } from './namespace.ts'
 
 let namespace: TestNamespace
 

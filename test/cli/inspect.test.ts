@@ -6,7 +6,7 @@ import { freshDatabase } from '../support/database.ts'
 import type { FreshDatabase } from '../support/database.ts'
 import { runSql } from '../support/sql.ts'
 import { until } from '../support/until.ts'
-import { freshNamespace } from './place.ts'
+import { freshNamespace } from './namespace.ts'
 
 const visit = defineJob('visit')
 const schema = 'inside'

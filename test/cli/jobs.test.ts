@@ -4,7 +4,7 @@ import { millrace } from '../support/command-line.ts'
 import { databaseOfFile } from '../support/file-database.ts'
 import { schemaOf } from '../support/migrated-template.ts'
 import { runSql } from '../support/sql.ts'
-import { freshNamespace } from './place.ts'
+import { freshNamespace } from './namespace.ts'
 
 /** A schema with tables, and the command that works on it. */
 async function setup() {

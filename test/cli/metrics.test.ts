@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest'
 import { defineJob, open } from 'millrace'
 import { millrace } from '../support/command-line.ts'
-import { freshNamespace } from './place.ts'
+import { freshNamespace } from './namespace.ts'
 
 test('metrics prints the text for Prometheus once', async () => {
   const { url, schema, args } = await freshNamespace()

@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest'
 import { hostOption } from '../../src/cli/input/values.ts'
 import { millrace } from '../support/command-line.ts'
-import { freshNamespace } from './place.ts'
+import { freshNamespace } from './namespace.ts'
 
 test.each<readonly [args: readonly string[], code: number, text: string]>([
   [['jobs', 'cancel', '--text', ''], 2, 'it is blank'],

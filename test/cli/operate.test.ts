@@ -2,7 +2,7 @@ import { userInfo } from 'node:os'
 import { expect, test } from 'vitest'
 import { defineJob, open, typed } from 'millrace'
 import { millrace } from '../support/command-line.ts'
-import { freshNamespace } from './place.ts'
+import { freshNamespace } from './namespace.ts'
 
 const visit = defineJob('visit', { input: typed<string>() })
 

@@ -4,7 +4,7 @@ import { expect, test } from 'vitest'
 import { open } from 'millrace'
 import { millrace, startMillrace } from '../support/command-line.ts'
 import { numbered, orders, takeUntil } from '../support/streams.ts'
-import { freshNamespace } from './place.ts'
+import { freshNamespace } from './namespace.ts'
 
 async function setup() {
   const { url, schema, args: namespaceArgs } = await freshNamespace()

@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest'
-import { readKindStats } from '../../src/dashboard/routes/kind-answers.ts'
-import type { StatsCache } from '../../src/dashboard/numbers.ts'
-import type { CachedQuery } from '../../src/dashboard/shared.ts'
+import { readKindStats } from '../../src/dashboard/routes/kind-stats.ts'
+import type { StatsCache } from '../../src/dashboard/stats-cache.ts'
+import type { CachedQuery } from '../../src/dashboard/cached-query.ts'
 import { failingRuns } from '../../src/health/attention/run-rules.ts'
 import type { Rates, Stats } from '../../src/index.ts'
 

@@ -13,7 +13,7 @@ import type { Mill } from 'millrace'
 import { dashboard } from 'millrace/dashboard'
 import type { Dashboard } from 'millrace/dashboard'
 import { afterAll, beforeAll, expect, test } from 'vitest'
-import { useBrowser } from './browser/browsing.ts'
+import { useBrowser } from './browser/fixture.ts'
 import { hasNoBrowser } from './browser/chromium.ts'
 import { assertQueuePauses } from './browser/mounted.ts'
 

@@ -8,7 +8,7 @@ import { afterAll, beforeAll, expect, test } from 'vitest'
 import { run } from '../support/application.ts'
 import { freshDatabase } from '../support/database.ts'
 import type { FreshDatabase } from '../support/database.ts'
-import { useBrowser } from './browser/browsing.ts'
+import { useBrowser } from './browser/fixture.ts'
 import { hasNoBrowser } from './browser/chromium.ts'
 import { assertQueuePauses } from './browser/mounted.ts'
 

@@ -5,11 +5,11 @@ import { text } from 'node:stream/consumers'
 import { afterAll, expect, test } from 'vitest'
 import { startRedis } from '../../bench/compare/redis-server.ts'
 import { until } from '../support/until.ts'
-import { assertEachRunsOnce } from './changeover.ts'
-import type { Input } from './changeover.ts'
+import { assertEachRunsOnce } from './cutover.ts'
+import type { Input } from './cutover.ts'
 import { installPeers } from './peers.ts'
-import { createFixture } from './scene.ts'
-import type { Fixture } from './scene.ts'
+import { createFixture } from './fixture.ts'
+import type { Fixture } from './fixture.ts'
 
 const peers = await installPeers()
 afterAll(() => peers[Symbol.asyncDispose]())

@@ -4,7 +4,7 @@ import { Client } from 'pg'
 import { afterAll, beforeEach, expect, test } from 'vitest'
 import { millrace } from '../support/command-line.ts'
 import { until } from '../support/until.ts'
-import { createFixture, reasons } from './scene.ts'
+import { createFixture, reasons } from './fixture.ts'
 
 // The columns that the importer reads of graphile-worker. The long tests use the real packages.
 const fixture = await createFixture('graphile-worker')

@@ -1,10 +1,10 @@
 import { afterAll, expect, test } from 'vitest'
 import { until } from '../support/until.ts'
-import { assertEachRunsOnce } from './changeover.ts'
-import type { Input } from './changeover.ts'
+import { assertEachRunsOnce } from './cutover.ts'
+import type { Input } from './cutover.ts'
 import { installPeers } from './peers.ts'
-import { createFixture, reasons } from './scene.ts'
-import type { Fixture } from './scene.ts'
+import { createFixture, reasons } from './fixture.ts'
+import type { Fixture } from './fixture.ts'
 
 const peers = await installPeers()
 afterAll(() => peers[Symbol.asyncDispose]())

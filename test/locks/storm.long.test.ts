@@ -3,7 +3,7 @@ import { expect, test } from 'vitest'
 import type { Lock, Mill } from '../../src/index.ts'
 import { setup } from '../support/mill.ts'
 import type { FactData, Fact } from '../torture/history/fact.ts'
-import { checkHistory } from '../torture/history/faults.ts'
+import { checkHistory } from '../torture/history/check.ts'
 
 const TTL = 400
 const SECONDS = Number(process.env['STORM_SECONDS'] ?? 5)

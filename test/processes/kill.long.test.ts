@@ -3,7 +3,7 @@ import { freshDatabase } from '../support/database.ts'
 import { runSql } from '../support/sql.ts'
 import { until } from '../support/until.ts'
 import { isRecovered, violationsOf } from '../torture/processes/check.ts'
-import { checkHistory } from '../torture/history/faults.ts'
+import { checkHistory } from '../torture/history/check.ts'
 import { processes } from '../torture/processes/processes.ts'
 
 const JOBS = 20_000

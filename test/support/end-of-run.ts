@@ -5,7 +5,7 @@ import type { ActiveRun } from '../../src/worker/run/active-run.ts'
 import { OMITTED } from '../../src/worker/claim/claim-statements.ts'
 import { createRun } from '../../src/worker/run/execution.ts'
 import { handledKind } from '../../src/worker/handlers.ts'
-import type { RunServices } from '../../src/worker/run/run-parts.ts'
+import type { RunServices } from '../../src/worker/run/run-internals.ts'
 import { CLAIMED } from './claimed-row.ts'
 import { NOON } from './mill.ts'
 

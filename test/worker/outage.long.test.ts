@@ -6,7 +6,7 @@ import { createEngine } from '../../src/database/connect.ts'
 import type { Engine } from '../../src/database/database.ts'
 import { defineJob, typed } from '../../src/index.ts'
 import { openSettings } from '../../src/open-options.ts'
-import { repeatUntilStopped } from '../support/endlessly.ts'
+import { repeatUntilStopped } from '../support/repeat.ts'
 import {
   assertEachJobInOneTable,
   assertRunsRecordedOnce,

@@ -1,6 +1,6 @@
 import type { WorkerOptions } from '../../index.ts'
 import type { Bench } from './enqueue-phases.ts'
-import type { Phase } from './figures.ts'
+import type { Phase } from './results.ts'
 import { NOOP } from './noop.ts'
 import { startStopwatch } from './stopwatch.ts'
 import type { Stopwatch } from './stopwatch.ts'

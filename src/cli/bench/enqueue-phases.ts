@@ -1,5 +1,5 @@
 import type { Mill } from '../../index.ts'
-import type { Phase } from './figures.ts'
+import type { Phase } from './results.ts'
 import { NOOP } from './noop.ts'
 import type { NoopInput } from './noop.ts'
 import { startStopwatch } from './stopwatch.ts'

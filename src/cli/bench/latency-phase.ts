@@ -1,6 +1,6 @@
 import { setTimeout as pause } from 'node:timers/promises'
 import type { Bench } from './enqueue-phases.ts'
-import type { Latency } from './figures.ts'
+import type { Latency } from './results.ts'
 import { NOOP } from './noop.ts'
 import { elapsedSince } from './stopwatch.ts'
 import { percentile } from '../../core/numbers.ts'

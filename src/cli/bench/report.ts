@@ -1,7 +1,7 @@
 import { bold, keyValueTable, table } from '../output/output.ts'
-import { adviceOf, describeBottleneck, formatMs } from './bounds.ts'
-import { jobsPerSecond, millisecondsEach } from './figures.ts'
-import type { BenchResults } from './figures.ts'
+import { adviceOf, describeBottleneck, formatMs } from './bottlenecks.ts'
+import { jobsPerSecond, millisecondsEach } from './results.ts'
+import type { BenchResults } from './results.ts'
 
 /** The report of a benchmark. */
 export interface Report {

@@ -1,5 +1,5 @@
 import type pg from 'pg'
-import type { BenchResults, ServerInfo } from './figures.ts'
+import type { BenchResults, ServerInfo } from './results.ts'
 import { elapsedSince } from './stopwatch.ts'
 import { percentile } from '../../core/numbers.ts'
 

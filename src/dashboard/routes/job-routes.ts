@@ -3,11 +3,11 @@ import type { JobTexts } from '../../index.ts'
 import type { JobDetailsResponse, JobPageResponse } from '../api-types/jobs.ts'
 import type { RouteContext, Call, Routes } from '../route.ts'
 import type { RedactAbout } from '../secrets/redaction.ts'
-import { toEntryResponse } from './entry-answer.ts'
-import { toJobResponse, timeOrNull } from './job-answer.ts'
+import { toEntryResponse } from './entry-response.ts'
+import { toJobResponse, timeOrNull } from './job-response.ts'
 import { kindInLastHour } from './job-kind.ts'
-import { toReasonResponse } from './reason-answer.ts'
-import { readSteps } from './step-answers.ts'
+import { toReasonResponse } from './reason-response.ts'
+import { readSteps } from './step-response.ts'
 
 const JOURNAL_PAGE_SIZE = 50
 

@@ -3,7 +3,7 @@ import { InvalidOptionError } from '../../errors.ts'
 import type { ErrorKey, JobFilter, JobState } from '../../index.ts'
 import type { WaitingName } from '../api-types/jobs.ts'
 import type { Parameters } from '../parameters.ts'
-import { HttpError } from '../refusal.ts'
+import { HttpError } from '../http-error.ts'
 import type { RouteContext, Call } from '../route.ts'
 import { findStoredError } from './stored-error.ts'
 

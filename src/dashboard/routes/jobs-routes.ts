@@ -4,7 +4,7 @@ import type { JobResponse } from '../api-types/jobs.ts'
 import type { PageResponse } from '../api-types/values.ts'
 import type { Parameters } from '../parameters.ts'
 import type { RouteContext, Call, Routes } from '../route.ts'
-import { toJobResponse, timeOrNull } from './job-answer.ts'
+import { toJobResponse, timeOrNull } from './job-response.ts'
 import { BODY_ONLY_FIELDS, FILTER_FIELDS, parseJobFilter } from './jobs-filter.ts'
 
 const PAGING_FIELDS = ['order', 'limit', 'cursor', 'from']

@@ -3,7 +3,7 @@ import type { HaltedKey } from '../../index.ts'
 import type { HaltedKeyResponse, OutboxesResponse } from '../api-types/operations.ts'
 import { decisionFromRequest } from '../route.ts'
 import type { RouteContext, Call, Routes } from '../route.ts'
-import { readKindStats } from './kind-answers.ts'
+import { readKindStats } from './kind-stats.ts'
 
 /** `mill.outboxes.halted` stops counting at this number. */
 const MAX_WAITING_COUNT = 1_000

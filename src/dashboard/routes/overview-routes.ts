@@ -3,9 +3,9 @@ import type { OverviewResponse, RatesResponse } from '../api-types/overview.ts'
 import type { Rates } from '../../index.ts'
 import type { RouteContext, Routes } from '../route.ts'
 import { toFailureResponse } from './failures-routes.ts'
-import { toFindingResponse } from './finding-answer.ts'
-import { timeOrNull } from './job-answer.ts'
-import { readKindStats, toStatsResponse } from './kind-answers.ts'
+import { toFindingResponse } from './finding-response.ts'
+import { timeOrNull } from './job-response.ts'
+import { readKindStats, toStatsResponse } from './kind-stats.ts'
 
 export const overviewRoutes: Routes = {
   'GET overview': {

@@ -2,8 +2,8 @@ import type { QueueRecord } from '../../index.ts'
 import type { NextJobsResponse, QueueResponse, QueuesResponse } from '../api-types/operations.ts'
 import { decisionFromRequest } from '../route.ts'
 import type { RouteContext, Routes } from '../route.ts'
-import { toJobResponse, timeOrNull } from './job-answer.ts'
-import { readKindStats } from './kind-answers.ts'
+import { toJobResponse, timeOrNull } from './job-response.ts'
+import { readKindStats } from './kind-stats.ts'
 
 const MAX_NEXT_JOBS = 200
 

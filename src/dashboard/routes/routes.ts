@@ -1,7 +1,7 @@
 import type { Route, Routes } from '../route.ts'
 import { failuresRoutes } from './failures-routes.ts'
 import { jobRoutes } from './job-routes.ts'
-import { jobChangeRoutes } from './jobs-changes.ts'
+import { jobChangeRoutes } from './job-change-routes.ts'
 import { jobsRoutes } from './jobs-routes.ts'
 import { locksRoutes } from './locks-routes.ts'
 import { outboxesRoutes } from './outboxes-routes.ts'

@@ -3,7 +3,7 @@ import type { CopyResponse } from '../api-types/requests.ts'
 import type { ScheduleResponse, SchedulesResponse } from '../api-types/operations.ts'
 import { decisionFromRequest } from '../route.ts'
 import type { RouteContext, Routes } from '../route.ts'
-import { toJobResponse, timeOrNull } from './job-answer.ts'
+import { toJobResponse, timeOrNull } from './job-response.ts'
 
 /**
  * With more schedules than this, the list has only the next time of each, and no last job. Pass `name` for

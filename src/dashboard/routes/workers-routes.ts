@@ -2,7 +2,7 @@ import type { WorkerRecord } from '../../index.ts'
 import type { WorkerResponse } from '../api-types/operations.ts'
 import type { Routes } from '../route.ts'
 import type { Redaction } from '../secrets/redaction.ts'
-import { toJobResponse, timeOrNull } from './job-answer.ts'
+import { toJobResponse, timeOrNull } from './job-response.ts'
 
 export const workersRoutes: Routes = {
   'GET workers': {

@@ -4,8 +4,8 @@ import type { JobSummary, Mill } from '../../index.ts'
 import type { ChangeResponse, ChildrenResponse } from '../api-types/jobs.ts'
 import type { PolledResponse } from '../api-types/values.ts'
 import type { RouteContext, Call, Routes } from '../route.ts'
-import { toJobResponse } from './job-answer.ts'
-import { readSteps } from './step-answers.ts'
+import { toJobResponse } from './job-response.ts'
+import { readSteps } from './step-response.ts'
 
 const MAX_CHILDREN = 10
 

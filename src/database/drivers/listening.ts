@@ -4,7 +4,7 @@ import { parseNotifyQueue, QUEUE_COLUMNS } from '../notifier/notification-queue.
 import { withTimeout } from './deadline.ts'
 import { NO_STATEMENT_TIMEOUT } from './session-settings.ts'
 import { disconnectedError, translateError } from './translate-error.ts'
-import { createMutex } from './turns.ts'
+import { createMutex } from './mutex.ts'
 import { CONNECT_TIMEOUT_MS, type OpenWire, type Wire } from './wire.ts'
 
 /** Opens a connection that only listens, with any of the database libraries. */

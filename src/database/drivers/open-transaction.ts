@@ -1,6 +1,6 @@
 import { DatabaseError } from '../../errors.ts'
 import type { Query, Row, TransactionSession } from '../database.ts'
-import { type RunExclusive, createMutex } from './turns.ts'
+import { type RunExclusive, createMutex } from './mutex.ts'
 import type { Wire } from './wire.ts'
 
 /**

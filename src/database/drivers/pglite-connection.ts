@@ -5,7 +5,7 @@ import { NO_IDLE_TIMEOUT, settingsSql, NO_TRANSACTION_TIMEOUT } from './session-
 import { startPglite } from './start-pglite.ts'
 import type { StartOptions } from './start-pglite.ts'
 import { translateError } from './translate-error.ts'
-import { withYielding, withWaitTimeout, type RunExclusive, createMutex } from './turns.ts'
+import { withYielding, withWaitTimeout, type RunExclusive, createMutex } from './mutex.ts'
 import type { Wire } from './wire.ts'
 
 /** The part of a PGlite, or of a PGliteWorker, that Millrace uses. */

@@ -1,7 +1,7 @@
 import type { Engine, Query, Row, Value } from '../database.ts'
 import { requireWritable } from './connection-url.ts'
 import { closeOrDestroy, withTimeout } from './deadline.ts'
-import { type Host, SingleUseSocket } from './one-socket.ts'
+import { type Host, SingleUseSocket } from './single-use-socket.ts'
 import { property, textProperty } from './property.ts'
 import { createServerEngine } from './server-engine.ts'
 import { connectionError } from './tls-error.ts'

@@ -15,9 +15,9 @@ import {
 import type { ConnectionInfo } from './session-settings.ts'
 import { createSession } from './session.ts'
 import { lastHostError } from './tls-error.ts'
-import { createMutex } from './turns.ts'
-import { endIdleProcesses, createResponseWatchdog } from './unanswered.ts'
-import type { ResponseWatchdog } from './unanswered.ts'
+import { createMutex } from './mutex.ts'
+import { endIdleProcesses, createResponseWatchdog } from './response-watchdog.ts'
+import type { ResponseWatchdog } from './response-watchdog.ts'
 import { CONNECT_TIMEOUT_MS } from './wire.ts'
 import type { OpenWire, Wire, WireOptions } from './wire.ts'
 

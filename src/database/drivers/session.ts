@@ -7,8 +7,8 @@ import { endsSession, isUnprepared } from './sqlstates.ts'
 import { isFullQueue } from '../notifier/notification-queue.ts'
 import { disconnectedError, translateError } from './translate-error.ts'
 import type { ErrorContext } from './translate-error.ts'
-import type { RunExclusive } from './turns.ts'
-import type { WatchedSession } from './unanswered.ts'
+import type { RunExclusive } from './mutex.ts'
+import type { WatchedSession } from './response-watchdog.ts'
 import type { Wire } from './wire.ts'
 
 /**

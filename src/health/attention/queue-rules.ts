@@ -1,7 +1,7 @@
 import { formatNumber } from '../../core/numbers.ts'
 import { shellQuote } from '../../core/text.ts'
 import { flag } from '../../database/migrate/migration-command.ts'
-import { formatAge, formatCount, formatNames } from '../figures.ts'
+import { formatAge, formatCount, formatNames } from '../format.ts'
 import type { Finding } from '../finding.ts'
 import type { Claims } from './claimers.ts'
 import type { DueRow } from './facts-statements.ts'

@@ -2,7 +2,7 @@ import { failsOften } from '../../core/failure-rate.ts'
 import { formatNumber } from '../../core/numbers.ts'
 import { shellQuote } from '../../core/text.ts'
 import { flag } from '../../database/migrate/migration-command.ts'
-import { formatAge, formatCount } from '../figures.ts'
+import { formatAge, formatCount } from '../format.ts'
 import type { Finding } from '../finding.ts'
 import type { Facts } from './facts.ts'
 

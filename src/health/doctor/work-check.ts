@@ -1,7 +1,7 @@
 import { instantText } from '../../core/time/instant-text.ts'
 import { formatNumber } from '../../core/numbers.ts'
 import { flag, millraceCommand } from '../../database/migrate/migration-command.ts'
-import { formatAge, formatCount } from '../figures.ts'
+import { formatAge, formatCount } from '../format.ts'
 import type { Finding } from '../finding.ts'
 import type { Facts } from '../attention/facts.ts'
 import { laterJobs } from '../attention/facts-statements.ts'

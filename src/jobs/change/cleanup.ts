@@ -1,4 +1,4 @@
-import { toArrayLiteral } from '../../core/array-text.ts'
+import { toArrayLiteral } from '../../core/array-literal.ts'
 import type { Duration } from '../../core/time/duration.ts'
 import { checkDuration } from '../../core/time/duration.ts'
 import { instantText } from '../../core/time/instant-text.ts'

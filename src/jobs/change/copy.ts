@@ -1,4 +1,4 @@
-import { decisionText } from '../../core/said-text.ts'
+import { decisionText } from '../../core/decision-text.ts'
 import { isId, createId } from '../../core/id.ts'
 import { instantText } from '../../core/time/instant-text.ts'
 import { checkOptions } from '../../core/names.ts'

@@ -1,7 +1,7 @@
 import { statement } from '../../database/statement.ts'
 import type { Statement } from '../../database/statement.ts'
 import { hintsOf } from '../enqueue/enqueue-statements.ts'
-import { startedWorkflow, hasSteps } from './begun-workflows.ts'
+import { startedWorkflow, hasSteps } from './started-workflows.ts'
 
 /** What the database has for a new job whose key is taken. */
 export interface KeyLookup {

@@ -13,7 +13,7 @@ import {
   insertBesideWorkflows,
   insertIndependentJobs,
   insertKeyedJobs,
-} from './place-statements.ts'
+} from './insert-statements.ts'
 import { announceRerun } from './rerun-statements.ts'
 
 /** The decisions about the new jobs of one key. Jobs that it omits are decided in the next attempt. */

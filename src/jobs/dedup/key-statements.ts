@@ -1,6 +1,6 @@
 import { OPAQUE_LIMIT, statement } from '../../database/statement.ts'
 import type { Statement } from '../../database/statement.ts'
-import { DUE, KEYED } from './place-statements.ts'
+import { DUE, KEYED } from './insert-statements.ts'
 import { hintsOf } from '../enqueue/enqueue-statements.ts'
 
 /** A lock on a kind, or on a key of a kind. */

@@ -10,7 +10,7 @@ import { timingParams } from './keyed-context.ts'
 import type { KeyedContext, KeyedWrite, KeyGroup, Outcomes } from './keyed-context.ts'
 import { existingResult, insertedResult, keyedRows, keyOf, neverMerges } from './keyed-job.ts'
 import type { KeyedJob } from './keyed-job.ts'
-import { insertKeyedJobs } from './place-statements.ts'
+import { insertKeyedJobs } from './insert-statements.ts'
 import { insertUnlessRecorded } from './record-statements.ts'
 
 // Each further attempt means that another call or a worker has changed a job of the key.

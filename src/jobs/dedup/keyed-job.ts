@@ -1,7 +1,7 @@
 import type { NewJob, DedupSettings } from '../enqueue/new-job.ts'
 import { newJobRow } from '../enqueue/new-job.ts'
 import type { EnqueueResult } from '../job.ts'
-import type { KeyedRow } from './place-statements.ts'
+import type { KeyedRow } from './insert-statements.ts'
 
 /** A new job with a dedup key. */
 export type KeyedJob = NewJob & { readonly keyed: DedupSettings }

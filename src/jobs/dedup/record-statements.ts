@@ -2,8 +2,8 @@ import { statement } from '../../database/statement.ts'
 import type { Statement } from '../../database/statement.ts'
 import { hintsOf } from '../enqueue/enqueue-statements.ts'
 import type { ThrottleRow } from './key-statements.ts'
-import { DUE, KEYED } from './place-statements.ts'
-import type { KeyedInsertParams } from './place-statements.ts'
+import { DUE, KEYED } from './insert-statements.ts'
+import type { KeyedInsertParams } from './insert-statements.ts'
 
 // For different keys with scope `record`, after `lock_keys`. It inserts the jobs whose keys have no row in `jobs`,
 // and returns the newest job of each other key. That row stays while a job moves between the other tables, so claims

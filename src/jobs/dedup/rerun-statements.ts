@@ -2,7 +2,7 @@ import { HINTS_FIT } from '../../database/notifier/notification-queue.ts'
 import { statement } from '../../database/statement.ts'
 import type { Statement } from '../../database/statement.ts'
 import { hintsOf } from '../enqueue/enqueue-statements.ts'
-import { startedWorkflow } from './begun-workflows.ts'
+import { startedWorkflow } from './started-workflows.ts'
 
 // Notifies workers that a job waits for a rerun, so that they check for it. They receive it when the new
 // job is committed.

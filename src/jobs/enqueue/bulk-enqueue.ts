@@ -4,7 +4,7 @@ import type { Executor, Lane, Runner } from '../../database/connections/executor
 import {
   createDedicatedLanes,
   createLeastBusyLane,
-} from '../../database/connections/freest-lane.ts'
+} from '../../database/connections/least-busy-lane.ts'
 import { createLanePool } from '../../database/connections/lane-pool.ts'
 import { allowIdling } from '../../database/connections/lock-wait.ts'
 import { forever, withRetries } from '../../database/connections/with-retries.ts'

@@ -1,4 +1,4 @@
-import { toArrayLiteral } from '../../core/array-text.ts'
+import { toArrayLiteral } from '../../core/array-literal.ts'
 import { AS_COUNTED } from '../../core/contracts/counted-filter.ts'
 import { idPrefixAt, isId } from '../../core/id.ts'
 import { instantText } from '../../core/time/instant-text.ts'

@@ -1,4 +1,4 @@
-import { toArrayLiteral } from '../../core/array-text.ts'
+import { toArrayLiteral } from '../../core/array-literal.ts'
 import type { Runner } from '../../database/connections/executor.ts'
 import { newestJournals } from '../../journal/statements.ts'
 import type { JournalEntry } from '../job.ts'

@@ -1,6 +1,6 @@
 import { Cron } from 'croner'
 import { InvalidOptionError } from '../../errors.ts'
-import { describeCronError } from './cron-faults.ts'
+import { describeCronError } from './cron-errors.ts'
 import { CRON_NAMES, fieldsOf } from './cron-names.ts'
 
 /**

@@ -14,7 +14,7 @@ import {
   MAX_BATCH_ROWS,
 } from '../../database/connections/batcher.ts'
 import type { Executor, Lane, Runner } from '../../database/connections/executor.ts'
-import { createDedicatedLanes } from '../../database/connections/freest-lane.ts'
+import { createDedicatedLanes } from '../../database/connections/least-busy-lane.ts'
 import { allowIdling } from '../../database/connections/lock-wait.ts'
 import { withRetries } from '../../database/connections/with-retries.ts'
 import { withSavepoint } from '../../database/connections/savepoint.ts'

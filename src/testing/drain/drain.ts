@@ -14,10 +14,10 @@ import type { DrainOptions } from '../api.ts'
 import type { RunReport } from '../reports.ts'
 import type { TestClient } from '../test-client.ts'
 import { DrainError } from './drain-error.ts'
-import { nextAction } from './next-step.ts'
-import type { DrainAction } from './next-step.ts'
+import { nextAction } from './next-action.ts'
+import type { DrainAction } from './next-action.ts'
 import { readReport } from './run-report.ts'
-import { createDrainActions } from './steps.ts'
+import { createDrainActions } from './actions.ts'
 
 interface Plan {
   readonly setup: WorkerSetup

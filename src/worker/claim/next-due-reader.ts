@@ -1,4 +1,4 @@
-import { toArrayLiteral } from '../../core/array-text.ts'
+import { toArrayLiteral } from '../../core/array-literal.ts'
 import type { Clock } from '../../core/time/clock.ts'
 import type { Runner } from '../../database/connections/executor.ts'
 import type { QueueSettings } from '../../queues/queue-settings.ts'

@@ -1,4 +1,4 @@
-import { toArrayLiteral } from '../../core/array-text.ts'
+import { toArrayLiteral } from '../../core/array-literal.ts'
 import { createBackgroundLoop } from '../../core/async/background-loop.ts'
 import { createBatcher, MAX_BATCH_BYTES } from '../../database/connections/batcher.ts'
 import type { Batcher } from '../../database/connections/batcher.ts'

@@ -1,5 +1,5 @@
 import { afterRealTime } from '../../core/time/clock.ts'
-import type { RunInternals } from './run-parts.ts'
+import type { RunInternals } from './run-internals.ts'
 
 // The outcome of the run is written only afterwards, and a shutdown has little time left.
 const TIMEOUT_MS = { normal: 10_000, stopping: 1_000 }

@@ -5,7 +5,7 @@ import { isInstance } from '../is-instance.ts'
 import { RunData } from './active-run.ts'
 import type { ActiveRun, ExecuteContext } from './active-run.ts'
 import type { ClaimedRow } from '../claim/claim-statements.ts'
-import { isCutShort } from '../claim/claim-answer.ts'
+import { isCutShort } from '../claim/claim-response.ts'
 import { afterShutdown } from '../settle/interruptions.ts'
 import { afterUndecodable, afterUnstarted } from '../settle/outcome.ts'
 import type { AbortMode, HandledKind } from '../handlers.ts'
@@ -19,7 +19,7 @@ import {
   LOST,
   SETTLED,
 } from './handler-end.ts'
-import type { HandlerEnd, RunInternals, RunServices } from './run-parts.ts'
+import type { HandlerEnd, RunInternals, RunServices } from './run-internals.ts'
 import {
   runEndedError,
   SelfSettlement,

@@ -18,7 +18,7 @@ import {
 import type { JobUpdate } from '../settle/settle-statements.ts'
 import { afterTableError, isTableError } from '../settle/table-errors.ts'
 import { isFinal } from '../final-errors.ts'
-import type { EndWithUpdate, HandlerEnd, RunInternals } from './run-parts.ts'
+import type { EndWithUpdate, HandlerEnd, RunInternals } from './run-internals.ts'
 import { awaitCheckpoints, awaitFollowUps, UnstorableCarryError } from './run-state.ts'
 import type { RunState } from './run-state.ts'
 import { neverSettled } from './run-values.ts'

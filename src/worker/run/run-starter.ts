@@ -3,7 +3,7 @@ import { runChannel } from '../../core/contracts/telemetry.ts'
 import type { Origin } from '../../core/contracts/telemetry.ts'
 import type { JobTracing } from '../../core/contracts/tracing.ts'
 import type { ActiveRun } from './active-run.ts'
-import type { HandlerEnd } from './run-parts.ts'
+import type { HandlerEnd } from './run-internals.ts'
 import { tracedEnd, traceRun } from './traced-run.ts'
 
 /** Starts each run in an async context of its own, with a span and on the diagnostics channel if those are in use. */

@@ -4,7 +4,7 @@ import type { JobTracing, ProcessSpan, TracedEnd } from '../../core/contracts/tr
 import { CancelledError } from '../../errors.ts'
 import { traceContextOf } from '../../jobs/define/trace-context.ts'
 import type { ActiveRun } from './active-run.ts'
-import type { HandlerEnd } from './run-parts.ts'
+import type { HandlerEnd } from './run-internals.ts'
 
 /** Starts the span of a run. */
 export function traceRun(tracing: JobTracing, run: ActiveRun): ProcessSpan {

@@ -1,4 +1,4 @@
-import { toArrayLiteral } from '../../core/array-text.ts'
+import { toArrayLiteral } from '../../core/array-literal.ts'
 import { notice } from '../../core/contracts/telemetry.ts'
 import { createBatcher } from '../../database/connections/batcher.ts'
 import type { Executor } from '../../database/connections/executor.ts'

@@ -1,4 +1,4 @@
-import { toArrayLiteral } from '../../core/array-text.ts'
+import { toArrayLiteral } from '../../core/array-literal.ts'
 import { instantText } from '../../core/time/instant-text.ts'
 import { createBatcher } from '../../database/connections/batcher.ts'
 import type { Executor, Runner } from '../../database/connections/executor.ts'

@@ -1,4 +1,4 @@
-import { toArrayLiteral } from '../../core/array-text.ts'
+import { toArrayLiteral } from '../../core/array-literal.ts'
 import type { Clock } from '../../core/time/clock.ts'
 import { createSleeper, untilAborted } from '../../core/async/wait.ts'
 import type { Lane } from '../../database/connections/executor.ts'

@@ -1,4 +1,4 @@
-import { toArrayLiteral } from '../../core/array-text.ts'
+import { toArrayLiteral } from '../../core/array-literal.ts'
 import { createBatcher } from '../../database/connections/batcher.ts'
 import type { Lane } from '../../database/connections/executor.ts'
 import { afterUnreadable } from '../settle/outcome.ts'

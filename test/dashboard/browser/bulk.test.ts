@@ -2,7 +2,7 @@ import type { Mill } from 'millrace'
 import { expect, test } from 'vitest'
 import { collect } from '../../support/collect.ts'
 import { gate } from '../../support/gate.ts'
-import { useBrowser } from './browsing.ts'
+import { useBrowser } from './fixture.ts'
 import { hasNoBrowser } from './chromium.ts'
 import { charge, fail, orders } from './shop.ts'
 

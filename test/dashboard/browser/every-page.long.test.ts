@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest'
-import { useBrowser } from './browsing.ts'
+import { useBrowser } from './fixture.ts'
 import { hasNoBrowser } from './chromium.ts'
 import { findProblemsOnAllPages } from './every-page.ts'
 

@@ -1,7 +1,7 @@
 import axe from 'axe-core'
 import type { Mill } from 'millrace'
 import type { Page } from 'playwright-core'
-import type { BrowserFixture } from './browsing.ts'
+import type { BrowserFixture } from './fixture.ts'
 import { HOSTILE, fillWith } from './hostile.ts'
 
 interface Appearance {

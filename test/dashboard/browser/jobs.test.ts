@@ -2,7 +2,7 @@ import { defineJob } from 'millrace'
 import type { Page } from 'playwright-core'
 import { expect, test } from 'vitest'
 import { gate } from '../../support/gate.ts'
-import { useBrowser } from './browsing.ts'
+import { useBrowser } from './fixture.ts'
 import { hasNoBrowser } from './chromium.ts'
 import { charge, fail, orders } from './shop.ts'
 

@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest'
 import { databaseOfFile } from '../../support/file-database.ts'
 import { proxyTo } from '../../support/proxy.ts'
-import { useBrowser } from './browsing.ts'
+import { useBrowser } from './fixture.ts'
 import { hasNoBrowser } from './chromium.ts'
 import { charge, orders } from './shop.ts'
 

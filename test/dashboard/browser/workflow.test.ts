@@ -11,7 +11,7 @@ import {
   untilSuspended,
   workOnChildren,
 } from '../../workflows/flows.ts'
-import { useBrowser } from './browsing.ts'
+import { useBrowser } from './fixture.ts'
 import { hasNoBrowser } from './chromium.ts'
 import { findProblems } from './every-page.ts'
 import { HOSTILE } from './hostile.ts'

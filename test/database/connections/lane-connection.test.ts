@@ -2,7 +2,7 @@ import { expect, test } from 'vitest'
 import { createManualClock } from '../../../src/core/time/manual-clock.ts'
 import type { Session } from '../../../src/database/database.ts'
 import { createSession } from '../../../src/database/drivers/session.ts'
-import { createMutex } from '../../../src/database/drivers/turns.ts'
+import { createMutex } from '../../../src/database/drivers/mutex.ts'
 import { createConnectionBudget } from '../../../src/database/connections/connection-budget.ts'
 import { createLaneConnection } from '../../../src/database/connections/lane-connection.ts'
 

@@ -9,7 +9,7 @@ import { InvalidOptionError } from '../../../src/errors.ts'
 import { freshDatabase, type FreshDatabase } from '../../support/database.ts'
 import { startPglite } from '../../support/pglite.ts'
 import { runSql } from '../../support/sql.ts'
-import { failure, query } from './bench.ts'
+import { failure, query } from './fixture.ts'
 
 let database: FreshDatabase
 let pool: Pool

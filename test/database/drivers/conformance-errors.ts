@@ -1,5 +1,5 @@
 import { describe, expect, test } from 'vitest'
-import { type Fixture, failure, query } from './bench.ts'
+import { type Fixture, failure, query } from './fixture.ts'
 
 /** Errors of the server are reported in the same way. */
 export function errorConformance(fixture: () => Fixture): void {

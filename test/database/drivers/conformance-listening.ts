@@ -1,6 +1,6 @@
 import { describe, expect, test } from 'vitest'
 import { until } from '../../support/until.ts'
-import { type Fixture, query } from './bench.ts'
+import { type Fixture, query } from './fixture.ts'
 
 const CHANNEL = 'millrace_0123456789abcdef'
 

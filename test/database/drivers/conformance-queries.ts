@@ -1,6 +1,6 @@
 import { describe, expect, test } from 'vitest'
 import type { Session } from '../../../src/database/database.ts'
-import { type Fixture, failure, OPTIONS, query } from './bench.ts'
+import { type Fixture, failure, OPTIONS, query } from './fixture.ts'
 
 /** Statements, their names and their order; sessions and their end. */
 export function queryConformance(fixture: () => Fixture): void {

@@ -1,5 +1,5 @@
 import { describe, expect, test } from 'vitest'
-import { type Fixture, failure, query, takenIds } from './bench.ts'
+import { type Fixture, failure, query, takenIds } from './fixture.ts'
 
 /** Transactions commit whole, or not at all. */
 export function transactionConformance(fixture: () => Fixture): void {

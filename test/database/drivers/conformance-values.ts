@@ -1,6 +1,6 @@
 import { describe, expect, test } from 'vitest'
 import type { Value } from '../../../src/database/database.ts'
-import { type Fixture, failure, query } from './bench.ts'
+import { type Fixture, failure, query } from './fixture.ts'
 
 /** Every library writes and reads values in the same way. */
 export function valueConformance(fixture: () => Fixture): void {

@@ -1,6 +1,6 @@
 import { afterAll, beforeAll } from 'vitest'
 import type { Engine } from '../../../src/database/database.ts'
-import { type Fixture, OPTIONS } from './bench.ts'
+import { type Fixture, OPTIONS } from './fixture.ts'
 import { errorConformance } from './conformance-errors.ts'
 import { listeningConformance } from './conformance-listening.ts'
 import { queryConformance } from './conformance-queries.ts'

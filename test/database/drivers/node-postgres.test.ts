@@ -4,7 +4,7 @@ import { describe, expect, test } from 'vitest'
 import { createNodePostgresEngine } from '../../../src/database/drivers/node-postgres.ts'
 import { freshDatabase } from '../../support/database.ts'
 import { until } from '../../support/until.ts'
-import { failure, OPTIONS, query } from './bench.ts'
+import { failure, OPTIONS, query } from './fixture.ts'
 import { conformance } from './conformance.ts'
 import { serverConformance } from './server-conformance.ts'
 

@@ -11,7 +11,7 @@ import { createPgliteEngine } from '../../../src/database/drivers/pglite.ts'
 import { createNamespace } from '../../../src/database/namespace.ts'
 import { InvalidOptionError } from '../../../src/errors.ts'
 import { startPglite } from '../../support/pglite.ts'
-import { failure, OPTIONS, query } from './bench.ts'
+import { failure, OPTIONS, query } from './fixture.ts'
 
 const insert = (id: number) => query('insert into taken (id) values ($1::int4)', [id], 'take')
 

@@ -2,7 +2,7 @@ import { expect, test } from 'vitest'
 import type { Engine } from '../../../src/database/database.ts'
 import { freshDatabase } from '../../support/database.ts'
 import { runSql } from '../../support/sql.ts'
-import { OPTIONS, query } from './bench.ts'
+import { OPTIONS, query } from './fixture.ts'
 
 /** Timeouts that a role may have, as far as the server has them. */
 const TIMEOUTS = [

@@ -6,7 +6,7 @@ import { proxyTo } from '../../support/proxy.ts'
 import { refusal } from '../../support/refusal.ts'
 import { runSql } from '../../support/sql.ts'
 import { until } from '../../support/until.ts'
-import { failure, OPTIONS, query } from './bench.ts'
+import { failure, OPTIONS, query } from './fixture.ts'
 import { roleTimeouts } from './role-timeouts.ts'
 import { serverFailures } from './server-failures.ts'
 

@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest'
 import { createServerEngine } from '../../../src/database/drivers/server-engine.ts'
 import type { Wire } from '../../../src/database/drivers/wire.ts'
-import { OPTIONS } from './bench.ts'
+import { OPTIONS } from './fixture.ts'
 
 // Of a role whose transactions may take five seconds.
 const LIMITED = {

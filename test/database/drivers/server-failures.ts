@@ -4,7 +4,7 @@ import { databaseUrl, freshDatabase, type FreshDatabase } from '../../support/da
 import { proxyTo } from '../../support/proxy.ts'
 import { runSql } from '../../support/sql.ts'
 import { until } from '../../support/until.ts'
-import { failure, OPTIONS, query } from './bench.ts'
+import { failure, OPTIONS, query } from './fixture.ts'
 
 const backendPid = query('select pg_backend_pid() as pid', [], 'pid')
 

@@ -12,7 +12,7 @@ import { freshDatabase, type FreshDatabase } from '../../support/database.ts'
 import { startPglite } from '../../support/pglite.ts'
 import { postgres4 } from '../../support/postgres-4.ts'
 import { runSql } from '../../support/sql.ts'
-import { failure, query } from './bench.ts'
+import { failure, query } from './fixture.ts'
 
 let database: FreshDatabase
 let pool: Pool

@@ -23,7 +23,10 @@ import {
   listJobsOldest,
 } from '../../../src/jobs/inspect/inspect-statements.ts'
 import { pruneThrottles, insertThrottled } from '../../../src/jobs/dedup/key-statements.ts'
-import { insertIndependentJobs, insertKeyedJobs } from '../../../src/jobs/dedup/place-statements.ts'
+import {
+  insertIndependentJobs,
+  insertKeyedJobs,
+} from '../../../src/jobs/dedup/insert-statements.ts'
 import { insertUnlessRecorded } from '../../../src/jobs/dedup/record-statements.ts'
 import { releaseReruns, releaseRerunsOf } from '../../../src/jobs/dedup/rerun-statements.ts'
 import {

@@ -2,7 +2,7 @@ import { expect, test } from 'vitest'
 import { defineJob, typed } from '../../../src/index.ts'
 import type { JobFilter } from '../../../src/index.ts'
 import { assertEachJobInOneTable, assertRunsRecordedOnce, setup } from '../../support/mill.ts'
-import { claimWithSql, retryWithSql } from '../../support/moves.ts'
+import { claimWithSql, retryWithSql } from '../../support/transitions.ts'
 import { watchStatements } from '../../support/statements.ts'
 import { until } from '../../support/until.ts'
 

@@ -9,7 +9,7 @@ import {
   setup,
 } from '../../support/mill.ts'
 import type { Setup } from '../../support/mill.ts'
-import { claimWithSql } from '../../support/moves.ts'
+import { claimWithSql } from '../../support/transitions.ts'
 import { until } from '../../support/until.ts'
 
 const visit = defineJob('visit', { input: typed<string>() })

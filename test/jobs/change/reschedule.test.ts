@@ -3,7 +3,7 @@ import { defineJob, InvalidOptionError, typed } from '../../../src/index.ts'
 import type { Reschedule } from '../../../src/index.ts'
 import { collect } from '../../support/collect.ts'
 import { assertEachJobInOneTable, manualSetup, NOON, setup } from '../../support/mill.ts'
-import { claimWithSql } from '../../support/moves.ts'
+import { claimWithSql } from '../../support/transitions.ts'
 import { watchStatements } from '../../support/statements.ts'
 import { until } from '../../support/until.ts'
 

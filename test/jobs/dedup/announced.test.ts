@@ -5,7 +5,7 @@ import { createNamespace } from '../../../src/database/namespace.ts'
 import { defineJob } from '../../../src/jobs/define/kind.ts'
 import { setup } from '../../support/mill.ts'
 import type { Setup } from '../../support/mill.ts'
-import { claimWithSql } from '../../support/moves.ts'
+import { claimWithSql } from '../../support/transitions.ts'
 import { until } from '../../support/until.ts'
 
 const greet = defineJob('greet', { input: typed<{ n: number }>() })

@@ -4,7 +4,7 @@ import { defineJob } from '../../../src/jobs/define/kind.ts'
 import { untilBlocked } from '../../support/blocked.ts'
 import { assertEachJobInOneTable, countRows, setup } from '../../support/mill.ts'
 import type { Setup } from '../../support/mill.ts'
-import { claimWithSql } from '../../support/moves.ts'
+import { claimWithSql } from '../../support/transitions.ts'
 import { proxyTo } from '../../support/proxy.ts'
 import { watchStatements } from '../../support/statements.ts'
 

@@ -2,7 +2,7 @@ import { expect, test } from 'vitest'
 import { defineJob, defineOutbox, GiveUp, typed } from '../../../src/index.ts'
 import type { QueueStats, Stats } from '../../../src/index.ts'
 import { assertEachJobInOneTable, manualSetup, setup } from '../../support/mill.ts'
-import { repeatUntilStopped } from '../../support/endlessly.ts'
+import { repeatUntilStopped } from '../../support/repeat.ts'
 import { until } from '../../support/until.ts'
 
 const visit = defineJob('visit')

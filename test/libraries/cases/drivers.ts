@@ -3,7 +3,7 @@ import { Pool } from 'pg'
 import postgres from 'postgres'
 import type { PoolClient } from 'pg'
 import postgres4 from 'postgres-4'
-import { url } from '../checks/bench.ts'
+import { url } from '../checks/fixture.ts'
 import { checkLibrary } from '../checks/check-library.ts'
 
 async function transact(pool: Pool, work: (client: PoolClient) => Promise<unknown>): Promise<void> {

@@ -3,7 +3,7 @@ import { drizzle as onPg } from 'drizzle-orm/node-postgres'
 import { integer, pgTable } from 'drizzle-orm/pg-core'
 import { drizzle as onPglite } from 'drizzle-orm/pglite'
 import { drizzle as onPostgresJs } from 'drizzle-orm/postgres-js'
-import { url } from '../checks/bench.ts'
+import { url } from '../checks/fixture.ts'
 import { checkLibrary } from '../checks/check-library.ts'
 
 const orders = pgTable('orders', { id: integer() })

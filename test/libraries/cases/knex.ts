@@ -1,6 +1,6 @@
 import knex from 'knex'
 import { knexSnakeCaseMappers, Model } from 'objection'
-import { url } from '../checks/bench.ts'
+import { url } from '../checks/fixture.ts'
 import { checkLibrary } from '../checks/check-library.ts'
 
 const db = knex({ client: 'pg', connection: url })

@@ -3,7 +3,7 @@ import type { Dialect } from 'kysely'
 import { PostgresJSDialect } from 'kysely-postgres-js'
 import { Pool } from 'pg'
 import postgres from 'postgres'
-import { url } from '../checks/bench.ts'
+import { url } from '../checks/fixture.ts'
 import { checkLibrary } from '../checks/check-library.ts'
 
 function connect(

@@ -1,5 +1,5 @@
 import { EntitySchema, MikroORM } from '@mikro-orm/postgresql'
-import { url } from '../checks/bench.ts'
+import { url } from '../checks/fixture.ts'
 import { checkLibrary } from '../checks/check-library.ts'
 
 const Order = new EntitySchema<{ id: number }>({

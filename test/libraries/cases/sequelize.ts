@@ -1,5 +1,5 @@
 import { DataTypes, Sequelize } from 'sequelize'
-import { url } from '../checks/bench.ts'
+import { url } from '../checks/fixture.ts'
 import { checkLibrary } from '../checks/check-library.ts'
 
 const db = new Sequelize(url, { logging: false })

@@ -1,5 +1,5 @@
 import { createPool, sql } from 'slonik'
-import { url } from '../checks/bench.ts'
+import { url } from '../checks/fixture.ts'
 import { checkLibrary } from '../checks/check-library.ts'
 
 const pool = await createPool(url)

@@ -1,5 +1,5 @@
 import { DataSource, EntitySchema } from 'typeorm'
-import { url } from '../checks/bench.ts'
+import { url } from '../checks/fixture.ts'
 import { checkLibrary } from '../checks/check-library.ts'
 
 const Order = new EntitySchema<{ id: number }>({

@@ -1,6 +1,6 @@
 import { test } from 'node:test'
 import type { TransactionOf, TransactionSource } from 'millrace'
-import { createFixture } from './bench.ts'
+import { createFixture } from './fixture.ts'
 import { enqueueChecks } from './enqueue-checks.ts'
 import { runChecks } from './run-checks.ts'
 import type { Subject } from './subject.ts'

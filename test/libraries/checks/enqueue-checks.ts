@@ -2,8 +2,8 @@ import assert from 'node:assert/strict'
 import { inspect } from 'node:util'
 import { DatabaseError, defineJob, defineOutbox, typed } from 'millrace'
 import type { Producer } from 'millrace'
-import { news, ship } from './bench.ts'
-import type { Fixture } from './bench.ts'
+import { news, ship } from './fixture.ts'
+import type { Fixture } from './fixture.ts'
 import type { Subject } from './subject.ts'
 
 // Strings that a library might parse, convert or mistake for placeholders.

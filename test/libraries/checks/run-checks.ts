@@ -1,8 +1,8 @@
 import assert from 'node:assert/strict'
 import { defineJob } from 'millrace'
 import type { Run, TransactionOf, TransactionSource } from 'millrace'
-import { news, SCHEMA, ship } from './bench.ts'
-import type { Fixture } from './bench.ts'
+import { news, SCHEMA, ship } from './fixture.ts'
+import type { Fixture } from './fixture.ts'
 import type { Subject } from './subject.ts'
 
 const invoice = defineJob('invoice')

@@ -3,7 +3,7 @@ import { startServer } from '../../support/postgres-server.ts'
 import type { TortureArgs } from '../options.ts'
 import { gateText, holds } from '../ratio.ts'
 import { measureDashboard } from './dashboard.ts'
-import { isWithinBudget, requestTimesText } from './look-times.ts'
+import { isWithinBudget, requestTimesText } from './request-times.ts'
 import { COUNTING_SETTINGS } from './server-work.ts'
 
 /** Resolves to whether each request stays within its budget, and fifty viewers cost as much as one. */

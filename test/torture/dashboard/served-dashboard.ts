@@ -2,7 +2,7 @@ import { once } from 'node:events'
 import { createServer } from 'node:http'
 import { open } from 'millrace'
 import { dashboard } from 'millrace/dashboard'
-import type { TimedRequest } from './looks.ts'
+import type { TimedRequest } from './requests.ts'
 
 /** A dashboard behind `node:http`, with a client of its own. */
 export interface ServedDashboard extends AsyncDisposable {

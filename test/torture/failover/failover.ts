@@ -8,7 +8,7 @@ import { jobsOf, recordsOf } from '../processes/evidence.ts'
 import { PULSE_MS, SCHEDULE, startLoad, STREAM } from './load.ts'
 import type { FailoverLoad } from './load.ts'
 import type { Fact } from '../history/fact.ts'
-import { checkHistory } from '../history/faults.ts'
+import { checkHistory } from '../history/check.ts'
 import { createOrders, effectFacts } from '../processes/orders.ts'
 import { tableFacts } from '../processes/convert-facts.ts'
 

@@ -1,6 +1,6 @@
 import { describe, expect, test } from 'vitest'
 import type { Fact } from './fact.ts'
-import { checkHistory } from './faults.ts'
+import { checkHistory } from './check.ts'
 import { validHistory } from './valid-history.ts'
 import { duplicated, at, changed, moved, without } from './edit-history.ts'
 

@@ -1,7 +1,7 @@
 import * as fc from 'fast-check'
 import { expect, test } from 'vitest'
 import type { Fact } from './fact.ts'
-import { checkHistory } from './faults.ts'
+import { checkHistory } from './check.ts'
 import { buildHistory, histories } from './generated.ts'
 import { MUTATIONS } from './mutations.ts'
 

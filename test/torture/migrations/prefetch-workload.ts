@@ -1,6 +1,6 @@
 import { runSql } from '../../support/sql.ts'
 import { violationsOf } from '../processes/check.ts'
-import { checkHistory } from '../history/faults.ts'
+import { checkHistory } from '../history/check.ts'
 import { createOrders } from '../processes/orders.ts'
 import type { TortureProcess } from '../process.ts'
 import { processesOn } from '../processes/processes.ts'

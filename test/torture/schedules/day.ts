@@ -7,7 +7,7 @@ import { Client } from 'pg'
 import { open } from 'millrace'
 import { until } from '../../support/until.ts'
 import type { Fact } from '../history/fact.ts'
-import { checkHistory } from '../history/faults.ts'
+import { checkHistory } from '../history/check.ts'
 import { between, seededRandom } from '../random.ts'
 import type { Random } from '../random.ts'
 

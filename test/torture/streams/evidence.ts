@@ -1,6 +1,6 @@
 import { runSql } from '../../support/sql.ts'
 import type { Fact } from '../history/fact.ts'
-import { checkHistory } from '../history/faults.ts'
+import { checkHistory } from '../history/check.ts'
 
 /** What a storm over streams left behind. */
 export interface StreamEvidence {

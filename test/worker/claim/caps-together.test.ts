@@ -13,7 +13,7 @@ import {
   claimedRows,
   defaultParams,
   initialDefaults,
-} from '../../../src/worker/claim/claim-answer.ts'
+} from '../../../src/worker/claim/claim-response.ts'
 import { inOrder } from '../../../src/worker/claim/queue-turns.ts'
 import { recordScan } from '../../../src/worker/claim/scan-progress.ts'
 import { probeParams } from '../../../src/worker/claim/probe-params.ts'

@@ -4,7 +4,7 @@ import { defineJob, typed } from '../../../src/index.ts'
 import { manualSetup, setup } from '../../support/mill.ts'
 import type { Setup, SetupOptions } from '../../support/mill.ts'
 import { watchStatements } from '../../support/statements.ts'
-import { repeatUntilStopped } from '../../support/endlessly.ts'
+import { repeatUntilStopped } from '../../support/repeat.ts'
 import { until } from '../../support/until.ts'
 
 const visit = defineJob('visit', { input: typed<string>() })

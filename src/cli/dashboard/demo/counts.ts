@@ -1,5 +1,5 @@
 import type { PastRun } from './past-runs.ts'
-import type { Workload } from './work.ts'
+import type { Workload } from './workloads.ts'
 
 const MINUTE = 60_000
 

@@ -1,7 +1,7 @@
 import { setTimeout as pause } from 'node:timers/promises'
 import { defineHandlers, defineJob, typed } from '../../../index.ts'
 import type { Handlers, Mill, Run } from '../../../index.ts'
-import type { Random } from './dice.ts'
+import type { Random } from './random.ts'
 
 const queue = 'orders'
 const input = typed<{ order: number; items: readonly string[] }>()

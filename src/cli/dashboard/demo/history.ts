@@ -1,10 +1,10 @@
 import { ulid } from 'ulid'
 import { createCounts } from './counts.ts'
-import type { Random } from './dice.ts'
+import type { Random } from './random.ts'
 import { generateRuns, MAX_FAILURES } from './past-runs.ts'
 import type { PastRun } from './past-runs.ts'
-import { WORKLOADS } from './work.ts'
-import type { Workload } from './work.ts'
+import { WORKLOADS } from './workloads.ts'
+import type { Workload } from './workloads.ts'
 
 /** Rows for the tables of Millrace: the jobs that ended within the last hour. */
 export interface History {

@@ -1,6 +1,6 @@
-import type { Random } from './dice.ts'
-import { simulateError, runTime } from './work.ts'
-import type { Workload } from './work.ts'
+import type { Random } from './random.ts'
+import { simulateError, runTime } from './workloads.ts'
+import type { Workload } from './workloads.ts'
 
 /** A generated run. */
 export interface PastRun {

@@ -1,10 +1,10 @@
 import { setTimeout as pause } from 'node:timers/promises'
 import { defineOutbox, defineStream, GiveUp, typed } from '../../../index.ts'
 import type { Mill, OutboxDefinition, Run, StreamDefinition, Worker } from '../../../index.ts'
-import type { Random } from './dice.ts'
+import type { Random } from './random.ts'
 import { fulfilmentHandlers, placeOrders } from './fulfilment.ts'
-import { EXPIRE_CART, simulateError, REPORT, runTime, WORKLOADS } from './work.ts'
-import type { Workload } from './work.ts'
+import { EXPIRE_CART, simulateError, REPORT, runTime, WORKLOADS } from './workloads.ts'
+import type { Workload } from './workloads.ts'
 
 type Shipped = { readonly order: number; readonly status: string }
 

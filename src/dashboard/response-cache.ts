@@ -1,8 +1,8 @@
 import { createHash } from 'node:crypto'
 import type { Clock } from '../core/time/clock.ts'
 import type { PolledResponse, Time } from './api-types/values.ts'
-import { createCachedQuery, DEFAULT_MIN_TTL_MS } from './shared.ts'
-import type { CachedQuery } from './shared.ts'
+import { createCachedQuery, DEFAULT_MIN_TTL_MS } from './cached-query.ts'
+import type { CachedQuery } from './cached-query.ts'
 
 /** A serialized response, shared by all viewers. */
 export interface CachedResponse {

@@ -3,9 +3,9 @@ import type { CallCounts, JobStep, ListOptions } from '../../index.ts'
 import type { DocumentResponse, StepResponse } from '../api-types/jobs.ts'
 import type { PageResponse } from '../api-types/values.ts'
 import type { RouteContext, Call } from '../route.ts'
-import { errorWithStack } from './entry-answer.ts'
-import type { EntryContext } from './entry-answer.ts'
-import { timeOrNull } from './job-answer.ts'
+import { errorWithStack } from './entry-response.ts'
+import type { EntryContext } from './entry-response.ts'
+import { timeOrNull } from './job-response.ts'
 
 const STEPS_PAGE_SIZE = 50
 // Larger values are sent only on demand.

@@ -1,6 +1,6 @@
 import type { Finding } from '../../index.ts'
 import type { FindingResponse, PageName } from '../api-types/overview.ts'
-import { timeOrNull } from './job-answer.ts'
+import { timeOrNull } from './job-response.ts'
 
 export function toFindingResponse(finding: Finding): FindingResponse {
   const { code, level, subject, message, cure, since } = finding

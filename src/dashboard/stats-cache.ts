@@ -1,8 +1,8 @@
 import type { Clock } from '../core/time/clock.ts'
 import type { Failures, Finding, Mill, Rates, Stats, WorkerRecord } from '../index.ts'
 import type { DashboardSettings } from './options.ts'
-import { createCachedQuery, DEFAULT_MIN_TTL_MS } from './shared.ts'
-import type { CachedQuery } from './shared.ts'
+import { createCachedQuery, DEFAULT_MIN_TTL_MS } from './cached-query.ts'
+import type { CachedQuery } from './cached-query.ts'
 
 /** Statistics that several pages show. Each has its own TTL, so a slow query does not make the others stale. */
 export interface StatsCache {

@@ -2,9 +2,9 @@ import type { Statement } from '../../database/statement.ts'
 import { unlistedStatement } from '../../database/statement.ts'
 import { HOLDS_TURN } from '../../outbox/turn-statements.ts'
 import { LEASE_GRACE_MS } from '../../worker/lease/lease-renewal.ts'
-import { toArrayLiteral } from '../../core/array-text.ts'
+import { toArrayLiteral } from '../../core/array-literal.ts'
 import type { Runner } from '../../database/connections/executor.ts'
-import { startedWorkflow } from '../../jobs/dedup/begun-workflows.ts'
+import { startedWorkflow } from '../../jobs/dedup/started-workflows.ts'
 import { IS_EARLY, isLive } from '../../jobs/workflow/signal-statements.ts'
 
 /** One thing that a worker would do. */

@@ -1,5 +1,5 @@
-import { jobsPerSecond, millisecondsEach } from './figures.ts'
-import type { BenchResults, Phase, PhaseName } from './figures.ts'
+import { jobsPerSecond, millisecondsEach } from './results.ts'
+import type { BenchResults, Phase, PhaseName } from './results.ts'
 
 /**
  * Describes the bottleneck of a phase, as far as the client can see: the commit, this process, or

@@ -1,6 +1,6 @@
 import { defineJob, typed } from '../../../index.ts'
 import type { JobKind, KindTypes } from '../../../index.ts'
-import type { Random } from './dice.ts'
+import type { Random } from './random.ts'
 
 type Input = Readonly<Record<string, string | number | readonly string[]>>
 type ShopKind = JobKind<KindTypes & { input: Input; parsed: Input }>

@@ -7,7 +7,7 @@ import { DatabaseError, defineJob, LeaseLostError, typed } from '../../../src/in
 import type { ActiveRun } from '../../../src/worker/run/active-run.ts'
 import { OMITTED } from '../../../src/worker/claim/claim-statements.ts'
 import { afterUnreadable } from '../../../src/worker/settle/outcome.ts'
-import { createLargeValueReader } from '../../../src/worker/run/left-out-texts.ts'
+import { createLargeValueReader } from '../../../src/worker/run/large-values.ts'
 import { claimerOn } from '../../support/claimer.ts'
 import { endOfRun, none } from '../../support/end-of-run.ts'
 import { executorOn } from '../../support/executor.ts'

@@ -3,7 +3,7 @@ import type { Statement } from '../../database/statement.ts'
 import { NEW_JOB_COLUMNS, hintsOf } from '../enqueue/enqueue-statements.ts'
 import type { NewJobRow } from '../enqueue/enqueue-statements.ts'
 import { pruneAt } from '../retention-statements.ts'
-import { hasSteps } from './begun-workflows.ts'
+import { hasSteps } from './started-workflows.ts'
 
 /**
  * A new job with a dedup key. `is_rerun`: it waits until no job with its key is running. `is_live`:

@@ -5,7 +5,7 @@ import { defineJob, typed } from 'millrace'
 import { expect } from 'vitest'
 import { startMillrace } from '../support/command-line.ts'
 import { until } from '../support/until.ts'
-import type { Fixture } from './scene.ts'
+import type { Fixture } from './fixture.ts'
 
 export interface Input {
   readonly n: number

@@ -8,7 +8,7 @@ import {
   defaultParams,
   defaultsFrom,
   initialDefaults,
-} from '../../../src/worker/claim/claim-answer.ts'
+} from '../../../src/worker/claim/claim-response.ts'
 import { executorOn } from '../../support/executor.ts'
 import { NOON, setup } from '../../support/mill.ts'
 import { probeParams } from '../../../src/worker/claim/probe-params.ts'

@@ -1,5 +1,5 @@
 import type { Clock } from '../core/time/clock.ts'
-import { HttpError, toHttpError } from './refusal.ts'
+import { HttpError, toHttpError } from './http-error.ts'
 
 /** A database query whose result is cached and shared by all callers. */
 export interface CachedQuery<T> {

@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest'
-import { adviceOf, describeBottleneck, formatMs } from '../../../src/cli/bench/bounds.ts'
-import type { BenchResults, Phase } from '../../../src/cli/bench/figures.ts'
+import { adviceOf, describeBottleneck, formatMs } from '../../../src/cli/bench/bottlenecks.ts'
+import type { BenchResults, Phase } from '../../../src/cli/bench/results.ts'
 
 const results: BenchResults = {
   server: { version: '18.4', synchronousCommit: 'on' },

@@ -1,7 +1,7 @@
 import { AsyncLocalStorage } from 'node:async_hooks'
 import { shareWithAllCopies } from '../../core/copies.ts'
-import { createMutex } from '../drivers/turns.ts'
-import type { RunExclusive } from '../drivers/turns.ts'
+import { createMutex } from '../drivers/mutex.ts'
+import type { RunExclusive } from '../drivers/mutex.ts'
 
 /**
  * Runs calls inside the same transaction of the caller one after another. Each call sets a

@@ -3,8 +3,8 @@ import { sum } from '../../core/numbers.ts'
 import type { QueueStats, Rates, Stats } from '../../index.ts'
 import { createWorkerCounter, keyOf } from '../../metrics/worker-counts.ts'
 import type { KindResponse, StatsResponse } from '../api-types/overview.ts'
-import type { StatsCache } from '../numbers.ts'
-import { timeOrNull } from './job-answer.ts'
+import type { StatsCache } from '../stats-cache.ts'
+import { timeOrNull } from './job-response.ts'
 
 type KindRates = Rates['kinds'][number]
 

@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest'
 import { createManualClock } from '../../src/core/time/manual-clock.ts'
-import { createTimeBudget } from '../../src/core/time/step-time.ts'
+import { createTimeBudget } from '../../src/core/time/time-budget.ts'
 
 test('no step starts that would end too late, if it takes as long as the last one', () => {
   const clock = createManualClock(0)

@@ -1,7 +1,7 @@
 import type { JournalEntry } from '../../index.ts'
 import type { EntryResponse } from '../api-types/jobs.ts'
 import type { Redaction } from '../secrets/redaction.ts'
-import { dueTime } from './job-answer.ts'
+import { dueTime } from './job-response.ts'
 
 export interface EntryContext {
   readonly kind: string

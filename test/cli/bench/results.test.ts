@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest'
-import { jobsPerSecond, phaseSizes } from '../../../src/cli/bench/figures.ts'
+import { jobsPerSecond, phaseSizes } from '../../../src/cli/bench/results.ts'
 import { percentile } from '../../../src/core/numbers.ts'
 
 const phase = { name: 'bulk', title: 'enqueue, in bulk', jobs: 500, nodeMs: 10 } as const

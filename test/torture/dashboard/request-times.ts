@@ -1,6 +1,6 @@
 import type { Client } from 'pg'
 import { median, quantile } from '../ratio.ts'
-import type { TimedRequest } from './looks.ts'
+import type { TimedRequest } from './requests.ts'
 import type { ServedDashboard } from './served-dashboard.ts'
 import { workFor, workSince } from './server-work.ts'
 
