@@ -1,14 +1,14 @@
 /**
  * The queues of a worker are specified as names or as patterns. In a pattern `*` matches any
- * characters, or none, and `[*]` matches a literal star. A pattern also matches its own text, so a
- * queue whose name is really `tenant-*` is matched by that pattern too.
+ * characters, or none, and `[*]` matches a literal star. The wildcard matches a star too, so a
+ * queue that is literally named `tenant-*` is matched by that pattern too.
  */
 export type QueueMatcher = (queue: string) => boolean
 
-const ANY_STAR = /\*(?<!\[\*(?=\]))/
+const WILDCARD = /\*(?<!\[\*(?=\]))/
 
 export function isPattern(text: string): boolean {
-  return ANY_STAR.test(text)
+  return WILDCARD.test(text)
 }
 
 /** The queue name that a pattern without wildcards matches. */
@@ -23,14 +23,15 @@ export function escapeQueueName(queue: string): string {
 
 /** The prefix of all queue names that the pattern matches. */
 export function literalPrefixOf(text: string): string {
-  return unescapeQueueName(text.split(ANY_STAR, 1)[0] ?? '')
+  return unescapeQueueName(text.split(WILDCARD, 1)[0] ?? '')
 }
 
 /**
- * Compares part by part. A regular expression could take very long for a pattern with many stars.
+ * Matches the literal parts in order. A regular expression could backtrack catastrophically on a
+ * pattern with many stars.
  */
 export function createQueueMatcher(text: string): QueueMatcher {
-  const parts = text.split(ANY_STAR).map(unescapeQueueName)
+  const parts = text.split(WILDCARD).map(unescapeQueueName)
   const first = parts.shift() ?? ''
   const last = parts.pop()
   if (last === undefined) return (queue) => queue === first

@@ -2,16 +2,19 @@ import { AsyncLocalStorage } from 'node:async_hooks'
 
 /**
  * Which run the current code belongs to. No `finally` runs when a workflow is suspended, so the worker
- * releases the locks of its handler, and has to know them.
+ * has to track the handler's locks and release them itself.
  *
  * Before Node 24 an `AsyncLocalStorage` slows down every promise of the process while it is enabled.
- * So only workflows get a scope, and kinds that may still turn out to be workflows.
+ * So a scope is created only for kinds that are, or may turn out to be, workflows.
  */
 export interface RunScope {
   readonly locks: Set<ScopedLock>
   /** The handler will not continue, and none of its steps is running. */
   isAbandoned: boolean
-  /** Called for the first lock after that. Later ones may be those of a timer that the handler has left. */
+  /**
+   * Called once, for the first lock taken after the handler was abandoned. Later locks may come
+   * from a timer that the handler left running.
+   */
   onLateLock?: (() => void) | undefined
 }
 
@@ -23,13 +26,13 @@ export interface ScopedLock {
 interface ScopeFrame {
   readonly scope: RunScope
   /** The function that the code is in, such as a step. Null: the handler itself. */
-  readonly inside: string | null
-  /** The function has ended. Timers and connections that it has left belong to no run. */
+  readonly section: string | null
+  /** The function has ended. Timers and connections that outlive it belong to no run. */
   hasEnded: boolean
 }
 
 const frames = new AsyncLocalStorage<ScopeFrame>()
-const isWorkflow = new WeakMap<object, boolean>()
+const isWorkflowByKind = new WeakMap<object, boolean>()
 /** Locks that were taken outside of any scope, and when. */
 const unscopedLocks = new Map<ScopedLock, number>()
 let openScopes = 0
@@ -40,29 +43,29 @@ export function createRunScope(): RunScope {
   return { locks: new Set(), isAbandoned: false }
 }
 
-/** A scope for a run of this kind. Undefined: its runs have needed none so far. */
+/** A scope for a run of this kind. Undefined if the kind is not a workflow so far. */
 export function scopeFor(kind: object): RunScope | undefined {
-  return isWorkflow.get(kind) === false ? undefined : createRunScope()
+  return isWorkflowByKind.get(kind) === false ? undefined : createRunScope()
 }
 
 /** From now on every run of the kind gets a scope. */
 export function markAsWorkflow(kind: object): void {
-  isWorkflow.set(kind, true)
+  isWorkflowByKind.set(kind, true)
   hasWorkflows = true
 }
 
 /**
- * To be called when a run with a scope has ended. A run that failed may not have reached its first
- * step.
+ * To be called when a run with a scope has ended. Only a handler that returned shows that its kind
+ * is not a workflow: a failed run may not have reached its first step.
  */
 export function closeScope(kind: object, hasReturned: boolean): void {
-  if (hasReturned && !isWorkflow.has(kind)) isWorkflow.set(kind, false)
+  if (hasReturned && !isWorkflowByKind.has(kind)) isWorkflowByKind.set(kind, false)
   openScopes -= 1
   if (openScopes === 0 && !hasWorkflows) frames.disable()
 }
 
 export function inScope<T>(scope: RunScope, work: () => T): T {
-  return frames.run({ scope, inside: null, hasEnded: false }, work)
+  return frames.run({ scope, section: null, hasEnded: false }, work)
 }
 
 function currentScope(): RunScope | undefined {
@@ -70,17 +73,17 @@ function currentScope(): RunScope | undefined {
   return frame?.hasEnded === false ? frame.scope : undefined
 }
 
-/** The one section that every run goes through again. */
+/** Unlike a step, this section is not recorded, so every replay executes it again. */
 export const LOCK_SECTION = 'mill.withLock()'
 
-/** Calls a function in which no workflow method may be used. `inside` names it for the error. */
+/** Calls a function in which no workflow method may be used. `section` names it in the error. */
 export async function inSection<T>(
-  inside: string,
+  section: string,
   work: () => T | Promise<T>,
   scope: RunScope | undefined = currentScope(),
 ): Promise<T> {
   if (scope === undefined || sectionOf(scope) !== null) return work()
-  const frame: ScopeFrame = { scope, inside, hasEnded: false }
+  const frame: ScopeFrame = { scope, section, hasEnded: false }
   try {
     return await frames.run(frame, async () => work())
   } finally {
@@ -91,7 +94,7 @@ export async function inSection<T>(
 /** The outermost section of this scope that the current code is in, or null. */
 export function sectionOf(scope: RunScope): string | null {
   const frame = frames.getStore()
-  return frame?.scope === scope && !frame.hasEnded ? frame.inside : null
+  return frame?.scope === scope && !frame.hasEnded ? frame.section : null
 }
 
 /** Registers a lock with the current run, until the returned function is called. */
@@ -116,7 +119,7 @@ export function abandonScope(scope: RunScope): void {
   for (const lock of scope.locks) lock.revoke()
 }
 
-/** Whether a lock is held that a run without a scope may have taken, if it started at this time. */
+/** Whether a lock taken outside any scope, at or after `since`, is still held. */
 export function hasUnscopedLock(since: number): boolean {
   return [...unscopedLocks.values()].some((takenAt) => takenAt >= since)
 }

@@ -9,7 +9,7 @@ import { InvalidOptionError } from '../errors.ts'
 import { cancel } from './change/cancel.ts'
 import { cleanUp } from './change/cleanup.ts'
 import { copy } from './change/copy.ts'
-import { createEndWatch, waitForEnd } from './inspect/wait.ts'
+import { createEndWatcher, waitForEnd } from './inspect/wait.ts'
 import { createEventStream } from './events/event-stream.ts'
 import { explain } from './inspect/explain.ts'
 import { createInspector } from './inspect/inspect.ts'
@@ -65,7 +65,7 @@ export function createJobs(options: JobsOptions): JobsParts {
   const { longRunner } = options
   const inspector = createInspector(options.runner, options)
   const searcher = createInspector(longRunner, options)
-  const endWatch = createEndWatch(options)
+  const endWatcher = createEndWatcher(options)
   const closing = new AbortController()
 
   async function get(id: string): Promise<JobRecord | null>
@@ -112,7 +112,7 @@ export function createJobs(options: JobsOptions): JobsParts {
     idOrSettings: string | WaitOptions = {},
     settings: WaitOptions = {},
   ): Promise<FinishedJob> {
-    const context = { clock, watch: endWatch, get: inspector.get }
+    const context = { clock, watch: endWatcher, get: inspector.get }
     if (typeof idOrSettings !== 'string') return waitForEnd(kindOrId, idOrSettings, context)
     if (typeof kindOrId === 'string') throw new InvalidOptionError('kind', kindOrId, NO_KIND)
     const ofKind = (id: string): Promise<JobRecord | null> => inspector.get(id, kindOrId)
@@ -122,7 +122,7 @@ export function createJobs(options: JobsOptions): JobsParts {
   const jobs: Jobs = {
     get,
     wait,
-    waitForStep: createWaitForStep({ ...options, watch: endWatch }),
+    waitForStep: createWaitForStep({ ...options, watcher: endWatcher }),
     list,
     signal: options.sendSignal,
     dead(filter = {}, settings = {}) {
@@ -155,7 +155,7 @@ export function createJobs(options: JobsOptions): JobsParts {
     jobs,
     close() {
       closing.abort()
-      endWatch.close()
+      endWatcher.close()
     },
   }
 }

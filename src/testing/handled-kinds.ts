@@ -2,8 +2,11 @@ import { handledKindsOf, withHandler, withMiddleware } from '../worker/handlers.
 import type { HandledKind } from '../worker/handlers.ts'
 import { checkMiddleware } from '../worker/middleware.ts'
 
-/** The handlers of one list or of several, as a worker calls them. Throws for any other value. */
-export function handledKindsIn(
+/**
+ * Merges one or more `defineHandlers()` results and wraps each handler in the middleware, as a
+ * worker does. Throws for any other value.
+ */
+export function resolveHandlers(
   handlers: unknown,
   middleware: unknown,
 ): ReadonlyMap<string, HandledKind> {

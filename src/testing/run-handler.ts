@@ -17,7 +17,7 @@ import { createRun } from '../worker/run/execution.ts'
 import type { RunServices } from '../worker/run/run-internals.ts'
 import { createStoredValues } from '../worker/run/stored-values.ts'
 import { afterUnreadable } from '../worker/settle/outcome.ts'
-import { handledKindsIn } from './handled-kinds.ts'
+import { resolveHandlers } from './handled-kinds.ts'
 import { reportOf } from './handler-report.ts'
 import type { Written } from './handler-report.ts'
 import type { HandlerReport } from './reports.ts'
@@ -78,7 +78,7 @@ export async function runHandler<K extends JobKind>(
   const [input, options = {}] = args
   checkOptions('runHandler()', options, OPTIONS)
   const definition = definitionOf(kind)
-  const handled = handledKindsIn(handlers, options.middleware).get(kind.name)
+  const handled = resolveHandlers(handlers, options.middleware).get(kind.name)
   if (handled === undefined) {
     throw new UnknownKindError(kind.name, 'has no handler in this list. Add one with handle().')
   }

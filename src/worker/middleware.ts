@@ -2,7 +2,7 @@ import { InvalidOptionError } from '../errors.ts'
 import { isInstance } from './is-instance.ts'
 import { pausedValue } from './run/run.ts'
 import type { Run } from './run/run.ts'
-import { orAbandoned } from './run/abandonment.ts'
+import { raceWithAbandonment } from './run/abandonment.ts'
 
 /** The arguments that the handler is about to get. */
 export interface MiddlewareContext {
@@ -66,7 +66,7 @@ async function callHandler(
   handler: AnyHandler,
   { input, run }: MiddlewareContext,
 ): Promise<unknown> {
-  const returned = await orAbandoned(run, handler(input, run))
+  const returned = await raceWithAbandonment(run, handler(input, run))
   // The worker counts a returned error as a failure, so middleware must see one too.
   if (isInstance(returned, Error)) throw returned
   return returned

@@ -189,7 +189,7 @@ export function startWorker(id: string, setup: WorkerSetup, context: WorkerConte
     wakeup,
     lostClaims,
     isBehind: settler.isBehind,
-    take: runs.take,
+    dispatch: runs.dispatch,
     onPolled: maintenance.onPolled,
     warn: warn.of,
   })
@@ -200,7 +200,7 @@ export function startWorker(id: string, setup: WorkerSetup, context: WorkerConte
     runner: executor.lane('claim'),
     notifier,
     onChange() {
-      runs.sendBack(({ queue }) => queueSettings.isPaused(queue))
+      runs.putBack(({ queue }) => queueSettings.isPaused(queue))
       wakeup.wake()
     },
     onFailure: warn.of('paused queues could not be read'),
@@ -253,7 +253,7 @@ export function startWorker(id: string, setup: WorkerSetup, context: WorkerConte
     stopNow: () => force.abort(),
     runClaimed(row) {
       slots.take(row.kind, row.queue)
-      runs.take([row])
+      runs.dispatch([row])
       return runs.ended()
     },
     get running() {

@@ -26,7 +26,7 @@ test.each<readonly [when: string, hasCome: () => Promise<boolean>]>([
   child.kill('SIGINT')
 
   expect(await ended).toBe(1)
-  expect(out).toBe('stopped before the end\n')
+  expect(out).toBe('interrupted before completion\n')
   expect(await benchSchemas()).toEqual([])
 })
 

@@ -77,6 +77,6 @@ test('SIGINT shuts the demo down cleanly: exit code 1, and a new directory is re
     child.kill('SIGINT')
   })
   const code = await new Promise((resolve) => child.on('close', resolve))
-  expect({ code, out }).toEqual({ code: 1, out: 'stopped before the end\n' })
+  expect({ code, out }).toEqual({ code: 1, out: 'interrupted before completion\n' })
   expect(await readdir(own)).toEqual([])
 })

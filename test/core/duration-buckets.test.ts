@@ -1,8 +1,8 @@
 import { expect, test } from 'vitest'
-import { bucketOf, DURATION_BUCKETS } from '../../src/core/time/duration-buckets.ts'
+import { bucketOf, DURATION_BUCKETS_MS } from '../../src/core/time/duration-buckets.ts'
 
 test('the upper bound of a bucket is in it, and anything longer in the next', () => {
-  for (const [bucket, upperBound] of DURATION_BUCKETS.entries()) {
+  for (const [bucket, upperBound] of DURATION_BUCKETS_MS.entries()) {
     expect([upperBound - 0.5, upperBound, upperBound + 0.5].map(bucketOf)).toEqual([
       bucket,
       bucket,

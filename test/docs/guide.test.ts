@@ -85,7 +85,7 @@ test('the programs of a page keep their line numbers and their expected output',
   const { program, runnable: blocks } = readPage(markdown.join('\n'))
   expect(program.split('\n')[9]).toBe('x')
   expect(blocks).toEqual([{ line: 2, program: '\nprint()\nexport {}\n', output: '1\n2\n' }])
-  expect(() => readPage('```ts\nx')).toThrow('the block that begins in line 1 does not end')
+  expect(() => readPage('```ts\nx')).toThrow('the block that starts in line 1 does not end')
 })
 
 /** The output of the compiler, one line per error. */

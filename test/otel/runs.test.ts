@@ -148,7 +148,7 @@ test('invalid options are rejected', async () => {
   // @ts-expect-error not a boolean
   expect(() => tracing({ parent: 'yes' })).toThrow(InvalidOptionError)
   // @ts-expect-error it was not called
-  await expect(setup({ tracing })).rejects.toThrow("what tracing() of 'millrace/otel' returns")
+  await expect(setup({ tracing })).rejects.toThrow('pass the result of tracing()')
 })
 
 function* inputs(): Generator<number> {

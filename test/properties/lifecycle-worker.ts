@@ -14,7 +14,7 @@ import {
   afterThrow,
   afterUndecodable,
 } from '../../src/worker/settle/outcome.ts'
-import type { RunOfJob } from '../../src/worker/settle/outcome.ts'
+import type { JobRun } from '../../src/worker/settle/outcome.ts'
 import { createFreedKeys } from '../../src/worker/maintenance/freed-keys.ts'
 import type { FreedKeys } from '../../src/worker/maintenance/freed-keys.ts'
 import { renewLeases, saveCarry } from '../../src/worker/lease/lease-statements.ts'
@@ -74,7 +74,7 @@ export async function workerParts(executor: Executor): Promise<WorkerParts> {
       searchTimeoutMs: 60_000,
       hintUntil,
     })
-    const freed = createFreedKeys({ lane, mayWait: () => true, hintUntil, onFailure })
+    const freed = createFreedKeys({ lane, mayHaveWaiters: () => true, hintUntil, onFailure })
     const plan = WORKERS[worker]
     const own = (): readonly Known[] =>
       [...known.values()].filter((each) => each.worker === worker && each.isHeld)
@@ -276,7 +276,7 @@ function numberField(value: unknown, field: string): number {
 function toUpdate(row: ClaimedRow, { how, ms, carry }: RunEnd): WrittenFate {
   const policy = decodePolicy(row.options)
   const { job_id: id, run, failures } = row
-  const job: RunOfJob = { id, run, failures, policy, remarks: {} }
+  const job: JobRun = { id, run, failures, policy, remarks: {} }
   const left = carry === null ? undefined : encodeJson({ n: carry })
   switch (how) {
     case 'complete':

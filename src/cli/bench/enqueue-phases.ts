@@ -17,7 +17,7 @@ export function enqueueOneByOne(bench: Bench, jobs: number): Promise<Phase> {
 
 const CALLERS = 50
 
-export function enqueueByCallers(bench: Bench, jobs: number): Promise<Phase> {
+export function enqueueConcurrently(bench: Bench, jobs: number): Promise<Phase> {
   const phase = { name: 'callers', title: `enqueue, ${CALLERS} callers at once`, jobs } as const
   return timed(phase, () => enqueueSingly(bench, jobs, CALLERS))
 }

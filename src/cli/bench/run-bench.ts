@@ -4,7 +4,7 @@ import type { ExitCode } from '../exit-code.ts'
 import type { Output } from '../output/output.ts'
 import { checkServer, serverUrl, redactUrl } from '../input/server-url.ts'
 import { drain } from './drain-phase.ts'
-import { enqueueByCallers, enqueueInBulk, enqueueOneByOne } from './enqueue-phases.ts'
+import { enqueueConcurrently, enqueueInBulk, enqueueOneByOne } from './enqueue-phases.ts'
 import type { Bench } from './enqueue-phases.ts'
 import { phaseSizes } from './results.ts'
 import type { BenchResults } from './results.ts'
@@ -25,7 +25,7 @@ export interface BenchOptions {
  * interruption.
  */
 export async function runBench(options: BenchOptions, output: Output): Promise<ExitCode> {
-  const { href } = redactUrl(serverUrl(options.database, NEEDS_SERVER))
+  const { href } = redactUrl(serverUrl(options.database, NEEDS_SERVER_MESSAGE))
   const signal = shutdownSignal()
   await checkServer(options.database)
   await using schema = await createTempSchema(options.database)
@@ -37,7 +37,7 @@ export async function runBench(options: BenchOptions, output: Output): Promise<E
     return null
   })
   if (results === null) {
-    output.document(null, () => 'stopped before the end')
+    output.document(null, () => 'interrupted before completion')
     return EXIT_NEGATIVE
   }
   const report = { database: href, schema: schema.name, results }
@@ -45,7 +45,7 @@ export async function runBench(options: BenchOptions, output: Output): Promise<E
   return EXIT_OK
 }
 
-const NEEDS_SERVER = 'the benchmark needs a server: postgres://user@host/name.'
+const NEEDS_SERVER_MESSAGE = 'the benchmark needs a server: postgres://user@host/name.'
 
 interface MeasureContext extends BenchOptions {
   readonly schema: string
@@ -69,7 +69,7 @@ async function measurePhases(
   output.info('  enqueuing')
   const enqueued = [
     await enqueueOneByOne(bench, sizes.oneByOne),
-    await enqueueByCallers(bench, sizes.callers),
+    await enqueueConcurrently(bench, sizes.callers),
     await enqueueInBulk(bench, sizes.bulk),
   ]
   const waiting = enqueued.reduce((sum, phase) => sum + phase.jobs, 0)

@@ -39,7 +39,7 @@ interface Work {
   readonly schedules: number
 }
 
-const NONE: Work = { jobs: 0, schedules: 0 }
+const NO_WORK: Work = { jobs: 0, schedules: 0 }
 
 /**
  * Jobs and schedules must be stopped before the label is written: from then on clients of the new
@@ -54,11 +54,11 @@ async function label(
     keepWork = false,
   }: LabelFlags & { readonly environment: string },
 ): Promise<ExitCode> {
-  const { isForeign, isOwn } = await ownerOf(config, environment)
-  // Data without a label may be a copy too, made before production had one. With --cancel-work its
+  const { isForeign, isOwn } = await readOwnership(config, environment)
+  // Data without a label may be a copy too, made before production was labelled. With --cancel-work its
   // jobs are cancelled as well.
-  const isChecked = cancelWork ? !isOwn : isForeign && !keepWork
-  const work = isChecked ? await countOrCancelWork(config, cancelWork) : NONE
+  const shouldCheckWork = cancelWork ? !isOwn : isForeign && !keepWork
+  const work = shouldCheckWork ? await countOrCancelWork(config, cancelWork) : NO_WORK
   const { jobs, schedules } = work
   if (!cancelWork && jobs + schedules > 0) {
     output.document({ environment, labelled: false, jobs, schedules }, () => notLabelledText(work))
@@ -73,7 +73,7 @@ async function label(
 }
 
 /** Checks the name of the environment, and reads which one the data belongs to. */
-async function ownerOf(
+async function readOwnership(
   config: Config,
   environment: string,
 ): Promise<{ readonly isForeign: boolean; readonly isOwn: boolean }> {
@@ -95,7 +95,12 @@ async function countOrCancelWork(config: Config, shouldCancel: boolean): Promise
   if (shouldCancel) for (const { name } of active) await mill.schedules.pause(name)
   const { matched } = await mill.jobs.cancel(
     { state: ['pending', 'running'] },
-    { by: 'millrace migrate label', why: 'came with a copy', force: true, dryRun: !shouldCancel },
+    {
+      by: 'millrace migrate label',
+      why: 'copied from another environment',
+      force: true,
+      dryRun: !shouldCancel,
+    },
   )
   return { jobs: matched, schedules: active.length }
 }
@@ -112,8 +117,8 @@ function notLabelledText({ jobs, schedules }: Work): string {
 }
 
 function labelledText({ environment, former }: Labelled, { jobs, schedules }: Work): string {
-  const ended =
+  const cancelledText =
     jobs + schedules === 0 ? '' : `, ${jobs} jobs cancelled, ${schedules} schedules paused`
-  const was = former.length === 0 ? '' : `, no longer to ${former.join(' and ')}`
-  return `the data now belongs to ${environment}${was}${ended}`
+  const formerText = former.length === 0 ? '' : `, no longer to ${former.join(' and ')}`
+  return `the data now belongs to ${environment}${formerText}${cancelledText}`
 }

@@ -37,7 +37,7 @@ export async function runDemo({ config, output }: Invocation): Promise<ExitCode>
   const progress = createProgress(output, deliveries.length)
   await processDeliveries({ mill, application, schemas, signal }, deliveries, progress)
   if (signal.aborted) {
-    output.document(null, () => 'stopped before the end')
+    output.document(null, () => 'interrupted before completion')
     return EXIT_NEGATIVE
   }
   demoDatabase.keep()

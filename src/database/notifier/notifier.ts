@@ -58,7 +58,7 @@ export interface NotifierOptions {
    * and closes its own connection if the server has too few. If there is no connection for the test
    * notification, it is sent over theirs.
    */
-  readonly others?: Pick<Executor, 'unprepared' | 'onStarved' | 'makeRoom' | 'budget'> | undefined
+  readonly executor?: Pick<Executor, 'unprepared' | 'onStarved' | 'makeRoom' | 'budget'> | undefined
 }
 
 /** Milliseconds between two pings of a listening connection. */
@@ -99,7 +99,7 @@ class ListeningNotifier implements Notifier {
     this.#engine = engine
     this.#channel = channel
     this.#options = options
-    options.others?.onStarved(() => this.#giveUp())
+    options.executor?.onStarved(() => this.#giveUp())
     this.#loop = this.#run()
   }
 
@@ -162,7 +162,7 @@ class ListeningNotifier implements Notifier {
     let pings = 0
     try {
       const firstNotification = new AbortController()
-      await this.#options.others?.unprepared.query(SELECT_ONE)
+      await this.#options.executor?.unprepared.query(SELECT_ONE)
       const listening = await this.#engine.listen(this.#channel, {
         onNotification: (payload) => {
           firstNotification.abort()
@@ -187,7 +187,7 @@ class ListeningNotifier implements Notifier {
       if (error instanceof NotListeningError) this.#warn(error.message)
       if (isFullQueue(error)) this.#warn(fillingWarning({ usage: 1 }))
       // Lanes can share a connection, but LISTEN needs its own.
-      if (isRefused(error)) this.#options.others?.makeRoom('listen')
+      if (isRefused(error)) this.#options.executor?.makeRoom('listen')
     }
     this.#channelListeners.end(this.#problem)
     return pings > 0
@@ -204,14 +204,15 @@ class ListeningNotifier implements Notifier {
   }
 
   async #notify(query: Query): Promise<readonly Row[]> {
-    const { others } = this.#options
-    if (others !== undefined && others.budget.max !== null) return others.unprepared.query(query)
+    const { executor } = this.#options
+    if (executor !== undefined && executor.budget.max !== null)
+      return executor.unprepared.query(query)
     const options = { purpose: 'wake-up proof', timeoutMs: PROBE_TIMEOUT_MS, prepare: false }
     const session = await this.#engine.connect(options).catch((error: unknown) => {
-      if (others === undefined) throw error
+      if (executor === undefined) throw error
     })
     try {
-      return (await (session ?? others?.unprepared)?.query(query)) ?? []
+      return (await (session ?? executor?.unprepared)?.query(query)) ?? []
     } finally {
       await session?.close()
     }

@@ -22,8 +22,8 @@ export function createSharedNotifier(executor: Executor, wake: 'listen' | 'poll'
   let notifier: Notifier | undefined
   return {
     get() {
-      // After `close` nothing may be started that would never be stopped. The late caller soon
-      // finds out that the client is closed.
+      // A notifier created after `close` would never be closed, so return a disabled one. The
+      // caller soon finds out that the client is closed.
       if (isClosed && notifier === undefined) return createDisabledNotifier()
       notifier ??=
         wake === 'listen'

@@ -4,7 +4,7 @@ import { withSavepoint } from '../../database/connections/savepoint.ts'
 import { DatabaseError } from '../../errors.ts'
 import { bytesOf } from '../enqueue/insert.ts'
 import type { EnqueueResult } from '../job.ts'
-import { lockKeysOf } from './key-order.ts'
+import { lockDedupKeys } from './key-locks.ts'
 import { byKey, insertedResult, keyOf, neverMerges } from './keyed-job.ts'
 import type { KeyedJob } from './keyed-job.ts'
 import { insertKeyed } from './keyed-enqueue.ts'
@@ -61,7 +61,7 @@ export function createKeyedBulk({ hintUntil, keyed }: KeyedBulkOptions): KeyedBu
     { sorted, rounds }: Ordered,
     attemptInfo: KeyedAttempt,
   ): Promise<readonly IndexedResult[]> {
-    await lockKeysOf(
+    await lockDedupKeys(
       runner,
       sorted.map(({ job }) => job),
     )

@@ -4,7 +4,7 @@ import type { DedupMode } from '../define/dedup-options.ts'
 import type { EnqueueResult } from '../job.ts'
 import { mergeIntoKeys } from './dedup-statements.ts'
 import { resolveConflicts } from './existing-jobs.ts'
-import { lockKeysOf } from './key-order.ts'
+import { lockDedupKeys } from './key-locks.ts'
 import { insertThrottled } from './key-statements.ts'
 import { timingParams } from './keyed-context.ts'
 import type { KeyedContext, KeyedWrite, KeyGroup, Outcomes } from './keyed-context.ts'
@@ -29,7 +29,7 @@ export type Results = ReadonlyMap<string, EnqueueResult>
  */
 export async function writeKeyed(jobs: readonly KeyedJob[], write: KeyedWrite): Promise<void> {
   const { hasConflict = false } = write
-  if (!hasConflict) await lockKeysOf(write.runner, jobs)
+  if (!hasConflict) await lockDedupKeys(write.runner, jobs)
   let remaining = jobs
   // With scope `live` there is usually a job already, so the first attempt does not try to insert.
   let mayInsert =

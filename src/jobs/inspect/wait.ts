@@ -32,7 +32,7 @@ export interface WaitOptions {
 
 export interface WaitContext {
   readonly clock: Clock
-  readonly watch: EndWatch
+  readonly watcher: EndWatcher
   /** Reads the job's record. */
   readonly get: (id: string) => Promise<JobRecord | null>
 }
@@ -56,33 +56,35 @@ interface Wait<T> {
   readonly id: unknown
   /** Default: the wait is for the end of the job. */
   readonly step?: AwaitedStep
-  /** Undefined: the wait is not over. */
+  /** Resolves to undefined while there is no result yet. */
   readonly read: (id: string) => Promise<T | undefined>
 }
 
-/** Reads at the start, whenever the watch reports an end, and a last time at the timeout. */
+/** Reads at the start, whenever the watcher reports an end, and once more on timeout. */
 export async function waitUntil<T>(
   { id, step, read }: Wait<T>,
   options: WaitOptions,
-  { clock, watch }: Omit<WaitContext, 'get'>,
+  { clock, watcher }: Omit<WaitContext, 'get'>,
 ): Promise<T> {
   if (options.signal?.aborted === true) await pauseBriefly()
   if (!isId(id)) throw new InvalidOptionError('id', id, 'pass the id that enqueue() returned')
   const timeoutMs = options.timeout === undefined ? null : checkDuration('timeout', options.timeout)
-  const over = new AbortController()
-  const stop = timeoutMs === null ? undefined : clock.after(timeoutMs, () => over.abort())
+  const timeout = new AbortController()
+  const cancelTimeout =
+    timeoutMs === null ? undefined : clock.after(timeoutMs, () => timeout.abort())
   const { signal } = options
-  const either = signal === undefined ? over.signal : AbortSignal.any([over.signal, signal])
+  const abortOrTimeout =
+    signal === undefined ? timeout.signal : AbortSignal.any([timeout.signal, signal])
   try {
     for (;;) {
       signal?.throwIfAborted()
       const found = await read(id)
       if (found !== undefined) return found
-      if (over.signal.aborted) throw timeoutError(id, timeoutMs ?? 0, step)
-      await watch.ended(id, either, step)
+      if (timeout.signal.aborted) throw timeoutError(id, timeoutMs ?? 0, step)
+      await watcher.untilEnded(id, abortOrTimeout, step)
     }
   } finally {
-    stop?.()
+    cancelTimeout?.()
   }
 }
 
@@ -106,16 +108,16 @@ function hasEnded(job: JobRecord): job is FinishedJob {
  * Recording a step sends no notification, so that it costs nothing extra. While a caller waits for a step, the
  * client therefore polls more often, with one more statement for all such steps.
  */
-export interface EndWatch {
+export interface EndWatcher {
   /**
    * Resolves when the job or its `step` has ended, or `signal` aborts. Rejects when the client closes or the query
    * fails permanently.
    */
-  ended(id: string, signal: AbortSignal, step?: AwaitedStep): Promise<void>
+  untilEnded(id: string, signal: AbortSignal, step?: AwaitedStep): Promise<void>
   close(): void
 }
 
-export interface EndWatchOptions {
+export interface EndWatcherOptions {
   readonly clock: Clock
   readonly runner: () => Runner
   readonly notifier: () => Notifier
@@ -133,11 +135,11 @@ interface Waiter {
 const POLL_FAILED = 'jobs.wait() could not check its jobs. Millrace tries again.'
 const MIN_POLL_INTERVAL_MS = 20
 const MAX_POLL_INTERVAL_MS = 1_000
-// With this factor a result is late by about a tenth of the time that the caller has waited.
+// With this backoff factor, polling adds about 10% to the time that the caller waits.
 const STEP_POLL_FACTOR = 1.1
 const MAX_STEP_POLL_INTERVAL_MS = 250
 
-export function createEndWatch(options: EndWatchOptions): EndWatch {
+export function createEndWatcher(options: EndWatcherOptions): EndWatcher {
   const { clock, runner } = options
   const waiters = new Set<Waiter>()
   const sleeper = createSleeper(clock)
@@ -165,35 +167,39 @@ export function createEndWatch(options: EndWatchOptions): EndWatch {
     isPolling = false
   }
 
-  // Announce first, then check: so a job that ends after the check was announced before.
+  // Announce before checking, so that a job that ends after the check is already announced.
   async function pollOnce(): Promise<void> {
     if (unannounced.length > 0) {
       const ids = unannounced
       unannounced = []
-      await runner().run(announceWaits, { ids: arrayOf(ids), hint_until: options.hintUntil() })
+      await runner().run(announceWaits, {
+        ids: toIdArrayLiteral(ids),
+        hint_until: options.hintUntil(),
+      })
     }
     await checkSteps()
     await checkJobs()
   }
 
   async function checkSteps(): Promise<void> {
-    const ofSteps = [...waiters].filter(({ step }) => step !== undefined)
-    if (ofSteps.length === 0) return
-    const steps = ofSteps.flatMap(({ step }) => step ?? [])
+    const stepWaiters = [...waiters].filter(({ step }) => step !== undefined)
+    if (stepWaiters.length === 0) return
+    const steps = stepWaiters.flatMap(({ step }) => step ?? [])
     const rows = await readAwaitedSteps(runner(), steps)
-    for (const [index, each] of ofSteps.entries()) if (rows[index] !== undefined) each.resolve()
+    for (const [index, waiter] of stepWaiters.entries())
+      if (rows[index] !== undefined) waiter.resolve()
   }
 
   async function checkJobs(): Promise<void> {
     const ids = [...waiters].flatMap(({ id, step }) => (step === undefined ? id : []))
     if (ids.length === 0) return
-    const rows = await runner().run(endedJobs, { ids: arrayOf(ids) })
+    const rows = await runner().run(endedJobs, { ids: toIdArrayLiteral(ids) })
     const ended = new Set(rows.map(({ id }) => id))
-    for (const each of waiters) if (ended.has(each.id)) each.resolve()
+    for (const waiter of waiters) if (ended.has(waiter.id)) waiter.resolve()
   }
 
   function rejectAll(error: unknown): void {
-    for (const each of waiters) each.reject(error)
+    for (const waiter of waiters) waiter.reject(error)
     waiters.clear()
   }
 
@@ -204,17 +210,17 @@ export function createEndWatch(options: EndWatchOptions): EndWatch {
   }
 
   function isAwaited(id: string): boolean {
-    for (const each of waiters) if (each.id === id) return true
+    for (const waiter of waiters) if (waiter.id === id) return true
     return false
   }
 
   return {
-    ended(id, signal, step) {
+    untilEnded(id, signal, step) {
       if (isClosed) return Promise.reject(new ClosedError())
       if (signal.aborted) return Promise.resolve()
       subscribe()
-      const { promise, waiter: ofJob } = createWaiter(id, signal)
-      const waiter = { ...ofJob, step }
+      const { promise, waiter: baseWaiter } = createWaiter(id, signal)
+      const waiter = { ...baseWaiter, step }
       waiters.add(waiter)
       unannounced.push(id)
       intervalMs = MIN_POLL_INTERVAL_MS
@@ -240,17 +246,17 @@ function createWaiter(
 ): { readonly promise: Promise<void>; readonly waiter: Waiter } {
   let waiter: Waiter = { id, resolve: () => undefined, reject: () => undefined }
   const promise = new Promise<void>((resolve, reject) => {
-    const stop = (): void => resolve()
-    signal.addEventListener('abort', stop, { once: true })
-    const over = (): void => signal.removeEventListener('abort', stop)
+    const onAbort = (): void => resolve()
+    signal.addEventListener('abort', onAbort, { once: true })
+    const removeListener = (): void => signal.removeEventListener('abort', onAbort)
     waiter = {
       id,
       resolve() {
-        over()
+        removeListener()
         resolve()
       },
       reject(error) {
-        over()
+        removeListener()
         reject(error)
       },
     }
@@ -258,11 +264,11 @@ function createWaiter(
   return { promise, waiter }
 }
 
-// The next poll comes anyway. A permanent error rejects all waiting calls.
+// After a transient error the next poll retries. A permanent error rejects all waiting calls.
 function isTransient(error: unknown): boolean {
   return error instanceof DatabaseError && (isOutage(error) || error.sqlstate === null)
 }
 
-function arrayOf(ids: readonly string[]): string {
+function toIdArrayLiteral(ids: readonly string[]): string {
   return `{${ids.join(',')}}`
 }

@@ -5,7 +5,7 @@ import { dueFire, fireKeyed, firePlain } from '../../schedules/fire/fire.ts'
 import { soonestSchedules } from '../../schedules/statements.ts'
 import type { ClaimedRow } from '../../worker/claim/claim-statements.ts'
 import { createClaimer } from '../../worker/claim/claimer.ts'
-import { spaceOf } from '../../worker/claim/probes.ts'
+import { probeSpaceOf } from '../../worker/claim/probes.ts'
 import { createScanPositions } from '../../worker/claim/scan-positions.ts'
 import { createSlots } from '../../worker/claim/slots.ts'
 import { createTrackedRuns } from '../../worker/lease/tracked-runs.ts'
@@ -98,7 +98,7 @@ export function createDrainActions({
       const { jobs } = await createClaimer({
         ...shared,
         lostClaims,
-        space: { ...spaceOf(setup), queues: [queue] },
+        space: { ...probeSpaceOf(setup), queues: [queue] },
         slots: createSlots({ ...setup, ahead: () => 0 }),
         positions: createScanPositions(),
         ratio: null,

@@ -9,7 +9,7 @@ import { checkWorkerOptions, setupOf } from '../../worker/options.ts'
 import type { WorkerSetup } from '../../worker/options.ts'
 import { workerId } from '../../worker/worker-context.ts'
 import { startWorker } from '../../worker/worker.ts'
-import { handledKindsIn } from '../handled-kinds.ts'
+import { resolveHandlers } from '../handled-kinds.ts'
 import type { DrainOptions } from '../api.ts'
 import type { RunReport } from '../reports.ts'
 import type { TestClient } from '../test-client.ts'
@@ -46,8 +46,8 @@ export async function drain(
     throw new InvalidOptionError('limit', limit, 'pass an integer of at least 1.')
   }
   const kinds = new Map([
-    ...handledKindsIn(handlers, options.middleware),
-    ...handledKindsIn(options.stubs ?? [], options.middleware),
+    ...resolveHandlers(handlers, options.middleware),
+    ...resolveHandlers(options.stubs ?? [], options.middleware),
   ])
   if (kinds.size === 0) {
     throw new InvalidOptionError(

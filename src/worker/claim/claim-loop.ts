@@ -32,7 +32,7 @@ export interface ClaimLoopOptions {
   readonly slots: Slots
   readonly wakeup: Wakeup
   /** Receives the queues of notifications: the next scan starts before the new job. */
-  readonly positions: Pick<ScanPositions, 'lowerQueue'>
+  readonly positions: Pick<ScanPositions, 'markQueueDue'>
   readonly served: Pick<ServedQueues, 'has' | 'names'>
   readonly replicas: Replicas
   /** The longest sleep, in milliseconds. It is shorter while no notifications arrive. */
@@ -44,7 +44,7 @@ export interface ClaimLoopOptions {
   /** Receives the duration of each claim, in milliseconds. */
   readonly onDuration?: (ms: number) => void
   /** Runs the jobs, whose slots are taken already. After `stop` it returns them to their queues. */
-  readonly take: (rows: readonly ClaimedRow[]) => void
+  readonly dispatch: (rows: readonly ClaimedRow[]) => void
   readonly onFailure: (error: unknown) => void
 }
 
@@ -182,7 +182,7 @@ export function createClaimLoop(options: ClaimLoopOptions): ClaimLoop {
     notStarted = NONE
     if (jobs.length === 0) return
     try {
-      options.take(jobs)
+      options.dispatch(jobs)
     } catch (error) {
       options.onFailure(error)
     }
@@ -254,7 +254,7 @@ export function createClaimLoop(options: ClaimLoopOptions): ClaimLoop {
       if ((hint.type === 'busy' || hint.type === 'stopping') && replicas.exclude(hint))
         wakeup.wake()
       if (hint.type !== 'due' || !options.served.has(hint.queue)) return
-      positions.lowerQueue(hint.queue, hint.dueAt)
+      positions.markQueueDue(hint.queue, hint.dueAt)
       const untilDue = hint.dueAt - clock.now()
       const isLater = untilDue > DUE_TOLERANCE_MS
       if (isLater && leaveToReplica(replicas.checkTimeFor(hint.dueAt))) return

@@ -34,7 +34,7 @@ export interface DirectStartsOptions {
   readonly wakeup: Wakeup
   readonly slots: Slots
   readonly lostClaims: Pick<LostClaims, 'markSent' | 'markResolved' | 'markLost'>
-  readonly take: (rows: readonly ClaimedRow[]) => void
+  readonly dispatch: (rows: readonly ClaimedRow[]) => void
   /** A new job found no free slot: the claim loop will find it in this queue. */
   readonly onDeclined: (queue: string) => void
 }
@@ -55,7 +55,7 @@ export function createDirectStarts(options: DirectStartsOptions): DirectStarts {
 
     function start(): void {
       const rows = [rowOf(job, sentAt)]
-      options.take(rows)
+      options.dispatch(rows)
       lostClaims.markResolved(sentAt)
       close()
     }

@@ -10,13 +10,13 @@ import type { DirectStarts } from './direct-start.ts'
 import { createNextDueReader } from './next-due-reader.ts'
 import type { NextDueReaderOptions } from './next-due-reader.ts'
 import type { Prefetch } from './prefetch.ts'
-import { spaceOf } from './probes.ts'
+import { probeSpaceOf } from './probes.ts'
 import { createQueueFinder } from './queues/queue-finder.ts'
 import { createReplicas } from './replicas.ts'
 import type { Replicas } from './replicas.ts'
 import { createScanPositions } from './scan-positions.ts'
 
-/** The parts through which jobs come into a worker. */
+/** The components that supply a worker with jobs. */
 export interface JobSources {
   readonly claimLoop: ClaimLoop
   readonly directStarts: DirectStarts
@@ -25,7 +25,7 @@ export interface JobSources {
 
 export interface JobSourcesOptions extends Pick<
   ClaimLoopOptions,
-  'slots' | 'wakeup' | 'isBehind' | 'take'
+  'slots' | 'wakeup' | 'isBehind' | 'dispatch'
 > {
   readonly worker: string
   readonly setup: WorkerSetup
@@ -41,16 +41,16 @@ export function createJobSources(options: JobSourcesOptions): JobSources {
   const { executor, notifier, queueSettings } = options.context
   const { clock, aheadMs } = executor
   const { served, pollMs } = setup
-  const space = spaceOf(setup)
-  const lane = executor.lane('maintenance')
+  const space = probeSpaceOf(setup)
+  const maintenanceLane = executor.lane('maintenance')
   const claimLane = executor.lane('claim')
-  const lanes = { claimLane, scanLane: lane, isListening: () => notifier.isListening }
+  const lanes = { claimLane, scanLane: maintenanceLane, isListening: () => notifier.isListening }
   const positions = createScanPositions()
   const queueFinder = createQueueFinder({ clock, served, space, positions, ...lanes })
   const replicas = createReplicas({
     worker,
     clock,
-    lane,
+    lane: maintenanceLane,
     isListening: lanes.isListening,
     random: secureRandom,
     onFailure: warn('notifications could not be divided among the workers'),
@@ -83,11 +83,11 @@ export function createJobSources(options: JobSourcesOptions): JobSources {
       }),
       ...lanes,
     }),
-    onClaimed: prefetch.claimed,
-    onDuration: prefetch.claimTook,
+    onClaimed: prefetch.onClaimed,
+    onDuration: prefetch.onClaimDuration,
     pollMs: () => (notifier.isListening && !lostClaims.isSearching ? pollMs : setup.fallbackPollMs),
     isBehind: options.isBehind,
-    take: options.take,
+    dispatch: options.dispatch,
     onFailure: warn('jobs could not be claimed'),
   })
   const directStarts = createDirectStarts({
@@ -99,11 +99,11 @@ export function createJobSources(options: JobSourcesOptions): JobSources {
     slots,
     wakeup,
     lostClaims,
-    take(rows) {
-      prefetch.claimed(rows)
-      options.take(rows)
+    dispatch(rows) {
+      prefetch.onClaimed(rows)
+      options.dispatch(rows)
     },
-    onDeclined: (queue) => queueFinder?.lowerQueue(queue, clock.now()),
+    onDeclined: (queue) => queueFinder?.markQueueDue(queue, clock.now()),
   })
   return { claimLoop, directStarts, replicas }
 }

@@ -20,9 +20,9 @@ export interface Prefetch {
    */
   maxWaiting(isFull?: boolean, rate?: RunRate): number
   /** These jobs were claimed. `truncatedAfter`: see `Claim`. */
-  claimed(rows: readonly ClaimedRow[], truncatedAfter?: number): void
+  onClaimed(rows: readonly ClaimedRow[], truncatedAfter?: number): void
   /** A claim took this long. */
-  claimTook(ms: number): void
+  onClaimDuration(ms: number): void
   readonly rate: RunRate
 }
 
@@ -67,7 +67,7 @@ export function createPrefetch({ clock, concurrency, limit }: PrefetchOptions): 
         Math.floor(MAX_WAITING_BYTES / Math.max(1, bytes.value)),
       )
     },
-    claimed(rows, truncatedAfter) {
+    onClaimed(rows, truncatedAfter) {
       nextNeedsSlot = truncatedAfter !== undefined
       window = Math.min(limit, 2 * (truncatedAfter ?? window + 1))
       for (const row of rows) {
@@ -76,7 +76,7 @@ export function createPrefetch({ clock, concurrency, limit }: PrefetchOptions): 
       }
     },
     // It rises slowly, because one long claim may only mean that the machine was busy.
-    claimTook(ms) {
+    onClaimDuration(ms) {
       roundTripMs = Math.min(ms, roundTripMs + 2)
     },
   }

@@ -68,7 +68,7 @@ export function lanesOf(
   return lanes
 }
 
-export function spaceOf({ served, queueCaps, kinds }: WorkerSetup): ProbeSpace {
+export function probeSpaceOf({ served, queueCaps, kinds }: WorkerSetup): ProbeSpace {
   const named = [...kinds.values()].map(({ kind, concurrency }) => ({
     name: kind.name,
     concurrency,

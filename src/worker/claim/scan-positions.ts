@@ -35,7 +35,7 @@ export interface ScanPositions {
   /** There may be new jobs from this position on. */
   lower(probe: Probe, to: ScanPosition): void
   /** The queue has a job that is due then. Its priority and kind are not known. */
-  lowerQueue(queue: string, due: number): void
+  markQueueDue(queue: string, due: number): void
   /** The next scans start from the beginning. */
   forget(): void
   /** Whether any scan would start past the beginning. */
@@ -101,7 +101,7 @@ export function createScanPositions(): ScanPositions {
       addFloor(floorKeyOf(probe), to)
       if (isBefore(to, of(probe))) set(probe, to)
     },
-    lowerQueue(queue, due) {
+    markQueueDue(queue, due) {
       const to = { due, id: '' }
       addFloor(queue, to)
       for (const [key, position] of byQueue.get(queue) ?? []) {

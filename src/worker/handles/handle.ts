@@ -14,7 +14,7 @@ import {
   afterReturn,
   afterThrow,
 } from '../settle/outcome.ts'
-import type { RunOfJob } from '../settle/outcome.ts'
+import type { JobRun } from '../settle/outcome.ts'
 import { dueTimeOf } from '../run/run.ts'
 import type { PauseUntil } from '../run/run.ts'
 import type { RunState } from '../run/run-state.ts'
@@ -90,7 +90,7 @@ export type JobHandle<K extends JobKind = JobKind> = K extends JobKind ? Handle<
 
 export interface HandleParts {
   readonly row: ClaimedRow
-  readonly job: RunOfJob
+  readonly job: JobRun
   readonly definition: Definition
   readonly input: unknown
   readonly state: RunState
@@ -100,14 +100,14 @@ export interface HandleParts {
 /** What a handle needs from the client. */
 export interface HandleServices {
   /** Writes an update. False: the lease is lost. */
-  readonly settle: (settled: Settled) => Promise<boolean>
+  readonly settle: (request: SettleRequest) => Promise<boolean>
   /** Moves the end of the lease, and returns it. Null: the lease has ended or is lost. */
-  readonly extend: (job: RunOfJob, extendMs: number) => Promise<number | null>
+  readonly extend: (job: JobRun, extendMs: number) => Promise<number | null>
   readonly storedValues: StoredValues
-  readonly onDecided: (handle: Handle<JobKind>) => void
+  readonly onSettled: (handle: Handle<JobKind>) => void
 }
 
-export interface Settled {
+export interface SettleRequest {
   readonly update: JobUpdate
   /** A function, because `heartbeat` moves it. */
   readonly leaseEndsAt: () => number
@@ -133,7 +133,7 @@ export function createHandle(parts: HandleParts, services: HandleServices): Hand
 
   async function settle(update: JobUpdate): Promise<boolean> {
     const isApplied = await services.settle({ update, leaseEndsAt: () => leaseEndsAt })
-    services.onDecided(handle)
+    services.onSettled(handle)
     return isApplied
   }
 

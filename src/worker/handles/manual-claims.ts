@@ -13,12 +13,12 @@ import type { ClaimedRow } from '../claim/claim-statements.ts'
 import { isInstance } from '../is-instance.ts'
 import { inputOf } from '../run/run-values.ts'
 import { afterRejectedRecord, afterUndecodable } from '../settle/outcome.ts'
-import type { RunOfJob } from '../settle/outcome.ts'
+import type { JobRun } from '../settle/outcome.ts'
 import { createFreedKeys } from '../maintenance/freed-keys.ts'
 import { extendLease } from './handle-statements.ts'
 import { createHandleClaimer, RETRY_TIMEOUT_MS } from './handle-claimer.ts'
 import { createHandle } from './handle.ts'
-import type { Handle, Settled } from './handle.ts'
+import type { Handle, SettleRequest } from './handle.ts'
 import { createStoredValues } from '../run/stored-values.ts'
 import { createUnreadableJobs } from '../unreadable/unreadable-jobs.ts'
 import { createRunState } from '../run/run-state.ts'
@@ -34,7 +34,7 @@ import { createWarnings } from '../warnings.ts'
  */
 export interface ManualClaims {
   claim(options: ClaimOptions<readonly JobKind[]>): Promise<readonly Handle<JobKind>[]>
-  /** Puts back the jobs that are not ended, and stops the search for lost claims. */
+  /** Puts back the jobs that are not settled, and stops the search for lost claims. */
   close(): Promise<void>
 }
 
@@ -52,16 +52,16 @@ export function createManualClaims(options: ManualClaimsOptions): ManualClaims {
   const { worker, executor, queueSettings, hintUntil, tracing } = options
   const { clock } = executor
   const closing = new AbortController()
-  const undecided = new Set<Handle<JobKind>>()
+  const unsettled = new Set<Handle<JobKind>>()
   const claims = createPendingWork()
   const warn = createWarnings({ worker, origin: executor.origin, clock })
   const unreadableJobs = createUnreadableJobs({ lane: executor.lane('read'), warn: warn.of })
   const storedValues = createStoredValues(warn.of)
   const freedKeys = createFreedKeys({
     lane: executor.lane('maintenance'),
-    mayWait: () => true,
+    mayHaveWaiters: () => true,
     hintUntil,
-    onFailure: warn.of('jobs that wait for the end of a run could not be checked'),
+    onFailure: warn.of('jobs waiting on a dedup key could not be made due'),
   })
   const settler = createBatchSettler({
     worker,
@@ -104,8 +104,8 @@ export function createManualClaims(options: ManualClaimsOptions): ManualClaims {
   }
 
   /**
-   * Null: the job cannot be read. It waits for a release that can read it, or is dead
-   * if none could.
+   * Returns null if the job cannot be read. The job then waits for a version of the application
+   * that can read it, or is dead if its data is not valid JSON.
    */
   async function handleFor(
     row: ClaimedRow,
@@ -113,54 +113,54 @@ export function createManualClaims(options: ManualClaimsOptions): ManualClaims {
   ): Promise<Handle<JobKind> | null> {
     const policy = decodePolicy(row.options)
     const { job_id: id, run, failures } = row
-    const job: RunOfJob = { id, run, failures, policy, remarks: {} }
+    const job: JobRun = { id, run, failures, policy, remarks: {} }
     const kind = checked.kinds.get(row.kind)
     if (kind === undefined) return null
     const definition = definitionOf(kind)
-    let isRead = false
+    let isInputParsed = false
     try {
       const input = await inputOf(row, kind)
-      isRead = true
+      isInputParsed = true
       const state = createRunState(definition, input, row.carry)
       const leaseMs = checked.leaseMs ?? row.lease_ms
       const handle = createHandle(
         { row, job, definition, input, state, leaseMs },
         {
           storedValues,
-          settle: (settled) =>
-            settleWithFallback(job, settled, (each) => settle(row, each, checked)),
+          settle: (request) =>
+            settleWithFallback(job, request, (each) => settle(row, each, checked)),
           extend,
-          onDecided: (decided) => undecided.delete(decided),
+          onSettled: (settledHandle) => unsettled.delete(settledHandle),
         },
       )
-      undecided.add(handle)
+      unsettled.add(handle)
       return handle
     } catch (error) {
-      const isNotJson = isRead ? row.carry !== null : isInstance(error, SyntaxError)
+      const isNotJson = isInputParsed ? row.carry !== null : isInstance(error, SyntaxError)
       const update = isNotJson
         ? afterUndecodable(job, error)
         : await unreadableJobs.onUnreadable(job, row.kind, error)
       await settler
         .settle(settlementOf(row, { update, worker }))
-        .catch(warn.of('a claimed job cannot be read'))
+        .catch(warn.of('an unreadable job could not be settled'))
       return null
     }
   }
 
   function settle(
     row: ClaimedRow,
-    { update, leaseEndsAt }: Settled,
+    { update, leaseEndsAt }: SettleRequest,
     { isStrict, leaseMs }: CheckedClaim,
   ): Promise<boolean> {
     const now = clock.now()
     // Even if the lease has ended, a failed statement is retried for a while.
-    const end = now + RETRY_TIMEOUT_MS
+    const retryDeadline = now + RETRY_TIMEOUT_MS
     const claimedAt = row.lease_ends_at - (leaseMs ?? row.lease_ms)
     const settlement = {
       ...settlementOf(row, { update, worker }),
       ranMs: now - claimedAt,
       get leaseEndsAt() {
-        return Math.max(end, leaseEndsAt())
+        return Math.max(retryDeadline, leaseEndsAt())
       },
     }
     if (!isStrict) return settler.settle(settlement)
@@ -168,23 +168,22 @@ export function createManualClaims(options: ManualClaimsOptions): ManualClaims {
     return settleStrictly(settlement, { worker, executor, hintUntil, signal, onSettled })
   }
 
-  async function extend({ id, run }: RunOfJob, extendMs: number): Promise<number | null> {
-    const end = clock.now() + RETRY_TIMEOUT_MS
+  async function extend({ id, run }: JobRun, extendMs: number): Promise<number | null> {
+    const retryDeadline = clock.now() + RETRY_TIMEOUT_MS
     const params = { id, run, worker, extend_ms: extendMs }
     const [row] = await withRetries(
-      { clock, until: () => end, isTransient: isOutage, signal },
+      { clock, until: () => retryDeadline, isTransient: isOutage, signal },
       () => executor.lane('renew').run(extendLease, params),
     )
     return row?.lease_ends_at ?? null
   }
 
   /**
-   * Forgets handles that were never ended. Recovery puts their jobs back when the
-   * leases have ended.
+   * Forgets unsettled handles whose leases have expired. Recovery puts their jobs back.
    */
   function forgetExpired(): void {
-    for (const handle of undecided) {
-      if (handle.leaseEndsAt.getTime() < clock.now()) undecided.delete(handle)
+    for (const handle of unsettled) {
+      if (handle.leaseEndsAt.getTime() < clock.now()) unsettled.delete(handle)
     }
   }
 
@@ -194,7 +193,7 @@ export function createManualClaims(options: ManualClaimsOptions): ManualClaims {
       closing.abort()
       // A claim may still be running. Its jobs are put back too.
       await claims.idle()
-      const released = [...undecided].map(async (handle) => handle[Symbol.asyncDispose]())
+      const released = [...unsettled].map(async (handle) => handle[Symbol.asyncDispose]())
       await Promise.allSettled(released)
       await freedKeys.idle()
       await claimer.close()
@@ -204,16 +203,16 @@ export function createManualClaims(options: ManualClaimsOptions): ManualClaims {
 
 /** If the database rejects the record, writes a smaller one, as a worker does. */
 async function settleWithFallback(
-  job: RunOfJob,
-  settled: Settled,
-  settle: (settled: Settled) => Promise<boolean>,
+  job: JobRun,
+  request: SettleRequest,
+  settle: (request: SettleRequest) => Promise<boolean>,
 ): Promise<boolean> {
   try {
-    return await settle(settled)
+    return await settle(request)
   } catch (error) {
-    const update = isRecordRejected(error) ? afterRejectedRecord(job, settled.update, error) : null
+    const update = isRecordRejected(error) ? afterRejectedRecord(job, request.update, error) : null
     if (update === null) throw error
-    if (update.outcome !== settled.update.outcome && needsRepair(error)) throw error
-    return settleWithFallback(job, { ...settled, update }, settle)
+    if (update.outcome !== request.update.outcome && needsRepair(error)) throw error
+    return settleWithFallback(job, { ...request, update }, settle)
   }
 }

@@ -13,7 +13,7 @@ export interface FreedKeys {
 export interface FreedKeysOptions {
   readonly lane: Lane
   /** Whether a job may wait for a run of this kind. */
-  readonly mayWait: (kind: string) => boolean
+  readonly mayHaveWaiters: (kind: string) => boolean
   readonly hintUntil: () => string
   /** There are waiting jobs, for these keys or for others. */
   readonly onWaiting?: (() => void) | undefined
@@ -26,7 +26,7 @@ interface Key {
 }
 
 export function createFreedKeys(options: FreedKeysOptions): FreedKeys {
-  const { lane, mayWait, hintUntil, onWaiting, onFailure } = options
+  const { lane, mayHaveWaiters, hintUntil, onWaiting, onFailure } = options
   const releases = createBatcher<Key, null>({ flush: release, bytes: () => 100 })
 
   async function release(keys: readonly Key[]): Promise<readonly null[]> {
@@ -39,7 +39,7 @@ export function createFreedKeys(options: FreedKeysOptions): FreedKeys {
   return {
     ended(rows) {
       for (const { kind, dedup_key } of rows) {
-        if (dedup_key === null || !mayWait(kind)) continue
+        if (dedup_key === null || !mayHaveWaiters(kind)) continue
         releases.add({ kind, dedup_key }).catch(onFailure)
       }
     },

@@ -48,8 +48,8 @@ export function createReruns(options: RerunsOptions): Reruns {
   })
   const kinds = new Set(options.kinds.filter(mayRerun).map(({ name }) => name))
   // The definition in the producer's release may differ, so a job that was seen to wait counts as well.
-  const mayWait = (kind: string): boolean => isWaiting || kinds.has(kind)
-  const freed = createFreedKeys({ lane, mayWait, hintUntil, onWaiting, onFailure: failed })
+  const mayHaveWaiters = (kind: string): boolean => isWaiting || kinds.has(kind)
+  const freed = createFreedKeys({ lane, mayHaveWaiters, hintUntil, onWaiting, onFailure: failed })
   let isWaiting = false
 
   async function run(): Promise<void> {
@@ -86,7 +86,7 @@ export function createReruns(options: RerunsOptions): Reruns {
     },
     ended: freed.ended,
     endedOf(kind) {
-      if (mayWait(kind)) loop.wake()
+      if (mayHaveWaiters(kind)) loop.wake()
     },
     stop: loop.stop,
   }

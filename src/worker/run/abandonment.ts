@@ -12,9 +12,10 @@ export interface Abandonable {
 
 /**
  * Settles as the handler does. The promise of an abandoned handler never settles, but middleware has to
- * end its timers and report errors. So it gets a pause for a wait, and the error of a step that failed.
+ * clear its timers and report errors. So this promise resolves to `Paused` if the run is suspended,
+ * and rejects with the error if a step failed.
  */
-export function orAbandoned(run: object, returned: unknown): Promise<unknown> {
+export function raceWithAbandonment(run: object, returned: unknown): Promise<unknown> {
   return new Promise((resolve, reject) => {
     const result = Promise.resolve(returned)
     result.then(resolve, reject)

@@ -23,7 +23,7 @@ export interface CappedRunsOptions<Run extends CappedRun> extends WaitingRunsOpt
 export function createCappedRuns<Run extends CappedRun>(
   options: CappedRunsOptions<Run>,
 ): WaitingRuns<Run> {
-  const { clock, slots, onLeft } = options
+  const { clock, slots, onDropped } = options
   const main = createWaitingRuns(options)
   if (!slots.caps.exist) return main
   const waitLists = new Map<Cap, WaitingRuns<Run>>()
@@ -34,9 +34,9 @@ export function createCappedRuns<Run extends CappedRun>(
       waitLists.get(cap) ??
       createWaitingRuns<Run>({
         clock,
-        onLeft(left, isLost) {
-          unpark(left)
-          onLeft(left, isLost)
+        onDropped(dropped, isLost) {
+          unpark(dropped)
+          onDropped(dropped, isLost)
         },
       })
     waitLists.set(cap, list)
@@ -55,7 +55,7 @@ export function createCappedRuns<Run extends CappedRun>(
       if (list.size > 0 && !isFull(cap)) return list
       if (list.size > 0) continue
       // Also cancels its timer.
-      list.sendBack(() => true)
+      list.putBack(() => true)
       waitLists.delete(cap)
     }
     return undefined
@@ -70,11 +70,11 @@ export function createCappedRuns<Run extends CappedRun>(
       const full = slots.caps.of(run).find(isFull)
       if (full === undefined) return run
       if (options.canWait(run)) park(run, full)
-      else onLeft(run, false)
+      else onDropped(run, false)
       return undefined
     },
-    sendBack(matches) {
-      for (const list of [main, ...waitLists.values()]) list.sendBack(matches)
+    putBack(matches) {
+      for (const list of [main, ...waitLists.values()]) list.putBack(matches)
     },
     drop: (run, isLost) => (waitListOf.get(run) ?? main).drop(run, isLost),
     get size() {

@@ -1,7 +1,7 @@
 import type { NewJob } from '../../jobs/enqueue/new-job.ts'
 import type { JournalEntry, Progress } from '../../jobs/job.ts'
 import type { ClaimedRow } from '../claim/claim-statements.ts'
-import type { RunOfJob, Remarks } from '../settle/outcome.ts'
+import type { JobRun, Remarks } from '../settle/outcome.ts'
 import type { HandledKind } from '../handlers.ts'
 import type { StoredValues } from './stored-values.ts'
 import type { ReadLargeValues } from './large-values.ts'
@@ -34,7 +34,7 @@ export interface RunServices extends WorkflowServices {
 }
 
 /** The worker's side of a run, as used by the methods of the handler's `run`. */
-export interface RunInternals extends RunOfJob {
+export interface RunInternals extends JobRun {
   readonly isDecided: boolean
   readonly row: ClaimedRow
   remarks: Remarks

@@ -46,7 +46,7 @@ export interface Run<K extends JobKind = JobKind> extends WorkflowRun<K> {
   /** When this run times out. Null: the job has no `timeout`. */
   readonly deadline: Date | null
   /**
-   * Data that is kept for the next run of this job. At first it is the default of the kind.
+   * Data that is kept for the next run of this job. Its initial value is the kind's default.
    * Assign to it or change it. A pause, a failure and `checkpoint` save it. When the job
    * completes, it is not saved.
    *
@@ -89,9 +89,10 @@ export interface Run<K extends JobKind = JobKind> extends WorkflowRun<K> {
    */
   pause(until: PauseUntil): Paused
   /**
-   * When the handler returns, the job starts over with this input, an empty log, new idempotency keys
-   * and the initial carry. It keeps its id, its options, its dedup key and unread signals. Unfinished
-   * children are cancelled. Use it for endless loops. If the input is invalid, the job is dead.
+   * When the handler returns, the job starts over with this input, an empty step log, new
+   * idempotency keys and the initial carry. It keeps its id, its options, its dedup key and unread
+   * signals. Unfinished children are cancelled. Use it for endless loops. If the input is invalid,
+   * the job is dead.
    *
    * @example
    * return run.restart({ ...input, month: input.month + 1 })
@@ -100,7 +101,7 @@ export interface Run<K extends JobKind = JobKind> extends WorkflowRun<K> {
     ...input: NoInfer<undefined extends I ? [input?: I] : [input: I]>
   ): Paused
   /**
-   * Enqueues a job together with the end of this run. The job exists only if the handler returns or
+   * Enqueues a job atomically with this run's outcome. The job exists only if the handler returns or
    * pauses, and is created in the same commit. Resolves when the input is validated; you need not
    * await it. If the input is invalid, it rejects. A handler that does not catch this ends its job:
    * it is dead at once, because another run would fail in the same way.
@@ -108,17 +109,17 @@ export interface Run<K extends JobKind = JobKind> extends WorkflowRun<K> {
   enqueue<J extends JobKind>(kind: J, ...args: InputArgs<J, EnqueueOptions>): Promise<void>
   /**
    * Runs `fn` in a transaction that also completes the job. Either both are committed, or neither
-   * is, so the effects happen exactly once. Without `db`, the transaction is on a connection of
-   * Millrace. With `db`, your own library opens it, on the same database.
+   * is, so the effects happen exactly once. Without `db`, the transaction uses one of Millrace's
+   * connections. With `db`, your own library opens it, on the same database.
    *
    * It can be called once in a run. The isolation level is READ COMMITTED. If the kind has a
    * `result`, the value that `fn` returns is stored. What the handler does afterwards does not
    * change the outcome.
    *
    * Throws `LeaseLostError`, and rolls everything back, if this run has lost its lease. Throws
-   * `InvalidOptionError` for a second call, after a pause, and if `db` is another database. The
-   * server ends a transaction on a connection of Millrace that is idle for longer than the job's
-   * `lease`.
+   * `InvalidOptionError` for a second call, after a pause, and if `db` is another database. On
+   * Millrace's own connections, the server terminates a transaction that is idle for longer than
+   * the job's `lease`.
    *
    * @example
    * await run.transaction(async (tx) => {
@@ -186,6 +187,6 @@ export function pausedValue(): Paused {
   return PAUSED
 }
 
-// It is empty: calling `run.pause` is what counts.
+// An empty marker: the call to `run.pause` records the pause, not this value.
 // oxlint-disable-next-line typescript/no-unsafe-type-assertion -- the symbol of `Paused` exists only as a type
 const PAUSED = shareWithAllCopies('paused', () => Object.freeze({})) as Paused

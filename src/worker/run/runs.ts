@@ -37,12 +37,12 @@ export interface Runs {
    * Takes claimed jobs in the order in which they should start. The caller has taken their slots.
    * Jobs that cannot run here are put back.
    */
-  take(rows: readonly ClaimedRow[]): void
+  dispatch(rows: readonly ClaimedRow[]): void
   /**
    * Puts back those waiting jobs for which this is true, for example because their
    * queue was paused.
    */
-  sendBack(matches: (run: { readonly queue: string }) => boolean): void
+  putBack(matches: (run: { readonly queue: string }) => boolean): void
   /**
    * To be called when the worker stops. Puts back waiting jobs, and signals the running ones.
    */
@@ -107,7 +107,7 @@ export function createRuns(options: RunsOptions): Runs {
     slots,
     canWait: (run) => !isLastChance(run.row),
     onParked: wakeup.slotFreed,
-    onLeft(run, isLost) {
+    onDropped(run, isLost) {
       tracked.remove(run)
       releaseSlot(run)
       if (isLost) unrecordedRuns.report(run)
@@ -115,7 +115,7 @@ export function createRuns(options: RunsOptions): Runs {
     },
   })
 
-  function take(rows: readonly ClaimedRow[]): void {
+  function dispatch(rows: readonly ClaimedRow[]): void {
     const now = clock.now()
     const claimed: ActiveRun[] = []
     for (const row of rows) {
@@ -262,12 +262,12 @@ export function createRuns(options: RunsOptions): Runs {
   }
 
   return {
-    take,
-    sendBack: waiting.sendBack,
+    dispatch,
+    putBack: waiting.putBack,
     windDown() {
       isWindingDown = true
       unrecordedRuns.close()
-      waiting.sendBack(() => true)
+      waiting.putBack(() => true)
       const reason = new ShutdownError()
       for (const run of active.all()) run.shutDown(reason, setup.abort)
     },

@@ -3,22 +3,22 @@ import type { TrackedRun } from '../lease/tracked-runs.ts'
 
 /**
  * Runs that were claimed before there was a slot for them, in the order of their claims. Their
- * leases are renewed like those of running jobs. A run leaves without having started if its lease is
+ * leases are renewed like those of running jobs. A run is dropped before it starts if its lease is
  * lost, if its job is cancelled, or if it has waited far longer than expected. In the last case
- * another worker can have the job.
+ * another worker can claim the job.
  */
 export interface WaitingRuns<Run extends WaitingRun> {
   add(run: Run): void
-  /** The next run that may start. Undefined: there is none. */
+  /** The next run that may start. Undefined if there is none. */
   next(now: number): Run | undefined
   /** Puts back the runs for which this is true. */
-  sendBack(matches: (run: Run) => boolean): void
+  putBack(matches: (run: Run) => boolean): void
   /** Removes a run that has not started. */
   drop(run: Run, isLost: boolean): void
   readonly size: number
 }
 
-/** A run that can wait here. */
+/** A claimed run that can be queued for a slot. */
 export interface WaitingRun extends TrackedRun {
   isWaiting: boolean
 }
@@ -29,25 +29,25 @@ export interface WaitingRunsOptions<Run extends WaitingRun> {
    * A run was removed before it started. Its slot is free. If the lease is not lost, the caller has
    * to put the job back.
    */
-  readonly onLeft: (run: Run, isLost: boolean) => void
+  readonly onDropped: (run: Run, isLost: boolean) => void
 }
 
-// Much more than the prefetch expects: the runs before it took longer than usual.
+// Well above the wait that prefetching plans for. Reached only if earlier runs are unusually slow.
 const MAX_WAIT_MS = 500
-// A run may start only while this fraction of its lease is left.
+// A run may start only while more than this fraction of its lease is left.
 const MIN_LEASE_FRACTION = 0.25
 
 export function createWaitingRuns<Run extends WaitingRun>(
   options: WaitingRunsOptions<Run>,
 ): WaitingRuns<Run> {
-  const { clock, onLeft } = options
+  const { clock, onDropped } = options
   let waiting: Run[] = []
-  // The first run is taken by moving `front`. If there is a long backlog the list is never empty,
+  // Dequeuing only advances this index. With a long backlog the list is never empty,
   // so it is compacted whenever half of it has been taken.
-  let front = 0
+  let head = 0
   let size = 0
   // How long the list was at the last sweep: the runs before that index have waited since then.
-  let swept = 0
+  let lengthAtLastSweep = 0
   let cancelSweep: (() => void) | undefined
 
   function remove(run: Run): void {
@@ -58,50 +58,50 @@ export function createWaitingRuns<Run extends WaitingRun>(
   function drop(run: Run, isLost: boolean): void {
     if (!run.isWaiting) return
     remove(run)
-    // If no run is taken for a long time, `first` does not free the list.
+    // Only dequeuing compacts the list, and that may not happen for a long time.
     if (size === 0) clear()
-    onLeft(run, isLost)
+    onDropped(run, isLost)
   }
 
   function clear(): void {
     waiting = []
-    front = 0
-    swept = 0
+    head = 0
+    lengthAtLastSweep = 0
   }
 
-  function first(): Run | undefined {
-    while (front < waiting.length) {
-      const run = waiting[front]
-      front += 1
-      if (front * 2 >= waiting.length) compact()
+  function dequeue(): Run | undefined {
+    while (head < waiting.length) {
+      const run = waiting[head]
+      head += 1
+      if (head * 2 >= waiting.length) compact()
       if (run?.isWaiting === true) return run
     }
     return undefined
   }
 
   function compact(): void {
-    waiting = waiting.slice(front)
-    swept = Math.max(0, swept - front)
-    front = 0
+    waiting = waiting.slice(head)
+    lengthAtLastSweep = Math.max(0, lengthAtLastSweep - head)
+    head = 0
   }
 
-  function sendBack(matches: (run: Run) => boolean): void {
-    for (const run of waiting.slice(front)) if (matches(run)) drop(run, false)
+  function putBack(matches: (run: Run) => boolean): void {
+    for (const run of waiting.slice(head)) if (matches(run)) drop(run, false)
   }
 
   function sweep(): void {
     cancelSweep = undefined
-    for (const run of waiting.slice(front, Math.max(front, swept))) drop(run, false)
-    sweepLater()
+    for (const run of waiting.slice(head, Math.max(head, lengthAtLastSweep))) drop(run, false)
+    scheduleSweep()
   }
 
-  function sweepLater(): void {
+  function scheduleSweep(): void {
     if (size === 0 || cancelSweep !== undefined) return
-    swept = waiting.length
+    lengthAtLastSweep = waiting.length
     cancelSweep = clock.after(MAX_WAIT_MS, sweep)
   }
 
-  function endSweep(): void {
+  function unscheduleSweep(): void {
     cancelSweep?.()
     cancelSweep = undefined
   }
@@ -111,10 +111,10 @@ export function createWaitingRuns<Run extends WaitingRun>(
       run.isWaiting = true
       waiting.push(run)
       size += 1
-      sweepLater()
+      scheduleSweep()
     },
     next(now) {
-      for (let run = first(); run !== undefined; run = first()) {
+      for (let run = dequeue(); run !== undefined; run = dequeue()) {
         // The process may have been busy, or suspended, for longer than the lease. Then
         // another worker may run the job. If too little is left of the lease, the run could
         // not end in time.
@@ -124,12 +124,12 @@ export function createWaitingRuns<Run extends WaitingRun>(
         }
         drop(run, false)
       }
-      endSweep()
+      unscheduleSweep()
       return undefined
     },
-    sendBack(matches) {
-      sendBack(matches)
-      if (size === 0) endSweep()
+    putBack(matches) {
+      putBack(matches)
+      if (size === 0) unscheduleSweep()
     },
     drop,
     get size() {

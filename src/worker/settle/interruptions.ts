@@ -11,7 +11,7 @@ import {
   keepFields,
   nextFailureCount,
 } from './outcome.ts'
-import type { RunOfJob } from './outcome.ts'
+import type { JobRun } from './outcome.ts'
 import type { JobUpdate } from './settle-statements.ts'
 
 /** What a run knows about being stopped. */
@@ -52,7 +52,7 @@ function isCausedBy(error: unknown, reason: ShutdownError): boolean {
  * A run that had started ends without an outcome, and its worker is alive. The job is released, unless it
  * must not be repeated. `why` completes "the run was interrupted: …".
  */
-export function afterInterruption(job: RunOfJob, why: string, thrown?: unknown): JobUpdate {
+export function afterInterruption(job: JobRun, why: string, thrown?: unknown): JobUpdate {
   if (diesIfInterrupted(job.policy)) {
     const message = `run ${job.run} of job ${job.id} was interrupted: ${why}. ${limitText(1)}`
     return dead(
@@ -64,7 +64,7 @@ export function afterInterruption(job: RunOfJob, why: string, thrown?: unknown):
 }
 
 /** The worker stops before the run has ended. `thrown`: the handler's own error, if any. */
-export function afterShutdown(job: RunOfJob, thrown?: unknown): JobUpdate {
+export function afterShutdown(job: JobRun, thrown?: unknown): JobUpdate {
   return afterInterruption(job, 'its worker stopped, and the grace period ended first', thrown)
 }
 
@@ -74,7 +74,7 @@ export function afterShutdown(job: RunOfJob, thrown?: unknown): JobUpdate {
  * as a failure, unless another job was the likely cause (`isFailure`).
  */
 export function afterLeaseExpiry(
-  job: RunOfJob,
+  job: JobRun,
   { isFailure, otherJobs: beside, extraDelayMs: apartMs, crashes }: Lapse = ALONE,
   hasLastAttempt = false,
 ): JobUpdate {
@@ -115,7 +115,7 @@ function limitText(crashes: number): string {
   return `The job has retry.crashes: ${crashes}, so it is not repeated. Check whether its work was done before you retry it.`
 }
 
-function dead({ policy, remarks }: RunOfJob, error: string): JobUpdate {
+function dead({ policy, remarks }: JobRun, error: string): JobUpdate {
   const keep = { ...keepFields(policy.keep.dead), ...ifCancelled(policy) }
   return { outcome: 'dead', reason: 'failed', ...keep, ...remarks, error }
 }

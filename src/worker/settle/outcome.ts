@@ -15,7 +15,7 @@ import type { ClaimedRow } from '../claim/claim-statements.ts'
  * settling statement writes. If the job was cancelled meanwhile, the statement writes "cancelled"
  * instead, unless the handler returned.
  */
-export interface RunOfJob {
+export interface JobRun {
   readonly id: string
   readonly run: number
   /** Failures before this run. */
@@ -40,7 +40,7 @@ export type DueTime = { readonly delay_ms: number } | { readonly due_ms: number 
 const MIN_KEEP_MS = 60_000
 
 /** The handler returned. `result` is JSON, or undefined if the kind has no result. */
-export function afterReturn(job: RunOfJob, result: string | undefined): JobUpdate {
+export function afterReturn(job: JobRun, result: string | undefined): JobUpdate {
   const { keep_ms } = keepFields(job.policy.keep.completed)
   const { note, attachment } = job.remarks
   if ((note ?? attachment ?? result) !== undefined) {
@@ -55,7 +55,7 @@ let completion: JobUpdate = { outcome: 'completed' }
 
 /** The handler paused. `until` is null if it waits for signals or children only. `carry`: only if it changed. */
 export function afterPause(
-  job: RunOfJob,
+  job: JobRun,
   pause: { readonly until: DueTime | null; readonly carry: string | undefined },
 ): JobUpdate {
   return {
@@ -69,13 +69,13 @@ export function afterPause(
 }
 
 /** The handler called `run.restart`. */
-export function afterRestart(job: RunOfJob, restart: Restart): JobUpdate {
+export function afterRestart(job: JobRun, restart: Restart): JobUpdate {
   const paused = afterPause(job, { until: { delay_ms: 0 }, carry: undefined })
   return { ...paused, failures: 0, note: paused.note ?? 'restarted', restart }
 }
 
 /** The handler threw. `carry`: only if it changed. */
-export function afterThrow(job: RunOfJob, error: unknown, carry?: string): JobUpdate {
+export function afterThrow(job: JobRun, error: unknown, carry?: string): JobUpdate {
   const control = controlErrorOf(error)
   if (control instanceof GiveUp) return dead(job, 'gave-up', error)
   const failures = nextFailureCount(job)
@@ -86,7 +86,7 @@ export function afterThrow(job: RunOfJob, error: unknown, carry?: string): JobUp
 
 /** The run has failed, and the job runs again. */
 export function afterRetry(
-  job: RunOfJob,
+  job: JobRun,
   {
     error,
     failures,
@@ -107,23 +107,19 @@ export function afterRetry(
 }
 
 /** The handler threw, and its new carry cannot be stored: the old one stays, and the record has both errors. */
-export function afterThrowWithoutCarry(
-  job: RunOfJob,
-  error: unknown,
-  unencodable: Error,
-): JobUpdate {
+export function afterThrowWithoutCarry(job: JobRun, error: unknown, unencodable: Error): JobUpdate {
   const message = `${recordError(error).message}; and ${unencodable.message}`
   const both = new AggregateError([error, unencodable], message, { cause: error })
   return { ...afterThrow(job, error), error: encodedError(both) }
 }
 
 /** The job is dead at once, however many failures it has left. */
-export function afterGiveUp(job: RunOfJob, error: unknown): JobUpdate {
+export function afterGiveUp(job: JobRun, error: unknown): JobUpdate {
   return dead(job, 'gave-up', error)
 }
 
 /** The handler threw a failure from its log. Every later run would do so too, so the job is dead at once. */
-export function afterRecordedFailure(job: RunOfJob, error: unknown): JobUpdate {
+export function afterRecordedFailure(job: JobRun, error: unknown): JobUpdate {
   return dead(job, 'failed', error)
 }
 
@@ -132,7 +128,7 @@ export function afterRecordedFailure(job: RunOfJob, error: unknown): JobUpdate {
  * is due again later. `before`: how many such runs came directly before. After about a week
  * the job is dead.
  */
-export function afterUnreadable(job: RunOfJob, error: unknown, before: number): JobUpdate {
+export function afterUnreadable(job: JobRun, error: unknown, before: number): JobUpdate {
   const unreadableRuns = before + 1
   if (unreadableRuns >= MAX_UNREADABLE_RUNS)
     return { ...dead(job, 'undecodable', error), note: NOT_CALLED }
@@ -153,7 +149,7 @@ export function afterUnreadable(job: RunOfJob, error: unknown, before: number): 
 const UNREADABLE_BACKOFF = { ...DEFAULT_CURVE, capMs: 7_200_000, jitter: 0.2 }
 
 /** The stored input or carry is not JSON, so no release can read the job: it is dead. */
-export function afterUndecodable(job: RunOfJob, error: unknown): JobUpdate {
+export function afterUndecodable(job: JobRun, error: unknown): JobUpdate {
   return dead(job, 'undecodable', error)
 }
 
@@ -163,7 +159,7 @@ export function afterUndecodable(job: RunOfJob, error: unknown): JobUpdate {
  * there is nothing smaller to write, or the job was put back and will run again anyway.
  */
 export function afterRejectedRecord(
-  job: RunOfJob,
+  job: JobRun,
   update: JobUpdate,
   cause: unknown,
 ): JobUpdate | null {
@@ -183,7 +179,7 @@ const MAX_REASON_BYTES = 1_000
 
 /** The run ends early. The job returns to its position in the queue, without a failure. */
 export function afterRelease(
-  job: Pick<RunOfJob, 'policy'> & { readonly remarks?: Remarks },
+  job: Pick<JobRun, 'policy'> & { readonly remarks?: Remarks },
 ): JobUpdate {
   return {
     outcome: 'released',
@@ -212,17 +208,17 @@ export function encodedError(error: unknown): string {
 }
 
 /** Rounds down, since all times are integer milliseconds. */
-export function backoff(job: RunOfJob, failures: number): number {
+export function backoff(job: JobRun, failures: number): number {
   return Math.floor(retryDelay(job.policy.backoff, job.id, failures))
 }
 
 /** Stops at the largest value of the column: with a larger one the run could never be settled. */
-export function nextFailureCount({ failures }: RunOfJob): number {
+export function nextFailureCount({ failures }: JobRun): number {
   return Math.min(failures + 1, MAX_INT4)
 }
 
 function dead(
-  job: RunOfJob,
+  job: JobRun,
   reason: 'failed' | 'gave-up' | 'undecodable',
   error: unknown,
 ): JobUpdate {

@@ -4,7 +4,7 @@ import { definedStatements } from '../../database/statement.ts'
 import { DatabaseError } from '../../errors.ts'
 import { controlErrorOf } from './control-errors.ts'
 import { afterRelease, encodedError } from './outcome.ts'
-import type { RunOfJob } from './outcome.ts'
+import type { JobRun } from './outcome.ts'
 import type { JobUpdate } from './settle-statements.ts'
 
 // A table error is a defect of Millrace's own tables. An operator has to repair it, and it says
@@ -62,11 +62,7 @@ export function isTableError(error: unknown, depth = 0): boolean {
 }
 
 /** A table error ended the run. The job runs again later, without a failure. `carry`: only if it changed. */
-export function afterTableError(
-  job: RunOfJob,
-  error: unknown,
-  carry: string | undefined,
-): JobUpdate {
+export function afterTableError(job: JobRun, error: unknown, carry: string | undefined): JobUpdate {
   return {
     ...afterRelease(job),
     outcome: 'retried',

@@ -2,7 +2,7 @@ import { toArrayLiteral } from '../../core/array-literal.ts'
 import { createBatcher } from '../../database/connections/batcher.ts'
 import type { Lane } from '../../database/connections/executor.ts'
 import { afterUnreadable } from '../settle/outcome.ts'
-import type { RunOfJob } from '../settle/outcome.ts'
+import type { JobRun } from '../settle/outcome.ts'
 import { NOT_CALLED, refusalsBefore } from './unreadable-statements.ts'
 import type { JobUpdate } from '../settle/settle-statements.ts'
 import { forEachKind } from '../warnings.ts'
@@ -19,7 +19,7 @@ import type { Warnings } from '../warnings.ts'
  */
 export interface UnreadableJobs {
   /** Decides what becomes of the job. Never rejects. */
-  onUnreadable(job: RunOfJob, kind: string, error: unknown): Promise<JobUpdate>
+  onUnreadable(job: JobRun, kind: string, error: unknown): Promise<JobUpdate>
 }
 
 export interface UnreadableJobsOptions {

@@ -4,11 +4,11 @@ import { distanceText, durationText } from '../../../src/dashboard/web/format/du
 import { foldFrames } from '../../../src/dashboard/web/format/fold-frames.ts'
 import { indentJson } from '../../../src/dashboard/web/format/indent-json.ts'
 import {
-  fullMomentText,
-  momentText,
+  fullTimeText,
+  shortTimeText,
   formatTimestamps,
 } from '../../../src/dashboard/web/format/moment.ts'
-import { countText, shareText, pluralize } from '../../../src/dashboard/web/format/numbers.ts'
+import { countText, percentText, pluralize } from '../../../src/dashboard/web/format/numbers.ts'
 import { topOf } from '../../../src/dashboard/web/format/scale.ts'
 
 const SECOND = 1_000
@@ -39,14 +39,14 @@ test.each([
 
 test('a time is as short as it can be without ambiguity', () => {
   const timeContext = { now: Date.parse('2026-12-20T14:28:04Z'), zone: 'utc' } as const
-  const text = (at: string): string => momentText(Date.parse(at), timeContext)
+  const text = (at: string): string => shortTimeText(Date.parse(at), timeContext)
   expect(text('2026-12-20T02:30:00Z')).toBe('02:30:00')
   expect(text('2026-12-21T01:00:00Z')).toBe('01:00:00')
   expect(text('2026-12-18T14:27:00Z')).toBe('Fri 14:27')
   expect(text('2026-11-02T14:27:00Z')).toBe('2 Nov 14:27')
   expect(text('2025-11-02T14:27:00Z')).toBe('2 Nov 2025')
-  expect(momentText(Number.POSITIVE_INFINITY, timeContext)).toMatch(/\d/)
-  expect(fullMomentText(timeContext.now, 'utc')).toBe('2026-12-20 14:28:04.000 UTC')
+  expect(shortTimeText(Number.POSITIVE_INFINITY, timeContext)).toMatch(/\d/)
+  expect(fullTimeText(timeContext.now, 'utc')).toBe('2026-12-20 14:28:04.000 UTC')
   expect(formatTimestamps('due since 2026-12-20T14:00:01.123Z.', timeContext)).toBe(
     'due since 14:00:01.',
   )
@@ -56,7 +56,7 @@ test('a count that reached its cap says so, and one thing has no plural', () => 
   expect(countText({ value: 100_000, exact: false })).toBe('100,000+')
   expect(pluralize(1, 'job')).toBe('1 job')
   expect(pluralize({ value: 1, exact: false }, 'job')).toBe('1+ jobs')
-  expect([0, 0.0004, 0.0796, 0.0996, 1].map(shareText)).toEqual([
+  expect([0, 0.0004, 0.0796, 0.0996, 1].map(percentText)).toEqual([
     '0',
     '< 0.1 %',
     '8.0 %',

@@ -168,7 +168,7 @@ test('mill.in(tx) throws once the transaction has ended, and says what to do', a
   await t.sql.query('commit')
   const late = producer.enqueue(greet, { n: 1 })
   await expect(late).rejects.toThrow(DatabaseError)
-  await expect(late).rejects.toThrow('Enqueue inside of it, before the commit')
+  await expect(late).rejects.toThrow('Enqueue inside it, before the commit')
 })
 
 test('a pool, and a client outside a transaction, are rejected at run time', async () => {

@@ -29,7 +29,7 @@ test('the next claim is sent before the runs of the last are created, and counts
   const loop = createClaimLoop({
     ...createOptions(claim, free),
     onClaimed: (rows) => log.push(`counted ${rows.length}`),
-    take(rows) {
+    dispatch(rows) {
       log.push(`took ${rows.length}`)
       if (claims === 2) loop.stop()
     },
@@ -105,7 +105,7 @@ function createOptions(claim: Claimer['claim'], slots: Slots): ClaimLoopOptions 
     pollMs: () => 1_000,
     isBehind: () => false,
     onClaimed: () => undefined,
-    take: () => undefined,
+    dispatch: () => undefined,
     onFailure(error) {
       throw error
     },

@@ -73,16 +73,16 @@ test('a worker that is far from the server prefetches for several round trips', 
   const { prefetch, clock } = createFixture(10)
   runs(prefetch, clock, 200, 5)
   const near = prefetch.maxWaiting()
-  prefetch.claimTook(20)
+  prefetch.onClaimDuration(20)
   expect(prefetch.maxWaiting()).toBe(near)
-  for (let claim = 0; claim < 10; claim += 1) prefetch.claimTook(20)
+  for (let claim = 0; claim < 10; claim += 1) prefetch.onClaimDuration(20)
   expect(prefetch.maxWaiting()).toBeGreaterThan(3 * near)
 })
 
 test('large payloads wait in the database rather than in memory', () => {
   const { prefetch, clock } = createFixture(10)
   runs(prefetch, clock, 50, 0)
-  prefetch.claimed(
+  prefetch.onClaimed(
     Array.from({ length: 300 }, () => ({ ...CLAIMED, payload: 'x'.repeat(256 * 1024) })),
   )
   expect(prefetch.maxWaiting()).toBe(16)
@@ -101,7 +101,7 @@ test('large payloads that were decoded with their claim count by the length of t
   const defaults = { kind, queue, priority, lease_ms, options: null }
   const rows = claimedRows(response, { claim: 1, defaults, now: NOON })
   expect(rows[0]?.payload).toBeNull()
-  prefetch.claimed(rows)
+  prefetch.onClaimed(rows)
   expect(prefetch.maxWaiting()).toBe(209)
 })
 
@@ -109,9 +109,9 @@ test('jobs whose next failure would be the last are not claimed ahead, unless th
   const last = { ...CLAIMED, options: '{"failures":1}' }
   const { prefetch, clock } = createFixture(10)
   runs(prefetch, clock, 50, 0)
-  prefetch.claimed([...Array.from({ length: 199 }, () => CLAIMED), last])
+  prefetch.onClaimed([...Array.from({ length: 199 }, () => CLAIMED), last])
   expect(prefetch.maxWaiting()).toBe(1_000)
-  prefetch.claimed(Array.from({ length: 20 }, () => last))
+  prefetch.onClaimed(Array.from({ length: 20 }, () => last))
   expect(prefetch.maxWaiting()).toBe(0)
 })
 

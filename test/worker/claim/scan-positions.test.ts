@@ -48,8 +48,8 @@ test('a notification lowers the positions of its queue in every priority and lan
   const positions = scannedTo(9_000)
   const other = { ...probe, level: 2 }
   positions.scanned(other, { last: { due: 3, id: 'a' }, exhausted: false, now: 9_000 })
-  positions.lowerQueue('mail', 4_000)
-  positions.lowerQueue('elsewhere', 1)
+  positions.markQueueDue('mail', 4_000)
+  positions.markQueueDue('elsewhere', 1)
   expect(positions.of(probe)).toEqual({ due: 4_000, id: '' })
   expect(positions.of(other)).toEqual({ due: 3, id: 'a' })
 })
@@ -57,7 +57,7 @@ test('a notification lowers the positions of its queue in every priority and lan
 test('a position that is lowered during a scan stays low after it', () => {
   const positions = scannedTo(9_000)
   positions.beginScan()
-  positions.lowerQueue('mail', 4_000)
+  positions.markQueueDue('mail', 4_000)
   positions.scanned(probe, { last: { due: 8_990, id: 'z' }, exhausted: true, now: 9_500 })
   expect(positions.of(probe)).toEqual({ due: 4_000, id: '' })
 
@@ -75,7 +75,7 @@ test('the positions of one queue are never mistaken for those of another, whatev
   const positions = scannedTo(9_000)
   const tricky = { queue: 'mail 5', level: 5, lane: 'a' }
   positions.beginScan()
-  positions.lowerQueue('mail', 1)
+  positions.markQueueDue('mail', 1)
   positions.scanned(tricky, { last: undefined, exhausted: true, now: 9_000 })
   expect(positions.of(tricky)).toEqual({ due: 8_750, id: '' })
 })
@@ -101,10 +101,10 @@ test('a row that was announced since the last scan is never hidden', () => {
       for (const step of steps) {
         if (step.type === 'hint') {
           announced = Math.min(announced, step.due)
-          positions.lowerQueue('mail', step.due)
+          positions.markQueueDue('mail', step.due)
         } else {
           positions.beginScan()
-          for (const due of step.during) positions.lowerQueue('mail', due)
+          for (const due of step.during) positions.markQueueDue('mail', due)
           const last = step.last === null ? undefined : { due: step.last, id: 'x' }
           positions.scanned(probe, { last, exhausted: step.exhausted, now: step.now })
           announced = Math.min(Number.POSITIVE_INFINITY, ...step.during)

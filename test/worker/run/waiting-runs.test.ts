@@ -83,7 +83,7 @@ test('when no job waits, no timer is left', () => {
   waiting.next(NOON)
   expect(clock.timers).toBe(0)
   waiting.add(run('b', waiting))
-  waiting.sendBack(() => true)
+  waiting.putBack(() => true)
   expect(clock.timers).toBe(0)
   waiting.add(run('c', waiting))
   expect(clock.timers).toBe(1)
@@ -108,7 +108,7 @@ function createFixture(ids: readonly string[]): Fixture {
   const left: string[] = []
   const waiting = createWaitingRuns<WaitingRun>({
     clock,
-    onLeft(gone, isLost) {
+    onDropped(gone, isLost) {
       tracked.remove(gone)
       left.push(`${gone.id} ${isLost ? 'lost' : 'back'}`)
     },

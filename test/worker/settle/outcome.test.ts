@@ -11,7 +11,7 @@ import {
   afterUndecodable,
   encodedError,
 } from '../../../src/worker/settle/outcome.ts'
-import type { RunOfJob } from '../../../src/worker/settle/outcome.ts'
+import type { JobRun } from '../../../src/worker/settle/outcome.ts'
 import { afterLeaseExpiry, isShutdown } from '../../../src/worker/settle/interruptions.ts'
 
 const DAY = 86_400_000
@@ -22,7 +22,7 @@ const policy: Policy = {
 }
 const id = createId(1)
 
-function run(change: Partial<RunOfJob> = {}): RunOfJob {
+function run(change: Partial<JobRun> = {}): JobRun {
   return {
     id,
     run: 4,

@@ -1,7 +1,7 @@
 import type { VNode } from 'preact'
 import type { KindResponse } from '../../api-types/overview.ts'
 import { durationText } from '../format/duration.ts'
-import { shareText } from '../format/numbers.ts'
+import { percentText } from '../format/numbers.ts'
 import { Glyph } from './glyph.tsx'
 import { Table } from './table.tsx'
 import type { Column } from './table.tsx'
@@ -136,7 +136,7 @@ function Row({ kind, isPaused, hasSuspended, rows }: RowProps): VNode {
         <Count of={Math.round(kind.perMinute.completed)} />
       </td>
       <td class={`n fail ${kind.failsOften ? 'dead b' : ''}`}>
-        {failed === 0 ? <span class="faint">0</span> : shareText(failed)}
+        {failed === 0 ? <span class="faint">0</span> : percentText(failed)}
       </td>
       <td class="n w dim">{kind.runMs === null ? null : durationText(kind.runMs.p95)}</td>
       <td class="sp">

@@ -1,7 +1,7 @@
 import type { VNode } from 'preact'
 import { zone } from '../store/settings.ts'
 import { useValue } from '../store/value.ts'
-import { inputText, parseInput } from '../format/moment.ts'
+import { dateTimeInputText, parseDateTimeInput } from '../format/moment.ts'
 
 interface MomentInputProps {
   readonly label: string
@@ -18,8 +18,8 @@ export function MomentInput({ label, at, set }: MomentInputProps): VNode {
       <input
         type="datetime-local"
         step="1"
-        value={at === null ? '' : inputText(at, timeZone)}
-        onChange={(event) => set(parseInput(event.currentTarget.value, timeZone))}
+        value={at === null ? '' : dateTimeInputText(at, timeZone)}
+        onChange={(event) => set(parseDateTimeInput(event.currentTarget.value, timeZone))}
       />
     </label>
   )

@@ -5,7 +5,7 @@ import { clock } from '../clock.ts'
 import { zone } from '../store/settings.ts'
 import { useValue } from '../store/value.ts'
 import { distanceText, durationText } from '../format/duration.ts'
-import { exactTimeText, fullMomentText, momentText, formatTimestamps } from '../format/moment.ts'
+import { exactTimeText, fullTimeText, shortTimeText, formatTimestamps } from '../format/moment.ts'
 import type { Zone } from '../format/moment.ts'
 
 /** The timestamp of the page's data. All relative times are computed from it, so they agree. */
@@ -27,9 +27,9 @@ export function Moment({ at, exact = false }: { at: string | number; exact?: boo
   const time = typeof at === 'number' ? at : Date.parse(at)
   const isToday = Math.abs(timeContext.now - time) < 12 * 3_600_000
   const text =
-    exact && isToday ? exactTimeText(time, timeContext.zone) : momentText(time, timeContext)
+    exact && isToday ? exactTimeText(time, timeContext.zone) : shortTimeText(time, timeContext)
   return (
-    <time dateTime={new Date(time).toISOString()} title={fullMomentText(time, timeContext.zone)}>
+    <time dateTime={new Date(time).toISOString()} title={fullTimeText(time, timeContext.zone)}>
       {text}
     </time>
   )
@@ -41,7 +41,7 @@ export function RelativeTime({ at }: { at: string }): VNode {
   const time = Date.parse(at)
   const text = distanceText(time - timeContext.now)
   return (
-    <time dateTime={at} title={fullMomentText(time, timeContext.zone)}>
+    <time dateTime={at} title={fullTimeText(time, timeContext.zone)}>
       {time > timeContext.now ? `in ${text}` : `${text} ago`}
     </time>
   )
@@ -53,7 +53,7 @@ export function Since({ at, exact = false }: { at: string; exact?: boolean }): V
   const time = Date.parse(at)
   const length = Math.max(0, timeContext.now - time)
   return (
-    <time dateTime={at} title={`since ${fullMomentText(time, timeContext.zone)}`}>
+    <time dateTime={at} title={`since ${fullTimeText(time, timeContext.zone)}`}>
       {exact ? durationText(length) : distanceText(length)}
     </time>
   )

@@ -6,9 +6,9 @@ const HALF_DAY_MS = 12 * 3_600_000
 const WEEKDAY_RANGE_MS = 6 * 24 * 3_600_000
 
 /** The shortest form of a time, relative to `now`: `14:27:59`, `Fri 14:27`, `18 Dec 14:27`, `18 Dec 2025`. */
-export function momentText(at: number, { now, zone }: { now: number; zone: Zone }): string {
-  const time = shifted(at, zone)
-  const today = shifted(now, zone)
+export function shortTimeText(at: number, { now, zone }: { now: number; zone: Zone }): string {
+  const time = toZonedDate(at, zone)
+  const today = toZonedDate(now, zone)
   const iso = time.toISOString()
   const isToday = iso.slice(0, 10) === today.toISOString().slice(0, 10)
   if (isToday || Math.abs(at - now) < HALF_DAY_MS) return iso.slice(11, 19)
@@ -19,28 +19,28 @@ export function momentText(at: number, { now, zone }: { now: number; zone: Zone 
 }
 
 /** `2026-12-20 14:27:59.123 UTC`, or with the local UTC offset: `… +01:00`. */
-export function fullMomentText(at: number, zone: Zone): string {
-  const text = shifted(at, zone).toISOString().replace('T', ' ').slice(0, -1)
+export function fullTimeText(at: number, zone: Zone): string {
+  const text = toZonedDate(at, zone).toISOString().replace('T', ' ').slice(0, -1)
   return `${text} ${zone === 'utc' ? 'UTC' : offsetText(at)}`
 }
 
 /** `14:27` */
 export function minuteText(at: number, zone: Zone): string {
-  return shifted(at, zone).toISOString().slice(11, 16)
+  return toZonedDate(at, zone).toISOString().slice(11, 16)
 }
 
 /** `14:27:59.123` */
 export function exactTimeText(at: number, zone: Zone): string {
-  return shifted(at, zone).toISOString().slice(11, 23)
+  return toZonedDate(at, zone).toISOString().slice(11, 23)
 }
 
-/** The value of an input of the type `datetime-local`. */
-export function inputText(at: number, zone: Zone): string {
-  return shifted(at, zone).toISOString().slice(0, 19)
+/** The value for an `<input type="datetime-local">`. */
+export function dateTimeInputText(at: number, zone: Zone): string {
+  return toZonedDate(at, zone).toISOString().slice(0, 19)
 }
 
 /** Parses the value of such an input; null if it is empty or invalid. */
-export function parseInput(text: string, zone: Zone): number | null {
+export function parseDateTimeInput(text: string, zone: Zone): number | null {
   const at = Date.parse(zone === 'utc' && text !== '' ? `${text}Z` : text)
   return Number.isNaN(at) ? null : at
 }
@@ -50,14 +50,14 @@ const INSTANT = /\d{4}-\d\d-\d\dT\d\d:\d\d:\d\d(?:\.\d+)?Z/g
 /** Formats the ISO timestamps in a sentence from the server. */
 export function formatTimestamps(text: string, timeContext: { now: number; zone: Zone }): string {
   return text.replaceAll(INSTANT, (instant) => {
-    // The name of a step may only look like a time.
+    // A step name can match the pattern without being a valid timestamp.
     const at = Date.parse(instant)
-    return Number.isNaN(at) ? instant : momentText(at, timeContext)
+    return Number.isNaN(at) ? instant : shortTimeText(at, timeContext)
   })
 }
 
 /** A date whose UTC fields show the time in `zone`. Out-of-range times are clamped. */
-function shifted(at: number, zone: Zone): Date {
+function toZonedDate(at: number, zone: Zone): Date {
   const clamped = Math.min(Math.max(at, -6e13), 2.5e14)
   const offset = zone === 'utc' ? 0 : new Date(clamped).getTimezoneOffset()
   return new Date(clamped - offset * 60_000)
@@ -67,6 +67,6 @@ const padTwo = (value: number): string => String(Math.floor(value)).padStart(2, 
 
 function offsetText(at: number): string {
   const minutes = -new Date(at).getTimezoneOffset()
-  const size = Math.abs(minutes)
-  return `${minutes < 0 ? '−' : '+'}${padTwo(size / 60)}:${padTwo(size % 60)}`
+  const absMinutes = Math.abs(minutes)
+  return `${minutes < 0 ? '−' : '+'}${padTwo(absMinutes / 60)}:${padTwo(absMinutes % 60)}`
 }

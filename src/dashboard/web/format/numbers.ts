@@ -13,11 +13,11 @@ export function pluralize(count: number | CountResponse, noun: string): string {
   return `${countText(known)} ${noun}${isOne ? '' : 's'}`
 }
 
-/** A share from 0 to 1. Below one in a thousand it is `< 0.1 %`, and never `0`. */
-export function shareText(share: number): string {
-  if (share === 0) return '0'
-  if (share < 0.001) return '< 0.1 %'
-  const percent = share * 100
+/** Formats a ratio from 0 to 1. A nonzero ratio below 0.001 is `< 0.1 %`, never `0`. */
+export function percentText(ratio: number): string {
+  if (ratio === 0) return '0'
+  if (ratio < 0.001) return '< 0.1 %'
+  const percent = ratio * 100
   return `${percent < 9.95 ? percent.toFixed(1) : Math.round(percent)} %`
 }
 

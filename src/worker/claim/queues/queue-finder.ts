@@ -21,7 +21,7 @@ import type { ServedQueues } from './served-queues.ts'
  */
 export interface QueueFinder {
   /** The queue has a job that is due then. Lowers its scan positions, too. */
-  lowerQueue(queue: string, due: number): void
+  markQueueDue(queue: string, due: number): void
   /** Whether it has searched at all. Before that it knows nothing. */
   readonly hasSearched: boolean
   /**
@@ -177,8 +177,8 @@ export function createQueueFinder(options: QueueFinderOptions): QueueFinder | nu
   }
 
   return {
-    lowerQueue(queue, dueAt) {
-      positions.lowerQueue(queue, dueAt)
+    markQueueDue(queue, dueAt) {
+      positions.markQueueDue(queue, dueAt)
       due.add(queue, dueAt)
     },
     get hasSearched() {

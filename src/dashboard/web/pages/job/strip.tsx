@@ -1,7 +1,7 @@
 import type { VNode } from 'preact'
 import type { JobPageResponse } from '../../../api-types/jobs.ts'
 import { useTimeContext } from '../../components/time.tsx'
-import { minuteText, momentText } from '../../format/moment.ts'
+import { minuteText, shortTimeText } from '../../format/moment.ts'
 import { pluralize } from '../../format/numbers.ts'
 import { stripOf } from './strip-marks.ts'
 
@@ -14,7 +14,7 @@ export function RunStrip({ job, journal }: Pick<JobPageResponse, 'job' | 'journa
   const strip = stripOf(job, { entries: journal.items, isComplete, now })
   const isLong = now - Date.parse(job.createdAt) > DAY_MS
   const text = (at: number): string =>
-    isLong ? momentText(at, { now, zone }) : minuteText(at, zone)
+    isLong ? shortTimeText(at, { now, zone }) : minuteText(at, zone)
   const times = strip.marks.map(({ at }) => (at === null ? 'now' : text(at))).join(', ')
   return (
     <div class="strip">

@@ -13,19 +13,19 @@ const MAX_KEY_LOCKS = 1_000
  * locks each of its keys, and shares a lock on the kind with other calls. With very many keys it
  * locks the whole kind instead.
  */
-export async function lockKeysOf(runner: Runner, jobs: readonly KeyedJob[]): Promise<void> {
-  const keysOfKind = new Map<string, Set<string>>()
+export async function lockDedupKeys(runner: Runner, jobs: readonly KeyedJob[]): Promise<void> {
+  const keysByKind = new Map<string, Set<string>>()
   for (const { kind, keyed } of jobs.filter(needsKeyLock)) {
-    const keys = keysOfKind.get(kind)
-    if (keys === undefined) keysOfKind.set(kind, new Set([keyed.key]))
+    const keys = keysByKind.get(kind)
+    if (keys === undefined) keysByKind.set(kind, new Set([keyed.key]))
     else keys.add(keyed.key)
   }
-  if (keysOfKind.size === 0) return
-  const locks = [...keysOfKind].flatMap(([kind, keys]) => locksOf(kind, keys))
+  if (keysByKind.size === 0) return
+  const locks = [...keysByKind].flatMap(([kind, keys]) => locksOf(kind, keys))
   await runner.run(lockKeys, { locks: JSON.stringify(locks) })
 }
 
-/** In the order of the jobs, which all calls keep: so two calls never deadlock. */
+/** Callers sort their jobs by key, so all calls lock in the same order and cannot deadlock. */
 function locksOf(kind: string, keys: ReadonlySet<string>): readonly LockRow[] {
   const isShared = keys.size <= MAX_KEY_LOCKS
   const kindLock = { name: JSON.stringify([kind]), is_shared: isShared }
