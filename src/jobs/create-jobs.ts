@@ -112,7 +112,7 @@ export function createJobs(options: JobsOptions): JobsParts {
     idOrSettings: string | WaitOptions = {},
     settings: WaitOptions = {},
   ): Promise<FinishedJob> {
-    const context = { clock, watch: endWatcher, get: inspector.get }
+    const context = { clock, watcher: endWatcher, get: inspector.get }
     if (typeof idOrSettings !== 'string') return waitForEnd(kindOrId, idOrSettings, context)
     if (typeof kindOrId === 'string') throw new InvalidOptionError('kind', kindOrId, NO_KIND)
     const ofKind = (id: string): Promise<JobRecord | null> => inspector.get(id, kindOrId)

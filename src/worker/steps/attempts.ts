@@ -135,7 +135,7 @@ async function attempt(attempts: Attempts, previous: StepRow): Promise<void> {
       await recordInterruption(error)
     throw error
   }
-  const failed = afterFailure(attempts, row, { error, isCutOff: timeout?.aborted === true })
+  const failed = afterFailure(attempts, row, { error, isInterrupted: timeout?.aborted === true })
   if (isLast || isFinal(error) || controlErrorOf(error) instanceof GiveUp)
     return recorder.record(
       step,
@@ -150,13 +150,13 @@ async function attempt(attempts: Attempts, previous: StepRow): Promise<void> {
 function afterInterruptedAttempt(attempts: Attempts, row: StepRow, error: unknown): StepRow {
   if (!isInstance(error, RunTimeoutError))
     return { ...row, failures: row.failures ?? 0, value: errorText(error, !attempts.isTransaction) }
-  return afterFailure(attempts, row, { error, isCutOff: true })
+  return afterFailure(attempts, row, { error, isInterrupted: true })
 }
 
 function afterFailure(
   attempts: Attempts,
   row: StepRow,
-  { error, isCutOff: isInterrupted }: { readonly error: unknown; readonly isCutOff: boolean },
+  { error, isInterrupted }: { readonly error: unknown; readonly isInterrupted: boolean },
 ): StepRow {
   const { host } = attempts.workflow
   host.onStepFailure()

@@ -59,6 +59,8 @@ export class Recorder implements WorkflowSummary {
   readonly unusedWaits: Set<string> = new Set()
   /** The run is decided: nothing more is written. */
   isOver = false
+  /** Writes of rows that are in flight. */
+  readonly saves: Set<Promise<unknown>> = new Set()
   readonly #onFailure: Listeners['onFailure']
   #inFlight = 0
   #drainListeners: (() => void)[] = []
@@ -121,12 +123,16 @@ export class Recorder implements WorkflowSummary {
     throw error
   }
 
-  save(row: StepRow): Promise<void> {
+  async save(row: StepRow): Promise<void> {
     const { host } = this
     this.log.lastRun = host.run
-    return this.assertApplied(
-      host.services.steps.save(host, row, host.deadline ?? Number.POSITIVE_INFINITY),
-    )
+    const write = host.services.steps.save(host, row, host.deadline ?? Number.POSITIVE_INFINITY)
+    this.saves.add(write)
+    try {
+      await this.assertApplied(write)
+    } finally {
+      this.saves.delete(write)
+    }
   }
 
   /** Records an outcome. It takes its position in the order now, even if it is not known yet. */

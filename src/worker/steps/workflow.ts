@@ -155,13 +155,14 @@ export class Workflow {
     this.recorder.isOver = true
     const attempts = [...this.recorder.attempts.values()]
     this.recorder.attempts.clear()
-    if (this.transactions.size + attempts.length === 0) return undefined
+    if (this.transactions.size + this.recorder.saves.size + attempts.length === 0) return undefined
     const error = reason()
     this.rollback.abort(error)
-    const interrupted =
-      error instanceof RunTimeoutError || error instanceof ShutdownError ? attempts : []
-    return Promise.allSettled(this.transactions).then(() =>
-      Promise.allSettled(interrupted.map(({ recordInterruption }) => recordInterruption(error))),
+    if (!(error instanceof RunTimeoutError || error instanceof ShutdownError))
+      return Promise.allSettled(this.transactions)
+    // A write that arrives after the settlement finds no lease. Its result or its `inDoubt` would be lost.
+    return Promise.allSettled([...this.transactions, ...this.recorder.saves]).then(() =>
+      Promise.allSettled(attempts.map(({ recordInterruption }) => recordInterruption(error))),
     )
   }
 
