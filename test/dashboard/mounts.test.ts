@@ -1,25 +1,16 @@
-import { once } from 'node:events'
 import { createServer, request as proxied } from 'node:http'
 import { connect } from 'node:net'
-import type { AddressInfo } from 'node:net'
 import { text } from 'node:stream/consumers'
-import type { RequestListener, Server } from 'node:http'
-import { getRequestListener } from '@hono/node-server'
+import type { RequestListener } from 'node:http'
 import express from 'express'
-import fastify from 'fastify'
-import { Hono } from 'hono'
 import { defineJob, open } from 'millrace'
 import type { Mill } from 'millrace'
 import { dashboard } from 'millrace/dashboard'
 import type { Dashboard } from 'millrace/dashboard'
 import { afterAll, beforeAll, expect, test } from 'vitest'
-import { useBrowser } from './browser/fixture.ts'
-import { hasNoBrowser } from './browser/chromium.ts'
-import { assertQueuePauses } from './browser/mounted.ts'
+import { closeServers, serve, SERVERS } from './servers.ts'
 
-const browser = useBrowser()
 const job = defineJob('mounted')
-const started: Server[] = []
 
 let mill: Mill
 let board: Dashboard<unknown>
@@ -29,26 +20,9 @@ beforeAll(async () => {
   board = dashboard(mill, { access: () => 'operate' })
 })
 afterAll(async () => {
-  for (const server of started) {
-    server.close()
-    server.closeAllConnections()
-  }
+  closeServers()
   await mill.close()
 })
-
-async function serve(server: Server): Promise<string> {
-  started.push(server)
-  if (!server.listening) {
-    server.listen(0, '127.0.0.1')
-    await once(server, 'listening')
-  }
-  return `http://127.0.0.1:${portOf(server)}`
-}
-
-function portOf(server: Server): number {
-  // oxlint-disable-next-line typescript/no-unsafe-type-assertion -- it listens on a port
-  return (server.address() as AddressInfo).port
-}
 
 /** Forwards requests to the addresses in turn, and replaces the path prefix. */
 function proxy(to: readonly string[], [from, path]: readonly [string, string]): RequestListener {
@@ -88,58 +62,12 @@ async function assertUsable(address: string): Promise<void> {
   expect(await changed.json()).toMatchObject({ applied: 1 })
 }
 
-const SERVERS: Readonly<Record<string, () => Promise<string>>> = {
-  'node:http': () => serve(createServer((request, response) => void board.node(request, response))),
-  'Express behind express.json()': () => {
-    const app = express()
-    app.use(express.json())
-    app.use('/admin/jobs', board.node)
-    return serve(createServer(app))
-  },
-  'Express without a parser': () => {
-    const app = express()
-    app.use('/admin/jobs', board.node)
-    return serve(createServer(app))
-  },
-  async Fastify() {
-    const app = fastify()
-    for (const url of ['/admin/jobs', '/admin/jobs/*']) {
-      app.route({
-        method: ['GET', 'POST'],
-        url,
-        handler: (request, reply) => {
-          reply.hijack()
-          return board.node(request.raw, reply.raw, { body: request.body })
-        },
-      })
-    }
-    await app.listen({ host: '127.0.0.1', port: 0 })
-    return serve(app.server)
-  },
-  Hono: () => {
-    const app = new Hono()
-    for (const path of ['/admin/jobs', '/admin/jobs/*']) {
-      app.all(path, (context) => board.fetch(context.req.raw))
-    }
-    const listener = getRequestListener(app.fetch)
-    return serve(createServer((request, response) => void listener(request, response)))
-  },
-}
-
 test.each(Object.entries(SERVERS))(
   '%s serves it, with and without the slash',
   async (_name, start) => {
-    const address = await start()
+    const address = await start(board)
     await assertUsable(`${address}/admin/jobs`)
     await assertUsable(`${address}/admin/jobs/`)
-  },
-)
-
-test.skipIf(hasNoBrowser).each(Object.entries(SERVERS))(
-  '%s serves it to a browser',
-  async (_name, start) => {
-    await mill.enqueue(job)
-    await assertQueuePauses(await browser.open(`${await start()}/admin/jobs#/queues/default`))
   },
 )
 

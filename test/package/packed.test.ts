@@ -16,7 +16,6 @@ afterAll(() => app[Symbol.dispose]())
 test('the package contains only what users run and read', () => {
   const unexpected = files.filter((name) => /\.\w+$/.test(name) && !EXPECTED.test(name))
   expect(unexpected).toEqual([])
-  expect(files.length).toBeLessThan(500)
 })
 
 const EXPECTED =

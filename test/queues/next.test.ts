@@ -1,6 +1,10 @@
 import { expect, test } from 'vitest'
+import { createNamespace } from '../../src/database/namespace.ts'
+import { bind } from '../../src/database/statement.ts'
 import { defineJob, InvalidOptionError, typed } from '../../src/index.ts'
+import { nextJobs } from '../../src/queues/statements.ts'
 import { setup } from '../support/mill.ts'
+import { analyzedPlanOf, nodesOf } from '../support/plan.ts'
 import { until } from '../support/until.ts'
 
 const visit = defineJob('visit', { input: typed<string>() })
@@ -48,17 +52,22 @@ test.each([0, 1.5, 1_001, '5'])('rejects the limit %s', async (limit) => {
   await expect(t.mill.queues.next('default', { limit })).rejects.toThrow(InvalidOptionError)
 })
 
-test('is fast with many due jobs', async () => {
+test('reads only as many due jobs as it returns', async () => {
   await using t = await setup()
   await t.sql.query(`
     insert into ready (job_id, queue, kind, due_at, lease_ms, run, failures, priority)
     select '01R' || lpad(i::text, 23, '0'), 'default', 'visit', now() - i * interval '1 ms', 60000, 0, 0, i % 3
-    from generate_series(1, 200000) i`)
+    from generate_series(1, 5000) i`)
   await t.sql.query(`
     insert into jobs (id, kind, queue, payload, priority, created_at)
     select job_id, kind, queue, 'null', priority, due_at from ready`)
-  await t.mill.queues.next('default')
-  const startedAt = performance.now()
+  const params = { queue: 'default', most: 50, now: new Date(Date.now() + 60_000).toISOString() }
+  await t.sql.query('set enable_seqscan = off; set enable_bitmapscan = off')
+  const query = bind(nextJobs, params, createNamespace(t.schema))
+  const nodes = [...nodesOf(await analyzedPlanOf(t.sql, 'force_custom_plan', query))]
+  const scan = nodes.find((node) => node['Index Name'] === 'ready_claim')
+
+  // One scan for each priority, of which three have jobs.
+  expect((scan?.['Actual Rows'] ?? NaN) * (scan?.['Actual Loops'] ?? NaN)).toBeLessThanOrEqual(150)
   expect(await t.mill.queues.next('default', { limit: 50 })).toHaveLength(50)
-  expect(performance.now() - startedAt).toBeLessThan(500)
 })

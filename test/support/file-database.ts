@@ -97,12 +97,12 @@ function currentDatabase(): Promise<SharedDatabase> {
 async function keepOrReplace(previous?: Promise<SharedDatabase>): Promise<SharedDatabase> {
   const last = await previous?.catch(() => undefined)
   const isKept = last !== undefined && (await isUntouched(last).catch(() => false))
-  await endKeptClients()
   if (isKept) {
     for (const each of last.reusable.values())
       Object.assign(each, { isClosed: true, hasPassed: true })
     return last
   }
+  await endKeptClients()
   await last?.drop()
   const database = await freshDatabase(TEMPLATE)
   const fingerprint = await withClient(database, databaseFingerprint)

@@ -1,4 +1,5 @@
 import { once } from 'node:events'
+import { existsSync, statfsSync } from 'node:fs'
 import { createServer } from 'node:net'
 import type { TestProject } from 'vitest/node'
 import type { TestServer } from './postgres-server.ts'
@@ -41,7 +42,27 @@ async function start(): Promise<TestServer> {
   const { startServer } = await import('./postgres-server.ts')
   const native = process.env['MILLRACE_TEST_NATIVE']
   const data = await migratedData(native)
+  return startServer({ native, data, settings: SETTINGS, parent: memoryFolder() })
+}
+
+const SETTINGS = {
+  max_connections: '300',
   // Statistics that autovacuum gathers in one test would change the plans of the next.
-  const settings = { max_connections: '200', autovacuum_naptime: '1d' }
-  return startServer({ native, data, settings })
+  autovacuum_naptime: '1d',
+  // This server never recovers from a crash. Tests that crash a server start their own.
+  wal_level: 'minimal',
+  max_wal_senders: '0',
+  wal_init_zero: 'off',
+  // Dropping a database or a table scans all buffers.
+  shared_buffers: '48MB',
+}
+
+const MEMORY_FOLDER = '/dev/shm'
+const MIN_FREE_BYTES = 4e9
+
+/** Tests copy and drop hundreds of databases, which is cheaper in memory. Containers often have too little of it. */
+function memoryFolder(): string | undefined {
+  if (!existsSync(MEMORY_FOLDER)) return undefined
+  const { bavail, bsize } = statfsSync(MEMORY_FOLDER)
+  return bavail * bsize >= MIN_FREE_BYTES ? MEMORY_FOLDER : undefined
 }

@@ -31,6 +31,8 @@ export async function keepClient(client: Client, config: ClientConfig): Promise<
   }
   const key = keyOf(config)
   const idle = kept.get(key) ?? []
+  // Each test process may hold a share of the server's connections.
+  if (idle.length >= MAX_IDLE_PER_KEY) return void client.end().catch(() => {})
   kept.set(key, [...idle, client])
   client.on('end', () => {
     kept.set(
@@ -52,6 +54,8 @@ async function forgetStatements(client: Client): Promise<void> {
   await client.query('deallocate all')
   Object.assign(Reflect.get(client, 'connection'), { parsedStatements: {} })
 }
+
+const MAX_IDLE_PER_KEY = 5
 
 const CLEAN = 'rollback; reset all; unlisten *; select pg_advisory_unlock_all(); discard temp'
 

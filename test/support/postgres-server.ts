@@ -36,6 +36,8 @@ export interface ServerOptions {
   readonly port?: number | undefined
   /** Holds the data directory; kept by `close` when given, else temporary. */
   readonly directory?: string | undefined
+  /** Where a temporary directory is created. Default: that of the system. */
+  readonly parent?: string | undefined
   /** The data directory to begin with, copied. By default one fresh from `initdb`. */
   readonly data?: string | undefined
   /** A folder with `bin/postgres` and `bin/initdb`, for other versions than the packaged one. */
@@ -45,7 +47,8 @@ export interface ServerOptions {
 /** Starts a server that ends with this process, however this process ends. */
 export async function startServer(options: ServerOptions = {}): Promise<TestServer> {
   const binaries = postgresBinaries(options.native)
-  const directory = options.directory ?? mkdtempSync(join(tmpdir(), 'millrace-server-'))
+  const directory =
+    options.directory ?? mkdtempSync(join(options.parent ?? tmpdir(), 'millrace-server-'))
   mkdirSync(directory, { recursive: true })
   chownTo(directory, binaries.account)
   const data = join(directory, 'data')

@@ -1,9 +1,10 @@
 import { expect, test } from 'vitest'
 import { defineJob, StepFailedError, typed } from 'millrace'
+import { untilBlocked } from '../support/blocked.ts'
 import { manualSetup, setup } from '../support/mill.ts'
 import type { ManualSetup } from '../support/mill.ts'
 import { until } from '../support/until.ts'
-import { startFlow, endOf, fail, flow, workOn } from './flows.ts'
+import { startFlow, endOf, fail, flow, workOn, stepsOf } from './flows.ts'
 import type { FlowHandler } from './flows.ts'
 
 const fixed = (base: number, failures: number) =>
@@ -188,4 +189,20 @@ test('a new input replaces the backoff and the failures of a step', async () => 
 
   expect(await t.mill.jobs.wait(id)).toMatchObject({ state: 'completed' })
   expect((await t.mill.jobs.steps(id).page()).items[0]?.failures).toBeUndefined()
+})
+
+test('a shutdown releases a run only after the result of its step is written', async () => {
+  await using t = await manualSetup()
+  const other = await t.session()
+  await other.query('begin; lock table steps in exclusive mode')
+  const worker = await workOn(t.mill, (run) => run.step('ship', () => 'shipped'))
+  const { id } = await t.mill.enqueue(flow)
+  await untilBlocked(t.sql)
+  const stopped = worker.stop()
+  // Time for a release that does not wait.
+  await t.sql.query('select pg_sleep(0.2)')
+  await other.query('commit')
+  await stopped
+
+  expect(await stepsOf(t.sql, id)).toEqual(['ship completed'])
 })

@@ -48,10 +48,14 @@ export const ENVIRONMENTS = 'environments'
 
 /** The objects that the migrations of this release create. */
 export function expectedCatalogue(): readonly ExpectedObject[] {
-  return Object.entries(EXPECTED_CATALOGUE).flatMap(([since, objects]) =>
+  parsed ??= Object.entries(EXPECTED_CATALOGUE).flatMap(([since, objects]) =>
     Object.entries(objects).flatMap(([key, text]) => parseExpected(Number(since), key, text)),
   )
+  return parsed
 }
+
+// Each step of a migration needs it several times.
+let parsed: readonly ExpectedObject[] | undefined
 
 /** Reads the catalogue with one query. It does not fail if the schema or a privilege is missing. */
 export async function readCatalogue(

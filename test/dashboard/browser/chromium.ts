@@ -4,14 +4,12 @@ import type { Browser } from 'playwright-core'
 
 const PATH = process.env['CHROMIUM'] ?? '/usr/bin/chromium'
 
-/** Tests in a browser are skipped where there is none, but not in CI, which installs it. */
+/** The long tests skip the browser if there is none, except in CI. `npm run test:browser` fails without it. */
 export const hasNoBrowser: boolean = !existsSync(PATH) && process.env['CI'] === undefined
 
-if (hasNoBrowser) {
-  process.stdout.write(`${PATH} is missing: the tests of the dashboard's page are skipped\n`)
-}
-
 export async function startChromium(): Promise<Browser> {
+  if (!existsSync(PATH))
+    throw new Error(`${PATH} does not exist. Install Chromium, or set CHROMIUM to its path.`)
   const args = [
     '--headless',
     '--disable-gpu',

@@ -1,45 +1,38 @@
 import { expect, test } from 'vitest'
 import { useBrowser } from './fixture.ts'
-import { hasNoBrowser } from './chromium.ts'
 import { charge, fail } from './shop.ts'
 
 const { show } = useBrowser()
 const order = { order: 'ord_1', amount: 900 }
 
-test.skipIf(hasNoBrowser)(
-  'a due job of a paused queue names the pause; one click resumes it',
-  async () => {
-    const { mill, page, go } = await show()
-    await mill.queues.pause('billing')
-    const { id } = await mill.enqueue(charge, order)
-    await go(`/jobs/${id}`)
-    await page.getByText(/^The queue billing has been paused since/).waitFor()
-    await page.getByRole('button', { name: 'Resume queue' }).click()
-    await page.getByText('The queue billing was resumed.').waitFor()
-    expect(await mill.claim({ kinds: [charge] })).toHaveLength(1)
-    await page.getByText('Running').first().waitFor()
-  },
-)
+test('a due job of a paused queue names the pause; one click resumes it', async () => {
+  const { mill, page, go } = await show()
+  await mill.queues.pause('billing')
+  const { id } = await mill.enqueue(charge, order)
+  await go(`/jobs/${id}`)
+  await page.getByText(/^The queue billing has been paused since/).waitFor()
+  await page.getByRole('button', { name: 'Resume queue' }).click()
+  await page.getByText('The queue billing was resumed.').waitFor()
+  expect(await mill.claim({ kinds: [charge] })).toHaveLength(1)
+  await page.getByText('Running').first().waitFor()
+})
 
-test.skipIf(hasNoBrowser)(
-  'a dead job is retried, and cancelled again from the notice',
-  async () => {
-    const { mill, page, go } = await show({ access: () => ({ level: 'operate', by: 'ada' }) })
-    const { id } = await mill.enqueue(charge, order)
-    await fail(mill, 1, 'card declined')
-    await go(`/jobs/${id}`)
-    await page.getByText('Error: card declined').first().waitFor()
-    await page.getByRole('button', { name: 'Retry' }).click()
-    await page.getByText('charge-card runs again.').waitFor()
-    expect(await mill.jobs.get(id)).toMatchObject({ state: 'pending' })
-    await page.getByRole('button', { name: 'Cancel it again' }).click()
-    await page.getByText('charge-card was cancelled.').waitFor()
-    expect(await mill.jobs.get(id)).toMatchObject({ state: 'cancelled' })
-    await page.getByText(/^ada cancelled it at/).waitFor()
-  },
-)
+test('a dead job is retried, and cancelled again from the notice', async () => {
+  const { mill, page, go } = await show({ access: () => ({ level: 'operate', by: 'ada' }) })
+  const { id } = await mill.enqueue(charge, order)
+  await fail(mill, 1, 'card declined')
+  await go(`/jobs/${id}`)
+  await page.getByText('Error: card declined').first().waitFor()
+  await page.getByRole('button', { name: 'Retry' }).click()
+  await page.getByText('charge-card runs again.').waitFor()
+  expect(await mill.jobs.get(id)).toMatchObject({ state: 'pending' })
+  await page.getByRole('button', { name: 'Cancel it again' }).click()
+  await page.getByText('charge-card was cancelled.').waitFor()
+  expect(await mill.jobs.get(id)).toMatchObject({ state: 'cancelled' })
+  await page.getByText(/^ada cancelled it at/).waitFor()
+})
 
-test.skipIf(hasNoBrowser)('a scheduled job is rescheduled with a reason, or runs now', async () => {
+test('a scheduled job is rescheduled with a reason, or runs now', async () => {
   const { mill, page, go } = await show()
   const { id } = await mill.enqueue(charge, order, { delay: '3h' })
   await go(`/jobs/${id}`)
@@ -57,7 +50,7 @@ test.skipIf(hasNoBrowser)('a scheduled job is rescheduled with a reason, or runs
   expect(await mill.claim({ kinds: [charge] })).toHaveLength(1)
 })
 
-test.skipIf(hasNoBrowser)('a copy has the edited input, and opens', async () => {
+test('a copy has the edited input, and opens', async () => {
   const { mill, page, go } = await show()
   const { id } = await mill.enqueue(charge, order)
   await go(`/jobs/${id}`)
@@ -76,7 +69,7 @@ test.skipIf(hasNoBrowser)('a copy has the edited input, and opens', async () => 
   expect(page.url()).toContain(newest?.id)
 })
 
-test.skipIf(hasNoBrowser)('a running job is asked to stop, then force-cancelled', async () => {
+test('a running job is asked to stop, then force-cancelled', async () => {
   const { mill, page, go } = await show()
   const { id } = await mill.enqueue(charge, order)
   const [run] = await mill.claim({ kinds: [charge], lease: '10m' })

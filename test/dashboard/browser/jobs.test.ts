@@ -3,7 +3,6 @@ import type { Page } from 'playwright-core'
 import { expect, test } from 'vitest'
 import { gate } from '../../support/gate.ts'
 import { useBrowser } from './fixture.ts'
-import { hasNoBrowser } from './chromium.ts'
 import { charge, fail, orders } from './shop.ts'
 
 const { show } = useBrowser()
@@ -15,7 +14,7 @@ async function rows(page: Page, count: number): Promise<void> {
   await expect.poll(() => all.count()).toBe(count)
 }
 
-test.skipIf(hasNoBrowser)('filters take effect one by one, and can be removed again', async () => {
+test('filters take effect one by one, and can be removed again', async () => {
   const { page } = await show({
     at: '/jobs',
     async fill(mill) {
@@ -46,53 +45,47 @@ test.skipIf(hasNoBrowser)('filters take effect one by one, and can be removed ag
   expect(await page.getByLabel('Input contains').inputValue()).toBe('')
 })
 
-test.skipIf(hasNoBrowser)(
-  'the header search finds a job by its id and by text in its input',
-  async () => {
-    const { mill, page } = await show()
-    const { id } = await mill.enqueue(charge, { order: 'ord_7', amount: 1 })
-    await mill.enqueue(charge, { order: 'ord_8', amount: 1 })
-    const search = page.getByRole('combobox', { name: 'Find' })
-    await page.keyboard.press('/')
-    await search.fill(id.toLowerCase())
-    await search.press('Enter')
-    await page.locator('pre.json', { hasText: 'ord_7' }).waitFor()
-    await search.fill('ord_8')
-    await page.getByRole('option', { name: 'Search inputs for ord_8' }).click()
-    await rows(page, 1)
-    expect(page.url()).not.toContain('ord_8')
-  },
-)
+test('the header search finds a job by its id and by text in its input', async () => {
+  const { mill, page } = await show()
+  const { id } = await mill.enqueue(charge, { order: 'ord_7', amount: 1 })
+  await mill.enqueue(charge, { order: 'ord_8', amount: 1 })
+  const search = page.getByRole('combobox', { name: 'Find' })
+  await page.keyboard.press('/')
+  await search.fill(id.toLowerCase())
+  await search.press('Enter')
+  await page.locator('pre.json', { hasText: 'ord_7' }).waitFor()
+  await search.fill('ord_8')
+  await page.getByRole('option', { name: 'Search inputs for ord_8' }).click()
+  await rows(page, 1)
+  expect(page.url()).not.toContain('ord_8')
+})
 
-test.skipIf(hasNoBrowser)(
-  'pages go to older jobs and back, even after a second click while a page loads',
-  async () => {
-    const { page } = await show({
-      at: '/jobs',
-      fill: (mill) => mill.enqueueMany(charge, orders(120)),
-    })
-    await rows(page, 50)
-    using responses = gate()
-    await page.route('**/api/jobs/query', async (route) => {
-      await responses.enter('page')
-      await route.continue()
-    })
-    await page.getByRole('button', { name: 'Older' }).click()
-    await expect.poll(() => page.getByRole('button', { name: 'Newer' }).count()).toBe(1)
-    await page.keyboard.press(']')
-    responses.open()
-    await page.getByRole('button', { name: 'Older', disabled: false }).waitFor()
-    await page.keyboard.press(']')
-    await rows(page, 20)
-    await page.keyboard.press('[')
-    await rows(page, 50)
-    await page.getByRole('button', { name: 'Newer' }).click()
-    await expect.poll(() => page.getByRole('button', { name: 'Newer' }).count()).toBe(0)
-    await rows(page, 50)
-  },
-)
+test('pages go to older jobs and back, even after a second click while a page loads', async () => {
+  const { page } = await show({
+    at: '/jobs',
+    fill: (mill) => mill.enqueueMany(charge, orders(120)),
+  })
+  await rows(page, 50)
+  using responses = gate()
+  await page.route('**/api/jobs/query', async (route) => {
+    await responses.enter('page')
+    await route.continue()
+  })
+  await page.getByRole('button', { name: 'Older' }).click()
+  await expect.poll(() => page.getByRole('button', { name: 'Newer' }).count()).toBe(1)
+  await page.keyboard.press(']')
+  responses.open()
+  await page.getByRole('button', { name: 'Older', disabled: false }).waitFor()
+  await page.keyboard.press(']')
+  await rows(page, 20)
+  await page.keyboard.press('[')
+  await rows(page, 50)
+  await page.getByRole('button', { name: 'Newer' }).click()
+  await expect.poll(() => page.getByRole('button', { name: 'Newer' }).count()).toBe(0)
+  await rows(page, 50)
+})
 
-test.skipIf(hasNoBrowser)('rows are updated in place; Pause stops that', async () => {
+test('rows are updated in place; Pause stops that', async () => {
   const { mill, page } = await show({
     at: '/jobs',
     fill: (mill) => mill.enqueue(charge, { order: '', amount: 1 }),

@@ -2,7 +2,6 @@ import { defineJob } from 'millrace'
 import type { Page } from 'playwright-core'
 import { expect, test } from 'vitest'
 import { useBrowser } from './fixture.ts'
-import { hasNoBrowser } from './chromium.ts'
 import { charge, fail, orders } from './shop.ts'
 
 const { show, onCleanup } = useBrowser()
@@ -19,37 +18,34 @@ async function press(page: Page, text: string): Promise<void> {
   throw new Error(`Tab did not reach "${text}", but ${seen.join(', ')}`)
 }
 
-test.skipIf(hasNoBrowser)(
-  'jobs are found, selected, cancelled and retried with the keyboard alone',
-  async () => {
-    const { mill, page } = await show({ fill: (mill) => mill.enqueueMany(charge, orders(3)) })
-    const { keyboard } = page
-    await page.getByRole('table', { name: 'Queues' }).getByText('charge-card').waitFor()
-    await keyboard.press('2')
-    await page.getByText('3 jobs match.').waitFor()
-    await keyboard.press('j')
-    await keyboard.press('x')
-    await keyboard.press('j')
-    await keyboard.press('x')
-    await page.getByText('2 jobs selected').waitFor()
-    await keyboard.press('c')
-    await page.getByRole('dialog', { name: 'Cancel 2 jobs' }).waitFor()
-    await press(page, 'Cancel 2 jobs')
-    await page.getByText('2 jobs were cancelled.').waitFor()
-    await keyboard.press('Escape')
-    await page.getByRole('dialog').waitFor({ state: 'detached' })
-    await keyboard.press('Escape')
-    await page.getByText('2 jobs selected').waitFor({ state: 'detached' })
-    // The focus is back in the row where it was.
-    await keyboard.press('Enter')
-    await page.getByText('It was cancelled at').waitFor()
-    await keyboard.press('r')
-    await page.getByText('charge-card runs again.').waitFor()
-    expect((await mill.jobs.stats()).total.due.value).toBe(2)
-  },
-)
+test('jobs are found, selected, cancelled and retried with the keyboard alone', async () => {
+  const { mill, page } = await show({ fill: (mill) => mill.enqueueMany(charge, orders(3)) })
+  const { keyboard } = page
+  await page.getByRole('table', { name: 'Queues' }).getByText('charge-card').waitFor()
+  await keyboard.press('2')
+  await page.getByText('3 jobs match.').waitFor()
+  await keyboard.press('j')
+  await keyboard.press('x')
+  await keyboard.press('j')
+  await keyboard.press('x')
+  await page.getByText('2 jobs selected').waitFor()
+  await keyboard.press('c')
+  await page.getByRole('dialog', { name: 'Cancel 2 jobs' }).waitFor()
+  await press(page, 'Cancel 2 jobs')
+  await page.getByText('2 jobs were cancelled.').waitFor()
+  await keyboard.press('Escape')
+  await page.getByRole('dialog').waitFor({ state: 'detached' })
+  await keyboard.press('Escape')
+  await page.getByText('2 jobs selected').waitFor({ state: 'detached' })
+  // The focus is back in the row where it was.
+  await keyboard.press('Enter')
+  await page.getByText('It was cancelled at').waitFor()
+  await keyboard.press('r')
+  await page.getByText('charge-card runs again.').waitFor()
+  expect((await mill.jobs.stats()).total.due.value).toBe(2)
+})
 
-test.skipIf(hasNoBrowser)('every other action works with Tab and Enter', async () => {
+test('every other action works with Tab and Enter', async () => {
   const report = defineJob('report')
   const { mill, page } = await show({
     at: '/failures',
@@ -87,7 +83,7 @@ test.skipIf(hasNoBrowser)('every other action works with Tab and Enter', async (
   expect(await mill.locks.list()).toEqual([])
 })
 
-test.skipIf(hasNoBrowser)('single-key shortcuts can be disabled', async () => {
+test('single-key shortcuts can be disabled', async () => {
   const { page } = await show()
   await page.keyboard.press('?')
   await page.getByLabel('Enable single-key shortcuts').uncheck()

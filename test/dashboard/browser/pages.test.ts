@@ -3,37 +3,33 @@ import { defineJob, defineOutbox, defineStream, typed } from 'millrace'
 import { expect, test } from 'vitest'
 import { gate } from '../../support/gate.ts'
 import { useBrowser } from './fixture.ts'
-import { hasNoBrowser } from './chromium.ts'
 import { charge, fail, orders } from './shop.ts'
 
 const { show, onCleanup } = useBrowser()
 
-test.skipIf(hasNoBrowser)(
-  'the overview shows job counts and findings, and links to the details',
-  async () => {
-    const { page } = await show({
-      targets: { billing: 1 },
-      async fill(mill) {
-        await mill.enqueueMany(charge, orders(5))
-        await fail(mill, 2, 'card declined')
-        await mill.enqueue(charge, { order: 'later', amount: 1 }, { delay: '1h' })
-        await mill.claim({ kinds: [charge] })
-      },
-    })
-    const numbers = page.locator('dl.sum')
-    await numbers.getByText('2 in the last hour').waitFor()
-    expect(await numbers.locator('dd.v').allInnerTexts()).toEqual(['2', '1', '0', '1', '0', '2'])
-    await page.getByText('1 thing needs attention').waitFor()
-    await page.getByText('Error: card declined').waitFor()
-    await page.getByRole('link', { name: 'charge-card' }).first().click()
-    await page.getByRole('heading', { name: 'Failures' }).waitFor()
-    await page.getByText('2 jobs are dead.').waitFor()
-    await page.getByRole('link', { name: 'Show the dead jobs' }).click()
-    await page.getByText('2 jobs match.').waitFor()
-  },
-)
+test('the overview shows job counts and findings, and links to the details', async () => {
+  const { page } = await show({
+    targets: { billing: 1 },
+    async fill(mill) {
+      await mill.enqueueMany(charge, orders(5))
+      await fail(mill, 2, 'card declined')
+      await mill.enqueue(charge, { order: 'later', amount: 1 }, { delay: '1h' })
+      await mill.claim({ kinds: [charge] })
+    },
+  })
+  const numbers = page.locator('dl.sum')
+  await numbers.getByText('2 in the last hour').waitFor()
+  expect(await numbers.locator('dd.v').allInnerTexts()).toEqual(['2', '1', '0', '1', '0', '2'])
+  await page.getByText('1 thing needs attention').waitFor()
+  await page.getByText('Error: card declined').waitFor()
+  await page.getByRole('link', { name: 'charge-card' }).first().click()
+  await page.getByRole('heading', { name: 'Failures' }).waitFor()
+  await page.getByText('2 jobs are dead.').waitFor()
+  await page.getByRole('link', { name: 'Show the dead jobs' }).click()
+  await page.getByText('2 jobs match.').waitFor()
+})
 
-test.skipIf(hasNoBrowser)('a queue is paused and resumed, and gets defaults', async () => {
+test('a queue is paused and resumed, and gets defaults', async () => {
   const { mill, page } = await show({
     at: '/queues',
     fill: (mill) => mill.enqueueMany(charge, orders(3)),
@@ -58,7 +54,7 @@ test.skipIf(hasNoBrowser)('a queue is paused and resumed, and gets defaults', as
   expect(await mill.jobs.get(id)).toMatchObject({ priority: 8 })
 })
 
-test.skipIf(hasNoBrowser)('a worker shows what it runs, and is asked to stop one job', async () => {
+test('a worker shows what it runs, and is asked to stop one job', async () => {
   using held = gate()
   const { mill, page } = await show({
     async fill(mill) {
@@ -81,7 +77,7 @@ test.skipIf(hasNoBrowser)('a worker shows what it runs, and is asked to stop one
   await page.getByText('1 of 4 slots of 1 live worker busy.').waitFor()
 })
 
-test.skipIf(hasNoBrowser)('a schedule runs now, pauses and resumes', async () => {
+test('a schedule runs now, pauses and resumes', async () => {
   const report = defineJob('report')
   const { mill, page } = await show({
     at: '/schedules',
@@ -102,28 +98,25 @@ test.skipIf(hasNoBrowser)('a schedule runs now, pauses and resumes', async () =>
   await page.getByText('1 job matches.').waitFor()
 })
 
-test.skipIf(hasNoBrowser)(
-  'a stream shows the position of its consumers, and its events',
-  async () => {
-    const sales = defineStream('sales', { data: typed<{ sale: number }>() })
-    const { page } = await show({
-      at: '/streams',
-      async fill(mill) {
-        await mill.publishMany(sales, [{ data: { sale: 1 } }, { data: { sale: 2 } }])
-        const done = new AbortController()
-        await mill.consume(sales, { as: 'totals', limit: 1, signal: done.signal }, async () => {
-          done.abort()
-        })
-      },
-    })
-    await page.getByText('stopped').waitFor()
-    await page.getByRole('link', { name: 'sales' }).click()
-    await page.getByText('{"sale":1}').click()
-    await expect.poll(() => page.locator('pre.json').innerText()).toBe('{\n  "sale": 1\n}')
-  },
-)
+test('a stream shows the position of its consumers, and its events', async () => {
+  const sales = defineStream('sales', { data: typed<{ sale: number }>() })
+  const { page } = await show({
+    at: '/streams',
+    async fill(mill) {
+      await mill.publishMany(sales, [{ data: { sale: 1 } }, { data: { sale: 2 } }])
+      const done = new AbortController()
+      await mill.consume(sales, { as: 'totals', limit: 1, signal: done.signal }, async () => {
+        done.abort()
+      })
+    },
+  })
+  await page.getByText('stopped').waitFor()
+  await page.getByRole('link', { name: 'sales' }).click()
+  await page.getByText('{"sale":1}').click()
+  await expect.poll(() => page.locator('pre.json').innerText()).toBe('{\n  "sale": 1\n}')
+})
 
-test.skipIf(hasNoBrowser)('a lock is released', async () => {
+test('a lock is released', async () => {
   const { mill, page } = await show({
     at: '/locks',
     async fill(mill) {
@@ -139,43 +132,40 @@ test.skipIf(hasNoBrowser)('a lock is released', async () => {
   expect(await mill.locks.list()).toEqual([])
 })
 
-test.skipIf(hasNoBrowser)(
-  'a halted key of an outbox is retried, and its dead message skipped',
-  async () => {
-    const hooks = defineOutbox('webhooks', {
-      message: typed<{ paid: number }>(),
-      key: () => 'shop 7',
-      onDead: 'halt',
-      retry: { failures: 1 },
-    })
-    const { mill, page } = await show({
-      at: '/outboxes',
-      async fill(mill) {
-        await mill.send(hooks, { paid: 1 })
-        await mill.send(hooks, { paid: 2 })
-        await deliver(async () => {
-          throw new Error('410 Gone')
-        })
+test('a halted key of an outbox is retried, and its dead message skipped', async () => {
+  const hooks = defineOutbox('webhooks', {
+    message: typed<{ paid: number }>(),
+    key: () => 'shop 7',
+    onDead: 'halt',
+    retry: { failures: 1 },
+  })
+  const { mill, page } = await show({
+    at: '/outboxes',
+    async fill(mill) {
+      await mill.send(hooks, { paid: 1 })
+      await mill.send(hooks, { paid: 2 })
+      await deliver(async () => {
+        throw new Error('410 Gone')
+      })
 
-        async function deliver(run: () => Promise<void>): Promise<void> {
-          const worker = mill.worker()
-          worker.deliver(hooks, run)
-          await worker.start()
-          await expect.poll(() => mill.outboxes.halted()).toHaveLength(1)
-          await worker.stop()
-        }
-      },
-    })
-    await page.getByText('shop 7').waitFor()
-    await page.getByText('Error: 410 Gone').waitFor()
-    await page.getByRole('button', { name: 'Skip' }).click()
-    await page.getByRole('button', { name: 'Skip the message' }).click()
-    await page.getByText('The message was skipped.').waitFor()
-    expect(await mill.outboxes.halted()).toEqual([])
-  },
-)
+      async function deliver(run: () => Promise<void>): Promise<void> {
+        const worker = mill.worker()
+        worker.deliver(hooks, run)
+        await worker.start()
+        await expect.poll(() => mill.outboxes.halted()).toHaveLength(1)
+        await worker.stop()
+      }
+    },
+  })
+  await page.getByText('shop 7').waitFor()
+  await page.getByText('Error: 410 Gone').waitFor()
+  await page.getByRole('button', { name: 'Skip' }).click()
+  await page.getByRole('button', { name: 'Skip the message' }).click()
+  await page.getByText('The message was skipped.').waitFor()
+  expect(await mill.outboxes.halted()).toEqual([])
+})
 
-test.skipIf(hasNoBrowser)('the server page lists what doctor finds', async () => {
+test('the server page lists what doctor finds', async () => {
   const { page } = await show()
   await page.getByText('No jobs yet').waitFor()
   await page.getByRole('link', { name: 'Check the server' }).click()

@@ -12,13 +12,12 @@ import {
   workOnChildren,
 } from '../../workflows/flows.ts'
 import { useBrowser } from './fixture.ts'
-import { hasNoBrowser } from './chromium.ts'
 import { findProblems } from './every-page.ts'
 import { HOSTILE } from './hostile.ts'
 
 const { show } = useBrowser()
 
-describe.skipIf(hasNoBrowser)('a workflow', () => {
+describe('a workflow', () => {
   test('is found from the overview, and gets its signal by keyboard', async () => {
     const at = await show({ at: '/locks' })
     const { page } = at

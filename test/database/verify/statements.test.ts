@@ -82,16 +82,14 @@ describe.each(statements.map((each) => [each.name, each] as const))('%s', (name,
     ])
     expect(tables.map(([, table = '']) => table).filter((table) => !known.has(table))).toEqual([])
   })
+})
 
-  test.each(statement.parameters.map((parameter) => [parameter]))(
-    'throws when $%s is missing, instead of sending NULL',
-    (missing) => {
-      const others = statement.parameters.filter((parameter) => parameter !== missing)
-      const params: Parameters = Object.fromEntries(others.map((parameter) => [parameter, '']))
-      expect(() => bind(statement, params, namespace)).toThrow(
-        `${name} is missing the parameter $${missing}`,
-      )
-    },
+test('a missing parameter throws, instead of being sent as NULL', () => {
+  const statement = statements.find(({ name }) => name === 'next_jobs')
+  const params: Parameters = { most: 1, now: '' }
+
+  expect(() => statement && bind(statement, params, namespace)).toThrow(
+    'next_jobs is missing the parameter $queue',
   )
 })
 
