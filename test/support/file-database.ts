@@ -31,6 +31,9 @@ export interface TestSchema {
   release(): void
 }
 
+// All test processes share the connections of the server.
+const MAX_IDLE_PER_KEY = 3
+
 let current: { readonly file: string | undefined; readonly database: Promise<SharedDatabase> }
 
 /** The URL of the database of this test file. No other file uses it at the same time. */
@@ -97,12 +100,12 @@ function currentDatabase(): Promise<SharedDatabase> {
 async function keepOrReplace(previous?: Promise<SharedDatabase>): Promise<SharedDatabase> {
   const last = await previous?.catch(() => undefined)
   const isKept = last !== undefined && (await isUntouched(last).catch(() => false))
+  await endKeptClients(isKept ? MAX_IDLE_PER_KEY : 0)
   if (isKept) {
     for (const each of last.reusable.values())
       Object.assign(each, { isClosed: true, hasPassed: true })
     return last
   }
-  await endKeptClients()
   await last?.drop()
   const database = await freshDatabase(TEMPLATE)
   const fingerprint = await withClient(database, databaseFingerprint)

@@ -5,7 +5,7 @@ import type { PgPool } from '../../src/database/connect.ts'
 
 /**
  * Connections that are reused by later tests. Opening one costs the server more than most tests do. So
- * when a test ends a connection, it is cleaned and kept for the next test of the file with the same options.
+ * when a test ends a connection, it is cleaned and kept for the next test with the same options.
  */
 const kept = new Map<string, Client[]>()
 
@@ -31,8 +31,6 @@ export async function keepClient(client: Client, config: ClientConfig): Promise<
   }
   const key = keyOf(config)
   const idle = kept.get(key) ?? []
-  // Each test process may hold a share of the server's connections.
-  if (idle.length >= MAX_IDLE_PER_KEY) return void client.end().catch(() => {})
   kept.set(key, [...idle, client])
   client.on('end', () => {
     kept.set(
@@ -42,10 +40,9 @@ export async function keepClient(client: Client, config: ClientConfig): Promise<
   })
 }
 
-/** Ends them all, before their database is dropped. */
-export async function endKeptClients(): Promise<void> {
-  const idle = [...kept.values()].flat()
-  kept.clear()
+/** Ends the idle connections, except `keep` for each set of options. */
+export async function endKeptClients(keep = 0): Promise<void> {
+  const idle = [...kept.values()].flatMap((clients) => clients.splice(keep))
   await Promise.all(idle.map((client) => client.end()))
 }
 
@@ -54,8 +51,6 @@ async function forgetStatements(client: Client): Promise<void> {
   await client.query('deallocate all')
   Object.assign(Reflect.get(client, 'connection'), { parsedStatements: {} })
 }
-
-const MAX_IDLE_PER_KEY = 5
 
 const CLEAN = 'rollback; reset all; unlisten *; select pg_advisory_unlock_all(); discard temp'
 
