@@ -25,7 +25,7 @@ const brokenFiles = reports.filter(
 ).length
 const passed = sum('numPassedTests')
 const failed = Math.max(sum('numFailedTests') + brokenFiles, Number(process.argv[3] ?? 0))
-const skipped = sum('numPendingTests') + sum('numTodoTests')
+const skipped = sum('numPendingTests') + sum('numTodoTests') - countRunElsewhere()
 
 for (const failure of reports.flatMap(failuresOf)) process.stdout.write(`${failure}\n\n`)
 process.stdout.write(
@@ -56,4 +56,18 @@ function failuresOf({ testResults }) {
 function formatFailure(title, details) {
   const lines = details.split('\n')
   return [`FAILED ${title}`, ...lines.slice(0, MAX_LINES).map((line) => `  ${line}`)].join('\n')
+}
+
+/** A filter by tag reports the other tests as skipped, although another report has their results. */
+function countRunElsewhere() {
+  /** @type {{ name: string, assertionResults: { status: string, fullName: string }[] }[]} */
+  const files = reports.flatMap((report) => report.testResults)
+  const tests = files.flatMap(({ name, assertionResults }) =>
+    assertionResults.map(({ status, fullName }) => ({
+      key: `${name} ${fullName}`,
+      hasRun: status === 'passed' || status === 'failed',
+    })),
+  )
+  const run = new Set(tests.filter(({ hasRun }) => hasRun).map(({ key }) => key))
+  return tests.filter(({ key, hasRun }) => !hasRun && run.has(key)).length
 }

@@ -6,20 +6,24 @@ import { migrations, open } from 'millrace'
 import { freshDatabase } from './support/database.ts'
 import { runSql } from './support/sql.ts'
 
-test('open rejects an empty database and names the command, and works after up', async () => {
-  await using database = await freshDatabase()
-  await expect(open(database.url, { schema: 'app' })).rejects.toMatchObject({
-    code: 'NOT_MIGRATED',
-    message: expect.stringContaining('npx --no-install millrace migrate up --schema app'),
-    problems: [expect.objectContaining({ code: 'missing' })],
-  })
+test(
+  'open rejects an empty database and names the command, and works after up',
+  { tags: ['slow'] },
+  async () => {
+    await using database = await freshDatabase()
+    await expect(open(database.url, { schema: 'app' })).rejects.toMatchObject({
+      code: 'NOT_MIGRATED',
+      message: expect.stringContaining('npx --no-install millrace migrate up --schema app'),
+      problems: [expect.objectContaining({ code: 'missing' })],
+    })
 
-  await using tables = migrations(database.url, { schema: 'app' })
-  await tables.up()
+    await using tables = migrations(database.url, { schema: 'app' })
+    await tables.up()
 
-  await using mill = await open(database.url, { schema: 'app' })
-  expect(await mill.jobs.list().page()).toMatchObject({ items: [] })
-})
+    await using mill = await open(database.url, { schema: 'app' })
+    expect(await mill.jobs.list().page()).toMatchObject({ items: [] })
+  },
+)
 
 test('open rejects an edited migration by its name', async () => {
   await using database = await freshDatabase()
@@ -33,24 +37,28 @@ test('open rejects an edited migration by its name', async () => {
   })
 })
 
-test('status shows the version before and after, embedded and on a server', async () => {
-  await using tables = migrations('memory:', { schema: 'My "app"', prefix: '$x$' })
-  const before = await tables.status()
-  await tables.up()
-  const after = await tables.status()
+test(
+  'status shows the version before and after, embedded and on a server',
+  { tags: ['slow'] },
+  async () => {
+    await using tables = migrations('memory:', { schema: 'My "app"', prefix: '$x$' })
+    const before = await tables.status()
+    await tables.up()
+    const after = await tables.status()
 
-  expect(before).toMatchObject({ schema: 'My "app"', prefix: '$x$', version: 0 })
-  expect(before.problems).toHaveLength(1)
-  expect(before.migrations[0]).toEqual({
-    id: 1,
-    name: '0001-jobs.sql',
-    state: 'pending',
-    appliedAt: null,
-    release: null,
-  })
-  expect(after).toMatchObject({ version: after.needed, problems: [] })
-  expect(after.migrations[0]).toMatchObject({ state: 'applied', appliedAt: expect.any(Date) })
-})
+    expect(before).toMatchObject({ schema: 'My "app"', prefix: '$x$', version: 0 })
+    expect(before.problems).toHaveLength(1)
+    expect(before.migrations[0]).toEqual({
+      id: 1,
+      name: '0001-jobs.sql',
+      state: 'pending',
+      appliedAt: null,
+      release: null,
+    })
+    expect(after).toMatchObject({ version: after.needed, problems: [] })
+    expect(after.migrations[0]).toMatchObject({ state: 'applied', appliedAt: expect.any(Date) })
+  },
+)
 
 test('export and a dry run of grants need no database', async () => {
   const directory = await mkdtemp(join(tmpdir(), 'millrace-'))

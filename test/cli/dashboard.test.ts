@@ -54,27 +54,31 @@ test('without a password it listens on loopback only, and accepts only loopback 
   expect(statuses).toEqual([200, 200, 200, 403, 403])
 })
 
-test('with a password it requires Basic authentication, and records the user name', async () => {
-  const address = await start(['--port', '0'], 'correct horse')
-  const fetchSession = (login: string): Promise<Response> =>
-    fetch(new URL('api/session', address), {
-      headers:
-        login === '' ? {} : { authorization: `Basic ${Buffer.from(login).toString('base64')}` },
+test(
+  'with a password it requires Basic authentication, and records the user name',
+  { tags: ['slow'] },
+  async () => {
+    const address = await start(['--port', '0'], 'correct horse')
+    const fetchSession = (login: string): Promise<Response> =>
+      fetch(new URL('api/session', address), {
+        headers:
+          login === '' ? {} : { authorization: `Basic ${Buffer.from(login).toString('base64')}` },
+      })
+    const unauthorized = await fetchSession('')
+    expect(unauthorized.status).toBe(401)
+    expect(unauthorized.headers.get('www-authenticate')).toContain('Basic')
+    expect((await fetchSession('ada:wrong')).status).toBe(401)
+    expect(await (await fetchSession('ada:correct horse')).json()).toMatchObject({
+      by: 'ada',
+      level: 'operate',
     })
-  const unauthorized = await fetchSession('')
-  expect(unauthorized.status).toBe(401)
-  expect(unauthorized.headers.get('www-authenticate')).toContain('Basic')
-  expect((await fetchSession('ada:wrong')).status).toBe(401)
-  expect(await (await fetchSession('ada:correct horse')).json()).toMatchObject({
-    by: 'ada',
-    level: 'operate',
-  })
 
-  for (let attempt = 0; attempt < 5; attempt += 1) await fetchSession('ada:wrong')
-  const startedAt = performance.now()
-  expect((await fetchSession('ada:correct horse')).status).toBe(200)
-  expect(performance.now() - startedAt).toBeGreaterThan(900)
-})
+    for (let attempt = 0; attempt < 5; attempt += 1) await fetchSession('ada:wrong')
+    const startedAt = performance.now()
+    expect((await fetchSession('ada:correct horse')).status).toBe(200)
+    expect(performance.now() - startedAt).toBeGreaterThan(900)
+  },
+)
 
 test('for other machines it needs a password, and lists the alternatives', async () => {
   const { code, err } = await millrace(['dashboard', ...namespace.args, '--host', '0.0.0.0'])

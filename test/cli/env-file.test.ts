@@ -107,13 +107,17 @@ test('a worker checks the environment that the file names', async () => {
   expect((await run('work worker.js')).err).toContain('WRONG_ENVIRONMENT')
 })
 
-test('.\\data is the directory ./data, which only a command that writes creates', async () => {
-  writeFileSync('.env', 'DATABASE_URL=.\\data')
-  expect((await run('stats')).err).toContain('there is no embedded database')
-  expect((await run('migrate up')).code).toBe(0)
-  expect(existsSync('data/PG_VERSION')).toBe(true)
-  expect((await run('stats')).code).toBe(0)
-})
+test(
+  '.\\data is the directory ./data, which only a command that writes creates',
+  { tags: ['slow'] },
+  async () => {
+    writeFileSync('.env', 'DATABASE_URL=.\\data')
+    expect((await run('stats')).err).toContain('there is no embedded database')
+    expect((await run('migrate up')).code).toBe(0)
+    expect(existsSync('data/PG_VERSION')).toBe(true)
+    expect((await run('stats')).code).toBe(0)
+  },
+)
 
 test.each([
   'postgres://app:se@c/ret@a,b/shop',

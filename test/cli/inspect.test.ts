@@ -86,27 +86,31 @@ test('stats --attention lists what needs attention, and exits with 1 if there is
   expect(JSON.parse(json.out)).toMatchObject([{ code: 'no-worker', subject: 'front' }])
 })
 
-test('verify accepts a migrated database, and otherwise exits 1 and lists every difference', async () => {
-  const valid = await millrace(['verify', ...namespaceArgs()])
-  expect(valid).toMatchObject({
-    code: 0,
-    out: expect.stringMatching(/^all \d+ statements match the database\n$/),
-  })
+test(
+  'verify accepts a migrated database, and otherwise exits 1 and lists every difference',
+  { tags: ['slow'] },
+  async () => {
+    const valid = await millrace(['verify', ...namespaceArgs()])
+    expect(valid).toMatchObject({
+      code: 0,
+      out: expect.stringMatching(/^all \d+ statements match the database\n$/),
+    })
 
-  await runSql(database.url, 'alter table inside.workers rename column busy to active')
-  const broken = await millrace(['verify', ...namespaceArgs()])
-  const json = await millrace(['verify', '--json', ...namespaceArgs()])
-  await runSql(database.url, 'alter table inside.workers rename column active to busy')
+    await runSql(database.url, 'alter table inside.workers rename column busy to active')
+    const broken = await millrace(['verify', ...namespaceArgs()])
+    const json = await millrace(['verify', '--json', ...namespaceArgs()])
+    await runSql(database.url, 'alter table inside.workers rename column active to busy')
 
-  expect(broken.code).toBe(1)
-  expect(broken.out).toMatch(/^tell_worker:\d+:\d+: column "busy" /m)
-  expect(broken.out).toMatch(
-    /^ {2}alter table "inside"."workers" add column "busy" integer not null$/m,
-  )
-  expect(json.code).toBe(1)
-  expect(JSON.parse(json.out).disagreements).toContainEqual(
-    expect.objectContaining({ statement: 'tell_worker', line: expect.any(Number) }),
-  )
-  const none = await millrace(['verify', '-d', database.url, '-s', 'nowhere'])
-  expect(none).toMatchObject({ code: 1, err: expect.stringContaining('NOT_MIGRATED') })
-})
+    expect(broken.code).toBe(1)
+    expect(broken.out).toMatch(/^tell_worker:\d+:\d+: column "busy" /m)
+    expect(broken.out).toMatch(
+      /^ {2}alter table "inside"."workers" add column "busy" integer not null$/m,
+    )
+    expect(json.code).toBe(1)
+    expect(JSON.parse(json.out).disagreements).toContainEqual(
+      expect.objectContaining({ statement: 'tell_worker', line: expect.any(Number) }),
+    )
+    const none = await millrace(['verify', '-d', database.url, '-s', 'nowhere'])
+    expect(none).toMatchObject({ code: 1, err: expect.stringContaining('NOT_MIGRATED') })
+  },
+)

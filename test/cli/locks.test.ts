@@ -41,7 +41,7 @@ test('locks list shows the holder of each lock, and release takes the lock away'
   expect(await lock?.renew()).toBe(false)
 })
 
-test('listen prints what notify sends, as text and as JSON', async () => {
+test('listen prints what notify sends, as text and as JSON', { tags: ['slow'] }, async () => {
   const namespaceArgs = ['-d', database.url, '-s', schema]
   const child = startMillrace(['listen', 'prices', '--json', '--count', '3', ...namespaceArgs])
   const plain = startMillrace(['listen', 'prices', ...namespaceArgs])

@@ -45,16 +45,20 @@ test('a URL is shown without its password, wherever the URL contains it', () => 
   expect(url.password).toBe('geheim')
 })
 
-test('--json escapes control characters for terminals, and is still the same JSON', async () => {
-  await using database = await freshDatabase()
-  const run = (args: readonly string[]) => millrace([...args, '-d', database.url])
-  await run(['migrate', 'up'])
-  const kind = 'C1 \u009B31m and \u202E turned'
-  await run(['enqueue', kind, '{"text":"\u009B"}'])
-  const { out } = await run(['jobs', 'list', '--json'])
-  expect(out).not.toMatch(/[\u0080-\u009F\u202E]/)
-  expect(JSON.parse(out.trim().split('\n')[0] ?? '')).toMatchObject({
-    kind,
-    input: { text: '\u009B' },
-  })
-})
+test(
+  '--json escapes control characters for terminals, and is still the same JSON',
+  { tags: ['slow'] },
+  async () => {
+    await using database = await freshDatabase()
+    const run = (args: readonly string[]) => millrace([...args, '-d', database.url])
+    await run(['migrate', 'up'])
+    const kind = 'C1 \u009B31m and \u202E turned'
+    await run(['enqueue', kind, '{"text":"\u009B"}'])
+    const { out } = await run(['jobs', 'list', '--json'])
+    expect(out).not.toMatch(/[\u0080-\u009F\u202E]/)
+    expect(JSON.parse(out.trim().split('\n')[0] ?? '')).toMatchObject({
+      kind,
+      input: { text: '\u009B' },
+    })
+  },
+)

@@ -89,16 +89,20 @@ test('streams follow prints events from an offset on, as they are assigned offse
   expect(out).toMatch(/^2 {2}\S+ {2}- {2}\{"n":2\}\n3 .*\n4 .*\n5 .*\n$/)
 })
 
-test('streams follow prints a notice if events are waiting for their offsets', async () => {
-  const { url, schema, namespaceArgs } = await setup()
-  await using mill = await open(url, { schema })
-  await mill.publish(orders, { n: 1 })
-  const args = ['streams', 'follow', 'orders', '--after', '0', '--limit', '1']
-  const following = startMillrace([...args, ...namespaceArgs])
-  const [notice] = await once(following.stderr, 'data')
-  expect(String(notice)).toBe(
-    'events without an offset yet: 1. They get it from a consumer, or within a minute from a worker\n',
-  )
-  await mill.streams.read(orders)
-  expect(await text(following.stdout)).toMatch(/^1 .*\{"n":1\}\n$/)
-})
+test(
+  'streams follow prints a notice if events are waiting for their offsets',
+  { tags: ['slow'] },
+  async () => {
+    const { url, schema, namespaceArgs } = await setup()
+    await using mill = await open(url, { schema })
+    await mill.publish(orders, { n: 1 })
+    const args = ['streams', 'follow', 'orders', '--after', '0', '--limit', '1']
+    const following = startMillrace([...args, ...namespaceArgs])
+    const [notice] = await once(following.stderr, 'data')
+    expect(String(notice)).toBe(
+      'events without an offset yet: 1. They get it from a consumer, or within a minute from a worker\n',
+    )
+    await mill.streams.read(orders)
+    expect(await text(following.stdout)).toMatch(/^1 .*\{"n":1\}\n$/)
+  },
+)

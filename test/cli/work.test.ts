@@ -17,9 +17,12 @@ afterAll(() => database.drop())
 
 const run = (args: readonly string[]) => millrace([...args, '-d', database.url])
 
-test('work runs the handlers of a module until SIGTERM, then drains and exits 0', async () => {
-  await using folder = await moduleFolder({
-    'handlers.mjs': `
+test(
+  'work runs the handlers of a module until SIGTERM, then drains and exits 0',
+  { tags: ['slow'] },
+  async () => {
+    await using folder = await moduleFolder({
+      'handlers.mjs': `
       import { defineHandlers, defineJob, typed } from 'millrace'
       const flaky = defineJob('flaky', { input: typed(), result: typed(), retry: { failures: 3, backoff: { type: 'fixed', base: '10ms' } } })
       export const handlers = defineHandlers().handle(flaky, (input, run) => {
@@ -29,44 +32,45 @@ test('work runs the handlers of a module until SIGTERM, then drains and exits 0'
       })
       export const options = { concurrency: 2 }
     `,
-  })
-  const { out } = await run(['enqueue', 'flaky', '{"n":21}'])
-  const [id = ''] = out.split(' ')
+    })
+    const { out } = await run(['enqueue', 'flaky', '{"n":21}'])
+    const [id = ''] = out.split(' ')
 
-  const worker = startMillrace([
-    'work',
-    '--queue',
-    'mail=5',
-    '--queue',
-    'default',
-    folder.path('handlers.mjs'),
-    '-d',
-    database.url,
-  ])
-  const ended = new Promise((resolve) => worker.on('close', resolve))
-  const job = await until(async () => {
-    const shown = await run(['jobs', 'show', id, '--json'])
-    const found = JSON.parse(shown.out)
-    return found.state === 'completed' ? found : undefined
-  })
-  worker.kill('SIGTERM')
+    const worker = startMillrace([
+      'work',
+      '--queue',
+      'mail=5',
+      '--queue',
+      'default',
+      folder.path('handlers.mjs'),
+      '-d',
+      database.url,
+    ])
+    const ended = new Promise((resolve) => worker.on('close', resolve))
+    const job = await until(async () => {
+      const shown = await run(['jobs', 'show', id, '--json'])
+      const found = JSON.parse(shown.out)
+      return found.state === 'completed' ? found : undefined
+    })
+    worker.kill('SIGTERM')
 
-  expect(await ended).toBe(0)
-  expect(job).toMatchObject({ run: 2, failures: 1, result: { twice: 42 } })
-  const journal = await run(['jobs', 'journal', id])
-  expect(journal.out).toMatch(/1 +retried .*the first run fails/)
-  expect(journal.out).toMatch(/2 +completed .*the second does not/)
-  const entries = await run(['jobs', 'journal', id, '--json'])
-  expect(
-    entries.out
-      .trimEnd()
-      .split('\n')
-      .map((line) => JSON.parse(line).outcome),
-  ).toEqual(['retried', 'completed'])
-  const shown = await run(['jobs', 'show', id])
-  expect(shown.out).toMatch(/^state +completed$/m)
-  expect(shown.out).toMatch(/^result +\{"twice":42\}$/m)
-})
+    expect(await ended).toBe(0)
+    expect(job).toMatchObject({ run: 2, failures: 1, result: { twice: 42 } })
+    const journal = await run(['jobs', 'journal', id])
+    expect(journal.out).toMatch(/1 +retried .*the first run fails/)
+    expect(journal.out).toMatch(/2 +completed .*the second does not/)
+    const entries = await run(['jobs', 'journal', id, '--json'])
+    expect(
+      entries.out
+        .trimEnd()
+        .split('\n')
+        .map((line) => JSON.parse(line).outcome),
+    ).toEqual(['retried', 'completed'])
+    const shown = await run(['jobs', 'show', id])
+    expect(shown.out).toMatch(/^state +completed$/m)
+    expect(shown.out).toMatch(/^result +\{"twice":42\}$/m)
+  },
+)
 
 test('a module may export a function that receives the client', async () => {
   await using folder = await moduleFolder({

@@ -21,29 +21,33 @@ async function suspended(handler: FlowHandler) {
   return { ...at, id, run }
 }
 
-test('commands say what a suspended job waits for, and list its steps and children', async () => {
-  await using at = await suspended(async (run) => {
-    await run.step('charge', () => ({ receipt: 7 }))
-    await Promise.all([run.waitFor('go:\u202E'), run.callMany(child, [1, 2])])
-  })
-  const { id, run } = at
-  const [first = ''] = await childrenOf(at.sql, id)
-  const cases: readonly (readonly [string[], RegExp])[] = [
-    [['steps', id], /charge +step +completed .*\{"receipt":7\}\n.*waiting.*\n.*2 of 2 jobs/],
-    [['show', id], /waits for +signal "go:\\u202e", call-many "child"/],
-    [['show', first], new RegExp(`parent +${id}`)],
-    [['explain', id], /it waits for the signal "go:\\u202e", the child jobs "child"/],
-    [['journal', id], /paused .* waits for/],
-    [['list', '--waiting', 'suspended'], /\(suspended\).*when a signal or a child wakes it\n$/],
-    [['list', '--parent', id], /^id.*\n(\w+ +child .*\n){2}$/],
-  ]
-  for (const [args, text] of cases) {
-    const { out } = await run('jobs', ...args)
-    expect(out).toMatch(text)
-    expect(out).not.toContain('275760')
-  }
-  expect((await run('stats')).out).toMatch(/default +flow +0 +- +0 +0 +0 +1 /)
-})
+test(
+  'commands say what a suspended job waits for, and list its steps and children',
+  { tags: ['slow'] },
+  async () => {
+    await using at = await suspended(async (run) => {
+      await run.step('charge', () => ({ receipt: 7 }))
+      await Promise.all([run.waitFor('go:\u202E'), run.callMany(child, [1, 2])])
+    })
+    const { id, run } = at
+    const [first = ''] = await childrenOf(at.sql, id)
+    const cases: readonly (readonly [string[], RegExp])[] = [
+      [['steps', id], /charge +step +completed .*\{"receipt":7\}\n.*waiting.*\n.*2 of 2 jobs/],
+      [['show', id], /waits for +signal "go:\\u202e", call-many "child"/],
+      [['show', first], new RegExp(`parent +${id}`)],
+      [['explain', id], /it waits for the signal "go:\\u202e", the child jobs "child"/],
+      [['journal', id], /paused .* waits for/],
+      [['list', '--waiting', 'suspended'], /\(suspended\).*when a signal or a child wakes it\n$/],
+      [['list', '--parent', id], /^id.*\n(\w+ +child .*\n){2}$/],
+    ]
+    for (const [args, text] of cases) {
+      const { out } = await run('jobs', ...args)
+      expect(out).toMatch(text)
+      expect(out).not.toContain('275760')
+    }
+    expect((await run('stats')).out).toMatch(/default +flow +0 +- +0 +0 +0 +1 /)
+  },
+)
 
 test('jobs signal wakes a workflow with the exact data, and warns of a name that it does not wait for', async () => {
   await using at = await suspended(async (run) => [

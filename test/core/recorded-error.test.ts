@@ -154,7 +154,7 @@ describe('large errors are truncated', () => {
     expect(bytesOf(recordError(error))).toBeLessThanOrEqual(LIMIT)
   })
 
-  test('any string in any field', () => {
+  test('any string in any field', { tags: ['slow'] }, () => {
     const text = fc.string({ unit: 'binary', maxLength: 40_000, size: 'max' })
     fc.assert(
       fc.property(text, text, text, (message, stack, code) => {

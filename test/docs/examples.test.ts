@@ -8,13 +8,17 @@ const root = fileURLToPath(new URL('../../', import.meta.url))
 const read = (path: string): string => readFileSync(join(root, path), 'utf8')
 const examples = readdirSync(join(root, 'examples')).filter((name) => name.endsWith('.ts'))
 
-test.each(examples)('examples/%s runs unchanged on the built package', async (name) => {
-  const { code, out, err } = await runProgram(read(join('examples', name)))
-  expect({ code, err }).toEqual({ code: 0, err: '' })
-  expect(out).toContain('completed')
-})
+test.each(examples)(
+  'examples/%s runs unchanged on the built package',
+  { tags: ['slow'] },
+  async (name) => {
+    const { code, out, err } = await runProgram(read(join('examples', name)))
+    expect({ code, err }).toEqual({ code: 0, err: '' })
+    expect(out).toContain('completed')
+  },
+)
 
-test('the program in the README ends by itself in its own process', () => {
+test('the program in the README ends by itself in its own process', { tags: ['slow'] }, () => {
   const { code, out, err } = runProgramProcess('examples/hello.ts')
   expect({ code, err }).toEqual({ code: 0, err: '' })
   expect(out).toContain('completed')

@@ -75,31 +75,39 @@ describe.skipIf(pgBouncerVersion() === undefined).each(DRIVERS)(
         expect(await one.query(numbered)).toEqual([{ n: 1 }])
     })
 
-    test('pins plans in transactions, and leaves no settings behind for other clients', async () => {
-      await using engine = engineOn(pooler.url)
-      const session = await engine.connect(OPTIONS)
-      const inside = await session.transaction((transaction) => transaction.query(settings()))
-      expect(inside).toMatchObject([{ isolation: 'read committed', seqscan: 'off', path: OWN }])
-      expect(await session.query(settings())).toMatchObject([{ seqscan: 'on' }])
-    })
+    test(
+      'pins plans in transactions, and leaves no settings behind for other clients',
+      { tags: ['slow'] },
+      async () => {
+        await using engine = engineOn(pooler.url)
+        const session = await engine.connect(OPTIONS)
+        const inside = await session.transaction((transaction) => transaction.query(settings()))
+        expect(inside).toMatchObject([{ isolation: 'read committed', seqscan: 'off', path: OWN }])
+        expect(await session.query(settings())).toMatchObject([{ seqscan: 'on' }])
+      },
+    )
 
-    test('sends each statement of a role with unusual settings in a transaction with its own settings', async () => {
-      const url = new URL(pooler.url)
-      url.username = odd
-      await using engine = engineOn(url.href)
-      const session: Session = await engine.connect(OPTIONS)
-      expect(await session.query(settings())).toEqual([
-        { isolation: 'read committed', seqscan: 'off', path: OWN, day: '2024-02-01', slept: '' },
-      ])
-      const shared = await engine.connect({ ...OPTIONS, prepare: false, isShared: true })
-      const [row] = await shared.transaction((transaction) => transaction.query(settings()))
-      expect(row).toMatchObject({ path: '"$user", public', isolation: 'read committed' })
-      await expect(session.query(query('select 1 / 0'))).rejects.toMatchObject({
-        sqlstate: '22012',
-        outcomeUnknown: false,
-      })
-      expect(await session.query(query('select 1 as one'))).toEqual([{ one: 1 }])
-    })
+    test(
+      'sends each statement of a role with unusual settings in a transaction with its own settings',
+      { tags: ['slow'] },
+      async () => {
+        const url = new URL(pooler.url)
+        url.username = odd
+        await using engine = engineOn(url.href)
+        const session: Session = await engine.connect(OPTIONS)
+        expect(await session.query(settings())).toEqual([
+          { isolation: 'read committed', seqscan: 'off', path: OWN, day: '2024-02-01', slept: '' },
+        ])
+        const shared = await engine.connect({ ...OPTIONS, prepare: false, isShared: true })
+        const [row] = await shared.transaction((transaction) => transaction.query(settings()))
+        expect(row).toMatchObject({ path: '"$user", public', isolation: 'read committed' })
+        await expect(session.query(query('select 1 / 0'))).rejects.toMatchObject({
+          sqlstate: '22012',
+          outcomeUnknown: false,
+        })
+        expect(await session.query(query('select 1 as one'))).toEqual([{ one: 1 }])
+      },
+    )
   },
 )
 

@@ -10,6 +10,7 @@ const WAITING = `select from pg_stat_activity where datname = current_database()
 
 test.each(['express', 'fastify', 'hono'])(
   '%s stores a user with a job, runs it, and finishes a request after SIGTERM',
+  { tags: ['slow'] },
   async (name) => {
     const { url, mill } = await migratedDatabase()
     const server = startProcess(`node scripts/run.mjs examples/servers/${name}.ts`, url)

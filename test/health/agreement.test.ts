@@ -20,7 +20,7 @@ function reportedWorker(queues: 'all' | readonly string[], kind = 'send'): Arran
     const worker = mill.worker({ queues }).handle(defineJob(kind), () => undefined)
     await worker.start()
     await until(async () => (await mill.workers.list()).length)
-    await sql.query('create table reports as select * from workers')
+    await sql.query('create temp table reports as select * from workers')
     await worker.stop()
     await sql.query('delete from workers; insert into workers select * from reports')
   }

@@ -182,7 +182,7 @@ async function leftoverStatements(poolerUrl: string): Promise<readonly unknown[]
   return runSql(poolerUrl, `select name from pg_prepared_statements where name like 'doctor%'`)
 }
 
-test('notifications that do not arrive are a finding', async () => {
+test('notifications that do not arrive are a finding', { tags: ['slow'] }, async () => {
   await using proxy = await proxyTo(url)
   proxy.freeze('millrace listen')
   const finding = await expectFinding('no-notifications', runDoctor({}, {}, proxy.url))

@@ -31,31 +31,35 @@ const failingWorkflow = defineHandlers().handle(order, async (_input, run) => {
 })
 const refunding = defineHandlers().handle(refund, () => undefined)
 
-test('a dead job enqueues its hook with the options of that kind, and a completed one does not', async () => {
-  await using mill = await newMill()
-  await mill.queues.set('money', { lease: '5s' })
-  await mill.enqueue(order, 'good')
-  const { id } = await mill.enqueue(order, 'bad \u0000 "text"')
-  await mill.drain(
-    defineHandlers().handle(order, (input) => input === 'good' || fail(new GiveUp('no'))),
-  )
+test(
+  'a dead job enqueues its hook with the options of that kind, and a completed one does not',
+  { tags: ['slow'] },
+  async () => {
+    await using mill = await newMill()
+    await mill.queues.set('money', { lease: '5s' })
+    await mill.enqueue(order, 'good')
+    const { id } = await mill.enqueue(order, 'bad \u0000 "text"')
+    await mill.drain(
+      defineHandlers().handle(order, (input) => input === 'good' || fail(new GiveUp('no'))),
+    )
 
-  const hooks = await hooksOf(mill)
-  expect(hooks).toMatchObject([{ queue: 'money', priority: 2, failureLimit: 2, dedupKey: null }])
-  const error = expect.objectContaining({ name: 'GiveUp', message: 'no' })
-  expect((await mill.enqueued(refund))[0]).toEqual({
-    id,
-    kind: 'order',
-    input: 'bad \u0000 "text"',
-    reason: 'gave-up',
-    error,
-  })
-  expect(await mill.jobs.get(id)).toMatchObject({ hook: hooks[0]?.id })
-  const [handle] = await mill.claim({ kinds: [refund], queues: ['money'] })
-  expect(await mill.jobs.get(handle?.id ?? '')).toMatchObject({
-    leaseEndsAt: new Date(mill.now.getTime() + 5_000),
-  })
-})
+    const hooks = await hooksOf(mill)
+    expect(hooks).toMatchObject([{ queue: 'money', priority: 2, failureLimit: 2, dedupKey: null }])
+    const error = expect.objectContaining({ name: 'GiveUp', message: 'no' })
+    expect((await mill.enqueued(refund))[0]).toEqual({
+      id,
+      kind: 'order',
+      input: 'bad \u0000 "text"',
+      reason: 'gave-up',
+      error,
+    })
+    expect(await mill.jobs.get(id)).toMatchObject({ hook: hooks[0]?.id })
+    const [handle] = await mill.claim({ kinds: [refund], queues: ['money'] })
+    expect(await mill.jobs.get(handle?.id ?? '')).toMatchObject({
+      leaseEndsAt: new Date(mill.now.getTime() + 5_000),
+    })
+  },
+)
 
 test.each<[string, string, (mill: Mill, start: () => Promise<unknown>) => Promise<unknown>]>([
   [

@@ -36,6 +36,7 @@ test('a waiting client gets the lock when it expires', async () => {
 
 test.each(['listen', 'poll'] as const)(
   'ten waiters in five clients all get the lock, one at a time (%s)',
+  { tags: ['slow'] },
   async (wake) => {
     await using group = await clients(5, wake)
     const order: number[] = []

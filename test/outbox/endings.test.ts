@@ -170,51 +170,59 @@ test('messages without a key need no statement for their order', async () => {
   expect(watched.count('take_turns')).toBe(turns)
 })
 
-test('many messages that arrive at once are put in order without pauses between the statements', async () => {
-  await using t = await setup()
-  using watched = watchStatements(t.schema)
-  const held = await t.session()
-  await held.query('begin')
-  for (let nth = 0; nth < 1_000; nth += 1) {
-    await t.mill.in(held).send(mails, String(nth), { key: `key ${nth % 500}` })
-  }
-  await held.query('commit')
-  const last = new Map<string, number>()
-  const disorder: string[] = []
-  await using worker = t.mill.worker({ concurrency: 50 }).deliver(mails, (name, { key }) => {
-    if ((last.get(key ?? '') ?? -1) > Number(name)) disorder.push(name)
-    last.set(key ?? '', Number(name))
-  })
-  await worker.start()
-  await until(async () => (await countRows(t.sql, t.schema)).finished === 1_000)
-  expect(disorder).toEqual([])
-  expect(last.size).toBe(500)
-  expect(watched.count('take_turns')).toBeGreaterThan(5)
-  await until(async () => (await t.sql.query('select from outbox_heads')).rows.length === 0)
-  expect((await t.sql.query('select from outbox_line')).rows).toEqual([])
-})
+test(
+  'many messages that arrive at once are put in order without pauses between the statements',
+  { tags: ['slow'] },
+  async () => {
+    await using t = await setup()
+    using watched = watchStatements(t.schema)
+    const held = await t.session()
+    await held.query('begin')
+    for (let nth = 0; nth < 1_000; nth += 1) {
+      await t.mill.in(held).send(mails, String(nth), { key: `key ${nth % 500}` })
+    }
+    await held.query('commit')
+    const last = new Map<string, number>()
+    const disorder: string[] = []
+    await using worker = t.mill.worker({ concurrency: 50 }).deliver(mails, (name, { key }) => {
+      if ((last.get(key ?? '') ?? -1) > Number(name)) disorder.push(name)
+      last.set(key ?? '', Number(name))
+    })
+    await worker.start()
+    await until(async () => (await countRows(t.sql, t.schema)).finished === 1_000)
+    expect(disorder).toEqual([])
+    expect(last.size).toBe(500)
+    expect(watched.count('take_turns')).toBeGreaterThan(5)
+    await until(async () => (await t.sql.query('select from outbox_heads')).rows.length === 0)
+    expect((await t.sql.query('select from outbox_line')).rows).toEqual([])
+  },
+)
 
-test('a message that expires while it waits, or when it is the first of its key, lets the next one follow', async () => {
-  await using t = await manualSetup()
-  const names: string[] = []
-  await t.mill.queues.set('default', { expires: '90s' })
-  await t.mill.send(mails, 'head', { delay: '2m' })
-  await t.mill.send(mails, 'waits')
-  await t.mill.queues.set('default', { expires: '1h' })
-  await t.mill.send(mails, 'last')
-  await using worker = t.mill.worker().deliver(mails, (name) => void names.push(name))
-  await worker.start()
-  await until(async () => (await t.sql.query('select from outbox_heads')).rows.length === 1)
-  await until(
-    () => {
-      t.clock.advance(1_000)
-      return names.length === 1
-    },
-    { every: 20 },
-  )
-  expect(names).toEqual(['last'])
-  await until(async () => (await countRows(t.sql, t.schema)).finished === 3)
-})
+test(
+  'a message that expires while it waits, or when it is the first of its key, lets the next one follow',
+  { tags: ['slow'] },
+  async () => {
+    await using t = await manualSetup()
+    const names: string[] = []
+    await t.mill.queues.set('default', { expires: '90s' })
+    await t.mill.send(mails, 'head', { delay: '2m' })
+    await t.mill.send(mails, 'waits')
+    await t.mill.queues.set('default', { expires: '1h' })
+    await t.mill.send(mails, 'last')
+    await using worker = t.mill.worker().deliver(mails, (name) => void names.push(name))
+    await worker.start()
+    await until(async () => (await t.sql.query('select from outbox_heads')).rows.length === 1)
+    await until(
+      () => {
+        t.clock.advance(1_000)
+        return names.length === 1
+      },
+      { every: 20 },
+    )
+    expect(names).toEqual(['last'])
+    await until(async () => (await countRows(t.sql, t.schema)).finished === 3)
+  },
+)
 
 test('many cancelled messages in a row are skipped without pauses', async () => {
   await using t = await setup()

@@ -43,7 +43,7 @@ test('tools without support for ES modules get CommonJS files with the same expo
   expect(run('node', ['--eval', program], { cwd: app.folder })).toBe('true\n'.repeat(7))
 })
 
-test('the ES module and the CommonJS form work together in one process', () => {
+test('the ES module and the CommonJS form work together in one process', { tags: ['slow'] }, () => {
   const program = `
     import { open, GiveUp, defineHandlers } from 'millrace'
     import { createRequire } from 'node:module'

@@ -49,6 +49,7 @@ test('active runs continue when their queue is paused', async () => {
 // These tests mostly wait, so they run in parallel.
 test.concurrent.each(['listen', 'poll'] as const)(
   'another client notices a pause and a resume within a second (%s)',
+  { tags: ['slow'] },
   async (wake) => {
     await using t = await setup({ wake })
     await using other = await setup({ schema: t.schema, wake })
@@ -164,19 +165,23 @@ test('a change by this client is known at once, also while another read waits fo
   expect(queueSettings.isPaused('mail')).toBe(true)
 })
 
-test('an idle worker sends no statements for the due jobs of a paused queue', async () => {
-  await using t = await setup()
-  const { mill, schema } = t
-  await mill.queues.pause('default')
-  await mill.enqueueMany(visit, ['a', 'b', 'c'])
-  const worker = mill.worker().handle(visit, () => undefined)
-  await worker.start()
-  using statements = watchStatements(schema)
-  await statements.quiet(400)
-  const before = statements.names.length
-  await statements.quiet(400)
-  expect(statements.names.length - before).toBeLessThanOrEqual(1)
-})
+test(
+  'an idle worker sends no statements for the due jobs of a paused queue',
+  { tags: ['slow'] },
+  async () => {
+    await using t = await setup()
+    const { mill, schema } = t
+    await mill.queues.pause('default')
+    await mill.enqueueMany(visit, ['a', 'b', 'c'])
+    const worker = mill.worker().handle(visit, () => undefined)
+    await worker.start()
+    using statements = watchStatements(schema)
+    await statements.quiet(400)
+    const before = statements.names.length
+    await statements.quiet(400)
+    expect(statements.names.length - before).toBeLessThanOrEqual(1)
+  },
+)
 
 test('queues.list shows queues with waiting jobs, paused queues and those that workers claim from', async () => {
   await using t = await setup()

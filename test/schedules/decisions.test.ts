@@ -148,6 +148,7 @@ test.concurrent.each([
   ['listen', 'poll'],
 ] as const)(
   'every worker notices a new schedule, a pause, a change and a removal within a second (%s, changed by a client with %s)',
+  { tags: ['slow'] },
   async (wake, others) => {
     await using t = await setup({ wake })
     await using other = await setup({ schema: t.schema, wake: others })

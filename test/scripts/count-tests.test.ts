@@ -95,3 +95,22 @@ test('a failed step other than the tests is counted', () => {
     code: 1,
   })
 })
+
+test('a test that one report skips and another has run is not counted as skipped', () => {
+  const folder = mkdtempSync(join(tmpdir(), 'millrace-counts-'))
+  try {
+    for (const status of ['passed', 'skipped']) {
+      const assertionResults = [{ status, fullName: 'is slow', failureMessages: [] }]
+      const counts = status === 'passed' ? { passed: 1 } : { passed: 0, pending: 1 }
+      const testResults = [{ name: testFile('a.test.ts'), status: 'passed', assertionResults }]
+      writeFileSync(
+        join(folder, `${status}.json`),
+        JSON.stringify({ ...report(counts), testResults }),
+      )
+    }
+    const done = spawnSync(process.execPath, [script, folder], { encoding: 'utf8' })
+    expect(done.stdout).toBe('1 passed, 0 failed\n')
+  } finally {
+    rmSync(folder, { recursive: true })
+  }
+})

@@ -71,7 +71,10 @@ async function build(options: SetupOptions, clock: ManualClock | undefined): Pro
   const sql = await session()
   async function close(): Promise<void> {
     // Concurrently, so that locks left by a failed test do not hide why it failed.
-    await Promise.all([mill.close(), ...clients.splice(0).map((client) => keepClient(client, config))])
+    await Promise.all([
+      mill.close(),
+      ...clients.splice(0).map((client) => keepClient(client, config)),
+    ])
     taken?.release()
   }
   return { mill, url, schema, sql, session, close, [Symbol.asyncDispose]: close }

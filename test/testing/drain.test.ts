@@ -156,15 +156,19 @@ describe.each(ENVIRONMENTS)('%s', (_environment, open) => {
   })
 })
 
-test('a job that another session has locked is named, and runs once it is free', async () => {
-  const database = await databaseOfFile()
-  await using mill = await testMill({ database })
-  const { id } = await mill.enqueue(remind, 'ada')
-  const other = new Client(database)
-  await other.connect()
-  onTestFinished(() => other.end())
-  await other.query(`begin; select from ${mill.schema}.ready for update`)
-  await expect(mill.drain(handlers)).rejects.toThrow(`cannot continue with job ${id}`)
-  await other.query('rollback')
-  expect(await mill.drain(handlers)).toMatchObject([{ id, run: 1 }])
-})
+test(
+  'a job that another session has locked is named, and runs once it is free',
+  { tags: ['slow'] },
+  async () => {
+    const database = await databaseOfFile()
+    await using mill = await testMill({ database })
+    const { id } = await mill.enqueue(remind, 'ada')
+    const other = new Client(database)
+    await other.connect()
+    onTestFinished(() => other.end())
+    await other.query(`begin; select from ${mill.schema}.ready for update`)
+    await expect(mill.drain(handlers)).rejects.toThrow(`cannot continue with job ${id}`)
+    await other.query('rollback')
+    expect(await mill.drain(handlers)).toMatchObject([{ id, run: 1 }])
+  },
+)

@@ -107,21 +107,25 @@ test.each([1, 2])('a table that a handler created is gone for the next test: %i'
   expect(await mill.drain(creating)).toMatchObject([{ outcome: 'completed' }])
 })
 
-test("tests share the application's PGlite, its transactions and its tables", async () => {
-  await using database = await startPglite()
-  await using mill = await testMill({ database })
-  await using other = await testMill({ database })
-  await database.transaction(async (tx) => {
-    await tx.exec('create table users as select 1 as id')
-    await mill.in(tx).enqueue(remind, 'ada')
-  })
-  expect(await other.drain(handlers)).toEqual([])
-  expect(await mill.drain(handlers)).toHaveLength(1)
-  await mill.close()
-  await using next = await testMill({ database })
-  expect(next.schema).toBe(mill.schema)
-  expect((await database.query('table users')).rows).toEqual([{ id: 1 }])
-})
+test(
+  "tests share the application's PGlite, its transactions and its tables",
+  { tags: ['slow'] },
+  async () => {
+    await using database = await startPglite()
+    await using mill = await testMill({ database })
+    await using other = await testMill({ database })
+    await database.transaction(async (tx) => {
+      await tx.exec('create table users as select 1 as id')
+      await mill.in(tx).enqueue(remind, 'ada')
+    })
+    expect(await other.drain(handlers)).toEqual([])
+    expect(await mill.drain(handlers)).toHaveLength(1)
+    await mill.close()
+    await using next = await testMill({ database })
+    expect(next.schema).toBe(mill.schema)
+    expect((await database.query('table users')).rows).toEqual([{ id: 1 }])
+  },
+)
 
 test('any table of a test schema is emptied, but none in a schema that only has such a name', async () => {
   const database = new Pool({ connectionString: await databaseOfFile() })

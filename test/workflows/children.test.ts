@@ -37,25 +37,29 @@ test('a parent gets the result of its child, and holds no slot meanwhile', async
   expect((await t.sql.query('select from jobs')).rowCount).toBe(4)
 })
 
-test('callMany counts how its children ended, over several chunks, and reads its inputs once', async () => {
-  await using t = await setup()
-  let reads = 0
-  async function* inputs() {
-    reads += 1
-    yield* numbers(4_500)
-  }
-  await workOnChildren(t.mill, (number) => number % 1_000 > 0 || fail(new GiveUp('no')))
-  const id = await startFlow(t.mill, async (run) => [
-    await run.callMany(child, [], { name: 'none' }),
-    await run.callMany(child, inputs()),
-  ])
+test(
+  'callMany counts how its children ended, over several chunks, and reads its inputs once',
+  { tags: ['slow'] },
+  async () => {
+    await using t = await setup()
+    let reads = 0
+    async function* inputs() {
+      reads += 1
+      yield* numbers(4_500)
+    }
+    await workOnChildren(t.mill, (number) => number % 1_000 > 0 || fail(new GiveUp('no')))
+    const id = await startFlow(t.mill, async (run) => [
+      await run.callMany(child, [], { name: 'none' }),
+      await run.callMany(child, inputs()),
+    ])
 
-  expect(await endOf(t, id)).toEqual([
-    { completed: 0, dead: 0, cancelled: 0 },
-    { completed: 4_495, dead: 5, cancelled: 0 },
-  ])
-  expect(reads).toBe(1)
-})
+    expect(await endOf(t, id)).toEqual([
+      { completed: 0, dead: 0, cancelled: 0 },
+      { completed: 4_495, dead: 5, cancelled: 0 },
+    ])
+    expect(reads).toBe(1)
+  },
+)
 
 test('callMany continues where it stopped when the source of its inputs failed', async () => {
   await using t = await setup()
@@ -74,33 +78,37 @@ test('callMany continues where it stopped when the source of its inputs failed',
   expect(ran.toSorted((a, b) => a - b)).toEqual(numbers(2_500))
 })
 
-test('the last two children end at once, settled by two workers: the parent continues, once', async () => {
-  await using t = await setup()
-  await using other = await setup({ schema: t.schema })
-  let together = gate()
-  const continued: string[] = []
-  for (const { mill } of [t, other]) {
-    await mill
-      .worker({ concurrency: 1, ahead: 0 })
-      .handle(child, () => together.enter(''))
-      .start()
-  }
-  await workOn(t.mill, async (run) => {
-    await run.callMany(child, [1, 2])
-    continued.push(run.id)
-  })
-  const ids: string[] = []
-  while (ids.length < 15) {
-    together = gate()
-    const { id } = await t.mill.enqueue(flow)
-    ids.push(id)
-    await untilSuspended(t.sql, id)
-    await until(() => together.now === 2)
-    together.open()
-    await endOf(t, id)
-  }
-  expect(continued).toEqual(ids)
-})
+test(
+  'the last two children end at once, settled by two workers: the parent continues, once',
+  { tags: ['slow'] },
+  async () => {
+    await using t = await setup()
+    await using other = await setup({ schema: t.schema })
+    let together = gate()
+    const continued: string[] = []
+    for (const { mill } of [t, other]) {
+      await mill
+        .worker({ concurrency: 1, ahead: 0 })
+        .handle(child, () => together.enter(''))
+        .start()
+    }
+    await workOn(t.mill, async (run) => {
+      await run.callMany(child, [1, 2])
+      continued.push(run.id)
+    })
+    const ids: string[] = []
+    while (ids.length < 15) {
+      together = gate()
+      const { id } = await t.mill.enqueue(flow)
+      ids.push(id)
+      await untilSuspended(t.sql, id)
+      await until(() => together.now === 2)
+      together.open()
+      await endOf(t, id)
+    }
+    expect(continued).toEqual(ids)
+  },
+)
 
 const hang = async ({ mill }: ManualSetup) => {
   const worker = await workOnChildren(
@@ -214,6 +222,7 @@ test('a parent is cancelled while it starts children, and while one is being cla
 
 test.each(['completes', 'dies', 'is cancelled', 'expires'])(
   'when a job %s, its children and theirs are cancelled',
+  { tags: ['slow'] },
   async (how) => {
     await using t = await manualSetup()
     const leaf = defineJob('leaf')
@@ -235,29 +244,35 @@ test.each(['completes', 'dies', 'is cancelled', 'expires'])(
   },
 )
 
-test('a hundred parallel calls end within a second: the parent is woken a few times', async () => {
-  await using t = await manualSetup()
-  const ends: (() => void)[] = []
-  await workOnChildren(
-    t.mill,
-    (number) => new Promise((resolve) => ends.push(() => resolve(number))),
-  )
-  const id = await startFlow(t.mill, (run) =>
-    Promise.all(numbers(100).map((number) => run.call(child, number, { name: `call ${number}` }))),
-  )
-  await until(() => ends.length === 100)
-  for (const [index, end] of ends.entries()) {
-    end()
-    await until(
-      async () =>
-        (await t.sql.query('select from children where outcome is null')).rowCount === 99 - index,
-      { every: 1 },
+test(
+  'a hundred parallel calls end within a second: the parent is woken a few times',
+  { tags: ['slow'] },
+  async () => {
+    await using t = await manualSetup()
+    const ends: (() => void)[] = []
+    await workOnChildren(
+      t.mill,
+      (number) => new Promise((resolve) => ends.push(() => resolve(number))),
     )
-    t.clock.advance(10)
-  }
-  expect(await endOf(t, id)).toEqual(numbers(100))
-  expect((await t.mill.jobs.get(id))?.run).toBeLessThanOrEqual(13)
-})
+    const id = await startFlow(t.mill, (run) =>
+      Promise.all(
+        numbers(100).map((number) => run.call(child, number, { name: `call ${number}` })),
+      ),
+    )
+    await until(() => ends.length === 100)
+    for (const [index, end] of ends.entries()) {
+      end()
+      await until(
+        async () =>
+          (await t.sql.query('select from children where outcome is null')).rowCount === 99 - index,
+        { every: 1 },
+      )
+      t.clock.advance(10)
+    }
+    expect(await endOf(t, id)).toEqual(numbers(100))
+    expect((await t.mill.jobs.get(id))?.run).toBeLessThanOrEqual(13)
+  },
+)
 
 test('calls end at 20 levels', async () => {
   await using t = await setup()

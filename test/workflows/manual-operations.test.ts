@@ -70,23 +70,27 @@ test.each(['is dead', 'was retried manually', 'was deleted'])(
   },
 )
 
-test('jobs.retry runs only those children of a callMany again that did not complete', async () => {
-  await using t = await setup()
-  let runs = 0
-  await workOnChildren(
-    t.mill,
-    (number, run) => ++runs && (number % 2 === 0 || run.number > 1 || giveUp()),
-  )
-  const id = await startFlow(t.mill, async (run) => {
-    const counts = await run.callMany(child, Array.from({ length: 1_200 }).keys())
-    return counts.dead === 0 ? counts : giveUp()
-  })
-  await endOf(t, id)
-  await t.mill.jobs.retry(id)
+test(
+  'jobs.retry runs only those children of a callMany again that did not complete',
+  { tags: ['slow'] },
+  async () => {
+    await using t = await setup()
+    let runs = 0
+    await workOnChildren(
+      t.mill,
+      (number, run) => ++runs && (number % 2 === 0 || run.number > 1 || giveUp()),
+    )
+    const id = await startFlow(t.mill, async (run) => {
+      const counts = await run.callMany(child, Array.from({ length: 1_200 }).keys())
+      return counts.dead === 0 ? counts : giveUp()
+    })
+    await endOf(t, id)
+    await t.mill.jobs.retry(id)
 
-  expect(await endOf(t, id)).toEqual({ completed: 1_200, dead: 0, cancelled: 0 })
-  expect(runs).toBe(1_800)
-})
+    expect(await endOf(t, id)).toEqual({ completed: 1_200, dead: 0, cancelled: 0 })
+    expect(runs).toBe(1_800)
+  },
+)
 
 test('a parent is retried while its cancelled child still runs: the child is retried when it has ended', async () => {
   await using t = await setup()

@@ -123,32 +123,36 @@ test('steps are listed in order, with values, errors and children, and in pages'
   expect(() => jobs.steps(id, { cursor: 'x' })).toThrow('cursor')
 })
 
-test('the filter parent lists, cancels and retries the children of one workflow', async () => {
-  await using t = await setup()
-  const { jobs } = t.mill
-  const parent = await startFlow(t.mill, (run) =>
-    Promise.all([run.callMany(child, numbers(2_100)), run.waitFor('go')]),
-  )
-  const other = await t.mill.enqueue(flow)
-  const ids = (await childrenOf(t.sql, parent, 2_100)).toSorted()
-  await childrenOf(t.sql, other.id, 2_100)
+test(
+  'the filter parent lists, cancels and retries the children of one workflow',
+  { tags: ['slow'] },
+  async () => {
+    await using t = await setup()
+    const { jobs } = t.mill
+    const parent = await startFlow(t.mill, (run) =>
+      Promise.all([run.callMany(child, numbers(2_100)), run.waitFor('go')]),
+    )
+    const other = await t.mill.enqueue(flow)
+    const ids = (await childrenOf(t.sql, parent, 2_100)).toSorted()
+    await childrenOf(t.sql, other.id, 2_100)
 
-  const listed = await all(jobs.list({ parent }))
-  expect(listed.map(({ id }) => id)).toEqual(ids.toReversed())
-  expect(listed[0]?.parent).toBe(parent)
-  expect(await all(jobs.list({ parent, text: '2099' }, { order: 'oldest' }))).toMatchObject([
-    { input: 2_099 },
-  ])
-  expect(await all(jobs.list({ parent, schedule: 'nightly' }))).toEqual([])
-  expect((await all(jobs.steps(parent)))[0]?.children).toEqual({
-    started: 2_100,
-    unfinished: { value: 2_100, exact: true },
-  })
-  expect(await jobs.cancel({ parent })).toMatchObject({ applied: 2_100 })
-  expect(await jobs.retry({ parent: other.id })).toMatchObject({ matched: 0 })
-  expect(await jobs.retry({ parent })).toMatchObject({ applied: 2_100 })
-  await expect(jobs.cancel({ parent: '' })).rejects.toThrow('the id of the workflow')
-})
+    const listed = await all(jobs.list({ parent }))
+    expect(listed.map(({ id }) => id)).toEqual(ids.toReversed())
+    expect(listed[0]?.parent).toBe(parent)
+    expect(await all(jobs.list({ parent, text: '2099' }, { order: 'oldest' }))).toMatchObject([
+      { input: 2_099 },
+    ])
+    expect(await all(jobs.list({ parent, schedule: 'nightly' }))).toEqual([])
+    expect((await all(jobs.steps(parent)))[0]?.children).toEqual({
+      started: 2_100,
+      unfinished: { value: 2_100, exact: true },
+    })
+    expect(await jobs.cancel({ parent })).toMatchObject({ applied: 2_100 })
+    expect(await jobs.retry({ parent: other.id })).toMatchObject({ matched: 0 })
+    expect(await jobs.retry({ parent })).toMatchObject({ applied: 2_100 })
+    await expect(jobs.cancel({ parent: '' })).rejects.toThrow('the id of the workflow')
+  },
+)
 
 test('runs that end at a wait count in the share of failed runs', async () => {
   await using t = await setup()

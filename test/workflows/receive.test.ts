@@ -133,25 +133,29 @@ test('a signal wakes a receive, also if a step or a waitFor of its name has ende
   expect(await endOf(t, id)).toEqual([0, { signal: 'go', data: 1 }, { signal: 'other', data: 2 }])
 })
 
-test('data that the schema rejects fails the run, and at the last failure reaches the handler', async () => {
-  await using mill = await testMill({ database: await databaseOfFile() })
-  const options = { result: typed<unknown>(), retry: { failures: 3 } }
-  const sender = defineJob('cart', { ...options, signals: { add: typed<unknown>() } })
-  const cart = defineJob('cart', { ...options, signals: { add: z.number() } })
-  const { id } = await mill.enqueue(cart)
-  await mill.signal(sender, id, 'add', 'seven')
-  await mill.signal(sender, id, 'add', 8)
-  const runs = await mill.drain(
-    defineHandlers().handle(cart, async (_input, run) => {
-      const first = await run.receive('first', ['add']).catch((error: unknown) => error)
-      return [first instanceof StepFailedError, await run.receive('second', ['add'])]
-    }),
-    { for: '1h' },
-  )
+test(
+  'data that the schema rejects fails the run, and at the last failure reaches the handler',
+  { tags: ['slow'] },
+  async () => {
+    await using mill = await testMill({ database: await databaseOfFile() })
+    const options = { result: typed<unknown>(), retry: { failures: 3 } }
+    const sender = defineJob('cart', { ...options, signals: { add: typed<unknown>() } })
+    const cart = defineJob('cart', { ...options, signals: { add: z.number() } })
+    const { id } = await mill.enqueue(cart)
+    await mill.signal(sender, id, 'add', 'seven')
+    await mill.signal(sender, id, 'add', 8)
+    const runs = await mill.drain(
+      defineHandlers().handle(cart, async (_input, run) => {
+        const first = await run.receive('first', ['add']).catch((error: unknown) => error)
+        return [first instanceof StepFailedError, await run.receive('second', ['add'])]
+      }),
+      { for: '1h' },
+    )
 
-  expect(runs.map(({ outcome }) => outcome)).toEqual(['retried', 'retried', 'completed'])
-  expect(runs.at(-1)?.result).toEqual([true, { signal: 'add', data: 8 }])
-})
+    expect(runs.map(({ outcome }) => outcome)).toEqual(['retried', 'retried', 'completed'])
+    expect(runs.at(-1)?.result).toEqual([true, { signal: 'add', data: 8 }])
+  },
+)
 
 test('an open receive takes the names of a later release', async () => {
   await using t = await setup()

@@ -54,37 +54,41 @@ test('a signal that waitFor has read is gone after a restart, and the next one c
   expect(await mill.jobs.get(id)).toMatchObject({ result: ['a', 'a', 'b'] })
 })
 
-test('the id of a read signal counts for seven days after a restart, and then takes no space', async () => {
-  await using t = await manualSetup()
-  const received: unknown[] = []
-  const id = await startFlow(t.mill, async (run) => {
-    const { data } = await run.receive('next', ['go'])
-    await run.step('note', () => void received.push(data))
-    return run.restart()
-  })
-  async function send(data: string, signalId: string, count: number) {
-    await t.mill.signal(flow, id, 'go', data, { id: signalId })
-    await until(async () => {
-      t.clock.advance(50)
-      return received.length === count && (await stepsOf(t.sql, id)).join() === 'next waiting'
+test(
+  'the id of a read signal counts for seven days after a restart, and then takes no space',
+  { tags: ['slow'] },
+  async () => {
+    await using t = await manualSetup()
+    const received: unknown[] = []
+    const id = await startFlow(t.mill, async (run) => {
+      const { data } = await run.receive('next', ['go'])
+      await run.step('note', () => void received.push(data))
+      return run.restart()
     })
-  }
-  await send('first', 'a', 1)
-  t.clock.advance(6 * 86_400_000)
-  await send('again', 'a', 1)
-  await send('second', 'b', 2)
-  t.clock.advance(2 * 86_400_000)
-  await send('third', 'c', 3)
+    async function send(data: string, signalId: string, count: number) {
+      await t.mill.signal(flow, id, 'go', data, { id: signalId })
+      await until(async () => {
+        t.clock.advance(50)
+        return received.length === count && (await stepsOf(t.sql, id)).join() === 'next waiting'
+      })
+    }
+    await send('first', 'a', 1)
+    t.clock.advance(6 * 86_400_000)
+    await send('again', 'a', 1)
+    await send('second', 'b', 2)
+    t.clock.advance(2 * 86_400_000)
+    await send('third', 'c', 3)
 
-  expect(received).toEqual(['first', 'second', 'third'])
-  const { rows } = await t.sql.query(
-    'select key, value from signals where not is_of_child order by key',
-  )
-  expect(rows).toEqual([
-    { key: 'id:2:go:b', value: null },
-    { key: 'id:2:go:c', value: null },
-  ])
-})
+    expect(received).toEqual(['first', 'second', 'third'])
+    const { rows } = await t.sql.query(
+      'select key, value from signals where not is_of_child order by key',
+    )
+    expect(rows).toEqual([
+      { key: 'id:2:go:b', value: null },
+      { key: 'id:2:go:c', value: null },
+    ])
+  },
+)
 
 test('a job that has restarted takes no merges, which would bring back its old keys', async () => {
   await using t = await setup()

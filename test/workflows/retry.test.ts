@@ -45,7 +45,7 @@ const possiblePart = anyPart.filter(
   ({ type, onFailure }) => type !== 'call-many' || onFailure !== 'notify and rethrow',
 )
 
-test('a retry repeats what the model says', async () => {
+test('a retry repeats what the model says', { tags: ['slow'] }, async () => {
   const database = await databaseOfFile()
   const samples = fc.sample(
     fc.tuple(

@@ -90,21 +90,25 @@ test('a transaction that is open when the handler returns is rolled back', async
   expect([await all(), await stepsOf(t.sql, id)]).toEqual([[], []])
 })
 
-test("the embedded database runs workflows; a step in the application's own transaction gets the error that names mill.in(tx)", async () => {
-  await using db = await startPglite()
-  await using mill = await open(db, { migrate: 'auto', logger: false })
-  await workOnChildren(mill, (number) => number + 1)
-  const id = await startFlow(
-    mill,
-    async (run) => {
-      await run.transaction('right', db, (tx) => mill.in(tx).signal(flow, run.id, 'go', 1))
-      const sum = await run.call(child, Number(await run.waitFor('go')))
-      const wrong = run.step('wrong', () => db.transaction(() => mill.enqueue(child, 1)))
-      return [sum, await wrong.catch((error) => error.message)]
-    },
-    { retry: { failures: 1 } },
-  )
+test(
+  "the embedded database runs workflows; a step in the application's own transaction gets the error that names mill.in(tx)",
+  { tags: ['slow'] },
+  async () => {
+    await using db = await startPglite()
+    await using mill = await open(db, { migrate: 'auto', logger: false })
+    await workOnChildren(mill, (number) => number + 1)
+    const id = await startFlow(
+      mill,
+      async (run) => {
+        await run.transaction('right', db, (tx) => mill.in(tx).signal(flow, run.id, 'go', 1))
+        const sum = await run.call(child, Number(await run.waitFor('go')))
+        const wrong = run.step('wrong', () => db.transaction(() => mill.enqueue(child, 1)))
+        return [sum, await wrong.catch((error) => error.message)]
+      },
+      { retry: { failures: 1 } },
+    )
 
-  const job = await until(() => mill.jobs.wait(flow, id))
-  expect(job).toMatchObject({ result: [2, expect.stringContaining('mill.in(tx)')] })
-})
+    const job = await until(() => mill.jobs.wait(flow, id))
+    expect(job).toMatchObject({ result: [2, expect.stringContaining('mill.in(tx)')] })
+  },
+)

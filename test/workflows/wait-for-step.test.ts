@@ -153,14 +153,18 @@ test('concurrent waits share statements, and poll at least every 250 ms', async 
   expect(statements.count('awaited_steps')).toBeLessThan(45)
 })
 
-test('in the testing kit a drain ends a wait that started before it', async () => {
-  await using mill = await testMill({ database: await databaseOfFile() })
-  const handlers = defineHandlers().handle(flow, async (_input, run) => {
-    await run.step('reserve', () => 7)
-    await run.waitFor('go')
-  })
-  const { id } = await mill.enqueue(flow)
-  const waited = mill.jobs.waitForStep(id, 'reserve')
-  await mill.drain(handlers)
-  expect(await waited).toBe(7)
-})
+test(
+  'in the testing kit a drain ends a wait that started before it',
+  { tags: ['slow'] },
+  async () => {
+    await using mill = await testMill({ database: await databaseOfFile() })
+    const handlers = defineHandlers().handle(flow, async (_input, run) => {
+      await run.step('reserve', () => 7)
+      await run.waitFor('go')
+    })
+    const { id } = await mill.enqueue(flow)
+    const waited = mill.jobs.waitForStep(id, 'reserve')
+    await mill.drain(handlers)
+    expect(await waited).toBe(7)
+  },
+)

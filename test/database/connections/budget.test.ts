@@ -27,6 +27,7 @@ test.each([3, 0, 4.5, Infinity])(
 
 test.each([4, 7])(
   'with a budget of %d the server never refuses a connection, and calls from inside transactions get through',
+  { tags: ['slow'] },
   async (connections) => {
     await using fixture = await setup()
     await using role = await createSmallRole(fixture, connections)

@@ -57,18 +57,22 @@ async function setup(): Promise<Fixture> {
   }
 }
 
-test('an idle connection that the network dropped is noticed within seconds, and the statement uses a new one', async () => {
-  await using t = await setup()
-  const lane = t.lane('enqueue')
-  await lane.run(selectOne, {})
-  t.proxy.killSilently()
-  t.advance(60_000)
-  const startedAt = performance.now()
-  const results = await Promise.all([lane.run(selectOne, {}), lane.run(selectOne, {})])
-  expect(results).toEqual([[{ one: 1 }], [{ one: 1 }]])
-  expect(performance.now() - startedAt).toBeLessThan(10_000)
-  expect(t.proxy.connections).toBe(2)
-})
+test(
+  'an idle connection that the network dropped is noticed within seconds, and the statement uses a new one',
+  { tags: ['slow'] },
+  async () => {
+    await using t = await setup()
+    const lane = t.lane('enqueue')
+    await lane.run(selectOne, {})
+    t.proxy.killSilently()
+    t.advance(60_000)
+    const startedAt = performance.now()
+    const results = await Promise.all([lane.run(selectOne, {}), lane.run(selectOne, {})])
+    expect(results).toEqual([[{ one: 1 }], [{ one: 1 }]])
+    expect(performance.now() - startedAt).toBeLessThan(10_000)
+    expect(t.proxy.connections).toBe(2)
+  },
+)
 
 test('only a connection that was idle for long is checked before use', async () => {
   await using t = await setup()

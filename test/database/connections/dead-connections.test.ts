@@ -41,38 +41,50 @@ async function silentLanes(timeoutMs: number): Promise<SilentLanes> {
   return { proxy, lane: executor.lane, close: executor.close, [Symbol.asyncDispose]: dispose }
 }
 
-test('if several connections died together, the client waits for one timeout and replaces the others', async () => {
-  await using fixture = await silentLanes(3_000)
-  const first = fixture.lane('claim')
-  const others = ['settle', 'maintenance'].map(fixture.lane)
-  for (const lane of [first, ...others]) await lane.run(selectOne, {})
-  fixture.proxy.killSilently()
-  await expect(first.run(selectOne, {})).rejects.toMatchObject({ statement: 'selectOne' })
-  for (const lane of others) expect(await lane.run(selectOne, {})).toEqual([{ one: 1 }])
-})
+test(
+  'if several connections died together, the client waits for one timeout and replaces the others',
+  { tags: ['slow'] },
+  async () => {
+    await using fixture = await silentLanes(3_000)
+    const first = fixture.lane('claim')
+    const others = ['settle', 'maintenance'].map(fixture.lane)
+    for (const lane of [first, ...others]) await lane.run(selectOne, {})
+    fixture.proxy.killSilently()
+    await expect(first.run(selectOne, {})).rejects.toMatchObject({ statement: 'selectOne' })
+    for (const lane of others) expect(await lane.run(selectOne, {})).toEqual([{ one: 1 }])
+  },
+)
 
-test('lanes close within seconds, even with a statement in flight on a dead connection', async () => {
-  await using fixture = await silentLanes(60_000)
-  const lane = fixture.lane('read')
-  await lane.run(selectOne, {})
-  fixture.proxy.freeze()
-  const running = lane.run(selectOne, {}).catch((error: unknown) => error)
-  await until(() => fixture.proxy.deadConnections > 0)
-  const startedAt = performance.now()
-  await fixture.close()
-  expect(performance.now() - startedAt).toBeLessThan(15_000)
-  expect(await running).toMatchObject({ statement: 'selectOne', outcomeUnknown: true })
-})
+test(
+  'lanes close within seconds, even with a statement in flight on a dead connection',
+  { tags: ['slow'] },
+  async () => {
+    await using fixture = await silentLanes(60_000)
+    const lane = fixture.lane('read')
+    await lane.run(selectOne, {})
+    fixture.proxy.freeze()
+    const running = lane.run(selectOne, {}).catch((error: unknown) => error)
+    await until(() => fixture.proxy.deadConnections > 0)
+    const startedAt = performance.now()
+    await fixture.close()
+    expect(performance.now() - startedAt).toBeLessThan(15_000)
+    expect(await running).toMatchObject({ statement: 'selectOne', outcomeUnknown: true })
+  },
+)
 
-test('a statement in flight on another connection may wait for a lock, and is not ended', async () => {
-  await using fixture = await silentLanes(8_000)
-  const renewals = fixture.lane('renew')
-  await renewals.run(selectOne, {})
-  fixture.proxy.killSilently()
-  const slept = fixture.lane('claim').run(sleep, {})
-  await expect(renewals.run(selectOne, {})).rejects.toMatchObject({ statement: 'selectOne' })
-  expect(await slept).toHaveLength(1)
-})
+test(
+  'a statement in flight on another connection may wait for a lock, and is not ended',
+  { tags: ['slow'] },
+  async () => {
+    await using fixture = await silentLanes(8_000)
+    const renewals = fixture.lane('renew')
+    await renewals.run(selectOne, {})
+    fixture.proxy.killSilently()
+    const slept = fixture.lane('claim').run(sleep, {})
+    await expect(renewals.run(selectOne, {})).rejects.toMatchObject({ statement: 'selectOne' })
+    expect(await slept).toHaveLength(1)
+  },
+)
 
 test('a connection whose last response is older than the failed statement is dropped, a newer one is kept', async () => {
   const { connected, track } = createDeadConnections()

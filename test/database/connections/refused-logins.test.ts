@@ -153,7 +153,7 @@ test('the wait for a job continues after refused logins', async () => {
   expect(job.state).toBe('cancelled')
 })
 
-test('streams follow continues after a refused login', async () => {
+test('streams follow continues after a refused login', { tags: ['slow'] }, async () => {
   await using t = await refusingSetup()
   await t.direct.streams.offset(orders, await t.direct.publish(orders, { n: 1 }))
   const args = ['streams', 'follow', 'orders', '--after', '0', '--limit', '2']

@@ -34,20 +34,24 @@ describe("on the caller's instance", () => {
 
   const ids = async () => (await instance.query('select id from taken order by id')).rows
 
-  test("a statement outside of the caller's open transaction fails within 5 s, names mill.in(tx), and never runs later", async () => {
-    const startedAt = performance.now()
-    await instance.transaction(async (tx) => {
-      await tx.query('insert into taken (id) values (1)')
-      const error = await failure(session.query(insert(2)))
-      expect(error.message).toContain('mill.in(tx)')
-      expect(error).toMatchObject({ retryable: false, outcomeUnknown: false })
-    })
-    const took = performance.now() - startedAt
-    expect(took).toBeGreaterThan(4_900)
-    expect(took).toBeLessThan(8_000)
-    await session.query(query('select 1'))
-    expect(await ids()).toEqual([{ id: 1 }])
-  })
+  test(
+    "a statement outside of the caller's open transaction fails within 5 s, names mill.in(tx), and never runs later",
+    { tags: ['slow'] },
+    async () => {
+      const startedAt = performance.now()
+      await instance.transaction(async (tx) => {
+        await tx.query('insert into taken (id) values (1)')
+        const error = await failure(session.query(insert(2)))
+        expect(error.message).toContain('mill.in(tx)')
+        expect(error).toMatchObject({ retryable: false, outcomeUnknown: false })
+      })
+      const took = performance.now() - startedAt
+      expect(took).toBeGreaterThan(4_900)
+      expect(took).toBeLessThan(8_000)
+      await session.query(query('select 1'))
+      expect(await ids()).toEqual([{ id: 1 }])
+    },
+  )
 
   test("a statement through mill.in(tx) is part of the caller's transaction", async () => {
     const own = new Error('mine')
@@ -107,15 +111,19 @@ describe('in memory', () => {
   })
   afterAll(() => engine.close())
 
-  test('sessions share one database, and a statement that waits too long for an open transaction is rejected', async () => {
-    const [one, two] = await Promise.all([engine.connect(OPTIONS), engine.connect(OPTIONS)])
-    await one.execute('create table taken (id int4 primary key)')
-    await one.transaction(async (transaction) => {
-      await transaction.query(insert(1))
-      expect((await failure(two.query(insert(2)))).message).toContain('mill.in(tx)')
-    })
-    expect(await two.query(query('select id from taken'))).toEqual([{ id: 1 }])
-  })
+  test(
+    'sessions share one database, and a statement that waits too long for an open transaction is rejected',
+    { tags: ['slow'] },
+    async () => {
+      const [one, two] = await Promise.all([engine.connect(OPTIONS), engine.connect(OPTIONS)])
+      await one.execute('create table taken (id int4 primary key)')
+      await one.transaction(async (transaction) => {
+        await transaction.query(insert(1))
+        expect((await failure(two.query(insert(2)))).message).toContain('mill.in(tx)')
+      })
+      expect(await two.query(query('select id from taken'))).toEqual([{ id: 1 }])
+    },
+  )
 
   test('vacuum works on an instance of our own', async () => {
     const session = await engine.connect(OPTIONS)

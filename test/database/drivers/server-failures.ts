@@ -119,22 +119,27 @@ export function serverFailures(engineOn: (url: string) => Engine): void {
       })
     })
 
-    test('a query without a response in time ends the session, and the server soon cancels it', async () => {
-      await using engine = engineOn(database.url)
-      const session = await engine.connect({ ...OPTIONS, timeoutMs: 200 })
-      const pid = await pidOf(session)
-      const error = await failure(session.query(query('select pg_sleep(60)', [], 'slow')))
-      expect(error).toMatchObject({
-        sqlstate: null,
-        retryable: true,
-        outcomeUnknown: true,
-        statement: 'slow',
-      })
-      expect(error.message).toContain('no response after 200 ms')
-      expect(session.isLost).toBe(true)
-      const alive = () => runSql(database.url, 'select from pg_stat_activity where pid = $1', [pid])
-      await expect.poll(alive, { timeout: 5_000 }).toEqual([])
-    })
+    test(
+      'a query without a response in time ends the session, and the server soon cancels it',
+      { tags: ['slow'] },
+      async () => {
+        await using engine = engineOn(database.url)
+        const session = await engine.connect({ ...OPTIONS, timeoutMs: 200 })
+        const pid = await pidOf(session)
+        const error = await failure(session.query(query('select pg_sleep(60)', [], 'slow')))
+        expect(error).toMatchObject({
+          sqlstate: null,
+          retryable: true,
+          outcomeUnknown: true,
+          statement: 'slow',
+        })
+        expect(error.message).toContain('no response after 200 ms')
+        expect(session.isLost).toBe(true)
+        const alive = () =>
+          runSql(database.url, 'select from pg_stat_activity where pid = $1', [pid])
+        await expect.poll(alive, { timeout: 5_000 }).toEqual([])
+      },
+    )
 
     test('in a session that is dropped the running query has an unknown outcome, and waiting queries were never sent', async () => {
       await using proxy = await proxyTo(database.url)
@@ -150,38 +155,47 @@ export function serverFailures(engineOn: (url: string) => Engine): void {
       expect(session.isLost).toBe(true)
     })
 
-    test('a statement lost by the network fails within seconds, and its server process is terminated', async () => {
-      await using proxy = await proxyTo(database.url)
-      await using engine = engineOn(proxy.url)
-      const session = await engine.connect({ ...OPTIONS, timeoutMs: 30_000 })
-      const pid = await pidOf(session)
-      proxy.killSilently()
-      const startedAt = performance.now()
-      const error = await failure(session.query(backendPid))
-      expect(performance.now() - startedAt).toBeLessThan(15_000)
-      expect(error).toMatchObject({ statement: 'pid', retryable: true, outcomeUnknown: true })
-      expect(session).toMatchObject({ isLost: true, hasTimedOut: true })
-      const alive = () => runSql(database.url, 'select from pg_stat_activity where pid = $1', [pid])
-      await expect.poll(alive, { timeout: 5_000 }).toEqual([])
-    })
+    test(
+      'a statement lost by the network fails within seconds, and its server process is terminated',
+      { tags: ['slow'] },
+      async () => {
+        await using proxy = await proxyTo(database.url)
+        await using engine = engineOn(proxy.url)
+        const session = await engine.connect({ ...OPTIONS, timeoutMs: 30_000 })
+        const pid = await pidOf(session)
+        proxy.killSilently()
+        const startedAt = performance.now()
+        const error = await failure(session.query(backendPid))
+        expect(performance.now() - startedAt).toBeLessThan(15_000)
+        expect(error).toMatchObject({ statement: 'pid', retryable: true, outcomeUnknown: true })
+        expect(session).toMatchObject({ isLost: true, hasTimedOut: true })
+        const alive = () =>
+          runSql(database.url, 'select from pg_stat_activity where pid = $1', [pid])
+        await expect.poll(alive, { timeout: 5_000 }).toEqual([])
+      },
+    )
 
-    test('a statement that waits for a lock or is slow is not ended meanwhile', async () => {
-      await using engine = engineOn(database.url)
-      const sessions = await Promise.all([engine.connect(OPTIONS), engine.connect(OPTIONS)])
-      const [holder, waiter] = sessions
-      await holder.execute('insert into public.kept values (200)')
-      const held = holder.transaction(async (transaction) => {
-        await transaction.query(lockRow(200))
-        await transaction.query(query('select pg_sleep(5)'))
-      })
-      const pid = await pidOf(waiter)
-      await until(async () => (await runSql(database.url, LOCKED)).length > 0)
-      expect(await waiter.query(lockRow(200))).toEqual([{ id: 200 }])
-      await held
-      expect(await pidOf(waiter)).toBe(pid)
-    })
+    test(
+      'a statement that waits for a lock or is slow is not ended meanwhile',
+      { tags: ['slow'] },
+      async () => {
+        await using engine = engineOn(database.url)
+        const sessions = await Promise.all([engine.connect(OPTIONS), engine.connect(OPTIONS)])
+        const [holder, waiter] = sessions
+        await holder.execute('insert into public.kept values (200)')
+        const held = holder.transaction(async (transaction) => {
+          await transaction.query(lockRow(200))
+          await transaction.query(query('select pg_sleep(5)'))
+        })
+        const pid = await pidOf(waiter)
+        await until(async () => (await runSql(database.url, LOCKED)).length > 0)
+        expect(await waiter.query(lockRow(200))).toEqual([{ id: 200 }])
+        await held
+        expect(await pidOf(waiter)).toBe(pid)
+      },
+    )
 
-    test('time spent waiting behind other queries does not count', async () => {
+    test('time spent waiting behind other queries does not count', { tags: ['slow'] }, async () => {
       await using engine = engineOn(database.url)
       const session = await engine.connect({ ...OPTIONS, timeoutMs: 1_000 })
       const naps = Array.from({ length: 8 }, () =>

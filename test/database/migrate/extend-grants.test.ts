@@ -76,21 +76,25 @@ test.each([
   expect(await migrateUp(t.owner, namespace)).toEqual({ applied: [] })
 })
 
-test('a group gets the rights, but not its members, PUBLIC or the role of another prefix', async () => {
-  await using t = await setup()
-  await using member = await createRole(t.database, 'member')
-  await using neighbour = await createRole(t.database, 'neighbour')
-  await t.owner.execute(`grant ${t.app.name} to ${member.name};
+test(
+  'a group gets the rights, but not its members, PUBLIC or the role of another prefix',
+  { tags: ['slow'] },
+  async () => {
+    await using t = await setup()
+    await using member = await createRole(t.database, 'member')
+    await using neighbour = await createRole(t.database, 'neighbour')
+    await t.owner.execute(`grant ${t.app.name} to ${member.name};
     grant usage on schema millrace to public; grant all on all tables in schema millrace to public`)
-  const other = createNamespace('millrace', 'other_')
-  await migrateUp(t.owner, other)
-  await grantRole(t.owner, other, neighbour.name)
+    const other = createNamespace('millrace', 'other_')
+    await migrateUp(t.owner, other)
+    await grantRole(t.owner, other, neighbour.name)
 
-  expect(await migrateUp(t.owner, namespace)).toMatchObject({ granted: [t.app.name] })
+    expect(await migrateUp(t.owner, namespace)).toMatchObject({ granted: [t.app.name] })
 
-  await using session = await sessionOn(member.url)
-  expect(await checkDatabase(session, namespace)).toEqual([])
-})
+    await using session = await sessionOn(member.url)
+    expect(await checkDatabase(session, namespace)).toEqual([])
+  },
+)
 
 test('default privileges that give a part of the rights do not hide the role', async () => {
   await using t = await setup()

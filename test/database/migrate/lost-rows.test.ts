@@ -20,22 +20,31 @@ const DEFINITIONS = `
   union all select name || checksum from millrace.migrations
   order by 1`
 
-test('whichever rows of the history are missing, the advised command works and changes no object', async () => {
-  await using database = await freshDatabase()
-  await using session = await sessionOn(database.url)
-  await migrateUp(session, namespace)
-  const before = await runSql(database.url, DEFINITIONS)
+test(
+  'whichever rows of the history are missing, the advised command works and changes no object',
+  { tags: ['slow'], timeout: 120_000 },
+  async () => {
+    await using database = await freshDatabase()
+    await using session = await sessionOn(database.url)
+    await migrateUp(session, namespace)
+    const before = await runSql(database.url, DEFINITIONS)
 
-  for (const rows of [...released.map(({ id }) => `id = ${id}`), 'id > 5', 'id > 19', 'id < 20']) {
-    await session.execute(`delete from millrace.migrations where ${rows}`)
-    const commands = (await checkDatabase(session, namespace)).map(({ command }) => command)
-    expect(commands.join('\n')).toMatch(/^(?:.* migrate up(?: --late)?\n?)+$/)
+    for (const rows of [
+      ...released.map(({ id }) => `id = ${id}`),
+      'id > 5',
+      'id > 19',
+      'id < 20',
+    ]) {
+      await session.execute(`delete from millrace.migrations where ${rows}`)
+      const commands = (await checkDatabase(session, namespace)).map(({ command }) => command)
+      expect(commands.join('\n')).toMatch(/^(?:.* migrate up(?: --late)?\n?)+$/)
 
-    await migrateUp(session, namespace, { late: commands[0]?.endsWith('--late') })
+      await migrateUp(session, namespace, { late: commands[0]?.endsWith('--late') })
 
-    expect([rows, await runSql(database.url, DEFINITIONS)]).toEqual([rows, before])
-  }
-}, 120_000)
+      expect([rows, await runSql(database.url, DEFINITIONS)]).toEqual([rows, before])
+    }
+  },
+)
 
 test.each([6, 7, 16])(
   'version %i without its last row is restored and upgraded',

@@ -154,21 +154,25 @@ test('a role with a short statement_timeout can migrate', async () => {
   expect(applied).toContain(slow.name)
 })
 
-test('the history has the time of each step, by the given clock or else by the database', async () => {
-  await using database = await freshDatabase()
-  await using session = await sessionOn(database.url)
-  const at = Date.UTC(2031, 0, 31, 12)
-  await migrateUp(session, namespace, { clock: createManualClock(at) })
-  await migrateUp(session, createNamespace('other'))
+test(
+  'the history has the time of each step, by the given clock or else by the database',
+  { tags: ['slow'] },
+  async () => {
+    await using database = await freshDatabase()
+    await using session = await sessionOn(database.url)
+    const at = Date.UTC(2031, 0, 31, 12)
+    await migrateUp(session, namespace, { clock: createManualClock(at) })
+    await migrateUp(session, createNamespace('other'))
 
-  const [manual] = await runSql(database.url, 'select applied_at from millrace.migrations')
-  const [sampled] = await runSql(
-    database.url,
-    `select abs(extract(epoch from clock_timestamp() - applied_at)) < 30 as is_now from other.migrations`,
-  )
-  expect(manual?.['applied_at']).toEqual(new Date(at))
-  expect(sampled?.['is_now']).toBe(true)
-})
+    const [manual] = await runSql(database.url, 'select applied_at from millrace.migrations')
+    const [sampled] = await runSql(
+      database.url,
+      `select abs(extract(epoch from clock_timestamp() - applied_at)) < 30 as is_now from other.migrations`,
+    )
+    expect(manual?.['applied_at']).toEqual(new Date(at))
+    expect(sampled?.['is_now']).toBe(true)
+  },
+)
 
 function asRole(url: string, role: string): string {
   const changed = new URL(url)

@@ -58,37 +58,41 @@ test('an index on a large table is built without blocking writers', async () => 
   expect(await runSql(database.url, FOUND)).toEqual([{ valid: true }])
 })
 
-test('one of several clients builds it, and an unfinished index is built again', async () => {
-  await using database = await freshDatabase()
-  const sessions = await Promise.all([1, 2, 3, 4].map(() => sessionOn(database.url)))
-  const [first] = sessions
-  if (first === undefined) throw new Error('there is no session')
-  await migrateUp(first, namespace)
-  await runSql(database.url, FILL)
-  // The build fails at two equal values and leaves an invalid index.
-  const abandoned = runSql(
-    database.url,
-    'create unique index concurrently slow on millrace.finished (kind)',
-  )
-  await expect(abandoned).rejects.toThrow('could not create unique index')
-  expect(await runSql(database.url, FOUND)).toEqual([{ valid: false }])
-  const migrations = await withIndex()
+test(
+  'one of several clients builds it, and an unfinished index is built again',
+  { tags: ['slow'] },
+  async () => {
+    await using database = await freshDatabase()
+    const sessions = await Promise.all([1, 2, 3, 4].map(() => sessionOn(database.url)))
+    const [first] = sessions
+    if (first === undefined) throw new Error('there is no session')
+    await migrateUp(first, namespace)
+    await runSql(database.url, FILL)
+    // The build fails at two equal values and leaves an invalid index.
+    const abandoned = runSql(
+      database.url,
+      'create unique index concurrently slow on millrace.finished (kind)',
+    )
+    await expect(abandoned).rejects.toThrow('could not create unique index')
+    expect(await runSql(database.url, FOUND)).toEqual([{ valid: false }])
+    const migrations = await withIndex()
 
-  const results = await Promise.all(
-    sessions.map((session) => migrateUp(session, namespace, { migrations })),
-  )
+    const results = await Promise.all(
+      sessions.map((session) => migrateUp(session, namespace, { migrations })),
+    )
 
-  expect(results.flatMap(({ applied }) => applied)).toEqual([migrations.at(-1)?.name])
-  expect(await runSql(database.url, FOUND)).toEqual([{ valid: true }])
-  expect(await checkDatabase(first, namespace)).toEqual([])
-  const locks = await runSql(
-    database.url,
-    `select from pg_locks where locktype = 'advisory'
+    expect(results.flatMap(({ applied }) => applied)).toEqual([migrations.at(-1)?.name])
+    expect(await runSql(database.url, FOUND)).toEqual([{ valid: true }])
+    expect(await checkDatabase(first, namespace)).toEqual([])
+    const locks = await runSql(
+      database.url,
+      `select from pg_locks where locktype = 'advisory'
        and database = (select oid from pg_database where datname = current_database())`,
-  )
-  expect(locks).toEqual([])
-  await Promise.all(sessions.map((session) => session.close()))
-})
+    )
+    expect(locks).toEqual([])
+    await Promise.all(sessions.map((session) => session.close()))
+  },
+)
 
 test('an invalid index on a small table is built by the migration itself', async () => {
   await using database = await freshDatabase()

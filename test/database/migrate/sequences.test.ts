@@ -62,26 +62,30 @@ test('events that have left the inbox count for its sequence', async () => {
   ])
 })
 
-test("open() rejects, doctor reports, and only the owner's migrate: 'auto' repairs", async () => {
-  await using t = await setup()
-  await using app = await createRole(t.database, 'app')
-  await grantRole(t.session, namespace, app.name)
-  await t.sql(JOURNAL_BEHIND)
-  const message = /journal_id_seq\. The owner .* Run: npx --no-install millrace migrate up$/
+test(
+  "open() rejects, doctor reports, and only the owner's migrate: 'auto' repairs",
+  { tags: ['slow'] },
+  async () => {
+    await using t = await setup()
+    await using app = await createRole(t.database, 'app')
+    await grantRole(t.session, namespace, app.name)
+    await t.sql(JOURNAL_BEHIND)
+    const message = /journal_id_seq\. The owner .* Run: npx --no-install millrace migrate up$/
 
-  await expect(open(app.url)).rejects.toThrow(message)
-  await expect(open(app.url, { migrate: 'auto' })).rejects.toThrow(message)
-  expect((await diagnose(app.url)).findings).toContainEqual(
-    expect.objectContaining({
-      code: 'not-migrated',
-      level: 'error',
-      message: expect.stringContaining('journal_id_seq'),
-    }),
-  )
+    await expect(open(app.url)).rejects.toThrow(message)
+    await expect(open(app.url, { migrate: 'auto' })).rejects.toThrow(message)
+    expect((await diagnose(app.url)).findings).toContainEqual(
+      expect.objectContaining({
+        code: 'not-migrated',
+        level: 'error',
+        message: expect.stringContaining('journal_id_seq'),
+      }),
+    )
 
-  await (await open(t.database.url, { migrate: 'auto' })).close()
-  expect(await t.sql(NEXT_ID)).toEqual([{ id: 101 }])
-})
+    await (await open(t.database.url, { migrate: 'auto' })).close()
+    expect(await t.sql(NEXT_ID)).toEqual([{ id: 101 }])
+  },
+)
 
 test('a role that may not read the sequences skips the check, and doctor says so', async () => {
   await using t = await setup()
@@ -120,7 +124,7 @@ test('a sequence that a writer advances during the repair does not move backward
   expect(await t.sql(NEXT_ID)).toEqual([{ id: 501 }])
 })
 
-test('concurrent inserts cause no false alarm', async () => {
+test('concurrent inserts cause no false alarm', { tags: ['slow'] }, async () => {
   await using t = await setup()
   await using writer = await sessionOn(t.database.url)
   let isWriting = true

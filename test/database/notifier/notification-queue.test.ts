@@ -85,28 +85,32 @@ test("an application's transaction that enqueues, publishes and sends commits wh
   expect(await mill.jobs.get(id)).toMatchObject({ state: 'pending' })
 })
 
-test('without hints a worker in another process finds jobs within seconds, and warns with the remedy', async () => {
-  const warnings: string[] = []
-  await using elsewhere = await open(server.url(), { logger: warningsInto(warnings) })
-  const ran: number[] = []
-  const worker = elsewhere.worker().handle(order, async (number, run) => {
-    await run.enqueue(receipt)
-    ran.push(number)
-    return number
-  })
-  await worker.start()
-  await mill.enqueue(order, 100)
-  await until(() => ran.includes(100))
-  await fill()
-  const startedAt = performance.now()
-  const { id } = await mill.enqueue(order, 101)
-  expect(await mill.jobs.wait(order, id, { timeout: '20s' })).toMatchObject({ result: 101 })
-  expect(performance.now() - startedAt).toBeLessThan(10_000)
-  await until(() => warnings.length > 0)
-  expect(warnings).toEqual([
-    expect.stringMatching(/notifications is \d+ % full.*select pg_notification_queue_usage\(\)/),
-  ])
-})
+test(
+  'without hints a worker in another process finds jobs within seconds, and warns with the remedy',
+  { tags: ['slow'] },
+  async () => {
+    const warnings: string[] = []
+    await using elsewhere = await open(server.url(), { logger: warningsInto(warnings) })
+    const ran: number[] = []
+    const worker = elsewhere.worker().handle(order, async (number, run) => {
+      await run.enqueue(receipt)
+      ran.push(number)
+      return number
+    })
+    await worker.start()
+    await mill.enqueue(order, 100)
+    await until(() => ran.includes(100))
+    await fill()
+    const startedAt = performance.now()
+    const { id } = await mill.enqueue(order, 101)
+    expect(await mill.jobs.wait(order, id, { timeout: '20s' })).toMatchObject({ result: 101 })
+    expect(performance.now() - startedAt).toBeLessThan(10_000)
+    await until(() => warnings.length > 0)
+    expect(warnings).toEqual([
+      expect.stringMatching(/notifications is \d+ % full.*select pg_notification_queue_usage\(\)/),
+    ])
+  },
+)
 
 test('a client that opens while the notification queue fills warns, too', async () => {
   await idle.query('begin')

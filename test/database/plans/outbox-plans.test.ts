@@ -58,21 +58,25 @@ const SAMPLES: readonly Sample[] = [
 describe.each([1, 1_000, 50_000])(
   'statements of outboxes use the expected index, with %d messages',
   (messages) => {
-    test('without statistics, with those of empty tables, and with fresh ones', async () => {
-      await using t = await setup()
-      const { sql, schema } = t
-      for (const [setting, value] of Object.entries(PLAN_SETTINGS)) {
-        await sql.query(`set ${setting} = ${value}`)
-      }
-      const problems: string[] = []
-      for (const state of ['none', 'stale', 'fresh']) {
-        if (state === 'stale') await sql.query(`truncate ${TABLES}`)
-        if (state !== 'none') await sql.query(`analyze ${TABLES}`)
-        if (state !== 'fresh') await fill(sql, messages)
-        problems.push(...(await findPlanProblems(sql, { schema, state, isTiny: messages === 1 })))
-      }
-      expect(problems).toEqual([])
-    }, 60_000)
+    test(
+      'without statistics, with those of empty tables, and with fresh ones',
+      { tags: ['slow'], timeout: 60_000 },
+      async () => {
+        await using t = await setup()
+        const { sql, schema } = t
+        for (const [setting, value] of Object.entries(PLAN_SETTINGS)) {
+          await sql.query(`set ${setting} = ${value}`)
+        }
+        const problems: string[] = []
+        for (const state of ['none', 'stale', 'fresh']) {
+          if (state === 'stale') await sql.query(`truncate ${TABLES}`)
+          if (state !== 'none') await sql.query(`analyze ${TABLES}`)
+          if (state !== 'fresh') await fill(sql, messages)
+          problems.push(...(await findPlanProblems(sql, { schema, state, isTiny: messages === 1 })))
+        }
+        expect(problems).toEqual([])
+      },
+    )
   },
 )
 

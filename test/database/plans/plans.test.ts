@@ -17,20 +17,24 @@ const SIZES = [1, 1_000, 100_000]
 const MODES: readonly PlanMode[] = ['force_custom_plan', 'force_generic_plan']
 
 describe.each(SIZES)('hot statements use the expected index, with %d rows', (rows) => {
-  test('without statistics', async () => {
+  test('without statistics', { tags: ['slow'], timeout: 120_000 }, async () => {
     await using t = await pinnedSetup()
     await fill(t, rows)
     expect(await findPlanProblems(t, rows)).toEqual([])
-  }, 120_000)
+  })
 
-  test('with statistics of empty tables, and with fresh ones', async () => {
-    await using t = await pinnedSetup()
-    await analyze(t)
-    await fill(t, rows)
-    expect(await findPlanProblems(t, rows)).toEqual([])
-    await analyze(t)
-    expect(await findPlanProblems(t, rows)).toEqual([])
-  }, 120_000)
+  test(
+    'with statistics of empty tables, and with fresh ones',
+    { tags: ['slow'], timeout: 120_000 },
+    async () => {
+      await using t = await pinnedSetup()
+      await analyze(t)
+      await fill(t, rows)
+      expect(await findPlanProblems(t, rows)).toEqual([])
+      await analyze(t)
+      expect(await findPlanProblems(t, rows)).toEqual([])
+    },
+  )
 })
 
 test('the scan position of a claim is an index condition, so dead entries before it are not read', async () => {

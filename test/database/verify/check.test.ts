@@ -249,7 +249,7 @@ test('missing rights to read are a problem in the list, not an exception', async
   }
 })
 
-test('two namespaces are checked separately, even in one schema', async () => {
+test('two namespaces are checked separately, even in one schema', { tags: ['slow'] }, async () => {
   await using database = await setup()
   const others = [
     createNamespace('other'),

@@ -141,7 +141,7 @@ describe('verify', () => {
     await database.close()
   })
 
-  test('works with postgres.js', async () => {
+  test('works with postgres.js', { tags: ['slow'] }, async () => {
     await using t = await setup()
     await t.sql.query('alter table workers rename column busy to active')
     const sql = postgres(t.url, { max: 1, onnotice: () => {} })

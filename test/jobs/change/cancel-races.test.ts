@@ -99,20 +99,24 @@ test('a cancel of pending jobs leaves a job that was claimed meanwhile', async (
   expect(await mill.jobs.get(id)).toMatchObject({ state: 'running', cancelRequestedAt: null })
 })
 
-test('a job that an open transaction has locked delays no other cancel, and eventually causes an error', async () => {
-  await using bench = await setup()
-  const { mill, sql } = bench
-  const jobs = await mill.enqueueMany(visit, ['a', 'b', 'c'])
-  const ids = jobs.map(({ id }) => id)
-  await sql.query('begin')
-  await sql.query('select from ready where job_id = $1 for update', [ids[1]])
+test(
+  'a job that an open transaction has locked delays no other cancel, and eventually causes an error',
+  { tags: ['slow'] },
+  async () => {
+    await using bench = await setup()
+    const { mill, sql } = bench
+    const jobs = await mill.enqueueMany(visit, ['a', 'b', 'c'])
+    const ids = jobs.map(({ id }) => id)
+    await sql.query('begin')
+    await sql.query('select from ready where job_id = $1 for update', [ids[1]])
 
-  const cancelled = mill.jobs.cancel(ids)
-  const failure = cancelled.catch((error: unknown) => error)
-  await until(async () => (await mill.jobs.get(ids[2] ?? ''))?.state === 'cancelled')
-  expect(await failure).toMatchObject({ code: 'DATABASE', sqlstate: '55P03' })
-  await sql.query('rollback')
+    const cancelled = mill.jobs.cancel(ids)
+    const failure = cancelled.catch((error: unknown) => error)
+    await until(async () => (await mill.jobs.get(ids[2] ?? ''))?.state === 'cancelled')
+    expect(await failure).toMatchObject({ code: 'DATABASE', sqlstate: '55P03' })
+    await sql.query('rollback')
 
-  expect(await mill.jobs.get(ids[1] ?? '')).toMatchObject({ state: 'pending' })
-  expect(await mill.jobs.cancel(ids)).toMatchObject({ matched: 3, applied: 1 })
-})
+    expect(await mill.jobs.get(ids[1] ?? '')).toMatchObject({ state: 'pending' })
+    expect(await mill.jobs.cancel(ids)).toMatchObject({ matched: 3, applied: 1 })
+  },
+)

@@ -87,20 +87,24 @@ async function stateAfter(
   )
 }
 
-test('concurrent calls have the outcomes and leave the rows of serial calls', async () => {
-  await using t = await manualSetup()
-  const enqueue = ({ kind, options, ...value }: Call) =>
-    t.mill.enqueue<(typeof KINDS)[typeof kind]>(KINDS[kind], value, options).catch(String)
-  await fc.assert(
-    fc.asyncProperty(calls, async (all) => {
-      const serial: (EnqueueResult | string)[] = []
-      for (const call of all) serial.push(await enqueue(call))
-      const expected = await stateAfter(t, serial)
-      expect(await stateAfter(t, await Promise.all(all.map(enqueue)))).toEqual(expected)
-    }),
-    { seed: 29, numRuns: 15 },
-  )
-})
+test(
+  'concurrent calls have the outcomes and leave the rows of serial calls',
+  { tags: ['slow'] },
+  async () => {
+    await using t = await manualSetup()
+    const enqueue = ({ kind, options, ...value }: Call) =>
+      t.mill.enqueue<(typeof KINDS)[typeof kind]>(KINDS[kind], value, options).catch(String)
+    await fc.assert(
+      fc.asyncProperty(calls, async (all) => {
+        const serial: (EnqueueResult | string)[] = []
+        for (const call of all) serial.push(await enqueue(call))
+        const expected = await stateAfter(t, serial)
+        expect(await stateAfter(t, await Promise.all(all.map(enqueue)))).toEqual(expected)
+      }),
+      { seed: 29, numRuns: 15 },
+    )
+  },
+)
 
 test.each(['replace', 'debounce', 'throttle', 'live', 'function'] as const)(
   '100 concurrent calls share a few statements, with one key and with many: %s',

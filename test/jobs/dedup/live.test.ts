@@ -118,31 +118,35 @@ test('when a pending job is claimed during the merge decision, no second job of 
   runs.open()
 })
 
-test('with many sessions that enqueue one key, and jobs of 0 ms, no two jobs are ever live', async () => {
-  await using t = await setup()
-  const clients = await Promise.all([1, 2, 3].map(() => setup({ schema: t.schema })))
-  let live = 0
-  let maxLive = 0
-  await using worker = t.mill.worker().handle(sync, async () => {
-    live += 1
-    maxLive = Math.max(maxLive, live)
-    await new Promise((resolve) => {
-      setImmediate(resolve)
+test(
+  'with many sessions that enqueue one key, and jobs of 0 ms, no two jobs are ever live',
+  { tags: ['slow'] },
+  async () => {
+    await using t = await setup()
+    const clients = await Promise.all([1, 2, 3].map(() => setup({ schema: t.schema })))
+    let live = 0
+    let maxLive = 0
+    await using worker = t.mill.worker().handle(sync, async () => {
+      live += 1
+      maxLive = Math.max(maxLive, live)
+      await new Promise((resolve) => {
+        setImmediate(resolve)
+      })
+      live -= 1
     })
-    live -= 1
-  })
-  await worker.start()
-  const results = await Promise.all(
-    clients.map(async ({ mill }) => {
-      const ids: string[] = []
-      for (let n = 0; n < 60; n += 1) ids.push((await mill.enqueue(sync, { n })).id)
-      return ids
-    }),
-  )
-  expect(results.flat().filter((id) => id.length === 26)).toHaveLength(180)
-  expect(maxLive).toBe(1)
-  await Promise.all(clients.map((client) => client.close()))
-})
+    await worker.start()
+    const results = await Promise.all(
+      clients.map(async ({ mill }) => {
+        const ids: string[] = []
+        for (let n = 0; n < 60; n += 1) ids.push((await mill.enqueue(sync, { n })).id)
+        return ids
+      }),
+    )
+    expect(results.flat().filter((id) => id.length === 26)).toHaveLength(180)
+    expect(maxLive).toBe(1)
+    await Promise.all(clients.map((client) => client.close()))
+  },
+)
 
 test('a run that enqueues its own key does not get its own job back', async () => {
   await using t = await setup()

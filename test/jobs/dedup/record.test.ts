@@ -99,25 +99,29 @@ test.each([
   expect(await countRows(t.sql, t.schema)).toMatchObject({ jobs: 1 })
 })
 
-test('clients that race with each other and with a worker create one job for each key', async () => {
-  await using t = await setup()
-  await using one = await setup({ schema: t.schema })
-  await using other = await setup({ schema: t.schema })
-  await using worker = t.mill.worker().handle(ship, () => {})
-  await worker.start()
-  for (let n = 0; n < 30; n += 1) {
-    const job = { order: String(n) }
-    const calls = [t, one, other].flatMap(({ mill }) => [
-      mill.enqueue(ship, job),
-      mill.enqueue(ship, job),
-      mill.enqueueMany(ship, [job, job]),
-    ])
-    const results = (await Promise.all(calls)).flat()
-    expect(new Set(results.map(({ id }) => id)).size).toBe(1)
-    expect(results.filter(({ outcome }) => outcome === 'inserted')).toHaveLength(1)
-  }
-  await assertEachJobInOneTable(t.sql, t.schema)
-})
+test(
+  'clients that race with each other and with a worker create one job for each key',
+  { tags: ['slow'] },
+  async () => {
+    await using t = await setup()
+    await using one = await setup({ schema: t.schema })
+    await using other = await setup({ schema: t.schema })
+    await using worker = t.mill.worker().handle(ship, () => {})
+    await worker.start()
+    for (let n = 0; n < 30; n += 1) {
+      const job = { order: String(n) }
+      const calls = [t, one, other].flatMap(({ mill }) => [
+        mill.enqueue(ship, job),
+        mill.enqueue(ship, job),
+        mill.enqueueMany(ship, [job, job]),
+      ])
+      const results = (await Promise.all(calls)).flat()
+      expect(new Set(results.map(({ id }) => id)).size).toBe(1)
+      expect(results.filter(({ outcome }) => outcome === 'inserted')).toHaveLength(1)
+    }
+    await assertEachJobInOneTable(t.sql, t.schema)
+  },
+)
 
 test.each([
   ['repeatable read', 'pending'],

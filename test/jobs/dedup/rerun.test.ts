@@ -201,7 +201,7 @@ test('a rerun enqueued by a client without notifications is due within a minute,
   expect(runs).toEqual([2])
 })
 
-test('while no rerun waits, workers check for them once a minute', async () => {
+test('while no rerun waits, workers check for them once a minute', { tags: ['slow'] }, async () => {
   await using t = await manualSetup()
   using statements = watchStatements(t.schema)
   await using worker = t.mill.worker().handle(build, () => undefined)

@@ -160,19 +160,23 @@ test('an enqueue that waits for another of its key delays no other key of its cl
   expect(await waiting).toMatchObject({ outcome: 'replaced' })
 })
 
-test('waiting enqueues delay no other key, even if there are more of them than connections', async () => {
-  await using t = await setup()
-  const held = await t.session()
-  const blocked = ['a', 'b', 'c', 'd', 'e', 'f']
-  await held.query('begin')
-  for (const key of blocked) await t.mill.in(held).enqueue(page, { n: 0, key })
-  const enqueuePage = (key: string, n: number) => t.mill.enqueue(page, { n, key })
-  const waiting = blocked.map(enqueuePage)
-  const others = Array.from({ length: 40 }, (_, n) => enqueuePage(`free ${n}`, n))
-  for (const other of others) expect(await other).toMatchObject({ outcome: 'inserted' })
-  await held.query('commit')
-  for (const each of waiting) expect(await each).toMatchObject({ outcome: 'replaced' })
-})
+test(
+  'waiting enqueues delay no other key, even if there are more of them than connections',
+  { tags: ['slow'] },
+  async () => {
+    await using t = await setup()
+    const held = await t.session()
+    const blocked = ['a', 'b', 'c', 'd', 'e', 'f']
+    await held.query('begin')
+    for (const key of blocked) await t.mill.in(held).enqueue(page, { n: 0, key })
+    const enqueuePage = (key: string, n: number) => t.mill.enqueue(page, { n, key })
+    const waiting = blocked.map(enqueuePage)
+    const others = Array.from({ length: 40 }, (_, n) => enqueuePage(`free ${n}`, n))
+    for (const other of others) expect(await other).toMatchObject({ outcome: 'inserted' })
+    await held.query('commit')
+    for (const each of waiting) expect(await each).toMatchObject({ outcome: 'replaced' })
+  },
+)
 
 test('enqueues of one key that are not awaited take effect in the order of the calls', async () => {
   await using t = await setup()

@@ -24,28 +24,32 @@ test('results are in the order of the inputs, and so are the pending jobs', asyn
   expect(rows.map(({ n }) => ({ n }))).toEqual(numbers(1_000))
 })
 
-test('100 000 inputs of a generator go in one call, in chunks, and memory stays bounded', async () => {
-  await using t = await setup()
-  using statements = watchStatements(t.schema)
-  const before = liveHeap()
-  let furthest = 0
-  let grown = 0
-  function* inputs(): Generator<{ n: number; text: string }, void> {
-    for (let n = 0; n < 100_000; n += 1) {
-      furthest = Math.max(furthest, n - 5_000 * statements.count('enqueue_alike_jobs'))
-      if (n % 30_000 === 29_999) grown = Math.max(grown, liveHeap() - before)
-      yield { n, text: `${n}`.padEnd(500, 'x') }
+test(
+  '100 000 inputs of a generator go in one call, in chunks, and memory stays bounded',
+  { tags: ['slow'] },
+  async () => {
+    await using t = await setup()
+    using statements = watchStatements(t.schema)
+    const before = liveHeap()
+    let furthest = 0
+    let grown = 0
+    function* inputs(): Generator<{ n: number; text: string }, void> {
+      for (let n = 0; n < 100_000; n += 1) {
+        furthest = Math.max(furthest, n - 5_000 * statements.count('enqueue_alike_jobs'))
+        if (n % 30_000 === 29_999) grown = Math.max(grown, liveHeap() - before)
+        yield { n, text: `${n}`.padEnd(500, 'x') }
+      }
     }
-  }
-  const results = await t.mill.enqueueMany(long, inputs())
+    const results = await t.mill.enqueueMany(long, inputs())
 
-  expect(results).toHaveLength(100_000)
-  expect(await countRows(t.sql, t.schema)).toMatchObject({ jobs: 100_000, ready: 100_000 })
-  expect(statements.count('enqueue_alike_jobs')).toBe(20)
-  // Inputs are read at most two statements ahead: together they would be more than 50 MB.
-  expect(furthest).toBeLessThanOrEqual(10_001)
-  expect(grown).toBeLessThan(40_000_000)
-})
+    expect(results).toHaveLength(100_000)
+    expect(await countRows(t.sql, t.schema)).toMatchObject({ jobs: 100_000, ready: 100_000 })
+    expect(statements.count('enqueue_alike_jobs')).toBe(20)
+    // Inputs are read at most two statements ahead: together they would be more than 50 MB.
+    expect(furthest).toBeLessThanOrEqual(10_001)
+    expect(grown).toBeLessThan(40_000_000)
+  },
+)
 
 test('large payloads go in several statements, with at most 8 MB in one', async () => {
   await using t = await setup()

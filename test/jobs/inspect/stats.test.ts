@@ -119,7 +119,7 @@ test('the next retry and the next scheduled job are the earliest of all queues',
   ])
 })
 
-test('a backlog is exact up to 100 000, and a lower bound beyond', async () => {
+test('a backlog is exact up to 100 000, and a lower bound beyond', { tags: ['slow'] }, async () => {
   await using t = await manualSetup()
   const fill = (count: number) =>
     t.sql.query(

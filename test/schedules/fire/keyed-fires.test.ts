@@ -156,29 +156,33 @@ test('throttle and debounce apply to fires as to enqueued jobs', async () => {
   expect(items).toMatchObject([{ dueAt: new Date(NOON + 14 * MINUTE) }])
 })
 
-test('a dedup key that is locked by an open transaction delays only its own schedule', async () => {
-  await using t = await manualSetup()
-  const sum = defineJob('sum', { input, dedup: 'k' })
-  await t.mill.schedule('a held one', { every: '1m', kind: sum, input: { n: 1 } })
-  await t.mill.schedule('s', { every: '1m', kind: sum, input: { n: 1 }, dedup: 'other' })
-  await t.mill.schedule('plain', { every: '1m', kind: defineJob('plain') })
-  const other = await t.session()
-  await other.query('begin')
-  await t.mill.in(other).enqueue(sum, { n: 0 })
-  await startUnrelatedWorker(t.mill)
-  t.clock.advance(MINUTE)
-  await untilBlocked(t.sql)
-  await until(async () => (await boundariesOf(t.mill, 'plain')).length === 1)
-  // After a second the worker gives up the lock request.
-  await until(async () => (await boundariesOf(t.mill, 's')).length === 1)
-  await other.query('commit')
-  await until(async () => {
-    t.clock.advance(1_000)
-    return (await nextOf(t.mill, 'a held one')) === NOON + 2 * MINUTE
-  })
-  const { items } = await t.mill.jobs.list({ kind: sum, dedupKey: 'k' }).page()
-  expect(items).toMatchObject([{ input: { n: 1 } }])
-})
+test(
+  'a dedup key that is locked by an open transaction delays only its own schedule',
+  { tags: ['slow'] },
+  async () => {
+    await using t = await manualSetup()
+    const sum = defineJob('sum', { input, dedup: 'k' })
+    await t.mill.schedule('a held one', { every: '1m', kind: sum, input: { n: 1 } })
+    await t.mill.schedule('s', { every: '1m', kind: sum, input: { n: 1 }, dedup: 'other' })
+    await t.mill.schedule('plain', { every: '1m', kind: defineJob('plain') })
+    const other = await t.session()
+    await other.query('begin')
+    await t.mill.in(other).enqueue(sum, { n: 0 })
+    await startUnrelatedWorker(t.mill)
+    t.clock.advance(MINUTE)
+    await untilBlocked(t.sql)
+    await until(async () => (await boundariesOf(t.mill, 'plain')).length === 1)
+    // After a second the worker gives up the lock request.
+    await until(async () => (await boundariesOf(t.mill, 's')).length === 1)
+    await other.query('commit')
+    await until(async () => {
+      t.clock.advance(1_000)
+      return (await nextOf(t.mill, 'a held one')) === NOON + 2 * MINUTE
+    })
+    const { items } = await t.mill.jobs.list({ kind: sum, dedupKey: 'k' }).page()
+    expect(items).toMatchObject([{ input: { n: 1 } }])
+  },
+)
 
 test('while an open transaction locks the key of many schedules, those without a key fire in time', async () => {
   await using t = await manualSetup()
@@ -204,19 +208,23 @@ test('while an open transaction locks the key of many schedules, those without a
   })
 })
 
-test('a keyed schedule with a cron pattern that this release cannot read delays no later one', async () => {
-  await using t = await manualSetup()
-  const sum = defineJob('sum', { input, dedup: 'k' })
-  await t.mill.schedule('odd', { cron: '1 * * * *', kind: sum, input: { n: 1 } })
-  await t.mill.schedule('even', { cron: '2 * * * *', kind: sum, input: { n: 1 } })
-  await t.sql.query(`update schedules set cron = 'of a later release' where schedule = 'odd'`)
-  await startUnrelatedWorker(t.mill)
-  t.clock.advance(MINUTE)
-  await until(async () => {
-    t.clock.advance(1_000)
-    return (await boundariesOf(t.mill, 'even')).length === 1
-  })
-})
+test(
+  'a keyed schedule with a cron pattern that this release cannot read delays no later one',
+  { tags: ['slow'] },
+  async () => {
+    await using t = await manualSetup()
+    const sum = defineJob('sum', { input, dedup: 'k' })
+    await t.mill.schedule('odd', { cron: '1 * * * *', kind: sum, input: { n: 1 } })
+    await t.mill.schedule('even', { cron: '2 * * * *', kind: sum, input: { n: 1 } })
+    await t.sql.query(`update schedules set cron = 'of a later release' where schedule = 'odd'`)
+    await startUnrelatedWorker(t.mill)
+    t.clock.advance(MINUTE)
+    await until(async () => {
+      t.clock.advance(1_000)
+      return (await boundariesOf(t.mill, 'even')).length === 1
+    })
+  },
+)
 
 test('a hundred schedules with a locked key do not keep others from firing', async () => {
   await using t = await manualSetup()

@@ -71,30 +71,34 @@ function wallIn(zone: string): (at: number) => number {
   return (at) => Date.parse(`${format.format(at).replace(' ', 'T')}Z`)
 }
 
-test('around any clock change the fires are those that a wall clock shows', () => {
-  const zones = ['Europe/Berlin', 'America/New_York', 'Australia/Lord_Howe', 'Africa/Casablanca']
-  const changes = ['2025-03-30', '2025-10-26', '2025-03-09', '2025-11-02', '2025-10-05']
-  const days = [...changes, '2025-04-06', '2025-02-23', '2025-04-06']
-  const minutes = fc.constantFrom('0', '30', '15,45', '*/20', '59')
-  const hours = fc.constantFrom('*', '2', '1', '0-3', '1,2', '*/2', '3', '0-23')
-  fc.assert(
-    fc.property(
-      fc.constantFrom(...zones),
-      fc.constantFrom(...days),
-      fc.tuple(minutes, hours, fc.integer({ min: -20, max: 20 })),
-      (zone, day, [minute, hour, shift]) => {
-        const cron = `${minute} ${hour} * * *`
-        const from = Date.parse(day) + shift * 30 * MINUTE - 6 * 60 * MINUTE
-        const to = from + DAY
-        const timing: Timing = { type: 'cron', cron, timezone: zone }
-        const expected = oracle(cron, zone, from, to)
-        expect(firesBetween(timing, from, to)).toEqual(expected)
-        expect(firesBack(timing, from, to)).toEqual(expected)
-      },
-    ),
-    { numRuns: 60 },
-  )
-})
+test(
+  'around any clock change the fires are those that a wall clock shows',
+  { tags: ['slow'] },
+  () => {
+    const zones = ['Europe/Berlin', 'America/New_York', 'Australia/Lord_Howe', 'Africa/Casablanca']
+    const changes = ['2025-03-30', '2025-10-26', '2025-03-09', '2025-11-02', '2025-10-05']
+    const days = [...changes, '2025-04-06', '2025-02-23', '2025-04-06']
+    const minutes = fc.constantFrom('0', '30', '15,45', '*/20', '59')
+    const hours = fc.constantFrom('*', '2', '1', '0-3', '1,2', '*/2', '3', '0-23')
+    fc.assert(
+      fc.property(
+        fc.constantFrom(...zones),
+        fc.constantFrom(...days),
+        fc.tuple(minutes, hours, fc.integer({ min: -20, max: 20 })),
+        (zone, day, [minute, hour, shift]) => {
+          const cron = `${minute} ${hour} * * *`
+          const from = Date.parse(day) + shift * 30 * MINUTE - 6 * 60 * MINUTE
+          const to = from + DAY
+          const timing: Timing = { type: 'cron', cron, timezone: zone }
+          const expected = oracle(cron, zone, from, to)
+          expect(firesBetween(timing, from, to)).toEqual(expected)
+          expect(firesBack(timing, from, to)).toEqual(expected)
+        },
+      ),
+      { numRuns: 60 },
+    )
+  },
+)
 
 test.each([
   ['Pacific/Apia', '0 12 * * *', '2011-12-28T23:00Z', ['2011-12-29T22:00Z', '2011-12-30T10:00Z']],

@@ -79,6 +79,7 @@ test.each([
   ['without any', null],
 ] as const)(
   'a transaction on another database, %s, is rejected and nothing is saved',
+  { tags: ['slow'] },
   async (_what, migrate) => {
     await using bench = await setup()
     const { mill, schema } = bench
@@ -143,7 +144,7 @@ test('a batch ends before an event that does not parse, and then the consumer fa
   expect(await savedOffset(mill, 'a')).toBe(4)
 })
 
-test('consume works on an embedded database', async () => {
+test('consume works on an embedded database', { tags: ['slow'] }, async () => {
   const database = await startPglite()
   const mill = await open(database, { migrate: 'auto', logger: false })
   try {

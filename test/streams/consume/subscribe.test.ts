@@ -211,22 +211,26 @@ test('an event that does not parse is an error with its offset, or is skipped', 
   expect(await mill.streams.read(strict, { onInvalid: 'skip' })).toHaveLength(3)
 })
 
-test('after lost connections a loop continues by itself and misses no event', async () => {
-  await using proxy = await proxyTo(await databaseOfFile())
-  await using bench = await setup({ database: proxy.url })
-  await using other = await setup({ schema: bench.schema })
-  const taken: number[] = []
-  const taking = (async () => {
-    for await (const { offset } of bench.mill.subscribe(orders, { as: 'a' })) {
-      taken.push(offset)
-      if (offset === 300) break
+test(
+  'after lost connections a loop continues by itself and misses no event',
+  { tags: ['slow'] },
+  async () => {
+    await using proxy = await proxyTo(await databaseOfFile())
+    await using bench = await setup({ database: proxy.url })
+    await using other = await setup({ schema: bench.schema })
+    const taken: number[] = []
+    const taking = (async () => {
+      for await (const { offset } of bench.mill.subscribe(orders, { as: 'a' })) {
+        taken.push(offset)
+        if (offset === 300) break
+      }
+    })()
+    for (let n = 1; n <= 300; n += 50) {
+      await other.mill.publishMany(orders, numbered(n, n + 49))
+      await until(() => taken.length >= n)
+      proxy.reset()
     }
-  })()
-  for (let n = 1; n <= 300; n += 50) {
-    await other.mill.publishMany(orders, numbered(n, n + 49))
-    await until(() => taken.length >= n)
-    proxy.reset()
-  }
-  await taking
-  expect(taken).toEqual(range(1, 300))
-})
+    await taking
+    expect(taken).toEqual(range(1, 300))
+  },
+)

@@ -37,55 +37,63 @@ test('a second subscriber with the same name waits as a standby, and takes over 
   expect((await taking).map(({ offset }) => offset)).toEqual([2, 3, 4])
 })
 
-test('a standby takes over when the lease of a lost subscriber has expired, with a greater token', async () => {
-  await using proxy = await proxyTo(await databaseOfFile())
-  await using bench = await setup()
-  await using lost = await setup({ schema: bench.schema, database: proxy.url })
-  const { mill } = bench
-  await mill.publishMany(orders, numbered(1, 4))
-  const mine = lost.mill.subscribe(orders, { as: 'a', lease: '1s' })[Symbol.asyncIterator]()
-  await mine.next()
-  await mine.next()
-  await until(async () => (await savedOffset(mill, 'a')) === 1)
-  proxy.freeze()
-  const taken = await takeUntil(mill.subscribe(orders, { as: 'a', lease: '1s' }), 4)
-  expect(taken.map(({ offset }) => offset)).toEqual([2, 3, 4])
-  const { rows } = await bench.sql.query('select token::int from consumers')
-  expect(rows).toEqual([{ token: 2 }])
-  proxy.thaw()
-  proxy.reset()
-})
+test(
+  'a standby takes over when the lease of a lost subscriber has expired, with a greater token',
+  { tags: ['slow'] },
+  async () => {
+    await using proxy = await proxyTo(await databaseOfFile())
+    await using bench = await setup()
+    await using lost = await setup({ schema: bench.schema, database: proxy.url })
+    const { mill } = bench
+    await mill.publishMany(orders, numbered(1, 4))
+    const mine = lost.mill.subscribe(orders, { as: 'a', lease: '1s' })[Symbol.asyncIterator]()
+    await mine.next()
+    await mine.next()
+    await until(async () => (await savedOffset(mill, 'a')) === 1)
+    proxy.freeze()
+    const taken = await takeUntil(mill.subscribe(orders, { as: 'a', lease: '1s' }), 4)
+    expect(taken.map(({ offset }) => offset)).toEqual([2, 3, 4])
+    const { rows } = await bench.sql.query('select token::int from consumers')
+    expect(rows).toEqual([{ token: 2 }])
+    proxy.thaw()
+    proxy.reset()
+  },
+)
 
-test('a subscriber whose connections die silently renews its lease on a new one in time', async () => {
-  await using proxy = await proxyTo(await databaseOfFile())
-  await using bench = await manualSetup({ database: proxy.url })
-  const { mill, sql, clock } = bench
-  await mill.publishMany(orders, numbered(1, 9))
-  const mine = mill.subscribe(orders, { as: 'a', lease: '30s' })[Symbol.asyncIterator]()
-  await mine.next()
-  const { rows } = await sql.query('select lease_ends_at from consumers')
-  using logged = notices(bench.schema)
-  proxy.killSilently()
-  clock.advance(10_000)
-  await until(() => logged.facts.some(({ error }) => String(error).includes('keep_consumer')))
-  const later = 'select from consumers where lease_ends_at > $1'
-  // Slowly, because the next attempt comes one second of this clock after the last one failed.
-  await until(
-    async () => {
-      if (clock.now() < NOON + 29_000) clock.advance(1_000)
-      return (await sql.query(later, [rows[0].lease_ends_at])).rows.length > 0
-    },
-    { every: 300 },
-  )
-  // Else closing waits for statements on these connections. Those that fail are retried as the clock moves.
-  proxy.reset()
-  const closing = { isOver: false }
-  void mill.close().then(() => (closing.isOver = true))
-  await until(() => {
-    clock.advance(100)
-    return closing.isOver
-  })
-})
+test(
+  'a subscriber whose connections die silently renews its lease on a new one in time',
+  { tags: ['slow'] },
+  async () => {
+    await using proxy = await proxyTo(await databaseOfFile())
+    await using bench = await manualSetup({ database: proxy.url })
+    const { mill, sql, clock } = bench
+    await mill.publishMany(orders, numbered(1, 9))
+    const mine = mill.subscribe(orders, { as: 'a', lease: '30s' })[Symbol.asyncIterator]()
+    await mine.next()
+    const { rows } = await sql.query('select lease_ends_at from consumers')
+    using logged = notices(bench.schema)
+    proxy.killSilently()
+    clock.advance(10_000)
+    await until(() => logged.facts.some(({ error }) => String(error).includes('keep_consumer')))
+    const later = 'select from consumers where lease_ends_at > $1'
+    // Slowly, because the next attempt comes one second of this clock after the last one failed.
+    await until(
+      async () => {
+        if (clock.now() < NOON + 29_000) clock.advance(1_000)
+        return (await sql.query(later, [rows[0].lease_ends_at])).rows.length > 0
+      },
+      { every: 300 },
+    )
+    // Else closing waits for statements on these connections. Those that fail are retried as the clock moves.
+    proxy.reset()
+    const closing = { isOver: false }
+    void mill.close().then(() => (closing.isOver = true))
+    await until(() => {
+      clock.advance(100)
+      return closing.isOver
+    })
+  },
+)
 
 test('a subscriber that lost its name gets a LeaseLostError and saves nothing', async () => {
   await using bench = await manualSetup()
@@ -173,47 +181,51 @@ test('a process that was suspended while taking a name becomes a standby if anot
   expect(await taking).toBeNull()
 })
 
-test('a process that was suspended finds that another has taken its name', async () => {
-  await using bench = await setup()
-  const { mill } = bench
-  await mill.publishMany(orders, numbered(1, 200))
-  const program = new URL('../../processes/stream-consumer.mjs', import.meta.url).pathname
-  const config = JSON.stringify({
-    url: bench.url,
-    schema: bench.schema,
-    as: 'a',
-    lease: 1_000,
-    ms: 20,
-  })
-  const child = fork(program, [config], { stdio: ['ignore', 'inherit', 'inherit', 'ipc'] })
-  const messages: { what: string; offset?: number; code?: string }[] = []
-  child.on('message', (message: { what: string; offset?: number; code?: string }) => {
-    messages.push(message)
-  })
-  try {
-    await until(() => messages.length >= 5)
-    await until(async () => ((await savedOffset(mill, 'a')) ?? 0) > 0)
-    child.kill('SIGSTOP')
-    const saved = await savedOffset(mill, 'a')
-    const stop = new AbortController()
-    const taken: number[] = []
-    let count = 0
-    for await (const { offset } of mill.subscribe(orders, { as: 'a', signal: stop.signal })) {
-      if (taken.length === 0) {
-        count = messages.length
-        child.kill('SIGCONT')
+test(
+  'a process that was suspended finds that another has taken its name',
+  { tags: ['slow'] },
+  async () => {
+    await using bench = await setup()
+    const { mill } = bench
+    await mill.publishMany(orders, numbered(1, 200))
+    const program = new URL('../../processes/stream-consumer.mjs', import.meta.url).pathname
+    const config = JSON.stringify({
+      url: bench.url,
+      schema: bench.schema,
+      as: 'a',
+      lease: 1_000,
+      ms: 20,
+    })
+    const child = fork(program, [config], { stdio: ['ignore', 'inherit', 'inherit', 'ipc'] })
+    const messages: { what: string; offset?: number; code?: string }[] = []
+    child.on('message', (message: { what: string; offset?: number; code?: string }) => {
+      messages.push(message)
+    })
+    try {
+      await until(() => messages.length >= 5)
+      await until(async () => ((await savedOffset(mill, 'a')) ?? 0) > 0)
+      child.kill('SIGSTOP')
+      const saved = await savedOffset(mill, 'a')
+      const stop = new AbortController()
+      const taken: number[] = []
+      let count = 0
+      for await (const { offset } of mill.subscribe(orders, { as: 'a', signal: stop.signal })) {
+        if (taken.length === 0) {
+          count = messages.length
+          child.kill('SIGCONT')
+        }
+        taken.push(offset)
+        if (messages.some(({ what }) => what === 'lost') && taken.length >= 50) stop.abort()
+        else if (offset === 200) break
       }
-      taken.push(offset)
-      if (messages.some(({ what }) => what === 'lost') && taken.length >= 50) stop.abort()
-      else if (offset === 200) break
+      expect(taken[0]).toBeGreaterThan(saved ?? 0)
+      await until(() => messages.some(({ what }) => what === 'lost'))
+      expect(messages.find(({ what }) => what === 'lost')).toMatchObject({ code: 'LEASE_LOST' })
+      // It may have been about to report one more event. After that it starts no other.
+      const after = messages.slice(count).filter(({ what }) => what === 'event')
+      expect(after.length).toBeLessThanOrEqual(1)
+    } finally {
+      child.kill('SIGKILL')
     }
-    expect(taken[0]).toBeGreaterThan(saved ?? 0)
-    await until(() => messages.some(({ what }) => what === 'lost'))
-    expect(messages.find(({ what }) => what === 'lost')).toMatchObject({ code: 'LEASE_LOST' })
-    // It may have been about to report one more event. After that it starts no other.
-    const after = messages.slice(count).filter(({ what }) => what === 'event')
-    expect(after.length).toBeLessThanOrEqual(1)
-  } finally {
-    child.kill('SIGKILL')
-  }
-})
+  },
+)

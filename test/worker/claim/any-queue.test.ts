@@ -16,41 +16,49 @@ const visit = defineJob('visit', { input: typed<string>() })
 const heavy = defineJob('heavy', { input: typed<string>() })
 
 describe.each([{ wake: 'listen' }, { wake: 'poll' }] as const)('with wake: $wake', (options) => {
-  test('a worker on a pattern serves queues that did not exist when it started', async () => {
-    await using t = await setup(options)
-    await using other = await setup({ ...options, schema: t.schema })
-    const started: string[] = []
-    await t.mill
-      .worker({ queues: ['tenant-*'] })
-      .handle(visit, (name) => void started.push(name))
-      .start()
-    if (options.wake === 'listen') await until(() => isListening(t))
-    await other.mill.enqueue(visit, 'mail', { queue: 'mail' })
-    for (const queue of ['tenant-1', 'tenant-2', 'tenant-1']) {
-      const { id } = await other.mill.enqueue(visit, queue, { queue })
-      expect(await other.mill.jobs.wait(id)).toMatchObject({ state: 'completed' })
-    }
-    expect(started).toEqual(['tenant-1', 'tenant-2', 'tenant-1'])
-    expect(await countRows(t.sql, t.schema)).toMatchObject({ ready: 1, finished: 3 })
-  })
+  test(
+    'a worker on a pattern serves queues that did not exist when it started',
+    { tags: ['slow'] },
+    async () => {
+      await using t = await setup(options)
+      await using other = await setup({ ...options, schema: t.schema })
+      const started: string[] = []
+      await t.mill
+        .worker({ queues: ['tenant-*'] })
+        .handle(visit, (name) => void started.push(name))
+        .start()
+      if (options.wake === 'listen') await until(() => isListening(t))
+      await other.mill.enqueue(visit, 'mail', { queue: 'mail' })
+      for (const queue of ['tenant-1', 'tenant-2', 'tenant-1']) {
+        const { id } = await other.mill.enqueue(visit, queue, { queue })
+        expect(await other.mill.jobs.wait(id)).toMatchObject({ state: 'completed' })
+      }
+      expect(started).toEqual(['tenant-1', 'tenant-2', 'tenant-1'])
+      expect(await countRows(t.sql, t.schema)).toMatchObject({ ready: 1, finished: 3 })
+    },
+  )
 })
 
-test('a notification leads to one claim of just that queue, however many others there are', async () => {
-  await using t = await setup()
-  await using other = await setup({ schema: t.schema })
-  await other.mill.enqueueMany(visit, names(500), (name) => ({ queue: name, delay: '1h' }))
-  await t.mill
-    .worker({ queues: 'all' })
-    .handle(visit, () => undefined)
-    .start()
-  await until(() => isListening(t))
-  using statements = watchStatements(t.schema)
-  await statements.quiet(1_500)
-  const before = statements.count('claim_jobs')
-  const { id } = await other.mill.enqueue(visit, 'now', { queue: 'tenant 7' })
-  await other.mill.jobs.wait(id)
-  expect(statements.count('claim_jobs')).toBe(before + 1)
-})
+test(
+  'a notification leads to one claim of just that queue, however many others there are',
+  { tags: ['slow'] },
+  async () => {
+    await using t = await setup()
+    await using other = await setup({ schema: t.schema })
+    await other.mill.enqueueMany(visit, names(500), (name) => ({ queue: name, delay: '1h' }))
+    await t.mill
+      .worker({ queues: 'all' })
+      .handle(visit, () => undefined)
+      .start()
+    await until(() => isListening(t))
+    using statements = watchStatements(t.schema)
+    await statements.quiet(1_500)
+    const before = statements.count('claim_jobs')
+    const { id } = await other.mill.enqueue(visit, 'now', { queue: 'tenant 7' })
+    await other.mill.jobs.wait(id)
+    expect(statements.count('claim_jobs')).toBe(before + 1)
+  },
+)
 
 test('two workers on all queues run each job of 300 queues once', async () => {
   await using t = await setup()
@@ -165,35 +173,39 @@ test('a worker claims nothing from a paused queue until it is resumed', async ()
   await until(() => started.includes('b'), { ms: 10_000 })
 })
 
-test('a job that is due later starts on time, also behind jobs that were just claimed', async () => {
-  await using t = await manualSetup()
-  const started: string[] = []
-  await t.mill
-    .worker({ queues: 'all' })
-    .handle(visit, (name) => void started.push(name))
-    .start()
-  await until(() => isListening(t))
-  await t.mill.enqueue(visit, 'sooner', { queue: 'a', delay: '10s' })
-  await t.mill.enqueue(visit, 'later', { queue: 'a', delay: '20s' })
-  // So late that nothing announces it: the poll finds it.
-  await t.mill.enqueue(visit, 'unannounced', { queue: 'b', delay: '50s' })
-  using statements = watchStatements(t.schema)
-  await statements.quiet()
-  t.clock.advance(9_999)
-  await statements.quiet()
-  expect(started).toEqual([])
-  t.clock.advance(1)
-  await until(() => started.length === 1)
-  await statements.quiet()
-  t.clock.advance(10_000)
-  await until(() => started.length === 2)
-  await statements.quiet()
-  t.clock.advance(29_999)
-  await statements.quiet()
-  t.clock.advance(1)
-  await until(() => started.length === 3)
-  expect(started).toEqual(['sooner', 'later', 'unannounced'])
-})
+test(
+  'a job that is due later starts on time, also behind jobs that were just claimed',
+  { tags: ['slow'] },
+  async () => {
+    await using t = await manualSetup()
+    const started: string[] = []
+    await t.mill
+      .worker({ queues: 'all' })
+      .handle(visit, (name) => void started.push(name))
+      .start()
+    await until(() => isListening(t))
+    await t.mill.enqueue(visit, 'sooner', { queue: 'a', delay: '10s' })
+    await t.mill.enqueue(visit, 'later', { queue: 'a', delay: '20s' })
+    // So late that nothing announces it: the poll finds it.
+    await t.mill.enqueue(visit, 'unannounced', { queue: 'b', delay: '50s' })
+    using statements = watchStatements(t.schema)
+    await statements.quiet()
+    t.clock.advance(9_999)
+    await statements.quiet()
+    expect(started).toEqual([])
+    t.clock.advance(1)
+    await until(() => started.length === 1)
+    await statements.quiet()
+    t.clock.advance(10_000)
+    await until(() => started.length === 2)
+    await statements.quiet()
+    t.clock.advance(29_999)
+    await statements.quiet()
+    t.clock.advance(1)
+    await until(() => started.length === 3)
+    expect(started).toEqual(['sooner', 'later', 'unannounced'])
+  },
+)
 
 test('jobs of kinds that the worker does not know stay pending, and hide none of those it knows', async () => {
   await using t = await setup()

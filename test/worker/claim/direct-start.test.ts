@@ -110,24 +110,28 @@ test('without notifications, too, jobs that found no free slot run before those 
   expect(names).toEqual(['a', 'b', 'c'])
 })
 
-test('a job whose direct start got no response goes back to its position, and runs like any other', async () => {
-  await using proxy = await proxyTo(await databaseOfFile())
-  await using t = await setup({ database: proxy.url })
-  const { mill, sql, schema } = t
-  await using worker = mill.worker({ poll: '1s' }).handle(visit, (name) => name)
-  await worker.start()
-  await untilIdle(t)
-  const lost = proxy.dropResponse('enqueue_starting_job')
-  const enqueued = mill.enqueue(visit, 'a')
-  await lost
-  const { id, outcome } = await enqueued
-  expect(outcome).toBe('inserted')
-  await until(async () => (await countRows(sql, schema)).finished === 1)
-  expect(await mill.jobs.get(id)).toMatchObject({ state: 'completed', run: 1, failures: 0 })
-  expect(await collect(mill.jobs.journal(id))).toMatchObject([{ outcome: 'completed', run: 1 }])
-  await assertEachJobInOneTable(sql, schema)
-  await assertRunsRecordedOnce(sql, schema)
-})
+test(
+  'a job whose direct start got no response goes back to its position, and runs like any other',
+  { tags: ['slow'] },
+  async () => {
+    await using proxy = await proxyTo(await databaseOfFile())
+    await using t = await setup({ database: proxy.url })
+    const { mill, sql, schema } = t
+    await using worker = mill.worker({ poll: '1s' }).handle(visit, (name) => name)
+    await worker.start()
+    await untilIdle(t)
+    const lost = proxy.dropResponse('enqueue_starting_job')
+    const enqueued = mill.enqueue(visit, 'a')
+    await lost
+    const { id, outcome } = await enqueued
+    expect(outcome).toBe('inserted')
+    await until(async () => (await countRows(sql, schema)).finished === 1)
+    expect(await mill.jobs.get(id)).toMatchObject({ state: 'completed', run: 1, failures: 0 })
+    expect(await collect(mill.jobs.journal(id))).toMatchObject([{ outcome: 'completed', run: 1 }])
+    await assertEachJobInOneTable(sql, schema)
+    await assertRunsRecordedOnce(sql, schema)
+  },
+)
 
 test('a job whose direct start failed is enqueued without it, and its slot is free again', async () => {
   await using t = await setup()
@@ -151,33 +155,39 @@ test('a job whose direct start failed is enqueued without it, and its slot is fr
   expect(enqueued).toEqual(['enqueue_starting_job', 'enqueue_job'])
 })
 
-test('a direct start whose response arrives after its lease is over runs nothing', async () => {
-  await using proxy = await proxyTo(await databaseOfFile())
-  await using t = await setup({ database: proxy.url })
-  await using direct = await setup({ schema: t.schema })
-  const { sql } = direct
-  const short = defineJob('short', { lease: '1s' })
-  const started: number[] = []
-  await using worker = t.mill.worker().handle(short, (_input, run) => void started.push(run.number))
-  await worker.start()
-  await untilIdle(t)
-  await sql.query('begin; lock table leases in share mode')
-  const enqueued = t.mill.enqueue(short)
-  const blocked = `select 1 from pg_stat_activity
+test(
+  'a direct start whose response arrives after its lease is over runs nothing',
+  { tags: ['slow'] },
+  async () => {
+    await using proxy = await proxyTo(await databaseOfFile())
+    await using t = await setup({ database: proxy.url })
+    await using direct = await setup({ schema: t.schema })
+    const { sql } = direct
+    const short = defineJob('short', { lease: '1s' })
+    const started: number[] = []
+    await using worker = t.mill
+      .worker()
+      .handle(short, (_input, run) => void started.push(run.number))
+    await worker.start()
+    await untilIdle(t)
+    await sql.query('begin; lock table leases in share mode')
+    const enqueued = t.mill.enqueue(short)
+    const blocked = `select 1 from pg_stat_activity
     where datname = current_database() and wait_event_type = 'Lock' and application_name like 'millrace enqueue%'`
-  await until(async () => (await sql.query(blocked)).rows.length > 0)
-  proxy.delay(Number.POSITIVE_INFINITY)
-  await sql.query('commit')
-  const over = `select from leases where lease_ends_at < clock_timestamp()`
-  await until(async () => (await sql.query(over)).rows.length === 1)
-  proxy.delay(0)
-  const { id } = await enqueued
-  await until(async () => (await countRows(sql, t.schema)).finished === 1)
-  expect(await direct.mill.jobs.get(id)).toMatchObject({ state: 'completed', run: 1 })
-  expect(started).toEqual([1])
-  const claimedLater = `select from all_jobs where started_at > created_at + interval '0.9 seconds'`
-  expect((await sql.query(claimedLater)).rows).toHaveLength(1)
-})
+    await until(async () => (await sql.query(blocked)).rows.length > 0)
+    proxy.delay(Number.POSITIVE_INFINITY)
+    await sql.query('commit')
+    const over = `select from leases where lease_ends_at < clock_timestamp()`
+    await until(async () => (await sql.query(over)).rows.length === 1)
+    proxy.delay(0)
+    const { id } = await enqueued
+    await until(async () => (await countRows(sql, t.schema)).finished === 1)
+    expect(await direct.mill.jobs.get(id)).toMatchObject({ state: 'completed', run: 1 })
+    expect(started).toEqual([1])
+    const claimedLater = `select from all_jobs where started_at > created_at + interval '0.9 seconds'`
+    expect((await sql.query(claimedLater)).rows).toHaveLength(1)
+  },
+)
 
 test('a direct start whose response arrives after the stop puts the job back without a run', async () => {
   await using t = await setup()

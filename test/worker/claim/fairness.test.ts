@@ -73,21 +73,25 @@ test('when the priority whose turn it is has no jobs, another one takes the slot
   await until(() => runs.names.length === 61)
 })
 
-test('the next claim takes a job of a higher priority than all that were known to wait', async () => {
-  await using bench = await setup()
-  const { mill } = bench
-  const started: number[] = []
-  await fill(mill, [5, 8], 300)
-  const worker = mill.worker({ concurrency: 4, ahead: 0 }).handle(visit, async (priority) => {
-    started.push(priority)
-    if (started.length === 40) await mill.enqueueMany(visit, [0, 0, 0], { priority: 0 })
-  })
-  await worker.start()
-  await until(() => started.length === 603)
-  const urgent = started.flatMap((priority, index) => (priority === 0 ? [index] : []))
-  expect(urgent).toHaveLength(3)
-  expect(urgent.at(-1)).toBeLessThan(60)
-})
+test(
+  'the next claim takes a job of a higher priority than all that were known to wait',
+  { tags: ['slow'] },
+  async () => {
+    await using bench = await setup()
+    const { mill } = bench
+    const started: number[] = []
+    await fill(mill, [5, 8], 300)
+    const worker = mill.worker({ concurrency: 4, ahead: 0 }).handle(visit, async (priority) => {
+      started.push(priority)
+      if (started.length === 40) await mill.enqueueMany(visit, [0, 0, 0], { priority: 0 })
+    })
+    await worker.start()
+    await until(() => started.length === 603)
+    const urgent = started.flatMap((priority, index) => (priority === 0 ? [index] : []))
+    expect(urgent).toHaveLength(3)
+    expect(urgent.at(-1)).toBeLessThan(60)
+  },
+)
 
 test('each queue rotates its priorities separately, and the queues still take turns', async () => {
   await using bench = await setup()

@@ -8,25 +8,29 @@ import { until } from '../../support/until.ts'
 const mail = defineJob('mail')
 const POLLS = new Set(['poll_all', 'next_due', 'read_queues', 'soonest_schedules'])
 
-test('an idle worker without notifications polls with one statement a second', async () => {
-  await using t = await manualSetup({ wake: 'poll' })
-  using sent = watchStatements(t.schema)
-  await t.mill
-    .worker()
-    .handle(mail, () => undefined)
-    .start()
-  async function passSecond(): Promise<void> {
-    t.clock.advance(1_000)
+test(
+  'an idle worker without notifications polls with one statement a second',
+  { tags: ['slow'] },
+  async () => {
+    await using t = await manualSetup({ wake: 'poll' })
+    using sent = watchStatements(t.schema)
+    await t.mill
+      .worker()
+      .handle(mail, () => undefined)
+      .start()
+    async function passSecond(): Promise<void> {
+      t.clock.advance(1_000)
+      await sent.quiet()
+    }
     await sent.quiet()
-  }
-  await sent.quiet()
-  await passSecond()
-  await passSecond()
-  const before = sent.names.length
-  for (let second = 0; second < 3; second += 1) await passSecond()
-  const polls = sent.names.slice(before).filter((name) => POLLS.has(name))
-  expect(polls).toEqual(['poll_all', 'poll_all', 'poll_all'])
-})
+    await passSecond()
+    await passSecond()
+    const before = sent.names.length
+    for (let second = 0; second < 3; second += 1) await passSecond()
+    const polls = sent.names.slice(before).filter((name) => POLLS.has(name))
+    expect(polls).toEqual(['poll_all', 'poll_all', 'poll_all'])
+  },
+)
 
 test('that statement finds a resumed queue and a new schedule', async () => {
   await using t = await manualSetup({ wake: 'poll' })

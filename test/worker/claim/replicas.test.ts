@@ -57,7 +57,7 @@ async function enqueueInTransaction(
   await tx.query('commit')
 }
 
-test('one worker of a fleet claims a new job', async () => {
+test('one worker of a fleet claims a new job', { tags: ['slow'] }, async () => {
   await using t = await manualSetup()
   let ran = 0
   await fleet(t, () => void (ran += 1), { concurrency: 5 })
@@ -79,88 +79,108 @@ test('a worker that cannot take all jobs wakes the others at once', async () => 
   expect(runs.names).toHaveLength(WORKERS)
 })
 
-test('a job that was left to a dead worker starts within a second', async () => {
-  await using t = await manualSetup()
-  using sent = watchStatements(t.schema)
-  let ran = 0
-  await fleet(t, () => void (ran += 1), { dead: 5_000 })
-  await enqueueInTransaction(t)
-  await sent.quiet()
-  t.clock.advance(900)
-  await until(() => ran === 1)
-  expect(ran).toBe(1)
-})
+test(
+  'a job that was left to a dead worker starts within a second',
+  { tags: ['slow'] },
+  async () => {
+    await using t = await manualSetup()
+    using sent = watchStatements(t.schema)
+    let ran = 0
+    await fleet(t, () => void (ran += 1), { dead: 5_000 })
+    await enqueueInTransaction(t)
+    await sent.quiet()
+    t.clock.advance(900)
+    await until(() => ran === 1)
+    expect(ran).toBe(1)
+  },
+)
 
 test.each([
   ['announced', 2_000],
   ['found by polling', 31_000],
-])('delayed jobs that are %s start on time, with few claims', async (_how, delay) => {
-  await using t = await manualSetup()
-  let ran = 0
-  await fleet(t, () => void (ran += 1), { concurrency: 5 })
-  using sent = watchStatements(t.schema)
-  const JOBS = 8
-  for (let job = 0; job < JOBS; job += 1)
-    await t.mill.enqueue(mail, job, { delay: delay + 20 * job })
-  await sent.quiet()
-  t.clock.advance(delay - 20)
-  await sent.quiet()
-  const before = sent.count('claim_jobs')
-  for (let job = 1; job <= JOBS; job += 1) {
-    t.clock.advance(20)
-    await until(() => ran === job)
-    await sent.quiet(50)
-  }
-  expect(sent.count('claim_jobs') - before).toBeLessThanOrEqual(WORKERS + 3 * JOBS)
-})
-
-test('occasional notifications do not postpone the check for a job of a dead worker', async () => {
-  await using t = await manualSetup()
-  using sent = watchStatements(t.schema)
-  let ran = 0
-  await fleet(t, () => void (ran += 1), { dead: 5_000 })
-  // After these the workers sleep until their next poll.
-  for (let second = 0; second < 3; second += 1) {
-    t.clock.advance(1_000)
+])(
+  'delayed jobs that are %s start on time, with few claims',
+  { tags: ['slow'] },
+  async (_how, delay) => {
+    await using t = await manualSetup()
+    let ran = 0
+    await fleet(t, () => void (ran += 1), { concurrency: 5 })
+    using sent = watchStatements(t.schema)
+    const JOBS = 8
+    for (let job = 0; job < JOBS; job += 1)
+      await t.mill.enqueue(mail, job, { delay: delay + 20 * job })
     await sent.quiet()
-  }
-  for (let job = 0; job < 3; job += 1) {
-    await enqueueInTransaction(t)
-    await sent.quiet(50)
-    t.clock.advance(300)
-  }
-  await until(() => ran > 0)
-  expect(ran).toBeGreaterThan(0)
-})
+    t.clock.advance(delay - 20)
+    await sent.quiet()
+    const before = sent.count('claim_jobs')
+    for (let job = 1; job <= JOBS; job += 1) {
+      t.clock.advance(20)
+      await until(() => ran === job)
+      await sent.quiet(50)
+    }
+    expect(sent.count('claim_jobs') - before).toBeLessThanOrEqual(WORKERS + 3 * JOBS)
+  },
+)
 
-test('a delayed job that was left to a dead worker starts within a second', async () => {
-  await using t = await manualSetup()
-  using sent = watchStatements(t.schema)
-  let ran = 0
-  await fleet(t, () => void (ran += 1), { dead: 5_000 })
-  await t.mill.enqueue(mail, 1, { delay: 500 })
-  await sent.quiet()
-  t.clock.advance(500 + 900)
-  await until(() => ran === 1)
-  expect(ran).toBe(1)
-})
+test(
+  'occasional notifications do not postpone the check for a job of a dead worker',
+  { tags: ['slow'] },
+  async () => {
+    await using t = await manualSetup()
+    using sent = watchStatements(t.schema)
+    let ran = 0
+    await fleet(t, () => void (ran += 1), { dead: 5_000 })
+    // After these the workers sleep until their next poll.
+    for (let second = 0; second < 3; second += 1) {
+      t.clock.advance(1_000)
+      await sent.quiet()
+    }
+    for (let job = 0; job < 3; job += 1) {
+      await enqueueInTransaction(t)
+      await sent.quiet(50)
+      t.clock.advance(300)
+    }
+    await until(() => ran > 0)
+    expect(ran).toBeGreaterThan(0)
+  },
+)
 
-test('a worker that is full when its delayed job is due wakes the others', async () => {
-  await using t = await manualSetup()
-  using sent = watchStatements(t.schema)
-  using runs = gate()
-  await fleet(t, (n) => runs.enter(String(n)))
-  for (let job = 0; job < WORKERS; job += 1)
-    await t.mill.enqueue(mail, job, { delay: 100 + 20 * job })
-  await sent.quiet()
-  t.clock.advance(80)
-  for (let job = 1; job <= WORKERS; job += 1) {
-    t.clock.advance(20)
-    await until(() => runs.now === job)
-    await sent.quiet(50)
-  }
-  expect(runs.names).toHaveLength(WORKERS)
-})
+test(
+  'a delayed job that was left to a dead worker starts within a second',
+  { tags: ['slow'] },
+  async () => {
+    await using t = await manualSetup()
+    using sent = watchStatements(t.schema)
+    let ran = 0
+    await fleet(t, () => void (ran += 1), { dead: 5_000 })
+    await t.mill.enqueue(mail, 1, { delay: 500 })
+    await sent.quiet()
+    t.clock.advance(500 + 900)
+    await until(() => ran === 1)
+    expect(ran).toBe(1)
+  },
+)
+
+test(
+  'a worker that is full when its delayed job is due wakes the others',
+  { tags: ['slow'] },
+  async () => {
+    await using t = await manualSetup()
+    using sent = watchStatements(t.schema)
+    using runs = gate()
+    await fleet(t, (n) => runs.enter(String(n)))
+    for (let job = 0; job < WORKERS; job += 1)
+      await t.mill.enqueue(mail, job, { delay: 100 + 20 * job })
+    await sent.quiet()
+    t.clock.advance(80)
+    for (let job = 1; job <= WORKERS; job += 1) {
+      t.clock.advance(20)
+      await until(() => runs.now === job)
+      await sent.quiet(50)
+    }
+    expect(runs.names).toHaveLength(WORKERS)
+  },
+)
 
 test('further notifications postpone a check, but not beyond its max delay', () => {
   const clock = createManualClock(NOON)

@@ -8,30 +8,34 @@ const visit = defineJob('visit', { input: typed<number>() })
 const JOBS = 20_000
 const SLOTS = 100
 
-test('a worker drains 20 000 jobs that waited before its start at full speed at once', async () => {
-  await using t = await setup()
-  const { mill, schema } = t
-  using statements = watchStatements(schema)
-  let done = 0
-  const worker = mill.worker({ concurrency: SLOTS }).handle(visit, () => {
-    done += 1
-  })
-  await mill.enqueueMany(
-    visit,
-    Array.from({ length: JOBS }, (_, number) => number),
-  )
-  const startedAt = performance.now()
-  await worker.start()
-  await until(() => done === JOBS, { ms: 120_000 })
+test(
+  'a worker drains 20 000 jobs that waited before its start at full speed at once',
+  { tags: ['slow'], timeout: 300_000 },
+  async () => {
+    await using t = await setup()
+    const { mill, schema } = t
+    using statements = watchStatements(schema)
+    let done = 0
+    const worker = mill.worker({ concurrency: SLOTS }).handle(visit, () => {
+      done += 1
+    })
+    await mill.enqueueMany(
+      visit,
+      Array.from({ length: JOBS }, (_, number) => number),
+    )
+    const startedAt = performance.now()
+    await worker.start()
+    await until(() => done === JOBS, { ms: 120_000 })
 
-  // Full speed: claims return as many jobs as there are slots for, and more, and none waits for a
-  // poll.
-  expect(statements.count('claim_jobs')).toBeLessThan(JOBS / SLOTS)
-  expect(performance.now() - startedAt).toBeLessThan(MAX_DURATION_MS)
-  await worker.stop()
-  expect(await countRows(t.sql, schema)).toMatchObject({ ready: 0, leases: 0, finished: JOBS })
-  await assertEachJobInOneTable(t.sql, schema)
-}, 300_000)
+    // Full speed: claims return as many jobs as there are slots for, and more, and none waits for a
+    // poll.
+    expect(statements.count('claim_jobs')).toBeLessThan(JOBS / SLOTS)
+    expect(performance.now() - startedAt).toBeLessThan(MAX_DURATION_MS)
+    await worker.stop()
+    expect(await countRows(t.sql, schema)).toMatchObject({ ready: 0, leases: 0, finished: JOBS })
+    await assertEachJobInOneTable(t.sql, schema)
+  },
+)
 
 // It takes two seconds; at one claim per poll it would take a hundred minutes.
 const MAX_DURATION_MS = 60_000

@@ -65,18 +65,23 @@ test('a worker wakes at the earliest due time of its queues, not before', async 
   expect(started.slice(5)).toEqual(['sooner', 'later'])
 })
 
-test('a job that is due later than a timer can wait does not make the worker spin', async () => {
-  await using bench = await idleWorker()
-  using statements = watchStatements(bench.schema)
-  await bench.mill.enqueue(visit, 'far', { delay: '52w' })
-  await bench.mill.enqueue(visit, 'near')
-  await until(() => bench.started.includes('near'))
-  await statements.quiet(500)
-})
+test(
+  'a job that is due later than a timer can wait does not make the worker spin',
+  { tags: ['slow'] },
+  async () => {
+    await using bench = await idleWorker()
+    using statements = watchStatements(bench.schema)
+    await bench.mill.enqueue(visit, 'far', { delay: '52w' })
+    await bench.mill.enqueue(visit, 'near')
+    await until(() => bench.started.includes('near'))
+    await statements.quiet(500)
+  },
+)
 
 // These tests mostly wait, so they run concurrently.
 test.concurrent.each(LISTENER_OR_NOT)(
   'due rows that an open transaction locked start soon after it rolls back, with $wake',
+  { tags: ['slow'] },
   async (options) => {
     await using bench = await idleWorker(options)
     const { mill, sql, started } = bench
@@ -94,6 +99,7 @@ test.concurrent.each(LISTENER_OR_NOT)(
 
 test.each(LISTENER_OR_NOT)(
   'a job that commits long after later ones is found, with $wake',
+  { tags: ['slow'] },
   async (options) => {
     await using bench = await idleWorker(options)
     const { mill, sql, started } = bench
@@ -107,66 +113,78 @@ test.each(LISTENER_OR_NOT)(
   },
 )
 
-test('a job that commits late is found while a stream of others keeps the worker busy', async () => {
-  await using bench = await idleWorker({ wake: 'poll' })
-  const { mill, sql, started } = bench
-  await sql.query('begin')
-  await mill.in(sql).enqueue(visit, 'late')
-  await until(() => isOld(bench))
-  const stream = repeatUntilStopped(() =>
-    mill.enqueueMany(
-      visit,
-      Array.from({ length: 50 }, () => 'more'),
-    ),
-  )
-  try {
-    await until(() => started.length > 500)
+test(
+  'a job that commits late is found while a stream of others keeps the worker busy',
+  { tags: ['slow'] },
+  async () => {
+    await using bench = await idleWorker({ wake: 'poll' })
+    const { mill, sql, started } = bench
+    await sql.query('begin')
+    await mill.in(sql).enqueue(visit, 'late')
+    await until(() => isOld(bench))
+    const stream = repeatUntilStopped(() =>
+      mill.enqueueMany(
+        visit,
+        Array.from({ length: 50 }, () => 'more'),
+      ),
+    )
+    try {
+      await until(() => started.length > 500)
+      await sql.query('commit')
+      await until(() => started.includes('late'), { ms: 15_000 })
+    } finally {
+      await stream.stop()
+    }
+  },
+)
+
+test(
+  'a job that commits late is found while others are always due within a second',
+  { tags: ['slow'] },
+  async () => {
+    await using bench = await idleWorker({ wake: 'poll' })
+    const { mill, sql, started } = bench
+    await sql.query('begin')
+    await mill.in(sql).enqueue(visit, 'late')
+    await until(() => isOld(bench))
+    const delays = Array.from({ length: 50 }, (_, index) => index * 400)
+    for (const delay of delays) await mill.enqueue(visit, 'tick', { delay })
     await sql.query('commit')
     await until(() => started.includes('late'), { ms: 15_000 })
-  } finally {
-    await stream.stop()
-  }
-})
+    expect(started.filter((name) => name === 'tick').length).toBeLessThan(delays.length)
+  },
+)
 
-test('a job that commits late is found while others are always due within a second', async () => {
-  await using bench = await idleWorker({ wake: 'poll' })
-  const { mill, sql, started } = bench
-  await sql.query('begin')
-  await mill.in(sql).enqueue(visit, 'late')
-  await until(() => isOld(bench))
-  const delays = Array.from({ length: 50 }, (_, index) => index * 400)
-  for (const delay of delays) await mill.enqueue(visit, 'tick', { delay })
-  await sql.query('commit')
-  await until(() => started.includes('late'), { ms: 15_000 })
-  expect(started.filter((name) => name === 'tick').length).toBeLessThan(delays.length)
-})
-
-test('an idle worker queries once per poll interval, and still finds a job that commits late', async () => {
-  await using bench = await manualSetup()
-  const { mill, sql, clock } = bench
-  const started: string[] = []
-  const worker = mill.worker({ poll: '30s' }).handle(visit, (name) => {
-    started.push(name)
-  })
-  await mill.enqueue(visit, 'first')
-  await worker.start()
-  await until(() => started.length === 1 && isListening(bench))
-  using statements = watchStatements(bench.schema)
-  await statements.quiet()
-  clock.advance(30_000)
-  await statements.quiet()
-  const queryCounts = (): readonly number[] =>
-    ['next_due', 'look_before_marks', 'claim_jobs'].map((name) => statements.count(name))
-  const [due = 0, rescans, claims] = queryCounts()
-  clock.advance(30_000)
-  await statements.quiet()
-  clock.advance(30_000)
-  await statements.quiet()
-  expect(queryCounts()).toEqual([due + 2, rescans, claims])
-  await insertUnannouncedJob(sql)
-  clock.advance(30_000)
-  await until(() => started.includes('old'))
-})
+test(
+  'an idle worker queries once per poll interval, and still finds a job that commits late',
+  { tags: ['slow'] },
+  async () => {
+    await using bench = await manualSetup()
+    const { mill, sql, clock } = bench
+    const started: string[] = []
+    const worker = mill.worker({ poll: '30s' }).handle(visit, (name) => {
+      started.push(name)
+    })
+    await mill.enqueue(visit, 'first')
+    await worker.start()
+    await until(() => started.length === 1 && isListening(bench))
+    using statements = watchStatements(bench.schema)
+    await statements.quiet()
+    clock.advance(30_000)
+    await statements.quiet()
+    const queryCounts = (): readonly number[] =>
+      ['next_due', 'look_before_marks', 'claim_jobs'].map((name) => statements.count(name))
+    const [due = 0, rescans, claims] = queryCounts()
+    clock.advance(30_000)
+    await statements.quiet()
+    clock.advance(30_000)
+    await statements.quiet()
+    expect(queryCounts()).toEqual([due + 2, rescans, claims])
+    await insertUnannouncedJob(sql)
+    clock.advance(30_000)
+    await until(() => started.includes('old'))
+  },
+)
 
 test.each(LISTENER_OR_NOT)(
   'a job inserted with an older due time and without a notification is found, with $wake',

@@ -118,36 +118,40 @@ test('a settlement that waits for a renewal takes effect once that is committed'
   expect(await countRows(sql, schema)).toMatchObject({ leases: 0, finished: 1 })
 })
 
-test('a hundred leases are renewed while they are settled in other orders, without a deadlock or a loss', async () => {
-  await using bench = await setup()
-  await using here = await executorOn(bench)
-  const { sql, schema } = bench
-  for (let round = 0; round < 8; round += 1) {
-    const ids: string[] = []
-    for (let count = 0; count < 100; count += 1) {
-      ids.push(await insertLease(sql, { kind: 'visit', worker: 'me' }))
+test(
+  'a hundred leases are renewed while they are settled in other orders, without a deadlock or a loss',
+  { tags: ['slow'] },
+  async () => {
+    await using bench = await setup()
+    await using here = await executorOn(bench)
+    const { sql, schema } = bench
+    for (let round = 0; round < 8; round += 1) {
+      const ids: string[] = []
+      for (let count = 0; count < 100; count += 1) {
+        ids.push(await insertLease(sql, { kind: 'visit', worker: 'me' }))
+      }
+      const runs = runsOf(ids)
+      const parts = Array.from({ length: 10 }, (_, part) =>
+        ids.filter((_id, index) => index % 10 === part).toReversed(),
+      )
+      const settling = parts.map((part) =>
+        here.lane('settle').run(settleRun, {
+          follow_ups: '[]',
+          fates: JSON.stringify(part.map((id) => ({ id, run: 1, outcome: 'completed' }))),
+          worker: 'me',
+          hint_until: '-infinity',
+        }),
+      )
+      const renewing = Array.from({ length: 10 }, () =>
+        here.lane('renew').run(renewLeases, { runs, worker: 'me' }),
+      )
+      await Promise.all([...settling, ...renewing])
+      expect((await Promise.all(settling)).flat()).toHaveLength(100)
     }
-    const runs = runsOf(ids)
-    const parts = Array.from({ length: 10 }, (_, part) =>
-      ids.filter((_id, index) => index % 10 === part).toReversed(),
-    )
-    const settling = parts.map((part) =>
-      here.lane('settle').run(settleRun, {
-        follow_ups: '[]',
-        fates: JSON.stringify(part.map((id) => ({ id, run: 1, outcome: 'completed' }))),
-        worker: 'me',
-        hint_until: '-infinity',
-      }),
-    )
-    const renewing = Array.from({ length: 10 }, () =>
-      here.lane('renew').run(renewLeases, { runs, worker: 'me' }),
-    )
-    await Promise.all([...settling, ...renewing])
-    expect((await Promise.all(settling)).flat()).toHaveLength(100)
-  }
-  expect(await countRows(sql, schema)).toMatchObject({ leases: 0, finished: 800 })
-  await assertEachJobInOneTable(sql, schema)
-})
+    expect(await countRows(sql, schema)).toMatchObject({ leases: 0, finished: 800 })
+    await assertEachJobInOneTable(sql, schema)
+  },
+)
 
 test('a renewal extends only the leases of its own runs, not those of a lost claim, another run or another worker', async () => {
   await using bench = await setup()

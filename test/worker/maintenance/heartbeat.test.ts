@@ -78,12 +78,16 @@ test('a heartbeat has the names of kinds and queues as they are', async () => {
   })
 })
 
-test('an idle worker with a listener sends its heartbeat and nothing else within a second', async () => {
-  await using t = await setup()
-  const worker = t.mill.worker().handle(visit, () => undefined)
-  await worker.start()
-  using statements = watchStatements(t.schema)
-  await statements.quiet(1_500)
-  expect(statements.count('tell_worker')).toBeLessThanOrEqual(1)
-  expect(statements.count('read_queues')).toBeLessThanOrEqual(3)
-})
+test(
+  'an idle worker with a listener sends its heartbeat and nothing else within a second',
+  { tags: ['slow'] },
+  async () => {
+    await using t = await setup()
+    const worker = t.mill.worker().handle(visit, () => undefined)
+    await worker.start()
+    using statements = watchStatements(t.schema)
+    await statements.quiet(1_500)
+    expect(statements.count('tell_worker')).toBeLessThanOrEqual(1)
+    expect(statements.count('read_queues')).toBeLessThanOrEqual(3)
+  },
+)

@@ -200,53 +200,61 @@ test('a worker does not recover its own running jobs, and puts back other expire
   expect(await collect(mill.jobs.journal(stray))).toMatchObject([{ outcome: 'released', run: 1 }])
 })
 
-test('a worker recovers jobs at its start, and at regular times while it works', async () => {
-  await using bench = await manualSetup()
-  const { mill, sql, clock, schema } = bench
-  const started: string[] = []
-  const worker = mill.worker().handle(visit, (input) => {
-    started.push(input)
-  })
-  const early = await insertLease(sql, { kind: 'visit', endsAt: NOON - 5_000, options: LINEAR })
-  const late = await insertLease(sql, { kind: 'visit', endsAt: NOON + 60_000, options: LINEAR })
-  await worker.start()
-  await until(async () => (await mill.jobs.get(early))?.state === 'pending')
-  await until(async () => {
-    clock.advance(500)
-    return (await mill.jobs.get(late))?.state === 'pending'
-  })
-  const journal = await collect(mill.jobs.journal(late))
-  expect(journal[0]?.at.getTime()).toBeGreaterThan(NOON + 61_000)
-  await until(async () => {
-    clock.advance(500)
-    return (await countRows(sql, schema)).finished === 2
-  })
-  expect(started).toHaveLength(2)
-})
-
-test('where leases are short, one that expired is found soon after its end', async () => {
-  await using bench = await manualSetup()
-  const { mill, sql, clock, schema } = bench
-  const quick = defineJob('quick', { lease: '3s' })
-  const worker = mill.worker().handle(quick, () => undefined)
-  await mill.enqueue(quick)
-  await worker.start()
-  await until(async () => (await countRows(sql, schema)).finished === 1)
-  using statements = watchStatements(schema)
-  clock.advance(10_000)
-  await statements.quiet()
-  for (const ends of [1_000, 2_000, 3_000]) {
-    const id = await insertLease(sql, { kind: 'quick', endsAt: clock.now() + ends })
-    const end = clock.now() + ends
-    await until(async () => {
-      clock.advance(50)
-      return (await collect(mill.jobs.journal(id))).length > 0
+test(
+  'a worker recovers jobs at its start, and at regular times while it works',
+  { tags: ['slow'] },
+  async () => {
+    await using bench = await manualSetup()
+    const { mill, sql, clock, schema } = bench
+    const started: string[] = []
+    const worker = mill.worker().handle(visit, (input) => {
+      started.push(input)
     })
-    const [entry] = await collect(mill.jobs.journal(id))
-    expect(entry?.outcome).toBe('stale-recovered')
-    expect((entry?.at.getTime() ?? 0) - end).toBeLessThan(6_000)
-  }
-})
+    const early = await insertLease(sql, { kind: 'visit', endsAt: NOON - 5_000, options: LINEAR })
+    const late = await insertLease(sql, { kind: 'visit', endsAt: NOON + 60_000, options: LINEAR })
+    await worker.start()
+    await until(async () => (await mill.jobs.get(early))?.state === 'pending')
+    await until(async () => {
+      clock.advance(500)
+      return (await mill.jobs.get(late))?.state === 'pending'
+    })
+    const journal = await collect(mill.jobs.journal(late))
+    expect(journal[0]?.at.getTime()).toBeGreaterThan(NOON + 61_000)
+    await until(async () => {
+      clock.advance(500)
+      return (await countRows(sql, schema)).finished === 2
+    })
+    expect(started).toHaveLength(2)
+  },
+)
+
+test(
+  'where leases are short, one that expired is found soon after its end',
+  { tags: ['slow'] },
+  async () => {
+    await using bench = await manualSetup()
+    const { mill, sql, clock, schema } = bench
+    const quick = defineJob('quick', { lease: '3s' })
+    const worker = mill.worker().handle(quick, () => undefined)
+    await mill.enqueue(quick)
+    await worker.start()
+    await until(async () => (await countRows(sql, schema)).finished === 1)
+    using statements = watchStatements(schema)
+    clock.advance(10_000)
+    await statements.quiet()
+    for (const ends of [1_000, 2_000, 3_000]) {
+      const id = await insertLease(sql, { kind: 'quick', endsAt: clock.now() + ends })
+      const end = clock.now() + ends
+      await until(async () => {
+        clock.advance(50)
+        return (await collect(mill.jobs.journal(id))).length > 0
+      })
+      const [entry] = await collect(mill.jobs.journal(id))
+      expect(entry?.outcome).toBe('stale-recovered')
+      expect((entry?.at.getTime() ?? 0) - end).toBeLessThan(6_000)
+    }
+  },
+)
 
 test('after a clock jump a worker recovers nothing for one period, and then continues', async () => {
   await using bench = await setup()

@@ -115,32 +115,36 @@ test('a deadlock, a serialization failure or a full disk counts no failure of th
   expect(await mill.jobs.get(id)).toMatchObject({ state: 'completed', run: 1, failures: 0 })
 })
 
-test('a settlement that is rejected until the lease has ended counts no failure, and the job comes back', async () => {
-  await using bench = await setup()
-  const { mill, sql, schema } = bench
-  using log = notices(schema)
-  await sql.query(`
+test(
+  'a settlement that is rejected until the lease has ended counts no failure, and the job comes back',
+  { tags: ['slow'] },
+  async () => {
+    await using bench = await setup()
+    const { mill, sql, schema } = bench
+    using log = notices(schema)
+    await sql.query(`
     create function full_disk() returns trigger language plpgsql as $$
     begin
       raise exception 'disk' using errcode = '53100';
     end $$`)
-  await sql.query(
-    'create trigger full_disk before insert on finished for each row execute function full_disk()',
-  )
-  let calls = 0
-  const worker = mill.worker().handle(visit, (name) => {
-    calls += 1
-    return name
-  })
-  const { id } = await mill.enqueue(visit, 'a', { lease: 500 })
-  await worker.start()
-  await until(() =>
-    log.messages.some((message) => message.startsWith('a run could not be settled')),
-  )
-  await sql.query('drop trigger full_disk on finished')
-  await until(async () => (await countRows(sql, schema)).finished === 1, { ms: 25_000 })
-  expect(calls).toBe(2)
-  // Its own worker put it back: a lease in its name that it does not run.
-  expect(await mill.jobs.get(id)).toMatchObject({ state: 'completed', run: 2, failures: 0 })
-  await assertRunsRecordedOnce(sql, schema)
-})
+    await sql.query(
+      'create trigger full_disk before insert on finished for each row execute function full_disk()',
+    )
+    let calls = 0
+    const worker = mill.worker().handle(visit, (name) => {
+      calls += 1
+      return name
+    })
+    const { id } = await mill.enqueue(visit, 'a', { lease: 500 })
+    await worker.start()
+    await until(() =>
+      log.messages.some((message) => message.startsWith('a run could not be settled')),
+    )
+    await sql.query('drop trigger full_disk on finished')
+    await until(async () => (await countRows(sql, schema)).finished === 1, { ms: 25_000 })
+    expect(calls).toBe(2)
+    // Its own worker put it back: a lease in its name that it does not run.
+    expect(await mill.jobs.get(id)).toMatchObject({ state: 'completed', run: 2, failures: 0 })
+    await assertRunsRecordedOnce(sql, schema)
+  },
+)

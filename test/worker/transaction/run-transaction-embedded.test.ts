@@ -56,6 +56,7 @@ test('on the one connection of PGlite effects and settlement commit together, in
 
 test.each(['ours', 'theirs'])(
   'on PGlite leases count as renewed while a transaction (%s) holds the connection, and no lost lease is reported',
+  { tags: ['slow'], timeout: 60_000 },
   async (whose) => {
     using runs = gate()
     const signals: AbortSignal[] = []
@@ -86,27 +87,30 @@ test.each(['ours', 'theirs'])(
     expect(await effectsOf(held.id)).toEqual([{ run: 1 }])
     await worker.stop()
   },
-  60_000,
 )
 
-test('an enqueue outside the open transaction fails soon and names mill.in(tx); tx.enqueue works', async () => {
-  const other = defineJob('other', { input: typed<string>() })
-  let thrown: unknown
-  const worker = mill.worker().handle(book, async (_name, run) => {
-    await run.transaction(async (tx) => {
-      thrown = await thrownBy(mill.enqueue(other, 'beside'))
-      await tx.enqueue(other, 'inside')
+test(
+  'an enqueue outside the open transaction fails soon and names mill.in(tx); tx.enqueue works',
+  { tags: ['slow'] },
+  async () => {
+    const other = defineJob('other', { input: typed<string>() })
+    let thrown: unknown
+    const worker = mill.worker().handle(book, async (_name, run) => {
+      await run.transaction(async (tx) => {
+        thrown = await thrownBy(mill.enqueue(other, 'beside'))
+        await tx.enqueue(other, 'inside')
+      })
     })
-  })
-  const { id } = await mill.enqueue(book, 'x')
-  await worker.start()
-  await until(async () => (await mill.jobs.get(id))?.state === 'completed')
-  expect(thrown).toBeInstanceOf(DatabaseError)
-  expect(thrown).toMatchObject({ message: expect.stringContaining('mill.in(tx)') })
-  const { items } = await mill.jobs.list({ kind: other }).page()
-  expect(items.map(({ input }) => input)).toEqual(['inside'])
-  await worker.stop()
-})
+    const { id } = await mill.enqueue(book, 'x')
+    await worker.start()
+    await until(async () => (await mill.jobs.get(id))?.state === 'completed')
+    expect(thrown).toBeInstanceOf(DatabaseError)
+    expect(thrown).toMatchObject({ message: expect.stringContaining('mill.in(tx)') })
+    const { items } = await mill.jobs.list({ kind: other }).page()
+    expect(items.map(({ input }) => input)).toEqual(['inside'])
+    await worker.stop()
+  },
+)
 
 test('on PGlite a timeout ends a transaction that waits for nothing, and the connection is free', async () => {
   const slow = defineJob('slow', { timeout: '200ms', retry: { failures: 1 } })

@@ -62,38 +62,45 @@ test('a job that a worker of another release cannot read waits for one that can,
   await assertRunsRecordedOnce(sql, schema)
 })
 
-test('a new required field kills none of the jobs that wait, and is reported once', async () => {
-  await using bench = await manualSetup()
-  const { mill, clock, sql, schema } = bench
-  const next = defineJob('mail', { input: z.object({ to: z.string(), locale: z.string() }), retry })
-  using logged = notices(schema)
-  await mill.enqueueMany(
-    loose,
-    Array.from({ length: 300 }, () => ({ to: 'ada' })),
-  )
-  for (const ms of [0, 1_000, 2_000]) {
-    clock.advance(ms)
-    await rejectAll(bench, next)
-  }
-  const { rows } = await sql.query('select run, failures, count(*)::int from ready group by 1, 2')
-  expect(rows).toEqual([{ run: 3, failures: 0, count: 300 }])
-  const warnings = logged.messages.filter((message) => message.includes('"mail"'))
-  // One of each worker.
-  expect(warnings).toHaveLength(3)
-  expect(warnings[0]).toContain('cannot be read by this worker')
-  await assertEachJobInOneTable(sql, schema)
-  // Fixed: the field has a default.
-  const fixed = defineJob('mail', {
-    input: z.object({ to: z.string(), locale: z.string().default('en') }),
-  })
-  const worker = mill.worker({ concurrency: 50 }).handle(fixed, () => undefined)
-  await worker.start()
-  clock.advance(4_000)
-  await until(
-    async () =>
-      (await sql.query(`select from finished where state = 'completed'`)).rowCount === 300,
-  )
-})
+test(
+  'a new required field kills none of the jobs that wait, and is reported once',
+  { tags: ['slow'] },
+  async () => {
+    await using bench = await manualSetup()
+    const { mill, clock, sql, schema } = bench
+    const next = defineJob('mail', {
+      input: z.object({ to: z.string(), locale: z.string() }),
+      retry,
+    })
+    using logged = notices(schema)
+    await mill.enqueueMany(
+      loose,
+      Array.from({ length: 300 }, () => ({ to: 'ada' })),
+    )
+    for (const ms of [0, 1_000, 2_000]) {
+      clock.advance(ms)
+      await rejectAll(bench, next)
+    }
+    const { rows } = await sql.query('select run, failures, count(*)::int from ready group by 1, 2')
+    expect(rows).toEqual([{ run: 3, failures: 0, count: 300 }])
+    const warnings = logged.messages.filter((message) => message.includes('"mail"'))
+    // One of each worker.
+    expect(warnings).toHaveLength(3)
+    expect(warnings[0]).toContain('cannot be read by this worker')
+    await assertEachJobInOneTable(sql, schema)
+    // Fixed: the field has a default.
+    const fixed = defineJob('mail', {
+      input: z.object({ to: z.string(), locale: z.string().default('en') }),
+    })
+    const worker = mill.worker({ concurrency: 50 }).handle(fixed, () => undefined)
+    await worker.start()
+    clock.advance(4_000)
+    await until(
+      async () =>
+        (await sql.query(`select from finished where state = 'completed'`)).rowCount === 300,
+    )
+  },
+)
 
 test('a worker of a fixed release runs at its start the jobs that were unreadable for hours, and no others early', async () => {
   await using bench = await manualSetup()
