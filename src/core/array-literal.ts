@@ -6,3 +6,8 @@ export function toArrayLiteral(values: readonly string[]): string {
   const quoted = values.map((text) => `"${text.replaceAll(/["\\]/g, String.raw`\$&`)}"`)
   return `{${quoted.filter((text) => !text.includes('\u0000')).join(',')}}`
 }
+
+/** The same for values that need no quotes, such as ids and numbers. */
+export function toPlainArrayLiteral(values: readonly (string | number)[]): string {
+  return `{${values.join(',')}}`
+}

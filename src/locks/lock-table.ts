@@ -1,4 +1,5 @@
 import { hostname } from 'node:os'
+import { toPlainArrayLiteral } from '../core/array-literal.ts'
 import { instantText } from '../core/time/instant-text.ts'
 import type { Executor, Lane } from '../database/connections/executor.ts'
 import type { RecentClockJump } from './recent-clock-jump.ts'
@@ -54,7 +55,7 @@ export function createLockTable({
         ttl_ms: ttlMs,
         lapsed_before: instantText(clock.now() - Math.ceil(aheadMs())),
         doubted_at: recentClockJump.last(),
-        waiting: arrayOf(waiting),
+        waiting: toPlainArrayLiteral(waiting),
       })
       return row ?? { token: null, expires_at: null, held_until: null, ahead: 0 }
     },
@@ -63,11 +64,7 @@ export function createLockTable({
       const rows = await lane().run(releaseLocks, { locks: JSON.stringify(items), announce })
       return new Set(rows.map(({ holder }) => holder))
     },
-    leave: (name, holders) => lane().run(leaveLock, { name, holders: arrayOf(holders) }),
+    leave: (name, holders) =>
+      lane().run(leaveLock, { name, holders: toPlainArrayLiteral(holders) }),
   }
-}
-
-// A PostgreSQL array. The ids need no quotes, because they have only letters and digits.
-function arrayOf(ids: readonly string[]): string {
-  return `{${ids.join(',')}}`
 }

@@ -42,7 +42,7 @@ test('a staging worker rejects a copy of production until the copy is relabelled
   const done = await millrace(['migrate', 'label', 'staging', '--cancel-work'], { env })
   expect(done).toEqual({
     code: 0,
-    out: 'the data now belongs to staging, no longer to production, 1 jobs cancelled, 1 schedules paused\n',
+    out: 'the data now belongs to staging, no longer to production, 1 job cancelled, 1 schedule paused\n',
     err: '',
   })
   await using copy = await open(database.url, { schema, environment: 'staging' })

@@ -54,7 +54,7 @@ describe('every feature works for', () => {
     expect.assertions(0)
   })
 
-  test('a role with the rights of `migrate grants` and nothing else', async () => {
+  test('a role with the privileges of `migrate grants` and nothing else', async () => {
     const runtime = `runtime_${database.name}`
     await runSql(database.url, `create role ${runtime} login`)
     await using tables = migrations(database.url, { schema: 'granted' })

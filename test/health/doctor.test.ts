@@ -106,14 +106,14 @@ test('a table that was changed manually is a finding', async () => {
 test('a role with few privileges gets the checks it may run, and a list of what it lacks', async () => {
   await sql(`create role app login connection limit 5`)
   const app = url.replace('postgres@', 'app@')
-  const noRights = await expectFinding('rights-missing', diagnose(app))
-  expect(noRights.cure).toMatch(/grants --role app$/)
+  const noPrivileges = await expectFinding('rights-missing', diagnose(app))
+  expect(noPrivileges.cure).toMatch(/grants --role app$/)
 
   await using tables = migrations(url)
   await tables.grants('app')
   await sql('revoke update on millrace.leases from app')
-  const someRights = await expectFinding('rights-missing', diagnose(app))
-  expect(someRights.message).toBe('the role may not write leases.')
+  const somePrivileges = await expectFinding('rights-missing', diagnose(app))
+  expect(somePrivileges.message).toBe('the role may not write leases.')
 
   await tables.grants('app')
   const { findings, skipped } = await diagnose(app)

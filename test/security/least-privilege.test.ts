@@ -121,7 +121,7 @@ test.each([
 })
 
 test('every table and view of the migrations is granted to the role, and nothing to PUBLIC', async () => {
-  const rights = await runSql(
+  const privileges = await runSql(
     database.url,
     `select c.relname as name, c.relkind::text as kind,
        (select string_agg(a.privilege_type, ' ' order by a.privilege_type)
@@ -132,12 +132,12 @@ test('every table and view of the migrations is granted to the role, and nothing
      order by 1`,
     [role],
   )
-  expect(rights.filter(({ is_public: isPublic }) => isPublic === true)).toEqual([])
-  for (const { name, kind, granted } of rights) {
+  expect(privileges.filter(({ is_public: isPublic }) => isPublic === true)).toEqual([])
+  for (const { name, kind, granted } of privileges) {
     const isRead = kind !== 'r' || name === 'migrations'
     const written = name === 'environments' ? 'INSERT SELECT' : 'DELETE INSERT SELECT UPDATE'
     const expected = isRead ? 'SELECT' : written
     expect([name, granted]).toEqual([name, expected])
   }
-  expect(rights.length).toBeGreaterThan(20)
+  expect(privileges.length).toBeGreaterThan(20)
 })

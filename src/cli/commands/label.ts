@@ -118,7 +118,9 @@ function notLabelledText({ jobs, schedules }: Work): string {
 
 function labelledText({ environment, former }: Labelled, { jobs, schedules }: Work): string {
   const cancelledText =
-    jobs + schedules === 0 ? '' : `, ${jobs} jobs cancelled, ${schedules} schedules paused`
+    jobs + schedules === 0
+      ? ''
+      : `, ${jobs} ${jobs === 1 ? 'job' : 'jobs'} cancelled, ${schedules} ${schedules === 1 ? 'schedule' : 'schedules'} paused`
   const formerText = former.length === 0 ? '' : `, no longer to ${former.join(' and ')}`
   return `the data now belongs to ${environment}${formerText}${cancelledText}`
 }

@@ -1,4 +1,5 @@
 import { clearInterval, setInterval } from 'node:timers'
+import { toPlainArrayLiteral } from '../../core/array-literal.ts'
 import type { Query } from '../database.ts'
 
 /**
@@ -101,7 +102,7 @@ with idle as materialized (
     and state_change < pg_catalog.clock_timestamp() - interval '1 second'
 )
 select process from idle where pg_catalog.pg_terminate_backend(pid)`,
-    values: [`{${processes.join(',')}}`],
+    values: [toPlainArrayLiteral(processes)],
     isUnprepared: true,
   }
 }

@@ -24,7 +24,7 @@ import type { Query, Row, SessionOptions } from '../database.ts'
  *   Timeouts of the role apply only if statements of the application run on the session too.
  * - `search_path`: statements name the schema of each table, but not of functions and operators. In
  *   a schema where others may create objects, such as `public` in old databases, a function with
- *   better matching types would be called with our rights. So only PostgreSQL's own are found,
+ *   better matching types would be called with our privileges. So only PostgreSQL's own are found,
  *   unless statements of the application run on the session too.
  *
  * `default_transaction_read_only` is not changed. Operators and managed databases set it to stop

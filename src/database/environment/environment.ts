@@ -36,7 +36,7 @@ export async function readEnvironments(
 
 /**
  * Turns a missing privilege into an error with the command that grants it. Roles that were granted
- * their rights before this table existed lack it, and clients that name no environment do not need
+ * their privileges before this table existed lack it, and clients that name no environment do not need
  * it.
  */
 async function withGrantCommand(

@@ -1,3 +1,4 @@
+import { toPlainArrayLiteral } from '../../core/array-literal.ts'
 import type { Clock } from '../../core/time/clock.ts'
 import { isId } from '../../core/id.ts'
 import type { Runner } from '../../database/connections/executor.ts'
@@ -126,7 +127,7 @@ function timeBoundsOf(
 
 /** Ids or states as an array literal. They need no quotes. */
 export function idsText(ids: Iterable<string>): string {
-  return `{${[...ids].join(',')}}`
+  return toPlainArrayLiteral([...ids])
 }
 
 /** Rejects a filter that matches more than the caller meant, as when it comes from variables that are not set. */

@@ -1,3 +1,4 @@
+import { toPlainArrayLiteral } from '../../core/array-literal.ts'
 import { instantText } from '../../core/time/instant-text.ts'
 import { collect, iterateUntilAborted } from '../../core/async/iterable.ts'
 import type { Executor, Lane, Runner } from '../../database/connections/executor.ts'
@@ -170,7 +171,7 @@ export function createBulkEnqueue(options: BulkOptions): BulkEnqueue {
     const insert = isUncertain ? insertFor(jobs, true) : firstInsert
     const inserted = await insert(runner, { hint_until: hintUntil(), now })
     if (!isUncertain || inserted === 'all') return resultsOf(jobs, inserted)
-    const ids = `{${jobs.map((job) => job.id).join(',')}}`
+    const ids = toPlainArrayLiteral(jobs.map((job) => job.id))
     const earlier = await runner.run(enqueuedJobs, { ids, asked_at: now })
     return resultsOf(jobs, new Set([...inserted, ...earlier.map(({ id }) => id)]))
   }

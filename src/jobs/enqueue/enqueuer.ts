@@ -1,3 +1,4 @@
+import { toPlainArrayLiteral } from '../../core/array-literal.ts'
 import { instantText } from '../../core/time/instant-text.ts'
 import { createPendingWork } from '../../core/async/pending-work.ts'
 import { createWarn } from '../../core/warn.ts'
@@ -103,7 +104,7 @@ export function createEnqueuer(options: EnqueuerOptions): Enqueuer {
     }
 
     async function lookUp(): Promise<void> {
-      const ids = `{${remaining.map((job) => job.id).join(',')}}`
+      const ids = toPlainArrayLiteral(remaining.map((job) => job.id))
       for (const time of triedAt) {
         const found = await lane.run(enqueuedJobs, { ids, asked_at: time })
         record(found.map(({ id }) => id))

@@ -1,3 +1,4 @@
+import { toPlainArrayLiteral } from '../../core/array-literal.ts'
 import type { Clock } from '../../core/time/clock.ts'
 import { instantText } from '../../core/time/instant-text.ts'
 import { RECORD_SEPARATOR } from '../../core/json.ts'
@@ -12,8 +13,8 @@ import {
   enqueueMissingJobs,
 } from './enqueue-statements.ts'
 import type { CommonParams, EnqueueParams } from './enqueue-statements.ts'
-import type { NewJob } from './new-job.ts'
 import { newJobRow } from './new-job.ts'
+import type { NewJob } from './new-job.ts'
 import type { EnqueueResult } from '../job.ts'
 
 /** Writes a fixed set of jobs without a dedup key in one statement. Returns which of them are new. */
@@ -48,7 +49,7 @@ function insertNew(jobs: readonly NewJob[]): Insert {
       return 'all'
     }
   }
-  const ids = `{${jobs.map(({ id }) => id).join(',')}}`
+  const ids = toPlainArrayLiteral(jobs.map(({ id }) => id))
   const payloads = jobs.map(({ payload }) => payload).join(RECORD_SEPARATOR)
   return async (runner, timing) => {
     // The spread comes last: properties after a spread are slow in V8.

@@ -1,3 +1,4 @@
+import { toPlainArrayLiteral } from '../../core/array-literal.ts'
 import type { Clock } from '../../core/time/clock.ts'
 import { pauseBriefly } from '../../core/async/closed.ts'
 import { checkDuration } from '../../core/time/duration.ts'
@@ -173,7 +174,7 @@ export function createEndWatcher(options: EndWatcherOptions): EndWatcher {
       const ids = unannounced
       unannounced = []
       await runner().run(announceWaits, {
-        ids: toIdArrayLiteral(ids),
+        ids: toPlainArrayLiteral(ids),
         hint_until: options.hintUntil(),
       })
     }
@@ -193,7 +194,7 @@ export function createEndWatcher(options: EndWatcherOptions): EndWatcher {
   async function checkJobs(): Promise<void> {
     const ids = [...waiters].flatMap(({ id, step }) => (step === undefined ? id : []))
     if (ids.length === 0) return
-    const rows = await runner().run(endedJobs, { ids: toIdArrayLiteral(ids) })
+    const rows = await runner().run(endedJobs, { ids: toPlainArrayLiteral(ids) })
     const ended = new Set(rows.map(({ id }) => id))
     for (const waiter of waiters) if (ended.has(waiter.id)) waiter.resolve()
   }
@@ -267,8 +268,4 @@ function createWaiter(
 // After a transient error the next poll retries. A permanent error rejects all waiting calls.
 function isTransient(error: unknown): boolean {
   return error instanceof DatabaseError && (isOutage(error) || error.sqlstate === null)
-}
-
-function toIdArrayLiteral(ids: readonly string[]): string {
-  return `{${ids.join(',')}}`
 }

@@ -1,3 +1,4 @@
+import { toPlainArrayLiteral } from '../../core/array-literal.ts'
 import { instantText } from '../../core/time/instant-text.ts'
 import type { Clock } from '../../core/time/clock.ts'
 import type { JobEvents } from '../../core/contracts/job-events.ts'
@@ -70,7 +71,7 @@ export function createLostClaims(options: LostClaimsOptions): LostClaims {
 
   async function leasesOfLost(): Promise<readonly ExpiredLeaseRow[]> {
     const instants = [...lost.values()].map(({ instant }) => quoted(instant))
-    const rows = await lane.run(strayLeases, { worker, instants: `{${instants.join(',')}}` })
+    const rows = await lane.run(strayLeases, { worker, instants: toPlainArrayLiteral(instants) })
     return rows.filter(has)
   }
 

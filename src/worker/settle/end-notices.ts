@@ -1,3 +1,4 @@
+import { toPlainArrayLiteral } from '../../core/array-literal.ts'
 import type { Clock } from '../../core/time/clock.ts'
 import { isId } from '../../core/id.ts'
 import { createBatcher } from '../../database/connections/batcher.ts'
@@ -35,7 +36,7 @@ export function createEndNotices({ clock, lane, onFailure }: EndNoticesOptions):
   const notices = createBatcher<string, void>({ flush: send, bytes: () => HINT_BYTES })
 
   async function send(ids: readonly string[]): Promise<readonly void[]> {
-    await lane().run(announceEnds, { ids: `{${ids.join(',')}}` })
+    await lane().run(announceEnds, { ids: toPlainArrayLiteral(ids) })
     return ids.map(() => undefined)
   }
 

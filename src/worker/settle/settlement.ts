@@ -1,3 +1,4 @@
+import { toPlainArrayLiteral } from '../../core/array-literal.ts'
 import { instantText } from '../../core/time/instant-text.ts'
 import type { SettledRun } from '../../core/contracts/tracing.ts'
 import { traceContextOf } from '../../jobs/define/trace-context.ts'
@@ -89,7 +90,7 @@ export function sameCompletions(
     update === common || (hasNoData(update) && update.keep_ms === common.keep_ms)
   if (!hasNoData(common)) return null
   for (const each of settlements) if (each.run !== run || !isSame(each)) return null
-  const ids = `{${settlements.map(({ id }) => id).join(',')}}`
+  const ids = toPlainArrayLiteral(settlements.map(({ id }) => id))
   return { ids, run, keep_ms: common.keep_ms ?? null }
 }
 

@@ -36,7 +36,7 @@ async function setup(version = 11) {
 }
 
 test.each([11, 21])(
-  'after an upgrade from version %i the role has exactly the rights of migrate grants',
+  'after an upgrade from version %i the role has exactly the privileges of migrate grants',
   async (version) => {
     await using t = await setup(version)
     await using control = await createRole(t.database, 'control')
@@ -77,7 +77,7 @@ test.each([
 })
 
 test(
-  'a group gets the rights, but not its members, PUBLIC or the role of another prefix',
+  'a group gets the privileges, but not its members, PUBLIC or the role of another prefix',
   { tags: ['slow'] },
   async () => {
     await using t = await setup()
@@ -96,7 +96,7 @@ test(
   },
 )
 
-test('default privileges that give a part of the rights do not hide the role', async () => {
+test('default privileges that give a part of the privileges do not hide the role', async () => {
   await using t = await setup()
   await t.owner.execute(`alter default privileges grant select on tables to ${t.app.name}`)
   await migrateUp(t.owner, namespace)

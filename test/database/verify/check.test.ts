@@ -220,7 +220,7 @@ test('every problem is listed at once', async () => {
   ])
 })
 
-test('missing rights to read are a problem in the list, not an exception', async () => {
+test('missing privileges to read are a problem in the list, not an exception', async () => {
   await using database = await setup()
   const role = `reader_${database.name}`
   await database.sql(`create role ${role} login password 'secret'`)

@@ -8,12 +8,12 @@ export const ROLE = 'tortured'
 export async function urlOfRole(url: string, tables: Migrations): Promise<string> {
   await runSql(url, `create role ${ROLE} login`)
   await tables.grants(ROLE)
-  await runSql(url, OWN_RIGHTS)
+  await runSql(url, OWN_PRIVILEGES)
   const own = new URL(url)
   own.username = ROLE
   return own.href
 }
 
-const OWN_RIGHTS = `
+const OWN_PRIVILEGES = `
   grant usage on schema post to ${ROLE};
   grant select, insert, update, delete on all tables in schema public, post to ${ROLE}`
