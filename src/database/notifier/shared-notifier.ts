@@ -17,7 +17,7 @@ export interface SharedNotifier {
 
 export function createSharedNotifier(executor: Executor, wake: 'listen' | 'poll'): SharedNotifier {
   const { engine, clock, namespace, origin } = executor
-  const options = { clock, random: secureRandom, origin, others: executor }
+  const options = { clock, random: secureRandom, origin, executor }
   let isClosed = false
   let notifier: Notifier | undefined
   return {
