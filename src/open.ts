@@ -1,4 +1,6 @@
 import { connect } from './client.ts'
+import { contextOf } from './core/contracts/client-context.ts'
+import { notice } from './core/contracts/telemetry.ts'
 import type { Mill } from './mill.ts'
 import { createEngine } from './database/connect.ts'
 import type { Database } from './database/connect.ts'
@@ -27,9 +29,20 @@ export async function open(
   // embedded, so the settings are resolved afterwards.
   openSettings(options, false)
   const engine = await (given.length === 0 ? createEngine() : createEngine(given[0]))
-  return connect(engine, openSettings(options, isOurs && engine.driver === 'pglite'))
+  const mill = await connect(engine, openSettings(options, isOurs && engine.driver === 'pglite'))
+  if (isVariable(database)) warnOfIgnoredFields(mill, database)
+  return mill
 }
 
-function isVariable(database: unknown): boolean {
+/** With `open({ env, schema })` the jobs would silently go to the default schema. */
+function warnOfIgnoredFields(mill: Mill, database: object): void {
+  const fields = Object.keys(database).filter((field) => field !== 'env')
+  if (fields.length === 0) return
+  const { origin } = contextOf(mill, 'open()')
+  const message = 'open() ignores fields beside env. Pass options as its second argument.'
+  notice({ origin, level: 'warn', message, facts: { fields } })
+}
+
+function isVariable(database: unknown): database is { readonly env: unknown } {
   return typeof database === 'object' && database !== null && 'env' in database
 }

@@ -61,7 +61,7 @@ const LAYERS: LayerTable = {
   'mill.ts': { from: DOMAINS },
   'producers.ts': { from: DOMAINS },
   'client.ts': { from: [...DOMAINS, 'producers.ts', 'mill.ts', 'open-options.ts'] },
-  'open.ts': { from: ['database', 'client.ts', 'mill.ts', 'open-options.ts'] },
+  'open.ts': { from: ['core', 'database', 'client.ts', 'mill.ts', 'open-options.ts'] },
   'index.ts': {
     from: [...DOMAINS, 'client.ts', 'mill.ts', 'migrations.ts', 'open.ts', 'open-options.ts'],
   },

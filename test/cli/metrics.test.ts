@@ -14,3 +14,12 @@ test('metrics prints the text for Prometheus once', async () => {
   expect(JSON.parse(json.out)).toEqual({ text: expect.stringContaining('millrace_workers 0') })
   expect(await millrace(['metrics', '--port', 'x', ...args])).toMatchObject({ code: 2 })
 })
+
+test.each(['metrics', 'dashboard'])('%s rejects a port above 65535', async (command) => {
+  const { args } = await freshNamespace()
+
+  expect(await millrace([command, '--port', '99999', ...args])).toMatchObject({
+    code: 2,
+    err: expect.stringContaining('from 0 to 65535'),
+  })
+})

@@ -2,7 +2,7 @@ import type { Command } from 'commander'
 import { open } from '../../index.ts'
 import { requireExistingDatabase } from '../input/config.ts'
 import { runCommand } from '../run-command.ts'
-import { countOption, hostOption } from '../input/values.ts'
+import { portOption, hostOption } from '../input/values.ts'
 import { warnIfIgnored } from '../input/option-warnings.ts'
 
 export function addDashboardCommand(program: Command): void {
@@ -25,7 +25,7 @@ export function addDashboardCommand(program: Command): void {
         const settings = serveSettings({
           ...flags,
           host: hostOption(flags.host),
-          port: flags.port === undefined ? undefined : countOption('--port', flags.port, 0),
+          port: flags.port === undefined ? undefined : portOption(flags.port),
           password: process.env['MILLRACE_DASHBOARD_PASSWORD'],
         })
         if (flags.demo === true) {

@@ -7,7 +7,7 @@ import { EXIT_OK } from '../exit-code.ts'
 import type { ExitCode } from '../exit-code.ts'
 import type { Output } from '../output/output.ts'
 import { runReadOnly } from '../run-command.ts'
-import { countOption, hostOption } from '../input/values.ts'
+import { portOption, hostOption } from '../input/values.ts'
 import { warnIfIgnored } from '../input/option-warnings.ts'
 
 export function addMetricsCommand(program: Command): void {
@@ -19,7 +19,7 @@ export function addMetricsCommand(program: Command): void {
     .action((flags: MetricsFlags, command: Command) => {
       if (flags.port === undefined) warnIfIgnored(command, 'host', 'without --port')
       const host = flags.port === undefined ? flags.host : hostOption(flags.host)
-      const port = flags.port === undefined ? undefined : countOption('--port', flags.port, 0)
+      const port = flags.port === undefined ? undefined : portOption(flags.port)
       return runReadOnly(command, (mill, { output }) =>
         port === undefined ? print(mill, output) : serve(mill, { host, port }, output),
       )

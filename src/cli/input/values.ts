@@ -88,6 +88,13 @@ export function countOption(option: string, text: string, min: number): number {
   throw new InvalidOptionError(option, text, `expected an integer of at least ${min}.`)
 }
 
+const MAX_PORT = 65_535
+
+export function portOption(text: string): number {
+  if (/^\d+$/.test(text) && Number(text) <= MAX_PORT) return Number(text)
+  throw new InvalidOptionError('--port', text, `expected an integer from 0 to ${MAX_PORT}.`)
+}
+
 // The time zone is required: without it, the same text would mean another time on another machine.
 const ISO = /^\d{4}-\d{2}-\d{2}(T\d{2}:\d{2}(:\d{2}(\.\d+)?)?(Z|[+-]\d{2}:\d{2}))?$/
 

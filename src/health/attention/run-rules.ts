@@ -21,7 +21,7 @@ export function failingRuns({
       level: 'error',
       subject: kind,
       message: `${formatCount(failed, 'run')} failed in the last hour, ${Math.floor((failed / all) * 100)} % of all ${formatNumber(all)}.`,
-      cure: `To see the errors: ${command(`jobs list --state dead ${flag('--kind', kind)}`)}. Once the cause is fixed: ${command(`jobs retry --state dead ${flag('--kind', kind)}`)}`,
+      cure: `To see the errors: ${command(`jobs failures ${flag('--kind', kind)}`)}. Once the cause is fixed: ${command(`jobs retry --state dead ${flag('--kind', kind)}`)}`,
       since: null,
     }))
 }

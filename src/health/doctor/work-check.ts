@@ -28,7 +28,7 @@ export async function checkLeases({
     code: 'expired-leases',
     level: 'error',
     subject: null,
-    message: `${formatCount(row.leases, 'job')} lost the worker, the first ${formatAge(now - row.since)} ago, and no other worker has taken over.`,
+    message: `the lease of ${formatCount(row.leases, 'job')} has expired, the first ${formatAge(now - row.since)} ago, and no other worker has taken over.`,
     cure: `Start a worker for any kind: ${millraceCommand(executor.namespace, 'work <module>')}`,
     since: new Date(row.since),
   }

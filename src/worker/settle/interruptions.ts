@@ -96,7 +96,7 @@ export function afterLeaseExpiry(
       : { ...recovered, error: errorWith(lost), note: `crash ${crashes} of ${policy.crashes}` }
   }
   if (!isFailure) {
-    const note = `its worker was lost with it and ${others}; that is not counted as a failure`
+    const note = `its worker was lost while it ran this job and ${others}; that is not counted as a failure`
     return { ...recovered, note }
   }
   const error = errorWith(lost)

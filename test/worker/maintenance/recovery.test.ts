@@ -63,7 +63,8 @@ test('jobs that only ran beside a crash count no failure, and their records say 
   ]
   const single = await insertLease(sql, { kind: 'visit', options: { failures: 1 } })
   await recovering.sweep()
-  const note = 'its worker was lost with it and 2 other jobs; that is not counted as a failure'
+  const note =
+    'its worker was lost while it ran this job and 2 other jobs; that is not counted as a failure'
   for (const [index, id] of ids.entries()) {
     expect(await mill.jobs.get(id)).toMatchObject({ state: 'pending', failures: 1 - index })
     expect(await collect(mill.jobs.journal(id))).toMatchObject([
