@@ -263,7 +263,7 @@ test('a lease that no worker takes over is a finding', async () => {
   await mill.claim({ kinds: [visit], lease: '10ms' })
   const finding = await until(() => expectFinding('expired-leases', runDoctor({ leaseMs: 0 })))
   await mill.jobs.cancel(id, { force: true })
-  expect(finding.message).toMatch(/^1 job /)
+  expect(finding.message).toMatch(/^the lease of 1 job /)
 })
 
 test('jobs that no worker would claim when they are due are a finding', async () => {
