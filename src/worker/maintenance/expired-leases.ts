@@ -69,12 +69,11 @@ export function judgeLapse(row: ExpiredLeaseRow, limit: number, losses: Losses):
   const crashes = lapses + 1
   // If another lease was claimed or renewed after this one ended, the worker lived on.
   if (loss.jobs.size === 1 || loss.seenAt > row.lease_ends_at) return { ...ALONE, crashes }
-  const isLostMostOften = lapses > 0 && lapses === loss.maxLapses && loss.jobsWithMax === 1
+  const hasMaxLapses = lapses > 0 && lapses === loss.maxLapses && loss.jobsWithMax === 1
   return {
     // Whether its handler had started is not known, and a job that may fail only once must not
     // start twice.
-    isFailure:
-      limit === 1 || isLostMostOften || spared >= MAX_SPARED || isFirstOfTen(row, limit, own),
+    isFailure: limit === 1 || hasMaxLapses || spared >= MAX_SPARED || isFirstOfTen(row, limit, own),
     crashes,
     otherJobs: loss.jobs.size - 1,
     extraDelayMs: lapses === 0 ? 0 : extraDelay(row, lapses, loss.seenAt),
