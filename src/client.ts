@@ -168,7 +168,7 @@ export class Client implements Mill {
     const eventLane = (): Lane => lane(this.#notifier.isCreated ? 'maintenance' : 'enqueue')
     this.#outlets = createEventOutlets({ clock, events, lane: eventLane, ...settings })
     this.outboxes = createOutboxes({ runner, hintUntil })
-    this.queues = createQueues({ runner, queueSettings, warn })
+    this.queues = createQueues({ runner, longRunner, clock, queueSettings, warn })
     this.workers = createWorkers({ runner, clock })
     this.decisions = createDecisions({ runner })
     this.health = createHealth({ executor, runner: longRunner })

@@ -64,6 +64,7 @@ export type {
 export { defineHandlers, isHandlers } from './worker/handlers.ts'
 export type {
   AbortMode,
+  BatchOptions,
   Handler,
   HandlerOptions,
   HandlerReturn,
@@ -71,11 +72,19 @@ export type {
   HandlersOptions,
   Once,
 } from './worker/handlers.ts'
+export type {
+  Batch,
+  BatchHandler,
+  Batching,
+  BatchJob,
+  BatchOutcome,
+} from './worker/batch/batch-handler.ts'
 export type { Middleware, MiddlewareContext } from './worker/middleware.ts'
 export type { Paused, PauseUntil, Run } from './worker/run/run.ts'
 export type { Transaction } from './worker/transaction/run-transaction.ts'
 export type { TransactionOf, TransactionSource } from './worker/transaction/transaction-source.ts'
-export { GiveUp, RetryIn } from './worker/settle/control-errors.ts'
+export { GiveUp, RateLimited, RetryIn } from './worker/settle/control-errors.ts'
+export type { RateLimitedOptions } from './worker/settle/control-errors.ts'
 export { shutdownSignal } from './worker/shutdown-signal.ts'
 export type { WorkerOptions } from './worker/options.ts'
 export type { JobAtWork } from './worker/run/active-run.ts'
@@ -114,7 +123,16 @@ export type {
 } from './health/finding.ts'
 
 // Manage queues
-export type { NextJob, NextOptions, QueueRecord, Queues } from './queues/queues.ts'
+export type {
+  GroupDecisionOptions,
+  NextJob,
+  NextOptions,
+  QueueRecord,
+  Queues,
+} from './queues/queues.ts'
+export type { GroupListOptions, GroupRecord } from './queues/groups.ts'
+export type { LimitStatus, Restrictions } from './queues/limit-status.ts'
+export type { Limits, QueueLimits, Rate } from './jobs/define/limits.ts'
 export type { DecisionOptions, DecisionWhat } from './journal/decisions.ts'
 export type { DecisionListOptions, DecisionRecord, Decisions } from './jobs/inspect/decisions.ts'
 export type { QueueDefaults } from './jobs/define/queue-defaults.ts'
@@ -278,3 +296,4 @@ export type {
   StepFunction,
   WorkflowRun,
 } from './worker/steps/workflow-run.ts'
+export type { ReachedLimit } from './jobs/inspect/limit-reasons.ts'

@@ -3,6 +3,7 @@ import { OTHER_TABLES } from './schema/other-tables.ts'
 import type { RelationDescriptions } from './schema/text.ts'
 import { FUNCTIONS, VIEWS } from './schema/views.ts'
 import { WORKFLOW_TABLES } from './schema/workflows.ts'
+import { LIMIT_TABLES } from './schema/limits.ts'
 
 /** Runs a query without values and returns its rows; every column of the queries here is text. */
 export type RunQuery = (text: string) => Promise<readonly Readonly<Record<string, unknown>>[]>
@@ -11,6 +12,7 @@ const DESCRIPTIONS: RelationDescriptions = {
   ...VIEWS,
   ...JOB_TABLES,
   ...WORKFLOW_TABLES,
+  ...LIMIT_TABLES,
   ...OTHER_TABLES,
 }
 
@@ -55,7 +57,9 @@ export async function schemaPage(runQuery: RunQuery): Promise<string> {
       functions.filter((row) => row['name'] === name).map(functionSection),
     ),
     TABLES_HEAD,
-    ...Object.keys({ ...JOB_TABLES, ...WORKFLOW_TABLES, ...OTHER_TABLES }).map(section),
+    ...Object.keys({ ...JOB_TABLES, ...WORKFLOW_TABLES, ...LIMIT_TABLES, ...OTHER_TABLES }).map(
+      section,
+    ),
   ]
     .join('\n\n')
     .concat('\n')

@@ -2,6 +2,8 @@ import { closest, distance } from 'fastest-levenshtein'
 import { InvalidNameError, InvalidOptionError } from '../errors.ts'
 import { findEquivalentOption } from './other-queues-options.ts'
 import { byteLength } from './text.ts'
+import { hasGroup, joinQueue } from './stored-queue.ts'
+import type { StoredQueue } from './stored-queue.ts'
 
 const MAX_NAME_BYTES = 200
 const MAX_KEY_BYTES = 1_000
@@ -27,6 +29,42 @@ export function checkName(what: string, value: unknown): string {
     )
   }
   return name
+}
+
+/** Checks a group: any string of 1 to 200 bytes without U+001F. Throws `InvalidNameError`. */
+export function checkGroup(value: unknown): string {
+  if (typeof value === 'number' || typeof value === 'bigint')
+    throw new InvalidNameError('group', String(value), `it is a ${typeof value}. Use String(id).`)
+  if (value instanceof Promise) {
+    // A rejection must not end the process.
+    value.catch(() => undefined)
+    throw new InvalidNameError(
+      'group',
+      'a promise',
+      'return the string from a synchronous function.',
+    )
+  }
+  if (value === null)
+    throw new InvalidNameError('group', 'null', 'expected a string, or undefined for no group.')
+  const group = checkString('group', value, MAX_NAME_BYTES)
+  if (group === '')
+    throw new InvalidNameError('group', group, 'it is empty. Leave it out (undefined) for none.')
+  if (hasGroup(group))
+    throw new InvalidNameError('group', group, 'it contains U+001F, which is reserved. Remove it.')
+  return group
+}
+
+/** The stored name of a queue, or of one of its groups. Throws `InvalidNameError`. */
+export function checkStoredQueue(queue: unknown, group: unknown): StoredQueue {
+  const name = checkName('queue', queue)
+  if (group === undefined) return name
+  if (hasGroup(name))
+    throw new InvalidNameError(
+      'queue',
+      name,
+      'a queue with groups cannot contain U+001F. Rename it.',
+    )
+  return joinQueue(name, checkGroup(group))
 }
 
 /** Checks a key: any string of 1 to 1 000 bytes. Throws `InvalidNameError`. */

@@ -1,6 +1,7 @@
 import { DatabaseError } from '../errors.ts'
 import type { Query, Value } from './database.ts'
 import type { Namespace } from './namespace.ts'
+import type { StoredQueue } from '../core/stored-queue.ts'
 
 /**
  * A named SQL statement with the types of its parameters and rows. The text can be read and pasted
@@ -17,7 +18,7 @@ export interface Statement<Params extends Parameters = Parameters, Result = unkn
   readonly '~types'?: ((params: Params) => Result) | undefined
 }
 
-export type Parameters = Readonly<Record<string, Value>>
+export type Parameters = Readonly<Record<string, Value | StoredQueue>>
 
 // `verify` checks all statements. A manually maintained list would miss new ones.
 const defined = new Map<string, Statement<never>>()
@@ -109,7 +110,8 @@ export function bind<Params extends Parameters>(
         { sqlstate: null, statement: statement.name, retryable: false, outcomeUnknown: false },
       )
     }
-    return value
+    // oxlint-disable-next-line typescript/no-unsafe-type-assertion -- a stored queue is a string
+    return value as Value
   })
   return { name: statement.name, text: render(statement, namespace), values }
 }

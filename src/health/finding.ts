@@ -42,6 +42,7 @@ export type DoctorCode =
   | 'queue-unserved'
   | 'kind-unknown'
   | 'older-workers'
+  | 'many-groups'
 
 /** What `mill.health.diagnose()` found. */
 export interface Diagnosis {

@@ -3,12 +3,12 @@ import type { Duration } from '../core/time/duration.ts'
 import { InvalidOptionError } from '../errors.ts'
 import { queueCapsOf } from '../worker/claim/queues/served-queues.ts'
 
-const DEFAULT_TARGET_MS = 300_000
+export const DEFAULT_TARGET_MS = 300_000
 
-/** Returns how long a due job of a queue may wait, in milliseconds. */
-export function readTargets(
-  targets: Readonly<Record<string, Duration>> = {},
-): (queue: string) => number {
+/** How long a due job of a queue may wait, in milliseconds. Undefined: the caller has set no target for it. */
+export type TargetOf = (queue: string) => number | undefined
+
+export function readTargets(targets: Readonly<Record<string, Duration>> = {}): TargetOf {
   if (typeof targets !== 'object' || targets === null) {
     throw new InvalidOptionError(
       'targets',
@@ -24,5 +24,5 @@ export function readTargets(
   )
   // Names and patterns apply as in the limits of a worker.
   const byPattern = queueCapsOf(known)
-  return (queue) => known.get(queue) ?? byPattern.get(queue) ?? DEFAULT_TARGET_MS
+  return (queue) => known.get(queue) ?? byPattern.get(queue)
 }

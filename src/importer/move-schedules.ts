@@ -10,6 +10,7 @@ import type { Move, Rules, Stay } from './plan.ts'
 import type { ScheduleReport } from './report.ts'
 import type { OldSchedule } from './source.ts'
 import { writeJobs } from './write-jobs.ts'
+import { queueOf } from '../core/stored-queue.ts'
 
 /**
  * Registers the schedules in Millrace and stops them in the old queue, in one transaction. Each
@@ -45,7 +46,7 @@ export function moveSchedules({
       }
       movedNames.add(name)
       if (!isDryRun) await old.remove()
-      const moved = { name, from, outcome: 'moves', kind, queue } as const
+      const moved = { name, from, outcome: 'moves', kind, queue: queueOf(queue) } as const
       if (kindOf.has(name))
         return {
           ...moved,

@@ -1,4 +1,5 @@
 import type { PlannedJob } from './move-jobs.ts'
+import { queueOf } from '../core/stored-queue.ts'
 
 /** What an import did, or what it would do. */
 export interface ImportReport {
@@ -50,7 +51,7 @@ export function createTally(): Tally {
       const outcome: Outcome =
         plan.type === 'stay'
           ? { outcome: 'stays' }
-          : { outcome: 'moves', kind: plan.job.kind, queue: plan.job.stamp.queue }
+          : { outcome: 'moves', kind: plan.job.kind, queue: queueOf(plan.job.stamp.queue) }
       const key = JSON.stringify([from, outcome])
       const group = groups.get(key) ?? { from, ...outcome, count: 0, notes: [] }
       groups.set(key, group)

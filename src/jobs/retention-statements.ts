@@ -2,6 +2,7 @@ import { firstRows, statement } from '../database/statement.ts'
 import type { Statement } from '../database/statement.ts'
 import { DEFAULT_POLICY } from './define/policy.ts'
 import { ANY_OPEN_CHILD, hasOpenChild } from './workflow/open-children.ts'
+import type { StoredQueue } from '../core/stored-queue.ts'
 
 /**
  * When to delete the record of a job that ends now in this state: after the job's own `keep`, else the default;
@@ -145,7 +146,7 @@ left join lateral (select options from millrace.jobs j where j.id = r.job_id lim
 export interface ExpiredRow {
   readonly job_id: string
   readonly kind: string
-  readonly queue: string
+  readonly queue: StoredQueue
   readonly run: number
 }
 

@@ -2,6 +2,8 @@ import { checkOptions } from '../core/names.ts'
 import { decisionText } from '../core/decision-text.ts'
 import { OPAQUE_LIMIT, statement } from '../database/statement.ts'
 import type { Statement } from '../database/statement.ts'
+import { sqlQueueOf } from '../core/stored-queue.ts'
+import type { RawOptions } from '../core/names.ts'
 
 /** Recorded with a manual change: see `mill.decisions`. */
 export interface DecisionOptions {
@@ -33,10 +35,22 @@ export type DecisionParams = { readonly by: string | null; readonly why: string 
  * a key and its collection, instead of options. For that, each has an overload without options.
  */
 export function decisionParams(call: string, rest: readonly unknown[]): DecisionParams {
+  return readDecision(decisionOptions(call, rest, []))
+}
+
+/** The same arguments, unread, for a method that has `more` options. */
+export function decisionOptions(
+  call: string,
+  rest: readonly unknown[],
+  more: readonly string[],
+): RawOptions {
   const [options = {}, collection] = rest
   const isCallback =
     typeof options === 'number' || collection instanceof Set || collection instanceof Map
-  const { by, why } = checkOptions(call, isCallback ? {} : options, ['by', 'why'])
+  return checkOptions(call, isCallback ? {} : options, ['by', 'why', ...more])
+}
+
+export function readDecision({ by, why }: RawOptions): DecisionParams {
   return { by: decisionText('by', by), why: decisionText('why', why) }
 }
 
@@ -86,7 +100,7 @@ select
 from millrace.decisions d
 where d.id < $before::text::bigint
   and ($what::text is null or d.what = $what::text)
-  and ($name::text is null or d.name = $name::text)
+  and ($name::text is null or d.name = $name::text or (d.what like '%-queue' and ${sqlQueueOf('d.name')} = $name::text))
 order by d.id desc
 limit $most::int`,
 )

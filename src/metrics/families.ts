@@ -47,6 +47,20 @@ function jobMetrics({ stats, kinds, queues }: Snapshot): readonly Metric[] {
         .map(({ queue, paused }) => ({ labels: { queue }, value: paused ? 1 : 0 })),
     },
     {
+      name: 'millrace_queue_limited',
+      type: 'gauge',
+      help: '1 while the due jobs of a queue wait for its limits or a hold. More workers would not help.',
+      samples: queues.flatMap(({ queue, limits }) =>
+        limits === undefined ? [] : { labels: { queue }, value: limits.isWaiting ? 1 : 0 },
+      ),
+    },
+    {
+      name: 'millrace_wanted_slots',
+      type: 'gauge',
+      help: 'Running jobs, plus the due jobs that limits and pauses let start within a second. For autoscaling.',
+      samples: wantedSlots({ kinds, queues }),
+    },
+    {
       name: 'millrace_workers',
       type: 'gauge',
       help: 'Workers that reported within the last two minutes.',
@@ -59,6 +73,24 @@ function jobMetrics({ stats, kinds, queues }: Snapshot): readonly Metric[] {
       samples: [{ labels: {}, value: stats.workers.slots }],
     },
   ]
+}
+
+function wantedSlots({ kinds, queues }: Pick<Snapshot, 'kinds' | 'queues'>): readonly Sample[] {
+  const records = new Map(queues.map((record) => [record.queue, record]))
+  const counts = new Map<string, { running: number; due: number }>()
+  for (const { queue, jobs } of kinds) {
+    const count = counts.get(queue) ?? { running: 0, due: 0 }
+    count.running += sum(jobs.map(({ running }) => running))
+    count.due += sum(jobs.map(({ due }) => due.value))
+    counts.set(queue, count)
+  }
+  return [...counts].map(([queue, { running, due }]) => {
+    const record = records.get(queue)
+    return {
+      labels: { queue },
+      value: running + (record?.paused === true ? 0 : (record?.startable ?? due)),
+    }
+  })
 }
 
 function runMetrics(kinds: readonly KindSnapshot[]): readonly Metric[] {

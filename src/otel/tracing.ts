@@ -191,11 +191,12 @@ function withinOf(active: Context): ProcessSpan['within'] {
   return (work) => context.with(active, work)
 }
 
-function runAttributes({ id, run, worker }: TracedRun): Attributes {
+function runAttributes({ id, run, worker, group }: TracedRun): Attributes {
   return {
     'messaging.message.id': id,
     'messaging.client.id': worker,
     'messaging.millrace.run': run,
+    ...(group !== undefined && { 'messaging.millrace.group': group }),
   }
 }
 

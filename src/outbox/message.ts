@@ -34,15 +34,18 @@ export function prepareMessage(
   context: MessageContext,
 ): Message | Promise<Message> {
   const { kind, halts } = outboxSource(outbox)
-  checkOptions('send()', call.options, ['key', 'delay'])
-  const { key, delay } = call.options
+  checkOptions('send()', call.options, ['key', 'delay', 'group', 'cost'])
+  const { key, delay, group, cost } = call.options
   if (key !== undefined) checkKey('key', key)
   else if (halts && definitionOf(kind).dedup === null) {
     context.warn(
       `onDead: 'halt' of outbox "${kind.name}" has no effect on a message without a key. Pass a key to defineOutbox() or send().`,
     )
   }
-  const job = prepareJob(kind, call.message, { ...context, options: { dedup: key, delay } })
+  const job = prepareJob(kind, call.message, {
+    ...context,
+    options: { dedup: key, delay, group, cost },
+  })
   return job instanceof Promise ? job.then(message) : message(job)
 
   function message(prepared: NewJob): Message {

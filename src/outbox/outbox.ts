@@ -8,6 +8,7 @@ import { InvalidOptionError } from '../errors.ts'
 import { defineJob } from '../jobs/define/kind.ts'
 import type { JobKind } from '../jobs/define/kind.ts'
 import type { StampedOptions } from '../jobs/define/stamped-options.ts'
+import type { QueueLimits } from '../jobs/define/limits.ts'
 
 // An outbox sends messages to other services. Each message is a job whose handler delivers it.
 // Messages with the same key are delivered in order: each one becomes due only when it has its turn
@@ -39,6 +40,12 @@ export interface OutboxOptions<S extends Schema> extends Pick<
    *   (`mill.outboxes.skip`), or its record is deleted.
    */
   onDead?: 'continue' | 'halt' | undefined
+  /** The group of a message, as for a job. The groups of the queue take turns. */
+  group?: string | ((message: SchemaOut<S>) => string | undefined) | undefined
+  /** How much of a rate limit each attempt uses. Default 1. */
+  cost?: number | ((message: SchemaOut<S>) => number | undefined) | undefined
+  /** Limits of the outbox's `queue`, for all workers together. */
+  limits?: QueueLimits | undefined
 }
 
 /** The part of an outbox that only senders and workers read. */
@@ -49,7 +56,8 @@ export interface OutboxSource {
   readonly halts: boolean
 }
 
-const KIND_OPTIONS = ['queue', 'retry', 'lease', 'timeout', 'keep'] as const
+const KIND_OPTIONS = ['queue', 'retry', 'lease', 'timeout', 'keep', 'limits'] as const
+const DERIVABLE_OPTIONS = ['group', 'cost'] as const
 
 /**
  * Defines an outbox: messages for other services, each delivered after the commit of its
@@ -111,8 +119,9 @@ export function isOutbox(outbox: unknown): outbox is Defined {
 
 function sourceFrom(name: string, options: object): OutboxSource {
   const where = `defineOutbox(${JSON.stringify(name)})`
-  const checked = checkOptions(where, options, ['message', 'key', 'onDead', ...KIND_OPTIONS])
-  const settings = Object.fromEntries(KIND_OPTIONS.map((option) => [option, checked[option]]))
+  const passedOn = [...KIND_OPTIONS, ...DERIVABLE_OPTIONS]
+  const checked = checkOptions(where, options, ['message', 'key', 'onDead', ...passedOn])
+  const settings = Object.fromEntries(passedOn.map((option) => [option, checked[option]]))
   for (const option of KIND_OPTIONS) checkNotFunction(option, checked[option])
   const kind = defineJob(name, {
     ...settings,

@@ -8,6 +8,8 @@ import type { KnownDefaults } from '../jobs/define/queue-defaults.ts'
 import type { Settings } from '../jobs/define/stamped-options.ts'
 import { readQueues } from './statements.ts'
 import type { QueueRow } from './statements.ts'
+import { queueOf, storedText } from '../core/stored-queue.ts'
+import type { StoredQueue } from '../core/stored-queue.ts'
 
 /**
  * The pauses and defaults of queues, as this client knows them. Its producers and workers share one
@@ -20,7 +22,10 @@ import type { QueueRow } from './statements.ts'
  * the copy is older than five seconds.
  */
 export interface QueueSettings extends KnownDefaults {
-  isPaused(queue: string): boolean
+  /** A group is paused if it or its queue is. */
+  isPaused(queue: StoredQueue): boolean
+  /** The queues that have limits or a hold, each with a value that differs after every change. A new map after a change. */
+  readonly limited: ReadonlyMap<string, string>
   /**
    * Resolves when the settings were read once. Workers claim nothing before, and it rejects if they
    * cannot be read. If the known settings may be out of date, it waits for the new ones, but at most
@@ -72,7 +77,8 @@ const WAIT_TIMEOUT_MS = 1_000
 export function createQueueSettings(options: QueueSettingsOptions): QueueSettings {
   const { clock, isAlone } = options
   const watchers = new Set<Watcher>()
-  let paused: ReadonlySet<string> = new Set()
+  let paused: ReadonlySet<StoredQueue> = new Set()
+  let limited: ReadonlyMap<string, string> = new Map()
   let defaults: ReadonlyMap<string, Settings> = new Map()
   let lastJson: string | undefined
   let readAt = NEVER
@@ -105,6 +111,11 @@ export function createQueueSettings(options: QueueSettingsOptions): QueueSetting
     lastJson = text
     paused = new Set(rows.filter((row) => row.paused_at !== null).map(({ queue }) => queue))
     defaults = new Map(rows.flatMap(defaultsIn))
+    limited = new Map(
+      rows.flatMap(({ queue, limits_version: version }) =>
+        version === null ? [] : [[queueOf(queue), version]],
+      ),
+    )
     for (const watcher of watchers) watcher.onChange()
   }
 
@@ -196,7 +207,10 @@ export function createQueueSettings(options: QueueSettingsOptions): QueueSetting
   }
 
   return {
-    isPaused: (queue) => paused.has(queue),
+    isPaused: (queue) => paused.size > 0 && (paused.has(queue) || paused.has(queueOf(queue))),
+    get limited() {
+      return limited
+    },
     async ready(runner) {
       if (lastJson === undefined) await (reading ?? reload(runner))
       else if (readAt === NEVER && reading !== waitedFor) await waitForReading()
@@ -210,5 +224,5 @@ export function createQueueSettings(options: QueueSettingsOptions): QueueSetting
 }
 
 function defaultsIn({ queue, defaults }: QueueRow): readonly (readonly [string, Settings])[] {
-  return defaults === null ? [] : [[queue, decodeDefaults(defaults)]]
+  return defaults === null ? [] : [[storedText(queue), decodeDefaults(defaults)]]
 }

@@ -1,19 +1,29 @@
-import { checkName, checkOptions } from '../core/names.ts'
+import { checkName, checkOptions, checkStoredQueue } from '../core/names.ts'
 import type { Warn } from '../core/warn.ts'
 import type { Runner } from '../database/connections/executor.ts'
-import { decisionParams } from '../journal/decisions.ts'
-import type { DecisionOptions } from '../journal/decisions.ts'
+import { decisionParams, decisionOptions, readDecision } from '../journal/decisions.ts'
+import type { DecisionOptions, DecisionParams } from '../journal/decisions.ts'
 import { defaultsFrom, encodeDefaults } from '../jobs/define/queue-defaults.ts'
 import type { QueueDefaults } from '../jobs/define/queue-defaults.ts'
-import type { JobSummary } from '../jobs/inspect/list-options.ts'
+import type { JobSummary, Listing } from '../jobs/inspect/list-options.ts'
 import { summaryOf } from '../jobs/inspect/records.ts'
 import { InvalidOptionError } from '../errors.ts'
 import type { QueueSettings } from './queue-settings.ts'
 import { listQueues, nextJobs, pauseQueue, resumeQueue, setQueueDefaults } from './statements.ts'
 import { looksLikePattern, rejectPausePattern } from './wildcards.ts'
+import { hasGroup } from '../core/stored-queue.ts'
+import type { StoredQueue } from '../core/stored-queue.ts'
+import type { Clock } from '../core/time/clock.ts'
+import { readGroupLimits, readQueueLimits } from '../jobs/define/limits.ts'
+import type { Limits, QueueLimits } from '../jobs/define/limits.ts'
+import { listGroupsOf } from './groups.ts'
+import type { GroupListOptions, GroupRecord } from './groups.ts'
+import { overrideLimits } from './limit-statements.ts'
+import { readRestrictions } from './limit-status.ts'
+import type { Restrictions } from './limit-status.ts'
 
 /** A queue, and whether it is paused. */
-export interface QueueRecord {
+export interface QueueRecord extends Restrictions {
   readonly queue: string
   readonly paused: boolean
   readonly pausedSince: Date | null
@@ -27,6 +37,13 @@ export interface QueueRecord {
 export interface NextOptions {
   /** How many jobs, at most 1 000. Default 50. */
   limit?: number | undefined
+  /** Only the jobs of this group. */
+  group?: string | undefined
+}
+
+export interface GroupDecisionOptions extends DecisionOptions {
+  /** Applies the change to this group of the queue only. An explicit undefined is an error. */
+  group?: string
 }
 
 /** A pending job, without input and carry. */
@@ -46,7 +63,7 @@ export interface Queues {
    *
    * A worker runs only the kinds that it handles. While several priorities wait, it also keeps every
    * fourth slot for a lower one (`fairness`), so some jobs start earlier than their position
-   * suggests.
+   * suggests. Groups take turns: the list has the first job of each, then the second.
    *
    * @example
    * const [first] = await mill.queues.next('mail', { limit: 1 })
@@ -61,12 +78,44 @@ export interface Queues {
    * await mill.queues.pause('mail', { by: 'ada', why: 'the provider is down' })
    */
   pause(queue: string): Promise<void>
-  /** The same, and records who does it and why: see `mill.decisions`. */
-  pause(queue: string, options?: DecisionOptions): Promise<void>
-  /** Ends a pause. Within a second workers take jobs from the queue again. */
+  /** The same for one `group`, or with who does it and why: see `mill.decisions`. */
+  pause(queue: string, options?: GroupDecisionOptions): Promise<void>
+  /** Ends a pause and a hold. Within a second workers take jobs from the queue again. Paused groups stay paused. */
   resume(queue: string): Promise<void>
-  /** The same, and records who does it and why: see `mill.decisions`. */
-  resume(queue: string, options?: DecisionOptions): Promise<void>
+  /** The same for one `group`, or with who does it and why: see `mill.decisions`. */
+  resume(queue: string, options?: GroupDecisionOptions): Promise<void>
+  /**
+   * Sets limits of a queue for all workers together. Each member overrides the one that its kinds declare, and null
+   * means no limit. The call replaces the previous override; `{}` removes it. A deploy does not change it.
+   *
+   * It applies from the next claim on, also to jobs that already wait. Throws `InvalidOptionError`.
+   *
+   * @example
+   * await mill.queues.limit('sync', { concurrency: 5, rate: { limit: 100, per: '1m' } })
+   */
+  limit(
+    queue: string,
+    limits: QueueLimits,
+    options?: DecisionOptions & { group?: never },
+  ): Promise<void>
+  /**
+   * The same for one group, in place of `perGroup`.
+   *
+   * @example
+   * await mill.queues.limit('sync', { concurrency: 10 }, { group: 'acme' })
+   */
+  limit(
+    queue: string,
+    limits: Limits & { perGroup?: undefined },
+    options: GroupDecisionOptions,
+  ): Promise<void>
+  /**
+   * Lists the groups of a queue that have pending or running jobs, or settings. Sorted by name.
+   *
+   * @example
+   * for await (const { group, running, due } of mill.queues.groups('sync')) …
+   */
+  groups(queue: string, options?: GroupListOptions): Listing<GroupRecord>
   /**
    * Sets defaults for new jobs of a queue. They apply where neither `enqueue` nor the kind sets an
    * option. They replace the defaults that were set before; `{}` removes them.
@@ -84,11 +133,20 @@ export interface Queues {
 
 export interface QueuesOptions {
   readonly runner: () => Runner
+  /** For reads that may take long. */
+  readonly longRunner: () => Runner
+  readonly clock: Clock
   readonly queueSettings: QueueSettings
   readonly warn: Warn
 }
 
-export function createQueues({ runner, queueSettings, warn }: QueuesOptions): Queues {
+export function createQueues({
+  runner,
+  longRunner,
+  clock,
+  queueSettings,
+  warn,
+}: QueuesOptions): Queues {
   async function checkWildcard(method: keyof Queues, queue: string): Promise<void> {
     if (!(await looksLikePattern(runner(), queue))) return
     if (method === 'pause') await rejectPausePattern(runner(), queue)
@@ -100,6 +158,9 @@ export function createQueues({ runner, queueSettings, warn }: QueuesOptions): Qu
   return {
     async list() {
       const rows = await runner().run(listQueues, {})
+      const restrictions = rows.some((row) => row.is_restricted)
+        ? await readRestrictions(longRunner(), clock.now())
+        : undefined
       return rows.map((row) => ({
         queue: row.queue,
         paused: row.paused_at !== null,
@@ -107,27 +168,37 @@ export function createQueues({ runner, queueSettings, warn }: QueuesOptions): Qu
         pausedBy: row.paused_by,
         pausedWhy: row.paused_why,
         defaults: row.defaults === null ? null : defaultsFrom(row.defaults),
+        ...restrictions?.get(row.queue),
       }))
     },
     async next(queue, options = {}) {
-      checkOptions('next()', options, ['limit'])
+      checkOptions('next()', options, ['limit', 'group'])
       const limit = limitOf(options.limit)
-      await checkWildcard('next', checkName('queue', queue))
-      const rows = await runner().run(nextJobs, { queue, most: limit })
+      const stored = checkStoredQueue(queue, options.group)
+      await checkWildcard('next', queue)
+      const rows = await runner().run(nextJobs, { queue: stored, most: limit })
       return rows.map(summaryOf).filter(isPending)
     },
     async pause(queue: string, ...rest: unknown[]) {
-      const decision = decisionParams('pause()', rest)
-      await checkWildcard('pause', checkName('queue', queue))
-      await runner().run(pauseQueue, { queue, ...decision })
+      const target = readTarget('pause()', queue, rest)
+      await checkWildcard('pause', queue)
+      await runner().run(pauseQueue, target)
       await queueSettings.readChange(runner())
     },
     async resume(queue: string, ...rest: unknown[]) {
-      const decision = decisionParams('resume()', rest)
-      await checkWildcard('resume', checkName('queue', queue))
-      await runner().run(resumeQueue, { queue, ...decision })
+      const target = readTarget('resume()', queue, rest)
+      await checkWildcard('resume', queue)
+      await runner().run(resumeQueue, target)
       await queueSettings.readChange(runner())
     },
+    async limit(queue: string, limits: QueueLimits, ...rest: unknown[]) {
+      const target = readTarget('queues.limit()', queue, rest)
+      const stored = hasGroup(target.queue) ? readGroupLimits(limits) : readQueueLimits(limits)
+      await checkWildcard('limit', queue)
+      await runner().run(overrideLimits, { ...target, limits: JSON.stringify(stored) })
+      await queueSettings.readChange(runner())
+    },
+    groups: (queue, options = {}) => listGroupsOf(longRunner, queue, options),
     async set(queue: string, defaults: QueueDefaults, ...rest: unknown[]) {
       const decision = decisionParams('queues.set()', rest)
       const text = encodeDefaults(defaults)
@@ -136,6 +207,22 @@ export function createQueues({ runner, queueSettings, warn }: QueuesOptions): Qu
       await queueSettings.readChange(runner())
     },
   }
+}
+
+function readTarget(
+  call: string,
+  queue: string,
+  rest: readonly unknown[],
+): DecisionParams & { readonly queue: StoredQueue } {
+  const options = decisionOptions(call, rest, ['group'])
+  // Otherwise a missing tenant id would pause or limit all tenants.
+  if ('group' in options && options['group'] === undefined)
+    throw new InvalidOptionError(
+      'group',
+      undefined,
+      `${call} would apply to the whole queue. Pass a group, or leave the option out.`,
+    )
+  return { ...readDecision(options), queue: checkStoredQueue(queue, options['group']) }
 }
 
 const MAX_NEXT_LIMIT = 1_000

@@ -6,20 +6,30 @@ import { decided } from '../journal/decisions.ts'
 import type { DecisionParams } from '../journal/decisions.ts'
 import { LIVE_COLUMNS, RECORD_JOINS } from '../jobs/inspect/inspect-statements.ts'
 import type { JobRow } from '../jobs/inspect/inspect-statements.ts'
+import { sqlHasGroup, sqlHasNoGroup, sqlQueueOf } from '../core/stored-queue.ts'
+import type { StoredQueue } from '../core/stored-queue.ts'
+import {
+  KNOWN_QUEUES,
+  STOPPED_GROUPS,
+  firstJobsOfGroups,
+  hasGroups,
+} from '../jobs/inspect/group-statements.ts'
 
 /** The pause and the defaults of a queue. */
 export interface QueueRow {
-  readonly queue: string
+  readonly queue: StoredQueue
   readonly paused_at: number | null
   readonly defaults: string | null
+  /** Differs after each change of its limits. Null: the queue is not limited. */
+  readonly limits_version: string | null
 }
 
-type Named = { readonly queue: string }
+type Named = { readonly queue: StoredQueue }
 
 // Each change sends a notification in the same commit, even if the client sends none with its jobs
 // (`wake: 'poll'`). Changes are rare, and workers with a listening connection read the settings only
 // once a minute.
-const ANNOUNCED = `
+export const ANNOUNCED: string = `
 hints as (
   select count(pg_notify('{{channel}}', 'queues')) as sent
   from changed
@@ -29,9 +39,17 @@ select changed.queue
 from changed
 where (select sent from hints) is not null`
 
-export const QUEUE_ROWS = `
-select queue, (extract(epoch from paused_at) * 1000)::float8 as paused_at, defaults::text as defaults
-from millrace.queues
+export const LIMITED_QUEUES: string = `select * from millrace.queue_limits where ${sqlHasNoGroup('queue')}`
+
+/** The next `changed_at` of a row `l` of `queue_limits`. It grows even if the clock does not. */
+export const NEXT_CHANGE = `greatest($now::text::timestamptz, l.changed_at + interval '1 microsecond')`
+
+export const QUEUE_ROWS: string = `
+select
+  queue, (extract(epoch from q.paused_at) * 1000)::float8 as paused_at, q.defaults::text as defaults,
+  extract(epoch from l.changed_at)::text as limits_version
+from millrace.queues q
+full join (${LIMITED_QUEUES}) l using (queue)
 order by queue`
 
 export const readQueues: Statement<Record<string, never>, QueueRow> = statement(
@@ -39,26 +57,35 @@ export const readQueues: Statement<Record<string, never>, QueueRow> = statement(
   QUEUE_ROWS,
 )
 
+export const RESTRICTED_QUEUES: string = `
+  select queue from (${LIMITED_QUEUES}) l
+  union
+  select ${sqlQueueOf('queue')} from millrace.queues where paused_at is not null and ${sqlHasGroup('queue')}`
+
 // Lists queues with settings, queues with waiting jobs (found by one index probe from name to name),
 // and queues that workers serve. The decision to pause a queue has the time of the pause; that of an earlier release has
 // none.
 export const listQueues: Statement<
   Record<string, never>,
-  QueueRow & { readonly paused_by: string | null; readonly paused_why: string | null }
+  Pick<QueueRow, 'paused_at' | 'defaults'> & {
+    readonly queue: string
+    readonly paused_by: string | null
+    readonly paused_why: string | null
+    /** It has limits, a hold or a paused group. */
+    readonly is_restricted: boolean
+  }
 > = statement(
   'list_queues',
   `
-with recursive waiting as (
-  (select r.queue from millrace.ready r order by r.queue limit 1)
-  union all
-  select (select r.queue from millrace.ready r where r.queue > w.queue order by r.queue limit 1)
-  from waiting w
-  where w.queue is not null
+with recursive ${KNOWN_QUEUES},
+restricted as materialized (${RESTRICTED_QUEUES}
 ),
-known as (
-  select queue from waiting where queue is not null
+listed as (
+  select queue from known
   union
-  select queue from millrace.queues
+  select ${sqlQueueOf('queue')} from millrace.queues
+  union
+  select queue from restricted
   union
   select replace(served.name, '[*]', '*')
   from millrace.workers w
@@ -67,8 +94,8 @@ known as (
 )
 select
   k.queue, (extract(epoch from q.paused_at) * 1000)::float8 as paused_at, d.decided_by as paused_by, d.why as paused_why,
-  q.defaults::text as defaults
-from known k
+  q.defaults::text as defaults, k.queue in (select queue from restricted) as is_restricted
+from listed k
 left join millrace.queues q on q.queue = k.queue
 left join lateral (
   select d.decided_by, d.why
@@ -80,31 +107,48 @@ left join lateral (
 order by k.queue`,
 )
 
-// The order of the claim: priority, due time, id. Each priority is a scan of ready_claim that ends after $most jobs.
-export const nextJobs: Statement<Named & { readonly most: number }, JobRow> = statement(
-  'next_jobs',
-  `
-with next as materialized (
-  select r.job_id, r.priority, r.due_at
-  from generate_series(0, 9) p (level)
-  cross join lateral (
-    select r.job_id, r.priority, r.due_at
+const firstDue = (queue: string, priority: string): string => `(
+    select r.job_id, r.queue, r.priority, r.due_at
     from millrace.ready r
-    where r.queue = $queue::text
-      and r.priority = p.level::smallint
+    where r.queue = ${queue}
+      and r.priority = ${priority}
       and r.due_at <= $now::text::timestamptz
       and (r.expires_at is null or r.expires_at > $now::text::timestamptz)
     order by r.due_at, r.job_id
     limit $most::int
-  ) r
-  order by r.priority, r.due_at, r.job_id
+  )`
+
+const MAX_PROBED_GROUPS = 5_000
+
+// The order of the claim: priority, due time, id. Each priority is a scan of ready_claim that ends after $most jobs.
+// Groups take turns, so the first jobs of all come before the second ones. It reads the 100 groups that have waited longest.
+export const nextJobs: Statement<Named & { readonly most: number }, JobRow> = statement(
+  'next_jobs',
+  `
+with groups as materialized (
+  select f.queue, f.priority
+  from ${firstJobsOfGroups('$queue::text', MAX_PROBED_GROUPS)} f
+  where f.due_at <= $now::text::timestamptz and f.queue not in (${STOPPED_GROUPS}
+  )
+  order by f.due_at
+  limit least($most::int, 100)
+),
+due as (
+  select r.* from generate_series(0, 9) p (level) cross join lateral ${firstDue('$queue::text', 'p.level::smallint')} r
+  union all
+  select r.* from groups g cross join lateral ${firstDue('g.queue', 'g.priority')} r
+),
+next as materialized (
+  select job_id, due_at, row_number() over (partition by queue order by priority, due_at, job_id) as place
+  from due
+  order by place, due_at, job_id
   limit $most::int
 )
 select ${LIVE_COLUMNS}
 from next
 cross join lateral (select * from millrace.jobs j where j.id = next.job_id limit 1) j
 ${RECORD_JOINS}
-order by next.priority, next.due_at, next.job_id`,
+order by next.place, next.due_at, next.job_id`,
 )
 
 // Pausing a paused queue keeps the time of the first pause.
@@ -121,15 +165,40 @@ ${decided('pause-queue', { name: 'queue', changed: 'changed where paused_at = $n
 ${ANNOUNCED}`,
 )
 
+// Also ends a hold. The row of a group is deleted, because every client reads all rows of `queues`.
 export const resumeQueue: Statement<Named & DecisionParams, Named> = statement(
   'resume_queue',
   `
-with changed as (
+with resumed as (
   update millrace.queues
   set paused_at = null
   where queue = $queue::text
     and paused_at is not null
+    and (${sqlHasNoGroup('queue')} or defaults is not null)
   returning queue
+),
+removed as (
+  delete from millrace.queues
+  where queue = $queue::text and ${sqlHasGroup('queue')} and defaults is null and paused_at is not null
+  returning queue
+),
+of_queue as (
+  update millrace.queue_limits l
+  set changed_at = ${NEXT_CHANGE}, held_until = case when l.queue <> $queue::text then l.held_until end
+  where l.queue = ${sqlQueueOf('$queue::text')}
+    and (select h.held_until > $now::text::timestamptz from millrace.queue_limits h where h.queue = $queue::text)
+  returning l.queue
+),
+of_group as (
+  update millrace.queue_limits
+  set held_until = null
+  where queue = $queue::text and (select queue from of_queue) <> $queue::text
+),
+released as (
+  select $queue::text collate "C" as queue from of_queue
+),
+changed as (
+  select queue from resumed union select queue from removed union select queue from released
 ),
 ${decided('resume-queue', { name: 'queue', changed: 'changed' })},
 ${ANNOUNCED}`,
@@ -159,7 +228,8 @@ export const queueInUse: Statement<Named, { readonly is_used: boolean }> = state
   `
 select coalesce(
   (select true from millrace.ready r where r.queue = $queue::text limit 1),
-  (select true from millrace.leases l where l.queue = $queue::text limit 1),
+  nullif(${hasGroups('$queue::text')}, false),
+  (select true from millrace.leases l where ${sqlQueueOf('l.queue')} = $queue::text limit 1),
   (select true from millrace.workers w where w.queues -> replace($queue::text, '*', '[*]') is not null limit 1),
   false
 ) as is_used`,

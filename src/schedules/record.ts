@@ -2,6 +2,7 @@ import { dateFrom } from '../core/time/instant-text.ts'
 import type { ScheduleRow } from './statements.ts'
 import { UTC } from './time/timing.ts'
 import type { Timing } from './time/timing.ts'
+import { queueFields } from '../core/stored-queue.ts'
 
 /**
  * Which of the times that passed while no worker ran get a job: none (`'skip'`), the latest
@@ -14,6 +15,8 @@ export interface ScheduleRecord {
   readonly name: string
   readonly kind: string
   readonly queue: string
+  /** The group of its jobs. Absent if they have none. */
+  readonly group?: string
   /** The pattern, as passed. Null for a schedule with `every`. */
   readonly cron: string | null
   /** The interval in milliseconds. Null for a schedule with `cron`. */
@@ -34,7 +37,7 @@ export function recordOf(row: ScheduleRow): ScheduleRecord {
   return {
     name: row.schedule,
     kind: row.kind,
-    queue: row.queue,
+    ...queueFields(row.queue),
     cron: row.cron,
     everyMs: row.every_ms,
     timezone: row.timezone ?? UTC,

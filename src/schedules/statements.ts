@@ -5,12 +5,13 @@ import { decided } from '../journal/decisions.ts'
 import type { DecisionParams } from '../journal/decisions.ts'
 import { OPAQUE_LIMIT, statement } from '../database/statement.ts'
 import type { Statement } from '../database/statement.ts'
+import type { StoredQueue } from '../core/stored-queue.ts'
 
 /** The row of a schedule. Times are in milliseconds since the Unix epoch. */
 export interface ScheduleRow {
   readonly schedule: string
   readonly kind: string
-  readonly queue: string
+  readonly queue: StoredQueue
   readonly dedup_key: string | null
   readonly dedup: string | null
   readonly merge: string | null
@@ -87,7 +88,7 @@ limit ${OPAQUE_LIMIT}`,
 export type RegisterParams = {
   readonly schedule: string
   readonly kind: string
-  readonly queue: string
+  readonly queue: StoredQueue
   readonly payload: string
   readonly options: string | null
   readonly dedup_key: string | null

@@ -9,6 +9,7 @@ import type {
 import type { RecordedError } from '../core/recorded-error.ts'
 import { notice, noticeChannel } from '../core/contracts/telemetry.ts'
 import type { Notice, Origin } from '../core/contracts/telemetry.ts'
+import { queueFields } from '../core/stored-queue.ts'
 
 /**
  * Publishes a warning for each failed run, and an error for each dead job. The process that recorded
@@ -112,7 +113,7 @@ function messageOf(event: JobEventName, update: EventOutcome | undefined, now: n
 }
 
 function logFieldsOf({ id: job, kind, queue, run, worker, update }: EventJob): Readonly<LogFields> {
-  const facts = { job, kind, queue, run, worker }
+  const facts = { job, kind, ...queueFields(queue), run, worker }
   if (update?.error === undefined) return facts
   const { name, message, stack }: RecordedError = JSON.parse(update.error)
   return { ...facts, error: `${name}: ${message}`, ...(stack !== null && { stack }) }
@@ -122,6 +123,7 @@ interface LogFields {
   job: string
   kind: string
   queue: string
+  group?: string
   run: number | undefined
   worker: string | undefined
   error?: string

@@ -37,6 +37,8 @@ export interface DrainOptions {
   for?: Duration | undefined
   /** Throws `DrainError` if more runs than this are due, or schedules fire more often. Default 1 000. */
   limit?: number | undefined
+  /** False: ignores the limits and holds of queues and groups. Default true: at one job a minute, `drain()` runs one. */
+  limits?: boolean | undefined
   /**
    * Handlers that replace those of the same kinds, for example to stub the children of a workflow.
    */

@@ -5,6 +5,7 @@ import { errorOf } from '../jobs/inspect/records.ts'
 import type { Progress } from '../jobs/job.ts'
 import type { JobUpdate } from '../worker/settle/settle-statements.ts'
 import type { HandlerReport } from './reports.ts'
+import { queueFields } from '../core/stored-queue.ts'
 
 /** What a run would have written. */
 export interface Written {
@@ -32,7 +33,7 @@ export function reportOf<K extends JobKind>(written: Written, now: number): Hand
     enqueued: followUps.map(({ kind, payload, stamp }) => ({
       kind,
       input: decodeJson(payload),
-      queue: stamp.queue,
+      ...queueFields(stamp.queue),
       priority: stamp.priority,
       dueAt: new Date(Math.max(now + (stamp.delayMs ?? 0), stamp.at ?? now)),
     })),

@@ -6,6 +6,8 @@ export interface RunReport {
   readonly id: string
   readonly kind: string
   readonly queue: string
+  /** Absent if the job has no group. */
+  readonly group?: string
   readonly input: unknown
   /** 1 for the first run of the job. */
   readonly run: number
@@ -52,6 +54,8 @@ export interface EnqueuedJob {
   readonly kind: string
   readonly input: unknown
   readonly queue: string
+  /** Absent if the job has no group. */
+  readonly group?: string
   readonly priority: number
   readonly dueAt: Date
 }

@@ -130,6 +130,7 @@ function execute(
       throw error
     }
     const services: RunServices = {
+      hold: async () => undefined,
       readLargeValues: async () => true,
       history: async (_id, limit) => history.slice(Math.max(0, history.length - limit)),
       async saveCarry(_run, text) {

@@ -15,14 +15,16 @@ import {
   handledKindsOf,
   withHandler,
   withMiddleware,
+  batchedKind,
 } from './handlers.ts'
-import type { HandledKind, HandlerOptions, Handlers, Once } from './handlers.ts'
+import type { HandledKind, HandlerOptions, Handlers, Once, BatchOptions } from './handlers.ts'
 import { checkWorkerOptions, setupOf } from './options.ts'
 import type { CheckedWorkerOptions, WorkerOptions } from './options.ts'
 import { startWorker } from './worker.ts'
 import type { RunningWorker } from './worker.ts'
 import type { WorkerContext } from './worker-context.ts'
 import { ineffectiveOptions } from './option-warnings.ts'
+import type { BatchHandler } from './batch/batch-handler.ts'
 
 /**
  * Takes jobs of the kinds that it has handlers for, and runs them.
@@ -41,6 +43,17 @@ export interface Worker<Names extends string = never> extends AsyncDisposable {
     kind: K,
     handler: Once<K, Names>,
     options?: HandlerOptions,
+  ): Worker<Names | NameOf<K>>
+  /**
+   * Adds a handler that gets many jobs of a kind in one call. Only before `start`.
+   *
+   * @example
+   * worker.handleMany(index, (jobs) => search.add(jobs.map(({ input }) => input)), { size: 100, within: '50ms' })
+   */
+  handleMany<K extends JobKind>(
+    kind: K,
+    handler: Once<K, Names, BatchHandler<K>>,
+    options: BatchOptions,
   ): Worker<Names | NameOf<K>>
   /**
    * Adds the function that delivers the messages of an outbox: those of one key in order, those of different
@@ -109,6 +122,11 @@ class JobWorker implements Worker<string> {
 
   handle(kind: JobKind, handler: unknown, options?: HandlerOptions): this {
     this.#add(handledKind(kind, handler, options))
+    return this
+  }
+
+  handleMany(kind: JobKind, handler: unknown, options: BatchOptions): this {
+    this.#add(batchedKind(kind, handler, options))
     return this
   }
 

@@ -13,6 +13,8 @@ export interface Delivery {
   readonly id: string
   /** Messages of one key are delivered in order. Null: this message has no key. */
   readonly key: string | null
+  /** Absent if the message has no group. */
+  readonly group?: string
   /** 1 for the first attempt. Attempts of other workers count, too. */
   readonly number: number
   /** How many attempts failed before this one. */
@@ -61,11 +63,12 @@ function isDeliver(deliver: unknown): deliver is AnyDeliver {
 }
 
 function deliveryOf(run: Run): Delivery {
-  const { id, number, failures, deadline } = run
+  const { id, group, number, failures, deadline } = run
   const key = stampedKey(stampedOn(run))
   return {
     id,
     key,
+    ...(group !== undefined && { group }),
     number,
     failures,
     // Lazy, because a shutdown treats errors differently once the signal was read.

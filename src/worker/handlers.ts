@@ -9,6 +9,13 @@ import type { Deliver } from './deliver.ts'
 import { checkMiddleware, compose } from './middleware.ts'
 import type { Chain, Middleware } from './middleware.ts'
 import type { Paused, Run } from './run/run.ts'
+import { checkBatching, joiningHandler } from './batch/batch-handler.ts'
+import type {
+  AnyBatchHandler,
+  BatchHandler,
+  Batching,
+  BatchSettings,
+} from './batch/batch-handler.ts'
 
 /** What a handler may return: its result or what `run.pause` returned, or a promise of either. */
 export type HandlerReturn<Result> = Result | Paused | Promise<Result | Paused>
@@ -34,6 +41,9 @@ export interface HandlerOptions {
   middleware?: readonly Middleware[] | undefined
 }
 
+/** The options of `handleMany`. Here `concurrency` counts batches. A batch takes one slot of its worker. */
+export interface BatchOptions extends HandlerOptions, Batching {}
+
 export interface HandlersOptions {
   /** Runs around each handler of this list, inside the middleware of the worker. The first is outermost. */
   middleware?: readonly Middleware[] | undefined
@@ -54,6 +64,17 @@ export interface Handlers<Names extends string = never> {
     handler: Once<K, Names>,
     options?: HandlerOptions,
   ): Handlers<Names | NameOf<K>>
+  /**
+   * Adds a handler that gets many jobs of a kind in one call. Each job keeps its own outcome, retries and record.
+   *
+   * @example
+   * defineHandlers().handleMany(index, (jobs) => search.add(jobs.map(({ input }) => input)), { size: 100 })
+   */
+  handleMany<K extends JobKind>(
+    kind: K,
+    handler: Once<K, Names, BatchHandler<K>>,
+    options: BatchOptions,
+  ): Handlers<Names | NameOf<K>>
   /** Adds the function that delivers the messages of an outbox. Throws `UnknownKindError` if there is one already. */
   deliver<O extends OutboxDefinition>(
     outbox: O,
@@ -62,12 +83,12 @@ export interface Handlers<Names extends string = never> {
   ): Handlers<Names | O['name']>
 }
 
-export type Once<K extends JobKind, Names extends string> =
+export type Once<K extends JobKind, Names extends string, H = Handler<K>> =
   string extends NameOf<K>
-    ? Handler<K>
+    ? H
     : NameOf<K> extends Names
       ? `the kind "${NameOf<K>}" already has a handler here`
-      : Handler<K>
+      : H
 
 /** A kind and its handler. */
 export interface HandledKind {
@@ -79,6 +100,8 @@ export interface HandledKind {
   readonly concurrency: number | null
   /** Undefined: that of the worker. */
   readonly abort?: AbortMode | undefined
+  /** Only for `handleMany`. */
+  readonly batch?: BatchSettings
 }
 
 /**
@@ -103,6 +126,7 @@ function handlersOf<Names extends string>(
     handlersOf(withHandler(handled, withMiddleware(added, middleware)), middleware)
   const handlers: Handlers<Names> = {
     handle: (kind, handler, options) => add(handledKind(kind, handler, options)),
+    handleMany: (kind, handler, options) => add(batchedKind(kind, handler, options)),
     deliver: (outbox, deliver, options) => add(deliveredKind(outbox, deliver, options)),
   }
   contents.set(handlers, handled)
@@ -146,6 +170,27 @@ export function handledKind(
   return withMiddleware(handled, checkMiddleware(options.middleware))
 }
 
+export function batchedKind(kind: JobKind, handler: unknown, options: BatchOptions): HandledKind {
+  definitionOf(kind)
+  if (!isBatchHandler(handler))
+    throw new InvalidOptionError('handler', handler, `pass a function for kind "${kind.name}"`)
+  checkOptions('handleMany()', options, [
+    'size',
+    'within',
+    'perGroup',
+    'concurrency',
+    'middleware',
+    'abort',
+  ])
+  const { size: _size, within: _within, perGroup: _perGroup, ...ofHandler } = options
+  const handled = handledKind(kind, joiningHandler(handler), ofHandler)
+  return {
+    ...handled,
+    concurrency: null,
+    batch: { ...checkBatching(options), concurrency: handled.concurrency },
+  }
+}
+
 export function checkAbortMode(value: unknown): AbortMode | undefined {
   if (value === undefined || value === 'at-stop' || value === 'after-grace') return value
   throw new InvalidOptionError('abort', value, "pass 'at-stop' or 'after-grace'")
@@ -183,6 +228,10 @@ export function withHandler(
 }
 
 function isHandler(value: unknown): value is Handler<JobKind> {
+  return typeof value === 'function'
+}
+
+function isBatchHandler(value: unknown): value is AnyBatchHandler {
   return typeof value === 'function'
 }
 

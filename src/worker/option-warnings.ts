@@ -18,7 +18,8 @@ export function ineffectiveOptions(
     )
   }
   for (const [queue, limit] of queueCaps) checkLimit(`queue "${queue}"`, limit)
-  for (const [kind, handled] of kinds) checkLimit(`kind "${kind}"`, handled.concurrency)
+  for (const [kind, handled] of kinds)
+    checkLimit(`kind "${kind}"`, handled.batch?.concurrency ?? handled.concurrency)
 
   const patterns = [...queueCaps.keys()].filter(isPattern)
   for (const [index, pattern] of patterns.entries()) {

@@ -26,6 +26,8 @@ import { createWarnings } from './warnings.ts'
 import type { WorkerContext } from './worker-context.ts'
 import { createWorkflows } from './maintenance/workflows.ts'
 import { createStepStore } from './steps/step-store.ts'
+import { createWorkerLimits } from './claim/limits/worker-limits.ts'
+import type { Runs } from './run/runs.ts'
 
 /**
  * A running worker, from `start()` to `stop()`. A job goes through three folders:
@@ -43,8 +45,8 @@ export interface RunningWorker {
   stop(graceMs: number): Promise<void>
   /** Ends the grace period of a `stop` in progress. */
   stopNow(): void
-  /** For a stepped worker: runs a job that was claimed in its name. Resolves when the run is recorded. */
-  runClaimed(row: ClaimedRow): Promise<void>
+  /** For a stepped worker: runs jobs that were claimed in its name. Resolves when the runs are recorded. */
+  runClaimed(rows: readonly ClaimedRow[]): Promise<void>
   readonly running: readonly JobAtWork[]
 }
 
@@ -71,6 +73,7 @@ export function startWorker(id: string, setup: WorkerSetup, context: WorkerConte
   const slots = createSlots({ ...setup, ahead: prefetch.maxWaiting })
   const tracked = createTrackedRuns()
   const wakeup = createWakeup({ clock, slots })
+  const limits = createWorkerLimits({ setup, context, wake: wakeup.wake, warn: warn.of })
 
   // What becomes of runs.
   const lostClaims = createLostClaims({ ...shared, lane, searchTimeoutMs: LOST_CLAIM_SEARCH_MS })
@@ -136,7 +139,7 @@ export function startWorker(id: string, setup: WorkerSetup, context: WorkerConte
     ...shared,
     onFailure: warn.of('a blocked event loop could not be recorded'),
   })
-  const runs = createRuns({
+  const runs: Runs = createRuns({
     worker: id,
     executor,
     setup,
@@ -147,6 +150,11 @@ export function startWorker(id: string, setup: WorkerSetup, context: WorkerConte
       holds,
       progress,
       steps: createStepStore(shared),
+      hold(hold) {
+        const stored = limits.holds.add(hold)
+        runs.putBack(({ queue }) => limits.isPaused(queue))
+        return stored
+      },
       signalListeners: workflows.signalListeners,
       warn: warn.of,
     }),
@@ -163,7 +171,8 @@ export function startWorker(id: string, setup: WorkerSetup, context: WorkerConte
     },
     successors,
     stallReports,
-    isPaused: queueSettings.isPaused,
+    limits,
+    isStepped: context.isStepped === true,
     tracing: context.tracing,
   })
 
@@ -187,6 +196,9 @@ export function startWorker(id: string, setup: WorkerSetup, context: WorkerConte
     prefetch,
     slots,
     wakeup,
+    batchSlots: runs.batchSlots,
+    limits: limits.queues,
+    isPaused: limits.isPaused,
     lostClaims,
     isBehind: settler.isBehind,
     dispatch: runs.dispatch,
@@ -200,7 +212,10 @@ export function startWorker(id: string, setup: WorkerSetup, context: WorkerConte
     runner: executor.lane('claim'),
     notifier,
     onChange() {
-      runs.putBack(({ queue }) => queueSettings.isPaused(queue))
+      runs.putBack(
+        ({ queue, isLimited }) =>
+          limits.isPaused(queue) || (!isLimited && limits.queues.has(queue)),
+      )
       wakeup.wake()
     },
     onFailure: warn.of('paused queues could not be read'),
@@ -209,6 +224,7 @@ export function startWorker(id: string, setup: WorkerSetup, context: WorkerConte
   const stopHints = notifier.subscribe((hint) => {
     for (const part of background) part.onHint(hint)
     endNotices.onHint(hint)
+    limits.sharing.onHint(hint)
   })
   const stopClaimHints = notifier.subscribe(claimLoop.onHint)
   const withdrawOffer = context.starters.add(directStarts.offer)
@@ -233,6 +249,7 @@ export function startWorker(id: string, setup: WorkerSetup, context: WorkerConte
       claimLoop.stop()
       directStarts.stop()
       const announced = replicas.stop()
+      limits.sharing.windDown()
       runs.windDown()
       // Handlers may end until the grace period is over; then their jobs are handed back.
       const ended = allEnded()
@@ -246,14 +263,18 @@ export function startWorker(id: string, setup: WorkerSetup, context: WorkerConte
       // Until here leases were renewed, cancels received and outcomes written.
       stopHints()
       for (const part of [leases, maintenance, progress, ...background]) part.stop()
+      limits.queues.waits.close()
       await unwatch()
-      await Promise.all([others, announced, endNotices.idle()])
+      await Promise.all([others, announced, endNotices.idle(), limits.sharing.idle()])
       await pool.close()
     },
     stopNow: () => force.abort(),
-    runClaimed(row) {
-      slots.take(row.kind, row.queue)
-      runs.dispatch([row])
+    runClaimed(rows) {
+      for (const { kind, queue } of rows) slots.take(kind, queue)
+      runs.dispatch(
+        rows,
+        rows.some(({ queue }) => limits.queues.has(queue)),
+      )
       return runs.ended()
     },
     get running() {

@@ -23,6 +23,8 @@ function facts(
     command: (args) => `millrace ${args}`,
     due: [],
     pausedSince: new Map(),
+    waitingForLimits: new Set(),
+    stopped: [],
     claimers: createClaimers({ workers, running, completed, aliveAfter: NOW - 2 * MINUTE }),
     runs: [],
     lateSchedules: [],

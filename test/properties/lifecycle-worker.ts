@@ -5,7 +5,7 @@ import type { NewJob as PreparedJob } from '../../src/jobs/enqueue/new-job.ts'
 import { decodePolicy } from '../../src/jobs/define/policy.ts'
 import { createQueueSettings } from '../../src/queues/queue-settings.ts'
 import { createClaimer } from '../../src/worker/claim/claimer.ts'
-import type { Claimer } from '../../src/worker/claim/claimer.ts'
+import type { Claimer } from '../../src/worker/claim/claimer-types.ts'
 import type { ClaimedRow } from '../../src/worker/claim/claim-statements.ts'
 import {
   afterPause,
@@ -31,6 +31,7 @@ import { WORKERS } from './lifecycle-apply.ts'
 import type { Claimed } from './lifecycle-apply.ts'
 import { KINDS } from './lifecycle-kinds.ts'
 import type { RunEnd, Run } from './lifecycle-model.ts'
+import { queueOf } from '../../src/core/stored-queue.ts'
 
 /** The components of three workers, called on demand instead of by their loops. */
 export interface WorkerParts {
@@ -106,16 +107,12 @@ export async function workerParts(executor: Executor): Promise<WorkerParts> {
             ),
           freeOfQueue: (queue) =>
             fits(
-              plan.queueCaps[queue],
+              plan.queueCaps[queueOf(queue)],
               count((row) => row.queue === queue),
             ),
-          take: () => undefined,
-          release: () => undefined,
-          park: () => undefined,
+          immediate: free,
+          noteClaim: () => undefined,
           caps: createCaps({ kinds: new Map(), queueCaps: new Map() }),
-          get busy() {
-            return own().length
-          },
           get idle() {
             return free()
           },

@@ -1,6 +1,7 @@
 import type { Executor } from '../../src/database/connections/executor.ts'
 import { createClaimer } from '../../src/worker/claim/claimer.ts'
-import type { Claimer, ClaimerOptions } from '../../src/worker/claim/claimer.ts'
+import type { Claimer } from '../../src/worker/claim/claimer-types.ts'
+import type { ClaimerOptions } from '../../src/worker/claim/claimer.ts'
 import { createScanPositions } from '../../src/worker/claim/scan-positions.ts'
 import { lanesOf } from '../../src/worker/claim/probes.ts'
 import { createSlots } from '../../src/worker/claim/slots.ts'

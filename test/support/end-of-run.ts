@@ -30,6 +30,7 @@ export function endOfRun(
       worker: 'ada',
       clock,
       services: {
+        hold: async () => undefined,
         async readLargeValues(read) {
           read.payload = 'null'
           return true

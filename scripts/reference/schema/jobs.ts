@@ -13,7 +13,7 @@ export const JOB_TABLES: RelationDescriptions = {
       created_at: 'When the job was enqueued, by the clock of the client.',
       dedup_key: 'The dedup key. Null: none.',
       options:
-        'The retry, timeout and retention options that differ from the defaults; the key of a message; `traceparent` and `tracestate` of the enqueue. Null: none of these.',
+        'The retry, timeout and retention options that differ from the defaults; `cost`; the key of a message; `traceparent` and `tracestate` of the enqueue. Null: none of these.',
       schedule: 'The schedule that created the job. Null: none.',
       boundary: 'The time of the schedule that the job stands for.',
     },
@@ -69,6 +69,8 @@ export const JOB_TABLES: RelationDescriptions = {
       cancel_why: 'The option `why` of the cancel.',
       progress_done: 'The last progress that the handler reported.',
       progress_total: 'The total that goes with it. Null: not known.',
+      limited_queue:
+        'The queue whose limits count this run. Null: it had no limits at the claim, or an older release claimed the job.',
       claim:
         'Which claim of the worker created this lease. It fences the return of an unstarted job. Null: an enqueue or an older release did.',
       is_cancel_forced: 'True: a forced cancel waits for the rollback of `run.transaction`.',
@@ -76,6 +78,7 @@ export const JOB_TABLES: RelationDescriptions = {
     indexes: {
       leases_end: 'Finds leases that have run out.',
       leases_cancel: 'Finds cancels requested for the runs of a worker.',
+      leases_limited: 'Counts the running jobs of a limited queue.',
       leases_key: 'Finds the running job of a dedup key.',
     },
   },

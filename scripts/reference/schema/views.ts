@@ -24,6 +24,7 @@ export const VIEWS: RelationDescriptions = {
       payload: 'The input.',
       result: 'What the handler returned, if the kind declares a result.',
       last_error: 'The newest error of any run: `name`, `message`, `stack` and more.',
+      group_name: 'The group of the job. Null: it has none.',
     },
   },
   timeline: {
@@ -86,6 +87,9 @@ export const VIEWS: RelationDescriptions = {
 export const FUNCTIONS: Readonly<Record<string, string>> = {
   enqueue:
     'Enqueues a job in the current transaction and returns its id. For triggers and other languages. If a job has this id already, nothing changes. Options and the dedup key from `defineJob` do not apply.',
+  enqueue_in_group: 'The same as `enqueue`, for a job with a group.',
+  queue_capacity: 'Internal: what the limits of a queue and its groups allow.',
+  save_limit_usage: 'Internal: replaces a row of `limit_usage`.',
   readable:
     'Returns a payload, result or attachment whose members can be read as text. JSON can hold characters that PostgreSQL text cannot; they become U+FFFD.',
   enqueue_hook: 'Internal: enqueues the `whenDead` or `whenCancelled` job of a job that ends.',

@@ -1,6 +1,8 @@
 import { channel } from 'node:diagnostics_channel'
 import type { Channel } from 'node:diagnostics_channel'
 import type { Origin } from './telemetry.ts'
+import type { StoredQueue } from '../stored-queue.ts'
+import { queueFields } from '../stored-queue.ts'
 
 /**
  * The events of jobs, on the diagnostics channel `millrace:job`. The process that changed a job
@@ -33,6 +35,8 @@ export interface JobEvent {
   readonly id: string
   readonly kind: string
   readonly queue: string
+  /** Absent if the job has no group. */
+  readonly group?: string
   /** The run that the event is about, or the last run before it. 0: the job has not run yet. */
   readonly run: number
   /**
@@ -58,7 +62,7 @@ export interface JobEvent {
 export interface EventJob {
   readonly id: string
   readonly kind: string
-  readonly queue: string
+  readonly queue: StoredQueue
   readonly run?: number
   readonly worker?: string
   readonly asked?: string
@@ -123,5 +127,16 @@ function messageOf(
   { origin, now }: { readonly origin: Origin; readonly now: () => number },
 ): JobEvent {
   const { id, kind, queue, run = 0, worker = null, asked = null, inTransaction = false } = job
-  return { origin, event, id, kind, queue, run, worker, asked, inTransaction, at: new Date(now()) }
+  return {
+    origin,
+    event,
+    id,
+    kind,
+    ...queueFields(queue),
+    run,
+    worker,
+    asked,
+    inTransaction,
+    at: new Date(now()),
+  }
 }

@@ -34,6 +34,10 @@ export interface SendOptions {
    * How long to wait before the delivery. Later messages with the same key wait too. Default none.
    */
   delay?: Duration | undefined
+  /** The group of this message. Default: that of the outbox. */
+  group?: string | undefined
+  /** How much of a rate limit each attempt uses. Default: that of the outbox, or 1. */
+  cost?: number | undefined
 }
 
 /** A sent message. Its id is the id of its job. */

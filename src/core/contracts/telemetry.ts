@@ -29,6 +29,8 @@ export interface RunContext {
   readonly id: string
   readonly kind: string
   readonly queue: string
+  /** Absent if the job has no group. */
+  readonly group?: string
   readonly run: number
   readonly worker: string
 }

@@ -45,6 +45,7 @@ export interface TracedJob {
   readonly id: string
   readonly kind: string
   readonly queue: string
+  readonly group?: string
 }
 
 export interface TracedRun extends TracedJob {

@@ -1,4 +1,6 @@
 import { instantText } from '../../core/time/instant-text.ts'
+import type { StoredQueue } from '../../core/stored-queue.ts'
+import { storedText } from '../../core/stored-queue.ts'
 
 /**
  * A notification on the channel of a namespace. Notifications may get lost, so they only say that
@@ -10,6 +12,7 @@ export type WakeHint = SentHint | { readonly type: 'resync' }
 /** The hints that are sent. */
 export type SentHint =
   | DueHint
+  | SlotHint
   | CancelHint
   | WorkerHint
   | JobHint
@@ -26,8 +29,14 @@ export type SentHint =
 /** A job of this queue is due at this time (milliseconds since the Unix epoch), past or future. */
 export interface DueHint {
   readonly type: 'due'
-  readonly queue: string
+  readonly queue: StoredQueue
   readonly dueAt: number
+}
+
+/** A run of this queue or group has ended while it was at its concurrency limit. Other workers may take the slot. */
+export interface SlotHint {
+  readonly type: 'slot'
+  readonly queue: StoredQueue
 }
 
 /** A run of this worker should be cancelled, or the worker has lost a run. */
@@ -107,8 +116,8 @@ export interface SequencedHint {
 }
 
 /**
- * Parses a payload: `due <milliseconds since the epoch> <queue>`, `cancel <worker>`, `busy <worker>`,
- * `stopping <worker>`, `wait <id>`,
+ * Parses a payload: `due <milliseconds since the epoch> <queue>`, `slot <queue>`, `cancel <worker>`,
+ * `busy <worker>`, `stopping <worker>`, `wait <id>`,
  * `ended <id>`, `events <list>`, `lock <name>`, `unlock <name>`, `stream <name>`, `consumer
  * <stream>`, `sequenced <head> <stream>`, `queues`, `schedules`, `rerun`, `outbox`, `signals` or
  * `children`. The last part is the rest of the payload, so it may contain spaces. Returns undefined
@@ -126,6 +135,8 @@ export function parseHint(payload: string): SentHint | undefined {
   }
   const [, type, rest = ''] = NAMED.exec(payload) ?? []
   switch (type) {
+    case 'slot':
+      return { type, queue: rest }
     case 'cancel':
     case 'busy':
     case 'stopping':
@@ -162,8 +173,8 @@ const BARE: ReadonlySet<string> = new Set([
 ])
 
 /** The payload that announces a job of this queue. */
-export function dueHint(queue: string, dueAt: number): string {
-  return `due ${dueAt} ${queue}`
+export function dueHint(queue: StoredQueue, dueAt: number): string {
+  return `due ${dueAt} ${storedText(queue)}`
 }
 
 /** Jobs due until this time are announced. `-infinity` if notifications are switched off. */
@@ -176,5 +187,5 @@ const HINT_HORIZON_MS = 30_000
 
 // SQL may send fractions of a millisecond.
 const DUE = /^due (-?\d{1,15}(?:\.\d+)?) (.+)$/s
-const NAMED = /^(cancel|busy|stopping|wait|ended|events|lock|unlock|stream|consumer) (.+)$/s
+const NAMED = /^(slot|cancel|busy|stopping|wait|ended|events|lock|unlock|stream|consumer) (.+)$/s
 const SEQUENCED = /^sequenced (\d{1,15}) (.+)$/s

@@ -237,4 +237,30 @@ export const EXPECTED_CATALOGUE: Readonly<Record<number, Readonly<Record<string,
   33: {
     'column totals.step_failures': 'bigint default 0 not null',
   },
+  34: {
+    'column leases.limited_queue': 'text collate "C"',
+  },
+  35: {
+    'index leases_limited':
+      'index on leases using btree (limited_queue, lease_ends_at) WHERE (limited_queue IS NOT NULL)',
+  },
+  36: {
+    'function queue_capacity':
+      'of_queue text, names text[], at_instant timestamp with time zone, takes_lock boolean returns record',
+    'function save_limit_usage':
+      'name text, tokens_left double precision, at_instant timestamp with time zone, first_end timestamp with time zone, refill_ms double precision returns boolean',
+    'index limit_usage_pkey': 'primary key on limit_usage using btree (queue, version)',
+    'index queue_limits_pkey': 'primary key on queue_limits using btree (queue)',
+    'index queue_limits_queues':
+      "index on queue_limits using btree (queue) WHERE (strpos(queue, ''::text) = 0)",
+    'table limit_usage':
+      'queue text collate "C" not null; version bigint not null; tokens double precision not null; counted_at timestamp with time zone not null; first_lease_end timestamp with time zone; prune_at timestamp with time zone not null',
+    'table queue_limits':
+      "queue text collate \"C\" not null; declared jsonb default '{}'::jsonb not null; declared_by text[] default '{}'::text[] not null; override jsonb default '{}'::jsonb not null; override_by text; override_why text; held_until timestamp with time zone; changed_at timestamp with time zone not null; used_at timestamp with time zone not null",
+  },
+  37: {
+    'column all_jobs.group_name': 'text collate "C"',
+    'function enqueue_in_group':
+      'group_name text, kind text, payload json, queue text, priority integer, due_at timestamp with time zone, id text returns text',
+  },
 }

@@ -22,11 +22,13 @@ export const EXPECTED_STATEMENTS: Readonly<Record<string, string>> = {
   cancelled_runs: 'text → text, integer, text, boolean',
   check_suspensions: 'text, text, text, boolean, integer → integer, boolean',
   claim_handles:
-    'text, text, text, integer, text, text, double precision, integer → text, integer, integer, text, text, integer, integer, double precision, double precision, double precision, text, text, text',
+    'text, text, text, integer, text, text, double precision, integer → text, integer, integer, text, text, integer, integer, double precision, double precision, double precision, text, text, text, boolean',
   claim_jobs:
     'text, text, text, integer, integer, text, text, integer, text, text, integer, double precision, text → text, text, text, text, text, text, boolean',
   claim_jobs_within_caps:
     'text, text, text, integer, integer, text, text, integer, text, text, integer, double precision, text → text, text, text, text, text, text, boolean',
+  claim_limited_jobs:
+    'text, text, text, text, text, text, integer, text, double precision, integer, text, text, integer, double precision, text → text, text, text, text, text, text, boolean, text',
   claimed_texts: 'text → text, text',
   clean_up_finished: 'text, integer, text, text, text → integer, integer, text',
   complete_alike_runs: 'text[], integer, text, text, double precision → integer, text, text',
@@ -36,12 +38,14 @@ export const EXPECTED_STATEMENTS: Readonly<Record<string, string>> = {
   connection_counts: '→ integer, integer, integer, integer, integer, integer, integer',
   copy_job: 'text, text, text, text, text, text, text → text, text, boolean',
   count_finished: 'text, integer, text, text, text → integer, integer, text',
+  crowded_queues: '→ text',
   current_role: '→ text',
   date_migrations: 'timestamp with time zone, text →',
   dead_rows: 'text, text → text, double precision, double precision, double precision, boolean',
+  declare_limits: 'text, text, text → text',
   default_plans: '→ text',
   described_statement: '→ text',
-  due_jobs: 'integer, text → text, text, double precision, boolean, double precision',
+  due_jobs: 'text, integer → text, text, double precision, boolean, double precision',
   end_transaction: 'integer, text → boolean',
   ended_heads: 'text, text, integer → text, integer, text, text',
   ended_jobs: 'text → text',
@@ -59,7 +63,7 @@ export const EXPECTED_STATEMENTS: Readonly<Record<string, string>> = {
   expired_jobs: 'text, integer → text, text',
   expired_leases: 'text, integer → integer, double precision',
   explain_job:
-    'text, text, text → text, text, text, text, double precision, double precision, text, text, text, boolean, text, integer, text, text, double precision, double precision, double precision, double precision, double precision, boolean, double precision, double precision, double precision, double precision, double precision, double precision, double precision, double precision, double precision',
+    'text, text, text → text, text, text, text, double precision, double precision, text, text, text, boolean, text, integer, text, text, double precision, double precision, double precision, double precision, text, double precision, double precision, boolean, double precision, double precision, double precision, double precision, double precision, double precision, double precision, double precision, double precision',
   extend_lease: 'text, double precision, text, integer, text → double precision',
   failure_groups:
     'text, integer, text, text, integer → text, text, text, integer, integer, integer, double precision, double precision, text, text, text, double precision',
@@ -79,9 +83,11 @@ export const EXPECTED_STATEMENTS: Readonly<Record<string, string>> = {
   halted_keys: 'text, integer → text, text, text, double precision, integer',
   held_leases: 'text, text → text, integer, double precision',
   held_locks: 'text, text → text, text, double precision',
+  hold_queue: 'text, text, text → integer',
   hooks_among: 'text → text',
   idle_consumers: 'text, integer, integer → text, text, double precision, double precision',
   idle_slots: '→ text, double precision',
+  include_running_jobs: 'text, text → boolean',
   index_states: 'text, text, text → text, boolean, boolean, boolean',
   job_journal_newest:
     'text, text, text, integer → text, text, double precision, text, integer, integer, text, double precision, double precision, text, text, text, text, text, text, text, text, text',
@@ -108,31 +114,33 @@ export const EXPECTED_STATEMENTS: Readonly<Record<string, string>> = {
   limit_lock_wait: '→ text',
   limit_migration: 'text → text',
   list_children_newest:
-    'text, text, text, text, integer, text, text, text, text, text, text, text, text, text, text, text, text, text, integer, boolean → text, integer, text, text, text, text, integer, text, text, text, text, double precision, text, double precision, text, text, integer, integer, text, double precision, boolean, double precision, text, double precision, double precision, double precision, double precision, double precision, double precision, double precision, text, text, text, text, text, text, text',
+    'text, text, text, text, integer, text, text, text, text, text, text, text, text, text, text, text, text, text, text, integer, boolean → text, integer, text, text, text, text, integer, text, text, text, text, double precision, text, double precision, text, text, integer, integer, text, double precision, boolean, double precision, text, double precision, double precision, double precision, double precision, double precision, double precision, double precision, text, text, text, text, text, text, text',
   list_children_oldest:
-    'text, text, text, text, integer, text, text, text, text, text, text, text, text, text, text, text, text, text, integer, boolean → text, integer, text, text, text, text, integer, text, text, text, text, double precision, text, double precision, text, text, integer, integer, text, double precision, boolean, double precision, text, double precision, double precision, double precision, double precision, double precision, double precision, double precision, text, text, text, text, text, text, text',
+    'text, text, text, text, integer, text, text, text, text, text, text, text, text, text, text, text, text, text, text, integer, boolean → text, integer, text, text, text, text, integer, text, text, text, text, double precision, text, double precision, text, text, integer, integer, text, double precision, boolean, double precision, text, double precision, double precision, double precision, double precision, double precision, double precision, double precision, text, text, text, text, text, text, text',
   list_consumers: 'text, text → text, double precision, double precision, text',
   list_dead:
-    'text, text, integer, text, text, text, text, integer, text → text, text, integer, text, integer, text, text, text, integer, text, text, text, text, double precision, text, double precision, text, text, integer, integer, text, double precision, boolean, double precision, text, double precision, double precision, double precision, double precision, double precision, double precision, double precision, text, text, text, text, text, text, text',
+    'text, text, integer, text, text, text, text, text, integer, text → text, text, integer, text, integer, text, text, text, integer, text, text, text, text, double precision, text, double precision, text, text, integer, integer, text, double precision, boolean, double precision, text, double precision, double precision, double precision, double precision, double precision, double precision, double precision, text, text, text, text, text, text, text',
   list_decisions:
     'text, text, text, integer → text, double precision, text, text, text, text, text',
   list_fired_newest:
-    'text, text, text, integer, text, text, text, text, text, text, text, text, text, text, text, text, text, integer, boolean → text, integer, text, text, text, text, integer, text, text, text, text, double precision, text, double precision, text, text, integer, integer, text, double precision, boolean, double precision, text, double precision, double precision, double precision, double precision, double precision, double precision, double precision, text, text, text, text, text, text, text',
+    'text, text, text, integer, text, text, text, text, text, text, text, text, text, text, text, text, text, text, integer, boolean → text, integer, text, text, text, text, integer, text, text, text, text, double precision, text, double precision, text, text, integer, integer, text, double precision, boolean, double precision, text, double precision, double precision, double precision, double precision, double precision, double precision, double precision, text, text, text, text, text, text, text',
   list_fired_oldest:
-    'text, text, text, integer, text, text, text, text, text, text, text, text, text, text, text, text, text, integer, boolean → text, integer, text, text, text, text, integer, text, text, text, text, double precision, text, double precision, text, text, integer, integer, text, double precision, boolean, double precision, text, double precision, double precision, double precision, double precision, double precision, double precision, double precision, text, text, text, text, text, text, text',
+    'text, text, text, integer, text, text, text, text, text, text, text, text, text, text, text, text, text, text, integer, boolean → text, integer, text, text, text, text, integer, text, text, text, text, double precision, text, double precision, text, text, integer, integer, text, double precision, boolean, double precision, text, double precision, double precision, double precision, double precision, double precision, double precision, double precision, text, text, text, text, text, text, text',
+  list_groups:
+    'text, text, integer, text → text, double precision, double precision, double precision, boolean, double precision, text',
   list_jobs_newest:
-    'text, text, text, integer, text, text, text, text, text, boolean, text, text, text, text, integer, text, text, text, text, boolean → text, integer, text, text, text, text, integer, text, text, text, text, double precision, text, double precision, text, text, integer, integer, text, double precision, boolean, double precision, text, double precision, double precision, double precision, double precision, double precision, double precision, double precision, text, text, text, text, text, text, text',
+    'text, text, text, integer, text, text, text, text, text, text, boolean, text, text, text, text, integer, text, text, text, text, boolean → text, integer, text, text, text, text, integer, text, text, text, text, double precision, text, double precision, text, text, integer, integer, text, double precision, boolean, double precision, text, double precision, double precision, double precision, double precision, double precision, double precision, double precision, text, text, text, text, text, text, text',
   list_jobs_oldest:
-    'text, text, text, integer, text, text, text, text, text, boolean, text, text, text, text, integer, text, text, text, text, boolean → text, integer, text, text, text, text, integer, text, text, text, text, double precision, text, double precision, text, text, integer, integer, text, double precision, boolean, double precision, text, double precision, double precision, double precision, double precision, double precision, double precision, double precision, text, text, text, text, text, text, text',
+    'text, text, text, integer, text, text, text, text, text, text, boolean, text, text, text, text, integer, text, text, text, text, boolean → text, integer, text, text, text, text, integer, text, text, text, text, double precision, text, double precision, text, text, integer, integer, text, double precision, boolean, double precision, text, double precision, double precision, double precision, double precision, double precision, double precision, double precision, text, text, text, text, text, text, text',
   list_keyed_newest:
-    'text, text, text, integer, text, text, text, text, text, boolean, text, text, text, text, integer, text, text, text, text, boolean → text, integer, text, text, text, text, integer, text, text, text, text, double precision, text, double precision, text, text, integer, integer, text, double precision, boolean, double precision, text, double precision, double precision, double precision, double precision, double precision, double precision, double precision, text, text, text, text, text, text, text',
+    'text, text, text, integer, text, text, text, text, text, text, boolean, text, text, text, text, integer, text, text, text, text, boolean → text, integer, text, text, text, text, integer, text, text, text, text, double precision, text, double precision, text, text, integer, integer, text, double precision, boolean, double precision, text, double precision, double precision, double precision, double precision, double precision, double precision, double precision, text, text, text, text, text, text, text',
   list_keyed_oldest:
-    'text, text, text, integer, text, text, text, text, text, boolean, text, text, text, text, integer, text, text, text, text, boolean → text, integer, text, text, text, text, integer, text, text, text, text, double precision, text, double precision, text, text, integer, integer, text, double precision, boolean, double precision, text, double precision, double precision, double precision, double precision, double precision, double precision, double precision, text, text, text, text, text, text, text',
+    'text, text, text, integer, text, text, text, text, text, text, boolean, text, text, text, text, integer, text, text, text, text, boolean → text, integer, text, text, text, text, integer, text, text, text, text, double precision, text, double precision, text, text, integer, integer, text, double precision, boolean, double precision, text, double precision, double precision, double precision, double precision, double precision, double precision, double precision, text, text, text, text, text, text, text',
   list_locks:
     'text, text, integer → text, text, double precision, double precision, double precision, integer',
   list_outboxes:
     'integer, integer → text, double precision, double precision, double precision, double precision, boolean, boolean',
-  list_queues: '→ text, double precision, text, text, text',
+  list_queues: '→ text, double precision, text, text, text, boolean',
   list_schedules:
     '→ text, text, text, text, text, text, text, text, double precision, integer, boolean, integer, double precision, double precision, text, double precision',
   list_signals: 'text, text, integer, integer → text, text, double precision, boolean',
@@ -153,7 +161,7 @@ export const EXPECTED_STATEMENTS: Readonly<Record<string, string>> = {
     'text, text → text, text, double precision, text, text, double precision, text, text, text, text, integer, integer, integer, boolean, double precision, double precision, double precision, text, text',
   look_before_mark: 'text, double precision → double precision, double precision',
   look_before_marks:
-    'text, text, text → text, integer, integer, double precision, text, double precision',
+    'text, text, text → text, integer, integer, double precision, text, double precision, boolean',
   look_beside_workflows:
     'text, text → text, text, double precision, text, text, double precision, text, text, text, text, integer, integer, integer, boolean, double precision, double precision, double precision, text, text',
   lost_runs: 'text, integer, text → integer, double precision, text, text',
@@ -162,13 +170,13 @@ export const EXPECTED_STATEMENTS: Readonly<Record<string, string>> = {
   mark_fires: 'text, text, text, text, boolean → text',
   mark_handled: 'text, integer, text, text → text',
   matching_children:
-    'text, text, text, text, integer, text, text, text, text, text, text, text, text, text, text, text, text, text, integer → text, text',
+    'text, text, text, text, integer, text, text, text, text, text, text, text, text, text, text, text, text, text, text, integer → text, text',
   matching_jobs:
-    'text, text, text, integer, text, text, text, text, text, boolean, text, text, text, text, integer, text, text, text, text → text, text',
+    'text, text, text, integer, text, text, text, text, text, text, boolean, text, text, text, text, integer, text, text, text, text → text, text',
   matching_keyed:
-    'text, text, text, integer, text, text, text, text, text, boolean, text, text, text, text, integer, text, text, text, text → text, text',
+    'text, text, text, integer, text, text, text, text, text, text, boolean, text, text, text, text, integer, text, text, text, text → text, text',
   matching_receivers:
-    'text, text, text, integer, text, text, text, text, text, boolean, text, text, text, text, integer, text, text, text, text → text, text',
+    'text, text, text, integer, text, text, text, text, text, text, boolean, text, text, text, text, integer, text, text, text, text → text, text',
   merge_into_keys: 'text, text, text, text → text',
   merged_asks: 'text, text → text',
   migration_history: '→ integer, text, text, integer, double precision, text',
@@ -177,7 +185,7 @@ export const EXPECTED_STATEMENTS: Readonly<Record<string, string>> = {
     'double precision, text, text, double precision, double precision → double precision',
   newest_journals:
     'text, integer → text, text, double precision, text, integer, integer, text, double precision, double precision, text, text, text, text, text, text, text, text, text',
-  next_due: 'text, text, text → double precision',
+  next_due: 'text, text, text → double precision, boolean',
   next_due_by_queue: 'text, text, text → text, double precision',
   next_jobs:
     'text, text, integer → text, text, text, integer, text, text, text, text, double precision, text, double precision, text, text, integer, integer, text, double precision, boolean, double precision, text, double precision, double precision, double precision, double precision, double precision, double precision, double precision, text, text, text, text, text, text, text',
@@ -188,6 +196,7 @@ export const EXPECTED_STATEMENTS: Readonly<Record<string, string>> = {
   old_snapshots: '→ text, text, text, text, text, double precision, double precision',
   older_workers: 'text, integer → text',
   open_transaction: 'integer, text → integer',
+  override_limits: 'text, text, text, text, text → text',
   pause_queue: 'text, text, text, text → text',
   pause_schedule: 'text, text, text, text → text',
   place_beside_workflows: 'text, text, text, text → text',
@@ -195,10 +204,11 @@ export const EXPECTED_STATEMENTS: Readonly<Record<string, string>> = {
   place_keyed: 'text, text, text, text → text',
   place_unless_recorded: 'text, text, text, text → text, text, boolean, double precision',
   places_of_jobs: 'text → text, text',
-  poll_all: 'text, text, text, text → double precision, text, double precision',
+  poll_all: 'text, text, text, text → double precision, boolean, text, double precision',
   prune_decisions: 'text, integer → integer',
   prune_jobs: 'text, integer → integer',
   prune_leftovers: 'text, integer → integer, text',
+  prune_limits: 'text, integer → integer',
   prune_lock_waiters: 'text, integer → integer',
   prune_locks: 'text, integer → integer',
   prune_rollup_hours: 'text, integer → integer',
@@ -207,11 +217,13 @@ export const EXPECTED_STATEMENTS: Readonly<Record<string, string>> = {
   prune_throttles: 'text, integer → integer',
   publish_events: 'text, text, boolean → integer',
   queue_in_use: 'text → boolean',
+  read_claimed_jobs:
+    'text, text, integer, text, text, integer, double precision, text → text, text, text, text, text, text',
   read_events:
     'text, double precision, integer → double precision, text, text, text, double precision',
   read_events_of_key:
     'text, text, double precision, integer → double precision, text, text, text, double precision',
-  read_queues: '→ text, double precision, text',
+  read_queues: '→ text, double precision, text, text',
   read_steps:
     'text[], text[] → text, text, integer, text, text, text, double precision, double precision, integer, integer, integer, integer, boolean, text, boolean, integer, integer, boolean, text, double precision, text, text, double precision, text, double precision',
   recent_runs: 'text → text, double precision, double precision',
@@ -236,6 +248,8 @@ export const EXPECTED_STATEMENTS: Readonly<Record<string, string>> = {
   reschedule_jobs:
     'text, text, text, text, double precision, integer, text, text, text → text, text, boolean',
   restart_job: 'text, text, integer, text, text → text',
+  restricted_queues:
+    'text, text → text, text, text, text, text, double precision, double precision, double precision, boolean, text',
   resume_queue: 'text, text, text, text → text',
   resume_schedule: 'text, text, integer, text, text, text → text',
   retriable_jobs:

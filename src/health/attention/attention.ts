@@ -1,6 +1,12 @@
 import type { Finding } from '../finding.ts'
 import type { Facts } from './facts.ts'
-import { pausedTooLong, waitingTooLong, withoutFreeSlot, withoutWorker } from './queue-rules.ts'
+import {
+  pausedTooLong,
+  waitingTooLong,
+  withoutFreeSlot,
+  withoutWorker,
+  stoppedTooLong,
+} from './queue-rules.ts'
 import {
   failingRuns,
   haltedOutboxes,
@@ -8,12 +14,13 @@ import {
   lostRuns,
   stoppedConsumers,
 } from './run-rules.ts'
+import type { TargetOf } from '../targets.ts'
 
 /**
  * What needs attention: the findings of each rule, in the order of the rules, and within a rule the
  * oldest first.
  */
-export function attention(facts: Facts, targetOf: (queue: string) => number): readonly Finding[] {
+export function attention(facts: Facts, targetOf: TargetOf): readonly Finding[] {
   return [
     withoutWorker(facts),
     waitingTooLong(facts, targetOf),
@@ -21,7 +28,7 @@ export function attention(facts: Facts, targetOf: (queue: string) => number): re
     lateSchedules(facts),
     haltedOutboxes(facts),
     withoutFreeSlot(facts),
-    pausedTooLong(facts),
+    [...pausedTooLong(facts), ...stoppedTooLong(facts)],
     stoppedConsumers(facts),
     lostRuns(facts),
   ].flatMap((found) => found.toSorted(bySince))

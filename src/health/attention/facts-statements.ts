@@ -1,6 +1,12 @@
 import { statement } from '../../database/statement.ts'
 import type { Statement } from '../../database/statement.ts'
 import { STALL_NOTE } from '../../worker/maintenance/heartbeat-statements.ts'
+import { sqlQueueOf } from '../../core/stored-queue.ts'
+import {
+  KNOWN_QUEUES,
+  STOPPED_GROUPS,
+  firstJobsOfGroups,
+} from '../../jobs/inspect/group-statements.ts'
 
 /** What a worker reported last. */
 export interface WorkerRow {
@@ -34,10 +40,10 @@ export interface RunningRow {
 export const runningByWorker: Statement<Record<string, never>, RunningRow> = statement(
   'running_by_worker',
   `
-select l.worker, l.queue, l.kind, count(*)::int4 as jobs
+select l.worker, ${sqlQueueOf('l.queue')} as queue, l.kind, count(*)::int4 as jobs
 from millrace.leases l
 where l.lease_ends_at > $now::text::timestamptz
-group by l.worker, l.queue, l.kind`,
+group by 1, 2, 3`,
 )
 
 export interface RecentRunsRow {
@@ -204,17 +210,19 @@ export interface DueRow {
   readonly oldest_due_at: number
 }
 
-// Index probes from name to name.
-const QUEUES = `
-recursive names as (
-  (select r.queue from millrace.ready r order by r.queue limit 1)
+const MAX_PROBED_GROUPS = 5_000
+
+// `levels` has each priority of each queue, and those of its first groups that have jobs. Paused and held groups are left out.
+const LEVELS = `
+recursive ${KNOWN_QUEUES},
+levels as materialized (
+  select q.queue as name, q.queue, p.level::smallint as priority from known q cross join generate_series(0, 9) p (level)
   union all
-  select (select r.queue from millrace.ready r where r.queue > n.queue order by r.queue limit 1)
-  from names n
-  where n.queue is not null
-),
-known as materialized (
-  select queue from names where queue is not null
+  select q.queue, f.queue, f.priority
+  from (select queue from known where has_groups) q
+  cross join lateral ${firstJobsOfGroups('q.queue', MAX_PROBED_GROUPS)} f
+  where f.queue not in (${STOPPED_GROUPS}
+  )
 )`
 
 // Only the oldest jobs of each queue are read, however many wait: those that no worker claims stay at
@@ -222,32 +230,38 @@ known as materialized (
 export const dueJobs: Statement<{ most: number }, DueRow> = statement(
   'due_jobs',
   `
-with ${QUEUES},
+with ${LEVELS},
 share as materialized (
-  select greatest(100, least(10000, $most::int / greatest(1, count(*))))::int8 as jobs from known
+  select
+    greatest(100, least(10000, $most::int / greatest(1, (select count(*) from known))))::int8 as of_queue,
+    greatest(2, least(10000, $most::int / greatest(1, count(*))))::int8 as of_group,
+    count(*) >= ${MAX_PROBED_GROUPS} as has_more_groups
+  from levels
+  where queue <> name
 )
 select
-  q.queue, w.kind, count(*)::float8 as due,
-  bool_or(bool_or(w.place > s.jobs)) over (partition by q.queue) as has_more,
+  q.name as queue, w.kind, count(*)::float8 as due,
+  bool_or(bool_or(w.place > s.jobs or s.is_cut)) over (partition by q.name) as has_more,
   (extract(epoch from min(w.due_at)) * 1000)::float8 as oldest_due_at
-from known q
-cross join share s
-cross join generate_series(0, 9) p (level)
+from levels q
+cross join lateral (
+  select case when q.queue = q.name then of_queue else of_group end as jobs, q.queue <> q.name and has_more_groups as is_cut from share
+) s
 cross join lateral (
   select r.kind, r.due_at, row_number() over () as place
   from (
     select r.kind, r.due_at
     from millrace.ready r
     where r.queue = q.queue
-      and r.priority = p.level::smallint
+      and r.priority = q.priority
       and r.due_at <= $now::text::timestamptz
       and (r.expires_at is null or r.expires_at > $now::text::timestamptz)
     order by r.due_at, r.job_id
     limit s.jobs + 1
   ) r
 ) w
-group by q.queue, w.kind
-order by q.queue, w.kind`,
+group by q.name, w.kind
+order by q.name, w.kind`,
 )
 
 export interface LaterRow {
@@ -260,22 +274,21 @@ export interface LaterRow {
 export const laterJobs: Statement<{ most: number }, LaterRow> = statement(
   'later_jobs',
   `
-with ${QUEUES}
-select q.queue, w.kind, (extract(epoch from min(w.due_at)) * 1000)::float8 as next_due_at
-from known q
-cross join generate_series(0, 9) p (level)
+with ${LEVELS}
+select q.name as queue, w.kind, (extract(epoch from min(w.due_at)) * 1000)::float8 as next_due_at
+from levels q
 cross join lateral (
   select r.kind, r.due_at
   from millrace.ready r
   where r.queue = q.queue
-    and r.priority = p.level::smallint
+    and r.priority = q.priority
     and r.due_at > $now::text::timestamptz
     and r.due_at < 'infinity'
   order by r.due_at, r.job_id
-  limit $most::int
+  limit case when q.queue = q.name then $most::int else 2 end
 ) w
-group by q.queue, w.kind
-order by q.queue, w.kind`,
+group by q.name, w.kind
+order by q.name, w.kind`,
 )
 
 /** What completed since then. It shows that programs which report nothing claim such jobs. */
@@ -283,13 +296,26 @@ export const completedKinds: Statement<{ since: string }, { queue: string; kind:
   statement(
     'completed_kinds',
     `
-select r.queue, r.kind
+select ${sqlQueueOf('r.queue')} as queue, r.kind
 from millrace.rollups r
 where r.at > $since::text::timestamptz
   and r.completed > 0
 union
-select r.queue, r.kind
+select ${sqlQueueOf('r.queue')} as queue, r.kind
 from millrace.rollup_minutes r
 where r.at > $since::text::timestamptz
   and r.completed > 0`,
   )
+
+export const SUPPORTED_GROUPS = 20_000
+
+/** The queues that have more groups than that with pending jobs. A group counts once for each of its priorities. */
+export const crowdedQueues: Statement<Record<string, never>, { queue: string }> = statement(
+  'crowded_queues',
+  `
+with recursive ${KNOWN_QUEUES}
+select q.queue
+from known q
+where q.has_groups and (select count(*) from ${firstJobsOfGroups('q.queue', SUPPORTED_GROUPS + 1)} f) > ${SUPPORTED_GROUPS}
+order by q.queue`,
+)

@@ -15,6 +15,10 @@ import type {
   LostRunsRow,
   RecentRunsRow,
 } from './facts-statements.ts'
+import { hasGroup, queueOf } from '../../core/stored-queue.ts'
+import { readRestrictions } from '../../queues/limit-status.ts'
+import { stoppedQueues } from '../../queues/status-statements.ts'
+import type { StoppedRow } from '../../queues/status-statements.ts'
 
 /** Everything that the rules evaluate. Times are in milliseconds since the Unix epoch. */
 export interface Facts {
@@ -24,6 +28,10 @@ export interface Facts {
   readonly due: readonly DueRow[]
   /** When each paused queue was paused. */
   readonly pausedSince: ReadonlyMap<string, number>
+  /** The queues whose due jobs wait because of limits or holds. */
+  readonly waitingForLimits: ReadonlySet<string>
+  /** Paused groups that have due jobs, and long holds. */
+  readonly stopped: readonly StoppedRow[]
   readonly claimers: Claimers
   /** The runs of the last hour. */
   readonly runs: readonly RecentRunsRow[]
@@ -37,6 +45,8 @@ const MINUTE = 60_000
 
 /** How long a schedule may be late. */
 export const MAX_SCHEDULE_DELAY_MS: number = 2 * MINUTE
+/** A pause or a hold that is longer may be a mistake. */
+export const LONG_PAUSE_THRESHOLD_MS: number = 60 * MINUTE
 /** Lost runs are counted within this window. */
 export const LOST_RUNS_WINDOW_MS: number = 10 * MINUTE
 /** How many unread events a consumer may have while no process runs it. */
@@ -73,12 +83,28 @@ export async function readFacts(
       runner.run(statements.idleConsumers, { lag: MAX_CONSUMER_LAG, most: MAX_FINDINGS_PER_RULE }),
       runner.run(statements.lostRuns, { since: ago(LOST_RUNS_WINDOW_MS), most: MAX_LOST_RUN_ROWS }),
     ])
+  const isRestricted = queues.some((row) => row.limits_version !== null || hasGroup(row.queue))
+  const restrictions = isRestricted ? await readRestrictions(runner, now) : []
+  const stopped = isRestricted
+    ? await runner.run(stoppedQueues, {
+        after: instantText(now + LONG_PAUSE_THRESHOLD_MS),
+        most: MAX_FINDINGS_PER_RULE,
+      })
+    : []
   return {
     now,
+    waitingForLimits: new Set(
+      [...restrictions].flatMap(([queue, { limits }]) =>
+        limits?.isWaiting === true ? [queue] : [],
+      ),
+    ),
+    stopped,
     command: (args) => millraceCommand(namespace, args),
     due,
     pausedSince: new Map(
-      queues.flatMap(({ queue, paused_at: since }) => (since === null ? [] : [[queue, since]])),
+      queues.flatMap(({ queue, paused_at: since }) =>
+        since === null || hasGroup(queue) ? [] : [[queueOf(queue), since]],
+      ),
     ),
     claimers: createClaimers({
       workers,

@@ -6,10 +6,13 @@ import type { Finding } from '../finding.ts'
 import type { Claims } from './claimers.ts'
 import type { DueRow } from './facts-statements.ts'
 import type { Facts } from './facts.ts'
+import { queueFields } from '../../core/stored-queue.ts'
+import { LONG_PAUSE_THRESHOLD_MS } from './facts.ts'
+import { DEFAULT_TARGET_MS } from '../targets.ts'
+import type { TargetOf } from '../targets.ts'
 
 const MINUTE = 60_000
 const FULL_WORKERS_THRESHOLD_MS = MINUTE
-const LONG_PAUSE_THRESHOLD_MS = 60 * MINUTE
 
 /** The due jobs of one kind in a queue that is not paused. */
 interface DueJobs {
@@ -37,22 +40,33 @@ export function withoutWorker(facts: Facts): readonly Finding[] {
   })
 }
 
-/** `targetOf` returns how long a due job of a queue may wait. */
-export function waitingTooLong(
-  facts: Facts,
-  targetOf: (queue: string) => number,
-): readonly Finding[] {
+/** A backlog behind a limit is intended, unless the queue has a target of its own. */
+export function waitingTooLong(facts: Facts, targetOf: TargetOf): readonly Finding[] {
+  const maxWaitOf = (queue: string): number =>
+    targetOf(queue) ??
+    (facts.waitingForLimits.has(queue) ? Number.POSITIVE_INFINITY : DEFAULT_TARGET_MS)
   const late = dueJobs(facts).filter(
-    (due) => !hasNoWorker(due) && facts.now - due.jobs.oldest_due_at > targetOf(due.jobs.queue),
+    (due) => !hasNoWorker(due) && facts.now - due.jobs.oldest_due_at > maxWaitOf(due.jobs.queue),
   )
   return byQueue(late).map(([queue, due]) => {
     const since = oldestOf(due)
-    const target = formatAge(targetOf(queue))
+    const target = formatAge(maxWaitOf(queue))
+    const message = `${jobsText(due)} due, the oldest for ${formatAge(facts.now - since)}. The target of this queue is ${target}.`
+    if (facts.waitingForLimits.has(queue)) {
+      return {
+        code: 'waits-too-long',
+        level: 'warning',
+        subject: queue,
+        message: `${message} They wait for its limits, so more workers would not help.`,
+        cure: `To see the limits: ${facts.command('queues list')}. To raise one: ${facts.command(`queues limit ${shellQuote(queue)} --concurrency <number>`)}`,
+        since: new Date(since),
+      }
+    }
     return {
       code: 'waits-too-long',
       level: 'error',
       subject: queue,
-      message: `${jobsText(due)} due, the oldest for ${formatAge(facts.now - since)}. The target of this queue is ${target}.`,
+      message,
       cure: `Start more workers, or raise their concurrency option. To list the waiting jobs: ${facts.command(`jobs list --state pending --oldest ${flag('--queue', queue)}`)}`,
       since: new Date(since),
     }
@@ -65,6 +79,7 @@ export function withoutFreeSlot(facts: Facts): readonly Finding[] {
     dueJobs(facts).filter(
       ({ claims, jobs }) =>
         claims.workers > 0 &&
+        !facts.waitingForLimits.has(jobs.queue) &&
         claims.busy >= claims.slots &&
         facts.now - jobs.oldest_due_at > FULL_WORKERS_THRESHOLD_MS,
     ),
@@ -102,6 +117,28 @@ export function pausedTooLong(facts: Facts): readonly Finding[] {
         since: new Date(since),
       } as const
     })
+}
+
+/** Paused groups and holds. The subject is the queue. */
+export function stoppedTooLong({ now, stopped, command }: Facts): readonly Finding[] {
+  return stopped.flatMap(({ queue: stored, paused_at: since, held_until: until }) => {
+    if (since !== null && now - since <= LONG_PAUSE_THRESHOLD_MS) return []
+    const { queue, group } = queueFields(stored)
+    const what = group === undefined ? 'the queue' : `group ${JSON.stringify(group)}`
+    return {
+      code: 'pause-forgotten',
+      level: 'warning',
+      subject: queue,
+      message:
+        since === null
+          ? `${what} is on hold for another ${formatAge((until ?? now) - now)}, because a run threw RateLimited.`
+          : `${what} has been paused for ${formatAge(now - since)}, and it has due jobs.`,
+      cure: command(
+        `queues resume ${shellQuote(queue)}${group === undefined ? '' : ` ${flag('--group', group)}`}`,
+      ),
+      since: since === null ? null : new Date(since),
+    } as const
+  })
 }
 
 function dueJobs({ due, pausedSince, claimers }: Facts): readonly DueJobs[] {

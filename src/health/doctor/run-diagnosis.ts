@@ -13,10 +13,17 @@ import { serverFacts } from './server-statements.ts'
 import { checkSlots, checkSnapshots } from './snapshot-check.ts'
 import { checkTables } from './table-check.ts'
 import { unreachable } from './unreachable.ts'
-import { checkDeadRows, checkFutureJobs, checkLeases, checkReleases } from './work-check.ts'
+import {
+  checkDeadRows,
+  checkFutureJobs,
+  checkLeases,
+  checkReleases,
+  checkGroups,
+} from './work-check.ts'
+import type { TargetOf } from '../targets.ts'
 
 export interface RunDiagnosisOptions {
-  readonly targetOf: (queue: string) => number
+  readonly targetOf: TargetOf
   readonly machineNow: () => number
   readonly limits: Limits
 }
@@ -92,6 +99,7 @@ async function runChecks(
     if (jobs !== undefined) {
       await check('jobs that are due later', (context) => checkFutureJobs(context, jobs.facts))
     }
+    await check('groups', checkGroups)
     await check('the times in the tables', checkClockJumps)
     await check('dead rows', checkDeadRows)
   }

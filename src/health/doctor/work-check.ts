@@ -4,13 +4,14 @@ import { flag, millraceCommand } from '../../database/migrate/migration-command.
 import { formatAge, formatCount } from '../format.ts'
 import type { Finding } from '../finding.ts'
 import type { Facts } from '../attention/facts.ts'
-import { laterJobs } from '../attention/facts-statements.ts'
+import { laterJobs, crowdedQueues, SUPPORTED_GROUPS } from '../attention/facts-statements.ts'
 import type { LaterRow } from '../attention/facts-statements.ts'
 import type { CheckResult, CheckContext } from './check.ts'
 import { deadRows, expiredLeases } from './table-statements.ts'
 import { releasedMigrations } from '../../database/migration-files.ts'
 import { WORKER_ALIVE_TTL_MS } from '../../jobs/stats/stats.ts'
 import { olderWorkers } from '../../worker/maintenance/heartbeat-statements.ts'
+import { shellQuote } from '../../core/text.ts'
 
 const MAX_COUNTED_LEASES = 10_000
 
@@ -47,7 +48,7 @@ export async function checkReleases({ runner, executor }: CheckContext): Promise
     code: 'older-workers',
     level: 'warning',
     subject: null,
-    message: `an older release of Millrace runs in ${formatCount(rows.length, 'live worker')}: ${names.join(', ')}${rows.length > MAX_NAMES ? ', …' : ''}. It ignores newer options such as retry.crashes.`,
+    message: `an older release of Millrace runs in ${formatCount(rows.length, 'live worker')}: ${names.join(', ')}${rows.length > MAX_NAMES ? ', …' : ''}. It ignores newer options such as limits and retry.crashes.`,
     cure: `Finish the deploy before you use those options. To list all workers: ${millraceCommand(executor.namespace, 'workers')}`,
     since: null,
   }
@@ -101,6 +102,21 @@ export async function checkFutureJobs(
       findings.length === 0
         ? ['a live worker serves each queue and kind that has future jobs']
         : [],
+  }
+}
+
+/** Each worker searches all groups with pending jobs now and then. */
+export async function checkGroups({ runner, executor }: CheckContext): Promise<CheckResult> {
+  const rows = await runner.run(crowdedQueues, {})
+  return {
+    findings: rows.map(({ queue }) => ({
+      code: 'many-groups',
+      level: 'warning',
+      subject: queue,
+      message: `more than ${formatNumber(SUPPORTED_GROUPS)} of its groups have pending jobs. Limits stay exact, but the search of each worker reads all groups. That uses CPU of the server, and a job without a notification waits up to 20 seconds longer.`,
+      cure: `Use a coarser group, such as the customer. For one job at a time per order or document, use an outbox with a key. To see the groups: ${millraceCommand(executor.namespace, `queues groups ${shellQuote(queue)}`)}`,
+      since: null,
+    })),
   }
 }
 

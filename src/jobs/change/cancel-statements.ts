@@ -2,6 +2,7 @@ import { HINTS_FIT } from '../../database/notifier/notification-queue.ts'
 import { statement } from '../../database/statement.ts'
 import type { Statement } from '../../database/statement.ts'
 import { pruneAt } from '../retention-statements.ts'
+import type { StoredQueue } from '../../core/stored-queue.ts'
 
 export type CancelParams = {
   readonly ids: string
@@ -15,7 +16,7 @@ export type CancelParams = {
 export interface CancelledRow {
   readonly job_id: string
   readonly kind: string | null
-  readonly queue: string | null
+  readonly queue: StoredQueue | null
   readonly run: number | null
   readonly dedup_key: string | null
 }

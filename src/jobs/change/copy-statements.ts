@@ -2,6 +2,7 @@ import { statement } from '../../database/statement.ts'
 import type { Statement } from '../../database/statement.ts'
 import { hintsOf } from '../enqueue/enqueue-statements.ts'
 import { RECORD_JOINS } from '../inspect/inspect-statements.ts'
+import type { StoredQueue } from '../../core/stored-queue.ts'
 
 export type CopyParams = {
   readonly id: string
@@ -16,7 +17,7 @@ export type CopyParams = {
 
 export interface CopiedRow {
   readonly kind: string
-  readonly queue: string
+  readonly queue: StoredQueue
   /** False if there was a job with the id of the copy. Then nothing was written. */
   readonly is_new: boolean
 }

@@ -2,6 +2,7 @@ import { statement } from '../../database/statement.ts'
 import type { Statement } from '../../database/statement.ts'
 import { hintsOf } from '../enqueue/enqueue-statements.ts'
 import { startedWorkflow, hasSteps } from './started-workflows.ts'
+import type { StoredQueue } from '../../core/stored-queue.ts'
 
 /** What the database has for a new job whose key is taken. */
 export interface KeyLookup {
@@ -110,7 +111,7 @@ export interface MergeRow {
   readonly row_version: string
   /** Omitted if all decisions were `keep`, and so are the next five fields. */
   readonly payload?: string
-  readonly queue?: string
+  readonly queue?: StoredQueue
   readonly priority?: number
   readonly lease_ms?: number
   /** With a payload, these two are null if they are omitted. */

@@ -15,6 +15,9 @@ import { readOption, STAMPED_OPTIONS } from './stamped-options.ts'
 import { readSignals } from './signals.ts'
 import { ATTEMPT_OPTIONS, readAttemptOptions } from './step-options.ts'
 import type { AttemptSettings } from './step-options.ts'
+import { activeLimits, readQueueLimits } from './limits.ts'
+import type { StoredLimits } from './limits.ts'
+import { hasGroup } from '../../core/stored-queue.ts'
 
 /**
  * The validated arguments of `defineJob`. The rest of Millrace reads it with `definitionOf(kind)`; users
@@ -37,6 +40,8 @@ export interface Definition {
   readonly steps?: AttemptSettings
   /** Missing if the kind has none. */
   readonly hooks?: readonly Hook[]
+  /** The limits that it declares for its queue. Missing if it declares none. */
+  readonly limits?: StoredLimits
   /** The options that were passed as values. */
   readonly settings: Settings
   /** The options that were passed as functions of the input. */
@@ -88,6 +93,7 @@ export function definitionFrom(name: string, options: object): Definition {
     'merge',
     'signals',
     'steps',
+    'limits',
     ...HOOK_OPTIONS,
     ...STAMPED_OPTIONS,
   ]
@@ -111,6 +117,7 @@ export function definitionFrom(name: string, options: object): Definition {
     signals: readSignals(raw['signals']),
     steps: readAttemptOptions(checkOptions('steps', raw['steps'] ?? {}, ATTEMPT_OPTIONS)),
     ...(hooks.length > 0 && { hooks }),
+    ...readDeclaredLimits(raw),
     settings,
     derived,
   })
@@ -124,6 +131,18 @@ export function initialCarry({ carry }: Definition, input: unknown): unknown {
   if (carry === null) return undefined
   const value = 'from' in carry ? carry.from(input) : carry.value
   return decodeJson(encodeJson(value))
+}
+
+function readDeclaredLimits({ limits, queue }: RawOptions): Pick<Definition, 'limits'> {
+  if (limits === undefined) return {}
+  const declared = activeLimits(readQueueLimits(limits))
+  if (Object.keys(declared).length === 0) return {}
+  if (typeof queue === 'string' && !hasGroup(queue)) return { limits: declared }
+  throw new InvalidOptionError(
+    'queue',
+    queue,
+    "limits apply to one queue, so name it: queue: 'sync'. For limits per tenant, use group and limits.perGroup.",
+  )
 }
 
 function readHook(option: HookOption, kind: unknown): readonly Hook[] {

@@ -1,6 +1,7 @@
 import type { RecordedError } from '../../core/recorded-error.ts'
 import type { DeadReason } from '../job.ts'
 import { joinOptions } from './trace-context.ts'
+import type { StoredQueue } from '../../core/stored-queue.ts'
 
 /**
  * The input of a `whenDead` or `whenCancelled` job: the job that has ended.
@@ -25,7 +26,7 @@ export type HookOption = (typeof HOOK_OPTIONS)[number]
 
 /** What the trigger `enqueue_hook` needs to enqueue a hook. */
 export interface HookStamp {
-  readonly queue: string
+  readonly queue: StoredQueue
   readonly priority: number
   readonly policyText: string | null
 }

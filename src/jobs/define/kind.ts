@@ -11,6 +11,7 @@ import type { Merge } from './merge-rule.ts'
 import type { StampedOptions } from './stamped-options.ts'
 import type { DeclaredSignals, Signals } from './signals.ts'
 import type { AttemptOptions } from './step-options.ts'
+import type { QueueLimits } from './limits.ts'
 
 /** The types of a kind. TypeScript infers them from the options of `defineJob`. */
 export interface KindTypes {
@@ -63,6 +64,8 @@ export interface JobFacts<K extends JobKind = JobKind> {
   readonly id: string
   readonly kind: NameOf<K>
   readonly queue: string
+  /** Absent if the job has no group. */
+  readonly group?: string
   /** From 0 (first) to 9 (last). */
   readonly priority: number
   readonly dedupKey: string | null
@@ -203,6 +206,14 @@ export interface JobOptions<
   merge?: Merge<SchemaIn<S>, NoInfer<Carry>> | undefined
   /** The signals that can be sent to a job until it ends: for each name the type of its data. See `run.waitFor`. */
   signals?: DeclaredSignals<Sigs> | undefined
+  /**
+   * Limits of the kind's `queue`, for all workers together. They apply to every job in that queue, also to those of
+   * other kinds and those that already wait. A worker stores them when it starts. `queues.limit` overrides them.
+   *
+   * @example
+   * limits: { concurrency: 50, rate: { limit: 600, per: '1m' }, perGroup: { concurrency: 2 } }
+   */
+  limits?: QueueLimits | undefined
   /** The defaults for `run.step` and for `run.transaction` with a name. */
   steps?: AttemptOptions | undefined
   /**

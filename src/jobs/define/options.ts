@@ -2,7 +2,7 @@ import { checkDuration } from '../../core/time/duration.ts'
 import type { Duration } from '../../core/time/duration.ts'
 import { checkInstant } from '../../core/time/instant.ts'
 import type { RawOptions } from '../../core/names.ts'
-import { checkOptions } from '../../core/names.ts'
+import { checkOptions, checkStoredQueue } from '../../core/names.ts'
 import type { OneOf } from '../../core/one-of.ts'
 import { InvalidOptionError } from '../../errors.ts'
 import type { Definition } from './definition.ts'
@@ -15,6 +15,7 @@ import { DEFAULT_POLICY, encodePolicy } from './policy.ts'
 import type { DefaultsOf, KnownDefaults } from './queue-defaults.ts'
 import { readOption, readOptions, STAMPED_OPTIONS } from './stamped-options.ts'
 import { joinOptions } from './trace-context.ts'
+import type { StoredQueue } from '../../core/stored-queue.ts'
 
 /**
  * Options of one `enqueue`. They override those of the kind. All of `StampedOptions` can be passed, as values. `delay`
@@ -41,7 +42,7 @@ export type InputArgs<K extends JobKind, Options> =
 
 /** Everything that is stored with a job besides its id and payload. Times are in milliseconds since the epoch. */
 export interface Stamp {
-  readonly queue: string
+  readonly queue: StoredQueue
   readonly priority: number
   readonly leaseMs: number
   /** At most one of the next two is set. */
@@ -127,7 +128,7 @@ function stampFrom(
   const policy = policyFrom(settings)
   const { delayMs, at } = timingFrom(raw)
   return {
-    queue,
+    queue: settings.group === undefined ? queue : checkStoredQueue(queue, settings.group),
     priority: settings.priority ?? DEFAULT_PRIORITY,
     leaseMs: policy.leaseMs,
     expiresAfterMs: settings.expiresAfterMs ?? null,
@@ -135,8 +136,13 @@ function stampFrom(
     delayMs,
     at,
     policy,
-    policyText: withHooks(encodePolicy(policy), definition, defaultsOf),
+    policyText: withHooks(withCost(encodePolicy(policy), settings), definition, defaultsOf),
   }
+}
+
+/** The claim of a queue with a rate reads it. */
+function withCost(policyText: string | null, { cost = 1 }: Settings): string | null {
+  return cost === 1 ? policyText : joinOptions(policyText, `{"cost":${cost}}`)
 }
 
 function withHooks(

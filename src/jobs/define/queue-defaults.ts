@@ -10,7 +10,7 @@ import type { Settings, StampedOptions } from './stamped-options.ts'
  * @example
  * await mill.queues.set('mail', { retry: { failures: 3 }, timeout: '1m' })
  */
-export type QueueDefaults = Omit<StampedOptions, 'queue'>
+export type QueueDefaults = Omit<StampedOptions, 'queue' | 'group' | 'cost'>
 
 /** The defaults of a queue, as last read. Undefined if it has none. */
 export type DefaultsOf = (queue: string) => Settings | undefined
@@ -21,7 +21,7 @@ export interface KnownDefaults {
   fresh(): Promise<void> | undefined
 }
 
-const OPTIONS = STAMPED_OPTIONS.filter((option) => option !== 'queue')
+const OPTIONS = STAMPED_OPTIONS.filter((option) => !['queue', 'group', 'cost'].includes(option))
 
 /**
  * The JSON to store, with the options as passed, so that people can read it. Null if no option is set. Throws

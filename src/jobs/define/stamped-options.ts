@@ -4,8 +4,9 @@ import { checkLeaseDuration, checkDuration } from '../../core/time/duration.ts'
 import type { Duration } from '../../core/time/duration.ts'
 import { checkInstant } from '../../core/time/instant.ts'
 import type { RawOptions } from '../../core/names.ts'
-import { checkName, checkOptions } from '../../core/names.ts'
+import { checkName, checkOptions, checkGroup } from '../../core/names.ts'
 import { InvalidOptionError } from '../../errors.ts'
+import { checkCount } from './limits.ts'
 
 /** From 0 (first) to 9 (last). `high` is 2, `normal` 5, `low` 8. */
 export type Priority = 'high' | 'normal' | 'low' | 0 | 1 | 2 | 3 | 4 | 5 | 6 | 7 | 8 | 9
@@ -49,6 +50,13 @@ export interface KeepOptions {
 export interface StampedOptions {
   /** The queue that workers take the job from. Default `'default'`. */
   queue?: string | undefined
+  /**
+   * A tenant, a customer or another key within the queue: 1 to 200 bytes. The groups of a queue take
+   * turns, and `limits.perGroup` applies to each. Default: none.
+   */
+  group?: string | undefined
+  /** How much of a rate limit each run uses: an integer from 1 to 10⁹. Default 1. */
+  cost?: number | undefined
   /** Default `'normal'`. */
   priority?: Priority | undefined
   /** Default: dead at the 10th failure, exponential backoff from 1 s, at most 1 h. */
@@ -75,6 +83,8 @@ export interface StampedOptions {
  */
 export interface Settings {
   readonly queue?: string
+  readonly group?: string
+  readonly cost?: number
   readonly priority?: number
   readonly leaseMs?: number
   /** Always set together, so that they come from one source: one is a number, the other null. */
@@ -109,6 +119,8 @@ export function readOptions(options: RawOptions): Settings {
 
 const READERS: Readonly<Record<StampedOption, (value: unknown) => Settings>> = {
   queue: (value) => ({ queue: checkName('queue', value) }),
+  group: (value) => ({ group: checkGroup(value) }),
+  cost: (value) => ({ cost: checkCount('cost', value) }),
   priority: (value) => ({ priority: readPriority(value) }),
   retry: readRetry,
   lease: (value) => ({ leaseMs: checkLeaseDuration('lease', value, { max: MAX_TIMER_MS }) }),
@@ -119,6 +131,8 @@ const READERS: Readonly<Record<StampedOption, (value: unknown) => Settings>> = {
 
 export const STAMPED_OPTIONS: readonly StampedOption[] = [
   'queue',
+  'group',
+  'cost',
   'priority',
   'retry',
   'lease',

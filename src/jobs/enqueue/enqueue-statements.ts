@@ -1,12 +1,13 @@
 import { HINTS_FIT } from '../../database/notifier/notification-queue.ts'
 import { NOW, statement } from '../../database/statement.ts'
 import type { Statement } from '../../database/statement.ts'
+import type { StoredQueue } from '../../core/stored-queue.ts'
 
 /** A new job, as the statements read it from `$asks`. Omitted fields are NULL. */
 export interface NewJobRow {
   readonly id: string
   readonly kind: string
-  readonly queue: string
+  readonly queue: StoredQueue
   readonly payload: string
   readonly priority: number
   readonly options?: string
@@ -118,7 +119,7 @@ from hints`,
 /** The shared parameters of jobs that differ only in id and payload. */
 export type CommonParams = {
   readonly kind: string
-  readonly queue: string
+  readonly queue: StoredQueue
   readonly priority: number
   readonly options: string | null
   readonly lease_ms: number
@@ -248,7 +249,7 @@ where id = any ($ids::text::text[])
 export type StartingParams = {
   readonly id: string
   readonly kind: string
-  readonly queue: string
+  readonly queue: StoredQueue
   readonly payload: string
   readonly priority: number
   readonly options: string | null

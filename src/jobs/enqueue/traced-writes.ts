@@ -6,6 +6,7 @@ import type { EnqueueResult } from '../job.ts'
 import type { NewJobChunks } from './bulk-input.ts'
 import type { NewJob } from './new-job.ts'
 import type { Destination } from './producer.ts'
+import { queueOf, queueFields } from '../../core/stored-queue.ts'
 
 type Writes = Pick<Destination, 'one' | 'many'>
 
@@ -23,7 +24,7 @@ export async function writeTraced<Result extends { readonly id: string }>(
   job: NewJob,
   write: (job: NewJob) => Promise<Result>,
 ): Promise<Result> {
-  const { queue } = job.stamp
+  const queue = queueOf(job.stamp.queue)
   const span = tracing.send({ kind: job.kind, queue })
   try {
     const result = await span.within(() => write(withContext(job, span.context)))
@@ -68,7 +69,7 @@ async function* stampedChunks(
     read.count += chunk.length
     yield chunk.map((job) => {
       const own = job.stamp
-      read.queues.add(own.queue)
+      read.queues.add(queueOf(own.queue))
       if (context === null) return job
       if (latest?.own !== own) latest = { own, traced: tracedStamp(own, context) }
       return { ...job, stamp: latest.traced }
@@ -82,7 +83,7 @@ type Prepare = (kind: JobKind, input: unknown, options: object) => NewJob | Prom
 export function traceJobs(tracing: JobTracing, prepare: Prepare): Prepare {
   const created = (job: NewJob): NewJob => {
     const { id, kind, stamp } = job
-    return withContext(job, tracing.create({ id, kind, queue: stamp.queue }))
+    return withContext(job, tracing.create({ id, kind, ...queueFields(stamp.queue) }))
   }
   return (kind, input, options) => {
     const job = prepare(kind, input, options)

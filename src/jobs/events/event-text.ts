@@ -1,4 +1,5 @@
 import type { JobEvent, JobEventName, EventJob } from '../../core/contracts/job-events.ts'
+import { queueFields } from '../../core/stored-queue.ts'
 
 /** An event of a job, as other processes receive it. */
 export type SentEvent = Omit<JobEvent, 'origin'>
@@ -45,7 +46,7 @@ function parseEvent(value: unknown): readonly SentEvent[] {
       event,
       id,
       kind,
-      queue,
+      ...queueFields(queue),
       run: Number(field('r') ?? 0),
       worker: text('w'),
       asked: text('a'),

@@ -13,6 +13,8 @@ import {
 } from './counts.ts'
 import type { Counts } from './counts.ts'
 import { appendRollups } from './rollup-statements.ts'
+import { queueOf } from '../../core/stored-queue.ts'
+import type { StoredQueue } from '../../core/stored-queue.ts'
 
 /**
  * Counts jobs for `stats()`, `rates()` and `totals()`: how many were enqueued, completed or failed, how
@@ -39,7 +41,7 @@ type CountsByQueue = Map<string, Map<string, Counts>>
 export function createRollups({ clock, events, lane }: RollupsOptions): Rollups {
   let byQueue: CountsByQueue = new Map()
   // Most events are about the same queue and kind as the event before.
-  let lastQueue = ''
+  let lastQueue: StoredQueue = ''
   let lastKind = ''
   let lastCounts = emptyCounts()
   let cancelTimer: (() => void) | undefined
@@ -52,7 +54,7 @@ export function createRollups({ clock, events, lane }: RollupsOptions): Rollups 
     if (event === 'released' || event === 'merged') return
     const { queue, kind } = job
     if (lastKind !== kind || lastQueue !== queue) {
-      lastCounts = countsOf(queue, kind)
+      lastCounts = countsOf(queueOf(queue), kind)
       lastQueue = queue
       lastKind = kind
     }
@@ -62,7 +64,7 @@ export function createRollups({ clock, events, lane }: RollupsOptions): Rollups 
   })
 
   const unsubscribeFromSteps = events.subscribeToStepFailures(({ queue, kind }) => {
-    countStepFailure(countsOf(queue, kind))
+    countStepFailure(countsOf(queueOf(queue), kind))
     cancelTimer ??= runDetached(clock.after, FLUSH_INTERVAL_MS, flush)
   })
 

@@ -2,11 +2,12 @@ import { statement } from '../../database/statement.ts'
 import type { Statement } from '../../database/statement.ts'
 import { NO_BODIES, RECORD_JOINS, recordColumns } from './inspect-statements.ts'
 import type { JobRow } from './inspect-statements.ts'
-import { errorMatches } from './match-statements.ts'
+import { errorMatches, NAMES_MATCH } from './match-statements.ts'
 
 export type DeadParams = {
   readonly kinds: string | null
   readonly queues: string | null
+  readonly groups: string | null
   readonly error_name: string | null
   readonly error_message: string | null
   /** Jobs that died before this time, in microseconds, or at this time with a lower id. */
@@ -55,8 +56,7 @@ walked as materialized (
 found as materialized (
   select s.job_id, s.finished_at, s.nth
   from walked s
-  where ($kinds::text is null or s.kind = any ((select $kinds::text::text[])::text[]))
-    and ($queues::text is null or s.queue = any ((select $queues::text::text[])::text[]))
+  where ${NAMES_MATCH}
     and ${errorMatches('s.job_id')}
   order by s.nth
   limit $most::int

@@ -9,7 +9,7 @@ import type { JobKind } from '../define/kind.ts'
 import { listDead } from './dead-statements.ts'
 import type { DeadRow } from './dead-statements.ts'
 import { errorKeyOption } from './error-key.ts'
-import { ALL_IDS, namesOrNull } from './filter.ts'
+import { ALL_IDS, namesOrNull, groupsOrNull } from './filter.ts'
 import type { JobRow } from './inspect-statements.ts'
 import type { DeadFilter, DeadListOptions, DeadSummary, SearchListing } from './list-options.ts'
 import { searchListing } from './listing.ts'
@@ -27,7 +27,7 @@ export function listDeadJobs<K extends JobKind>(
   options: DeadListOptions,
   { runner, clock }: DeadContext,
 ): SearchListing<DeadSummary<K>> {
-  checkOptions('filter', filter, ['kind', 'queue', 'error'])
+  checkOptions('filter', filter, ['kind', 'queue', 'group', 'error'])
   checkOptions('list options', options, ['limit', 'cursor', 'within', 'signal'])
   const { within, signal, ...rest } = options
   const withinMs = within === undefined ? Infinity : checkDuration('within', within)
@@ -35,6 +35,7 @@ export function listDeadJobs<K extends JobKind>(
   const params = {
     kinds: namesOrNull('kind', filter.kind),
     queues: namesOrNull('queue', filter.queue),
+    groups: groupsOrNull(filter.group),
     error_name: error?.name ?? null,
     error_message: error?.message ?? null,
   }

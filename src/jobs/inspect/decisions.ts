@@ -7,6 +7,7 @@ import type { DecisionRow, DecisionWhat } from '../../journal/decisions.ts'
 import { textOption } from './filter.ts'
 import type { Cursor, Listing } from './list-options.ts'
 import { listing } from './listing.ts'
+import { queueFields } from '../../core/stored-queue.ts'
 
 /**
  * The audit log of manual changes: `mill.decisions`. Changes to jobs are in the journal of each job. Decisions are kept
@@ -38,6 +39,8 @@ export interface DecisionRecord {
   readonly what: DecisionWhat
   /** The queue, schedule, lock or outbox. */
   readonly name: string
+  /** The group of the queue, if the decision was about one. */
+  readonly group?: string
   /** The job that `run-schedule` enqueued, or the message that `skip-message` skipped. */
   readonly jobId: string | null
   /** Null: the caller did not specify it. */
@@ -83,7 +86,8 @@ function toDecisionRecords(row: DecisionRow): readonly DecisionRecord[] {
   const what = DECISION_TYPES.find((each) => each === row.what)
   if (what === undefined) return []
   const { name, job_id: jobId, decided_by: by, why } = row
-  return [{ at: dateFrom(row.at), what, name, jobId, by, why }]
+  const { queue, ...group } = what.endsWith('-queue') ? queueFields(name) : { queue: name }
+  return [{ at: dateFrom(row.at), what, name: queue, ...group, jobId, by, why }]
 }
 
 function isKey(key: string): boolean {

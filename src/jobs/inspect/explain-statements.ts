@@ -1,11 +1,14 @@
 import { statement } from '../../database/statement.ts'
 import type { Statement } from '../../database/statement.ts'
+import type { StoredQueue } from '../../core/stored-queue.ts'
+import { sqlQueueOf } from '../../core/stored-queue.ts'
+import { untilToken } from './capacity-statements.ts'
 
 /** A job and everything that may keep workers from taking it. What does not apply to its state is null or 0. */
 export interface ExplainRow {
   readonly state: 'pending' | 'running' | 'completed' | 'dead' | 'cancelled'
   readonly kind: string
-  readonly queue: string
+  readonly queue: StoredQueue
   /** Why it is pending again, or why it is dead. */
   readonly reason: string | null
   readonly due_at: number | null
@@ -25,6 +28,9 @@ export interface ExplainRow {
   readonly started_at: number | null
   readonly finished_at: number | null
   readonly paused_at: number | null
+  readonly group_paused_at: number | null
+  /** A JSON array of `Capacity`, for its queue and its group. Null: the queue is not limited. */
+  readonly capacity: string | null
   /** How many workers take its kind from its queue. */
   readonly alive: number
   readonly last_seen_at: number | null
@@ -61,6 +67,10 @@ export const isPattern = (name: string): string => `strpos(replace(${name}, '[*]
 const asLike = (name: string): string =>
   `replace(replace(regexp_replace(${name}, '([\\\\%_])', '\\\\\\1', 'g'), '*', '%'), '[%]', '*')`
 
+/** Whether a name or pattern of a worker matches a queue. */
+export const servesQueue = (name: string, queue: string): string =>
+  `(${name} = ${queue} or (strpos(${name}, '*') > 0 and ${queue} like ${asLike(name)}))`
+
 // The conditions of the claim: due, not expired, of a kind that the workers take.
 const CLAIMABLE = `
         r.due_at <= $now::text::timestamptz
@@ -78,6 +88,7 @@ with job as materialized (
     case when r.job_id is not null then 'pending' when l.job_id is not null then 'running' else f.state end as state,
     coalesce(r.kind, l.kind, f.kind) as kind,
     coalesce(r.queue, l.queue, f.queue) as queue,
+    ${sqlQueueOf('coalesce(r.queue, l.queue, f.queue)')} as queue_name,
     coalesce(r.reason, f.reason) as reason,
     r.priority, r.due_at, r.expires_at, r.dedup_key,
     coalesce(l.worker, f.worker) as worker,
@@ -100,8 +111,7 @@ able as materialized (
   cross join lateral (
     select (served.cap #>> '{}')::int4 as cap
     from json_each(w.queues) with ordinality served (name, cap, place)
-    where served.name = job.queue
-      or (strpos(served.name, '*') > 0 and job.queue like ${asLike('served.name')})
+    where served.name = job.queue or ${servesQueue('served.name', 'job.queue_name')}
     order by ${isPattern('served.name')}, served.place
     limit 1
   ) q
@@ -110,7 +120,7 @@ able as materialized (
 used as materialized (
   select
     l.worker, count(*) as running,
-    count(*) filter (where l.queue = job.queue) as of_queue,
+    count(*) filter (where ${sqlQueueOf('l.queue')} = job.queue_name) as of_queue,
     count(*) filter (where l.kind = job.kind) as of_kind
   from millrace.leases l
   cross join job
@@ -221,12 +231,26 @@ select
   job.worker,
   (extract(epoch from job.started_at) * 1000)::float8 as started_at,
   (extract(epoch from job.finished_at) * 1000)::float8 as finished_at,
-  (select (extract(epoch from q.paused_at) * 1000)::float8 from millrace.queues q where q.queue = job.queue) as paused_at,
+  (select (extract(epoch from q.paused_at) * 1000)::float8 from millrace.queues q where q.queue = job.queue_name) as paused_at,
+  (
+    select (extract(epoch from q.paused_at) * 1000)::float8 from millrace.queues q where q.queue = nullif(job.queue, job.queue_name)
+  ) as group_paused_at,
+  (
+    select json_agg(json_build_object(
+      'queue', c.queue, 'running', c.running, 'concurrency', c.concurrency, 'untilToken', ${untilToken('c')},
+      'heldUntil', extract(epoch from c.held_until) * 1000
+    ) order by c.queue)::text
+    from millrace.queue_limits l
+    cross join millrace.queue_capacity(
+      l.queue, array_remove(array[l.queue, nullif(job.queue, l.queue)], null), $now::text::timestamptz, false
+    ) c
+    where job.state = 'pending' and l.queue = job.queue_name
+  ) as capacity,
   slots.alive::float8 as alive,
   (select (extract(epoch from max(seen_at)) * 1000)::float8 from able) as last_seen_at,
   job.state = 'pending' and slots.alive = 0 and exists (
     select from millrace.leases l
-    where l.queue = job.queue and l.kind = job.kind and l.lease_ends_at > $now::text::timestamptz
+    where ${sqlQueueOf('l.queue')} = job.queue_name and l.kind = job.kind and l.lease_ends_at > $now::text::timestamptz
       and l.worker not in (select worker from millrace.workers)
   ) as has_manual_claim,
   slots.free::float8 as free,

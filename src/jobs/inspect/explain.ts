@@ -10,6 +10,10 @@ import type { Count } from '../stats/stats.ts'
 import { suspendedReason, suspendedText } from './suspended.ts'
 import type { SuspendedReason } from './suspended.ts'
 import type { JobState } from '../job.ts'
+import { describeQueue, joinQueue, queueFields, queueOf } from '../../core/stored-queue.ts'
+import type { StoredQueue } from '../../core/stored-queue.ts'
+import { limitReasons, limitSubject, limitWaitText } from './limit-reasons.ts'
+import type { ReachedLimit } from './limit-reasons.ts'
 
 /**
  * Why a pending job is not running, by the conditions of the claim itself. Workers report once a minute, so one
@@ -24,8 +28,16 @@ export type ExplainReason =
       readonly error?: string
       /** With `paused`: what a workflow waits for. */
       readonly suspended?: SuspendedReason
+      /** With `paused`: it waits for a rate or a hold. `dueAt` is then the earliest next start in its queue or group. */
+      readonly limit?: ReachedLimit
     }
-  | { readonly code: 'queue-paused'; readonly queue: string; readonly since: Date }
+  | {
+      readonly code: 'queue-paused'
+      readonly queue: string
+      /** Only this group of the queue is paused. */
+      readonly group?: string
+      readonly since: Date
+    }
   | {
       /** No worker takes this kind from this queue. `lastSeenAt`: when the last one reported, within a day. */
       readonly code: 'no-worker'
@@ -44,9 +56,11 @@ export type ExplainReason =
       readonly code: 'queue-at-cap' | 'worker-full'
       readonly running: number
       readonly cap: number
+      /** With `queue-at-cap`: it is the limit for all workers together, and not that of each worker. */
+      readonly limit?: ReachedLimit
     }
   | {
-      /** Due jobs that come first, by priority or time: at least as many as there are free slots. */
+      /** Due jobs of its queue or group that come first, by priority or time: at least as many as there are free slots. */
       readonly code: 'behind'
       readonly ahead: Count
     }
@@ -84,16 +98,46 @@ export async function explain(id: string, runner: Runner, clock: Clock): Promise
   return { id, state: row.state, summary: summaryOf(row, reasons), reasons, at: dateFrom(now) }
 }
 
+// The jobs of a batch share one hold, and are due a little later.
+const HOLD_TOLERANCE_MS = 1_000
+
 /** In the order in which to solve them: the job itself, its queue, its workers, the jobs before it. */
 export function reasonsOf(row: ExplainRow, now: number): readonly ExplainReason[] {
-  const { expires_at, paused_at, queue } = row
+  const { expires_at } = row
   const itself =
     expires_at !== null && expires_at <= now
       ? [{ code: 'expired', expiresAt: dateFrom(expires_at) } as const]
       : notDue(row, now)
-  const paused =
-    paused_at === null ? [] : [{ code: 'queue-paused', queue, since: dateFrom(paused_at) } as const]
-  return [...itself, ...paused, ...workersOf(row), ...(itself.length > 0 ? [] : behind(row))]
+  const limits = limitReasons(row.capacity, now)
+  const [paused, workers] = [pauses(row), workersOf(row)]
+  if (itself.length === 0) {
+    // Without a worker the limits are not the cause.
+    const causes = row.alive === 0 ? [...workers, ...limits] : [...limits, ...workers]
+    return [...paused, ...causes, ...behind(limits.length > 0 ? { ...row, free: 0 } : row)]
+  }
+  // A job that threw `RateLimited` is paused until the end of its hold.
+  const hold = limits.filter(
+    (each) =>
+      row.reason === 'pause' &&
+      each.code === 'not-due' &&
+      each.limit.type === 'hold' &&
+      each.dueAt.getTime() + HOLD_TOLERANCE_MS >= (row.due_at ?? 0),
+  )
+  return [
+    ...(hold.length > 0 && itself[0]?.code === 'not-due' ? hold : itself),
+    ...paused,
+    ...workers,
+  ]
+}
+
+function pauses({ queue, paused_at, group_paused_at }: ExplainRow): readonly ExplainReason[] {
+  return [...pausedSince(queueOf(queue), paused_at), ...pausedSince(queue, group_paused_at)]
+}
+
+function pausedSince(queue: StoredQueue, since: number | null): readonly ExplainReason[] {
+  return since === null
+    ? []
+    : [{ code: 'queue-paused', ...queueFields(queue), since: dateFrom(since) }]
 }
 
 function notDue(row: ExplainRow, now: number): readonly ExplainReason[] {
@@ -127,7 +171,8 @@ function causeOf(reason: string | null): 'scheduled' | 'retrying' | 'paused' {
 }
 
 function workersOf(row: ExplainRow): readonly ExplainReason[] {
-  const { queue, kind, last_seen_at: seen } = row
+  const { kind, last_seen_at: seen } = row
+  const queue = queueOf(row.queue)
   if (row.has_manual_claim) return []
   if (row.alive === 0) {
     return [{ code: 'no-worker', queue, kind, lastSeenAt: seen === null ? null : dateFrom(seen) }]
@@ -170,7 +215,8 @@ function pendingText(
   { queue, reason }: ExplainRow,
   [first, ...others]: readonly ExplainReason[],
 ): string {
-  if (first === undefined) return `a worker may take it from queue "${queue}" at any moment`
+  if (first === undefined)
+    return `a worker may take it from queue "${queueOf(queue)}" at any moment`
   const more = others.length === 0 ? '' : ` (and ${others.length} more)`
   const isLost = first.code === 'not-due' && reason === 'recover'
   const after = isLost ? ', after its worker died' : ''
@@ -182,15 +228,16 @@ export function reasonText(reason: ExplainReason): string {
   switch (reason.code) {
     case 'not-due':
       if (reason.suspended !== undefined) return suspendedText(reason.suspended)
+      if (reason.limit !== undefined) return limitWaitText(reason.limit, reason.dueAt)
       return `it is due at ${reason.dueAt.toISOString()} (${reason.because}${after(reason.error)})`
     case 'queue-paused':
-      return `queue "${reason.queue}" has been paused since ${reason.since.toISOString()}`
+      return `${describeQueue(joinQueue(reason.queue, reason.group))} has been paused since ${reason.since.toISOString()}`
     case 'no-worker':
       return noWorkerText(reason)
     case 'kind-at-cap':
       return `kind "${reason.kind}" is at its limit: ${reason.running} of ${reason.cap} are running`
     case 'queue-at-cap':
-      return `its queue is at its limit: ${reason.running} of ${reason.cap} are running`
+      return `${reason.limit === undefined ? 'its queue' : limitSubject(reason.limit)} is at its limit: ${reason.running} of ${reason.cap} are running`
     case 'worker-full':
       return `all its workers are full: ${reason.running} of ${reason.cap} slots are taken`
     case 'behind':

@@ -3,7 +3,7 @@ import { AS_COUNTED } from '../../core/contracts/counted-filter.ts'
 import { idPrefixAt, isId } from '../../core/id.ts'
 import { instantText } from '../../core/time/instant-text.ts'
 import { checkInstant } from '../../core/time/instant.ts'
-import { checkOptions } from '../../core/names.ts'
+import { checkOptions, checkGroup } from '../../core/names.ts'
 import type { Warn } from '../../core/warn.ts'
 import { InvalidOptionError } from '../../errors.ts'
 import { errorKeyOption } from './error-key.ts'
@@ -17,6 +17,7 @@ export const STATES: readonly JobState[] = ['pending', 'running', 'completed', '
 const FILTER_OPTIONS: readonly string[] = [
   'kind',
   'queue',
+  'group',
   'state',
   'waiting',
   'createdAfter',
@@ -49,6 +50,7 @@ export function filterParams(filter: JobFilter): FilterParams {
     states: toArrayLiteral(statesOf(filter)),
     kinds: namesOrNull('kind', filter.kind),
     queues: namesOrNull('queue', filter.queue),
+    groups: groupsOrNull(filter.group),
     waiting: waitingOrNull(filter),
     finished_after: instantOrNull('finishedAfter', filter.finishedAfter),
     finished_before: instantOrNull('finishedBefore', filter.finishedBefore),
@@ -163,6 +165,11 @@ export function namesOrNull(option: 'kind' | 'queue', value: JobFilter['kind']):
     nameOf(option, each, ', or an array of them'),
   )
   return names === undefined ? null : toArrayLiteral(names)
+}
+
+export function groupsOrNull(value: JobFilter['group']): string | null {
+  const groups = toArray(value)?.map((group) => checkGroup(group))
+  return groups === undefined ? null : toArrayLiteral(groups)
 }
 
 /** The name of one kind. Throws `InvalidOptionError`. */

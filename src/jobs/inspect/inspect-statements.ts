@@ -3,12 +3,13 @@ import type { Statement } from '../../database/statement.ts'
 import { countedJobs, foundJobs, KEYED_SOURCES } from './match-statements.ts'
 import type { MatchParams } from './match-statements.ts'
 import { countedOwned, foundChildren, foundFired } from './owned-statements.ts'
+import type { StoredQueue } from '../../core/stored-queue.ts'
 
 /** All columns of a record. Those of tables in which the job has no row are null. */
 export interface JobRow {
   readonly id: string
   readonly kind: string
-  readonly queue: string
+  readonly queue: StoredQueue
   readonly priority: number
   readonly payload: string | null
   readonly carry: string | null

@@ -77,6 +77,8 @@ export interface JobFilter<K extends JobKind = JobKind> {
   kind?: K | string | readonly (K | string)[] | undefined
   /** If the queue is rare or does not exist, the server searches all completed jobs. */
   queue?: string | readonly string[] | undefined
+  /** One group or several. Without `queue` it matches that group in every queue. */
+  group?: string | readonly string[] | undefined
   state?: JobState | readonly JobState[] | undefined
   /** Why pending jobs wait, as in `PendingJob`. Without `state` only pending jobs match. */
   waiting?: Waiting | readonly Waiting[] | undefined
@@ -146,6 +148,7 @@ export interface SummaryListOptions extends Omit<JobListOptions, 'bodies'> {
 export interface DeadFilter<K extends JobKind = JobKind> {
   kind?: JobFilter<K>['kind']
   queue?: JobFilter['queue']
+  group?: JobFilter['group']
   error?: JobFilter['error']
 }
 

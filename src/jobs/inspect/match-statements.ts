@@ -1,11 +1,13 @@
 import { errorKeyOf } from './error-key.ts'
 import { waitingMatches } from './waiting-statements.ts'
+import { sqlGroupOf, sqlQueueOf } from '../../core/stored-queue.ts'
 
 /** A filter as parameters. A field that is null does not restrict. */
 export type FilterParams = {
   readonly states: string
   readonly kinds: string | null
   readonly queues: string | null
+  readonly groups: string | null
   /** Why pending jobs wait. */
   readonly waiting: string | null
   readonly created_after: string | null
@@ -126,8 +128,15 @@ export const SIGNAL_RECEIVER_SOURCES: JobSources = {
 }
 
 // A subquery is evaluated once, an expression for each job.
-export const SOURCE_MATCHES = `($kinds::text is null or s.kind = any ((select $kinds::text::text[])::text[]))
-    and ($queues::text is null or s.queue = any ((select $queues::text::text[])::text[]))
+export const NAMES_MATCH: string = `($kinds::text is null or s.kind = any ((select $kinds::text::text[])::text[]))
+    and (
+      $queues::text is null
+      or s.queue = any ((select $queues::text::text[])::text[])
+      or ${sqlQueueOf('s.queue')} = any ((select $queues::text::text[])::text[])
+    )
+    and ($groups::text is null or ${sqlGroupOf('s.queue')} = any ((select $groups::text::text[])::text[]))`
+
+export const SOURCE_MATCHES: string = `${NAMES_MATCH}
     and ($finished_after::text is null or s.finished_at > (select $finished_after::text::timestamptz))
     and ($finished_before::text is null or s.finished_at < (select $finished_before::text::timestamptz))`
 

@@ -17,6 +17,7 @@ import type { JobRow } from './inspect-statements.ts'
 import type { DeadReason, Progress, Entry, JournalEntry, RunEntry } from '../job.ts'
 import type { JobSummary } from './list-options.ts'
 import type { JournalRow } from '../../journal/statements.ts'
+import { queueFields } from '../../core/stored-queue.ts'
 
 /** Turns rows into records. The documents get the types that the kind declares, without a check. */
 export function recordOf<K extends JobKind>(row: JobRow): JobRecord<K> {
@@ -106,7 +107,7 @@ function factsOf<K extends JobKind>(row: JobRow): JobFacts<K> {
   return {
     id: row.id,
     kind: row.kind,
-    queue: row.queue,
+    ...queueFields(row.queue),
     priority: row.priority,
     dedupKey: row.dedup_key,
     input: documentOf<InputOf<K>>(row.payload),

@@ -1,6 +1,7 @@
 import { statement } from '../../database/statement.ts'
 import type { Statement } from '../../database/statement.ts'
 import { COUNTED, histogramSum, SUMS } from '../events/rollup-statements.ts'
+import { sqlQueueOf } from '../../core/stored-queue.ts'
 
 /** What happened to the jobs of a queue and kind. */
 export interface RateRow {
@@ -29,6 +30,9 @@ export type RatesParams = {
   readonly last_step: number
 }
 
+// A worker of an older release counts each group as a queue.
+const QUEUE = sqlQueueOf('queue')
+
 // `sum_rollups` moves rows from `rollups` to the sums in one statement, so each count is in one of the two tables. A
 // client's clock can be a little ahead. What it counted belongs to the last step.
 const ratesOf = (sums: string): string => `
@@ -43,7 +47,7 @@ from (
     ${SUMS}
   from (
     select
-      queue, kind, ${COUNTED},
+      ${QUEUE} as queue, kind, ${COUNTED},
       least(
         $last_step::int,
         floor(extract(epoch from at - $from::text::timestamptz) * 1000 / $every_ms::float8)
@@ -98,10 +102,10 @@ with counts as (
     min(id) as id, queue, kind, sum(step_failures) as step_failures,
     ${SUMS}
   from (
-    select id, queue, kind, step_failures, ${COUNTED}
+    select id, ${QUEUE} as queue, kind, step_failures, ${COUNTED}
     from millrace.totals
     union all
-    select null, queue, kind, 0, ${COUNTED}
+    select null, ${QUEUE}, kind, 0, ${COUNTED}
     from millrace.rollups
   ) counted
   group by queue, kind

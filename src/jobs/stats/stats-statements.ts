@@ -1,6 +1,8 @@
 import { statement } from '../../database/statement.ts'
 import type { Statement } from '../../database/statement.ts'
 import { IS_RETRYING, IS_SCHEDULED } from '../inspect/waiting-statements.ts'
+import { sqlIsGroupOf, sqlQueueOf } from '../../core/stored-queue.ts'
+import { KNOWN_QUEUES, STOPPED_GROUPS, firstJobsOfGroups } from '../inspect/group-statements.ts'
 
 /** The numbers of a queue and kind. Without any job there is one row, in which both are null. */
 export interface StatsRow {
@@ -56,28 +58,45 @@ const counting = (counted: Partial<typeof NONE>): string =>
 // Due jobs and future jobs are counted separately, each priority by its own scan of ready_claim, so that a million
 // future jobs do not hide ten that are due. A scan ends at the limit: the statement reads at most 100 000 rows per
 // queue.
-const walked = (due: string, counts: string): string => `
+//
+// The groups of a queue are one range of that index. The server compares the due time in the index, which is faster than a
+// probe for each group.
+const walked = (due: string, counts: string): string => {
+  const condition = `r.due_at ${due} $now::text::timestamptz
+          and (r.expires_at is null or r.expires_at > $now::text::timestamptz)`
+  return `
   select q.queue, w.*
   from known q
   cross join lateral (
     select kind, count(*) as jobs, ${counts}
     from (
-      select r.kind, r.reason, r.due_at
+      select r.*
       from generate_series(0, 9) p (level)
       cross join lateral (
-        select r.kind, r.reason, r.due_at
+        select r.queue, r.kind, r.reason, r.due_at
         from millrace.ready r
         where r.queue = q.queue
           and r.priority = p.level::smallint
-          and r.due_at ${due} $now::text::timestamptz
-          and (r.expires_at is null or r.expires_at > $now::text::timestamptz)
+          and ${condition}
         order by r.due_at, r.job_id
         limit ${COUNT_LIMIT + 1}
       ) r
+      union all (
+        select r.queue, r.kind, r.reason, r.due_at
+        from millrace.ready r
+        where q.has_groups
+          and ${sqlIsGroupOf('r.queue', 'q.queue')}
+          and ${condition}
+        order by r.queue, r.priority, r.due_at, r.job_id
+        limit ${COUNT_LIMIT + 1}
+      )
       limit ${COUNT_LIMIT + 1}
     ) r
     group by kind
   ) w`
+}
+
+const MAX_PROBED_GROUPS = 20_000
 
 const exceeded = (rows: string): string =>
   `select queue from ${rows} group by queue having sum(jobs) > ${COUNT_LIMIT}`
@@ -94,17 +113,20 @@ export type StatsParams = {
 export const jobStats: Statement<StatsParams, StatsRow> = statement(
   'job_stats',
   `
-with recursive queues as (
-  (select r.queue from millrace.ready r order by r.queue limit 1)
-  union all
-  select (select r.queue from millrace.ready r where r.queue > q.queue order by r.queue limit 1)
-  from queues q
-  where q.queue is not null
+with recursive ${KNOWN_QUEUES},
+stopped as materialized (${STOPPED_GROUPS}
 ),
-known as (
-  select queue from queues where queue is not null
+due as materialized (${walked('<=', 'min(due_at) filter (where queue not in (select queue from stopped)) as oldest')}
 ),
-due as materialized (${walked('<=', 'min(due_at) as oldest')}
+-- If one group has used up the count, the oldest job may be in another.
+firsts as materialized (
+  select q.queue, f.kind, min(f.due_at) as oldest
+  from (select queue from known where has_groups and queue in (${exceeded('due')})) q
+  cross join lateral ${firstJobsOfGroups('q.queue', MAX_PROBED_GROUPS)} f
+  where f.due_at <= $now::text::timestamptz
+    and (f.expires_at is null or f.expires_at > $now::text::timestamptz)
+    and f.queue not in (select queue from stopped)
+  group by q.queue, f.kind
 ),
 waiting as materialized (${walked(
     '>',
@@ -118,7 +140,7 @@ waiting as materialized (${walked(
   )}
 ),
 dead as materialized (
-  select f.queue, f.kind
+  select ${sqlQueueOf('f.queue')} as queue, f.kind
   from millrace.finished f
   where f.state = 'dead'
   order by f.finished_at desc
@@ -127,6 +149,9 @@ dead as materialized (
 counted as (
   select queue, kind, ${counting({ due: 'jobs', oldest: 'oldest' })}
   from due
+  union all
+  select queue, kind, ${counting({ oldest: 'oldest' })}
+  from firsts
   union all
   select queue, kind, ${counting({
     scheduled: 'scheduled',
@@ -184,12 +209,12 @@ select
 from workers w
 left join (
   select
-    queue, kind, sum(due) as due, sum(scheduled) as scheduled, sum(retrying) as retrying, sum(paused) as paused,
+    ${sqlQueueOf('queue')} as queue, kind, sum(due) as due, sum(scheduled) as scheduled, sum(retrying) as retrying, sum(paused) as paused,
     sum(suspended) as suspended, sum(running) as running, sum(dead) as dead, min(oldest) as oldest,
     min(next_retry) as next_retry, min(next_scheduled) as next_scheduled,
     sum(enqueued) as enqueued, sum(completed) as completed, sum(failed) as failed
   from counted
-  group by queue, kind
+  group by 1, kind
 ) c on true
 order by c.queue, c.kind`,
 )

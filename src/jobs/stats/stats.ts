@@ -28,7 +28,7 @@ export interface QueueStats {
   readonly running: number
   /** Dead jobs whose records are still kept. */
   readonly dead: Count
-  /** Since when the oldest due job has been waiting; null when there is none. */
+  /** Since when the oldest due job has been waiting; null when there is none. Paused and held groups do not count. */
   readonly oldestDueAt: Date | null
   /**
    * When the next of the `retrying` jobs is due; null when there is none. One that was not counted may be

@@ -2,6 +2,7 @@ import { statement } from '../../database/statement.ts'
 import type { Statement } from '../../database/statement.ts'
 import { decided } from '../../journal/decisions.ts'
 import { hintsOf } from '../../jobs/enqueue/enqueue-statements.ts'
+import type { StoredQueue } from '../../core/stored-queue.ts'
 
 /** One schedule to fire, planned from its row as the worker read it. */
 export interface FireRow {
@@ -70,7 +71,7 @@ export interface FiredRow {
   /** Null: the schedule was moved to its next time without a job. */
   readonly id: string | null
   readonly kind: string
-  readonly queue: string
+  readonly queue: StoredQueue
 }
 
 // Fires schedules without a dedup key. One statement enqueues the jobs and sets the next time, so a
@@ -133,7 +134,7 @@ where (select sent from hints) is not null`,
 export interface BeginFireRow {
   readonly schedule: string
   readonly kind: string
-  readonly queue: string
+  readonly queue: StoredQueue
   readonly payload: string
   readonly options: string | null
   readonly dedup_key: string

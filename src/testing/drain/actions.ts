@@ -4,10 +4,6 @@ import { takeTurns } from '../../outbox/turn-statements.ts'
 import { dueFire, fireKeyed, firePlain } from '../../schedules/fire/fire.ts'
 import { soonestSchedules } from '../../schedules/statements.ts'
 import type { ClaimedRow } from '../../worker/claim/claim-statements.ts'
-import { createClaimer } from '../../worker/claim/claimer.ts'
-import { probeSpaceOf } from '../../worker/claim/probes.ts'
-import { createScanPositions } from '../../worker/claim/scan-positions.ts'
-import { createSlots } from '../../worker/claim/slots.ts'
 import { createTrackedRuns } from '../../worker/lease/tracked-runs.ts'
 import { createCleaner } from '../../worker/maintenance/cleaner.ts'
 import { createLostClaims } from '../../worker/maintenance/lost-claims.ts'
@@ -17,6 +13,11 @@ import type { WorkerContext } from '../../worker/worker-context.ts'
 import type { DrainAction } from './next-action.ts'
 import { createRelatives } from '../../jobs/workflow/relatives.ts'
 import { wakeSuspended } from '../../jobs/workflow/wake.ts'
+import { queueOf } from '../../core/stored-queue.ts'
+import { escapeQueueName } from '../../core/queue-patterns.ts'
+import { createOnDemandClaimer, spaceOf } from '../../worker/claim/on-demand-claimer.ts'
+import { servedQueues } from '../../worker/claim/queues/served-queues.ts'
+import type { LimitedQueues } from '../../worker/claim/limits/limited-queues.ts'
 
 /**
  * Performs an action with the worker's own code. False: nothing changed, because a row is locked.
@@ -29,7 +30,9 @@ export interface DrainActionsOptions {
   readonly worker: string
   readonly setup: WorkerSetup
   readonly context: WorkerContext
-  readonly run: (row: ClaimedRow) => Promise<void>
+  /** Undefined: limits are ignored. */
+  readonly limits: LimitedQueues | undefined
+  readonly run: (rows: readonly ClaimedRow[]) => Promise<void>
 }
 
 const MAX_MESSAGES = 200
@@ -38,6 +41,7 @@ export function createDrainActions({
   worker,
   setup,
   context,
+  limits,
   run,
 }: DrainActionsOptions): DrainActions {
   const { executor, hintUntil, clockJumps } = context
@@ -93,21 +97,22 @@ export function createDrainActions({
       if (row.dedup_key !== null) return (await fireKeyed(fire, firing)) !== undefined
       return (await firePlain([fire], lane, firing)).length > 0
     },
-    async run({ detail: queue }) {
-      // A new claimer has no scan positions, so it skips no job.
-      const { jobs } = await createClaimer({
-        ...shared,
+    async run({ detail: queue, kind }) {
+      const handled = setup.kinds.get(kind ?? '')
+      if (handled === undefined) return false
+      const { batch } = handled
+      const mixesGroups = batch?.perGroup === false
+      const claimer = createOnDemandClaimer({
+        ...context,
+        worker,
         lostClaims,
-        space: { ...probeSpaceOf(setup), queues: [queue] },
-        slots: createSlots({ ...setup, ahead: () => 0 }),
-        positions: createScanPositions(),
-        ratio: null,
-        queues: context.queueSettings,
-        isListening: () => false,
-        claimLane: lane,
-        scanLane: lane,
-      }).claim()
-      for (const row of jobs) await run(row)
+        limits,
+        space: spaceOf([queue], [handled.kind]),
+        ...(mixesGroups && { served: servedQueues([escapeQueueName(queueOf(queue))]) }),
+      })
+      claimer.startSearching()
+      const jobs = await claimer.claim(batch?.size ?? 1)
+      if (jobs.length > 0) await run(jobs)
       return jobs.length > 0
     },
   }

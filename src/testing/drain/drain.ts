@@ -18,12 +18,19 @@ import { nextAction } from './next-action.ts'
 import type { DrainAction } from './next-action.ts'
 import { readReport } from './run-report.ts'
 import { createDrainActions } from './actions.ts'
+import { storedText } from '../../core/stored-queue.ts'
+import { createLimitedQueues } from '../../worker/claim/limits/limited-queues.ts'
+import { createLimitWaits } from '../../worker/claim/limits/limit-waits.ts'
 
 interface Plan {
   readonly setup: WorkerSetup
   readonly until: number
   readonly limit: number
+  readonly keepsLimits: boolean
 }
+
+// Groups take turns also from one drain to the next.
+const turnsByClient = new WeakMap<TestClient, Map<string, number>>()
 
 const DEFAULT_LIMIT = 1_000
 // An action whose row is locked is retried. The delay is in real time.
@@ -39,12 +46,14 @@ export async function drain(
   handlers: unknown,
   options: DrainOptions = {},
 ): Promise<RunReport[]> {
-  checkOptions('drain()', options, ['for', 'limit', 'middleware', 'stubs'])
-  const { for: duration = 0, limit = DEFAULT_LIMIT } = options
+  checkOptions('drain()', options, ['for', 'limit', 'limits', 'middleware', 'stubs'])
+  const { for: duration = 0, limit = DEFAULT_LIMIT, limits: keepsLimits = true } = options
   const until = test.clock.now() + checkDuration('for', duration, { zero: true })
   if (!Number.isInteger(limit) || limit < 1) {
     throw new InvalidOptionError('limit', limit, 'pass an integer of at least 1.')
   }
+  if (typeof keepsLimits !== 'boolean')
+    throw new InvalidOptionError('limits', keepsLimits, 'pass true or false.')
   const kinds = new Map([
     ...resolveHandlers(handlers, options.middleware),
     ...resolveHandlers(options.stubs ?? [], options.middleware),
@@ -57,26 +66,42 @@ export async function drain(
     )
   }
   const setup = setupOf(checkWorkerOptions({ concurrency: 1, ahead: 0 }), kinds)
-  return test.draining((closed) => runActions(test, { setup, until, limit }, closed))
+  return test.draining((closed) => runActions(test, { setup, until, limit, keepsLimits }, closed))
 }
 
 async function runActions(test: TestClient, plan: Plan, closed: AbortSignal): Promise<RunReport[]> {
-  const { setup, until, limit } = plan
+  const { setup, until, limit, keepsLimits } = plan
   const context = { ...test.context(), isStepped: true } as const
   const lane = context.executor.lane('claim')
   const id = workerId('drain')
-  const actions = createDrainActions({ worker: id, setup, context, run })
+  const { clock } = context.executor
+  const limits = keepsLimits
+    ? createLimitedQueues({
+        kinds: [...setup.kinds.values()].map(({ kind }) => kind),
+        served: { has: () => true },
+        settings: context.queueSettings,
+        waits: createLimitWaits({ clock, random: () => 0 }),
+        lane,
+      })
+    : undefined
+  const lastTurns = turnsByClient.get(test) ?? new Map<string, number>()
+  turnsByClient.set(test, lastTurns)
+  const scope = { kinds: [...setup.kinds.keys()], keepsLimits, lastTurns }
+  const actions = createDrainActions({ worker: id, setup, context, limits, run })
   const worker = runDetached(startWorker, id, setup, context)
   const runs: RunReport[] = []
   let fires = 0
   let attempts = 0
 
-  async function run(row: ClaimedRow): Promise<void> {
+  async function run(rows: readonly ClaimedRow[]): Promise<void> {
     closed.throwIfAborted()
-    await untilAborted(closed, worker.runClaimed(row))
-    const report = await readReport(lane, row)
-    if (report === undefined) throw new DrainError(unrecordedText(row), runs)
-    runs.push(report)
+    await untilAborted(closed, worker.runClaimed(rows))
+    for (const row of rows) {
+      lastTurns.set(storedText(row.queue), Math.max(0, ...lastTurns.values()) + 1)
+      const report = await readReport(lane, row)
+      if (report === undefined) throw new DrainError(unrecordedText(row), runs)
+      runs.push(report)
+    }
   }
 
   async function perform(action: DrainAction): Promise<void> {
@@ -91,8 +116,9 @@ async function runActions(test: TestClient, plan: Plan, closed: AbortSignal): Pr
   }
 
   try {
+    await limits?.sync()
     for (;;) {
-      const action = await nextAction(lane, setup.kinds.keys())
+      const action = await nextAction(lane, scope)
       closed.throwIfAborted()
       // The test may have moved the clock past the end meanwhile.
       if (action === undefined || action.at > Math.max(until, test.clock.now())) break

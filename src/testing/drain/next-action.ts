@@ -6,6 +6,8 @@ import { toArrayLiteral } from '../../core/array-literal.ts'
 import type { Runner } from '../../database/connections/executor.ts'
 import { startedWorkflow } from '../../jobs/dedup/started-workflows.ts'
 import { IS_EARLY, isLive } from '../../jobs/workflow/signal-statements.ts'
+import { sqlQueueOf } from '../../core/stored-queue.ts'
+import { freeSlots, untilStart } from '../../jobs/inspect/capacity-statements.ts'
 
 /** One thing that a worker would do. */
 export interface DrainAction {
@@ -14,8 +16,17 @@ export interface DrainAction {
   readonly at: number
   /** The id of its job, or the name of its schedule. */
   readonly subject: string
-  /** For `run` the queue. For `turn` the keys whose head has ended, as JSON. */
+  /** For `run` the stored name of the queue. For `turn` the keys whose head has ended, as JSON. */
   readonly detail: string
+  /** For `run` the kind of the job. */
+  readonly kind: string | null
+}
+
+export interface DrainScope {
+  readonly kinds: readonly string[]
+  readonly keepsLimits: boolean
+  /** For each queue and group that has had a run, a number that is greater for later runs. */
+  readonly lastTurns: ReadonlyMap<string, number>
 }
 
 /**
@@ -24,9 +35,13 @@ export interface DrainAction {
  */
 export async function nextAction(
   runner: Runner,
-  kinds: Iterable<string>,
+  { kinds, keepsLimits, lastTurns }: DrainScope,
 ): Promise<DrainAction | undefined> {
-  const [action] = await runner.run(soonestStep, { kinds: toArrayLiteral([...kinds]) })
+  const [action] = await runner.run(soonestStep, {
+    kinds: toArrayLiteral(kinds),
+    keeps_limits: keepsLimits,
+    last_turns: JSON.stringify(Object.fromEntries(lastTurns)),
+  })
   return action
 }
 
@@ -38,14 +53,36 @@ const firstJob = (condition: string): string => `
     limit 1`
 
 // `firsts` reads one job of each queue and priority from the index. At one instant runs come last,
-// since the other actions may make a job due that goes before them.
-const soonestStep: Statement<{ kinds: string }, DrainAction> = unlistedStatement(
+// since the other actions may make a job due that goes before them. Of the groups of a queue, the one that ran longest ago
+// goes first.
+const soonestStep: Statement<
+  { kinds: string; keeps_limits: boolean; last_turns: string },
+  DrainAction
+> = unlistedStatement(
   'soonest_step',
   `
 with recursive firsts as (
   (${firstJob('true')})
   union all
   select n.* from firsts f, lateral (${firstJob('(r.queue, r.priority) > (f.queue, f.priority)')}) n
+),
+allowed as (
+  select distinct on (f.queue) f.*, greatest(f.due_at, c.starts_at, $now::text::timestamptz) as at
+  from firsts f
+  cross join lateral (
+    select bool_or(${freeSlots('c')} = 0) as is_full, $now::text::timestamptz + max(${untilStart('c')}) * interval '1 ms' as starts_at
+    from millrace.queue_limits l
+    cross join millrace.queue_capacity(l.queue, array[l.queue, f.queue], $now::text::timestamptz, false) c
+    where $keeps_limits::boolean and l.queue = ${sqlQueueOf('f.queue')}
+  ) c
+  where c.is_full is not true
+    and not exists (select from millrace.queues q where q.queue in (f.queue, ${sqlQueueOf('f.queue')}) and q.paused_at is not null)
+  order by f.queue, at, f.priority
+),
+runs as (
+  select distinct on (${sqlQueueOf('queue')}) *
+  from allowed
+  order by ${sqlQueueOf('queue')}, at, ((select $last_turns::text::jsonb) ->> queue)::int nulls first, due_at, job_id
 ),
 steps (type, rank, due_at, subject, detail) as (
   (
@@ -90,11 +127,12 @@ steps (type, rank, due_at, subject, detail) as (
     limit 1
   )
   union all
-  select 'run', 100 + f.priority, f.due_at, f.job_id, f.queue
-  from firsts f
-  where f.queue not in (select queue from millrace.queues where paused_at is not null)
+  select 'run', 100 + f.priority, case when f.at > $now::text::timestamptz then f.at else f.due_at end, f.job_id, f.queue
+  from runs f
 )
-select type, ceil(extract(epoch from greatest(due_at, $now::text::timestamptz)) * 1000)::float8 as at, subject, detail
+select
+  type, ceil(extract(epoch from greatest(due_at, $now::text::timestamptz)) * 1000)::float8 as at, subject, detail,
+  (select j.kind from millrace.jobs j where type = 'run' and j.id = subject) as kind
 from steps
 where due_at < 'infinity'
 order by at, rank, due_at, subject

@@ -6,6 +6,7 @@ import type { Statement } from '../../database/statement.ts'
 import { errorOf } from '../../jobs/inspect/records.ts'
 import type { ClaimedRow } from '../../worker/claim/claim-statements.ts'
 import type { RunReport } from '../reports.ts'
+import { queueFields } from '../../core/stored-queue.ts'
 
 interface RecordRow extends Pick<RunReport, 'outcome' | 'note'> {
   readonly at: number
@@ -44,7 +45,7 @@ export async function readReport(
   return {
     id,
     kind,
-    queue,
+    ...queueFields(queue),
     input: decodeJson(row.payload),
     run,
     outcome: row.outcome,

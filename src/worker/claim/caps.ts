@@ -1,6 +1,8 @@
 import type { HandledKind } from '../handlers.ts'
 import type { QueueCaps } from './queues/served-queues.ts'
 import { RunRate } from './run-rate.ts'
+import type { StoredQueue } from '../../core/stored-queue.ts'
+import { queueOf } from '../../core/stored-queue.ts'
 
 /** The concurrency limit of one kind or one queue in this worker. */
 export interface Cap {
@@ -14,9 +16,9 @@ export interface Caps {
   /** False: no kind or queue has a limit. */
   readonly exist: boolean
   ofKind(kind: string): Cap | undefined
-  ofQueue(queue: string): Cap | undefined
+  ofQueue(queue: StoredQueue): Cap | undefined
   /** Those that apply to a job. */
-  of(job: { readonly kind: string; readonly queue: string }): readonly Cap[]
+  of(job: { readonly kind: string; readonly queue: StoredQueue }): readonly Cap[]
   /** How many more jobs to claim under the cap. 0 while enough of them wait. */
   room(cap: Cap): number
   /** Remembers the caps that have no room. Returns whether there are any. */
@@ -47,9 +49,12 @@ export function createCaps({ kinds, queueCaps, ahead }: CapsOptions): Caps {
   let evictAt = MAX_QUEUES
   let full = NO_CAPS
 
-  function ofQueue(queue: string): Cap | undefined {
+  /** The groups of a queue share its cap. */
+  function ofQueue(stored: StoredQueue): Cap | undefined {
+    if (queueCaps.size === 0) return undefined
+    const queue = queueOf(stored)
     const known = byQueue.get(queue)
-    const max = known === undefined && queueCaps.size > 0 ? queueCaps.get(queue) : undefined
+    const max = known === undefined ? queueCaps.get(queue) : undefined
     if (max === undefined) return known
     if (byQueue.size >= evictAt) {
       for (const [name, { taken }] of byQueue) if (taken === 0) byQueue.delete(name)

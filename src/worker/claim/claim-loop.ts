@@ -2,7 +2,7 @@ import { setImmediate } from 'node:timers'
 import type { Clock } from '../../core/time/clock.ts'
 import type { WakeHint } from '../../database/notifier/hint.ts'
 import type { ClaimedRow } from './claim-statements.ts'
-import type { Claim, Claimer } from './claimer.ts'
+import type { Claim, Claimer } from './claimer-types.ts'
 import type { Replicas } from './replicas.ts'
 import type { ScanPositions } from './scan-positions.ts'
 import type { ServedQueues } from './queues/served-queues.ts'
@@ -29,7 +29,7 @@ export interface ClaimLoop {
 export interface ClaimLoopOptions {
   readonly clock: Clock
   readonly claimer: Claimer
-  readonly slots: Slots
+  readonly slots: Pick<Slots, 'free' | 'take' | 'caps'>
   readonly wakeup: Wakeup
   /** Receives the queues of notifications: the next scan starts before the new job. */
   readonly positions: Pick<ScanPositions, 'markQueueDue'>
@@ -44,7 +44,7 @@ export interface ClaimLoopOptions {
   /** Receives the duration of each claim, in milliseconds. */
   readonly onDuration?: (ms: number) => void
   /** Runs the jobs, whose slots are taken already. After `stop` it returns them to their queues. */
-  readonly dispatch: (rows: readonly ClaimedRow[]) => void
+  readonly dispatch: (rows: readonly ClaimedRow[], isLimited: boolean) => void
   readonly onFailure: (error: unknown) => void
 }
 
@@ -61,7 +61,6 @@ const NEXT_DUE_TTL_MS = 1_000
 const CLAIM_ALL_INTERVAL_MS = 10_000
 // A job that is due within this time counts as due. The clocks of two clients differ a little.
 const DUE_TOLERANCE_MS = 50
-const NONE: readonly ClaimedRow[] = []
 
 export function createClaimLoop(options: ClaimLoopOptions): ClaimLoop {
   const { clock, claimer, slots, wakeup, positions, replicas } = options
@@ -70,7 +69,7 @@ export function createClaimLoop(options: ClaimLoopOptions): ClaimLoop {
   let retryDelayMs = MIN_RETRY_DELAY_MS
   let failureDelayMs = INITIAL_FAILURE_DELAY_MS
   let rescan: Promise<void> | undefined
-  let notStarted: readonly ClaimedRow[] = NONE
+  let notStarted: Claim | undefined
   /** When the next job is due in any queue, as last read. Undefined: one may be due now. */
   let next:
     | { readonly dueAt: number; readonly readAt: number; readonly isCapped: boolean }
@@ -95,11 +94,11 @@ export function createClaimLoop(options: ClaimLoopOptions): ClaimLoop {
     await rescan
   }
 
-  /** Each claim first returns the jobs of lost claims. While the worker makes no claims, this does. */
+  /** Each claim first catches up. While the worker makes no claims, this does. */
   async function whileFull(): Promise<number> {
     next = undefined
     replicas.handled({ isFull: true })
-    await claimer.returnLostClaims().catch(options.onFailure)
+    await claimer.catchUp().catch(options.onFailure)
     return MAX_RETRY_DELAY_MS
   }
 
@@ -168,21 +167,22 @@ export function createClaimLoop(options: ClaimLoopOptions): ClaimLoop {
    * it was sent, in a `setImmediate`. So the server is working while the runs are created.
    *
    */
-  function take({ jobs, hasMore, truncatedAfter }: Claim): void {
+  function take(claim: Claim): void {
+    const { jobs, hasMore, truncatedAfter } = claim
     startJobs()
     for (const { kind, queue } of jobs) slots.take(kind, queue)
     options.onClaimed(jobs, truncatedAfter)
-    notStarted = jobs
-    if (hasMore) setImmediate(startJobs)
+    notStarted = claim
+    if (hasMore && claim.isImmediate !== true) setImmediate(startJobs)
     else startJobs()
   }
 
   function startJobs(): void {
-    const jobs = notStarted
-    notStarted = NONE
-    if (jobs.length === 0) return
+    const claim = notStarted
+    notStarted = undefined
+    if (claim === undefined || claim.jobs.length === 0) return
     try {
-      options.dispatch(jobs)
+      options.dispatch(claim.jobs, claim.isLimited === true)
     } catch (error) {
       options.onFailure(error)
     }

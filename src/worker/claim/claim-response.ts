@@ -8,6 +8,7 @@ import type {
   UnusualJob,
 } from './claim-statements.ts'
 import type { ProbeSpace } from './probes.ts'
+import type { StoredQueue } from '../../core/stored-queue.ts'
 
 /**
  * What most jobs of a claim have in common. The worker sends it with the claim, and the response has only
@@ -21,7 +22,7 @@ import type { ProbeSpace } from './probes.ts'
  */
 export interface ClaimDefaults {
   readonly kind: string
-  readonly queue: string
+  readonly queue: StoredQueue
   readonly priority: number
   readonly lease_ms: number
   readonly options: string | null
@@ -61,17 +62,28 @@ export function defaultParams(defaults: ClaimDefaults): ClaimDefaultParams {
 
 /** The jobs of a claim, each complete, in any order. `now` is the time of the claim. */
 export function claimedRows(
-  response: ClaimResponse | undefined,
+  response: Omit<ClaimResponse, 'is_truncated'> | undefined,
   {
     defaults,
     now,
     claim,
-  }: { readonly defaults: ClaimDefaults; readonly now: number; readonly claim: number },
+    leaseMs = null,
+  }: {
+    readonly defaults: ClaimDefaults
+    readonly now: number
+    readonly claim: number
+    readonly leaseMs?: number | null
+  },
 ): readonly ClaimedRow[] {
   if (response === undefined || response.ids === null) return []
   const due = parseArray<number>(inBrackets(response.due))
   const payloads = parsePayloads(response)
-  const claimInfo = { now, claim, meanLength: (response.payloads?.length ?? 0) / due.length }
+  const claimInfo = {
+    now,
+    claim,
+    leaseMs,
+    meanLength: (response.payloads?.length ?? 0) / due.length,
+  }
   const unusual = new Map(
     parseArray<UnusualJob>(response.unusual).map((row) => [row[0], sharedFrom(row, claimInfo)]),
   )
@@ -122,7 +134,7 @@ class Claimed implements ClaimedRow {
     return this.#shared.kind
   }
 
-  get queue(): string {
+  get queue(): StoredQueue {
     return this.#shared.queue
   }
 
@@ -139,7 +151,7 @@ class Claimed implements ClaimedRow {
   }
 
   get lease_ends_at(): number {
-    return this.#shared.now + this.#shared.lease_ms
+    return this.#shared.leaseEndsAt
   }
 
   get meanLength(): number {
@@ -156,10 +168,12 @@ export function isCutShort({ payload, carry }: ClaimedRow): boolean {
 
 type Shared = Omit<ClaimDefaults, 'options'> &
   Pick<ClaimedRow, 'run' | 'failures' | 'carry'> &
-  ClaimInfo
+  Pick<ClaimInfo, 'claim' | 'meanLength'> & { readonly leaseEndsAt: number }
 
 interface ClaimInfo {
   readonly claim: number
+  /** The length of the leases, if the claim has chosen it. */
+  readonly leaseMs: number | null
   readonly now: number
   readonly meanLength: number
 }
@@ -168,14 +182,14 @@ interface ClaimInfo {
 // different shapes, and reading thousands of them would be slower.
 function sharedOf(
   { kind, queue, priority, lease_ms }: ClaimDefaults,
-  { now, claim, meanLength }: ClaimInfo,
+  { now, claim, leaseMs, meanLength }: ClaimInfo,
 ): Shared {
   return {
     kind,
     queue,
     priority,
     lease_ms,
-    now,
+    leaseEndsAt: now + (leaseMs ?? lease_ms),
     claim,
     meanLength,
     run: 1,
@@ -185,10 +199,21 @@ function sharedOf(
 }
 
 function sharedFrom(
-  [, kind, queue, priority, leaseMs, run, failures, carry]: UnusualJob,
-  { now, claim, meanLength }: ClaimInfo,
+  [, kind, queue, priority, lease_ms, run, failures, carry]: UnusualJob,
+  { now, claim, leaseMs, meanLength }: ClaimInfo,
 ): Shared {
-  return { kind, queue, priority, lease_ms: leaseMs, now, claim, meanLength, run, failures, carry }
+  return {
+    kind,
+    queue,
+    priority,
+    lease_ms,
+    leaseEndsAt: now + (leaseMs ?? lease_ms),
+    claim,
+    meanLength,
+    run,
+    failures,
+    carry,
+  }
 }
 
 /** Either the payloads as JSON strings, or all of them decoded. */
@@ -200,7 +225,11 @@ interface Payloads {
 }
 
 /** Payloads come in the order of their ids. Most of the time the jobs have the same order. */
-function parsePayloads({ ids, body_ids: payloadIds, payloads }: ClaimResponse): Payloads {
+function parsePayloads({
+  ids,
+  body_ids: payloadIds,
+  payloads,
+}: Omit<ClaimResponse, 'is_truncated'>): Payloads {
   const values = decodeBatch(payloads)
   const texts = values === null ? split(payloads, RECORD_SEPARATOR) : []
   if (payloadIds === ids) return { texts, values: values ?? [], indexOf: (_id, index) => index }

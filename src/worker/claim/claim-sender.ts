@@ -1,10 +1,17 @@
+import { toArrayLiteral, toPlainArrayLiteral } from '../../core/array-literal.ts'
+import { storedText } from '../../core/stored-queue.ts'
+import type { StoredQueue } from '../../core/stored-queue.ts'
 import { instantText } from '../../core/time/instant-text.ts'
 import type { Lane } from '../../database/connections/executor.ts'
 import { DatabaseError } from '../../errors.ts'
 import type { LostClaims } from '../maintenance/lost-claims.ts'
 import { claimedRows, defaultParams, defaultsFrom, initialDefaults } from './claim-response.ts'
 import { claimJobs, claimJobsWithinCaps } from './claim-statements.ts'
-import type { ClaimedRow } from './claim-statements.ts'
+import type { ClaimDefaultParams, ClaimedRow, ClaimResponse } from './claim-statements.ts'
+import type { ProbeParams } from './due-rows.ts'
+import { claimLimitedJobs, readClaimedJobs } from './limits/limit-statements.ts'
+import type { LimitState } from './limits/limit-statements.ts'
+import type { LimitReport } from './limits/limit-waits.ts'
 import { probeParams } from './probe-params.ts'
 import type { ClaimPlan, ProbeSpace } from './probes.ts'
 import { inOrder } from './queue-turns.ts'
@@ -13,12 +20,17 @@ import { inOrder } from './queue-turns.ts'
  * Sends the statement of a planned claim. If the response is lost, `LostClaims` searches for the
  * leases.
  */
-export type ClaimSender = (plan: ClaimPlan, limits: ClaimLimits) => Promise<ClaimResult>
+export interface ClaimSender {
+  send(plan: ClaimPlan, bounds: ClaimBounds & { readonly idle: number }): Promise<ClaimResult>
+  /** For a plan with only this queue and its groups. */
+  sendLimited(
+    plan: ClaimPlan,
+    bounds: ClaimBounds & { readonly queue: string },
+  ): Promise<LimitedResult>
+}
 
-interface ClaimLimits {
+export interface ClaimBounds {
   readonly max: number
-  /** How many jobs can start at once. */
-  readonly idle: number
   readonly now: number
   /** Jobs that are due by this time are claimed. */
   readonly dueBefore: number
@@ -27,46 +39,96 @@ interface ClaimLimits {
 interface ClaimResult {
   /** In the order in which they were chosen. */
   readonly jobs: readonly ClaimedRow[]
-  /** The claim ended before a job that must not be prefetched. */
+  /** The claim ended before a job that must not be prefetched: one beyond the `idle` slots. */
   readonly isTruncated: boolean
 }
 
-interface ClaimSenderOptions {
+interface LimitedResult {
+  readonly jobs: readonly ClaimedRow[]
+  /** Empty: another session holds the lock of the queue. */
+  readonly reports: readonly LimitReport[]
+}
+
+export interface ClaimSenderOptions {
   readonly worker: string
   readonly space: ProbeSpace
   readonly lostClaims: LostClaims
   readonly claimLane: Lane
+  /** For limited claims, instead of the lease of each job. */
+  readonly leaseMs?: number | null
 }
 
+type Params = ProbeParams & ClaimDefaultParams
+
 export function createClaimSender(options: ClaimSenderOptions): ClaimSender {
-  const { worker, lostClaims } = options
+  const { worker, lostClaims, claimLane, leaseMs = null } = options
   let defaults = initialDefaults(options.space)
-  return async (plan, { max, idle, now, dueBefore }) => {
-    const statement = plan.mustCount ? claimJobsWithinCaps : claimJobs
+
+  /** `request` calls `onCommitted` as soon as leases exist. A later failure then makes it a lost claim. */
+  async function claimWith<Response extends Omit<ClaimResponse, 'is_truncated'>>(
+    plan: ClaimPlan,
+    { max, now, dueBefore }: ClaimBounds,
+    request: (params: Params, onCommitted: () => void) => Promise<Response | undefined>,
+  ): Promise<{ readonly jobs: readonly ClaimedRow[]; readonly response: Response | undefined }> {
     const sent = defaults
     const claim = lostClaims.markSent(now)
     let isCommitted = false
     try {
-      const [response] = await options.claimLane.run(statement, {
+      const params = {
         ...probeParams(plan.rows),
         most: max,
-        idle,
         worker,
         claim,
         due_before: instantText(dueBefore),
         now: instantText(now),
         ...defaultParams(sent),
-      })
+      }
+      const response = await request(params, () => (isCommitted = true))
       isCommitted = true
-      const jobs = claimedRows(response, { defaults: sent, now, claim })
+      const jobs = claimedRows(response, { defaults: sent, now, claim, leaseMs })
       lostClaims.markResolved(now)
       defaults = defaultsFrom(jobs, sent)
-      return { jobs: inOrder(jobs, plan), isTruncated: response?.is_truncated === true }
+      return { jobs: inOrder(jobs, plan), response }
     } catch (error) {
       const isUncertain = error instanceof DatabaseError && error.outcomeUnknown
       if (isCommitted || isUncertain) lostClaims.markLost(now, claim)
       else lostClaims.markResolved(now)
       throw error
     }
+  }
+
+  return {
+    async send(plan, bounds) {
+      const statement = plan.mustCount ? claimJobsWithinCaps : claimJobs
+      const { jobs, response } = await claimWith(plan, bounds, async (params) => {
+        const [row] = await claimLane.run(statement, { ...params, idle: bounds.idle })
+        return row
+      })
+      return { jobs, isTruncated: response?.is_truncated === true }
+    },
+    async sendLimited(plan, bounds) {
+      const { queue } = bounds
+      const names = [...new Set<StoredQueue>([queue, ...plan.rows.map((row) => row.queue)])]
+      const own = { queue, names: toArrayLiteral(names.map(storedText)), lease_ms: leaseMs }
+      const { jobs, response } = await claimWith(plan, bounds, async (params, onCommitted) => {
+        const [row] = await claimLane.run(claimLimitedJobs, { ...params, ...own })
+        if (row === undefined || row.is_whole || row.ids === null) return row
+        onCommitted()
+        const [rest] = await claimLane.run(readClaimedJobs, {
+          ...params,
+          ids: toPlainArrayLiteral(row.ids.split(',')),
+        })
+        return { ...row, ...rest }
+      })
+      const states: readonly LimitState[] = JSON.parse(response?.states ?? '[]')
+      const reports = states.map(([index, isFull, waitMs, slackMs, isCut]) => ({
+        queue: names[index] ?? queue,
+        isFull,
+        waitMs,
+        slackMs,
+        isCut,
+      }))
+      return { jobs, reports }
+    },
   }
 }

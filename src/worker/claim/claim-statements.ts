@@ -1,8 +1,9 @@
 import { MAX_INT4, NOW, statement } from '../../database/statement.ts'
 import type { Statement } from '../../database/statement.ts'
-import { FIRST_DUE, PROBES, WITHIN_CAPS } from './due-rows.ts'
+import { FIRST_DUE, PROBES, WITHIN_CAPS, HAS_GROUPS } from './due-rows.ts'
 import type { ProbeParams } from './due-rows.ts'
 import { CUTOFF } from './last-chance.ts'
+import type { StoredQueue } from '../../core/stored-queue.ts'
 
 /** The claim number of a lease that was created by an enqueue. The column is null then. */
 export const NO_CLAIM = 0
@@ -13,7 +14,7 @@ export interface ClaimedRow {
   /** Which claim of the worker created the lease. */
   readonly claim: number
   readonly kind: string
-  readonly queue: string
+  readonly queue: StoredQueue
   readonly priority: number
   readonly failures: number
   readonly due_at: number
@@ -59,7 +60,7 @@ export interface ClaimResponse {
 export type UnusualJob = readonly [
   id: string,
   kind: string,
-  queue: string,
+  queue: StoredQueue,
   priority: number,
   leaseMs: number,
   run: number,
@@ -74,7 +75,7 @@ export const OMITTED = '*'
 
 export type ClaimDefaultParams = {
   readonly usual_kind: string
-  readonly usual_queue: string
+  readonly usual_queue: StoredQueue
   readonly usual_priority: number
   readonly usual_lease_ms: number
   readonly usual_options: string | null
@@ -93,7 +94,7 @@ const milliseconds = (column: string): string =>
 
 // A shorter lease could be over before the job reaches its worker. The job would be claimed again and
 // again, and never run.
-const LEASE = 'greatest(lease_ms, 500)'
+export const LEASE = 'greatest(lease_ms, 500)'
 
 // Deletes the chosen rows, which are locked, by ctid. All other parts read only what the DELETE returned.
 //
@@ -106,7 +107,10 @@ const LEASE = 'greatest(lease_ms, 500)'
 // No value of one row can fail the claim of the others. The length of a lease that was written
 // manually is limited, and after the largest number of a run the next one is 2. No write of the
 // earlier run 2 can still be in flight then.
-const take = (leaseMs: string, limit = 'all'): string => `
+export const take = (
+  leaseMs: string,
+  { limit = 'all', isLimited = false }: { limit?: string; isLimited?: boolean } = {},
+): string => `
 gone as (
   delete from millrace.ready
   where ctid = any (array(select tid from chosen limit ${limit}))
@@ -117,12 +121,12 @@ gone as (
 leased as (
   insert into millrace.leases (
     job_id, worker, queue, kind, priority, started_at, lease_ends_at, due_at, expires_at, lease_ms, run, failures, dedup_key,
-    claim
+    claim${isLimited ? ', limited_queue' : ''}
   )
   select
     job_id, $worker::text, queue, kind, priority, ${NOW}, ${NOW} + ${leaseMs} * interval '1 millisecond',
     due_at, expires_at, ${LEASE}, case when run < ${MAX_INT4} then run + 1 else 2 end, failures, dedup_key,
-    $claim::int
+    $claim::int${isLimited ? ', $queue::text' : ''}
   from gone
   where (job_id = any (array(
     select l.job_id from millrace.leases l where l.job_id = any (array(select g.job_id from gone g))
@@ -150,14 +154,18 @@ const unlessLong = (json: string): string => `
         else ${json}::text
       end`
 
-// Payloads are read in the order of their ids and not joined. The client puts them together.
-const AS_ONE_ROW = `
+export const bodiesOf = (jobs: string): string => `
 bodies as materialized (
   select j.id, j.payload, j.options::text as options
   from millrace.jobs j
-  where j.id = any (array(select job_id from chosen))
-),${CUTOFF},${take(LEASE, '(select size from cutoff)')}
-select places.*, texts.*, exists (select from cutoff) as is_truncated
+  where j.id = any (array(select job_id from ${jobs}))
+)`
+
+/**
+ * The `from` clause of a `ClaimResponse`, from `leased` and `bodies`. Payloads are read in the order of their ids and not
+ * joined. The client puts them together.
+ */
+export const responseFrom = (bodyFilter: string): string => `
 from (
   select
     string_agg(l.job_id, ',') as ids,
@@ -182,8 +190,13 @@ cross join (
     json_agg(json_build_array(j.id, j.options))
       filter (where j.options is distinct from $usual_options::text)::text as stamps
   from bodies j
-  where not exists (select from cutoff) or j.id in (select job_id from leased)
+  where ${bodyFilter}
 ) texts`
+
+const AS_ONE_ROW = `${bodiesOf('chosen')},${CUTOFF},${take(LEASE, { limit: '(select size from cutoff)' })}
+select places.*, texts.*, exists (select from cutoff) as is_truncated${responseFrom(
+  'not exists (select from cutoff) or j.id in (select job_id from leased)',
+)}`
 
 const AS_ROWS = `
 select
@@ -217,11 +230,17 @@ where j.id = $id::text`,
   )
 
 // For `mill.claim`. The caller may choose the length of the lease. If the job is claimed again
-// later, its own lease applies.
+// later, its own lease applies. A claim without jobs returns one row without an id.
 export const claimHandles: Statement<
   ProbeParams & { lease_ms: number | null },
-  Omit<ClaimedRow, 'decoded' | 'meanLength'>
+  (Omit<ClaimedRow, 'decoded' | 'meanLength'> | { readonly job_id: null }) & {
+    readonly has_groups: boolean
+  }
 > = statement(
   'claim_handles',
-  `with ${PROBES}, ${FIRST_DUE}, ${take(`coalesce($lease_ms::float8, ${LEASE})`)}${AS_ROWS}`,
+  `with ${PROBES}, ${FIRST_DUE}, ${take(`coalesce($lease_ms::float8, ${LEASE})`)}
+select claimed.*, g.has_groups
+from (select ${HAS_GROUPS} as has_groups) g
+left join (${AS_ROWS}
+) claimed on true`,
 )

@@ -1,13 +1,18 @@
+import { hasGroup, queueOf } from '../../core/stored-queue.ts'
+import type { StoredQueue } from '../../core/stored-queue.ts'
 import type { Clock } from '../../core/time/clock.ts'
 import { instantText } from '../../core/time/instant-text.ts'
 import type { Lane } from '../../database/connections/executor.ts'
 import type { QueueSettings } from '../../queues/queue-settings.ts'
 import type { LostClaims } from '../maintenance/lost-claims.ts'
 import { createClaimSender } from './claim-sender.ts'
+import type { ClaimBounds, ClaimSender } from './claim-sender.ts'
 import type { ClaimedRow } from './claim-statements.ts'
+import type { Claim, QueueClaimer } from './claimer-types.ts'
 import type { ProbeRow } from './due-rows.ts'
 import { createPriorities, forgetEmpty, withRotation } from './fairness.ts'
 import { latestDueTime } from './latest-due-time.ts'
+import type { LimitedQueues } from './limits/limited-queues.ts'
 import { readNextDue } from './next-due-reader.ts'
 import type { NextDueReader } from './next-due-reader.ts'
 import { lookBeforeMarks, waitingLevels } from './peek-statements.ts'
@@ -15,53 +20,13 @@ import { probeParams } from './probe-params.ts'
 import { idleUnderCaps, planClaim } from './probes.ts'
 import type { ClaimPlan, ProbeSpace, Room } from './probes.ts'
 import { interleave, isCut, queuesServed, shareOfFound, shareOfQueue } from './queue-turns.ts'
+import { createQueueFinder } from './queues/queue-finder.ts'
 import type { QueueFinder, ScanResult } from './queues/queue-finder.ts'
+import type { ServedQueues } from './queues/served-queues.ts'
+import { createRescans } from './rescans.ts'
 import type { ScanPositions } from './scan-positions.ts'
 import { isCutByCaps, lowerPositions, recordPeek, recordScan } from './scan-progress.ts'
-import type { Slots } from './slots.ts'
-
-/**
- * Claims due jobs, as many as there are free slots, with one statement. Between claims it remembers
- * where the next scan starts, which queue and which priorities have their turn, and which claims
- * got no response.
- */
-export interface Claimer {
-  /** `only`: the other queues are known to have no due jobs. */
-  claim(only?: ReadonlySet<string>): Promise<Claim>
-  /** Returns the jobs of claims whose responses were lost. Each claim does that first. */
-  returnLostClaims(): Promise<void>
-  /** When the next job is due, in milliseconds since the epoch; null if there is none. */
-  nextDue(): Promise<number | null>
-  /**
-   * Makes the next scan start from the beginning, if that is fast. Then no separate rescan is
-   * needed.
-   */
-  scanFromStart(): void
-  /**
-   * Searches for due jobs before the scan positions, on another connection, and moves the positions back to
-   * them. Returns whether there were any.
-   */
-  rescan(): Promise<boolean>
-  /**
-   * Whether enough time has passed for another rescan: at least a second, and 20 times as long as the
-   * server works on one, or 100 times if notifications arrive.
-   */
-  mayRescan(): boolean
-  /** Notifications may have been missed, so the next rescan need not wait. */
-  requestRescan(): void
-  /** How many milliseconds are left until the next rescan is allowed. */
-  untilRescan(): number
-}
-
-export interface Claim {
-  readonly jobs: readonly ClaimedRow[]
-  /** There may be more due jobs: the claim was full, or did not request all of them. */
-  readonly hasMore: boolean
-  /** The limit of a kind or a queue may have kept it from taking more. */
-  readonly isCapped?: boolean
-  /** Only if the claim ended before a job that needs a free slot: how many jobs it had prefetched. */
-  readonly truncatedAfter?: number
-}
+import type { ClaimSlots } from './slots.ts'
 
 export interface ClaimerOptions {
   readonly worker: string
@@ -69,9 +34,15 @@ export interface ClaimerOptions {
   /** How far the clock may be ahead, in milliseconds. */
   readonly aheadMs: () => number
   readonly space: ProbeSpace
-  /** Finds the queues that have due jobs; null if each claim probes all queues. */
-  readonly queueFinder?: QueueFinder | null
-  readonly slots: Slots
+  /**
+   * With it the claimer searches for the queues and groups that have due jobs, as soon as it serves a pattern, a group or
+   * a limited queue. Without it each claim probes the queues of `space`.
+   */
+  readonly served?: ServedQueues
+  /** It searches from the start. */
+  readonly hasGroups?: boolean
+  readonly limits?: LimitedQueues | undefined
+  readonly slots: ClaimSlots
   readonly positions: ScanPositions
   readonly lostClaims: LostClaims
   /** How many slots a priority gets for each slot of the next one; null: no rotation. */
@@ -82,41 +53,48 @@ export interface ClaimerOptions {
   readonly isListening: () => boolean
   readonly claimLane: Lane
   readonly nextDueReader?: NextDueReader
+  readonly sender?: ClaimSender
   /** For rescans, which may be slow. */
   readonly scanLane: Lane
 }
 
 // If the response is lost, all jobs of the claim have to be returned.
 export const MAX_CLAIM_SIZE = 1_000
-const RESCAN_INTERVAL_MS = 1_000
+// Other workers wait for the lock of the queue meanwhile.
+const MAX_LIMITED_CLAIM_SIZE = 200
 const PEEK_INTERVAL_MS = 1_000
-// The delay after a rescan, as a multiple of its duration. If notifications arrive, most jobs that
-// were committed late are known already, and a rescan finds only those without a notification.
-const RESCAN_DELAY_FACTOR = { listening: 100, polling: 20 }
-const MAX_RESCAN_DELAY_MS = 20_000
-// The shortest of the last few durations counts. A longer one may only mean that the machine was busy.
-const MAX_DURATIONS = 3
-// A rescan as fast as this has met few dead index entries.
-const FAST_RESCAN_MS = 10
 // A rescan also finds jobs for which there is no free slot at the moment.
 const ROOM_FOR_ALL: Room = { freeOfKind: () => MAX_CLAIM_SIZE, freeOfQueue: () => MAX_CLAIM_SIZE }
 
-export function createClaimer(options: ClaimerOptions): Claimer {
-  const { clock, space, queueFinder = null, slots, positions, lostClaims, ratio } = options
+export function createClaimer(options: ClaimerOptions): QueueClaimer {
+  const { clock, space, served, limits, slots, positions, lostClaims, ratio } = options
   const priorities = createPriorities()
-  const send = createClaimSender(options)
+  const rescans = createRescans(clock, options.isListening)
+  const sender = options.sender ?? createClaimSender(options)
+  const room = withinLimits(withoutPaused(slots))
+  let queueFinder: QueueFinder | null = null
+  let batchShares: ReadonlyMap<StoredQueue, number> | undefined
   let turn = 0
   let hadMore = true
   let claimedAt = Number.NEGATIVE_INFINITY
   let nextPeek = Number.NEGATIVE_INFINITY
-  let nextRescan = Number.NEGATIVE_INFINITY
-  /** How long the server worked on the last rescans, in milliseconds. */
-  let durations: readonly number[] = []
-  let isRescanRequested = false
+  if (served?.names === null || options.hasGroups === true) startSearching()
 
-  async function claim(only?: ReadonlySet<string>): Promise<Claim> {
+  function startSearching(): void {
+    if (served === undefined || queueFinder !== null) return
+    queueFinder = createQueueFinder({ ...options, served })
+    rescans.request()
+  }
+
+  async function catchUp(): Promise<void> {
     await options.queues.ready(options.claimLane)
     await lostClaims.returnAll()
+    await limits?.sync()
+    if (limits?.exist === true) startSearching()
+  }
+
+  async function claim(only?: ReadonlySet<StoredQueue>): Promise<Claim> {
+    await catchUp()
     if (queueFinder?.hasSearched === false) await rescan()
     if (queueFinder !== null) await queueFinder.refreshDueTimes()
     await findPriorities()
@@ -126,30 +104,46 @@ export function createClaimer(options: ClaimerOptions): Claimer {
     if (clock.now() < claimedAt) positions.forget()
     // There must be no `await` from here to the statement. Notifications that arrived before are part of
     // the plan. Those that arrive later lower the positions that this scan will set.
-    const limit = Math.min(MAX_CLAIM_SIZE, slots.free())
-    const queues =
-      queueFinder?.next(limit, withoutPaused(slots)) ??
-      space.queues.filter((queue) => only?.has(queue) !== false)
+    const free = Math.min(MAX_CLAIM_SIZE, slots.free())
+    const found =
+      queueFinder?.next(free, room) ?? space.queues.filter((queue) => only?.has(queue) !== false)
+    batchShares = slots.sharesOf?.(found)
+    const names = batchShares === undefined ? found : [...batchShares.keys()]
+    if (limits === undefined || !names.some(limits.has)) return claimUnlimited(names, free)
+    const queue = queueOf(names[0] ?? '')
+    const isAlone = names.every((name) => queueOf(name) === queue)
+    if (isAlone && limits.isCounted(queue)) return claimLimited(limits, { queue, names, free })
+    // Otherwise it has become limited just now, and the next claim starts to search.
+    if (isAlone) await limits.count(queue)
+    return { jobs: [], hasMore: true }
+  }
+
+  async function claimUnlimited(names: readonly StoredQueue[], free: number): Promise<Claim> {
+    const finder = queueFinder
     const wasCapped = slots.caps.watchFull()
+    const group = names.find(hasGroup)
+    const limit = group === undefined ? free : sizeForGroups(queueOf(group), free)
     // Queues share the jobs that will wait for slots, so that they still take turns.
     const share =
-      queueFinder === null
-        ? shareOfQueue(limit, { idle: slots.idle, queues: queues.length })
-        : shareOfFound(limit, queues.length)
-    const plan = planOf(queues, limit, share)
-    if (plan.rows.length === 0) return { jobs: [], hasMore: false, isCapped: wasCapped }
-    positions.beginScan()
-    queueFinder?.beginScan()
-    const now = clock.now()
-    claimedAt = now
-    const dueBefore = latestDueTime(now, options.aheadMs())
-    const idle = Math.min(limit, slots.idle, idleUnderCaps(plan, slots.caps))
-    const { jobs, isTruncated } = await send(plan, { max: limit, idle, now, dueBefore })
+      finder === null
+        ? shareOfQueue(limit, { idle: slots.idle, queues: names.length })
+        : shareOf(limit, names)
+    const plan = planOf(names, limit, share)
+    if (plan.rows.length === 0 || limit === 0)
+      return { jobs: [], hasMore: false, isCapped: wasCapped }
+    const bounds = beginScan(limit)
+    const idle = Math.min(
+      limit,
+      slots.idle,
+      idleUnderCaps(plan, slots.caps, group === undefined ? undefined : limit),
+    )
+    const { jobs, isTruncated } = await sender.send(plan, { ...bounds, idle })
+    if (jobs.length > 0) slots.noteClaim(jobs.length > idle)
     // A truncated claim is like a smaller one that was full.
     const size = isTruncated ? jobs.length : limit
-    const left: ProbeRow[] | null = queueFinder === null ? null : []
-    recordScan(plan, jobs, { space, positions, now: dueBefore, limit: size, left })
-    if (left !== null) queueFinder?.scanned(plan, jobs, left)
+    const left: ProbeRow[] | null = finder === null ? null : []
+    recordScan(plan, jobs, { space, positions, now: bounds.dueBefore, limit: size, left })
+    if (left !== null) finder?.scanned(plan, jobs, left)
     if (isTruncated) {
       priorities.count(jobs)
       // Queues that it did not reach keep their turn.
@@ -158,7 +152,7 @@ export function createClaimer(options: ClaimerOptions): Claimer {
       return { jobs: interleave(jobs), hasMore: true, truncatedAfter: Math.max(0, size - idle) }
     }
     record(plan, jobs, limit)
-    hadMore ||= queueFinder?.hasNext(withoutPaused(slots)) ?? false
+    hadMore ||= queueFinder?.hasNext(room) ?? false
     const isCapped = wasCapped || (slots.caps.exist && isCutByCaps(plan, jobs))
     if (share === limit) return { jobs, hasMore: hadMore, isCapped }
     // A queue that returned its whole share may have more jobs, like a claim that was full.
@@ -166,15 +160,76 @@ export function createClaimer(options: ClaimerOptions): Claimer {
     return { jobs: interleave(jobs), hasMore: hadMore, isCapped }
   }
 
-  function planOf(queues: readonly string[], limit: number, share: number): ClaimPlan {
+  async function claimLimited(
+    { waits }: LimitedQueues,
+    {
+      queue,
+      names,
+      free,
+    }: { readonly queue: string; readonly names: readonly StoredQueue[]; readonly free: number },
+  ): Promise<Claim> {
+    const isCapped = slots.caps.watchFull()
+    const limit = Math.min(MAX_LIMITED_CLAIM_SIZE, free, room.freeOfQueue(queue))
+    const plan = { ...planOf(names, limit, shareOf(limit, names)), mustCount: true }
+    if (plan.rows.length === 0) return { jobs: [], hasMore: false, isCapped }
+    const bounds = beginScan(limit)
+    waits.beginClaim()
+    const { jobs, reports } = await sender.sendLimited(plan, { ...bounds, queue })
+    waits.record(queue, { reports, jobs: jobs.length })
+    if (jobs.length > 0) slots.noteClaim(false)
+    // Without the lock it has probed nothing.
+    const limited = new Set(
+      reports.length === 0 ? names : reports.flatMap((each) => (each.isCut ? [each.queue] : [])),
+    )
+    const left: ProbeRow[] = []
+    recordScan(plan, jobs, {
+      space,
+      positions,
+      now: bounds.dueBefore,
+      limit: Number.POSITIVE_INFINITY,
+      left,
+      limited,
+    })
+    queueFinder?.scanned(plan, jobs, left)
+    priorities.count(jobs)
+    if (plan.rotated !== null && !limited.has(plan.rotated.queue))
+      forgetEmpty(plan, jobs, priorities)
+    hadMore = left.length > 0 || plan.rotated !== null
+    const hasMore = queueFinder?.hasNext(room) ?? false
+    return { jobs: interleave(jobs), hasMore, isCapped, isLimited: true, isImmediate: true }
+  }
+
+  function beginScan(max: number): ClaimBounds {
+    positions.beginScan()
+    queueFinder?.beginScan()
+    claimedAt = clock.now()
+    return { max, now: claimedAt, dueBefore: latestDueTime(claimedAt, options.aheadMs()) }
+  }
+
+  /** The groups of a queue together get what one of the other queues gets in their common claim. */
+  function sizeForGroups(queue: string, free: number): number {
+    // A smaller claim would leave batches half empty.
+    const others = slots.isForBatches === true ? 1 : Math.max(1, (queueFinder?.queueCount ?? 1) - 1)
+    return Math.min(room.freeOfQueue(queue), shareOfFound(free, others))
+  }
+
+  function shareOf(limit: number, names: readonly StoredQueue[]): number {
+    return batchShares === undefined ? shareOfFound(limit, names.length) : limit
+  }
+
+  function planOf(queues: readonly StoredQueue[], limit: number, share: number): ClaimPlan {
     // Queues from the finder are in the order of their turns already.
     const found = queueFinder === null ? { turn } : { turn: 0, mayHave: queueFinder.mayHave }
+    const freeOfQueue = (queue: StoredQueue): number =>
+      batchShares?.get(queue) ?? room.freeOfQueue(queue)
     const plan = planClaim(
       space,
-      { slots: withoutPaused(slots), positions, limit, share, ...found },
+      { slots: { ...room, freeOfQueue }, positions, limit, share, ...found },
       queues,
     )
-    return ratio === null ? plan : withRotation(plan, { priorities, ratio })
+    // Only a claim that counts keeps to the share of a group over all its priorities.
+    const counting = batchShares === undefined ? plan : { ...plan, mustCount: true }
+    return ratio === null ? counting : withRotation(counting, { priorities, ratio })
   }
 
   /** Records what the claim revealed about the priorities, and which queue is next. */
@@ -208,28 +263,29 @@ export function createClaimer(options: ClaimerOptions): Claimer {
   }
 
   /** The same, but without room for paused queues. */
-  function withoutPaused(room: Room): Room {
+  function withoutPaused(all: Room): Room {
     return {
-      freeOfKind: room.freeOfKind,
-      freeOfQueue: (queue) => (options.queues.isPaused(queue) ? 0 : room.freeOfQueue(queue)),
+      freeOfKind: all.freeOfKind,
+      freeOfQueue: (queue) => (options.queues.isPaused(queue) ? 0 : all.freeOfQueue(queue)),
     }
   }
 
-  function delayAfterRescan(): number {
-    // A search through all queues is slow, so its first duration counts already.
-    if (durations.length < MAX_DURATIONS && queueFinder === null) return RESCAN_INTERVAL_MS
-    const factor = options.isListening()
-      ? RESCAN_DELAY_FACTOR.listening
-      : RESCAN_DELAY_FACTOR.polling
-    return Math.max(
-      RESCAN_INTERVAL_MS,
-      Math.min(factor * Math.min(...durations), MAX_RESCAN_DELAY_MS),
-    )
+  /** The same, but limited queues get no room while they wait, and none to prefetch. */
+  function withinLimits(all: Room): Room {
+    if (limits === undefined) return all
+    return {
+      freeOfKind: all.freeOfKind,
+      freeOfQueue(queue) {
+        const free = all.freeOfQueue(queue)
+        if (free === 0 || !limits.has(queue)) return free
+        return limits.waits.has(queueOf(queue)) ? 0 : Math.min(free, slots.immediate())
+      },
+    }
   }
 
-  function allProbes(room: Room): ClaimPlan {
-    const state = { slots: withoutPaused(room), positions, turn: 0, limit: MAX_CLAIM_SIZE }
-    return planClaim(space, state, queueFinder?.busy(withoutPaused(room)))
+  function allProbes(all: Room): ClaimPlan {
+    const state = { slots: withoutPaused(all), positions, turn: 0, limit: MAX_CLAIM_SIZE }
+    return planClaim(space, state, queueFinder?.busy(withoutPaused(all)))
   }
 
   async function scanBeforePositions(): Promise<ScanResult> {
@@ -237,48 +293,46 @@ export function createClaimer(options: ClaimerOptions): Claimer {
       lookBeforeMarks,
       probeParams(allProbes(ROOM_FOR_ALL).rows),
     )
-    return { found: lowerPositions(rows, space, positions), worked: rows[0]?.worked ?? 0 }
-  }
-
-  async function rescan(): Promise<boolean> {
-    if (queueFinder === null && !positions.areSet) return false
-    const startedAt = clock.elapsed()
-    // No second rescan may start meanwhile.
-    nextRescan = Number.POSITIVE_INFINITY
-    isRescanRequested = false
-    let delayMs = RESCAN_INTERVAL_MS
-    try {
-      const { found, worked } = await (queueFinder?.search() ?? scanBeforePositions())
-      // The server's measurement is wrong if its clock was set meanwhile.
-      const durationMs = Math.min(clock.elapsed() - startedAt, worked)
-      durations = [durationMs, ...durations].slice(0, MAX_DURATIONS)
-      delayMs = delayAfterRescan()
-      return found
-    } finally {
-      nextRescan = isRescanRequested ? Number.NEGATIVE_INFINITY : clock.elapsed() + delayMs
+    const hasGroups = served !== undefined && rows[0]?.has_groups === true
+    if (hasGroups) startSearching()
+    return {
+      found: lowerPositions(rows, space, positions) || hasGroups,
+      worked: rows[0]?.worked ?? 0,
     }
   }
 
-  function requestRescan(): void {
-    isRescanRequested = true
-    if (nextRescan !== Number.POSITIVE_INFINITY) nextRescan = Number.NEGATIVE_INFINITY
+  async function rescan(): Promise<boolean> {
+    if (queueFinder !== null) return rescans.run(queueFinder.search, true)
+    return positions.areSet && rescans.run(scanBeforePositions, false)
   }
 
   return {
     claim,
-    returnLostClaims: lostClaims.returnAll,
+    catchUp,
     async nextDue() {
-      if (queueFinder?.needsSearch === true && slots.idle > 0) requestRescan()
-      if (queueFinder !== null) return queueFinder.nextDue(withoutPaused(slots))
+      if (queueFinder?.needsSearch === true && slots.idle > 0) rescans.request()
+      if (queueFinder !== null) return queueFinder.nextDue(room)
       const params = probeParams(allProbes(slots).rows)
-      return options.nextDueReader?.(params) ?? readNextDue(options.claimLane, params)
+      const row = await (options.nextDueReader?.(params) ?? readNextDue(options.claimLane, params))
+      if (served === undefined || row?.has_groups !== true) return row?.due_at ?? null
+      startSearching()
+      return clock.now()
+    },
+    markQueueDue(queue, due) {
+      if (hasGroup(queue)) startSearching()
+      const tracker = queueFinder ?? positions
+      tracker.markQueueDue(queue, due)
+    },
+    startSearching,
+    get isSearching() {
+      return queueFinder !== null
     },
     scanFromStart() {
-      if (Math.min(...durations) <= FAST_RESCAN_MS) positions.forget()
+      if (rescans.areFast) positions.forget()
     },
     rescan,
-    requestRescan,
-    mayRescan: () => clock.elapsed() >= nextRescan,
-    untilRescan: () => Math.max(0, nextRescan - clock.elapsed()),
+    requestRescan: rescans.request,
+    mayRescan: () => rescans.untilNext === 0,
+    untilRescan: () => rescans.untilNext,
   }
 }

@@ -7,6 +7,7 @@ import type { ServedQueues } from './queues/served-queues.ts'
 import type { Slots } from './slots.ts'
 import type { Wakeup } from './wakeup.ts'
 import type { LostClaims } from '../maintenance/lost-claims.ts'
+import type { StoredQueue } from '../../core/stored-queue.ts'
 
 /**
  * Starts new jobs without a claim. While the worker is idle, it offers a free slot to the client that
@@ -28,7 +29,8 @@ export interface DirectStartsOptions {
   readonly worker: string
   readonly served: Pick<ServedQueues, 'has'>
   readonly handles: (kind: string) => boolean
-  readonly isPaused: (queue: string) => boolean
+  /** Whether only a claim may start its jobs: it is paused or limited. */
+  readonly isRestricted: (queue: StoredQueue) => boolean
   /** Whether too many outcomes wait to be written. */
   readonly isBehind: () => boolean
   readonly wakeup: Wakeup
@@ -36,7 +38,7 @@ export interface DirectStartsOptions {
   readonly lostClaims: Pick<LostClaims, 'markSent' | 'markResolved' | 'markLost'>
   readonly dispatch: (rows: readonly ClaimedRow[]) => void
   /** A new job found no free slot: the claim loop will find it in this queue. */
-  readonly onDeclined: (queue: string) => void
+  readonly onDeclined: (queue: StoredQueue) => void
 }
 
 export function createDirectStarts(options: DirectStartsOptions): DirectStarts {
@@ -88,7 +90,7 @@ export function createDirectStarts(options: DirectStartsOptions): DirectStarts {
       !options.isBehind() &&
       options.handles(kind) &&
       options.served.has(queue) &&
-      !options.isPaused(queue)
+      !options.isRestricted(queue)
     if (!isOurs) return false
     if (slots.idle === 0) {
       options.onDeclined(queue)

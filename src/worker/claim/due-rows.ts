@@ -1,3 +1,6 @@
+import type { StoredQueue } from '../../core/stored-queue.ts'
+import { hasGroups } from '../../jobs/inspect/group-statements.ts'
+
 /**
  * The SQL that finds the due jobs of a claim. A claim is made of probes: each reads the due jobs of one
  * queue, one priority and one lane in the order of an index. A lane is a set of kinds: all kinds without a
@@ -6,7 +9,7 @@
 export interface ProbeRow {
   /** The position of the queue in this claim. */
   readonly turn: number
-  readonly queue: string
+  readonly queue: StoredQueue
   /** The priority. */
   readonly level: number
   readonly lane: number
@@ -24,7 +27,7 @@ export interface ProbeRow {
   readonly places?: readonly number[]
 }
 
-export interface ProbeParams extends Readonly<Record<string, string | number | null>> {
+export interface ProbeParams extends Readonly<Record<string, StoredQueue | number | null>> {
   readonly probes: string
   readonly lanes: string
   readonly most: number
@@ -42,21 +45,28 @@ export interface ProbeParams extends Readonly<Record<string, string | number | n
 // Greater than any position in a claim.
 const LAST_POSITION = 1_000
 
+export const RANGES = `json_to_recordset($probes::text::json) as g(
+    turn int, queue text, levels smallint[], lanes int[], mark_due timestamptz, mark_id text, queue_most int, places int[]
+  )`
+
+/**
+ * Whether one of the probed queues has a group. A worker that probes its queues by name learns from this that it has to
+ * search for groups, also if only a call, SQL or an earlier deploy has given one.
+ */
+export const HAS_GROUPS: string = `exists (select from (select distinct queue from ranges) g where ${hasGroups('g.queue')})`
+
 /**
  * Reads the parameters of `probe-params.ts`. `p` has a row for each probe, but only in the priorities that have
  * a job `r` of any kind with the condition. So an empty priority costs one index lookup, however many lanes
  * there are. The order is that of the probes if there is one lane.
  */
-export const probesWhere = (condition: string): string => `
+export const probesWhere = (condition: string, ranges = `select * from ${RANGES}`): string => `
 lanes as materialized (
   select lane, kinds, max as lane_most
   from json_to_recordset($lanes::text::json) as l(lane int, kinds text[], max int)
 ),
 ranges as materialized (
-  select *
-  from json_to_recordset($probes::text::json) as g(
-    turn int, queue text, levels smallint[], lanes int[], mark_due timestamptz, mark_id text, queue_most int, places int[]
-  )
+  ${ranges}
 ),
 p as materialized (
   select
@@ -75,9 +85,10 @@ p as materialized (
 )`
 
 /** For probes that read from their marks up to this parameter. */
-export const probesDueBy = (time: string): string =>
+export const probesDueBy = (time: string, ranges?: string): string =>
   probesWhere(
     `(r.due_at, r.job_id) >= (g.mark_due, g.mark_id) and r.due_at <= ${time}::text::timestamptz`,
+    ranges,
   )
 
 export const PROBES: string = probesDueBy('$due_before')
@@ -101,7 +112,7 @@ const UNTOUCHED = `
 
 // The scan stops at $due_before, so it does not read future jobs. The comparison of (due_at, job_id) is an
 // index condition, so it does not read the dead index entries before the mark either.
-const DUE_ROWS = `
+const dueRows = (condition: string): string => `
   from p
   cross join lateral (
     select r.ctid as tid, r.due_at, r.job_id, r.run, r.failures
@@ -111,7 +122,7 @@ const DUE_ROWS = `
       and (r.due_at, r.job_id) >= (p.mark_due, p.mark_id)
       and r.due_at <= $due_before::text::timestamptz
       and r.kind = any (p.kinds)
-      and (r.expires_at is null or r.expires_at > $due_before::text::timestamptz)${UNTOUCHED}
+      and (r.expires_at is null or r.expires_at > $due_before::text::timestamptz)${condition}
     order by r.due_at, r.job_id
     limit p.most
     for update skip locked
@@ -121,7 +132,7 @@ const DUE_ROWS = `
 export const FIRST_DUE: string = `
 chosen as materialized (
   select d.tid, d.job_id, d.run, d.failures
-  ${DUE_ROWS}
+  ${dueRows(UNTOUCHED)}
   limit $most::int
 )`
 
@@ -129,12 +140,12 @@ chosen as materialized (
 // unlocked when the statement ends. The limit of a lane counts over all queues, that of a queue
 // over all lanes. With rotation a job takes a slot that is reserved for its priority. A priority
 // without reserved slots comes first: it is more urgent than all that were known to have jobs.
-export const WITHIN_CAPS: string = `
+const ranked = (columns: string, condition: string): string => `
 found as materialized (
   select
-    d.tid, d.due_at, d.job_id, d.run, d.failures, p.turn, p.level, p.lane, p.lane_most, p.queue_most, p.places,
+    d.tid, d.due_at, d.job_id, d.run, d.failures, p.turn, p.level, p.lane, p.lane_most, p.queue_most, p.places,${columns}
     row_number() over (partition by p.turn, p.level order by d.due_at, d.job_id) as place_in_level
-  ${DUE_ROWS}
+  ${dueRows(condition)}
 ),
 in_turns as (
   select f.*, case when f.places is null then 0 else coalesce(f.places[f.place_in_level], ${LAST_POSITION}) end as place
@@ -152,7 +163,13 @@ in_queues as (
     row_number() over (partition by l.turn order by l.place, l.level, l.due_at, l.job_id) as place_in_queue
   from in_lanes l
   where l.place_in_lane <= l.lane_most
-),
+)`
+
+// Claims of a limited queue run one after another. The rows that the previous one locked and left are free by now, though
+// the snapshot may show it as running.
+export const RANKED_UNDER_LOCK: string = ranked(' p.queue,', '')
+
+export const WITHIN_CAPS: string = `${ranked('', UNTOUCHED)},
 chosen as materialized (
   select q.tid, q.job_id, q.run, q.failures
   from in_queues q

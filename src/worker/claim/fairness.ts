@@ -2,6 +2,7 @@ import type { ClaimedRow } from './claim-statements.ts'
 import type { ProbeRow } from './due-rows.ts'
 import type { WaitingRow } from './peek-statements.ts'
 import type { ClaimPlan, RotatedQueue } from './probes.ts'
+import type { StoredQueue } from '../../core/stored-queue.ts'
 
 /**
  * Keeps less urgent jobs from starving (`fairness: 'rotate'`). Urgent jobs come first. But of the
@@ -37,7 +38,7 @@ export function withRotation(
 
 /** The slots that are reserved for each priority with jobs; null if all are for the most urgent one. */
 function reservedSlotsIn(
-  queue: string,
+  queue: StoredQueue,
   rows: readonly ProbeRow[],
   { priorities, ratio }: { readonly priorities: Priorities; readonly ratio: number },
 ): RotatedQueue['reservedSlots'] | null {
@@ -63,8 +64,8 @@ function withReservedSlots(
   return [{ ...row, most: Math.min(row.most, reserved.length), places: reserved }]
 }
 
-function byQueue(rows: readonly ProbeRow[]): ReadonlyMap<string, readonly ProbeRow[]> {
-  const groups = new Map<string, ProbeRow[]>()
+function byQueue(rows: readonly ProbeRow[]): ReadonlyMap<StoredQueue, readonly ProbeRow[]> {
+  const groups = new Map<StoredQueue, ProbeRow[]>()
   for (const row of rows) {
     const group = groups.get(row.queue)
     if (group === undefined) groups.set(row.queue, [row])
@@ -155,13 +156,13 @@ export function forgetEmpty(
  */
 export interface Priorities {
   /** Priorities of the queue that have due jobs, the most urgent first. */
-  waitingIn(queue: string): readonly number[]
+  waitingIn(queue: StoredQueue): readonly number[]
   /** How many slots the queue has filled. */
-  filledBy(queue: string): number
+  filledBy(queue: StoredQueue): number
   /** Replaces what was known by what the worker has found. */
   learn(rows: readonly WaitingRow[]): void
   /** The priority has no more jobs. */
-  forget(queue: string, priority: number): void
+  forget(queue: StoredQueue, priority: number): void
   /** Counts the slots that a claim has filled. */
   count(claimed: readonly ClaimedRow[]): void
 }
@@ -172,8 +173,8 @@ const NONE: readonly number[] = []
 const MAX_QUEUES = 1_000
 
 export function createPriorities(): Priorities {
-  const filled = new Map<string, number>()
-  let waiting = new Map<string, readonly number[]>()
+  const filled = new Map<StoredQueue, number>()
+  let waiting = new Map<StoredQueue, readonly number[]>()
 
   return {
     waitingIn: (queue) => waiting.get(queue) ?? NONE,
@@ -198,7 +199,8 @@ export function createPriorities(): Priorities {
       )
     },
     count(claimed) {
-      if (filled.size > MAX_QUEUES) filled.clear()
+      if (filled.size > MAX_QUEUES)
+        for (const queue of filled.keys()) if (!waiting.has(queue)) filled.delete(queue)
       for (const { queue } of claimed) filled.set(queue, (filled.get(queue) ?? 0) + 1)
     },
   }

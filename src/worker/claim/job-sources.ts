@@ -11,10 +11,16 @@ import { createNextDueReader } from './next-due-reader.ts'
 import type { NextDueReaderOptions } from './next-due-reader.ts'
 import type { Prefetch } from './prefetch.ts'
 import { probeSpaceOf } from './probes.ts'
-import { createQueueFinder } from './queues/queue-finder.ts'
 import { createReplicas } from './replicas.ts'
 import type { Replicas } from './replicas.ts'
 import { createScanPositions } from './scan-positions.ts'
+import type { StoredQueue } from '../../core/stored-queue.ts'
+import type { HandledKind } from '../handlers.ts'
+import { takeTurns } from './claimer-turns.ts'
+import type { KindClaimer } from './claimer-turns.ts'
+import { hasGroupOption } from './limits/declarations.ts'
+import type { LimitedQueues } from './limits/limited-queues.ts'
+import type { ClaimSlots, Slots } from './slots.ts'
 
 /** The components that supply a worker with jobs. */
 export interface JobSources {
@@ -25,28 +31,30 @@ export interface JobSources {
 
 export interface JobSourcesOptions extends Pick<
   ClaimLoopOptions,
-  'slots' | 'wakeup' | 'isBehind' | 'dispatch'
+  'wakeup' | 'isBehind' | 'dispatch'
 > {
   readonly worker: string
   readonly setup: WorkerSetup
   readonly context: WorkerContext
   readonly prefetch: Prefetch
+  readonly slots: Slots
+  readonly batchSlots: (handled: HandledKind) => ClaimSlots
+  readonly limits: LimitedQueues
+  /** Whether no job of a queue or group may start. */
+  readonly isPaused: (queue: StoredQueue) => boolean
   readonly lostClaims: LostClaims
   readonly onPolled: NextDueReaderOptions['onPolled']
   readonly warn: (message: string) => (error: unknown) => void
 }
 
 export function createJobSources(options: JobSourcesOptions): JobSources {
-  const { worker, setup, prefetch, slots, wakeup, lostClaims, warn } = options
+  const { worker, setup, prefetch, slots, wakeup, lostClaims, limits, isPaused, warn } = options
   const { executor, notifier, queueSettings } = options.context
   const { clock, aheadMs } = executor
   const { served, pollMs } = setup
-  const space = probeSpaceOf(setup)
   const maintenanceLane = executor.lane('maintenance')
   const claimLane = executor.lane('claim')
   const lanes = { claimLane, scanLane: maintenanceLane, isListening: () => notifier.isListening }
-  const positions = createScanPositions()
-  const queueFinder = createQueueFinder({ clock, served, space, positions, ...lanes })
   const replicas = createReplicas({
     worker,
     clock,
@@ -55,34 +63,62 @@ export function createJobSources(options: JobSourcesOptions): JobSources {
     random: secureRandom,
     onFailure: warn('notifications could not be divided among the workers'),
   })
-  const claimLoop = createClaimLoop({
+  const nextDueReader = createNextDueReader({
     clock,
-    slots,
-    wakeup,
-    positions: queueFinder ?? positions,
-    served,
-    replicas,
-    claimer: createClaimer({
+    lane: claimLane,
+    kinds: [...setup.kinds.keys()],
+    isListening: lanes.isListening,
+    queueSettings,
+    onPolled: options.onPolled,
+  })
+
+  function claimerFor(kinds: readonly HandledKind[], kindSlots: ClaimSlots): KindClaimer {
+    const kindClaimer = createClaimer({
       worker,
       clock,
       aheadMs,
-      space,
-      queueFinder,
-      slots,
-      positions,
+      space: probeSpaceOf(setup, kinds),
+      served,
+      hasGroups: kinds.some(({ kind, batch }) => hasGroupOption(kind) || batch?.perGroup === true),
+      limits,
+      slots: kindSlots,
+      positions: createScanPositions(),
       lostClaims,
       ratio: setup.ratio,
-      queues: queueSettings,
-      nextDueReader: createNextDueReader({
-        clock,
-        lane: claimLane,
-        kinds: [...setup.kinds.keys()],
-        isListening: lanes.isListening,
-        queueSettings,
-        onPolled: options.onPolled,
-      }),
+      queues: { isPaused, ready: queueSettings.ready },
+      nextDueReader,
       ...lanes,
-    }),
+    })
+    return { claimer: kindClaimer, slots: kindSlots }
+  }
+
+  const single = [...setup.kinds.values()].filter(({ batch }) => batch === undefined)
+  const batched = [...setup.kinds.values()].filter(({ batch }) => batch !== undefined)
+  const members = [
+    ...(single.length === 0 ? [] : [claimerFor(single, slots)]),
+    ...batched.map((handled) => claimerFor([handled], options.batchSlots(handled))),
+  ]
+  const claimer = takeTurns(members, clock)
+  const claimLoop = createClaimLoop({
+    clock,
+    slots:
+      batched.length === 0
+        ? slots
+        : {
+            caps: slots.caps,
+            take: slots.take,
+            free: () => Math.max(...members.map((each) => each.slots.free())),
+          },
+    wakeup,
+    positions: claimer,
+    served: {
+      has: served.has,
+      get names() {
+        return claimer.isSearching ? null : served.names
+      },
+    },
+    replicas,
+    claimer,
     onClaimed: prefetch.onClaimed,
     onDuration: prefetch.onClaimDuration,
     pollMs: () => (notifier.isListening && !lostClaims.isSearching ? pollMs : setup.fallbackPollMs),
@@ -93,17 +129,17 @@ export function createJobSources(options: JobSourcesOptions): JobSources {
   const directStarts = createDirectStarts({
     worker,
     served,
-    handles: (kind) => setup.kinds.has(kind),
-    isPaused: queueSettings.isPaused,
+    handles: (kind) => setup.kinds.has(kind) && setup.kinds.get(kind)?.batch === undefined,
+    isRestricted: (queue) => isPaused(queue) || limits.has(queue),
     isBehind: options.isBehind,
     slots,
     wakeup,
     lostClaims,
     dispatch(rows) {
       prefetch.onClaimed(rows)
-      options.dispatch(rows)
+      options.dispatch(rows, false)
     },
-    onDeclined: (queue) => queueFinder?.markQueueDue(queue, clock.now()),
+    onDeclined: (queue) => claimer.markQueueDue(queue, clock.now()),
   })
   return { claimLoop, directStarts, replicas }
 }

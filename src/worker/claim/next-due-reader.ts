@@ -5,13 +5,13 @@ import type { QueueSettings } from '../../queues/queue-settings.ts'
 import type { QueueRow } from '../../queues/statements.ts'
 import type { PolledFire } from '../../schedules/fire/fire-loop.ts'
 import { nextDue, pollAll } from './peek-statements.ts'
-import type { PeekParams } from './peek-statements.ts'
+import type { PeekParams, NextDueRow } from './peek-statements.ts'
 
 /**
  * Reads when the next job is due. Without notifications a worker also has to poll for pauses and schedules. The
  * same statement reads them then, so that an idle worker sends one statement a second instead of three.
  */
-export type NextDueReader = (params: PeekParams) => Promise<number | null>
+export type NextDueReader = (params: PeekParams) => Promise<NextDueRow | undefined>
 
 export interface NextDueReaderOptions {
   readonly clock: Clock
@@ -36,19 +36,22 @@ export function createNextDueReader(options: NextDueReaderOptions): NextDueReade
       return readNextDue(lane, params)
     polledAt = clock.elapsed()
     const validUntil = polledAt + POLL_TTL_MS
-    let dueAt: number | null = null
+    let next: NextDueRow | undefined
     await options.queueSettings.readWith(async () => {
       const [row] = await lane.run(pollAll, { ...params, kinds })
-      dueAt = row?.due_at ?? null
+      next = row
       options.onPolled({ fireAt: row?.fire_at ?? null, validUntil })
       const queues: readonly QueueRow[] = JSON.parse(row?.queues ?? '[]')
       return queues
     }, validUntil)
-    return dueAt
+    return next
   }
 }
 
-export async function readNextDue(lane: Runner, params: PeekParams): Promise<number | null> {
+export async function readNextDue(
+  lane: Runner,
+  params: PeekParams,
+): Promise<NextDueRow | undefined> {
   const [row] = await lane.run(nextDue, params)
-  return row?.due_at ?? null
+  return row
 }

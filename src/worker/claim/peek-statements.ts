@@ -2,13 +2,14 @@ import { statement, ELAPSED_MS } from '../../database/statement.ts'
 import type { Statement } from '../../database/statement.ts'
 import { QUEUE_ROWS } from '../../queues/statements.ts'
 import { MAY_FIRE } from '../../schedules/statements.ts'
-import { probesDueBy, probesWhere } from './due-rows.ts'
+import { probesDueBy, probesWhere, HAS_GROUPS } from './due-rows.ts'
+import type { StoredQueue } from '../../core/stored-queue.ts'
 
 export type PeekParams = { readonly probes: string; readonly lanes: string }
 
 /** A priority of a queue that has due jobs of a lane. */
 export interface WaitingRow {
-  readonly queue: string
+  readonly queue: StoredQueue
   readonly level: number
   readonly lane: number
 }
@@ -77,25 +78,30 @@ soonest as (
 
 const DUE_AT = '(extract(epoch from min(due_at)) * 1000)::float8 as due_at'
 
-// When the next job is due in any of the queues. Null: none is within a minute.
-export const nextDue: Statement<PeekParams, { due_at: number | null }> = statement(
+export interface NextDueRow {
+  /** When the next job is due in any of the queues. Null: none is within a minute. */
+  readonly due_at: number | null
+  readonly has_groups: boolean
+}
+
+export const nextDue: Statement<PeekParams, NextDueRow> = statement(
   'next_due',
   `
 with ${SOONEST}
-select ${DUE_AT}
+select ${DUE_AT}, ${HAS_GROUPS} as has_groups
 from soonest`,
 )
 
 // The same, with the rows of `read_queues` as JSON and the time of the next schedule.
 export const pollAll: Statement<
   PeekParams & { kinds: string },
-  { due_at: number | null; queues: string | null; fire_at: number | null }
+  NextDueRow & { queues: string | null; fire_at: number | null }
 > = statement(
   'poll_all',
   `
 with ${SOONEST}
 select
-  ${DUE_AT},
+  ${DUE_AT}, ${HAS_GROUPS} as has_groups,
   (select json_agg(q order by q.queue)::text from (${QUEUE_ROWS}) q) as queues,
   (
     select (extract(epoch from s.next_fire_at) * 1000)::float8
@@ -108,8 +114,8 @@ from soonest`,
 )
 
 /** The first job of a probe that lies before the scan position. */
-export interface HiddenRow extends ServerTime {
-  readonly queue: string
+export interface HiddenRow extends ScanFacts {
+  readonly queue: StoredQueue
   readonly level: number
   readonly lane: number
   readonly due_at: number
@@ -117,13 +123,14 @@ export interface HiddenRow extends ServerTime {
 }
 
 /** The only row if there are no such jobs. */
-export interface NothingHidden extends ServerTime {
+export interface NothingHidden extends ScanFacts {
   readonly queue: null
 }
 
-interface ServerTime {
+interface ScanFacts {
   /** How long the server worked on the statement, in milliseconds. */
   readonly worked: number
+  readonly has_groups: boolean
 }
 
 // Finds jobs that were committed late and lie before the scan positions. It reads all dead index
@@ -149,7 +156,7 @@ hidden as materialized (
     limit 1
   ) d
 )
-select h.queue, h.level, h.lane, h.due_at, h.job_id, ${ELAPSED_MS} as worked
+select h.queue, h.level, h.lane, h.due_at, h.job_id, ${ELAPSED_MS} as worked, ${HAS_GROUPS} as has_groups
 from (select count(*) as found from hidden) all_walked
 left join hidden h on all_walked.found > 0`,
 )

@@ -5,6 +5,8 @@ import type { QueueCaps } from './queues/served-queues.ts'
 import { positionText } from './scan-positions.ts'
 import type { ScanPositions } from './scan-positions.ts'
 import type { Slots } from './slots.ts'
+import type { StoredQueue } from '../../core/stored-queue.ts'
+import type { HandledKind } from '../handlers.ts'
 
 /**
  * Kinds that are counted together. All kinds without a concurrency limit are one lane, and each kind with a
@@ -24,7 +26,7 @@ export interface ProbeSpace {
    * The queues that each claim probes. Empty if the worker first finds out which queues have due
    * jobs.
    */
-  readonly queues: readonly string[]
+  readonly queues: readonly StoredQueue[]
   readonly lanes: readonly KindLane[]
   readonly queueCaps: Pick<QueueCaps, 'size'>
 }
@@ -41,7 +43,7 @@ export interface ClaimPlan {
 
 /** The queue whose priorities take turns in a claim (`fairness.ts`). */
 export interface RotatedQueue {
-  readonly queue: string
+  readonly queue: StoredQueue
   /** The slots, counted from 1, that are reserved for each priority. */
   readonly reservedSlots: ReadonlyMap<number, readonly number[]>
 }
@@ -68,8 +70,11 @@ export function lanesOf(
   return lanes
 }
 
-export function probeSpaceOf({ served, queueCaps, kinds }: WorkerSetup): ProbeSpace {
-  const named = [...kinds.values()].map(({ kind, concurrency }) => ({
+export function probeSpaceOf(
+  { served, queueCaps }: WorkerSetup,
+  kinds: readonly HandledKind[],
+): ProbeSpace {
+  const named = kinds.map(({ kind, concurrency }) => ({
     name: kind.name,
     concurrency,
   }))
@@ -91,9 +96,9 @@ export function planClaim(
     /** At most this many jobs of one queue, so that jobs of other queues need not wait behind them. */
     readonly share?: number
     /** Whether a probe may find anything. Default: all may. */
-    readonly mayHave?: ((queue: string, priority: number, lane: number) => boolean) | undefined
+    readonly mayHave?: ((queue: StoredQueue, priority: number, lane: number) => boolean) | undefined
   },
-  queues: readonly string[] = space.queues,
+  queues: readonly StoredQueue[] = space.queues,
 ): ClaimPlan {
   const { slots, limit, share = limit } = state
   const lanes = space.lanes.map((lane, index) => ({
@@ -103,7 +108,7 @@ export function planClaim(
   }))
   const open = lanes.filter((lane) => lane.limit > 0)
   const { mayHave } = state
-  const lanesIn = (queue: string, priority: number): typeof open =>
+  const lanesIn = (queue: StoredQueue, priority: number): typeof open =>
     mayHave === undefined ? open : open.filter(({ index }) => mayHave(queue, priority, index))
   const rows = rotate(queues, state.turn).flatMap((queue, turn) => {
     const queueLimit = Math.min(share, slots.freeOfQueue(queue))
@@ -130,8 +135,11 @@ export function planClaim(
   return { rows, mustCount, rotated: null }
 }
 
-/** How many jobs of a claim are certain not to wait for the limit of their kind or queue. */
-export function idleUnderCaps({ rows }: ClaimPlan, caps: Caps): number {
+/**
+ * How many jobs of a claim are certain not to wait for the limit of their kind or queue. `ofGroups`: the size of a claim
+ * for the groups of one queue.
+ */
+export function idleUnderCaps({ rows }: ClaimPlan, caps: Caps, ofGroups?: number): number {
   let idle = Number.POSITIVE_INFINITY
   function applyCap(cap: Cap | undefined, claimed: number): void {
     if (cap !== undefined && cap.taken + claimed > cap.max)
@@ -139,12 +147,12 @@ export function idleUnderCaps({ rows }: ClaimPlan, caps: Caps): number {
   }
   for (const row of caps.exist ? rows : []) {
     applyCap(caps.ofKind(row.kinds[0] ?? ''), row.lane_most)
-    applyCap(caps.ofQueue(row.queue), row.queue_most)
+    applyCap(caps.ofQueue(row.queue), ofGroups ?? row.queue_most)
   }
   return idle
 }
 
-function rotate(queues: readonly string[], turn: number): readonly string[] {
+function rotate(queues: readonly StoredQueue[], turn: number): readonly StoredQueue[] {
   const first = queues.length === 0 ? 0 : turn % queues.length
   return [...queues.slice(first), ...queues.slice(0, first)]
 }

@@ -1,6 +1,8 @@
 import type { ClaimedRow } from './claim-statements.ts'
 import { orderByReservedSlots } from './fairness.ts'
 import type { ClaimPlan } from './probes.ts'
+import type { StoredQueue } from '../../core/stored-queue.ts'
+import { storedText } from '../../core/stored-queue.ts'
 
 /**
  * The queues of a worker take turns, so that a queue with many jobs does not keep the others
@@ -41,7 +43,7 @@ export function inOrder(claimed: readonly ClaimedRow[], plan: ClaimPlan): readon
 
 /** Takes one job from each queue in turn. The jobs of a queue keep their order. */
 export function interleave(jobs: readonly ClaimedRow[]): readonly ClaimedRow[] {
-  const countByQueue = new Map<string, number>()
+  const countByQueue = new Map<StoredQueue, number>()
   const ranked = jobs.map((job) => {
     const rank = countByQueue.get(job.queue) ?? 0
     countByQueue.set(job.queue, rank + 1)
@@ -56,16 +58,16 @@ export function interleave(jobs: readonly ClaimedRow[]): readonly ClaimedRow[] {
  * claim counts jobs by queue, whether a queue did.
  */
 export function isCut({ rows, mustCount }: ClaimPlan, claimed: readonly ClaimedRow[]): boolean {
-  const ofQueue = new Map<string, number>()
+  const ofQueue = new Map<StoredQueue, number>()
   const ofPriority = new Map<string, number>()
   for (const { queue, priority } of claimed) {
-    const key = `${priority} ${queue}`
+    const key = `${priority} ${storedText(queue)}`
     ofQueue.set(queue, (ofQueue.get(queue) ?? 0) + 1)
     ofPriority.set(key, (ofPriority.get(key) ?? 0) + 1)
   }
   return rows.some(
     ({ queue, level, most: limit, queue_most }) =>
-      (ofPriority.get(`${level} ${queue}`) ?? 0) >= limit ||
+      (ofPriority.get(`${level} ${storedText(queue)}`) ?? 0) >= limit ||
       (mustCount && (ofQueue.get(queue) ?? 0) >= queue_most),
   )
 }

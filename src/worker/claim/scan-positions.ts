@@ -1,4 +1,6 @@
 import { instantText } from '../../core/time/instant-text.ts'
+import type { StoredQueue } from '../../core/stored-queue.ts'
+import { storedText } from '../../core/stored-queue.ts'
 
 /** A position in the index that claims read, which is ordered by due time and id. */
 export interface ScanPosition {
@@ -35,7 +37,7 @@ export interface ScanPositions {
   /** There may be new jobs from this position on. */
   lower(probe: Probe, to: ScanPosition): void
   /** The queue has a job that is due then. Its priority and kind are not known. */
-  markQueueDue(queue: string, due: number): void
+  markQueueDue(queue: StoredQueue, due: number): void
   /** The next scans start from the beginning. */
   forget(): void
   /** Whether any scan would start past the beginning. */
@@ -43,7 +45,7 @@ export interface ScanPositions {
 }
 
 export interface Probe {
-  readonly queue: string
+  readonly queue: StoredQueue
   readonly level: number
   /** The key of the kinds that are claimed together. */
   readonly lane: string
@@ -60,9 +62,9 @@ const COMMIT_MARGIN_MS = 250
 const MAX_QUEUES = 1_000
 
 export function createScanPositions(): ScanPositions {
-  const byQueue = new Map<string, Map<string, ScanPosition>>()
+  const byQueue = new Map<StoredQueue, Map<string, ScanPosition>>()
   /** The positions lowered since the last scan began, by queue or by probe. */
-  let floors = new Map<string, ScanPosition>()
+  let floors = new Map<StoredQueue, ScanPosition>()
 
   function of(probe: Probe): ScanPosition {
     return byQueue.get(probe.queue)?.get(keyOf(probe)) ?? START
@@ -77,7 +79,7 @@ export function createScanPositions(): ScanPositions {
     probes.set(keyOf(probe), position)
   }
 
-  function addFloor(key: string, to: ScanPosition): void {
+  function addFloor(key: StoredQueue, to: ScanPosition): void {
     floors.set(key, earlier(to, floors.get(key) ?? to))
   }
 
@@ -137,7 +139,7 @@ function keyOf(probe: Probe): string {
 
 /** No name of a queue contains U+0000, so this is never the key of a queue. */
 function floorKeyOf(probe: Probe): string {
-  return `${probe.queue}\0${keyOf(probe)}`
+  return `${storedText(probe.queue)}\0${keyOf(probe)}`
 }
 
 function isBefore(a: ScanPosition, b: ScanPosition): boolean {

@@ -4,6 +4,8 @@ import type { HiddenRow, NothingHidden, WaitingRow } from './peek-statements.ts'
 import { NO_CAP, PRIORITIES } from './probes.ts'
 import type { ClaimPlan, KindLane, ProbeSpace } from './probes.ts'
 import type { ScanPositions } from './scan-positions.ts'
+import type { StoredQueue } from '../../core/stored-queue.ts'
+import { storedText } from '../../core/stored-queue.ts'
 
 /**
  * Moves the scan positions as far as a claim has read. `claimed` must be in order. `now` is the
@@ -23,6 +25,8 @@ export function recordScan(
     readonly limit: number
     /** Collects the probes that may have more due jobs, if the caller needs them. */
     readonly left?: ProbeRow[] | null
+    /** The queues and groups whose limits may have left due jobs. */
+    readonly limited?: ReadonlySet<StoredQueue>
   },
 ): void {
   const taken = groupByProbe(claimed, state.space.lanes)
@@ -39,7 +43,9 @@ export function recordScan(
     // Once a claim is full, the probes that follow are not made. In a claim that counts all probes are
     // made, but the lanes of a priority take turns, so being full tells nothing about any of them.
     const exhausted = plan.mustCount
-      ? rows.length < row.most && (isPassed(row) || (claimed.length < state.limit && !isCut(row)))
+      ? rows.length < row.most &&
+        (isPassed(row) ||
+          (claimed.length < state.limit && !isCut(row) && state.limited?.has(row.queue) !== true))
       : pulled < state.limit && rows.length < row.most
     if (!exhausted) state.left?.push(row)
     state.positions.scanned(
@@ -101,7 +107,7 @@ export function isCutByCaps(plan: ClaimPlan, claimed: readonly ClaimedRow[]): bo
  * those of other queues.
  */
 function cutByCaps(plan: ClaimPlan, claimed: readonly ClaimedRow[]): (row: ProbeRow) => boolean {
-  const ofQueue = new Map<string, number>()
+  const ofQueue = new Map<StoredQueue, number>()
   const ofKind = new Map<string, number>()
   for (const { queue, kind } of claimed) {
     ofQueue.set(queue, (ofQueue.get(queue) ?? 0) + 1)
@@ -127,11 +133,12 @@ function passedBy(
   const furthest = new Map<string, number>()
   for (const row of plan.rows) {
     if (!taken.has(probeKey(row.queue, row.level, row.lane))) continue
-    const key = `${row.lane} ${row.queue}`
+    const key = `${row.lane} ${storedText(row.queue)}`
     furthest.set(key, Math.max(furthest.get(key) ?? -1, orderOf(row)))
   }
   return (row) =>
-    row.places === undefined && orderOf(row) < (furthest.get(`${row.lane} ${row.queue}`) ?? -1)
+    row.places === undefined &&
+    orderOf(row) < (furthest.get(`${row.lane} ${storedText(row.queue)}`) ?? -1)
 }
 
 /** Probes without reserved slots come first. */
@@ -166,6 +173,6 @@ function isOfOneProbe(one: ClaimedRow, other: ClaimedRow): boolean {
   return one.priority === other.priority && one.queue === other.queue && one.kind === other.kind
 }
 
-function probeKey(queue: string, priority: number, lane: number): string {
-  return `${priority} ${lane} ${queue}`
+function probeKey(queue: StoredQueue, priority: number, lane: number): string {
+  return `${priority} ${lane} ${storedText(queue)}`
 }

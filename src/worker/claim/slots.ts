@@ -1,5 +1,6 @@
 import { createCaps, roomOf } from './caps.ts'
 import type { Cap, Caps, CapsOptions } from './caps.ts'
+import type { StoredQueue } from '../../core/stored-queue.ts'
 
 /**
  * How many more jobs a worker can take. It has a number of slots (`concurrency`), and queues and
@@ -15,9 +16,18 @@ export interface Slots {
    * take, as it was when `free` was last called, so that the numbers of one claim fit together.
    */
   freeOfKind(kind: string): number
-  freeOfQueue(queue: string): number
-  take(kind: string, queue: string): void
-  release(kind: string, queue: string): void
+  freeOfQueue(queue: StoredQueue): number
+  /**
+   * How many jobs to claim that are never prefetched: those of limited queues, and batches. These are the idle slots. But
+   * prefetched jobs would leave no slot idle, so after such a claim these jobs get a turn, and start before the waiting ones.
+   */
+  immediate(): number
+  /** A claim has taken jobs. `hasPrefetched`: more than there were idle slots, and not for `immediate` ones. */
+  noteClaim(hasPrefetched: boolean): void
+  /** Whether `immediate` last returned 0, and a slot is idle now. */
+  hasBecomeIdle(): boolean
+  take(kind: string, queue: StoredQueue): void
+  release(kind: string, queue: StoredQueue): void
   /**
    * This many more jobs wait for the limit of their kind or queue. They leave the worker's slots to
    * others.
@@ -30,6 +40,18 @@ export interface Slots {
   readonly caps: Caps
 }
 
+/** What a claimer reads of the slots. */
+export interface ClaimSlots extends Pick<
+  Slots,
+  'free' | 'freeOfKind' | 'freeOfQueue' | 'immediate' | 'noteClaim' | 'idle' | 'caps'
+> {
+  readonly isForBatches?: boolean
+  /** For batches of one group: how many jobs to claim of each of the groups whose turn it is. Omits those without room. */
+  readonly sharesOf?:
+    | ((names: readonly StoredQueue[]) => ReadonlyMap<StoredQueue, number>)
+    | undefined
+}
+
 export interface SlotOptions extends CapsOptions {
   readonly concurrency: number
 }
@@ -39,13 +61,15 @@ export function createSlots(options: SlotOptions): Slots {
   const caps = createCaps(options)
   let taken = 0
   let maxWaiting = 0
+  let isTurnOwed = false
+  let isIdleAwaited = false
 
   function within(cap: Cap | undefined): number {
     const room = Math.max(0, concurrency + maxWaiting - taken)
     return cap === undefined ? room : Math.min(room, caps.room(cap))
   }
 
-  function count(kind: string, queue: string, by: number): void {
+  function count(kind: string, queue: StoredQueue, by: number): void {
     taken += by
     if (caps.exist) for (const cap of caps.of({ kind, queue })) cap.taken += by
   }
@@ -58,6 +82,20 @@ export function createSlots(options: SlotOptions): Slots {
     },
     freeOfKind: (kind) => within(caps.ofKind(kind)),
     freeOfQueue: (queue) => within(caps.ofQueue(queue)),
+    immediate() {
+      const idle = Math.max(0, concurrency - taken)
+      const slots = isTurnOwed ? Math.min(concurrency, within(undefined)) : idle
+      isIdleAwaited = slots === 0
+      return slots
+    },
+    noteClaim(hasPrefetched) {
+      isTurnOwed = hasPrefetched
+    },
+    hasBecomeIdle() {
+      const hasBecome = isIdleAwaited && taken < concurrency
+      if (hasBecome) isIdleAwaited = false
+      return hasBecome
+    },
     take: (kind, queue) => count(kind, queue, 1),
     release: (kind, queue) => count(kind, queue, -1),
     park(by) {

@@ -1,6 +1,7 @@
 import type { Clock } from '../../core/time/clock.ts'
 import { createSleeper } from '../../core/async/wait.ts'
 import type { Slots } from './slots.ts'
+import type { StoredQueue } from '../../core/stored-queue.ts'
 
 /**
  * What the claim loop sleeps on. Every part of the worker may have it, since it calls none of them:
@@ -13,7 +14,7 @@ export interface Wakeup {
   isFull: boolean
   wake(): void
   /** A job is due in this queue. */
-  wakeFor(queue: string): void
+  wakeFor(queue: StoredQueue): void
   wakeAt(time: number): void
   /** Wakes the loop without a reason, so that it only checks. */
   checkAfter(delay: CheckDelay): void
@@ -21,7 +22,7 @@ export interface Wakeup {
   checkAt(time: number): void
   slotFreed(): void
   /** The queues that `wakeFor` named since the last call; `'all'` if there was another reason. */
-  takeReasons(): ReadonlySet<string> | 'all'
+  takeReasons(): ReadonlySet<StoredQueue> | 'all'
   /** True when woken, false when the time has elapsed. */
   sleep(ms: number): Promise<boolean>
   /** Cancels the timers, which would keep the process alive. */
@@ -36,12 +37,12 @@ export interface CheckDelay {
 
 export interface WakeupOptions {
   readonly clock: Clock
-  readonly slots: Pick<Slots, 'free' | 'caps'>
+  readonly slots: Pick<Slots, 'free' | 'caps' | 'hasBecomeIdle'>
 }
 
 export function createWakeup({ clock, slots }: WakeupOptions): Wakeup {
   const sleeper = createSleeper(clock)
-  let reasons: Set<string> | 'all' = 'all'
+  let reasons: Set<StoredQueue> | 'all' = 'all'
   const wakeTimer = createEarliestTimer(clock, () => wakeup.wake())
   const checkTimer = createEarliestTimer(clock, wakeLoop)
   let checkAt = 0
@@ -81,7 +82,8 @@ export function createWakeup({ clock, slots }: WakeupOptions): Wakeup {
       cancelCheck ??= clock.after(ms, check)
     },
     slotFreed() {
-      if ((wakeup.isFull && slots.free() > 0) || slots.caps.hasReopened()) wakeup.wake()
+      if ((wakeup.isFull && slots.free() > 0) || slots.caps.hasReopened() || slots.hasBecomeIdle())
+        wakeup.wake()
     },
     takeReasons() {
       const taken = reasons

@@ -33,6 +33,8 @@ export interface ClaimOptions<Kinds extends readonly JobKind[]> {
 /** The options, validated and with defaults. */
 export interface CheckedClaim {
   readonly kinds: ReadonlyMap<string, JobKind>
+  /** Names and patterns. */
+  readonly queues: readonly string[]
   readonly served: ServedQueues
   readonly limit: number
   readonly leaseMs: number | null
@@ -48,9 +50,11 @@ export function checkClaim(options: ClaimOptions<readonly JobKind[]>): CheckedCl
   const raw = checkOptions('claim()', options, OPTIONS)
   const { queues, lease } = options
   const kinds = kindsOf(raw['kinds'])
+  const patterns = queues === undefined ? queuesOf(kinds.values()) : queuePatternsOf(queues)
   return {
     kinds,
-    served: servedQueues(queues === undefined ? queuesOf(kinds.values()) : queuePatternsOf(queues)),
+    queues: patterns,
+    served: servedQueues(patterns),
     limit: limitOf(raw['limit']),
     leaseMs: lease === undefined ? null : checkLeaseDuration('lease', lease, { max: MAX_LEASE_MS }),
     isStrict: strictOf(raw['strict']),

@@ -1,23 +1,22 @@
-import { instantText } from '../../core/time/instant-text.ts'
 import { runDetached } from '../../core/async/run-detached.ts'
 import { rejectClosed } from '../../core/async/closed.ts'
 import { wait } from '../../core/async/wait.ts'
+import { secureRandom } from '../../core/id.ts'
 import type { Executor } from '../../database/connections/executor.ts'
 import { withRetries } from '../../database/connections/with-retries.ts'
-import { DatabaseError } from '../../errors.ts'
 import type { QueueSettings } from '../../queues/queue-settings.ts'
 import { latestDueTime } from '../claim/latest-due-time.ts'
-import { claimHandles } from '../claim/claim-statements.ts'
 import type { ClaimedRow } from '../claim/claim-statements.ts'
-import { probeParams } from '../claim/probe-params.ts'
-import { lanesOf, planClaim } from '../claim/probes.ts'
-import { inOrder } from '../claim/queue-turns.ts'
-import { createQueueFinder } from '../claim/queues/queue-finder.ts'
-import { createScanPositions } from '../claim/scan-positions.ts'
+import { hasGroupOption } from '../claim/limits/declarations.ts'
+import { createLimitWaits } from '../claim/limits/limit-waits.ts'
+import { createLimitedQueues } from '../claim/limits/limited-queues.ts'
+import { createOnDemandClaimer, spaceOf } from '../claim/on-demand-claimer.ts'
+import type { OnDemandClaimer } from '../claim/on-demand-claimer.ts'
 import { createLostClaims } from '../maintenance/lost-claims.ts'
 import { emitStarted } from '../settle/run-events.ts'
 import type { Warnings } from '../warnings.ts'
 import type { CheckedClaim } from './claim-options.ts'
+import { createHandleSender } from './handle-sender.ts'
 
 /**
  * Claims the jobs for handles. If the response of a claim is lost, the leases that it may have
@@ -51,6 +50,8 @@ const SEARCH_INTERVAL_MS = 1_000
 // clock was set wrong, and waiting would not help.
 const MAX_CLOCK_UNCERTAINTY_MS = 1_000
 
+const MAX_CLAIMERS = 100
+
 const SEARCH_FAILED = 'the search for a lost claim failed'
 
 interface Claimed {
@@ -70,8 +71,9 @@ export function createHandleClaimer(options: HandleClaimerOptions): HandleClaime
     hintUntil,
     events: executor.events,
   })
-  let lastInstant = 0
-  let turn = 0
+  /** For each combination of kinds, queues and lease, so that its queues and groups take turns from call to call. */
+  const claimers = new Map<string, OnDemandClaimer>()
+  let lastClaim: Promise<unknown> = Promise.resolve()
   let searching: Promise<void> | undefined
 
   /**
@@ -93,54 +95,64 @@ export function createHandleClaimer(options: HandleClaimerOptions): HandleClaime
     }
   }
 
-  async function claimRows({ kinds, served, limit, leaseMs }: CheckedClaim): Promise<Claimed> {
+  function claimRows(checked: CheckedClaim): Promise<Claimed> {
+    const claimed = lastClaim.then(() => claimNow(checked))
+    lastClaim = claimed.catch(() => undefined)
+    return claimed
+  }
+
+  async function claimNow(checked: CheckedClaim): Promise<Claimed> {
     if (signal.aborted) return rejectClosed()
-    await lostClaims.returnAll()
-    const names = [...kinds.keys()].map((name) => ({ name, concurrency: null }))
-    const space = { queues: served.names ?? [], queueCaps: new Map(), lanes: lanesOf(names) }
-    const room = {
-      freeOfKind: () => limit,
-      freeOfQueue: (queue: string) => (queueSettings.isPaused(queue) ? 0 : limit),
-    }
-    const positions = createScanPositions()
-    const lanes = { claimLane: executor.lane('claim'), scanLane: executor.lane('maintenance') }
-    const queueFinder = createQueueFinder({ clock, served, space, positions, ...lanes })
-    await queueFinder?.search()
-    const state = { slots: room, positions, turn, limit }
-    const plan = planClaim(space, state, queueFinder?.next(limit, room))
-    if (plan.rows.length === 0) return { rows: [], dueBefore: Number.POSITIVE_INFINITY }
-    turn += 1
-    // Connecting may set the clock, so read the time after it: leases start then.
+    const claimer = claimerFor(checked)
+    // Connecting may set the clock, so read the time after it.
     await executor.lane('claim').ready()
-    const instant = Math.max(clock.now(), lastInstant + 1)
-    lastInstant = instant
-    const dueBefore = latestDueTime(instant, executor.aheadMs())
-    const claim = lostClaims.markSent(instant)
+    const now = clock.now()
+    const dueBefore = latestDueTime(now, executor.aheadMs())
     try {
-      const rows = await executor.lane('claim').run(claimHandles, {
-        ...probeParams(plan.rows),
-        most: limit,
-        worker,
-        claim,
-        lease_ms: leaseMs,
-        due_before: instantText(dueBefore),
-        now: instantText(instant),
-      })
-      lostClaims.markResolved(instant)
-      emitStarted(executor.events, rows, { worker, now: instant })
-      return { rows: inOrder(rows, plan), dueBefore }
-    } catch (error) {
-      if (error instanceof DatabaseError && error.outcomeUnknown) searchFor(instant, claim)
-      else lostClaims.markResolved(instant)
-      throw error
+      const rows = await claimer.claim(checked.limit)
+      emitStarted(executor.events, rows, { worker, now })
+      return { rows, dueBefore }
+    } finally {
+      if (lostClaims.isSearching) {
+        searching ??= runDetached(searchLoop).finally(() => {
+          searching = undefined
+        })
+      }
     }
   }
 
-  function searchFor(instant: number, claim: number): void {
-    lostClaims.markLost(instant, claim)
-    searching ??= runDetached(searchLoop).finally(() => {
-      searching = undefined
+  function claimerFor({ kinds, queues, served, leaseMs }: CheckedClaim): OnDemandClaimer {
+    const key = JSON.stringify([[...kinds.keys()], queues, leaseMs])
+    const known = claimers.get(key)
+    if (known !== undefined) return known
+    const lane = executor.lane('claim')
+    const space = spaceOf(served.names ?? [], kinds.values())
+    const waits = createLimitWaits({ clock, random: secureRandom })
+    const claimer: OnDemandClaimer = createOnDemandClaimer({
+      ...options,
+      lostClaims,
+      space,
+      served,
+      limits: createLimitedQueues({
+        kinds: [...kinds.values()],
+        served,
+        settings: queueSettings,
+        waits,
+        lane,
+      }),
+      sender: createHandleSender({
+        worker,
+        space,
+        lostClaims,
+        claimLane: lane,
+        leaseMs,
+        onGroups: () => claimer.startSearching(),
+      }),
     })
+    if ([...kinds.values()].some(hasGroupOption)) claimer.startSearching()
+    if (claimers.size >= MAX_CLAIMERS) claimers.clear()
+    claimers.set(key, claimer)
+    return claimer
   }
 
   async function searchLoop(): Promise<void> {

@@ -13,6 +13,7 @@ import {
   afterRelease,
   afterReturn,
   afterThrow,
+  afterRateLimit,
 } from '../settle/outcome.ts'
 import type { JobRun } from '../settle/outcome.ts'
 import { dueTimeOf } from '../run/run.ts'
@@ -20,6 +21,10 @@ import type { PauseUntil } from '../run/run.ts'
 import type { RunState } from '../run/run-state.ts'
 import type { JobUpdate } from '../settle/settle-statements.ts'
 import { afterInterruption } from '../settle/interruptions.ts'
+import { queueFields } from '../../core/stored-queue.ts'
+import { RateLimited } from '../settle/control-errors.ts'
+import type { Hold } from '../settle/control-errors.ts'
+import { isInstance } from '../is-instance.ts'
 
 /**
  * A job that you claimed with `mill.claim`, to run it yourself. End it with one of the methods. The
@@ -34,6 +39,8 @@ export interface Handle<K extends JobKind> extends AsyncDisposable {
   readonly id: string
   readonly kind: NameOf<K>
   readonly queue: string
+  /** Absent if the job has no group. */
+  readonly group?: string
   /** The input, as the schema of the kind returns it. */
   readonly input: ParsedOf<K>
   /**
@@ -62,7 +69,8 @@ export interface Handle<K extends JobKind> extends AsyncDisposable {
   ): Promise<boolean>
   /**
    * Fails this run. The job runs again after `delay`, or after its backoff. It is dead if this was
-   * its last failure. `error` is recorded.
+   * its last failure. `error` is recorded. If it is a `RateLimited`, the run does not fail: it sets a hold, as in a
+   * worker.
    */
   retry(options?: { delay?: Duration | undefined; error?: unknown }): Promise<boolean>
   /** Ends the job: it is dead at once, however many failures it has left. */
@@ -103,6 +111,8 @@ export interface HandleServices {
   readonly settle: (request: SettleRequest) => Promise<boolean>
   /** Moves the end of the lease, and returns it. Null: the lease has ended or is lost. */
   readonly extend: (job: JobRun, extendMs: number) => Promise<number | null>
+  /** Stores the hold, and returns it. */
+  readonly hold: (error: RateLimited) => Promise<Hold>
   readonly storedValues: StoredValues
   readonly onSettled: (handle: Handle<JobKind>) => void
 }
@@ -147,7 +157,7 @@ export function createHandle(parts: HandleParts, services: HandleServices): Hand
   const handle: Handle<JobKind> = {
     id: job.id,
     kind: row.kind,
-    queue: row.queue,
+    ...queueFields(row.queue),
     input: parts.input,
     run: job.run,
     failures: job.failures,
@@ -169,7 +179,10 @@ export function createHandle(parts: HandleParts, services: HandleServices): Hand
       }),
     async retry(options = {}) {
       checkOptions('retry()', options, ['delay', 'error'])
-      return decide(() => afterRetry(options))
+      const { error } = options
+      if (!isInstance(error, RateLimited)) return decide(() => afterRetry(options))
+      const hold = await services.hold(error)
+      return decide(() => afterRateLimit(job, hold, state.changedCarry()))
     },
     fail: (error) => decide(() => afterGiveUp(job, error)),
     pause: (until) =>

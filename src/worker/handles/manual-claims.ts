@@ -12,7 +12,7 @@ import type { CheckedClaim, ClaimOptions } from './claim-options.ts'
 import type { ClaimedRow } from '../claim/claim-statements.ts'
 import { isInstance } from '../is-instance.ts'
 import { inputOf } from '../run/run-values.ts'
-import { afterRejectedRecord, afterUndecodable } from '../settle/outcome.ts'
+import { afterRejectedRecord, afterUndecodable, afterUnstarted } from '../settle/outcome.ts'
 import type { JobRun } from '../settle/outcome.ts'
 import { createFreedKeys } from '../maintenance/freed-keys.ts'
 import { extendLease } from './handle-statements.ts'
@@ -26,6 +26,11 @@ import { createBatchSettler, isRecordRejected, needsRepair } from '../settle/bat
 import { settlementOf } from '../settle/settlement.ts'
 import { settleStrictly } from './strict-settlement.ts'
 import { createWarnings } from '../warnings.ts'
+import { isCutShort } from '../claim/claim-response.ts'
+import { createHolds } from '../claim/limits/holds.ts'
+import { createLargeValueReader } from '../run/large-values.ts'
+import { holdOf } from '../settle/control-errors.ts'
+import type { JobUpdate } from '../settle/settle-statements.ts'
 
 /**
  * `mill.claim`: the caller runs the job and ends it through a handle. Same rules as in a worker,
@@ -57,6 +62,12 @@ export function createManualClaims(options: ManualClaimsOptions): ManualClaims {
   const warn = createWarnings({ worker, origin: executor.origin, clock })
   const unreadableJobs = createUnreadableJobs({ lane: executor.lane('read'), warn: warn.of })
   const storedValues = createStoredValues(warn.of)
+  const readLargeValues = createLargeValueReader(executor, warn.of)
+  const holds = createHolds({
+    lane: executor.lane('claim'),
+    settings: queueSettings,
+    onFailure: warn.of('the hold of a RateLimited could not be stored'),
+  })
   const freedKeys = createFreedKeys({
     lane: executor.lane('maintenance'),
     mayHaveWaiters: () => true,
@@ -119,6 +130,11 @@ export function createManualClaims(options: ManualClaimsOptions): ManualClaims {
     const definition = definitionOf(kind)
     let isInputParsed = false
     try {
+      // The claim of a limited queue leaves out large values.
+      if (isCutShort(row) && !(await readLargeValues(row))) {
+        await settleUnstarted(row, afterUnstarted(row))
+        return null
+      }
       const input = await inputOf(row, kind)
       isInputParsed = true
       const state = createRunState(definition, input, row.carry)
@@ -130,6 +146,11 @@ export function createManualClaims(options: ManualClaimsOptions): ManualClaims {
           settle: (request) =>
             settleWithFallback(job, request, (each) => settle(row, each, checked)),
           extend,
+          async hold(error) {
+            const hold = holdOf(error, row.queue, clock.now())
+            await holds.add(hold)
+            return hold
+          },
           onSettled: (settledHandle) => unsettled.delete(settledHandle),
         },
       )
@@ -140,11 +161,15 @@ export function createManualClaims(options: ManualClaimsOptions): ManualClaims {
       const update = isNotJson
         ? afterUndecodable(job, error)
         : await unreadableJobs.onUnreadable(job, row.kind, error)
-      await settler
-        .settle(settlementOf(row, { update, worker }))
-        .catch(warn.of('an unreadable job could not be settled'))
+      await settleUnstarted(row, update)
       return null
     }
+  }
+
+  async function settleUnstarted(row: ClaimedRow, update: JobUpdate): Promise<void> {
+    await settler
+      .settle(settlementOf(row, { update, worker }))
+      .catch(warn.of('an unreadable job could not be settled'))
   }
 
   function settle(

@@ -12,6 +12,7 @@ import { expiredJobs, expireJobs, pruneJobs, trimJournal } from '../../jobs/rete
 import { keepFields } from '../settle/outcome.ts'
 import { pruneDecisions } from '../../journal/decisions.ts'
 import { addUpRollups, deleteOldRollups } from '../../jobs/events/old-rollups.ts'
+import { pruneLimits } from '../../queues/limit-statements.ts'
 
 /**
  * Expires jobs whose start deadline has passed, and deletes records, throttle windows, locks and
@@ -34,6 +35,8 @@ export interface CleanerOptions {
   readonly lane: Lane
   readonly events?: JobEvents | undefined
   readonly intervalMs: number
+  /** Whether any queue is limited. */
+  readonly hasLimits?: () => boolean
   /** Assigns offsets to events in streams without a reader. */
   readonly sequenceStreams?: ((isStopped: () => boolean) => Promise<void>) | undefined
   readonly onFailure: (error: unknown) => void
@@ -88,6 +91,7 @@ export function createCleaner(options: CleanerOptions): Cleaner {
       await runInBatches(pruneWindows)
       await runInBatches(pruneLocks)
       await runInBatches(forgetDecisions)
+      if (options.hasLimits?.() === true) await runInBatches(forgetLimits)
       await runInBatches(pruneLeftovers)
     }
     if (hadRecords || number % RECORDS_PASS_INTERVAL === 0) hadRecords = await removeRecords()
@@ -159,6 +163,11 @@ export function createCleaner(options: CleanerOptions): Cleaner {
 
   async function forgetDecisions(size: number): Promise<number> {
     const [row] = await lane.run(pruneDecisions, { most: size })
+    return row?.pruned ?? 0
+  }
+
+  async function forgetLimits(size: number): Promise<number> {
+    const [row] = await lane.run(pruneLimits, { most: size })
     return row?.pruned ?? 0
   }
 

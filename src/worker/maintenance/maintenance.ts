@@ -66,6 +66,7 @@ export function createMaintenance(options: MaintenanceOptions): Maintenance {
   const cleaner = createCleaner({
     ...shared,
     intervalMs: CLEANUP_INTERVAL_MS,
+    hasLimits: () => context.queueSettings.limited.size > 0,
     sequenceStreams: context.sequenceStreams,
     onFailure: warn('maintenance failed'),
   })

@@ -15,6 +15,8 @@ import type { WorkflowSummary } from '../steps/workflow-host.ts'
 import type { AbortMode } from '../handlers.ts'
 import { LeaseLostError } from '../../errors.ts'
 import { LazyAbortController } from '../lazy-abort-controller.ts'
+import type { StoredQueue } from '../../core/stored-queue.ts'
+import type { BatchCall } from '../batch/batch-call.ts'
 
 /** A job whose handler is running. */
 export interface JobAtWork {
@@ -38,6 +40,10 @@ export interface ActiveRun extends WaitingRun, EndedRun {
   readonly waitedMs: number
   /** Undefined: its handler has used no workflow method. */
   readonly asWorkflow: WorkflowSummary | undefined
+  /** It was claimed within the limits of its queue. */
+  isLimited: boolean
+  /** Set when its batch starts. */
+  batchCall: BatchCall | undefined
   /** Its index in the `RunSet`. */
   index: number
   /** Why its signal was aborted. */
@@ -77,6 +83,8 @@ export abstract class RunData implements ActiveRun {
   isWaiting = false
   isEnded = false
   isLeaseLost = false
+  isLimited = false
+  batchCall: BatchCall | undefined = undefined
   index = -1
   ranMs: number | undefined = undefined
   asWorkflow: WorkflowSummary | undefined = undefined
@@ -111,7 +119,7 @@ export abstract class RunData implements ActiveRun {
     return this.row.kind
   }
 
-  get queue(): string {
+  get queue(): StoredQueue {
     return this.row.queue
   }
 

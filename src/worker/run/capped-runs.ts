@@ -2,10 +2,11 @@ import type { Cap } from '../claim/caps.ts'
 import type { Slots } from '../claim/slots.ts'
 import { createWaitingRuns } from './waiting-runs.ts'
 import type { WaitingRun, WaitingRuns, WaitingRunsOptions } from './waiting-runs.ts'
+import type { StoredQueue } from '../../core/stored-queue.ts'
 
 interface CappedRun extends WaitingRun {
   readonly kind: string
-  readonly queue: string
+  readonly queue: StoredQueue
 }
 
 export interface CappedRunsOptions<Run extends CappedRun> extends WaitingRunsOptions<Run> {
@@ -63,6 +64,7 @@ export function createCappedRuns<Run extends CappedRun>(
 
   return {
     add: main.add,
+    addFirst: main.addFirst,
     next(now) {
       const run = (unblockedList() ?? main).next(now)
       if (run === undefined) return undefined

@@ -14,6 +14,7 @@ import {
   afterThrow,
   afterThrowWithoutCarry,
   hasNoData,
+  afterRateLimit,
 } from '../settle/outcome.ts'
 import type { JobUpdate } from '../settle/settle-statements.ts'
 import { afterTableError, isTableError } from '../settle/table-errors.ts'
@@ -26,6 +27,7 @@ import { failedStepsOf, isRecorded } from '../steps/step-errors.ts'
 import { runEndedError } from '../transaction/self-settlement.ts'
 import { afterShutdown, isShutdown } from '../settle/interruptions.ts'
 import { diesIfInterrupted } from '../../jobs/define/policy.ts'
+import { holdOf, RateLimited } from '../settle/control-errors.ts'
 
 export const NO_FOLLOW_UPS: readonly NewJob[] = []
 export const SETTLED: HandlerEnd = { type: 'settled' }
@@ -136,6 +138,12 @@ async function afterRunningWork(
   await settlement.end(() => new Error(LEFT_OPEN, { cause: error }))
   // The transaction has committed, so the run is completed, whatever the handler threw afterwards.
   if (settlement.phase === 'settled') return SETTLED
+  if (isInstance(error, RateLimited) && !(stop.reason instanceof LeaseLostError)) {
+    const hold = holdOf(error, run.row.queue, run.services.clock.now())
+    await run.services.hold(hold)
+    if (state !== undefined) await awaitCheckpoints(state)
+    return ended(afterRateLimit(run, hold, state?.changedCarry()))
+  }
   if (isShutdown(error, stop)) {
     return ended(afterShutdown(run, isInstance(error, ShutdownError) ? undefined : error))
   }

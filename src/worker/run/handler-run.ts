@@ -22,7 +22,11 @@ import type { RunInternals } from './run-internals.ts'
 import { neverSettled, markAsHandled } from './run-values.ts'
 import { callWorkflow, isAbandoned, assertEnqueueOutsideSteps } from './run-workflow.ts'
 import type { MethodCall } from './run-workflow.ts'
-import { inScope, scopeFor } from '../../core/run-scope.ts'
+import { inScope, scopeFor, createRunScope } from '../../core/run-scope.ts'
+import { queueOf, groupOf } from '../../core/stored-queue.ts'
+import { createBatchCall } from '../batch/batch-call.ts'
+import { JOIN_BATCH } from '../batch/batch-handler.ts'
+import type { AnyBatchHandler, BatchMember } from '../batch/batch-handler.ts'
 
 const DEFAULT_HISTORY_LIMIT = 100
 const MAX_HISTORY_LIMIT = 10_000
@@ -31,7 +35,9 @@ const MAX_HISTORY_LIMIT = 10_000
 export function callHandler(internals: RunInternals, state: RunState, input: unknown): unknown {
   const { handled } = internals
   const run = new HandlerRun(internals, state)
-  state.scope = scopeFor(handled.kind)
+  // Without a scope a workflow may wait in its slot, which under a limit could keep its children from starting.
+  if (handled.batch === undefined)
+    state.scope = internals.isLimited ? createRunScope() : scopeFor(handled.kind)
   if (state.scope === undefined) return handled.handler(input, run)
   return inScope(state.scope, handled.handler.bind(handled, input, run))
 }
@@ -40,10 +46,11 @@ export function callHandler(internals: RunInternals, state: RunState, input: unk
  * Its methods are getters that return functions. So handlers can destructure them, as in
  * `async (input, { enqueue }) => …`, and functions that a handler does not use are never created.
  */
-class HandlerRun implements Run, Stamped, Abandonable {
+class HandlerRun implements Run, Stamped, Abandonable, BatchMember {
   readonly id: string
   readonly kind: string
   readonly queue: string
+  declare readonly group?: string
   readonly number: number
   readonly failures: number
   readonly #internals: RunInternals
@@ -53,7 +60,9 @@ class HandlerRun implements Run, Stamped, Abandonable {
     const { row } = internals
     this.id = row.job_id
     this.kind = row.kind
-    this.queue = row.queue
+    this.queue = queueOf(row.queue)
+    const group = groupOf(row.queue)
+    if (group !== undefined) this.group = group
     this.number = row.run
     this.failures = row.failures
     this.#internals = internals
@@ -170,6 +179,7 @@ class HandlerRun implements Run, Stamped, Abandonable {
 
   get transaction(): Run['transaction'] {
     return (...args: readonly unknown[]) => {
+      if (this.#internals.handled.batch !== undefined) return notInBatch('transaction')
       if (typeof args[0] === 'string') {
         return this.#callWorkflow('transaction', (workflow) => prepareTransaction(workflow, args))
       }
@@ -224,7 +234,15 @@ class HandlerRun implements Run, Stamped, Abandonable {
     }
   }
 
+  [JOIN_BATCH](handler: AnyBatchHandler, input: unknown): Promise<unknown> {
+    const internals = this.#internals
+    // `runHandler` of the testing kit starts a run without a batch.
+    const call = internals.batchCall ?? createBatchCall([internals])
+    return call.join(internals, { handler, job: { input, run: this } })
+  }
+
   #callWorkflow(method: string, prepare: MethodCall['prepare']): Promise<never> {
+    if (this.#internals.handled.batch !== undefined) return notInBatch(method)
     return castResult(callWorkflow(this.#internals, this.#state, { method, prepare }))
   }
 
@@ -245,6 +263,11 @@ async function checkpoint({ id, run, services }: RunInternals, state: RunState):
   if (carry === undefined || state.isSaved(carry)) return
   if (!(await services.saveCarry({ id, run }, carry))) throw new LeaseLostError(id, run)
   state.markSaved(carry)
+}
+
+function notInBatch(method: string): Promise<never> {
+  const rule = `run.${method}() cannot be used in handleMany(), because its jobs share one call. Use handle() for this kind.`
+  return markAsHandled(Promise.reject(new InvalidOptionError(method, 'a call in a batch', rule)))
 }
 
 function checkLimit(limit: unknown): number {

@@ -11,10 +11,14 @@ import type { LazyAbortController } from '../lazy-abort-controller.ts'
 import type { JobUpdate } from '../settle/settle-statements.ts'
 import type { WorkflowSummary, WorkflowServices } from '../steps/workflow-host.ts'
 import type { RunTransaction } from '../transaction/settle-in-transaction.ts'
+import type { Hold } from '../settle/control-errors.ts'
+import type { BatchCall } from '../batch/batch-call.ts'
 
 /** What a run needs from its worker. */
 export interface RunServices extends WorkflowServices {
   readonly onDeferFailure: (kind: string, problem: unknown) => void
+  /** Stores a hold. Never rejects: the job waits in any case. */
+  readonly hold: (hold: Hold) => Promise<void>
   readonly readLargeValues: ReadLargeValues
   readonly history: (id: string, limit: number) => Promise<readonly JournalEntry[]>
   /** False: the lease is lost, and nothing was written. */
@@ -37,6 +41,9 @@ export interface RunServices extends WorkflowServices {
 export interface RunInternals extends JobRun {
   readonly isDecided: boolean
   readonly row: ClaimedRow
+  readonly isLimited: boolean
+  readonly abortReason: Error | undefined
+  readonly batchCall: BatchCall | undefined
   remarks: Remarks
   readonly handled: HandledKind
   readonly settlement: SelfSettlement

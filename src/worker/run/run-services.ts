@@ -24,6 +24,7 @@ export interface ServicesOptions {
   readonly holds: TransactionServices['holds']
   readonly progress: ProgressWriter
   readonly steps: RunServices['steps']
+  readonly hold: RunServices['hold']
   readonly signalListeners: RunServices['signalListeners']
   readonly warn: Warnings['of']
 }
@@ -49,6 +50,7 @@ export function createRunServices(options: ServicesOptions): RunServices {
   return {
     clock,
     steps: options.steps,
+    hold: options.hold,
     signalListeners: options.signalListeners,
     lateHandlers: createLateHandlers({
       clock,

@@ -5,6 +5,7 @@ import type { JobTracing } from '../../core/contracts/tracing.ts'
 import type { ActiveRun } from './active-run.ts'
 import type { HandlerEnd } from './run-internals.ts'
 import { tracedEnd, traceRun } from './traced-run.ts'
+import { queueFields } from '../../core/stored-queue.ts'
 
 /** Starts each run in an async context of its own, with a span and on the diagnostics channel if those are in use. */
 export interface RunStarter {
@@ -27,7 +28,7 @@ export function createRunStarter(origin: Origin, tracing: JobTracing | undefined
   /** Publishes the run as one operation on the diagnostics channel. */
   function startObserved(run: ActiveRun): void {
     const { id, run: number, kind, queue, worker } = run
-    const context = { origin, id, run: number, kind, queue, worker }
+    const context = { origin, id, run: number, kind, ...queueFields(queue), worker }
     const decided = new Promise<HandlerEnd>((resolve) => {
       observe(run, resolve)
     })

@@ -12,6 +12,7 @@ import type { HandlerEnd, RunInternals } from './run-internals.ts'
 import { awaitCheckpoints } from './run-state.ts'
 import type { RunState } from './run-state.ts'
 import { neverSettled } from './run-values.ts'
+import { queueFields } from '../../core/stored-queue.ts'
 
 /** A call of a workflow method. */
 export interface MethodCall {
@@ -88,7 +89,8 @@ function createHost(run: RunInternals, state: RunState): WorkflowHost {
     get leaseEndsAt() {
       return run.leaseEndsAt
     },
-    onStepFailure: () => services.countStepFailure?.({ id, kind: row.kind, queue: row.queue }),
+    onStepFailure: () =>
+      services.countStepFailure?.({ id, kind: row.kind, ...queueFields(row.queue) }),
     abandon(abandonment) {
       state.onAbandoned?.(abandonment)
       // A timeout or a shutdown came first, and has decided how the run ends.

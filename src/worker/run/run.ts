@@ -31,6 +31,8 @@ export interface Run<K extends JobKind = JobKind> extends WorkflowRun<K> {
   readonly id: string
   readonly kind: NameOf<K>
   readonly queue: string
+  /** Absent if the job has no group. */
+  readonly group?: string
   /**
    * The number of this run: 1 for the first, greater for each later one. Never used twice, so it
    * can serve as a fencing token.

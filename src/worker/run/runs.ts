@@ -20,11 +20,15 @@ import type { Wakeup } from '../claim/wakeup.ts'
 import type { WorkerSetup } from '../options.ts'
 import type { TrackedRuns } from '../lease/tracked-runs.ts'
 import { createRunSet } from './run-set.ts'
-import type { Slots } from '../claim/slots.ts'
+import type { Slots, ClaimSlots } from '../claim/slots.ts'
 import { createRunStarter } from './run-starter.ts'
 import { createStallMonitor } from './stall-monitor.ts'
 import type { StallReports } from '../maintenance/stall-reports.ts'
 import { createTickBudget } from './tick-budget.ts'
+import { createBatches } from '../batch/batches.ts'
+import type { Batches } from '../batch/batches.ts'
+import type { WorkerLimits } from '../claim/limits/worker-limits.ts'
+import type { HandledKind } from '../handlers.ts'
 
 /**
  * Runs the handlers. A claimed job starts as soon as there is a slot; until then it waits in
@@ -35,14 +39,16 @@ import { createTickBudget } from './tick-budget.ts'
 export interface Runs {
   /**
    * Takes claimed jobs in the order in which they should start. The caller has taken their slots.
-   * Jobs that cannot run here are put back.
+   * Jobs that cannot run here are put back. `isLimited`: they were claimed within the limits of their queue.
    */
-  dispatch(rows: readonly ClaimedRow[]): void
+  dispatch(rows: readonly ClaimedRow[], isLimited: boolean): void
+  /** The slots as they count for a kind with a batch handler. */
+  batchSlots(handled: HandledKind): ClaimSlots
   /**
    * Puts back those waiting jobs for which this is true, for example because their
    * queue was paused.
    */
-  putBack(matches: (run: { readonly queue: string }) => boolean): void
+  putBack(matches: (run: Pick<ActiveRun, 'queue' | 'isLimited'>) => boolean): void
   /**
    * To be called when the worker stops. Puts back waiting jobs, and signals the running ones.
    */
@@ -61,7 +67,7 @@ export interface RunsOptions {
   readonly setup: WorkerSetup
   readonly services: RunServices
   readonly slots: Slots
-  readonly wakeup: Pick<Wakeup, 'slotFreed'>
+  readonly wakeup: Pick<Wakeup, 'slotFreed' | 'wake'>
   readonly prefetch: Pick<Prefetch, 'rate'>
   readonly tracked: TrackedRuns
   readonly leases: Pick<LeaseRenewal, 'onRunAdded'>
@@ -71,12 +77,14 @@ export interface RunsOptions {
   readonly onRecorded: (run: ActiveRun) => void
   readonly successors: Pick<Successors, 'completed'>
   readonly stallReports: Pick<StallReports, 'report' | 'lost'>
-  readonly isPaused: (queue: string) => boolean
+  readonly limits: WorkerLimits
+  readonly isStepped: boolean
   readonly tracing: JobTracing | undefined
 }
 
 export function createRuns(options: RunsOptions): Runs {
-  const { worker, executor, setup, services, slots, wakeup, tracked, leases, settler } = options
+  const { worker, executor, setup, services, slots, wakeup, tracked, leases, settler, limits } =
+    options
   const { clock, events } = executor
   const { kinds, concurrency, failures } = setup
   const onWriteError = settler.onWriteError
@@ -107,15 +115,35 @@ export function createRuns(options: RunsOptions): Runs {
     slots,
     canWait: (run) => !isLastChance(run.row),
     onParked: wakeup.slotFreed,
-    onDropped(run, isLost) {
-      tracked.remove(run)
-      releaseSlot(run)
-      if (isLost) unrecordedRuns.report(run)
-      else handBack(run.row)
-    },
+    onDropped,
   })
+  const batchesByKind = new Map<string, Batches>()
+  for (const [name, { batch: settings }] of kinds) {
+    if (settings === undefined) continue
+    const { isStepped } = options
+    batchesByKind.set(
+      name,
+      createBatches({
+        clock,
+        settings,
+        slots,
+        isStepped,
+        onReady: startWaiting,
+        onClosed: wakeup.wake,
+        onDropped,
+      }),
+    )
+  }
+  const batches = [...batchesByKind.values()]
 
-  function dispatch(rows: readonly ClaimedRow[]): void {
+  function onDropped(run: ActiveRun, isLost: boolean): void {
+    tracked.remove(run)
+    releaseSlot(run)
+    if (isLost) unrecordedRuns.report(run)
+    else handBack(run.row)
+  }
+
+  function dispatch(rows: readonly ClaimedRow[], isLimited: boolean): void {
     const now = clock.now()
     const claimed: ActiveRun[] = []
     for (const row of rows) {
@@ -123,20 +151,27 @@ export function createRuns(options: RunsOptions): Runs {
       // The response to the claim may arrive so late that the lease has ended, or nearly. Then
       // another worker runs the job.
       const isTooLate = !hasTimeLeft(row.lease_ends_at - now, row.lease_ms)
-      // Some jobs may have been claimed before the worker learned that their queue is paused.
-      if (isWindingDown || isTooLate || handled === undefined || options.isPaused(row.queue)) {
+      // Some jobs may have been claimed before the worker learned that their queue is paused or limited.
+      const isStopped = limits.isPaused(row.queue) || (!isLimited && limits.queues.has(row.queue))
+      if (isWindingDown || isTooLate || handled === undefined || isStopped) {
         if (!tracked.has(row.job_id, row.run)) handBack(row)
         releaseSlot(row)
         continue
       }
       const run = createRun(row, handled, context)
+      run.isLimited = isLimited
       // After a failover that lost the claim, a job may be claimed again with the same run number
       // while its first run is still here.
       if (tracked.add(run)) claimed.push(run)
       else releaseSlot(row)
     }
     watchLeases(claimed)
-    addToWaiting(claimed)
+    // A claim for a batch handler has only its kind.
+    const ofKind = batchesByKind.get(claimed[0]?.kind ?? '')
+    if (ofKind !== undefined) ofKind.add(claimed)
+    // A limited job uses its slot and its tokens from the claim on.
+    else if (isLimited) waiting.addFirst(claimed)
+    else addToWaiting(claimed)
     startWaiting()
   }
 
@@ -159,7 +194,7 @@ export function createRuns(options: RunsOptions): Runs {
    * returned.
    */
   function addToWaiting(claimed: readonly ActiveRun[]): void {
-    const idle = Math.max(0, concurrency - active.size - waiting.size)
+    const idle = Math.max(0, concurrency - busySlots() - waiting.size)
     const isInOrder = claimed.every((run, index) => index < idle || !isLastChance(run.row))
     const first = isInOrder ? [] : claimed.filter((run) => isLastChance(run.row))
     for (const run of first) waiting.add(run)
@@ -168,7 +203,8 @@ export function createRuns(options: RunsOptions): Runs {
   }
 
   function onAborted(run: ActiveRun, reason: Error): void {
-    waiting.drop(run, reason instanceof LeaseLostError)
+    const list = batchesByKind.get(run.kind) ?? waiting
+    list.drop(run, reason instanceof LeaseLostError)
   }
 
   function startWaiting(): void {
@@ -190,6 +226,11 @@ export function createRuns(options: RunsOptions): Runs {
     const isObserved = isTraced(runChannel)
     let now = clock.now()
     while (canStart()) {
+      const ofKind = batches.length === 0 ? undefined : batches.find(isReady)
+      if (ofKind !== undefined) {
+        for (const run of ofKind.next(now)) start(run, now, isObserved)
+        continue
+      }
       const run = waiting.next(now)
       if (run === undefined) continue
       start(run, now, isObserved)
@@ -198,7 +239,17 @@ export function createRuns(options: RunsOptions): Runs {
   }
 
   function canStart(): boolean {
-    return waiting.size > 0 && active.size < concurrency && tickBudget.canStart
+    return (
+      (waiting.size > 0 || batches.some(isReady)) &&
+      busySlots() < concurrency &&
+      tickBudget.canStart
+    )
+  }
+
+  function busySlots(): number {
+    let busy = active.size
+    for (const { extraRuns } of batches) busy -= extraRuns
+    return busy
   }
 
   function start(run: ActiveRun, now: number, isObserved: boolean): void {
@@ -208,7 +259,7 @@ export function createRuns(options: RunsOptions): Runs {
     events.emit('started', run)
     tickBudget.started(now)
     unwritten += 1
-    options.prefetch.rate.started(now)
+    if (run.batchCall === undefined) options.prefetch.rate.started(now)
     for (const { rate } of slots.caps.of(run)) rate.started(now)
     stalls.started()
     starter.start(run, isObserved)
@@ -216,7 +267,7 @@ export function createRuns(options: RunsOptions): Runs {
 
   function onEnd(run: ActiveRun, end: HandlerEnd): void {
     endedAt = clock.now()
-    options.prefetch.rate.ended(endedAt)
+    if (run.batchCall === undefined) options.prefetch.rate.ended(endedAt)
     for (const { rate } of slots.caps.of(run)) rate.ended(endedAt)
     run.isEnded = true
     run.ranMs = Math.round(endedAt - run.startedAt)
@@ -224,6 +275,7 @@ export function createRuns(options: RunsOptions): Runs {
     stalls.ended(run, endedAt)
     starter.ended(run, end)
     slots.release(run.kind, run.queue)
+    if (run.batchCall !== undefined) batchesByKind.get(run.kind)?.ended(run)
     startWaiting()
     wakeup.slotFreed()
     if (end.type === 'update') settler.write(run)
@@ -239,6 +291,7 @@ export function createRuns(options: RunsOptions): Runs {
     tracked.remove(run)
     if (isApplied) options.onRecorded(run)
     else reportLost(run)
+    limits.sharing.onLeaseEnded(run.queue)
     settler.written()
     written()
   }
@@ -253,7 +306,10 @@ export function createRuns(options: RunsOptions): Runs {
 
   function handBack(row: ClaimedRow): void {
     unwritten += 1
-    void settler.handBack(row).then(written)
+    void settler.handBack(row).then(() => {
+      limits.sharing.onLeaseEnded(row.queue)
+      written()
+    })
   }
 
   function written(): void {
@@ -261,13 +317,18 @@ export function createRuns(options: RunsOptions): Runs {
     if (unwritten === 0) allWritten?.()
   }
 
+  function putBack(matches: (run: ActiveRun) => boolean): void {
+    for (const list of [waiting, ...batches]) list.putBack(matches)
+  }
+
   return {
     dispatch,
-    putBack: waiting.putBack,
+    batchSlots: ({ kind }) => batchesByKind.get(kind.name)?.slots ?? slots,
+    putBack,
     windDown() {
       isWindingDown = true
       unrecordedRuns.close()
-      waiting.putBack(() => true)
+      putBack(() => true)
       const reason = new ShutdownError()
       for (const run of active.all()) run.shutDown(reason, setup.abort)
     },
@@ -284,4 +345,8 @@ export function createRuns(options: RunsOptions): Runs {
         if (unwritten === 0) resolve()
       }),
   }
+}
+
+function isReady({ hasReady }: Batches): boolean {
+  return hasReady
 }

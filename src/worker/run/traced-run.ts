@@ -5,6 +5,7 @@ import { CancelledError } from '../../errors.ts'
 import { traceContextOf } from '../../jobs/define/trace-context.ts'
 import type { ActiveRun } from './active-run.ts'
 import type { HandlerEnd } from './run-internals.ts'
+import { queueFields } from '../../core/stored-queue.ts'
 
 /** Starts the span of a run. */
 export function traceRun(tracing: JobTracing, run: ActiveRun): ProcessSpan {
@@ -12,7 +13,7 @@ export function traceRun(tracing: JobTracing, run: ActiveRun): ProcessSpan {
   return tracing.process({
     id,
     kind,
-    queue,
+    ...queueFields(queue),
     run: number,
     worker,
     context: traceContextOf(row.options),

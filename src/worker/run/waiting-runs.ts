@@ -9,6 +9,8 @@ import type { TrackedRun } from '../lease/tracked-runs.ts'
  */
 export interface WaitingRuns<Run extends WaitingRun> {
   add(run: Run): void
+  /** These start before all that wait already. */
+  addFirst(runs: readonly Run[]): void
   /** The next run that may start. Undefined if there is none. */
   next(now: number): Run | undefined
   /** Puts back the runs for which this is true. */
@@ -111,6 +113,15 @@ export function createWaitingRuns<Run extends WaitingRun>(
       run.isWaiting = true
       waiting.push(run)
       size += 1
+      scheduleSweep()
+    },
+    addFirst(runs) {
+      for (const run of runs) run.isWaiting = true
+      waiting = [...runs, ...waiting.slice(head)]
+      head = 0
+      // The next sweep takes none for older than they are.
+      lengthAtLastSweep = 0
+      size += runs.length
       scheduleSweep()
     },
     next(now) {

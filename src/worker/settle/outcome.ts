@@ -9,6 +9,8 @@ import { MAX_UNREADABLE_RUNS, NOT_CALLED } from '../unreadable/unreadable-statem
 import type { JobUpdate, Restart } from './settle-statements.ts'
 import { controlErrorOf, GiveUp, RetryIn } from './control-errors.ts'
 import type { ClaimedRow } from '../claim/claim-statements.ts'
+import { describeQueue } from '../../core/stored-queue.ts'
+import type { Hold } from './control-errors.ts'
 
 /**
  * Decides what becomes of a job after a run. Each function is pure, and returns the update that a
@@ -66,6 +68,17 @@ export function afterPause(
     ...carryFields(pause.carry),
     ...job.remarks,
   }
+}
+
+/** The handler threw `RateLimited`. The job is due at the end of the hold, behind those that are due already. */
+export function afterRateLimit(
+  job: JobRun,
+  { queue, until }: Hold,
+  carry: string | undefined,
+): JobUpdate {
+  const paused = afterPause(job, { until: { due_ms: until }, carry })
+  const note = `rate limited: ${describeQueue(queue)} is on hold`
+  return { ...paused, note: paused.note === undefined ? note : `${note}; ${paused.note}` }
 }
 
 /** The handler called `run.restart`. */

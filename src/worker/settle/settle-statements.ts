@@ -10,6 +10,7 @@ import {
   moveJobs,
   UPDATES,
 } from './move-leases.ts'
+import type { StoredQueue } from '../../core/stored-queue.ts'
 
 /**
  * What becomes of a job after a run (`outcome.ts` decides). Fields that are omitted are NULL in
@@ -77,7 +78,7 @@ export interface MovedRow {
 export interface SettledRow extends MovedRow {
   readonly outcome: JobUpdate['outcome'] | 'cancelled'
   readonly kind: string
-  readonly queue: string
+  readonly queue: StoredQueue
   /** Who ran it. */
   readonly worker: string
   readonly dedup_key: string | null

@@ -9,6 +9,7 @@ import type { ClaimedRow } from '../claim/claim-statements.ts'
 import type { CompleteAlikeParams } from './complete-statements.ts'
 import { hasNoData } from './outcome.ts'
 import type { FollowUpRow, JobUpdate, JobUpdateRow, SettledRow } from './settle-statements.ts'
+import { queueOf } from '../../core/stored-queue.ts'
 
 /**
  * What to write of a run that has ended. It also has the fields of a settled row: a statement returns
@@ -96,7 +97,7 @@ export function sameCompletions(
 
 /** What the span of a statement needs to know of a settlement. */
 export function tracedSettlement({ queue, options }: Settlement): SettledRun {
-  return { queue, context: traceContextOf(options) }
+  return { queue: queueOf(queue), context: traceContextOf(options) }
 }
 
 /** The approximate size of its row: the strings, and 100 bytes for the rest. */

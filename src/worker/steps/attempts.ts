@@ -14,7 +14,7 @@ import { DEFAULT_STEP_BACKOFF } from '../../jobs/define/step-options.ts'
 import type { AttemptSettings } from '../../jobs/define/step-options.ts'
 import { isFinal } from '../final-errors.ts'
 import { isInstance } from '../is-instance.ts'
-import { controlErrorOf, GiveUp, RetryIn } from '../settle/control-errors.ts'
+import { controlErrorOf, GiveUp, RetryIn, RateLimited } from '../settle/control-errors.ts'
 import { isShutdown } from '../settle/interruptions.ts'
 import { isTableError } from '../settle/table-errors.ts'
 import type { Backoff } from './backoffs.ts'
@@ -110,7 +110,8 @@ async function attempt(attempts: Attempts, previous: StepRow): Promise<void> {
     is_last_attempt: null,
   }
   // Only an attempt whose loss would end the step or the job costs this write.
-  if (isLast || host.failures + 1 >= host.policy.failures) {
+  const isMarked = isLast || host.failures + 1 >= host.policy.failures
+  if (isMarked) {
     await recorder.save({ ...row, failures: number - 1, is_last_attempt: true })
     recorder.throwIfStopped()
   }
@@ -129,6 +130,11 @@ async function attempt(attempts: Attempts, previous: StepRow): Promise<void> {
   }
   if (thrown === undefined || recorder.isOver) return undefined
   const { error } = thrown
+  // It uses up no attempt, and the handler must not take it for the failure of the step.
+  if (isInstance(error, RateLimited)) {
+    if (isMarked) await recorder.save({ ...row, failures: number - 1 })
+    throw error
+  }
   if (endsRun(host, error)) {
     const { reason } = host.stop
     if (reason instanceof CancelledError || reason instanceof ShutdownError)

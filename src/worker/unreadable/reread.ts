@@ -62,9 +62,7 @@ export function createReread({ clock, lane, setup, hintUntil, onFailure }: Rerea
   }
 
   async function check(): Promise<void> {
-    const { names, prefixes } = setup.served
-    if (names !== null) await checkQueues(names)
-    for (const prefix of prefixes) await checkQueuesWithPrefix(prefix)
+    for (const prefix of setup.served.prefixes) await checkQueuesWithPrefix(prefix)
   }
 
   /** Checks all queues whose names have this prefix. */

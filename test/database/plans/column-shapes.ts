@@ -87,6 +87,7 @@ export const LOST = {
   spared: 'int4',
 } as const
 export const HIDDEN = {
+  has_groups: 'bool',
   queue: 'text',
   level: 'int4',
   lane: 'int4',
@@ -116,6 +117,8 @@ export const KEY_LOOKUP = {
   carry: 'text',
 } as const
 export const EXPLAINED = {
+  group_paused_at: 'float8',
+  capacity: 'text',
   state: 'text',
   kind: 'text',
   queue: 'text',
@@ -232,6 +235,7 @@ export const CLAIM_RESULT = {
   is_truncated: 'bool',
 } as const
 export const CLAIMED = {
+  has_groups: 'bool',
   job_id: 'text',
   run: 'int4',
   claim: 'int4',

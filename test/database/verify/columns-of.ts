@@ -1,11 +1,12 @@
 import type { Statement } from '../../../src/database/statement.ts'
+import type { StoredQueue } from '../../../src/core/stored-queue.ts'
 
 type Columns<Result> = [Result] extends [never]
   ? Readonly<Record<string, never>>
   : { readonly [Column in keyof Result]-?: TypeOf<Result[Column]> }
 
 type TypeOf<Value> =
-  Exclude<Value, null> extends string
+  Exclude<Value, null> extends StoredQueue
     ? 'text'
     : Exclude<Value, null> extends number
       ? 'int4' | 'float8'

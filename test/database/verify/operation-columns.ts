@@ -48,12 +48,18 @@ export const operationColumns: readonly Described[] = [
     with_transactions: 'float8',
   }),
   columnsOf(present.forgetWorker, { worker: 'text' }),
-  columnsOf(queueing.readQueues, { queue: 'text', paused_at: 'float8', defaults: 'text' }),
+  columnsOf(queueing.readQueues, {
+    queue: 'text',
+    paused_at: 'float8',
+    defaults: 'text',
+    limits_version: 'text',
+  }),
   columnsOf(queueing.listQueues, {
     queue: 'text',
     paused_at: 'float8',
     paused_by: 'text',
     paused_why: 'text',
+    is_restricted: 'bool',
     defaults: 'text',
   }),
   columnsOf(listDecisions, {

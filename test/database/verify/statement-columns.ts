@@ -100,6 +100,7 @@ import * as leases from '../../../src/worker/lease/lease-statements.ts'
 import * as refusing from '../../../src/worker/unreadable/unreadable-statements.ts'
 import * as seeking from '../../../src/worker/claim/queues/queue-statements.ts'
 import * as settling from '../../../src/worker/settle/settle-statements.ts'
+import { limitColumns } from './limit-columns.ts'
 
 const HELD = { ...MOVED, lease_ends_at: 'float8' } as const
 const LAPSED = {
@@ -125,6 +126,7 @@ export const COLUMNS: Readonly<Record<string, Readonly<Record<string, string>>>>
     ...statisticsColumns,
     ...operationColumns,
     ...workflowColumns,
+    ...limitColumns,
     columnsOf(sampleClock, { database_time: 'float8' }),
     columnsOf(describedStatement, { types: 'text' }),
     columnsOf(notifyEvents, { sent: 'int4' }),
@@ -259,8 +261,13 @@ export const COLUMNS: Readonly<Record<string, Readonly<Record<string, string>>>>
     columnsOf(streamAdmin.listStreams, STREAM),
     columnsOf(streamAdmin.listConsumers, LISTED_CONSUMER),
     columnsOf(streamAdmin.trimEvents, { removed: 'int4', looked_until: 'float8' }),
-    columnsOf(looking.nextDue, { due_at: 'float8' }),
-    columnsOf(looking.pollAll, { due_at: 'float8', queues: 'text', fire_at: 'float8' }),
+    columnsOf(looking.nextDue, { due_at: 'float8', has_groups: 'bool' }),
+    columnsOf(looking.pollAll, {
+      due_at: 'float8',
+      has_groups: 'bool',
+      queues: 'text',
+      fire_at: 'float8',
+    }),
     columnsOf(seeking.seekQueues, SEEK_RESULT),
     columnsOf(seeking.nextDueByQueue, { queue: 'text', due_at: 'float8' }),
     columnsOf(looking.lookBeforeMarks, HIDDEN),

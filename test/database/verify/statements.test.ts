@@ -78,6 +78,9 @@ describe.each(statements.map((each) => [each.name, each] as const))('%s', (name,
       'signals',
       'children',
       'suspensions',
+      'queue_limits',
+      'limit_usage',
+      'queue_capacity',
       ...sequencesOf(expectedCatalogue()).map((sequence) => sequence.name),
     ])
     expect(tables.map(([, table = '']) => table).filter((table) => !known.has(table))).toEqual([])
@@ -141,14 +144,17 @@ describe("the database's clock", () => {
     ])
   })
 
-  test('is read in the migrations only by the SQL function for triggers', () => {
+  test('is read in the migrations only by the SQL functions for triggers', () => {
     const folder = new URL('../../../src/database/migrations/', import.meta.url)
     const files = readdirSync(folder).filter((file) => file.endsWith('.sql'))
     expect(files.length).toBeGreaterThan(1)
     const reading = files.filter((file) => {
       const text = readFileSync(new URL(file, folder), 'utf8').replaceAll(/--.*$/gm, '')
       return CLOCK.test(
-        text.replace(/create (?:or replace )?function millrace\.enqueue\([\s\S]*?\$body\$;/, ''),
+        text.replace(
+          /create (?:or replace )?function millrace\.enqueue(?:_in_group)?\([\s\S]*?\$body\$;/,
+          '',
+        ),
       )
     })
     expect(reading).toEqual([])

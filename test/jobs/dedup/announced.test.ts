@@ -7,6 +7,7 @@ import { setup } from '../../support/mill.ts'
 import type { Setup } from '../../support/mill.ts'
 import { claimWithSql } from '../../support/transitions.ts'
 import { until } from '../../support/until.ts'
+import { storedText } from '../../../src/core/stored-queue.ts'
 
 const greet = defineJob('greet', { input: typed<{ n: number }>() })
 
@@ -55,7 +56,7 @@ test('a statement with many jobs announces each queue once, with its earliest du
     delay: 1_000 + n,
   }))
   const hints = (await received()).map(parseHint).filter((hint) => hint?.type === 'due')
-  expect(hints.map((hint) => hint?.queue ?? '').toSorted()).toEqual(['even', 'odd'])
+  expect(hints.map((hint) => storedText(hint?.queue ?? '')).toSorted()).toEqual(['even', 'odd'])
   const [even = 0, odd = 0] = ['even', 'odd'].map((queue) =>
     Number(hints.find((hint) => hint?.queue === queue)?.dueAt),
   )

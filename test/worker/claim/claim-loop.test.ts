@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest'
 import { createManualClock } from '../../../src/core/time/manual-clock.ts'
-import type { Claim, Claimer } from '../../../src/worker/claim/claimer.ts'
+import type { Claim, Claimer } from '../../../src/worker/claim/claimer-types.ts'
 import { createClaimLoop } from '../../../src/worker/claim/claim-loop.ts'
 import type { ClaimLoopOptions } from '../../../src/worker/claim/claim-loop.ts'
 import { createScanPositions } from '../../../src/worker/claim/scan-positions.ts'
@@ -78,7 +78,7 @@ const NOTHING: Claim = { jobs: [], hasMore: false }
 function createOptions(claim: Claimer['claim'], slots: Slots): ClaimLoopOptions {
   const claimer: Claimer = {
     claim,
-    returnLostClaims: () => Promise.resolve(),
+    catchUp: () => Promise.resolve(),
     nextDue: () => Promise.resolve(null),
     scanFromStart: () => undefined,
     rescan: () => Promise.resolve(false),

@@ -7,6 +7,7 @@ import { defineJob } from '../../../src/index.ts'
 import { manualSetup, NOON } from '../../support/mill.ts'
 import { watchStatements } from '../../support/statements.ts'
 import { until } from '../../support/until.ts'
+import { storedText } from '../../../src/core/stored-queue.ts'
 
 const range = (length: number): number[] => Array.from({ length }, (_, index) => index)
 
@@ -19,7 +20,11 @@ function rowsOf(
   )
   const positions = createScanPositions()
   for (const [queue, level, lane] of moved) {
-    const probe = { queue: `q${queue}`, level, lane: lanes[lane % lanes.length]?.key ?? '' }
+    const probe = {
+      queue: `q${storedText(queue)}`,
+      level,
+      lane: lanes[lane % lanes.length]?.key ?? '',
+    }
     positions.scanned(probe, { last: undefined, exhausted: true, now: NOON })
   }
   const space = { queues: range(10).map((n) => `q${n}`), lanes, queueCaps: new Map() }

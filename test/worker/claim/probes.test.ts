@@ -187,11 +187,21 @@ test('a row that a scan missed lowers the position of its probe alone', () => {
   const positions = createScanPositions()
   recordScan(plan(plain), [], { space: plain, positions, now: NOW, limit: 10 })
   const lane = plain.lanes[0]?.key ?? ''
-  const hidden = { queue: 'a', level: 3, lane: 0, due_at: 11, job_id: 'Q', worked: 1 }
+  const hidden = {
+    queue: 'a',
+    level: 3,
+    lane: 0,
+    due_at: 11,
+    job_id: 'Q',
+    worked: 1,
+    has_groups: false,
+  }
   expect(lowerPositions([hidden], plain, positions)).toBe(true)
   expect(positions.of({ queue: 'a', level: 3, lane })).toEqual({ due: 11, id: 'Q' })
   expect(positions.of({ queue: 'a', level: 4, lane }).due).toBe(NOW - 250)
-  expect(lowerPositions([{ queue: null, worked: 1 }], plain, positions)).toBe(false)
+  expect(lowerPositions([{ queue: null, worked: 1, has_groups: false }], plain, positions)).toBe(
+    false,
+  )
 })
 
 test('no scan position ever passes a due job that could have been claimed and was not', () => {

@@ -20,7 +20,8 @@ function createFixture(lane: Lane): {
   const recordingLane: Lane = {
     ...lane,
     run(statement, params) {
-      sent.push(String(params['ids']))
+      const { ids } = params
+      if (typeof ids === 'string') sent.push(ids)
       return lane.run(statement, params)
     },
   }

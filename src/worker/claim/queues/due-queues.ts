@@ -1,5 +1,10 @@
 import type { Clock } from '../../../core/time/clock.ts'
 import { createDueTimes } from './due-times.ts'
+import type { StoredQueue } from '../../../core/stored-queue.ts'
+import { createQueueRotation } from './queue-rotation.ts'
+import type { Groups } from './queue-rotation.ts'
+import type { LimitedQueues } from '../limits/limited-queues.ts'
+import type { LimitWaits } from '../limits/limit-waits.ts'
 
 /**
  * Remembers which queues may have due jobs, for a worker that serves more queues than a claim can
@@ -16,35 +21,42 @@ export interface DueQueues {
    * The queue has a job due then, in these probes; by default in any. Returns whether that was not known
    * yet.
    */
-  add(queue: string, due: number, probes?: readonly number[]): boolean
+  add(queue: StoredQueue, due: number, probes?: readonly number[]): boolean
   /**
-   * The first queues that may be probed now, within the limits on queues and on their total probes.
+   * The first queues that may be probed now, within the limits on queues and on their total probes. A queue that has
+   * groups or limits gets a claim of its own: then these are its groups.
    */
-  next(budget: ClaimBudget, mayProbe: MayProbe): readonly string[]
+  next(budget: ClaimBudget, mayProbe: MayProbe): readonly StoredQueue[]
+  /** How many queues may have due jobs. Groups do not count. */
+  readonly queueCount: number
   /** The probes in which the queue may have due jobs. */
-  probesOf(queue: string): readonly number[]
+  probesOf(queue: StoredQueue): readonly number[]
   /**
    * A claim starts. What is added until it returns is kept, because the claim may not have seen those jobs.
    *
    */
   beginScan(): void
   /** A claim has returned, with this result for each queue that it probed. */
-  scanned(results: ReadonlyMap<string, QueueResult>): void
+  scanned(results: ReadonlyMap<StoredQueue, QueueResult>): void
   /** The queues that returned all their due jobs. When their next jobs are due is not known. */
-  readonly emptied: ReadonlySet<string>
+  readonly emptied: ReadonlySet<StoredQueue>
   /** Removes and returns up to `limit` of them, to query when their next jobs are due. */
-  takeEmptied(limit: number): readonly string[]
+  takeEmptied(limit: number): readonly StoredQueue[]
   /** Puts them back after that query failed. */
-  restoreEmptied(emptied: readonly string[]): void
+  restoreEmptied(emptied: readonly StoredQueue[]): void
   /** The queues that returned jobs and may have more. */
-  readonly busy: ReadonlySet<string>
+  readonly busy: ReadonlySet<StoredQueue>
   /** The few queues that returned jobs last, the latest at the end. */
-  readonly recent: ReadonlySet<string>
+  readonly recent: ReadonlySet<StoredQueue>
   /** When the next job is due in a queue that has no due jobs now; null if none is known. */
   readonly nextDue: number | null
 }
 
-export type MayProbe = (queue: string, probes: readonly number[]) => boolean
+export type MayProbe = (queue: StoredQueue, probes: readonly number[]) => boolean
+
+export type KnownLimits = Pick<LimitedQueues, 'has'> & {
+  readonly waits: Pick<LimitWaits, 'has' | 'watch'>
+}
 
 export interface ClaimBudget {
   readonly queues: number
@@ -58,26 +70,34 @@ export interface QueueResult {
 }
 
 const MAX_RECENT = 10
+const MIN_LIMITED_GROUPS = 10
 
-export function createDueQueues(clock: Pick<Clock, 'now'>, probes: number): DueQueues {
+export function createDueQueues(
+  clock: Pick<Clock, 'now'>,
+  probes: number,
+  limits?: KnownLimits,
+): DueQueues {
   const all = Array.from({ length: probes }, (_, probe) => probe)
-  /**
-   * The queues that may have due jobs, in the order of their turns, each with the probes that may find
-   * them.
-   */
-  const dueNow = new Map<string, readonly number[]>()
-  const dueLater = new Map<string, number>()
+  /** The queues and groups that may have due jobs, each with the probes that may find them. */
+  const dueNow = new Map<StoredQueue, readonly number[]>()
+  const dueLater = new Map<StoredQueue, number>()
   const byTime = createDueTimes()
-  const emptied = new Set<string>()
-  const busy = new Set<string>()
-  const recent = new Set<string>()
-  let addedSinceScan = new Set<string>()
+  const emptied = new Set<StoredQueue>()
+  const busy = new Set<StoredQueue>()
+  const recent = new Set<StoredQueue>()
+  const rotation = createQueueRotation()
+  let addedSinceScan = new Set<StoredQueue>()
 
-  function addDue(queue: string, added: readonly number[]): boolean {
+  limits?.waits.watch((queue) => {
+    if (dueNow.has(queue)) rotation.add(queue, false)
+  })
+
+  function addDue(queue: StoredQueue, added: readonly number[]): boolean {
     addedSinceScan.add(queue)
     const known = dueNow.get(queue)
     if (known === undefined) {
       dueNow.set(queue, added)
+      rotation.add(queue, true)
       return true
     }
     const missing = added.filter((probe) => !known.includes(probe))
@@ -85,7 +105,7 @@ export function createDueQueues(clock: Pick<Clock, 'now'>, probes: number): DueQ
     return missing.length > 0
   }
 
-  function addLater(queue: string, due: number): boolean {
+  function addLater(queue: StoredQueue, due: number): boolean {
     if (due === Number.POSITIVE_INFINITY || (dueLater.get(queue) ?? due + 1) <= due) return false
     dueLater.set(queue, due)
     byTime.add(due, queue)
@@ -103,17 +123,64 @@ export function createDueQueues(clock: Pick<Clock, 'now'>, probes: number): DueQ
     }
   }
 
-  function remember(queue: string): void {
+  function remember(queue: StoredQueue): void {
     recent.delete(queue)
     recent.add(queue)
     const [first = queue] = recent
     if (recent.size > MAX_RECENT) recent.delete(first)
   }
 
-  function removeEmpty(queue: string): void {
+  function removeEmpty(queue: StoredQueue): void {
     dueNow.delete(queue)
+    rotation.remove(queue)
     busy.delete(queue)
     emptied.add(queue)
+  }
+
+  function nextQueues(budget: ClaimBudget, mayProbe: MayProbe): readonly StoredQueue[] {
+    const found: StoredQueue[] = []
+    let probeCount = 0
+    for (const [queue, groups] of rotation.queues) {
+      if (found.length >= budget.queues || probeCount >= budget.probes) break
+      const isAlone = groups !== null || limits?.has(queue) === true
+      if (isAlone && found.length > 0) continue
+      if (groups !== null) {
+        const names = mayProbe(queue, all) ? nextGroups(queue, groups, { budget, mayProbe }) : []
+        if (names.length > 0) return names
+        continue
+      }
+      const where = dueNow.get(queue) ?? all
+      if (!mayProbe(queue, where)) continue
+      if (isAlone) return [queue]
+      found.push(queue)
+      probeCount += where.length
+    }
+    return found
+  }
+
+  function nextGroups(
+    queue: string,
+    groups: Groups,
+    { budget, mayProbe }: { readonly budget: ClaimBudget; readonly mayProbe: MayProbe },
+  ): readonly StoredQueue[] {
+    // A limit may allow far fewer jobs than there are free slots, and each probed group costs a row lock.
+    const useful =
+      limits?.has(queue) === true
+        ? Math.max(MIN_LIMITED_GROUPS, 2 * groups.lastServed)
+        : budget.queues
+    const found = new Set<StoredQueue>()
+    let probeCount = 0
+    for (const name of groups.inOrder()) {
+      if (found.size >= Math.min(useful, budget.queues) || probeCount >= budget.probes) break
+      const where = dueNow.get(name) ?? all
+      // It comes back when its wait ends, so that many waiting groups cost nothing.
+      if (name !== queue && limits?.waits.has(name) === true) rotation.remove(name)
+      else if (!found.has(name) && mayProbe(name, where)) {
+        found.add(name)
+        probeCount += where.length
+      }
+    }
+    return [...found]
   }
 
   return {
@@ -121,21 +188,20 @@ export function createDueQueues(clock: Pick<Clock, 'now'>, probes: number): DueQ
       due <= clock.now() ? addDue(queue, where) : addLater(queue, due),
     next(budget, mayProbe) {
       promoteDue()
-      const found: string[] = []
-      let probeCount = 0
-      for (const [queue, where] of dueNow) {
-        if (found.length >= budget.queues || probeCount >= budget.probes) break
-        if (!mayProbe(queue, where)) continue
-        found.push(queue)
-        probeCount += where.length
-      }
-      return found
+      return nextQueues(budget, mayProbe)
+    },
+    get queueCount() {
+      return rotation.queues.size
     },
     probesOf: (queue) => dueNow.get(queue) ?? all,
     beginScan() {
       addedSinceScan = new Set()
     },
     scanned(results) {
+      // A queue goes to the end only if it returned jobs. Otherwise it keeps its turn.
+      rotation.served(
+        [...results].flatMap(([queue, { returnedJobs }]) => (returnedJobs ? [queue] : [])),
+      )
       for (const [queue, { returnedJobs, empty }] of results) {
         if (returnedJobs) remember(queue)
         const known = dueNow.get(queue) ?? all
@@ -144,17 +210,14 @@ export function createDueQueues(clock: Pick<Clock, 'now'>, probes: number): DueQ
           removeEmpty(queue)
           continue
         }
-        // It goes to the end only if it returned jobs. Otherwise it keeps its turn.
-        if (returnedJobs) {
-          dueNow.delete(queue)
-          busy.add(queue)
-        }
+        if (returnedJobs) busy.add(queue)
+        if (!dueNow.has(queue)) rotation.add(queue, false)
         dueNow.set(queue, left)
       }
     },
     emptied,
     takeEmptied(limit) {
-      const taken = [...emptied].slice(0, limit)
+      const taken = firstOf(emptied, limit)
       for (const queue of taken) emptied.delete(queue)
       return taken
     },
@@ -167,4 +230,14 @@ export function createDueQueues(clock: Pick<Clock, 'now'>, probes: number): DueQ
       return byTime.first
     },
   }
+}
+
+/** Without copying the rest, which may be very many. */
+export function firstOf<T>(items: Iterable<T>, limit: number): readonly T[] {
+  const first: T[] = []
+  for (const item of items) {
+    if (first.length >= limit) break
+    first.push(item)
+  }
+  return first
 }

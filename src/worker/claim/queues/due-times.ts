@@ -1,15 +1,17 @@
+import type { StoredQueue } from '../../../core/stored-queue.ts'
+
 /** Names and when they are due, the earliest first. A binary heap, because there may be many thousands. */
 export interface DueTimes {
-  add(due: number, name: string): void
+  add(due: number, name: StoredQueue): void
   /** When the first one is due; null if there is none. */
   readonly first: number | null
   /** Removes and returns those that are due by then. */
-  until(now: number): readonly string[]
+  until(now: number): readonly StoredQueue[]
 }
 
 interface Entry {
   readonly due: number
-  readonly name: string
+  readonly name: StoredQueue
 }
 
 export function createDueTimes(): DueTimes {
@@ -29,7 +31,7 @@ export function createDueTimes(): DueTimes {
     if (a !== undefined && b !== undefined) [entries[one], entries[other]] = [b, a]
   }
 
-  function pop(): string {
+  function pop(): StoredQueue {
     const name = entries[0]?.name ?? ''
     const last = entries.pop()
     if (last !== undefined && entries.length > 0) entries[0] = last
@@ -56,7 +58,7 @@ export function createDueTimes(): DueTimes {
       return entries[0]?.due ?? null
     },
     until(now) {
-      const names: string[] = []
+      const names: StoredQueue[] = []
       while (dueAt(0) <= now) names.push(pop())
       return names
     },

@@ -7,22 +7,24 @@ import { probeParams } from '../probe-params.ts'
 import { planClaim, PRIORITIES } from '../probes.ts'
 import type { ClaimPlan, ProbeSpace, Room } from '../probes.ts'
 import type { ScanPositions } from '../scan-positions.ts'
-import { createDueQueues } from './due-queues.ts'
-import type { MayProbe, QueueResult } from './due-queues.ts'
+import { createDueQueues, firstOf } from './due-queues.ts'
+import type { MayProbe, QueueResult, KnownLimits } from './due-queues.ts'
 import { nextDueByQueue, seekQueues } from './queue-statements.ts'
-import type { FoundJob } from './queue-statements.ts'
+import type { FoundJob, SearchStart } from './queue-statements.ts'
 import type { ServedQueues } from './served-queues.ts'
+import type { StoredQueue } from '../../../core/stored-queue.ts'
+import { hasGroup } from '../../../core/stored-queue.ts'
 
 /**
  * Finds the queues that have due jobs, so that claims probe only those. It is used by workers that
- * serve all queues, those of a pattern, or very many. Mostly notifications name the queues. Those
+ * serve all queues, those of a pattern, very many, or any with groups or limits. Mostly notifications name the queues. Those
  * without a notification are found by a search through all queues, which runs concurrently with the
  * claims.
  */
 export interface QueueFinder {
   /** The queue has a job that is due then. Lowers its scan positions, too. */
-  markQueueDue(queue: string, due: number): void
-  /** Whether it has searched at all. Before that it knows nothing. */
+  markQueueDue(queue: StoredQueue, due: number): void
+  /** Whether it knows anything. A worker that names its queues need not wait for the first search. */
   readonly hasSearched: boolean
   /**
    * Queries when the next jobs are due in queues that were emptied, at most once a second. A worker calls
@@ -31,15 +33,17 @@ export interface QueueFinder {
    */
   refreshDueTimes(): Promise<void>
   /** The queues to probe in a claim of `limit` jobs, in the order of their turns. */
-  next(limit: number, room: Room): readonly string[]
+  next(limit: number, room: Room): readonly StoredQueue[]
+  /** How many queues may have due jobs. Groups do not count. */
+  readonly queueCount: number
   /** Whether there may be due jobs. */
-  mayHave(queue: string, priority: number, lane: number): boolean
+  mayHave(queue: StoredQueue, priority: number, lane: number): boolean
   /**
    * The queues whose priorities may have to take turns: the next few, and all that may have more than they
    * returned.
    *
    */
-  busy(room: Room): readonly string[]
+  busy(room: Room): readonly StoredQueue[]
   /** Whether any queue may have due jobs that the worker can run now. */
   hasNext(room: Room): boolean
   beginScan(): void
@@ -69,6 +73,7 @@ export interface QueueFinderOptions {
   readonly positions: ScanPositions
   /** Whether notifications arrive. By default it relies on them. */
   readonly isListening?: () => boolean
+  readonly limits?: KnownLimits | undefined
   readonly claimLane: Lane
   /** For searches, which may be slow. */
   readonly scanLane: Lane
@@ -79,6 +84,7 @@ const MAX_PROBES = 2_000
 const MIN_QUEUES = 10
 const MAX_QUERIED_QUEUES = 1_000
 const REFRESH_INTERVAL_MS = 1_000
+const POLL_INTERVAL_MS = 900
 // A search finds jobs that are due within this time. A worker sleeps for half of that at most.
 const HORIZON_MS = 60_000
 const PRIORITIES_PER_SEARCH = 20_000
@@ -87,29 +93,41 @@ const ROOM_FOR_ALL: Room = {
   freeOfQueue: () => Number.POSITIVE_INFINITY,
 }
 
-/** Null if each claim probes all queues of the worker. */
-export function createQueueFinder(options: QueueFinderOptions): QueueFinder | null {
-  const { clock, served, space, positions } = options
-  if (served.names !== null) return null
-  const due = createDueQueues(clock, PRIORITIES.length * space.lanes.length)
+export function createQueueFinder(options: QueueFinderOptions): QueueFinder {
+  const { clock, served, space, positions, limits } = options
+  const due = createDueQueues(clock, PRIORITIES.length * space.lanes.length, limits)
   const lanes = JSON.stringify(space.lanes.map(({ kinds }, lane) => ({ lane, kinds })))
   /** How many queues can be probed for all priorities and lanes. */
   const maxQueues = Math.ceil(MAX_PROBES / PRIORITIES.length / space.lanes.length)
-  let hasSearched = false
+  let hasSearched = served.names !== null
   let nextRefreshAt = 0
+  let nextPollAt = 0
+  for (const queue of served.names ?? []) due.add(queue, clock.now())
+
+  /** Without notifications it queries the named queues each second. A search through many groups is too rare for them. */
+  async function pollNamed(): Promise<void> {
+    if (served.names === null || options.isListening?.() !== false || clock.elapsed() < nextPollAt)
+      return
+    nextPollAt = clock.elapsed() + POLL_INTERVAL_MS
+    await queryNextDue(served.names)
+  }
+
+  async function queryNextDue(queues: readonly StoredQueue[]): Promise<void> {
+    const plan = planClaim(
+      { ...space, queues },
+      { slots: ROOM_FOR_ALL, positions, turn: 0, limit: 1 },
+    )
+    const rows = await options.claimLane.run(nextDueByQueue, probeParams(plan.rows))
+    for (const row of rows) if (row.due_at !== null) due.add(row.queue, row.due_at)
+  }
 
   /** Queries when the next jobs are due in the emptied queues. */
   async function queryEmptied(): Promise<void> {
     nextRefreshAt = clock.elapsed() + REFRESH_INTERVAL_MS
     const queues = due.takeEmptied(maxQueues)
     if (queues.length === 0) return
-    const plan = planClaim(
-      { ...space, queues },
-      { slots: ROOM_FOR_ALL, positions, turn: 0, limit: 1 },
-    )
     try {
-      const rows = await options.claimLane.run(nextDueByQueue, probeParams(plan.rows))
-      for (const row of rows) if (row.due_at !== null) due.add(row.queue, row.due_at)
+      await queryNextDue(queues)
     } catch (error) {
       due.restoreEmptied(queues)
       throw error
@@ -131,7 +149,11 @@ export function createQueueFinder(options: QueueFinderOptions): QueueFinder | nu
 
   async function searchAll(): Promise<ScanResult> {
     const until = instantText(clock.now() + HORIZON_MS)
-    let starts = served.prefixes.map((text) => ({ beginning: text, queue: text, level: -1 }))
+    let starts: readonly SearchStart[] = served.prefixes.map((text) => ({
+      beginning: text,
+      queue: text,
+      level: -1,
+    }))
     let found = false
     let worked = 0
     while (starts.length > 0) {
@@ -169,7 +191,7 @@ export function createQueueFinder(options: QueueFinderOptions): QueueFinder | nu
       ({ capped, kinds }) => !capped || room.freeOfKind(kinds[0] ?? '') > 0,
     )
     return (queue, probes) =>
-      room.freeOfQueue(queue) > 0 && probes.some((probe) => open[probe % open.length] === true)
+      probes.some((probe) => open[probe % open.length] === true) && room.freeOfQueue(queue) > 0
   }
 
   function hasNext(room: Room): boolean {
@@ -185,6 +207,7 @@ export function createQueueFinder(options: QueueFinderOptions): QueueFinder | nu
       return hasSearched
     },
     async refreshDueTimes() {
+      await pollNamed()
       if (clock.elapsed() >= nextRefreshAt && due.emptied.size <= maxQueues) await queryEmptied()
     },
     next(limit, room) {
@@ -193,19 +216,26 @@ export function createQueueFinder(options: QueueFinderOptions): QueueFinder | nu
       const found = due.next({ queues, probes: MAX_PROBES }, isOpen)
       if (found.length > 0 || options.isListening?.() !== false) return found
       // Without notifications the worker probes the queues that had jobs recently.
-      return [...due.recent].filter((queue) => isOpen(queue, due.probesOf(queue)))
+      return [...due.recent].filter(
+        (queue) =>
+          !hasGroup(queue) && limits?.has(queue) !== true && isOpen(queue, due.probesOf(queue)),
+      )
     },
     mayHave: (queue, priority, lane) => due.probesOf(queue).includes(probeOf(priority, lane)),
     busy(room) {
       const next = due.next({ queues: MIN_QUEUES, probes: MAX_PROBES }, createProbeFilter(room))
-      return [...new Set([...next, ...due.busy])].slice(0, maxQueues)
+      return [...new Set([...next, ...firstOf(due.busy, maxQueues)])].slice(0, maxQueues)
     },
     hasNext,
+    get queueCount() {
+      return due.queueCount
+    },
     beginScan: due.beginScan,
     scanned(plan, claimed, left) {
       due.scanned(resultsOf(plan, { claimed, left, probeOf }))
     },
     async nextDue(room) {
+      await pollNamed()
       while (due.emptied.size > 0 && due.emptied.size <= MAX_QUERIED_QUEUES) await queryEmptied()
       return hasNext(room) ? clock.now() : due.nextDue
     },
@@ -225,9 +255,9 @@ interface Scan {
 function resultsOf(
   { rows, rotated }: ClaimPlan,
   { claimed, left, probeOf }: Scan,
-): ReadonlyMap<string, QueueResult> {
+): ReadonlyMap<StoredQueue, QueueResult> {
   const withJobs = new Set(claimed.map(({ queue }) => queue))
-  const results = new Map<string, QueueResult & { readonly empty: Set<number> }>()
+  const results = new Map<StoredQueue, QueueResult & { readonly empty: Set<number> }>()
   for (const { queue, level, lane } of rows) {
     const result = results.get(queue) ?? { returnedJobs: withJobs.has(queue), empty: new Set() }
     results.set(queue, result)

@@ -2,12 +2,13 @@ import { statement, ELAPSED_MS } from '../../../database/statement.ts'
 import type { Statement } from '../../../database/statement.ts'
 import { SOONEST } from '../peek-statements.ts'
 import type { PeekParams } from '../peek-statements.ts'
+import type { StoredQueue } from '../../../core/stored-queue.ts'
 
 /** Where a search for queues starts: after this priority of this queue. */
 export interface SearchStart {
   /** Only queues whose names have this prefix are searched. */
   readonly beginning: string
-  readonly queue: string
+  readonly queue: StoredQueue
   readonly level: number
 }
 
@@ -110,7 +111,7 @@ left join found f on all_walked.found > 0`,
 )
 
 // Like next_due, but for each queue.
-export const nextDueByQueue: Statement<PeekParams, { queue: string; due_at: number | null }> =
+export const nextDueByQueue: Statement<PeekParams, { queue: StoredQueue; due_at: number | null }> =
   statement(
     'next_due_by_queue',
     `

@@ -4,6 +4,8 @@ import {
   unescapeQueueName,
   createQueueMatcher,
 } from '../../../core/queue-patterns.ts'
+import { hasGroup, queueOf, storedText } from '../../../core/stored-queue.ts'
+import type { StoredQueue } from '../../../core/stored-queue.ts'
 
 /**
  * The queues that a worker claims from. If they are few names, each claim probes all of them.
@@ -12,9 +14,10 @@ import {
 export interface ServedQueues {
   /** The queues that each claim probes; null if the worker first finds those with due jobs. */
   readonly names: readonly string[] | null
-  /** The worker searches the queues whose names have one of these prefixes. */
+  /** A search reads the queues and groups whose stored names have one of these prefixes. */
   readonly prefixes: readonly string[]
-  has(queue: string): boolean
+  /** A worker serves all groups of its queues. */
+  has(queue: StoredQueue): boolean
 }
 
 /** How many runs a queue may have at once, for queues with a limit. */
@@ -29,10 +32,14 @@ export function servedQueues(entries: readonly string[]): ServedQueues {
   const patterns = entries.filter(isPattern).map(createQueueMatcher)
   const names = new Set(entries.filter((entry) => !isPattern(entry)).map(unescapeQueueName))
   const areFew = patterns.length === 0 && names.size <= MAX_NAMED_QUEUES
+  const matches = (queue: string): boolean =>
+    names.has(queue) || patterns.some((each) => each(queue))
   return {
     names: areFew ? [...names] : null,
-    prefixes: areFew ? [] : prefixesOf(entries),
-    has: (queue) => names.has(queue) || patterns.some((matches) => matches(queue)),
+    prefixes: prefixesOf(entries),
+    // A queue of an earlier release may have the separator in its name.
+    has: (stored) =>
+      matches(queueOf(stored)) || (hasGroup(stored) && names.has(storedText(stored))),
   }
 }
 

@@ -5,6 +5,7 @@ import { createDueQueues } from '../../../../src/worker/claim/queues/due-queues.
 import type { DueQueues, QueueResult } from '../../../../src/worker/claim/queues/due-queues.ts'
 import { createDueTimes } from '../../../../src/worker/claim/queues/due-times.ts'
 import { NOON } from '../../../support/mill.ts'
+import { storedText } from '../../../../src/core/stored-queue.ts'
 
 const BUDGET = { queues: 99, probes: 99 }
 const ANY = (): boolean => true
@@ -12,7 +13,7 @@ const EMPTY: QueueResult = { returnedJobs: false, empty: new Set([0]) }
 const MORE: QueueResult = { returnedJobs: true, empty: new Set() }
 
 function queueOrder(due: DueQueues): string {
-  return due.next(BUDGET, ANY).join(' ')
+  return due.next(BUDGET, ANY).map(storedText).join(' ')
 }
 
 test('queues come in the order of their due times, those of one time together', () => {

@@ -1,0 +1,36 @@
+import type { RelationDescriptions } from './text.ts'
+
+const QUEUE = 'The queue, or the queue, U+001F and a group.'
+
+export const LIMIT_TABLES: RelationDescriptions = {
+  queue_limits: {
+    about:
+      'The limits and the hold of a queue or a group. A row makes a queue limited, and a group has one only if its queue does.',
+    columns: {
+      queue: QUEUE,
+      declared: 'The limits from the code: `concurrency`, `rate`, `groupConcurrency`, `groupRate`.',
+      declared_by: 'The kinds that declare them.',
+      override: 'The limits from `queues.limit`. Each member replaces the declared one.',
+      override_by: 'Who set the override.',
+      override_why: 'Why it was set.',
+      held_until: 'No job starts before this time, because a run threw `RateLimited`.',
+      changed_at:
+        'In the row of a queue it grows with each change of its limits, or those of a group.',
+      used_at:
+        'When the row was last written. An empty row is deleted ten minutes later at the earliest.',
+    },
+    indexes: { queue_limits_queues: 'Lists the limited queues without reading their groups.' },
+  },
+  limit_usage: {
+    about:
+      'The token bucket of a limited queue, or of a group with a rate. Each claim that takes jobs replaces the row.',
+    columns: {
+      queue: QUEUE,
+      version: 'One more than in the row that it replaced.',
+      tokens: 'What the bucket held at `counted_at`. Infinity without a rate.',
+      counted_at: 'The time of the last claim that took jobs.',
+      first_lease_end: 'No counted lease of the queue ends earlier, so the count starts here.',
+      prune_at: 'Ten minutes after the bucket is full again.',
+    },
+  },
+}

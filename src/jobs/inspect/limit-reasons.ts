@@ -1,0 +1,66 @@
+import { groupOf } from '../../core/stored-queue.ts'
+import type { StoredQueue } from '../../core/stored-queue.ts'
+import { dateFrom } from '../../core/time/instant-text.ts'
+
+/** A limit for all workers that keeps a job from starting. */
+export interface ReachedLimit {
+  /** `hold`: a run threw `RateLimited`. */
+  readonly type: 'concurrency' | 'rate' | 'hold'
+  /** Absent if it is the limit of the whole queue. */
+  readonly group?: string
+}
+
+interface Capacity {
+  readonly queue: StoredQueue
+  readonly running: number
+  readonly concurrency: number | null
+  readonly untilToken: number | null
+  readonly heldUntil: number | null
+}
+
+export type LimitReason = { readonly limit: ReachedLimit } & (
+  | { readonly code: 'not-due'; readonly dueAt: Date; readonly because: 'paused' }
+  | { readonly code: 'queue-at-cap'; readonly running: number; readonly cap: number }
+)
+
+/** The limits of a job's queue and group that are reached: holds, then concurrency, then rates. */
+export function limitReasons(capacity: string | null, now: number): readonly LimitReason[] {
+  const all: readonly Capacity[] = JSON.parse(capacity ?? '[]')
+  return [
+    ...all.flatMap((each) =>
+      each.heldUntil === null ? [] : waitUntil(each.heldUntil, limitOf('hold', each)),
+    ),
+    ...all.flatMap(atConcurrency),
+    ...all.flatMap((each) =>
+      each.untilToken === null || each.untilToken <= 0
+        ? []
+        : waitUntil(now + each.untilToken, limitOf('rate', each)),
+    ),
+  ]
+}
+
+function waitUntil(time: number, limit: ReachedLimit): LimitReason {
+  return { code: 'not-due', dueAt: dateFrom(time), because: 'paused', limit }
+}
+
+function atConcurrency(capacity: Capacity): readonly LimitReason[] {
+  const { running, concurrency: cap } = capacity
+  if (cap === null || running < cap) return []
+  return [{ code: 'queue-at-cap', running, cap, limit: limitOf('concurrency', capacity) }]
+}
+
+function limitOf(type: ReachedLimit['type'], { queue }: Capacity): ReachedLimit {
+  const group = groupOf(queue)
+  return group === undefined ? { type } : { type, group }
+}
+
+/** `group "acme"` or `its queue`. */
+export function limitSubject({ group }: ReachedLimit): string {
+  return group === undefined ? 'its queue' : `group ${JSON.stringify(group)}`
+}
+
+export function limitWaitText(limit: ReachedLimit, until: Date): string {
+  return limit.type === 'hold'
+    ? `${limitSubject(limit)} is on hold until ${until.toISOString()}, after a run threw RateLimited`
+    : `${limitSubject(limit)} is at its rate limit: the next job may start at ${until.toISOString()}`
+}

@@ -1,0 +1,69 @@
+import { checkName, checkOptions } from '../core/names.ts'
+import { groupOf, joinQueue } from '../core/stored-queue.ts'
+import type { Runner } from '../database/connections/executor.ts'
+import { limitsFrom } from '../jobs/define/limits.ts'
+import type { Limits } from '../jobs/define/limits.ts'
+import type { Cursor, Listing } from '../jobs/inspect/list-options.ts'
+import { listing } from '../jobs/inspect/listing.ts'
+import { dateOrNull } from '../jobs/inspect/records.ts'
+import type { Count } from '../jobs/stats/stats.ts'
+import { decodeLimits } from './limit-status.ts'
+import { GROUP_COUNT_LIMIT, listGroups } from './status-statements.ts'
+import type { GroupRow } from './status-statements.ts'
+
+/** A group of a queue. */
+export interface GroupRecord {
+  readonly group: string
+  readonly running: number
+  /** Exact up to 10 000. */
+  readonly due: Count
+  readonly oldestDueAt: Date | null
+  /** The group itself is paused. A pause of its queue does not show here. */
+  readonly paused: boolean
+  /** No job of the group starts before this time, because a run threw `RateLimited`. */
+  readonly heldUntil: Date | null
+  /** Its own limits from `queues.limit`. Null: `perGroup` of the queue applies. */
+  readonly override: Limits | null
+}
+
+export interface GroupListOptions {
+  /** The page size, default 100. If set, it also limits the total of an iteration. */
+  limit?: number | undefined
+  /** Where to continue: `next` of the previous page. */
+  cursor?: Cursor | string | undefined
+}
+
+export function listGroupsOf(
+  runner: () => Runner,
+  queue: string,
+  options: GroupListOptions,
+): Listing<GroupRecord> {
+  checkName('queue', queue)
+  checkOptions('queues.groups()', options, ['limit', 'cursor'])
+  const { limit, cursor } = options
+  return listing({ limit, cursor, isKey }, async ({ after, limit: pageSize }) => {
+    const rows = await runner().run(listGroups, {
+      queue,
+      after: joinQueue(queue, after ?? ''),
+      most: pageSize + 1,
+    })
+    const items = rows.slice(0, pageSize).map(toGroupRecord)
+    return { items, last: rows.length > pageSize ? (items.at(-1)?.group ?? null) : null }
+  })
+}
+
+function isKey(group: string): boolean {
+  return !group.includes('\u0000')
+}
+
+function toGroupRecord(row: GroupRow): GroupRecord {
+  return {
+    group: groupOf(row.queue) ?? '',
+    running: row.running,
+    due: { value: row.due, exact: row.due <= GROUP_COUNT_LIMIT },
+    oldestDueAt: dateOrNull(row.oldest_due_at),
+    paused: row.is_paused,
+    heldUntil: dateOrNull(row.held_until),
+    override: row.override === null ? null : limitsFrom(decodeLimits(row.override)),
+  }
+}

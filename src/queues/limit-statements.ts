@@ -1,0 +1,141 @@
+import { sqlHasGroup, sqlIsGroupOf, sqlQueueOf, sqlGroupsEnd } from '../core/stored-queue.ts'
+import type { StoredQueue } from '../core/stored-queue.ts'
+import { HINTS_FIT } from '../database/notifier/notification-queue.ts'
+import { OPAQUE_LIMIT, statement } from '../database/statement.ts'
+import type { Statement } from '../database/statement.ts'
+import { decided } from '../journal/decisions.ts'
+import type { DecisionParams } from '../journal/decisions.ts'
+import { ANNOUNCED, LIMITED_QUEUES, NEXT_CHANGE } from './statements.ts'
+
+// These statements write `queue_limits`. Each locks the row of a queue before that of its group, and the rows of
+// several queues in the order of their names, so that they cannot deadlock.
+
+const OTHER_KINDS = `array(select k from unnest(l.declared_by) k where k <> all ($kinds::text::text[]))`
+const DECLARED_BY = `array(select k from unnest(${OTHER_KINDS} || excluded.declared_by) k order by k collate "C")`
+const DECLARED = `case when excluded.declared_by = '{}' and ${OTHER_KINDS} <> '{}' then l.declared else excluded.declared end`
+
+// `$kinds` are all kinds of the worker. Those that no longer declare limits are removed, and the limits with the last
+// of them. A worker that declares what is stored already writes nothing.
+export const declareLimits: Statement<
+  { readonly declarations: string; readonly kinds: string },
+  { readonly queue: string }
+> = statement(
+  'declare_limits',
+  `
+with declared as materialized (
+  select * from json_to_recordset($declarations::text::json) as d(queue text, limits jsonb, kinds text[])
+),
+changed as (
+  insert into millrace.queue_limits as l (queue, declared, declared_by, changed_at, used_at)
+  select queue, limits, kinds, $now::text::timestamptz, $now::text::timestamptz
+  from (
+    select queue collate "C" as queue, limits, array(select k from unnest(kinds) k order by k collate "C") as kinds from declared
+    union all
+    select queue, '{}', '{}'
+    from (${LIMITED_QUEUES}) l
+    where declared_by && $kinds::text::text[] and queue not in (select queue from declared)
+  ) d
+  order by queue
+  on conflict (queue) do update
+  set declared = ${DECLARED}, declared_by = ${DECLARED_BY}, changed_at = ${NEXT_CHANGE}, used_at = excluded.used_at
+  where (l.declared, l.declared_by) is distinct from (${DECLARED}, ${DECLARED_BY})
+  returning queue
+),
+${ANNOUNCED}`,
+)
+
+const OF_QUEUE = sqlQueueOf('$queue::text')
+const IS_GROUP = sqlHasGroup('$queue::text')
+const OVERRIDE = `override = excluded.override, override_by = excluded.override_by, override_why = excluded.override_why`
+
+// An application may set the same override at every start. That changes nothing.
+export const overrideLimits: Statement<
+  { readonly queue: StoredQueue; readonly limits: string } & DecisionParams,
+  { readonly queue: StoredQueue }
+> = statement(
+  'override_limits',
+  `
+with wanted as materialized (
+  select $limits::text::jsonb as limits
+  where $limits::text::jsonb <> coalesce((select override from millrace.queue_limits where queue = $queue::text), '{}')
+),
+of_queue as (
+  insert into millrace.queue_limits as l (queue, changed_at, used_at)
+  select ${OF_QUEUE}, $now::text::timestamptz, $now::text::timestamptz from wanted where ${IS_GROUP}
+  on conflict (queue) do update set changed_at = ${NEXT_CHANGE}, used_at = excluded.used_at
+  returning queue
+),
+changed as (
+  insert into millrace.queue_limits as l (queue, override, override_by, override_why, changed_at, used_at)
+  select $queue::text, limits, $by::text, $why::text, $now::text::timestamptz, $now::text::timestamptz
+  from wanted, (select count(*) from of_queue) queue_first
+  on conflict (queue) do update set ${OVERRIDE}, changed_at = ${NEXT_CHANGE}, used_at = excluded.used_at
+  returning queue
+),
+${decided('set-queue', { name: 'queue', changed: 'changed' })},
+${ANNOUNCED}`,
+)
+
+// Of two holds the later end counts. Workers learn of a hold from their next claim, so only the first row of a queue
+// needs a notification. Writing `used_at` of the queue keeps `prune_limits` from deleting its row meanwhile.
+export const holdQueue: Statement<
+  { readonly queue: StoredQueue; readonly until: string },
+  { readonly sent: number }
+> = statement(
+  'hold_queue',
+  `
+with of_queue as (
+  insert into millrace.queue_limits as l (queue, held_until, changed_at, used_at)
+  values (${OF_QUEUE}, case when not ${IS_GROUP} then $until::text::timestamptz end, $now::text::timestamptz, $now::text::timestamptz)
+  on conflict (queue) do update set held_until = greatest(l.held_until, excluded.held_until), used_at = excluded.used_at
+  returning xmax = '0'::xid as is_new
+),
+of_group as (
+  insert into millrace.queue_limits as l (queue, held_until, changed_at, used_at)
+  select $queue::text, $until::text::timestamptz, $now::text::timestamptz, $now::text::timestamptz from of_queue where ${IS_GROUP}
+  on conflict (queue) do update set held_until = greatest(l.held_until, excluded.held_until), used_at = excluded.used_at
+)
+select count(pg_notify('{{channel}}', 'queues'))::int4 as sent
+from of_queue
+where is_new and ${HINTS_FIT}`,
+)
+
+// A queue whose row is deleted is claimed at full speed again. That row goes last, since workers prune only while a
+// queue is limited.
+export const pruneLimits: Statement<{ readonly most: number }, { readonly pruned: number }> =
+  statement(
+    'prune_limits',
+    `
+with empty as materialized (
+  select l.queue
+  from millrace.queue_limits l
+  where l.declared_by = '{}' and l.override = '{}'
+    and greatest(l.used_at, l.held_until) < $now::text::timestamptz - interval '10 minutes'
+    and (select true from millrace.limit_usage u where u.queue >= l.queue and u.queue < ${sqlGroupsEnd('l.queue')} order by u.queue limit 1) is null
+    and (select true from millrace.queue_limits g where ${sqlIsGroupOf('g.queue', 'l.queue')} order by g.queue limit 1) is null
+  order by l.queue
+  limit ${OPAQUE_LIMIT}
+  for update skip locked
+),
+limits as (
+  delete from millrace.queue_limits where queue = any (array(select queue from empty))
+  returning queue
+),
+refilled as materialized (
+  select ctid as tid
+  from millrace.limit_usage
+  where prune_at < $now::text::timestamptz
+  order by queue, version
+  limit ${OPAQUE_LIMIT}
+  for update skip locked
+),
+usage as (
+  delete from millrace.limit_usage where ctid = any (array(select tid from refilled))
+  returning queue
+),
+hints as (
+  select count(pg_notify('{{channel}}', 'queues')) as sent from limits where not ${sqlHasGroup('queue')} and ${HINTS_FIT}
+)
+select greatest((select count(*) from limits), (select count(*) from usage))::int4 as pruned
+from hints`,
+  )

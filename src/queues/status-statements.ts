@@ -1,0 +1,195 @@
+import { sqlGroupsEnd, sqlHasGroup, sqlQueueOf } from '../core/stored-queue.ts'
+import type { StoredQueue } from '../core/stored-queue.ts'
+import { statement } from '../database/statement.ts'
+import type { Statement } from '../database/statement.ts'
+import { freeSlots, startable } from '../jobs/inspect/capacity-statements.ts'
+import { servesQueue } from '../jobs/inspect/explain-statements.ts'
+import { firstJobsOfGroups } from '../jobs/inspect/group-statements.ts'
+import { RESTRICTED_QUEUES } from './statements.ts'
+
+/** A queue that has limits, a hold or a paused group. */
+export interface RestrictedRow {
+  readonly queue: string
+  /** JSON of `StoredLimits`. Both are null if the queue has only paused groups. */
+  readonly declared: string | null
+  readonly override: string | null
+  readonly override_by: string | null
+  readonly override_why: string | null
+  readonly held_until: number | null
+  readonly running: number
+  readonly startable: number
+  readonly is_waiting: boolean
+  /** A JSON array of the workers that hold leases which the limits do not count. */
+  readonly uncounted: string | null
+}
+
+const MAX_PROBED_GROUPS = 2_000
+const MAX_COUNT = 100_000
+const SOON_MS = 1_000
+
+const dueJobs = (queue: string, limit: string): string => `(
+        select r.due_at
+        from generate_series(0, 9) p (level)
+        cross join lateral (
+          select r.due_at
+          from millrace.ready r
+          where r.queue = ${queue} and r.priority = p.level::smallint and r.due_at <= $now::text::timestamptz
+            and (r.expires_at is null or r.expires_at > $now::text::timestamptz)
+          order by r.due_at, r.job_id
+          limit ${limit}
+        ) r
+        limit ${limit}
+      )`
+
+// A slot is free for a moment after each run, so one look at the capacity does not show that a queue waits for its
+// limits. It also does if it has started a job within a minute, and a worker has a free slot for more.
+export const restrictedQueues: Statement<{ readonly alive_after: string }, RestrictedRow> =
+  statement(
+    'restricted_queues',
+    `
+with running as materialized (
+  select ${sqlQueueOf('queue')} as queue, worker, count(*) as jobs, bool_or(limited_queue is null) as is_uncounted
+  from millrace.leases
+  group by 1, worker
+),
+with_room as materialized (
+  select w.queues
+  from millrace.workers w
+  left join (select worker, sum(jobs) as jobs from running group by worker) r on r.worker = w.worker
+  where w.seen_at > $alive_after::text::timestamptz and coalesce(r.jobs, 0) < w.concurrency
+)
+select
+  q.queue, l.declared::text as declared, l.override::text as override, l.override_by, l.override_why,
+  case when l.held_until > $now::text::timestamptz then (extract(epoch from l.held_until) * 1000)::float8 end as held_until,
+  coalesce((select sum(jobs) from running r where r.queue = q.queue), 0)::float8 as running,
+  s.startable::float8 as startable,
+  l.queue is not null and s.has_due and (not s.can_start or (
+    (select u.counted_at from millrace.limit_usage u where u.queue = q.queue order by u.version desc limit 1)
+      > $now::text::timestamptz - interval '1 minute'
+    and exists (select from with_room w, json_object_keys(w.queues) served (name) where ${servesQueue('served.name', 'q.queue')})
+  ) is true) as is_waiting,
+  (select json_agg(worker order by worker)::text from running r where r.queue = q.queue and r.is_uncounted) as uncounted
+from (${RESTRICTED_QUEUES}
+) q
+left join lateral (select * from millrace.queue_limits l where l.queue = q.queue limit 1) l on true
+cross join lateral (
+  with capacity as materialized (
+    select * from millrace.queue_capacity(q.queue, q.queue || array(
+      select distinct f.queue
+      from ${firstJobsOfGroups('q.queue', MAX_PROBED_GROUPS)} f
+      where f.due_at <= $now::text::timestamptz and f.queue not in (select queue from millrace.queues where paused_at is not null)
+    ), $now::text::timestamptz, false)
+  ),
+  with_due as materialized (
+    select c.* from capacity c where c.queue <> q.queue or exists ${dueJobs('q.queue', '1')}
+  )
+  select
+    exists (select from with_due) as has_due,
+    ${startable('a')} > 0 and exists (select from with_due c where ${startable('c')} > 0) as can_start,
+    -- At least 1 while a job waits for a rate, so that a worker is there when it may start.
+    greatest(
+      (
+        select count(*)
+        from (
+          select from with_due c cross join lateral ${dueJobs('c.queue', `least(${MAX_COUNT}, ${startable('c', SOON_MS)})`)} r
+          limit least(${MAX_COUNT}, ${startable('a', SOON_MS)})
+        ) soon
+      ),
+      (a.held_until is null and ${freeSlots('a')} > 0
+        and exists (select from with_due c where c.held_until is null and ${freeSlots('c')} > 0))::int
+    ) as startable
+  from capacity a
+  where a.queue = q.queue
+) s
+order by q.queue`,
+  )
+
+export interface GroupRow {
+  readonly queue: StoredQueue
+  readonly running: number
+  readonly due: number
+  readonly oldest_due_at: number | null
+  readonly is_paused: boolean
+  readonly held_until: number | null
+  readonly override: string | null
+}
+
+export const GROUP_COUNT_LIMIT = 10_000
+
+const END = sqlGroupsEnd('$queue::text')
+
+// Each source gives its next `$most` names after the cursor, so the first `$most` of all are complete.
+export const listGroups: Statement<
+  { readonly queue: string; readonly after: StoredQueue; readonly most: number },
+  GroupRow
+> = statement(
+  'list_groups',
+  `
+with recursive pending as (
+  select $after::text collate "C" as queue, 0 as place
+  union all
+  select (select r.queue from millrace.ready r where r.queue > p.queue and r.queue < ${END} order by r.queue limit 1), p.place + 1
+  from pending p
+  where p.queue is not null and p.place < $most::int
+),
+running as materialized (
+  select queue, count(*) as jobs from millrace.leases where queue > $after::text and queue < ${END} group by queue
+),
+names as materialized (
+  select queue from pending where place > 0 and queue is not null
+  union
+  select queue from running
+  union
+  select queue from millrace.queues where queue > $after::text and queue < ${END} and paused_at is not null
+  union (
+    select queue
+    from millrace.queue_limits
+    where queue > $after::text and queue < ${END} and (override <> '{}' or held_until > $now::text::timestamptz)
+    order by queue
+    limit $most::int
+  )
+  order by queue
+  limit $most::int
+)
+select
+  n.queue, coalesce(r.jobs, 0)::float8 as running, d.jobs::float8 as due,
+  (extract(epoch from d.oldest) * 1000)::float8 as oldest_due_at,
+  (select q.paused_at from millrace.queues q where q.queue = n.queue) is not null as is_paused,
+  case when l.held_until > $now::text::timestamptz then (extract(epoch from l.held_until) * 1000)::float8 end as held_until,
+  nullif(l.override, '{}')::text as override
+from names n
+left join running r on r.queue = n.queue
+left join lateral (select * from millrace.queue_limits l where l.queue = n.queue limit 1) l on true
+cross join lateral (select count(*) as jobs, min(due_at) as oldest from ${dueJobs('n.queue', String(GROUP_COUNT_LIMIT + 1))} r) d
+order by n.queue`,
+)
+
+/** A paused group, or a hold that ends after `$after`. */
+export interface StoppedRow {
+  readonly queue: StoredQueue
+  readonly paused_at: number | null
+  readonly held_until: number | null
+}
+
+// A paused group counts only if it has due jobs.
+export const stoppedQueues: Statement<
+  { readonly after: string; readonly most: number },
+  StoppedRow
+> = statement(
+  'stopped_queues',
+  `
+(
+  select q.queue, (extract(epoch from q.paused_at) * 1000)::float8 as paused_at, null::float8 as held_until
+  from millrace.queues q
+  where q.paused_at is not null and ${sqlHasGroup('q.queue')} and exists ${dueJobs('q.queue', '1')}
+  order by q.paused_at
+  limit $most::int
+)
+union all (
+  select l.queue, null, (extract(epoch from l.held_until) * 1000)::float8
+  from millrace.queue_limits l
+  where l.held_until > $after::text::timestamptz
+  order by l.queue
+  limit $most::int
+)`,
+)

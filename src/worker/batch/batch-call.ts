@@ -1,0 +1,149 @@
+import { runDetached } from '../../core/async/run-detached.ts'
+import { afterRealTime } from '../../core/time/clock.ts'
+import { InvalidOptionError, ShutdownError } from '../../errors.ts'
+import type { AnyBatchHandler, Batch, BatchJob } from './batch-handler.ts'
+
+/**
+ * The call of a batch handler for runs that started together. Each run first reads its input and passes its middleware,
+ * and may end there. The handler is called when all others have arrived.
+ */
+export interface BatchCall {
+  /** Resolves or rejects with the outcome of this job. */
+  join(run: StartedRun, entry: Entry): Promise<unknown>
+  /** The run has ended, whether it arrived or not. */
+  leave(run: StartedRun): void
+}
+
+interface StartedRun {
+  readonly abortReason: Error | undefined
+}
+
+interface Entry {
+  readonly handler: AnyBatchHandler
+  readonly job: BatchJob
+}
+
+interface Arrival extends Entry {
+  readonly resolve: (outcome: unknown) => void
+  readonly reject: (error: unknown) => void
+}
+
+// A middleware may let only some runs pass until those have ended. The others then get a later call.
+const STRAGGLER_TIMEOUT_MS = 250
+
+export function createBatchCall(runs: readonly StartedRun[]): BatchCall {
+  const expected = new Set(runs)
+  const arrived = new Map<StartedRun, Arrival>()
+  let isCalling = false
+  let cancelTimer: (() => void) | undefined
+
+  function callWhenComplete(): void {
+    if (isCalling || arrived.size === 0) return
+    if (expected.size === 0) call()
+    else cancelTimer ??= afterRealTime(STRAGGLER_TIMEOUT_MS, call)
+  }
+
+  function call(): void {
+    cancelTimer?.()
+    cancelTimer = undefined
+    const arrivals = runs.flatMap((run) => {
+      const arrival = arrived.get(run)
+      if (run.abortReason === undefined) return arrival ?? []
+      arrival?.reject(run.abortReason)
+      return []
+    })
+    arrived.clear()
+    isCalling = true
+    // The call must not inherit the async context of the job that arrived last.
+    void runDetached(callHandler, arrivals).then(callForStragglers)
+  }
+
+  function callForStragglers(): void {
+    // These have waited for a whole call already.
+    expected.clear()
+    isCalling = false
+    callWhenComplete()
+  }
+
+  return {
+    join: (run, entry) =>
+      new Promise((resolve, reject) => {
+        expected.delete(run)
+        arrived.set(run, { ...entry, resolve, reject })
+        callWhenComplete()
+      }),
+    leave(run) {
+      arrived.delete(run)
+      if (expected.delete(run)) callWhenComplete()
+    },
+  }
+}
+
+/** Never rejects. */
+async function callHandler(arrivals: readonly Arrival[]): Promise<void> {
+  const [first] = arrivals
+  if (first === undefined) return
+  const jobs = arrivals.map(({ job }) => job)
+  try {
+    // Frozen, because outcomes are matched by position: sorting the array in place would mix them up.
+    const returned = await first.handler(Object.freeze([...jobs]), createBatch(jobs))
+    if (returned instanceof Error) throw returned
+    const outcomes = outcomesOf(returned, jobs.length)
+    for (const [index, { resolve, reject }] of arrivals.entries()) {
+      const outcome = outcomes?.[index]
+      if (!isSettledResult(outcome)) resolve(outcome)
+      else if (outcome.status === 'fulfilled') resolve(outcome.value)
+      else reject(outcome.reason)
+    }
+  } catch (error) {
+    for (const { reject } of arrivals) reject(error)
+  }
+}
+
+function outcomesOf(returned: unknown, jobs: number): readonly unknown[] | undefined {
+  if (!Array.isArray(returned)) return undefined
+  if (returned.length === jobs) return returned
+  // Their rejections must not end the process.
+  void Promise.allSettled(returned)
+  throw new InvalidOptionError(
+    'outcomes',
+    returned.length,
+    `the handler got ${jobs} jobs and returned ${returned.length} outcomes. Return one for each job, in their order, or nothing.`,
+  )
+}
+
+function isSettledResult(outcome: unknown): outcome is PromiseSettledResult<unknown> {
+  if (typeof outcome !== 'object' || outcome === null || !('status' in outcome)) return false
+  const isSettled =
+    outcome.status === 'fulfilled'
+      ? 'value' in outcome
+      : outcome.status === 'rejected' && 'reason' in outcome
+  return isSettled && Object.keys(outcome).length === 2
+}
+
+function createBatch(jobs: readonly BatchJob[]): Batch {
+  const group = jobs[0]?.run.group
+  let signal: AbortSignal | undefined
+  return {
+    ...(group !== undefined && jobs.every(({ run }) => run.group === group) && { group }),
+    // Lazy, because a shutdown treats errors differently once the signal of a run was read.
+    get signal() {
+      signal ??= commonSignal(jobs.map(({ run }) => run.signal))
+      return signal
+    },
+  }
+}
+
+function commonSignal(signals: readonly AbortSignal[]): AbortSignal {
+  const controller = new AbortController()
+  let left = signals.length
+  for (const signal of signals) {
+    const onAbort = (): void => {
+      left -= 1
+      if (left === 0 || signal.reason instanceof ShutdownError) controller.abort(signal.reason)
+    }
+    if (signal.aborted) onAbort()
+    else signal.addEventListener('abort', onAbort, { once: true })
+  }
+  return controller.signal
+}

@@ -1,0 +1,228 @@
+import { storedText } from '../../core/stored-queue.ts'
+import type { StoredQueue } from '../../core/stored-queue.ts'
+import type { Clock } from '../../core/time/clock.ts'
+import { isLastChance } from '../claim/last-chance.ts'
+import type { ClaimSlots, Slots } from '../claim/slots.ts'
+import type { ActiveRun } from '../run/active-run.ts'
+import { hasTimeLeft } from '../run/waiting-runs.ts'
+import { createBatchCall } from './batch-call.ts'
+import type { BatchSettings } from './batch-handler.ts'
+
+/**
+ * The batches of one kind. A batch takes one slot from its first job on, and its jobs take none. It is `forming` until it
+ * is full or its time is over, then `ready`, and its runs start together.
+ */
+export interface Batches {
+  /** Takes the jobs of a claim. */
+  add(runs: readonly ActiveRun[]): void
+  readonly hasReady: boolean
+  /** The runs of the next batch. The caller starts them. */
+  next(now: number): readonly ActiveRun[]
+  /** A run that has started has ended. */
+  ended(run: ActiveRun): void
+  /** Removes a run that has not started. */
+  drop(run: ActiveRun, isLost: boolean): void
+  putBack(matches: (run: ActiveRun) => boolean): void
+  /** How many more runs than batches are running. */
+  readonly extraRuns: number
+  /** The slots of the worker, counted in jobs of this kind. */
+  readonly slots: ClaimSlots
+}
+
+export interface BatchesOptions {
+  readonly clock: Clock
+  readonly settings: BatchSettings
+  readonly slots: Slots
+  /** For `drain` of the testing kit, whose clock stands still: no batch waits for jobs, and none is put back. */
+  readonly isStepped: boolean
+  readonly onReady: () => void
+  /** The slot of a batch is free. */
+  readonly onClosed: () => void
+  /** As for `WaitingRuns`. */
+  readonly onDropped: (run: ActiveRun, isLost: boolean) => void
+}
+
+interface OpenBatch {
+  readonly key: string
+  readonly maxSize: number
+  readonly runs: Set<ActiveRun>
+  cancelTimer?: () => void
+}
+
+// Jobs that have failed need more slots than their claim expected. Other workers may have some.
+const MAX_SLOT_WAIT_MS = 2_000
+
+export function createBatches(options: BatchesOptions): Batches {
+  const { clock, settings, slots, isStepped } = options
+  const { size, perGroup } = settings
+  const withinMs = isStepped ? 0 : settings.withinMs
+  const concurrency = settings.concurrency ?? Number.POSITIVE_INFINITY
+  const forming = new Map<string, OpenBatch>()
+  const ready = new Set<OpenBatch>()
+  const running = new Set<OpenBatch>()
+  const batchOf = new Map<ActiveRun, OpenBatch>()
+  let runningRuns = 0
+  let lastFree = 0
+  // That of the job claimed last. During an outage all waiting jobs have failed equally often.
+  let expectedSize = size
+
+  const keyOf = (queue: StoredQueue, maxSize: number): string =>
+    perGroup ? `${maxSize} ${storedText(queue)}` : String(maxSize)
+
+  const roomIn = (batch: OpenBatch): number => batch.maxSize - batch.runs.size
+
+  /** How many more batches may be opened. */
+  const freeSlots = (): number =>
+    Math.max(0, Math.min(slots.immediate(), concurrency - forming.size - ready.size - running.size))
+
+  function add(runs: readonly ActiveRun[]): void {
+    slots.park(runs.length)
+    for (const run of runs) addRun(run)
+    slots.noteClaim(false)
+    if (withinMs === 0) for (const batch of forming.values()) close(batch)
+  }
+
+  function addRun(run: ActiveRun): void {
+    expectedSize = Math.max(1, Math.floor(size / 2 ** run.row.failures))
+    const key = keyOf(run.queue, expectedSize)
+    const known = forming.get(key)
+    // A job that one crash would end must not wait for a slot.
+    if (known === undefined && !isStepped && isLastChance(run.row) && freeSlots() === 0)
+      return release(run, false)
+    const batch = known ?? open(key, expectedSize)
+    run.isWaiting = true
+    batch.runs.add(run)
+    batchOf.set(run, batch)
+    if (roomIn(batch) === 0) close(batch)
+  }
+
+  function open(key: string, maxSize: number): OpenBatch {
+    const batch: OpenBatch = { key, maxSize, runs: new Set() }
+    forming.set(key, batch)
+    slots.park(-1)
+    if (withinMs > 0) batch.cancelTimer = clock.after(withinMs, () => startEarly(batch))
+    return batch
+  }
+
+  /** It takes no more jobs. */
+  function close(batch: OpenBatch): void {
+    forming.delete(batch.key)
+    ready.add(batch)
+    batch.cancelTimer?.()
+    if (isStepped) return
+    batch.cancelTimer = clock.after(MAX_SLOT_WAIT_MS, () => {
+      for (const run of batch.runs) drop(run, false)
+    })
+  }
+
+  function startEarly(batch: OpenBatch): void {
+    close(batch)
+    options.onReady()
+  }
+
+  function remove(run: ActiveRun): void {
+    const batch = batchOf.get(run)
+    batchOf.delete(run)
+    batch?.runs.delete(run)
+    if (batch === undefined || batch.runs.size > 0) return
+    batch.cancelTimer?.()
+    if (!ready.delete(batch) && !running.delete(batch)) forming.delete(batch.key)
+    slots.park(1)
+    options.onClosed()
+  }
+
+  function drop(run: ActiveRun, isLost: boolean): void {
+    if (!run.isWaiting) return
+    run.isWaiting = false
+    remove(run)
+    release(run, isLost)
+  }
+
+  function release(run: ActiveRun, isLost: boolean): void {
+    // The worker releases one slot for every job.
+    slots.park(-1)
+    options.onDropped(run, isLost)
+  }
+
+  function next(now: number): readonly ActiveRun[] {
+    const [batch] = ready
+    if (batch === undefined) return []
+    for (const run of batch.runs)
+      if (!hasTimeLeft(run.leaseEndsAt - now, run.leaseMs)) drop(run, false)
+    if (!ready.delete(batch)) return []
+    batch.cancelTimer?.()
+    running.add(batch)
+    const runs = [...batch.runs]
+    const call = createBatchCall(runs)
+    for (const run of runs) {
+      run.isWaiting = false
+      run.batchCall = call
+    }
+    runningRuns += runs.length
+    return runs
+  }
+
+  function free(): number {
+    // Updates what `immediate` returns.
+    slots.free()
+    lastFree = [...forming.values()].reduce(
+      (room, batch) => room + roomIn(batch),
+      freeSlots() * expectedSize,
+    )
+    return lastFree
+  }
+
+  function sharesOf(names: readonly StoredQueue[]): ReadonlyMap<StoredQueue, number> {
+    const shares = new Map<StoredQueue, number>()
+    let left = freeSlots()
+    for (const name of names) {
+      const batch = forming.get(keyOf(name, expectedSize))
+      if (batch !== undefined) shares.set(name, roomIn(batch))
+      else if (left > 0) {
+        shares.set(name, expectedSize)
+        left -= 1
+      }
+    }
+    // Other groups have due jobs and no slot, so no batch may keep its slot idle.
+    if (names.length > 0 && shares.size === 0)
+      for (const batch of forming.values()) startEarly(batch)
+    return shares
+  }
+
+  return {
+    add,
+    get hasReady() {
+      return ready.size > 0 && running.size < concurrency
+    },
+    next,
+    ended(run) {
+      runningRuns -= 1
+      slots.park(-1)
+      run.batchCall?.leave(run)
+      remove(run)
+    },
+    drop,
+    putBack(matches) {
+      for (const run of batchOf.keys()) if (matches(run)) drop(run, false)
+    },
+    get extraRuns() {
+      return runningRuns - running.size
+    },
+    slots: {
+      isForBatches: true,
+      caps: slots.caps,
+      free,
+      immediate: () => lastFree,
+      get idle() {
+        return free()
+      },
+      freeOfKind: () => lastFree,
+      freeOfQueue(queue) {
+        const cap = slots.caps.ofQueue(queue)
+        return cap === undefined ? lastFree : Math.min(lastFree, Math.max(0, cap.max - cap.taken))
+      },
+      noteClaim: () => undefined,
+      sharesOf: perGroup ? sharesOf : undefined,
+    },
+  }
+}

@@ -1,0 +1,73 @@
+import type { Clock } from '../../core/time/clock.ts'
+import type { Claim, QueueClaimer } from './claimer-types.ts'
+import type { ClaimSlots } from './slots.ts'
+
+/** A claimer for some kinds of a worker, and the slots as they count for those kinds. */
+export interface KindClaimer {
+  readonly claimer: QueueClaimer
+  readonly slots: Pick<ClaimSlots, 'free' | 'isForBatches'>
+}
+
+// While one claimer keeps finding jobs, another that had no more is tried again after this time.
+const RETRY_INTERVAL_MS = 20
+
+/**
+ * Several claimers as one. A job of a batch handler needs a fraction of a slot, so each such kind has a claimer of its
+ * own, and all other kinds have one together. They take turns.
+ */
+export function takeTurns(members: readonly KindClaimer[], clock: Clock): QueueClaimer {
+  const claimers = members.map(({ claimer }) => claimer)
+  const [first] = claimers
+  if (first !== undefined && claimers.length === 1 && members[0]?.slots.isForBatches !== true)
+    return first
+  /** When each one last had no more jobs, since the claim loop woke. */
+  const emptyAt = new Map<KindClaimer, number>()
+  let order = members
+
+  async function claim(only: Parameters<QueueClaimer['claim']>[0]): Promise<Claim> {
+    let result: Claim = { jobs: [], hasMore: false }
+    let isCapped = false
+    for (const member of order) {
+      const isRecent =
+        clock.elapsed() - (emptyAt.get(member) ?? Number.NEGATIVE_INFINITY) < RETRY_INTERVAL_MS
+      if (isRecent || member.slots.free() === 0) continue
+      result = await member.claimer.claim(only)
+      isCapped ||= result.isCapped === true
+      if (result.hasMore) emptyAt.delete(member)
+      else emptyAt.set(member, clock.elapsed())
+      if (result.jobs.length === 0) continue
+      order = [...order.filter((each) => each !== member), member]
+      break
+    }
+    const hasMore = members.some((member) => !emptyAt.has(member) && member.slots.free() > 0)
+    if (!hasMore) emptyAt.clear()
+    return { ...result, hasMore, isCapped, isImmediate: true }
+  }
+
+  const each = (action: (claimer: QueueClaimer) => void): void => claimers.forEach(action)
+
+  return {
+    claim,
+    catchUp: async () => first?.catchUp(),
+    async nextDue() {
+      const times = await Promise.all(claimers.map((claimer) => claimer.nextDue()))
+      const known = times.filter((time) => time !== null)
+      return known.length === 0 ? null : Math.min(...known)
+    },
+    async rescan() {
+      const found = await Promise.all(
+        claimers.filter((claimer) => claimer.mayRescan()).map((claimer) => claimer.rescan()),
+      )
+      return found.includes(true)
+    },
+    mayRescan: () => claimers.some((claimer) => claimer.mayRescan()),
+    untilRescan: () => Math.min(...claimers.map((claimer) => claimer.untilRescan())),
+    requestRescan: () => each((claimer) => claimer.requestRescan()),
+    scanFromStart: () => each((claimer) => claimer.scanFromStart()),
+    markQueueDue: (queue, due) => each((claimer) => claimer.markQueueDue(queue, due)),
+    startSearching: () => each((claimer) => claimer.startSearching()),
+    get isSearching() {
+      return claimers.some((claimer) => claimer.isSearching)
+    },
+  }
+}

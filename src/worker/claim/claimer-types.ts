@@ -1,0 +1,55 @@
+import type { StoredQueue } from '../../core/stored-queue.ts'
+import type { ClaimedRow } from './claim-statements.ts'
+
+/**
+ * Claims due jobs, as many as there are free slots, with one statement. Between claims it remembers
+ * where the next scan starts, which queue and which priorities have their turn, and which claims
+ * got no response.
+ */
+export interface Claimer {
+  /** `only`: the other queues are known to have no due jobs. */
+  claim(only?: ReadonlySet<StoredQueue>): Promise<Claim>
+  /** Returns the jobs of claims whose responses were lost, and applies changed limits. Each claim does that first. */
+  catchUp(): Promise<void>
+  /** When the next job is due, in milliseconds since the epoch; null if there is none. */
+  nextDue(): Promise<number | null>
+  /**
+   * Makes the next scan start from the beginning, if that is fast. Then no separate rescan is
+   * needed.
+   */
+  scanFromStart(): void
+  /**
+   * Searches for due jobs before the scan positions, on another connection, and moves the positions back to
+   * them. Returns whether there were any.
+   */
+  rescan(): Promise<boolean>
+  /** Whether enough time has passed for another rescan. */
+  mayRescan(): boolean
+  /** Notifications may have been missed, so the next rescan need not wait. */
+  requestRescan(): void
+  /** How many milliseconds are left until the next rescan is allowed. */
+  untilRescan(): number
+}
+
+export interface Claim {
+  readonly jobs: readonly ClaimedRow[]
+  /** There may be more due jobs: the claim was full, or did not request all of them. */
+  readonly hasMore: boolean
+  /** The limit of a kind or a queue may have kept it from taking more. */
+  readonly isCapped?: boolean
+  /** Only if the claim ended before a job that needs a free slot: how many jobs it had prefetched. */
+  readonly truncatedAfter?: number
+  /** The jobs were claimed within the limits of their queue. */
+  readonly isLimited?: boolean
+  /** They have to be dispatched before the next claim is planned. */
+  readonly isImmediate?: boolean
+}
+
+/** A claimer, and what it knows of its queues. */
+export interface QueueClaimer extends Claimer {
+  /** The queue or group has a job that is due then. */
+  markQueueDue(queue: StoredQueue, due: number): void
+  /** It probes only the queues that it has found to have due jobs. */
+  readonly isSearching: boolean
+  startSearching(): void
+}

@@ -1,0 +1,192 @@
+import { sqlQueueOf } from '../../../core/stored-queue.ts'
+import { NOW, statement } from '../../../database/statement.ts'
+import type { Statement } from '../../../database/statement.ts'
+import {
+  freeSlots,
+  startable,
+  TOKEN_TOLERANCE,
+  untilStart,
+} from '../../../jobs/inspect/capacity-statements.ts'
+import { bodiesOf, LEASE, responseFrom, take } from '../claim-statements.ts'
+import type { ClaimDefaultParams, ClaimResponse } from '../claim-statements.ts'
+import { probesDueBy, RANGES, RANKED_UNDER_LOCK } from '../due-rows.ts'
+import type { ProbeParams } from '../due-rows.ts'
+
+/** A queue or a group after a claim. */
+export type LimitState = readonly [
+  /** Its index in `$names`. */
+  index: number,
+  isFull: boolean,
+  /** Until its rate and its hold let a job start. */
+  waitMs: number,
+  /** How late the next claim may be without losing tokens. */
+  slackMs: number,
+  /** Its limits, or the size of the claim, may have left due jobs. */
+  isCut: boolean,
+]
+
+export interface LimitedResponse extends Omit<ClaimResponse, 'is_truncated'> {
+  /** False: only `ids` is set, and `read_claimed_jobs` has the rest. */
+  readonly is_whole: boolean
+  /** A JSON array of `LimitState`. Null: the claim did not get the lock. */
+  readonly states: string | null
+}
+
+export type LimitedClaimParams = ProbeParams &
+  ClaimDefaultParams & {
+    readonly queue: string
+    /** The queue, and then the stored names of the probed groups. */
+    readonly names: string
+    /** Null: the lease of each job. */
+    readonly lease_ms: number | null
+  }
+
+// The lock is held until the commit. A response that does not fit into the buffers of the socket would block the server
+// before that, if the worker's process is stopped.
+const MAX_RESPONSE_BYTES = 64_000
+
+const ALLOWED_RANGES = `select
+    g.turn, g.queue, g.levels, g.lanes, g.mark_due, g.mark_id, g.places, least(g.queue_most, c.allowed) as queue_most
+  from ${RANGES}
+  join capacity c on c.queue = g.queue
+  where c.allowed > 0`
+
+// A JSON operator fails on U+0000 anywhere in the options, and so would the claim.
+const COST = String.raw`coalesce((
+    select case when j.options ->> 'cost' ~ '^[1-9]\d{0,9}$' then (j.options ->> 'cost')::float8 end
+    from millrace.jobs j
+    where least(c.tokens, (select tokens from of_queue)) < 'infinity' and j.id = f.job_id
+      and j.options::text like '%"cost"%' and strpos(j.options::text, E'\\u0000') = 0
+  ), 1)`
+
+const saveUsage = (c: string, tokens: string, leases: string): string => `millrace.save_limit_usage(
+    ${c}.queue, ${tokens}, ${NOW}, least(${c}.first_lease_end, (select min(lease_ends_at) from ${leases})),
+    (${c}.bucket_size - ${tokens}) / ${c}.tokens_per_ms
+  )`
+
+const ifWhole = (column: string): string =>
+  `case when size.is_whole then ${column} end as ${column}`
+
+// Takes the lock of the queue, lowers each probe to what its limits allow, and takes one job from each group in turn while
+// slots and tokens last. A job may start while its buckets have one token, and then takes its whole cost. A claim that
+// takes nothing writes no row.
+export const claimLimitedJobs: Statement<LimitedClaimParams, LimitedResponse> = statement(
+  'claim_limited_jobs',
+  `
+with counted as materialized (
+  select c.*, ${startable('c')} as most
+  from millrace.queue_capacity($queue::text, $names::text::text[], $now::text::timestamptz, true) c
+),
+of_queue as materialized (
+  select * from counted where queue = $queue::text
+),
+capacity as materialized (
+  select c.*, least(c.most, (select most from of_queue)) as allowed from counted c
+),${probesDueBy('$due_before', ALLOWED_RANGES)},${RANKED_UNDER_LOCK},
+with_cost as materialized (
+  select f.tid, f.job_id, f.queue, f.turn, f.place_in_queue, c.tokens, ${COST} as cost
+  from in_queues f
+  join capacity c on c.queue = f.queue
+  where f.place_in_queue <= f.queue_most
+),
+within_group_rate as (
+  select w.*, sum(cost) over (order by place_in_queue, turn) - cost as spent_in_queue
+  from (select *, sum(cost) over (partition by turn order by place_in_queue) - cost as spent from with_cost) w
+  where tokens - spent + ${TOKEN_TOLERANCE} >= 1
+),
+chosen as materialized (
+  select tid, job_id, queue, cost
+  from within_group_rate
+  where (select tokens from of_queue) - spent_in_queue + ${TOKEN_TOLERANCE} >= 1
+  order by place_in_queue, turn
+  limit least($most::int, (select most from of_queue))
+),${take(`coalesce($lease_ms::float8, ${LEASE})`, { isLimited: true })},${bodiesOf('leased')},
+sums as materialized (
+  select queue, sum(found) as found, sum(taken) as taken, sum(cost) as cost
+  from (
+    select queue, 1 as found, 0 as taken, 0 as cost from found
+    union all
+    select queue, 0, 1, cost from chosen where (job_id in (select job_id from leased)) is true
+  ) jobs
+  group by queue
+),
+remaining as materialized (
+  select
+    c.*,
+    case when c.queue = $queue::text then t.taken else coalesce(s.taken, 0) end as taken,
+    c.tokens - case when c.queue = $queue::text then t.cost else coalesce(s.cost, 0) end as tokens_left,
+    coalesce(s.found, 0) >= c.allowed or coalesce(s.found > s.taken, false) as is_cut
+  from capacity c
+  left join sums s on s.queue = c.queue
+  cross join (select coalesce(sum(taken), 0) as taken, coalesce(sum(cost), 0) as cost from sums) t
+),
+saved as materialized (
+  select count(${saveUsage('r', 'r.tokens_left', 'leased')})
+  from remaining r
+  where r.taken > 0 and (r.queue = $queue::text or r.tokens < 'infinity')
+),
+stored as materialized (
+  select coalesce(sum(pg_column_size(payload)), 0) <= ${MAX_RESPONSE_BYTES / 2} as is_small from bodies
+),
+response as materialized (
+  select places.*, texts.*${responseFrom('(select is_small from stored)')}
+)
+select
+  r.ids, ${['due', 'unusual', 'body_ids', 'payloads', 'stamps'].map(ifWhole).join(',\n  ')},
+  size.is_whole,
+  (
+    select json_agg(json_build_array(
+      array_position((select $names::text::text[]), c.queue) - 1, c.taken >= ${freeSlots('c')}, ${untilStart('c', 'c.tokens_left')},
+      coalesce(floor((c.bucket_size - 1) / c.tokens_per_ms), 0), c.is_cut
+    ))::text
+    from remaining c
+  ) as states
+from response r
+cross join saved
+cross join lateral (
+  select (select is_small from stored)
+    and octet_length(concat(r.ids, r.due, r.unusual, r.body_ids, r.payloads, r.stamps)) <= ${MAX_RESPONSE_BYTES} as is_whole
+  offset 0
+) size`,
+)
+
+/** The jobs of a limited claim whose response was too long. */
+export const readClaimedJobs: Statement<
+  ClaimDefaultParams & { readonly ids: string; readonly worker: string; readonly claim: number },
+  Omit<ClaimResponse, 'is_truncated'>
+> = statement(
+  'read_claimed_jobs',
+  `
+with leased as materialized (
+  select * from millrace.leases where job_id = any ($ids::text::text[]) and (worker = $worker::text and claim = $claim::int) is true
+),${bodiesOf('leased')}
+select places.*, texts.*${responseFrom('true')}`,
+)
+
+// Makes the limits of a queue count the runs that started before it had any. No row: it did not get the lock.
+export const includeRunningJobs: Statement<
+  { readonly queue: string },
+  { readonly is_done: boolean }
+> = statement(
+  'include_running_jobs',
+  `
+with capacity as materialized (
+  select * from millrace.queue_capacity($queue::text, array[$queue::text], $now::text::timestamptz, true)
+),
+uncounted as materialized (
+  select job_id from millrace.leases where limited_queue is null and ${sqlQueueOf('queue')} = (select queue from capacity)
+),
+included as (
+  update millrace.leases
+  set limited_queue = $queue::text
+  where job_id = any (array(
+    select job_id from millrace.leases where job_id = any (array(select job_id from uncounted)) for no key update skip locked
+  ))
+  returning lease_ends_at
+),
+saved as materialized (
+  select count(${saveUsage('c', 'c.tokens', 'included')}) from capacity c where exists (select from included)
+)
+select (select count(*) from included) = (select count(*) from uncounted) as is_done
+from capacity, saved`,
+)

@@ -1,0 +1,155 @@
+import { hasGroup, queueOf } from '../../../core/stored-queue.ts'
+import type { StoredQueue } from '../../../core/stored-queue.ts'
+import type { Clock } from '../../../core/time/clock.ts'
+import { createDueTimes } from '../queues/due-times.ts'
+
+/**
+ * The limited queues and groups from which a claim would take nothing now. One that has used up its rate, or is on
+ * hold, waits until the time that its last claim returned. A full one waits until one of its runs is recorded here,
+ * another worker offers a slot, or a second has passed. New jobs end no wait, so a full queue causes few claims.
+ *
+ * The wait of a queue applies to all its groups. Times are by `Clock.elapsed`.
+ */
+export interface LimitWaits {
+  has(queue: StoredQueue): boolean
+  isFull(queue: StoredQueue): boolean
+  /** A claim starts. A slot that is freed until it returns may be missing from its count. */
+  beginClaim(): void
+  /** The claim has returned. */
+  record(
+    queue: string,
+    claim: { readonly reports: readonly LimitReport[]; readonly jobs: number },
+  ): void
+  /** A free slot does not end this wait. */
+  add(queue: StoredQueue, ms: number): void
+  /** A slot of this queue or group is free. Returns whether that has ended a wait. */
+  freeSlot(queue: StoredQueue): boolean
+  /** Ends the waits of a queue and its groups, or all waits. */
+  clear(queue?: string): void
+  /** Calls the listener for each wait that ends. */
+  watch(listener: (queue: StoredQueue) => void): void
+  close(): void
+}
+
+/** A queue or a group after a claim: see `LimitState`. */
+export interface LimitReport {
+  readonly queue: StoredQueue
+  readonly isFull: boolean
+  readonly waitMs: number
+  readonly slackMs: number
+  readonly isCut: boolean
+}
+
+export interface LimitWaitsOptions {
+  readonly clock: Clock
+  /** A number in [0, 1). */
+  readonly random: () => number
+  /** Called when the time of a wait is over. Without it there is no timer, and only `clear` ends such waits. */
+  readonly onElapsed?: (() => void) | undefined
+}
+
+interface Wait {
+  readonly until: number
+  readonly isFull: boolean
+}
+
+// Finds the slots that other workers and recovery have freed.
+const FULL_WAIT_MS = { min: 700, max: 950 }
+const LOCKED_WAIT_MS = 1_000
+// Workers that wait for the same token wake at different times, so that each has a chance.
+const MAX_JITTER_MS = 25
+const MAX_BACKOFF_MS = 1_000
+const MAX_TIMER_MS = 3_600_000
+
+export function createLimitWaits({ clock, random, onElapsed }: LimitWaitsOptions): LimitWaits {
+  const waits = new Map<StoredQueue, Wait>()
+  const ends = createDueTimes()
+  const listeners: ((queue: StoredQueue) => void)[] = []
+  /** For each queue, how many claims in a row found that other workers had taken the tokens. */
+  const misses = new Map<string, number>()
+  const freedDuringClaim = new Set<StoredQueue>()
+  let isClaiming = false
+  let timer: { readonly at: number; readonly cancel: () => void } | undefined
+  let isClosed = false
+
+  function set(queue: StoredQueue, ms: number, isFull: boolean): void {
+    const until = clock.elapsed() + ms
+    waits.set(queue, { until, isFull })
+    if (onElapsed === undefined) return
+    ends.add(until, queue)
+    schedule()
+  }
+
+  function schedule(): void {
+    const at = ends.first
+    if (at === null || isClosed || (timer !== undefined && timer.at <= at)) return
+    timer?.cancel()
+    const delay = Math.min(MAX_TIMER_MS, Math.max(1, Math.ceil(at - clock.elapsed())))
+    timer = { at, cancel: clock.after(delay, endElapsed) }
+  }
+
+  function endElapsed(): void {
+    timer = undefined
+    const now = clock.elapsed()
+    // The heap also has the times of waits that were replaced or have ended.
+    const elapsed = ends.until(now).filter((queue) => (waits.get(queue)?.until ?? now + 1) <= now)
+    for (const queue of elapsed) end(queue)
+    schedule()
+    if (elapsed.length > 0) onElapsed?.()
+  }
+
+  function end(queue: StoredQueue): void {
+    if (waits.delete(queue)) for (const listener of listeners) listener(queue)
+  }
+
+  const isFull = (queue: StoredQueue): boolean => waits.get(queue)?.isFull === true
+
+  return {
+    has: (queue) => waits.has(queue),
+    isFull,
+    beginClaim() {
+      isClaiming = true
+      freedDuringClaim.clear()
+    },
+    record(queue, { reports, jobs }) {
+      isClaiming = false
+      if (reports.length === 0) set(queue, LOCKED_WAIT_MS, false)
+      // In a large fleet most claims miss. The delay grows until there are about as many claims as tokens.
+      const missed = jobs > 0 ? 0 : (misses.get(queue) ?? 0) + 1
+      if (missed === 0) misses.delete(queue)
+      else if (reports.some(({ waitMs }) => waitMs > 0)) misses.set(queue, missed)
+      const backoffMs = random() * Math.min(MAX_BACKOFF_MS, missed * MAX_JITTER_MS)
+      const jitter = random()
+      for (const report of reports) {
+        const { queue: name, waitMs } = report
+        // A wait that `add` has set meanwhile stays.
+        if (waits.has(name)) continue
+        // A group without due jobs is forgotten. There may be one for each order.
+        if (waitMs > 0 && (report.isCut || !hasGroup(name)))
+          set(
+            name,
+            Math.max(backoffMs, waitMs + jitter * Math.min(MAX_JITTER_MS, report.slackMs / 2)),
+            false,
+          )
+        else if (report.isFull && !freedDuringClaim.has(name))
+          set(name, FULL_WAIT_MS.min + jitter * (FULL_WAIT_MS.max - FULL_WAIT_MS.min), true)
+      }
+    },
+    add: (queue, ms) => set(queue, ms, false),
+    freeSlot(stored) {
+      const names = [stored, queueOf(stored)]
+      if (isClaiming) for (const name of names) freedDuringClaim.add(name)
+      const full = names.filter(isFull)
+      for (const name of full) end(name)
+      return full.length > 0
+    },
+    clear(queue) {
+      for (const name of waits.keys()) if (queue === undefined || queueOf(name) === queue) end(name)
+    },
+    watch: (listener) => void listeners.push(listener),
+    close() {
+      isClosed = true
+      timer?.cancel()
+    },
+  }
+}

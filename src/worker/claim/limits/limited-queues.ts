@@ -1,0 +1,100 @@
+import { toArrayLiteral } from '../../../core/array-literal.ts'
+import { queueOf } from '../../../core/stored-queue.ts'
+import type { StoredQueue } from '../../../core/stored-queue.ts'
+import type { Runner } from '../../../database/connections/executor.ts'
+import type { JobKind } from '../../../jobs/define/kind.ts'
+import { declareLimits } from '../../../queues/limit-statements.ts'
+import type { QueueSettings } from '../../../queues/queue-settings.ts'
+import type { ServedQueues } from '../queues/served-queues.ts'
+import { declarationsOf } from './declarations.ts'
+import { includeRunningJobs } from './limit-statements.ts'
+import type { LimitWaits } from './limit-waits.ts'
+
+/** The served queues that have limits or a hold. A worker without such queues sends no statement here. */
+export interface LimitedQueues {
+  readonly waits: LimitWaits
+  /** Whether it serves one, as of the last `sync`. */
+  readonly exist: boolean
+  has(queue: StoredQueue): boolean
+  /**
+   * To be called before each claim, and while the worker is full. It first stores the limits that the kinds declare,
+   * and later applies changes. Undefined: there is nothing to do.
+   */
+  sync(): Promise<void> | undefined
+  /** Whether the queue's limits count the runs that started before it had any. Only then may it be claimed from. */
+  isCounted(queue: string): boolean
+  /** Makes them count. If that fails for the moment, the queue waits. */
+  count(queue: string): Promise<void>
+}
+
+export interface LimitedQueuesOptions {
+  readonly kinds: readonly JobKind[]
+  readonly served: Pick<ServedQueues, 'has'>
+  readonly settings: Pick<QueueSettings, 'limited' | 'readChange'>
+  readonly waits: LimitWaits
+  readonly lane: Runner
+}
+
+// Another statement had locked a lease, or the queue.
+const RETRY_DELAY_MS = { lease: 20, queue: 1_000 }
+
+export function createLimitedQueues(options: LimitedQueuesOptions): LimitedQueues {
+  const { kinds, served, settings, waits, lane } = options
+  const declarations = declarationsOf(kinds)
+  const counted = new Set<string>()
+  /** Queues that became limited while this worker may have had runs of them. */
+  const newlyLimited = new Set<string>()
+  let known: QueueSettings['limited'] | undefined
+  let exist = false
+
+  async function declare(): Promise<void> {
+    // Without declarations this removes those that the kinds had in an earlier deploy.
+    await lane.run(declareLimits, {
+      declarations: JSON.stringify(declarations),
+      kinds: toArrayLiteral(kinds.map(({ name }) => name)),
+    })
+    await settings.readChange(lane)
+    applyChanges()
+  }
+
+  function applyChanges(): void {
+    const { limited } = settings
+    for (const [queue, version] of known ?? []) {
+      if (limited.get(queue) !== version) waits.clear(queue)
+      if (limited.has(queue)) continue
+      counted.delete(queue)
+      newlyLimited.delete(queue)
+    }
+    const own = [...limited.keys()].filter((queue) => served.has(queue))
+    for (const queue of own) if (known?.has(queue) === false) newlyLimited.add(queue)
+    exist = own.length > 0
+    known = limited
+  }
+
+  async function count(queue: string): Promise<void> {
+    const [row] = await lane.run(includeRunningJobs, { queue })
+    if (row?.is_done === true) {
+      counted.add(queue)
+      newlyLimited.delete(queue)
+    } else waits.add(queue, row === undefined ? RETRY_DELAY_MS.queue : RETRY_DELAY_MS.lease)
+  }
+
+  async function countNew(): Promise<void> {
+    for (const queue of newlyLimited) if (!waits.has(queue)) await count(queue)
+  }
+
+  return {
+    waits,
+    get exist() {
+      return exist
+    },
+    has: (queue) => settings.limited.size > 0 && settings.limited.has(queueOf(queue)),
+    sync() {
+      if (known === undefined && declarations.length + settings.limited.size > 0) return declare()
+      if (known !== settings.limited) applyChanges()
+      return newlyLimited.size === 0 ? undefined : countNew()
+    },
+    isCounted: (queue) => counted.has(queue),
+    count,
+  }
+}

@@ -1,0 +1,81 @@
+import { createPendingWork } from '../../../core/async/pending-work.ts'
+import { queueOf, storedText } from '../../../core/stored-queue.ts'
+import type { StoredQueue } from '../../../core/stored-queue.ts'
+import type { Clock } from '../../../core/time/clock.ts'
+import type { Runner } from '../../../database/connections/executor.ts'
+import type { WakeHint } from '../../../database/notifier/hint.ts'
+import { announceWorker } from '../replica-statements.ts'
+import type { LimitedQueues } from './limited-queues.ts'
+
+/**
+ * Passes the slots of a concurrency limit on. The worker that frees a slot knows of it first and would always take it
+ * again, so a worker with other kinds would starve. Every two seconds it therefore offers a slot to the others by a
+ * notification, and waits a moment.
+ */
+export interface SlotSharing {
+  /** A lease of this worker has ended. The end of the handler is too early: the lease still counts then. */
+  onLeaseEnded(queue: StoredQueue): void
+  onHint(hint: WakeHint): void
+  /** From now on it offers every slot. */
+  windDown(): void
+  /** Resolves when all offers are sent. */
+  idle(): Promise<void>
+}
+
+export interface SlotSharingOptions {
+  readonly clock: Clock
+  readonly limits: Pick<LimitedQueues, 'has' | 'waits'>
+  readonly lane: Runner
+  readonly isListening: () => boolean
+  readonly wake: () => void
+  readonly onFailure: (error: unknown) => void
+}
+
+const OFFER_INTERVAL_MS = 2_000
+const OFFER_DURATION_MS = 30
+
+export function createSlotSharing(options: SlotSharingOptions): SlotSharing {
+  const { clock, limits, lane, wake } = options
+  const { waits } = limits
+  const sending = createPendingWork()
+  const nextOfferAt = new Map<string, number>()
+  let isStopping = false
+
+  function offer(queue: StoredQueue): void {
+    const sent = lane.run(announceWorker, { hint: `slot ${storedText(queue)}` })
+    void sending.track(sent.catch(options.onFailure))
+  }
+
+  function isTimeToOffer(queue: string): boolean {
+    const now = clock.elapsed()
+    const at = nextOfferAt.get(queue)
+    if (at !== undefined && at > now) return false
+    nextOfferAt.set(queue, now + OFFER_INTERVAL_MS)
+    return at !== undefined
+  }
+
+  return {
+    onLeaseEnded(stored) {
+      if (!limits.has(stored)) return
+      if (isStopping) {
+        if (options.isListening()) offer(stored)
+        return
+      }
+      const queue = queueOf(stored)
+      const full = [queue, stored].find(waits.isFull)
+      waits.freeSlot(stored)
+      if (full !== undefined && options.isListening() && isTimeToOffer(queue)) {
+        waits.add(full, OFFER_DURATION_MS)
+        offer(stored)
+      }
+      wake()
+    },
+    onHint(hint) {
+      if (hint.type === 'slot' && waits.freeSlot(hint.queue)) wake()
+    },
+    windDown() {
+      isStopping = true
+    },
+    idle: sending.idle,
+  }
+}

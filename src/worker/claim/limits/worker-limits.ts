@@ -1,0 +1,66 @@
+import { secureRandom } from '../../../core/id.ts'
+import type { StoredQueue } from '../../../core/stored-queue.ts'
+import type { WorkerSetup } from '../../options.ts'
+import type { Warnings } from '../../warnings.ts'
+import type { WorkerContext } from '../../worker-context.ts'
+import { createHolds } from './holds.ts'
+import type { Holds } from './holds.ts'
+import { createLimitWaits } from './limit-waits.ts'
+import { createLimitedQueues } from './limited-queues.ts'
+import type { LimitedQueues } from './limited-queues.ts'
+import { createSlotSharing } from './slot-sharing.ts'
+import type { SlotSharing } from './slot-sharing.ts'
+
+/** The parts of a worker that deal with limits for all workers (docs/adr/0035). */
+export interface WorkerLimits {
+  readonly queues: LimitedQueues
+  readonly holds: Holds
+  readonly sharing: SlotSharing
+  /** Whether no job of the queue or group may start here: it is paused, or its hold is being stored. */
+  readonly isPaused: (queue: StoredQueue) => boolean
+}
+
+export interface WorkerLimitsOptions {
+  readonly setup: WorkerSetup
+  readonly context: WorkerContext
+  readonly wake: () => void
+  readonly warn: Warnings['of']
+}
+
+export function createWorkerLimits({
+  setup,
+  context,
+  wake,
+  warn,
+}: WorkerLimitsOptions): WorkerLimits {
+  const { executor, notifier, queueSettings: settings } = context
+  const { clock } = executor
+  // On the connection of the claims, so that the next claim sees what was written.
+  const lane = executor.lane('claim')
+  const queues = createLimitedQueues({
+    kinds: [...setup.kinds.values()].map(({ kind }) => kind),
+    served: setup.served,
+    settings,
+    waits: createLimitWaits({ clock, random: secureRandom, onElapsed: wake }),
+    lane,
+  })
+  const holds = createHolds({
+    lane,
+    settings,
+    onStored: wake,
+    onFailure: warn('the hold of a RateLimited could not be stored'),
+  })
+  return {
+    queues,
+    holds,
+    sharing: createSlotSharing({
+      clock,
+      limits: queues,
+      lane,
+      isListening: () => notifier.isListening,
+      wake,
+      onFailure: warn('a free slot could not be offered to other workers'),
+    }),
+    isPaused: (queue) => settings.isPaused(queue) || holds.isPending(queue),
+  }
+}

@@ -1,0 +1,120 @@
+import type { Executor } from '../../database/connections/executor.ts'
+import type { JobKind } from '../../jobs/define/kind.ts'
+import type { QueueSettings } from '../../queues/queue-settings.ts'
+import type { LostClaims } from '../maintenance/lost-claims.ts'
+import { createCaps } from './caps.ts'
+import type { ClaimSender } from './claim-sender.ts'
+import type { ClaimedRow } from './claim-statements.ts'
+import { createClaimer } from './claimer.ts'
+import type { LimitedQueues } from './limits/limited-queues.ts'
+import { lanesOf } from './probes.ts'
+import type { ProbeSpace } from './probes.ts'
+import type { ServedQueues } from './queues/served-queues.ts'
+import { createScanPositions } from './scan-positions.ts'
+
+/**
+ * A claimer for callers without a claim loop and without notifications: `mill.claim` and `drain`. Each call looks at the
+ * tables anew, and only the turns of queues and groups carry over. Priorities are strict.
+ */
+export interface OnDemandClaimer {
+  /** One call at a time. */
+  claim(limit: number): Promise<readonly ClaimedRow[]>
+  /** A queue has groups. */
+  startSearching(): void
+}
+
+export interface OnDemandOptions {
+  readonly worker: string
+  readonly executor: Executor
+  readonly queueSettings: Pick<QueueSettings, 'isPaused' | 'ready'>
+  readonly lostClaims: LostClaims
+  readonly space: ProbeSpace
+  /** As for `createClaimer`. */
+  readonly served?: ServedQueues
+  readonly limits?: LimitedQueues | undefined
+  readonly sender?: ClaimSender
+}
+
+// After a slower search, the next calls first use what it has found.
+const FAST_SEARCH_MS = 50
+
+export function spaceOf(queues: ProbeSpace['queues'], kinds: Iterable<JobKind>): ProbeSpace {
+  return {
+    queues,
+    queueCaps: new Map(),
+    lanes: lanesOf([...kinds].map(({ name }) => ({ name, concurrency: null }))),
+  }
+}
+
+export function createOnDemandClaimer(options: OnDemandOptions): OnDemandClaimer {
+  const { executor, limits } = options
+  const { clock, aheadMs } = executor
+  const positions = createScanPositions()
+  let wanted = 0
+  let searchMs = 0
+  const free = (): number => wanted
+  const claimer = createClaimer({
+    ...options,
+    clock,
+    aheadMs,
+    positions,
+    slots: {
+      caps: createCaps({ kinds: new Map(), queueCaps: new Map() }),
+      free,
+      freeOfKind: free,
+      freeOfQueue: free,
+      immediate: free,
+      get idle() {
+        return wanted
+      },
+      noteClaim: () => undefined,
+    },
+    ratio: null,
+    queues: options.queueSettings,
+    // Otherwise it would poll.
+    isListening: () => true,
+    claimLane: executor.lane('claim'),
+    scanLane: executor.lane('maintenance'),
+  })
+
+  async function search(): Promise<void> {
+    const startedAt = clock.elapsed()
+    await claimer.rescan()
+    searchMs = clock.elapsed() - startedAt
+  }
+
+  async function fill(jobs: ClaimedRow[]): Promise<void> {
+    let hasMore = true
+    while (hasMore && wanted > 0) {
+      const claim = await claimer.claim()
+      jobs.push(...claim.jobs)
+      wanted -= claim.jobs.length
+      hasMore = claim.hasMore
+    }
+  }
+
+  return {
+    async claim(limit) {
+      const jobs: ClaimedRow[] = []
+      wanted = limit
+      positions.forget()
+      limits?.waits.clear()
+      try {
+        await claimer.catchUp()
+        const searchesFirst =
+          claimer.isSearching && (searchMs < FAST_SEARCH_MS || claimer.mayRescan())
+        if (searchesFirst) await search()
+        await fill(jobs)
+        if (wanted > 0 && claimer.isSearching && !searchesFirst) {
+          await search()
+          await fill(jobs)
+        }
+      } catch (error) {
+        // The caller has to settle the jobs that it holds. The next call meets the error again.
+        if (jobs.length === 0) throw error
+      }
+      return jobs
+    },
+    startSearching: claimer.startSearching,
+  }
+}

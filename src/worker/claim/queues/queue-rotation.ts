@@ -1,0 +1,89 @@
+import { hasGroup, queueOf } from '../../../core/stored-queue.ts'
+import type { StoredQueue } from '../../../core/stored-queue.ts'
+
+/**
+ * The order in which queues with due jobs take turns, and the groups within each. A queue has one turn, however many
+ * groups it has. Its jobs without a group take turns like one group.
+ *
+ * A group that has just become due does not wait for a round of all busy ones: such groups go first in every second
+ * claim.
+ */
+export interface QueueRotation {
+  /** It goes to the end, unless it is there already. `isNew`: it had no due jobs. */
+  add(name: StoredQueue, isNew: boolean): void
+  remove(name: StoredQueue): void
+  /** These have returned jobs, and go to the end. */
+  served(names: readonly StoredQueue[]): void
+  /** The queues in the order of their turns. Null for one without groups. */
+  readonly queues: ReadonlyMap<string, Groups | null>
+}
+
+export interface Groups {
+  /** In the order of their turns. A name may come twice. */
+  inOrder(): Iterable<StoredQueue>
+  /** How many returned jobs in the last claim that took any. */
+  readonly lastServed: number
+}
+
+class GroupRing implements Groups {
+  readonly all = new Set<StoredQueue>()
+  /** Those that have returned no job since they became due. */
+  readonly unserved = new Set<StoredQueue>()
+  areUnservedFirst = true
+  lastServed = 0;
+
+  *inOrder(): Iterable<StoredQueue> {
+    if (this.areUnservedFirst) yield* this.unserved
+    yield* this.all
+  }
+}
+
+export function createQueueRotation(): QueueRotation {
+  const queues = new Map<string, GroupRing | null>()
+
+  function add(name: StoredQueue, isNew: boolean): void {
+    const queue = queueOf(name)
+    const known = queues.get(queue)
+    if (!hasGroup(name) && (known === undefined || known === null)) {
+      queues.set(queue, null)
+      return
+    }
+    const ring = known ?? new GroupRing()
+    if (known === null) ring.all.add(queue)
+    queues.set(queue, ring)
+    ring.all.add(name)
+    if (isNew) ring.unserved.add(name)
+  }
+
+  function served(names: readonly StoredQueue[]): void {
+    const rings = new Set<GroupRing>()
+    for (const name of names) {
+      const queue = queueOf(name)
+      const ring = queues.get(queue)
+      if (ring === undefined) continue
+      queues.delete(queue)
+      queues.set(queue, ring)
+      if (ring === null) continue
+      if (!rings.has(ring)) {
+        rings.add(ring)
+        ring.lastServed = names.length
+        ring.areUnservedFirst = !(ring.areUnservedFirst && ring.unserved.has(name))
+      }
+      ring.unserved.delete(name)
+      if (ring.all.delete(name)) ring.all.add(name)
+    }
+  }
+
+  return {
+    add,
+    remove(name) {
+      const queue = queueOf(name)
+      const ring = queues.get(queue)
+      ring?.all.delete(name)
+      ring?.unserved.delete(name)
+      if (ring === null ? name === queue : ring?.all.size === 0) queues.delete(queue)
+    },
+    served,
+    queues,
+  }
+}

@@ -1,0 +1,70 @@
+import type { Clock } from '../../core/time/clock.ts'
+import type { ScanResult } from './queues/queue-finder.ts'
+
+/** Paces the scans for jobs that no notification has announced, so that they use a small share of the server's time. */
+export interface Rescans {
+  /** Returns whether the scan has found jobs. `isSearch`: it goes through all queues and groups. */
+  run(scan: () => Promise<ScanResult>, isSearch: boolean): Promise<boolean>
+  /** Notifications may have been missed, so the next rescan need not wait. */
+  request(): void
+  /**
+   * Milliseconds until the next rescan is allowed. The pause is at least a second, and 20 times as long as the server
+   * works on one, or 100 times if notifications arrive.
+   */
+  readonly untilNext: number
+  /** A recent one has met few dead index entries. */
+  readonly areFast: boolean
+}
+
+const INTERVAL_MS = 1_000
+// The delay after a rescan, as a multiple of its duration. If notifications arrive, most jobs that
+// were committed late are known already, and a rescan finds only those without a notification.
+const DELAY_FACTOR = { listening: 100, polling: 20 }
+const MAX_DELAY_MS = 20_000
+// The shortest of the last few durations counts. A longer one may only mean that the machine was busy.
+const MAX_DURATIONS = 3
+const FAST_MS = 10
+
+export function createRescans(clock: Clock, isListening: () => boolean): Rescans {
+  let nextAt = Number.NEGATIVE_INFINITY
+  /** How long the server worked on the last rescans, in milliseconds. */
+  let durations: readonly number[] = []
+  let isRequested = false
+
+  function delayAfter(isSearch: boolean): number {
+    // A search through all queues is slow, so its first duration counts already.
+    if (durations.length < MAX_DURATIONS && !isSearch) return INTERVAL_MS
+    const factor = isListening() ? DELAY_FACTOR.listening : DELAY_FACTOR.polling
+    return Math.max(INTERVAL_MS, Math.min(factor * Math.min(...durations), MAX_DELAY_MS))
+  }
+
+  return {
+    async run(scan, isSearch) {
+      const startedAt = clock.elapsed()
+      // No second rescan may start meanwhile.
+      nextAt = Number.POSITIVE_INFINITY
+      isRequested = false
+      let delayMs = INTERVAL_MS
+      try {
+        const { found, worked } = await scan()
+        // The server's measurement is wrong if its clock was set meanwhile.
+        const durationMs = Math.min(clock.elapsed() - startedAt, worked)
+        durations = [durationMs, ...durations].slice(0, MAX_DURATIONS)
+        delayMs = delayAfter(isSearch)
+        return found
+      } finally {
+        nextAt = isRequested ? Number.NEGATIVE_INFINITY : clock.elapsed() + delayMs
+      }
+    },
+    request() {
+      isRequested = true
+      if (nextAt !== Number.POSITIVE_INFINITY) nextAt = Number.NEGATIVE_INFINITY
+    },
+    get untilNext() {
+      return Math.max(0, nextAt - clock.elapsed())
+    },
+    get areFast() {
+      return Math.min(...durations) <= FAST_MS
+    },
+  }
+}

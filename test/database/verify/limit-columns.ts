@@ -1,0 +1,61 @@
+import { crowdedQueues } from '../../../src/health/attention/facts-statements.ts'
+import {
+  declareLimits,
+  holdQueue,
+  overrideLimits,
+  pruneLimits,
+} from '../../../src/queues/limit-statements.ts'
+import {
+  listGroups,
+  restrictedQueues,
+  stoppedQueues,
+} from '../../../src/queues/status-statements.ts'
+import {
+  claimLimitedJobs,
+  includeRunningJobs,
+  readClaimedJobs,
+} from '../../../src/worker/claim/limits/limit-statements.ts'
+import { columnsOf } from './columns-of.ts'
+import type { Described } from './columns-of.ts'
+
+const JOBS = {
+  ids: 'text',
+  due: 'text',
+  unusual: 'text',
+  body_ids: 'text',
+  payloads: 'text',
+  stamps: 'text',
+} as const
+
+export const limitColumns: readonly Described[] = [
+  columnsOf(claimLimitedJobs, { ...JOBS, is_whole: 'bool', states: 'text' }),
+  columnsOf(readClaimedJobs, JOBS),
+  columnsOf(includeRunningJobs, { is_done: 'bool' }),
+  columnsOf(declareLimits, { queue: 'text' }),
+  columnsOf(overrideLimits, { queue: 'text' }),
+  columnsOf(holdQueue, { sent: 'int4' }),
+  columnsOf(pruneLimits, { pruned: 'int4' }),
+  columnsOf(crowdedQueues, { queue: 'text' }),
+  columnsOf(stoppedQueues, { queue: 'text', paused_at: 'float8', held_until: 'float8' }),
+  columnsOf(listGroups, {
+    queue: 'text',
+    running: 'float8',
+    due: 'float8',
+    oldest_due_at: 'float8',
+    is_paused: 'bool',
+    held_until: 'float8',
+    override: 'text',
+  }),
+  columnsOf(restrictedQueues, {
+    queue: 'text',
+    declared: 'text',
+    override: 'text',
+    override_by: 'text',
+    override_why: 'text',
+    held_until: 'float8',
+    running: 'float8',
+    startable: 'float8',
+    is_waiting: 'bool',
+    uncounted: 'text',
+  }),
+]
