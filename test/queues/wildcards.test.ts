@@ -39,5 +39,5 @@ test('a queue with a star in its name is paused if it has a job or a worker', as
 
 test('targets take patterns, and a name comes first', () => {
   const targetOf = readTargets({ 'tenant-*': '1s', 'tenant-1': '2s' })
-  expect(['tenant-1', 'tenant-2', 'mail'].map(targetOf)).toEqual([2_000, 1_000, 300_000])
+  expect(['tenant-1', 'tenant-2', 'mail'].map(targetOf)).toEqual([2_000, 1_000, undefined])
 })

@@ -21,6 +21,8 @@ const SCANS: Readonly<Record<string, string>> = {
   older_workers: 'only `doctor` sends it, and the table has one row for each worker',
   worker_connections: 'the same',
   'stray_leases on leases': 'only after a lost response; an index by worker would slow every claim',
+  'include_running_jobs on leases':
+    'once for each worker and limited queue; an index by queue would slow every claim',
   'lost_together on leases': 'only after a worker died; an index by worker would slow every claim',
   'lost_together on journal': 'reads the newest 10 000 entries',
   'release_reruns on ready':

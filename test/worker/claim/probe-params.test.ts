@@ -44,7 +44,9 @@ test('the ranges stand for exactly the probes, and with one lane in their order'
       const ranges: { queue: string; levels: number[]; lanes?: number[]; mark_due: string }[] =
         JSON.parse(probeParams(rows).probes)
       const sent = ranges.flatMap(({ queue, levels, lanes = range(caps + 1), mark_due }) =>
-        levels.flatMap((level) => lanes.map((lane) => `${queue} ${level} ${lane} ${mark_due}`)),
+        levels.flatMap((level) =>
+          lanes.map((lane) => `${storedText(queue)} ${level} ${lane} ${mark_due}`),
+        ),
       )
       const planned = rows.map(
         ({ queue, level, lane, mark_due }) => `${queue} ${level} ${lane} ${mark_due}`,

@@ -71,6 +71,8 @@ const PENDING: readonly Pending[] = [
   { group: 'B', kind: `'keyed'`, queue: `'default'`, due: FUTURE, key: KEY },
   // Due, in a queue that only one scenario serves.
   { group: 'C', kind: `'bulk'`, queue: `'bulk'`, due: OVERDUE },
+  // Due in a group of a limited queue.
+  { group: 'P', kind: `'limited'`, queue: String.raw`E'limited\x1Flarge'`, due: OVERDUE },
   { group: 'D', kind: `'other'`, queue: `'other'`, due: OVERDUE, expires: OVERDUE },
   { group: 'E', kind: `'message'`, queue: `'other'`, due: NEVER, reason: `'line'` },
   { group: 'F', kind: `'flow'`, queue: `'other'`, due: NEVER, key: KEY, reason: `'suspend'` },
@@ -111,6 +113,7 @@ const OTHERS: readonly string[] = [
    select ${id('M')}, ${OVERDUE}, 1, 1, 'retried', 'worker 1'`,
   `insert into journal (job_id, at, run, failures, outcome, asked_id)
    select ${id('B')}, ${OVERDUE}, 0, 0, 'merged', ${id('N')}`,
+  String.raw`insert into limit_usage (queue, version, tokens, counted_at, prune_at) select E'limited\x1Forder ' || i, 1, 0, ${PAST}, ${OVERDUE}`,
   `insert into carries (job_id, carry) select ${id('M')}, '1'`,
   `insert into throttles (kind, dedup_key, until, job_id) select 'throttled', ${KEY}, ${OVERDUE}, ${id('K')}`,
   `insert into steps (job_id, name, type, outcome, started_at, start_order, run, is_starting)

@@ -12,12 +12,14 @@ import type { Sample } from './recorder.ts'
 import type { ScenarioContext } from './scenario.ts'
 import { POLLING_SCENARIOS, WORKER_SCENARIOS } from './worker-scenarios.ts'
 import { WORKFLOW_SCENARIOS } from './workflow-scenarios.ts'
+import { LIMIT_SCENARIOS } from './limit-scenarios.ts'
 
 const SCENARIOS = {
   ...ENQUEUE_SCENARIOS,
   ...WORKER_SCENARIOS,
   ...POLLING_SCENARIOS,
   ...WORKFLOW_SCENARIOS,
+  ...LIMIT_SCENARIOS,
 }
 
 const TICK_MS = 1_000

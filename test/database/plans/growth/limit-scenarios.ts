@@ -1,0 +1,31 @@
+import { defineJob, RateLimited, typed } from '../../../../src/index.ts'
+import type { Scenarios } from './scenario.ts'
+
+const limited = defineJob('limited', {
+  input: typed<string>(),
+  queue: 'limited',
+  cost: 2,
+  limits: {
+    concurrency: 3,
+    rate: { limit: 100, per: '1s' },
+    perGroup: { concurrency: 1, rate: { limit: 10, per: '1s' } },
+  },
+})
+
+// Too long for the response of a limited claim.
+const LONG_TEXT = 'x'.repeat(80_000)
+
+export const LIMIT_SCENARIOS: Scenarios = {
+  async 'a worker on a limited queue with groups'({ mill, drained, advance }) {
+    for (const group of ['large', 'small', undefined])
+      await mill.enqueueMany(limited, ['a', 'b', 'hold', LONG_TEXT], { group })
+    await mill
+      .worker()
+      .handle(limited, (text, run) => {
+        if (text === 'hold' && run.number === 1) throw new RateLimited('1s')
+      })
+      .start()
+    await drained()
+    await advance(30_000)
+  },
+}
