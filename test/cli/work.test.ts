@@ -172,3 +172,24 @@ test('an unhandled rejection ends the command with its error, and its running jo
   const shown = JSON.parse((await run(['jobs', 'show', id, '--json'])).out)
   expect(shown).toMatchObject({ state: 'pending', run: 1, failures: 0 })
 })
+
+test('work runs a handler of batches', { tags: ['slow'] }, async () => {
+  await using folder = await moduleFolder({
+    'batches.mjs': `
+      import { defineHandlers, defineJob, typed } from 'millrace'
+      const index = defineJob('index', { input: typed(), result: typed() })
+      export const handlers = defineHandlers().handleMany(index, (jobs) => jobs.map(() => jobs.length), { size: 2, within: '1m' })
+    `,
+  })
+  const worker = startMillrace(['work', folder.path('batches.mjs'), '-d', database.url])
+  const ended = new Promise((resolve) => worker.on('close', resolve))
+  try {
+    await run(['enqueue', 'index', '1', '--group', 'acme'])
+    const [id = ''] = (await run(['enqueue', 'index', '2', '--group', 'bolt'])).out.split(' ')
+    const { out } = await run(['jobs', 'wait', id, '--timeout', '20s', '--json'])
+    expect(JSON.parse(out)).toMatchObject({ state: 'completed', result: 2 })
+  } finally {
+    worker.kill('SIGTERM')
+  }
+  expect(await ended).toBe(0)
+})

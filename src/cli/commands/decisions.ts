@@ -1,14 +1,14 @@
 import type { Command } from 'commander'
 import type { DecisionRecord } from '../../index.ts'
 import { EXIT_OK } from '../exit-code.ts'
-import { table } from '../output/output.ts'
+import { groupCell, table } from '../output/output.ts'
 import { runReadOnly } from '../run-command.ts'
 import { countOption } from '../input/values.ts'
 
 export function addDecisionsCommand(program: Command): void {
   program
     .command('decisions')
-    .description('list who paused, resumed, released or skipped something, newest first')
+    .description('list who paused, resumed, limited, released or skipped something, newest first')
     .argument('[name]', 'of a queue, schedule, lock or outbox')
     .option('-n, --limit <number>', 'the maximum number of entries', '20')
     .action((name: string | undefined, flags: { readonly limit: string }, command: Command) => {
@@ -24,7 +24,15 @@ export function addDecisionsCommand(program: Command): void {
 
 function decisionTable(decisions: readonly DecisionRecord[]): string {
   return table(
-    ['at', 'what', 'name', 'by', 'why'],
-    decisions.map(({ at, what, name, by, why }) => [at, what, name, by, why]),
+    ['at', 'what', 'name', 'group', 'by', 'why'],
+    decisions.map(({ at, what, name, group, by, why }) => [
+      at,
+      what,
+      name,
+      groupCell(group),
+      by,
+      why,
+    ]),
+    ['group'],
   )
 }

@@ -8,16 +8,17 @@ import { readJsonArgument } from '../input/json-input.ts'
 import type { Output } from '../output/output.ts'
 import { runWithMill } from '../run-command.ts'
 import {
+  addGroupOptions,
   addRetryOptions,
   durationOption,
   instantOption,
   priorityOption,
   retryOption,
 } from '../input/values.ts'
-import type { RetryFlags } from '../input/values.ts'
+import type { GroupFlags, RetryFlags } from '../input/values.ts'
 
 export function addEnqueueCommand(program: Command): void {
-  addRetryOptions(program.command('enqueue'))
+  addGroupOptions(addRetryOptions(program.command('enqueue')))
     .description('enqueue a job')
     .argument('<kind>', 'the kind of job')
     .argument('[json]', 'its input; - reads it from standard input')
@@ -43,7 +44,7 @@ type Arguments = readonly [
   command: Command,
 ]
 
-interface EnqueueFlags extends RetryFlags {
+interface EnqueueFlags extends GroupFlags, RetryFlags {
   readonly queue?: string
   readonly priority?: string
   readonly delay?: string
@@ -69,6 +70,8 @@ async function enqueue(mill: Mill, output: Output, job: NewJob): Promise<ExitCod
 function enqueueOptions(flags: EnqueueFlags): EnqueueOptions {
   return {
     queue: flags.queue,
+    group: flags.group,
+    cost: flags.cost,
     priority:
       flags.priority === undefined ? undefined : priorityOption('--priority', flags.priority),
     expires: millisecondsOf('--expires', flags.expires),

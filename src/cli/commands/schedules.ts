@@ -2,8 +2,9 @@ import type { Command } from 'commander'
 import type { Mill, ScheduleRecord } from '../../index.ts'
 import { EXIT_OK, EXIT_NEGATIVE } from '../exit-code.ts'
 import type { ExitCode } from '../exit-code.ts'
-import { table } from '../output/output.ts'
+import { groupCell, table } from '../output/output.ts'
 import type { Output } from '../output/output.ts'
+import { intervalText } from '../output/stats-text.ts'
 import { runReadOnly, runWithMill } from '../run-command.ts'
 import { addDecisionOptions, decisionFromFlags } from '../input/decision-options.ts'
 import type { DecisionFlags } from '../input/decision-options.ts'
@@ -90,31 +91,18 @@ function scheduleTable(schedules: readonly ScheduleRecord[]): string {
   const rows = schedules.map((each) => [
     each.name,
     each.kind,
+    groupCell(each.group),
     timingText(each),
     each.paused ? 'paused' : each.nextFireAt,
     each.lastFireAt,
     each.lastJobId,
   ])
-  return table(['schedule', 'kind', 'when', 'next', 'last', 'last job'], rows)
+  return table(['schedule', 'kind', 'group', 'when', 'next', 'last', 'last job'], rows, ['group'])
 }
 
 function timingText({ cron, everyMs, timezone }: ScheduleRecord): string {
   return cron === null ? `every ${intervalText(everyMs ?? 0)}` : `${cron} ${timezone}`
 }
-
-/** Uses the largest unit that divides the interval evenly. */
-function intervalText(everyMs: number): string {
-  const [unit, length] = UNITS.find(([, each]) => everyMs % each === 0) ?? MILLISECOND
-  return `${everyMs / length}${unit}`
-}
-
-const MILLISECOND = ['ms', 1] as const
-const UNITS = [
-  ['d', 86_400_000],
-  ['h', 3_600_000],
-  ['m', 60_000],
-  ['s', 1_000],
-] as const
 
 async function printSchedule(mill: Mill, output: Output, name: string): Promise<ExitCode> {
   const all = await mill.schedules.list()

@@ -7,20 +7,21 @@ import { EXIT_OK } from '../exit-code.ts'
 import { readJsonArgument } from '../input/json-input.ts'
 import { runWithMill } from '../run-command.ts'
 import {
+  addGroupOptions,
   addRetryOptions,
   countOption,
   durationOption,
   priorityOption,
   retryOption,
 } from '../input/values.ts'
-import type { RetryFlags } from '../input/values.ts'
+import type { GroupFlags, RetryFlags } from '../input/values.ts'
 
 /**
  * Adds `schedules set`. The command knows only the name of the kind, so the options of its definition
  * do not apply.
  */
 export function addSetCommand(group: Command): void {
-  addRetryOptions(group.command('set'))
+  addGroupOptions(addRetryOptions(group.command('set')))
     .description('create or change a schedule, which enqueues a job regularly')
     .argument('<schedule>')
     .argument('<kind>', 'the kind of its jobs')
@@ -62,7 +63,7 @@ type Arguments = readonly [
   command: Command,
 ]
 
-interface ScheduleFlags extends RetryFlags {
+interface ScheduleFlags extends GroupFlags, RetryFlags {
   readonly cron?: string
   readonly timezone?: string
   readonly every?: string
@@ -78,11 +79,21 @@ function timingOf({ cron, timezone, every }: ScheduleFlags) {
   throw new InvalidOptionError('--cron', cron, "pass --cron, like '0 6 * * *', or --every 10m.")
 }
 
-function settingsOf({ catchUp, skipOverlap, queue, priority, ...limits }: ScheduleFlags) {
+function settingsOf({
+  catchUp,
+  skipOverlap,
+  queue,
+  group,
+  cost,
+  priority,
+  ...limits
+}: ScheduleFlags) {
   return {
     catchUp: catchUp === undefined ? undefined : catchUpOf(catchUp),
     overlap: skipOverlap === true ? ('skip' as const) : undefined,
     queue,
+    group,
+    cost,
     priority: priority === undefined ? undefined : priorityOption('--priority', priority),
     retry: retryOption(limits),
   }

@@ -1,12 +1,13 @@
 import type { Command } from 'commander'
 import type { ErrorKey, JobFilter, JobState, Waiting } from '../../index.ts'
 import { InvalidOptionError } from '../../errors.ts'
-import { collectValues, instantOption } from './values.ts'
+import { collectGroups, collectValues, instantOption } from './values.ts'
 
 /** The options that select jobs. All commands that take a filter have them. */
 export interface FilterFlags {
   readonly kind?: readonly string[]
   readonly queue?: readonly string[]
+  readonly group?: readonly string[]
   readonly state?: readonly string[]
   readonly waiting?: readonly string[]
   readonly createdAfter?: string
@@ -24,6 +25,7 @@ export function addFilterOptions(command: Command): Command {
   command
     .option('-k, --kind <name>', 'only this kind; repeat it for several', collectValues)
     .option('-q, --queue <name>', 'only this queue; repeat it for several', collectValues)
+    .option('--group <name>', 'only this group; repeat it for several', collectGroups)
     .option(
       '--state <state>',
       `only this state; repeat it for several: ${STATES.join(', ')}`,
@@ -50,6 +52,7 @@ export function filterFromFlags(flags: FilterFlags): JobFilter {
   const filter: JobFilter = {
     kind: flags.kind,
     queue: flags.queue,
+    group: flags.group,
     state: flags.state?.map(parseState),
     waiting: flags.waiting?.map(parseWaiting),
     createdAfter: instantOf('--created-after', flags.createdAfter),

@@ -1,4 +1,5 @@
 import type { Command } from 'commander'
+import { checkGroup, checkName } from '../../core/names.ts'
 import { duration } from '../../index.ts'
 import type { Priority, Retry, TrimOptions } from '../../index.ts'
 import { InvalidOptionError } from '../../errors.ts'
@@ -86,6 +87,55 @@ export function countOption(option: string, text: string, min: number): number {
   const count = Number(text)
   if (/^\d+$/.test(text) && Number.isSafeInteger(count) && count >= min) return count
   throw new InvalidOptionError(option, text, `expected an integer of at least ${min}.`)
+}
+
+/** Reads an integer from 1 to `max`. `hint` ends the error message. */
+export function integerOption(
+  option: string,
+  text: string,
+  { max, hint }: { readonly max: number; readonly hint?: string },
+): number {
+  if (/^\d+$/.test(text) && Number(text) >= 1 && Number(text) <= max) return Number(text)
+  const rule = `expected an integer from 1 to ${max}.`
+  throw new InvalidOptionError(option, text, hint === undefined ? rule : `${rule} ${hint}`)
+}
+
+/** Also the largest count of a rate. */
+export const MAX_COST = 1_000_000_000
+
+export function queueArgument(text: string): string {
+  return checkName('queue', text)
+}
+
+/** Reads `--group`. An empty one is an error, so that an unset variable cannot select all groups. */
+export function groupOption(text: string): string {
+  if (text !== '') return checkGroup(text)
+  throw new InvalidOptionError(
+    '--group',
+    text,
+    'it is empty, perhaps because a variable is. Pass a group, or leave the option out.',
+  )
+}
+
+export function collectGroups(
+  text: string,
+  previous: readonly string[] | undefined,
+): readonly string[] {
+  return collectValues(groupOption(text), previous)
+}
+
+/** The options of commands that create jobs. Commander has already checked them. */
+export interface GroupFlags {
+  readonly group?: string
+  readonly cost?: number
+}
+
+export function addGroupOptions(command: Command): Command {
+  return command
+    .option('--group <name>', 'the group within the queue, such as a tenant', groupOption)
+    .option('--cost <number>', 'how much of a rate limit each run uses (default: 1)', (text) =>
+      integerOption('--cost', text, { max: MAX_COST }),
+    )
 }
 
 const MAX_PORT = 65_535

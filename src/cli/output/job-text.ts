@@ -1,22 +1,24 @@
 import type { JobRecord, JobSummary, JournalEntry, PendingJob } from '../../index.ts'
 import { documentText } from './json-output.ts'
-import { keyValueTable, table } from './output.ts'
+import { groupCell, keyValueTable, table } from './output.ts'
 import type { Cell } from './output.ts'
 
 /** Jobs and their journals as text. */
 export function jobTable(jobs: readonly JobSummary[]): string {
-  const head = ['id', 'kind', 'queue', 'state', 'run', 'failures', 'when']
+  const head = ['id', 'kind', 'queue', 'group', 'state', 'run', 'failures', 'when']
   return table(
     head,
     jobs.map((job) => [
       job.id,
       job.kind,
       job.queue,
+      groupCell(job.group),
       stateText(job),
       job.run,
       job.failures,
       when(job),
     ]),
+    ['group'],
   )
 }
 
@@ -34,6 +36,7 @@ export function jobDetails(
     ['id', job.id],
     ['kind', job.kind],
     ['queue', job.queue],
+    ['group', groupCell(job.group)],
     ['state', stateText(job)],
     ['waits for', waitsFor],
     ['unread signals', unreadSignals],

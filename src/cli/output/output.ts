@@ -55,13 +55,21 @@ export function printJsonError(code: string, message: string): void {
   process.stderr.write(`${jsonText({ error: { code, message } })}\n`)
 }
 
-/** Formats rows as aligned columns with a bold header. */
-export function table(head: readonly string[], rows: readonly (readonly Cell[])[]): string {
+/** Formats rows as aligned columns with a bold header. Leaves out `optional` columns that have no value. */
+export function table(
+  head: readonly string[],
+  rows: readonly (readonly Cell[])[],
+  optional: readonly string[] = [],
+): string {
+  const isShown = head.map(
+    (name, index) => !optional.includes(name) || rows.some((row) => (row[index] ?? null) !== null),
+  )
+  const shown = <T>(row: readonly T[]): readonly T[] => row.filter((_, index) => isShown[index])
   const grid = new Table({
     chars: NO_BORDERS,
     style: { head: [], border: [], 'padding-left': 0, 'padding-right': 2 },
   })
-  grid.push(head.map(bold), ...rows.map((row) => row.map(cellText)))
+  grid.push(shown(head).map(bold), ...rows.map((row) => shown(row).map(cellText)))
   return trimLines(grid.toString())
 }
 
@@ -77,6 +85,13 @@ export function keyValueTable(pairs: readonly (readonly [name: string, value: Ce
 }
 
 export type Cell = string | number | boolean | Date | null | undefined
+
+/** Groups often come from customers. Quotes keep one with spaces, or the group `-`, recognisable. */
+export function groupCell(group: string | undefined): string | undefined {
+  return group === undefined || PLAIN_NAME.test(group) ? group : JSON.stringify(group)
+}
+
+const PLAIN_NAME = /^[\p{L}\p{N}][\p{L}\p{N}_.:@/-]*$/u
 
 export function bold(text: string): string {
   return hasColour(process.stdout) ? colors.bold(text) : text

@@ -1,7 +1,7 @@
 import type { Command } from 'commander'
 import type { ExplainReport } from '../../../index.ts'
 import { EXIT_OK } from '../../exit-code.ts'
-import { printable } from '../../output/output.ts'
+import { groupCell, printable } from '../../output/output.ts'
 import { runReadOnly } from '../../run-command.ts'
 
 export function addExplainCommand(group: Command): void {
@@ -12,14 +12,16 @@ export function addExplainCommand(group: Command): void {
     .action((id: string, _options: object, command: Command) =>
       runReadOnly(command, async (mill, { output }) => {
         const report = await mill.jobs.explain(id)
-        output.document(report, () => printable(explainText(report)))
+        const group = output.isJson ? undefined : (await mill.jobs.get(id))?.group
+        output.document(report, () => printable(explainText(report, group)))
         return EXIT_OK
       }),
     )
 }
 
 /** The main reason as a sentence, then the other reasons with their code and details. */
-function explainText({ summary, reasons }: ExplainReport): string {
+function explainText({ summary, reasons }: ExplainReport, group: string | undefined): string {
   const others = reasons.slice(1).map(({ code, ...facts }) => `${code} ${JSON.stringify(facts)}`)
-  return [summary, ...others.map((each) => `  also: ${each}`)].join('\n')
+  const groupLine = group === undefined ? [] : [`  group: ${groupCell(group)}`]
+  return [summary, ...others.map((each) => `  also: ${each}`), ...groupLine].join('\n')
 }

@@ -9,10 +9,10 @@ import type {
 import { EXIT_OK } from '../../exit-code.ts'
 import type { ExitCode } from '../../exit-code.ts'
 import { ERROR_HELP, parseErrorKey } from '../../input/job-filter.ts'
-import { table } from '../../output/output.ts'
+import { groupCell, table } from '../../output/output.ts'
 import type { Output } from '../../output/output.ts'
 import { runReadOnly } from '../../run-command.ts'
-import { collectValues, countOption, durationOption } from '../../input/values.ts'
+import { collectGroups, collectValues, countOption, durationOption } from '../../input/values.ts'
 
 export function addFailureCommands(group: Command): void {
   group
@@ -29,12 +29,18 @@ export function addFailureCommands(group: Command): void {
     .description('list dead jobs, most recently failed first')
     .option('-k, --kind <name>', 'only this kind; repeat it for several', collectValues)
     .option('-q, --queue <name>', 'only this queue; repeat it for several', collectValues)
+    .option('--group <name>', 'only this group; repeat it for several', collectGroups)
     .option('--error <error>', ERROR_HELP)
     .option('-n, --limit <number>', 'the maximum number of jobs', '20')
     .option('--cursor <cursor>', 'continue from the cursor of the previous page')
     .option('--within <duration>', 'the time limit of the search: 10s')
     .action((flags: DeadFlags, command: Command) => {
-      const filter = { kind: flags.kind, queue: flags.queue, error: parseErrorKey(flags.error) }
+      const filter = {
+        kind: flags.kind,
+        queue: flags.queue,
+        group: flags.group,
+        error: parseErrorKey(flags.error),
+      }
       const options = {
         limit: countOption('--limit', flags.limit, 1),
         cursor: flags.cursor,
@@ -52,6 +58,7 @@ interface FailuresFlags {
 interface DeadFlags {
   readonly kind?: readonly string[]
   readonly queue?: readonly string[]
+  readonly group?: readonly string[]
   readonly error?: string
   readonly limit: string
   readonly cursor?: string
@@ -99,16 +106,18 @@ async function dead(
 
 function deadTable(jobs: readonly DeadSummary[]): string {
   return table(
-    ['id', 'kind', 'queue', 'died', 'run', 'reason', 'error'],
+    ['id', 'kind', 'queue', 'group', 'died', 'run', 'reason', 'error'],
     jobs.map((job) => [
       job.id,
       job.kind,
       job.queue,
+      groupCell(job.group),
       job.finishedAt,
       job.run,
       job.reason,
       job.error === null ? null : errorText(job.error).split('\n', 1)[0],
     ]),
+    ['group'],
   )
 }
 

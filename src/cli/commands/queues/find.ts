@@ -1,0 +1,49 @@
+import type { Cursor, GroupRecord, Mill, QueueRecord } from '../../../index.ts'
+import { printWarning } from '../../input/option-warnings.ts'
+
+export interface GroupName {
+  readonly queue: string
+  readonly group: string
+}
+
+export async function findQueue(mill: Mill, queue: string): Promise<QueueRecord | undefined> {
+  return (await mill.queues.list()).find((each) => each.queue === queue)
+}
+
+const PAGE_SIZE = 2_000
+
+/** A group that has neither jobs nor settings gets an empty record. */
+export async function readGroup(mill: Mill, { queue, group }: GroupName): Promise<GroupRecord> {
+  let cursor: Cursor | undefined
+  for (;;) {
+    const { items, next } = await mill.queues.groups(queue, { limit: PAGE_SIZE, cursor }).page()
+    // The list is sorted by the bytes of the names.
+    const first = items.find((each) => Buffer.from(each.group).compare(Buffer.from(group)) >= 0)
+    if (first?.group === group) return first
+    if (first !== undefined || next === null) return { group, ...EMPTY_GROUP }
+    cursor = next
+  }
+}
+
+const EMPTY_GROUP = {
+  running: 0,
+  due: { value: 0, exact: true },
+  oldestDueAt: null,
+  paused: false,
+  heldUntil: null,
+  override: null,
+} as const
+
+export function warnOfUnknownQueue(queue: string): void {
+  printWarning(
+    `no waiting job or worker has the queue ${JSON.stringify(queue)}. "millrace queues list" shows the names.`,
+  )
+}
+
+/** Any name is a valid group, so only the lack of jobs can reveal a typo. */
+export function warnIfIdle(queue: string, { group, running, due }: GroupRecord): void {
+  if (running > 0 || due.value > 0) return
+  printWarning(
+    `no due or running job of queue ${JSON.stringify(queue)} has the group ${JSON.stringify(group)}. "millrace queues groups <queue>" shows the names.`,
+  )
+}

@@ -1,0 +1,93 @@
+import { Option } from 'commander'
+import type { Command } from 'commander'
+import { InvalidOptionError } from '../../errors.ts'
+import type { Limits, Rate } from '../../index.ts'
+import { durationOption, integerOption, MAX_COST } from './values.ts'
+
+export interface LimitFlags {
+  readonly concurrency?: string
+  readonly rate?: string
+  readonly burst?: string
+  readonly groupConcurrency?: string
+  readonly groupRate?: string
+  readonly groupBurst?: string
+}
+
+export function addLimitOptions(command: Command): Command {
+  return command
+    .option('--concurrency <number>', 'how many jobs may run at once, in all workers together')
+    .option('--rate <count/period>', 'how many jobs may start in a period: 100/1m, 5/s')
+    .option('--burst <number>', 'with --rate: how many may start at once (default: spread evenly)')
+    .addOption(perGroupOption('--group-concurrency <number>', '--concurrency for each group'))
+    .addOption(perGroupOption('--group-rate <count/period>', '--rate for each group'))
+    .addOption(perGroupOption('--group-burst <number>', '--burst for --group-rate'))
+}
+
+function perGroupOption(flags: string, description: string): Option {
+  return new Option(flags, description).conflicts('group')
+}
+
+/** A member that is absent keeps its override. One that is undefined loses it. */
+export interface LimitChanges {
+  readonly own: Limits
+  readonly perGroup: Limits
+}
+
+export function changesFromFlags(flags: LimitFlags): LimitChanges {
+  const { groupConcurrency: concurrency, groupRate: rate, groupBurst: burst } = flags
+  return {
+    own: limitsOf('--', flags),
+    perGroup: limitsOf('--group-', { concurrency, rate, burst }),
+  }
+}
+
+type LimitTexts = { readonly [Name in 'concurrency' | 'rate' | 'burst']?: string | undefined }
+
+// These are the ranges of `queues.limit`. Checked here too, so that the error names the flag and needs no database.
+const MAX_CONCURRENCY = 10_000
+const MIN_PERIOD_MS = 100
+const MAX_PERIOD_MS = 86_400_000
+
+const KEYWORDS: ReadonlyMap<string, null | undefined> = new Map([
+  ['none', null],
+  ['default', undefined],
+])
+const KEYWORD_HINT = 'Or pass none for no limit, or default to remove the override.'
+
+function limitsOf(prefix: string, { concurrency, rate, burst }: LimitTexts): Limits {
+  if (burst !== undefined && (rate === undefined || KEYWORDS.has(rate))) {
+    const rule = `it is part of a rate. Pass that too, like ${prefix}rate 100/1m. The burst of --rate is --burst, and that of --group-rate is --group-burst.`
+    throw new InvalidOptionError(`${prefix}burst`, burst, rule)
+  }
+  return {
+    ...(concurrency !== undefined && { concurrency: concurrencyOf(prefix, concurrency) }),
+    ...(rate !== undefined && { rate: rateOf(prefix, rate, burst) }),
+  }
+}
+
+function concurrencyOf(prefix: string, text: string): Limits['concurrency'] {
+  if (KEYWORDS.has(text)) return KEYWORDS.get(text)
+  const hint = text === '0' ? 'To run no jobs, use "millrace queues pause".' : KEYWORD_HINT
+  return integerOption(`${prefix}concurrency`, text, { max: MAX_CONCURRENCY, hint })
+}
+
+function rateOf(prefix: string, text: string, burst: string | undefined): Limits['rate'] {
+  if (KEYWORDS.has(text)) return KEYWORDS.get(text)
+  const rate = parseRate(`${prefix}rate`, text)
+  if (burst === undefined) return rate
+  const range = { max: rate.limit, hint: 'A burst cannot exceed the count of its rate.' }
+  return { ...rate, burst: integerOption(`${prefix}burst`, burst, range) }
+}
+
+function parseRate(option: string, text: string): Rate {
+  const [, count, length, unit] = /^(\d+)\/(\d*)(ms|[smhd])$/.exec(text) ?? []
+  const limit = Number(count)
+  const per = unit === undefined ? 0 : durationOption(option, `${length || 1}${unit}`)
+  if (limit >= 1 && limit <= MAX_COST && per >= MIN_PERIOD_MS && per <= MAX_PERIOD_MS)
+    return { limit, per }
+  throw new InvalidOptionError(
+    option,
+    text,
+    `expected a count from 1 to ${MAX_COST} and a period from 100ms to 1d, like 100/1m. ${KEYWORD_HINT}`,
+  )
+}

@@ -1,0 +1,97 @@
+import type { GroupRecord, Limits, QueueDefaults, QueueLimits, QueueRecord } from '../../index.ts'
+import { groupCell, table } from './output.ts'
+import type { Cell } from './output.ts'
+import { countText, intervalText } from './stats-text.ts'
+
+const LIMIT_COLUMNS = ['running', 'rate', 'per group', 'override', 'held until']
+
+export function queueTable(queues: readonly QueueRecord[]): string {
+  const rows = queues.map((each) => [
+    each.queue,
+    each.paused ? 'paused' : 'open',
+    each.pausedSince,
+    each.pausedBy,
+    each.pausedWhy,
+    each.defaults === null ? null : defaultsText(each.defaults),
+    ...limitCells(each),
+  ])
+  const head = ['queue', 'state', 'paused since', 'by', 'why', 'defaults', ...LIMIT_COLUMNS]
+  return table(head, rows, LIMIT_COLUMNS)
+}
+
+function limitCells({ limits }: QueueRecord): readonly Cell[] {
+  if (limits === undefined) return LIMIT_COLUMNS.map(() => null)
+  const { running, effective, override, overrideBy, overrideWhy, heldUntil } = limits
+  const decision = [overrideBy, overrideWhy].filter((each) => each !== null).join(': ')
+  const overridden = limitsText(override)
+  return [
+    runningText(running, effective),
+    rateText(effective.rate),
+    limitsText(effective.perGroup),
+    overridden === null || decision === '' ? overridden : `${overridden} (${decision})`,
+    heldUntil,
+  ]
+}
+
+/** `perGroup` has the limits of a group without an override. */
+export function groupTable(groups: readonly GroupRecord[], perGroup: Limits | undefined): string {
+  const rows = groups.map((each) => {
+    const effective = { ...perGroup, ...each.override }
+    return [
+      groupCell(each.group),
+      each.paused ? 'paused' : 'open',
+      runningText(each.running, effective),
+      countText(each.due),
+      each.oldestDueAt,
+      rateText(effective.rate),
+      limitsText(each.override ?? {}),
+      each.heldUntil,
+    ]
+  })
+  const head = ['group', 'state', 'running', 'due', 'due since', 'rate', 'override', 'held until']
+  return table(head, rows, ['rate', 'override', 'held until'])
+}
+
+/** A row for each limit: what applies, what would apply without the override, and the override. */
+export function limitRows(
+  prefix: string,
+  base: Limits | undefined,
+  override: Limits | undefined,
+): readonly (readonly Cell[])[] {
+  const columns = [{ concurrency: null, rate: null, ...base, ...override }, base, override]
+  return [
+    [`${prefix}concurrency`, ...columns.map((each) => concurrencyText(each?.concurrency))],
+    [`${prefix}rate`, ...columns.map((each) => rateText(each?.rate))],
+  ]
+}
+
+/** `concurrency 5, rate 100/1m`. Null if no member is set. */
+export function limitsText({ concurrency, rate, perGroup }: QueueLimits = {}): string | null {
+  const parts = [
+    ['concurrency', concurrencyText(concurrency)],
+    ['rate', rateText(rate)],
+    ['group concurrency', concurrencyText(perGroup?.concurrency)],
+    ['group rate', rateText(perGroup?.rate)],
+  ].filter(([, text]) => text !== undefined)
+  return parts.length === 0 ? null : parts.map((part) => part.join(' ')).join(', ')
+}
+
+export function defaultsText(defaults: QueueDefaults): string {
+  return Object.keys(defaults).length === 0 ? 'no defaults' : JSON.stringify(defaults)
+}
+
+function runningText(running: number, { concurrency }: Limits): string {
+  return typeof concurrency === 'number' ? `${running} of ${concurrency}` : String(running)
+}
+
+function concurrencyText(concurrency: Limits['concurrency']): string | undefined {
+  return concurrency === null ? 'none' : concurrency?.toString()
+}
+
+function rateText(rate: Limits['rate']): string | undefined {
+  if (rate === undefined) return undefined
+  if (rate === null) return 'none'
+  const { limit, per, burst } = rate
+  const period = typeof per === 'number' ? intervalText(per) : per
+  return `${limit}/${period}${burst === undefined ? '' : ` burst ${burst}`}`
+}
