@@ -1,5 +1,7 @@
 import { defineHandlers, InvalidOptionError } from '../index.ts'
 import type {
+  BatchHandler,
+  BatchOptions,
   Deliver as DeliverFunction,
   Handler,
   HandlerOptions,
@@ -33,6 +35,29 @@ export function Handle<K extends JobKind>(
   return createDecorator(kind, (handlers, call) => handlers.handle<JobKind>(kind, call, options))
 }
 
+/**
+ * Makes a method of a provider or controller handle many jobs of a kind in one call, as `handleMany` does.
+ *
+ * @example
+ * ```ts
+ * class Indexer {
+ *   @HandleMany(index, { size: 100, within: '50ms' })
+ *   async add(jobs: readonly BatchJob<typeof index>[], { signal }: Batch) {}
+ * }
+ * ```
+ */
+export function HandleMany<K extends JobKind>(
+  kind: K,
+  options: BatchOptions,
+): HandlerDecorator<BatchHandler<K>> {
+  return createDecorator(
+    kind,
+    // oxlint-disable-next-line typescript/no-unsafe-type-assertion -- the worker checks what the method returns
+    (handlers, call) => handlers.handleMany<JobKind>(kind, call as BatchHandler<JobKind>, options),
+    (jobs, batch) => ({ jobs, batch }),
+  )
+}
+
 /** Makes a method of a provider or controller deliver the messages of an outbox. */
 export function Deliver<O extends OutboxDefinition>(
   outbox: O,
@@ -42,12 +67,14 @@ export function Deliver<O extends OutboxDefinition>(
 }
 
 /** Calls a decorated method. */
-export type MethodCall = (input: unknown, run: unknown) => unknown
+export type MethodCall = (...args: readonly unknown[]) => unknown
 
 export interface DecoratedMethod {
   readonly kind: string
   readonly method: string | symbol
   readonly addTo: (handlers: Handlers<string>, call: MethodCall) => Handlers<string>
+  /** What `@Inject(REQUEST)` gives a provider with a scope, for the arguments of a call. */
+  readonly requestOf: (...args: readonly unknown[]) => object
 }
 
 // The prototype keeps the list, because other decorators may replace the method's function.
@@ -56,6 +83,7 @@ const METHODS = Symbol.for('millrace.methods')
 function createDecorator(
   kind: { readonly name: string },
   addTo: DecoratedMethod['addTo'],
+  requestOf: DecoratedMethod['requestOf'] = (input, run) => ({ input, run }),
 ): HandlerDecorator<unknown> {
   // A wrong kind or option throws here, where the stack names the application's file.
   addTo(defineHandlers(), () => undefined)
@@ -67,7 +95,7 @@ function createDecorator(
         'decorate a method that is not static, and set experimentalDecorators in tsconfig.json.',
       )
     }
-    const value = [...ownMethods(prototype), { kind: kind.name, method, addTo }]
+    const value = [...ownMethods(prototype), { kind: kind.name, method, addTo, requestOf }]
     Object.defineProperty(prototype, METHODS, { value, configurable: true })
   }
 }

@@ -4,7 +4,7 @@ import type { DiscoveryService } from '@nestjs/core'
 import { defineHandlers, UnknownKindError } from '../index.ts'
 import type { Handlers } from '../index.ts'
 import { decoratedMethods } from './decorators.ts'
-import type { MethodCall } from './decorators.ts'
+import type { DecoratedMethod, MethodCall } from './decorators.ts'
 
 // Nest does not export these types by name.
 type Provider = ReturnType<DiscoveryService['getProviders']>[number]
@@ -23,7 +23,8 @@ export function handlersIn(modules: ModulesContainer): Handlers<string> | undefi
   const locations = new Map<string, string>()
   let handlers: Handlers<string> | undefined
   for (const [provider, module] of providersIn(modules)) {
-    for (const { kind, method, addTo } of decoratedMethods(provider.instance)) {
+    for (const decorated of decoratedMethods(provider.instance)) {
+      const { kind, method, addTo } = decorated
       const location = `${String(provider.name)}.${String(method)} in ${module.name}`
       const other = locations.get(kind)
       if (other !== undefined) {
@@ -33,7 +34,7 @@ export function handlersIn(modules: ModulesContainer): Handlers<string> | undefi
         )
       }
       locations.set(kind, location)
-      handlers = addTo(handlers ?? defineHandlers(), createCall(provider, module, method))
+      handlers = addTo(handlers ?? defineHandlers(), createCall(provider, module, decorated))
     }
   }
   return handlers
@@ -51,17 +52,21 @@ function* providersIn(modules: ModulesContainer): Iterable<readonly [Provider, N
   }
 }
 
-function createCall(provider: Provider, module: NestModule, method: string | symbol): MethodCall {
+function createCall(
+  provider: Provider,
+  module: NestModule,
+  { method, requestOf }: DecoratedMethod,
+): MethodCall {
   if (provider.isDependencyTreeStatic() && !provider.isTransient) {
     const { instance } = provider
-    return (input, run) => instance[method](input, run)
+    return (...args) => instance[method](...args)
   }
-  // For providers with a scope, each run is a request.
+  // For providers with a scope, each run or batch is a request.
   const moduleRef = module.getProviderByKey<ModuleRef>(ModuleRef).instance
-  return async (input, run) => {
+  return async (...args) => {
     const context = ContextIdFactory.create()
-    moduleRef.registerRequestByContextId({ input, run }, context)
+    moduleRef.registerRequestByContextId(requestOf(...args), context)
     const instance = await moduleRef.resolve(provider.token, context)
-    return instance[method](input, run)
+    return instance[method](...args)
   }
 }
