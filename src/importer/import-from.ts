@@ -1,9 +1,12 @@
+import { readRestrictions } from '../queues/limit-status.ts'
 import { claimingWorkers } from '../worker/inspect/claiming-workers.ts'
 import { createWorkers } from '../worker/inspect/workers.ts'
 import { openBullmq } from './bullmq/source.ts'
 import { checkImportOptions } from './options.ts'
 import type { ImportOptions } from './options.ts'
 import { openGraphileWorker } from './graphile-worker/source.ts'
+import type { Kinds } from './kinds.ts'
+import { declaredLimits } from './limits.ts'
 import { moveJobs } from './move-jobs.ts'
 import { moveSchedules } from './move-schedules.ts'
 import type { OldQuery } from './old-tables.ts'
@@ -53,7 +56,7 @@ export function importFrom(options: ImportOptions): Promise<ImportReport> {
       warnings: [
         ...source.warnings,
         ...nameWarnings(all, options),
-        ...(await workerWarnings(all, target)),
+        ...(await workerWarnings(all, target, options.kinds)),
       ],
     }
   })
@@ -83,7 +86,11 @@ function nameWarnings(reports: Reports, { only, renamed }: ImportOptions): reado
   ]
 }
 
-async function workerWarnings(reports: Reports, target: Target): Promise<readonly string[]> {
+async function workerWarnings(
+  reports: Reports,
+  target: Target,
+  kinds: Kinds | undefined,
+): Promise<readonly string[]> {
   const workers = await target.transaction(({ runner }) =>
     createWorkers({ runner: () => runner, clock: target.clock }).list(),
   )
@@ -93,7 +100,34 @@ async function workerWarnings(reports: Reports, target: Target): Promise<readonl
       ? [`${each.kind} from queue ${each.queue}`]
       : [],
   )
-  return idle.length === 0
-    ? []
-    : [`No live Millrace worker claims ${[...new Set(idle)].join(', ')}.`]
+  const limited = reports.flatMap((each) =>
+    each.outcome === 'moves' &&
+    claiming(each.queue, each.kind) > 0 &&
+    declaredLimits(each.queue, kinds) !== undefined
+      ? [each.queue]
+      : [],
+  )
+  return [
+    ...(idle.length === 0
+      ? []
+      : [`No live Millrace worker claims ${[...new Set(idle)].join(', ')}.`]),
+    ...(await limitWarnings([...new Set(limited)], target)),
+  ]
+}
+
+// Workers store the limits of their kinds when they start. Those of an earlier deploy run the jobs without them.
+async function limitWarnings(
+  queues: readonly string[],
+  target: Target,
+): Promise<readonly string[]> {
+  if (queues.length === 0) return []
+  const stored = await target.transaction(({ runner }) =>
+    readRestrictions(runner, target.clock.now()),
+  )
+  return queues
+    .filter((queue) => Object.keys(stored.get(queue)?.limits?.declared ?? {}).length === 0)
+    .map(
+      (queue) =>
+        `The live workers of queue ${queue} have not declared the limits of the module. Deploy them with these kinds before you import.`,
+    )
 }

@@ -1,3 +1,4 @@
+import { storedText } from '../core/stored-queue.ts'
 import { planJob, stay } from './plan.ts'
 import type { Move, Plan, Rules } from './plan.ts'
 import type { Batch, OldJob, Source } from './source.ts'
@@ -64,17 +65,23 @@ function movesOf(planned: readonly PlannedJob[]): readonly Move[] {
   return planned.flatMap(({ plan }) => (plan.type === 'move' ? [plan] : []))
 }
 
+const SEPARATED =
+  'runs one at a time with jobs that would get another queue, group or outbox. Give their kinds the same queue and group, or map them to one outbox with --kind'
+
+/** Jobs for which this is equal run one at a time in Millrace. */
+function exclusionOf({ job, halts }: Move): string {
+  return halts === undefined ? `group ${storedText(job.stamp.queue)}` : `outbox ${job.kind}`
+}
+
 // If only some jobs of a serial key moved, one could run in Millrace while another runs in the old queue.
 function keepSerialJobsTogether(planned: readonly PlannedJob[]): readonly PlannedJob[] {
-  const serial = planned.filter(({ old }) => old.serialKey !== undefined)
+  const serial = planned.filter(({ old }) => old.serial !== undefined)
   const moves = movesOf(serial)
   const isComplete = moves.length === serial.length
-  if (isComplete && new Set(moves.map(({ job }) => job.kind)).size <= 1) return planned
-  const why = isComplete
-    ? 'runs one at a time with jobs of another kind. Map them to one outbox with --kind'
-    : 'runs one at a time with a job that stays'
+  if (isComplete && new Set(moves.map(exclusionOf)).size <= 1) return planned
+  const why = isComplete ? SEPARATED : 'runs one at a time with a job that stays'
   return planned.map(({ old, plan }) => ({
     old,
-    plan: old.serialKey !== undefined && plan.type === 'move' ? stay(why) : plan,
+    plan: old.serial !== undefined && plan.type === 'move' ? stay(why) : plan,
   }))
 }

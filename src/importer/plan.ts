@@ -9,6 +9,8 @@ import { prepareJob } from '../jobs/enqueue/new-job.ts'
 import type { NewJob, NewJobContext } from '../jobs/enqueue/new-job.ts'
 import { findKind } from './kinds.ts'
 import type { Naming, NewKind } from './kinds.ts'
+import { placeWork } from './limits.ts'
+import type { Loss } from './limits.ts'
 import { movedId } from './moved-id.ts'
 import type { OldJob, OldWork, SourceOptions } from './source.ts'
 
@@ -42,13 +44,12 @@ export function planJob(old: OldJob, rules: Rules): Promise<Plan> {
   const id = movedId(rules.fromSchema, old)
   // PostgreSQL has times that a Date does not have, such as -infinity.
   const dueAt = Math.max(old.dueAt, rules.now)
-  return planWork(old, rules, { id, dueAt, serialKey: old.serialKey })
+  return planWork(old, rules, { id, dueAt })
 }
 
 interface JobIdentity {
   readonly id?: string
   readonly dueAt?: number
-  readonly serialKey?: string | undefined
 }
 
 /** Checks a job, or the job of a schedule, as `enqueue` does. A job that is rejected stays. */
@@ -59,26 +60,34 @@ export async function planWork(
 ): Promise<Plan> {
   if (!isSelected(old, rules)) return stay('--only does not name it')
   if (old.obstacle !== undefined) return stay(old.obstacle)
-  const { id, dueAt = rules.now, serialKey } = identity
+  const { id, dueAt = rules.now } = identity
   if (!Number.isFinite(dueAt)) return stay('it is never due')
   try {
     const found = findKind(old, rules)
     if (typeof found === 'string') return stay(found)
     const isMessage = found.halts !== undefined
-    const lost = lostFeatures(old, isMessage && serialKey !== undefined)
-    const needed = lost.find(([feature]) => !rules.ignored.some((each) => each === feature))
-    if (needed !== undefined)
-      return stay(`${needed[1]}. To move it as it is: --ignore ${needed[0]}`)
     const { priority, note } = priorityOf(old.priority, rules)
     const due = isMessage ? { delay: Math.ceil(dueAt - rules.now) } : { at: new Date(dueAt) }
     const options = { ...old.options, ...due, id, priority }
     const prepared = await prepare(found.kind, old.payload, { ...rules, options })
-    const job = withKey(prepared, found.kind, isMessage ? serialKey : old.dedupKey)
+    const { stamp } = prepared
+    const { queue, ...placed } = placeWork(old, {
+      queue: stamp.queue,
+      kinds: rules.kinds,
+      isMessage,
+      isSchedule: id === undefined,
+    })
+    const lost = [...lostFeatures(old), ...placed.losses]
+    const needed = lost.find(({ feature }) => !rules.ignored.some((each) => each === feature))
+    if (needed !== undefined) return stay(lossText(needed))
+    const key = isMessage ? old.serial?.key : old.dedupKey
+    const job = withKey({ ...prepared, stamp: { ...stamp, queue } }, found.kind, key)
     const notes = [
       dueAt > rules.now && (isMessage && job.keyed !== null ? LATER_MESSAGE : 'due later'),
       note,
       ...old.notes,
-      ...lost.map(([, text]) => `ignored: ${text}`),
+      ...placed.notes,
+      ...lost.map(({ text }) => `ignored: ${text}`),
     ]
     return { type: 'move', ...found, job, notes: notes.filter((each) => each !== false) }
   } catch (error) {
@@ -98,10 +107,14 @@ export function stayOnError(error: unknown): Stay {
   return stay(error instanceof Error ? error.message : String(error))
 }
 
-function lostFeatures(old: OldWork, keepsOrder: boolean): readonly (readonly [string, string])[] {
-  return Object.entries(old.features).flatMap(([feature, text]) =>
-    text === false || (feature === 'order' && keepsOrder) ? [] : [[feature, text] as const],
+function lostFeatures({ features }: OldWork): readonly Loss[] {
+  return Object.entries(features).flatMap(([feature, text]) =>
+    text === false ? [] : [{ feature, text }],
   )
+}
+
+function lossText({ feature, text, hint }: Loss): string {
+  return `${text}. ${hint === undefined ? '' : `${hint}. `}To move it as it is: --ignore ${feature}`
 }
 
 const LEVELS: readonly Priority[] = [0, 1, 2, 3, 4, 5, 6, 7, 8, 9]

@@ -37,7 +37,7 @@ export interface Batch {
 export const BATCH_SIZE = 200
 
 /**
- * A restriction that the old queue applies to a job and Millrace would not. Such a job stays, unless
+ * A restriction that the old queue applies to a job and Millrace would not, or not with the job's kind. Such a job stays, unless
  * the user ignores it.
  */
 export type Feature = 'order' | 'pause' | 'limits' | 'ends' | 'flags' | 'dead-letters'
@@ -54,12 +54,31 @@ export interface OldWork {
   /** On the scale of the old queue. 0 is the default of each. */
   readonly priority: number
   readonly dedupKey: string | undefined
+  readonly serial?: Serial | undefined
+  /** The group for which the old workers may have a limit. */
+  readonly group?: string | undefined
+  readonly queueLimits?: OldQueueLimits | undefined
   /** Why it cannot move. */
   readonly obstacle: string | undefined
-  /** Each with a description for the report. */
+  /** Those that no kind can keep, each with a description for the report. */
   readonly features: { readonly [F in Feature]?: string | false }
   /** What is different after the move. */
   readonly notes: readonly (string | false)[]
+}
+
+/** The jobs of a key run one at a time. */
+export interface Serial {
+  readonly key: string
+  /** They also keep their order over retries, which only an outbox does. */
+  readonly isOrdered: boolean
+  /** The description for the report. */
+  readonly text: string
+}
+
+/** The limits of an old queue for all workers together. Each is the source text of our option, for the report. */
+export interface OldQueueLimits {
+  readonly concurrency?: string | undefined
+  readonly rate?: string | undefined
 }
 
 export interface OldJob extends OldWork {
@@ -68,8 +87,6 @@ export interface OldJob extends OldWork {
   /** Orders jobs that were created in the same millisecond. */
   readonly sequence?: string | undefined
   readonly dueAt: number
-  /** The key of jobs that run one at a time. */
-  readonly serialKey?: string | undefined
 }
 
 export interface OldSchedule extends OldWork {

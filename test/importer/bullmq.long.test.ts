@@ -100,6 +100,35 @@ test('flows stay, and so do paused and limited queues unless the user ignores th
   expect(report.warnings[0]).toContain('limited and post get one kind')
 })
 
+test('the jobs of a limited queue move to a kind that declares such a limit', async () => {
+  await using fixture = await createFixture('bullmq')
+  const { create, queue } = await startBullmq(fixture)
+  await queue.setGlobalConcurrency(3)
+  const [rated, limited] = [create('Queue', 'rated'), create('Queue', 'limited')]
+  await rated.setGlobalRateLimit(100, 60_000)
+  await rated.upsertJobScheduler('a', { every: 3_600_000 }, { name: 'call' })
+  const first = await limited.add('call', {})
+  const worker = new bullmq.Worker(
+    'limited',
+    () => Promise.resolve(),
+    { connection: { connectionString: fixture.url }, limiter: { max: 1, duration: 3_600_000 } },
+    bullmq.createPostgresBackend,
+  )
+  await until(() => first.isCompleted()).finally(() => worker.close())
+  for (const each of [queue, rated, limited])
+    for (const name of ['call', 'sync']) await each.add(name, {})
+
+  const report = await fixture.run(fixture.module)
+  expect(report).toMatchObject({ moved: 3, left: 3, schedules: [{ outcome: 'moves' }] })
+  expect(reasons(report).split('\n')).toEqual(
+    [
+      /^limited 1 .*a rate limit.*limits: { rate: { limit: <max>, per: <duration> } }/,
+      /^post 1 .*a global concurrency.*limits: { concurrency: 3 }/,
+      /^rated 1 .*limits: { rate: { limit: 100, per: 60000 } }/,
+    ].map((line) => expect.stringMatching(line)),
+  )
+})
+
 test('a scheduler continues at its next time, and its next job is not moved as well', async () => {
   await using fixture = await createFixture('bullmq')
   const { queue } = await startBullmq(fixture)

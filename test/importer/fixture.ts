@@ -24,7 +24,13 @@ import { z } from 'zod'
 export const mail = defineJob('mail', { input: z.object({ n: z.number() }), queue: 'post' })
 export const sweep = defineJob('sweep')
 export const ledger = defineOutbox('ledger', { message: typed() })
-export const draft = defineJob('draft', { input: typed(), dedup: { key: ({ of }) => of, debounce: '1h' } })`
+export const draft = defineJob('draft', { input: typed(), dedup: { key: ({ of }) => of, debounce: '1h' } })
+const serial = { input: typed(), queue: 'accounts' }
+export const debit = defineJob('debit', { ...serial, limits: { perGroup: { concurrency: 1 } } })
+export const credit = defineJob('credit', serial)
+export const audit = defineJob('audit', { ...serial, group: ({ of }) => of })
+export const sync = defineJob('sync', { input: typed(), queue: 'sync', limits: { concurrency: 5, perGroup: { concurrency: 2 } } })
+export const call = defineJob('call', { input: typed(), queue: 'api', limits: { rate: { limit: 9, per: '1s' } } })`
 
 export async function createFixture(source: string): Promise<Fixture> {
   const { url, drop } = await freshDatabase()

@@ -1,4 +1,5 @@
 import { writeFile } from 'node:fs/promises'
+import { defineJob, typed } from 'millrace'
 import { afterAll, expect, test } from 'vitest'
 import { parseCrontab } from '../../src/importer/graphile-worker/crontab.ts'
 import { boundaryAfter, readTiming } from '../../src/schedules/time/timing.ts'
@@ -67,6 +68,34 @@ test('a job keeps its text, time, key and attempts; flags and named queues need 
     code: 0,
     moved: 2,
   })
+})
+
+test('a named queue becomes a group, which a job that is due next month does not block', async () => {
+  await using fixture = await createGraphileFixture()
+  const { mill } = fixture
+  await fixture.sql(`select
+    graphile_worker.add_job('debit', '"later"', 'a', '2100-01-01Z', job_key => 'k', priority => -2::smallint),
+    graphile_worker.add_job('debit', '"a"', 'a'),
+    graphile_worker.add_job('credit', '"a"', 'a'),
+    graphile_worker.add_job('credit', '"b"', 'b')`)
+  expect(await fixture.run(fixture.module)).toMatchObject({ code: 0, moved: 4 })
+  expect((await mill.jobs.list({ dedupKey: 'k' }).page()).items).toMatchObject([
+    { queue: 'accounts', group: 'a', dueAt: new Date('2100-01-01'), priority: 3 },
+  ])
+
+  const options = { input: typed<string>(), queue: 'accounts' }
+  const debit = defineJob('debit', { ...options, limits: { perGroup: { concurrency: 1 } } })
+  const kinds = [debit, defineJob('credit', options)]
+  const first = await mill.claim({ kinds, limit: 10 })
+  expect(first.map(({ input }) => input).toSorted()).toEqual(['a', 'b'])
+  expect(await mill.claim({ kinds, limit: 10 })).toEqual([])
+  for (const handle of first) await handle.complete()
+  const [second] = await until(async () => {
+    const handles = await mill.claim({ kinds, limit: 10 })
+    return handles.length > 0 && handles
+  })
+  expect(second).toMatchObject({ input: 'a', group: 'a' })
+  await second?.complete()
 })
 
 test('an old worker no longer fires an imported item of its crontab', async () => {

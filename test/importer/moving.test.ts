@@ -14,8 +14,9 @@ beforeEach(async () => {
   await sql(`
     delete from millrace.ready; delete from millrace.jobs; delete from millrace.schedules;
     drop schema if exists graphile_worker cascade; create schema graphile_worker; set search_path = graphile_worker;
-    create table tasks (id, identifier) as values (1, 'mail'), (2, 'sweep'), (3, 'ledger'), (4, 'draft'), (5, 'other');
-    create table job_queues (id, queue_name, locked_at) as values (1, 'account', null::timestamptz);
+    create table tasks (id, identifier) as values (1, 'mail'), (2, 'sweep'), (3, 'ledger'), (4, 'draft'), (5, 'other'),
+      (6, 'debit'), (7, 'credit'), (8, 'audit'), (9, 'sync');
+    create table job_queues (id, queue_name, locked_at) as values (1, 'account', null::timestamptz), (2, repeat('é', 101), null);
     create table known_crontabs (identifier text, known_since timestamptz default now(), last_execution timestamptz);
     create table jobs (
       id bigserial primary key, task_id int default 1, job_queue_id int, payload json default '{"n":1}', key text,
@@ -25,6 +26,10 @@ beforeEach(async () => {
 })
 
 const add = (rest: string): Promise<unknown> => sql(`insert into graphile_worker.jobs ${rest}`)
+const groups = async (): Promise<unknown[]> =>
+  (await sql(`select group_name from millrace.all_jobs where state = 'pending'`)).map(
+    (row) => row['group_name'],
+  )
 const payloads = async (): Promise<unknown[]> =>
   (await sql('select payload::text from millrace.jobs order by id')).map((row) => row['payload'])
 
@@ -174,4 +179,71 @@ test('a named queue moves completely or not at all, and keeps its order', async 
   await worker.start()
   await until(() => seen.length === 20)
   expect(seen).toEqual(Array.from({ length: 20 }, (_, index) => 20 - index))
+})
+
+const slow = { tags: ['slow'] }
+
+test(
+  'a named queue stays unless its groups run one at a time, or the user ignores that',
+  slow,
+  async () => {
+    await add('(task_id, job_queue_id) values (9, 1)')
+    expect(reasons(await run(module))).toBe(
+      'sync 1 a named queue runs one at a time. In the module, give its kind a queue and limits: { perGroup: { concurrency: 1 } }, or make it an outbox for a strict order. To move it as it is: --ignore order',
+    )
+    expect((await run(module, '--ignore', 'order')).jobs[0]?.notes).toMatchObject([
+      { text: 'ignored: a named queue runs one at a time' },
+    ])
+    expect(await groups()).toEqual([null])
+  },
+)
+
+test('the jobs of a named queue move only if all get the same group', slow, async () => {
+  await add(
+    `(id, task_id, job_queue_id, payload) values (1, 8, 1, '{"of":"a"}'), (2, 8, 1, '{"of":"a"}')`,
+  )
+  for (const other of [`8, 1, '{"of":"b"}'`, `6, 1, '{}'`, `3, 1, '{}'`]) {
+    await add(`(id, task_id, job_queue_id, payload) values (3, ${other})`)
+    expect(reasons(await run(module))).toContain('would get another queue, group or outbox')
+    await sql('delete from graphile_worker.jobs where id = 3')
+  }
+  expect((await run(module)).jobs[0]?.notes[0]?.text).toContain('the group of its kind')
+  expect(await groups()).toEqual(['a', 'a'])
+})
+
+test('a key that is too long for a group needs a kind that computes its group', slow, async () => {
+  await add(`(task_id, job_queue_id, payload) values (6, 2, '{"of":"a"}')`)
+  expect(reasons(await run(module))).toMatch(/1 to 200 bytes.*a function as group.*--ignore order/)
+  expect(await run(module, '--kind', 'debit=audit')).toMatchObject({ code: 0, moved: 1 })
+  expect(await groups()).toEqual(['a'])
+})
+
+test(
+  'a line of the crontab with a named queue becomes a schedule with that group',
+  slow,
+  async () => {
+    await sql(`insert into graphile_worker.known_crontabs values ('credit'), ('sweep')`)
+    const file = `${module}.crontab`
+    await writeFile(file, '0 6 1 1 * credit ?queue=bank\n0 6 1 1 * sweep ?queue=bank')
+    expect((await run(module, '--crontab', file)).schedules).toMatchObject([
+      { outcome: 'moves', queue: 'accounts' },
+      { outcome: 'stays', notes: [expect.stringContaining('concurrency: 1 } }. To move it')] },
+    ])
+    expect(await mill.schedules.list()).toMatchObject([{ queue: 'accounts', group: 'bank' }])
+  },
+)
+
+test('the report warns if live workers would run the jobs without the limits', slow, async () => {
+  await add('(task_id, job_queue_id) values (6, 1)')
+  const options = { input: typed<unknown>(), queue: 'accounts' }
+  const limits = { perGroup: { concurrency: 1 } }
+  await using earlier = mill.worker().handle(defineJob('debit', options), () => undefined)
+  await earlier.start()
+  const warnings = async () => (await run(module, '--dry-run')).warnings.join('\n')
+  await until(async () => (await warnings()).includes('have not declared the limits'))
+  await using later = mill
+    .worker()
+    .handle(defineJob('debit', { ...options, limits }), () => undefined)
+  await later.start()
+  await until(async () => (await warnings()) === '')
 })

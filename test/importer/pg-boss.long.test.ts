@@ -121,6 +121,67 @@ test('a dry run names what cannot move, and the import does what it reported', a
   })
 })
 
+test('the keys of a singleton queue become groups, while none of their jobs runs', async () => {
+  await using fixture = await createFixture('pg-boss')
+  const boss = await startBoss(fixture)
+  await boss.createQueue('debit', { policy: 'singleton' })
+  for (let count = 0; count < 2; count += 1) await boss.send('debit', {}, { singletonKey: 'busy' })
+  const [{ id }] = await boss.fetch('debit')
+  await boss.send(
+    'debit',
+    {},
+    { singletonKey: 'a', priority: 2, startAfter: new Date('2100-01-01') },
+  )
+  await boss.send('debit', {}, { singletonKey: 'a' })
+  await boss.send('debit')
+  await boss.send('debit', {}, { singletonKey: 'x'.repeat(201) })
+  await boss.send('debit', {}, { singletonKey: 'b', group: { id: 'acme' } })
+  await boss.schedule('debit', '0 6 1 1 *', {}, { singletonKey: 'yearly' })
+  await boss.createQueue('credit', { policy: 'key_strict_fifo' })
+  await boss.send('credit', {}, { singletonKey: 'a' })
+
+  const report = await fixture.run(fixture.module)
+  expect(report).toMatchObject({ moved: 3, left: 5 })
+  for (const reason of ['a job that stays', '200 bytes', 'only one group', 'needs an outbox'])
+    expect(reasons(report)).toContain(reason)
+  const jobs = (await fixture.mill.jobs.list({ group: 'a' }).page()).items
+  expect(jobs.toSorted((a, b) => a.priority - b.priority)).toMatchObject([
+    { priority: 3, dueAt: new Date('2100-01-01'), dedupKey: null },
+    { priority: 5, waiting: 'due', dedupKey: null },
+  ])
+  expect(await fixture.mill.schedules.list()).toMatchObject([{ group: 'yearly' }])
+
+  await boss.complete('debit', id)
+  expect(await fixture.run(fixture.module, '--ignore', 'limits')).toMatchObject({ moved: 2 })
+  const groups = (await fixture.mill.queues.groups('accounts').page()).items
+  expect(groups.map(({ group }) => group)).toEqual(['a', 'b', 'busy', 'debit'])
+})
+
+test('a job keeps its group if its queue has limits for groups, and tiers are named', async () => {
+  await using fixture = await createFixture('pg-boss')
+  const boss = await startBoss(fixture)
+  const group = { id: 'acme', tier: 'gold' }
+  await boss.createQueue('sync')
+  await boss.createQueue('ledger', { policy: 'singleton' })
+  for (const queue of ['mail', 'sync']) await boss.send(queue, { n: 1 }, { group })
+  await boss.schedule('sync', '0 6 1 1 *', {}, { group })
+  await boss.schedule('sync', '0 6 1 1 *', {}, { group, key: 'slot', singletonSeconds: 60 })
+  await boss.send('ledger', {}, { singletonKey: 'a' })
+
+  const report = await fixture.run(fixture.module)
+  expect(reasons(report)).toMatch(/^mail 1 has a group.*perGroup.*--ignore limits$/)
+  expect(report.jobs.at(-1)?.notes[0]?.text).toContain('tier "gold"')
+  expect(report.schedules.map(({ outcome }) => outcome)).toEqual(['moves', 'stays'])
+  expect(await fixture.mill.schedules.list()).toMatchObject([{ queue: 'sync', group: 'acme' }])
+  expect(await fixture.sql('select kind, group_name from millrace.all_jobs order by kind')).toEqual(
+    [
+      { kind: 'ledger', group_name: null },
+      { kind: 'sync', group_name: 'acme' },
+    ],
+  )
+  expect(await fixture.mill.outboxes.list()).toMatchObject([{ outbox: 'ledger' }])
+})
+
 test('a key of a strict queue stays while a job of it runs or has failed', async () => {
   await using fixture = await createFixture('pg-boss')
   const boss = await startBoss(fixture)

@@ -2,7 +2,7 @@ import type { Keep, StampedOptions } from '../../jobs/define/stamped-options.ts'
 import { remainingRetry } from '../remaining-retry.ts'
 import type { OldCurve } from '../remaining-retry.ts'
 import { IN_FLOW, PAUSED, RUNNING } from '../source.ts'
-import type { OldJob, OldSchedule, OldWork } from '../source.ts'
+import type { OldJob, OldQueueLimits, OldSchedule, OldWork } from '../source.ts'
 import type { JobRow, QueueRow, SchedulerRow } from './queries.ts'
 
 interface JobOptions {
@@ -34,6 +34,7 @@ export function jobOf(row: JobRow, queue: QueueRow | undefined): OldJob {
     dedupKey: row.dedup_id ?? (jobOptions.jobId && !row.is_scheduled ? row.id : undefined),
     options: optionsOf({ ...jobOptions, attempts: row.max_attempts }, row.attempts_made),
     obstacle: obstacleOf(row),
+    queueLimits: limitsOf(queue),
     features: featuresOf(queue),
     notes: [
       row.attempts_made > 0 && 'has failed, and keeps the attempts that it had left',
@@ -62,6 +63,7 @@ export function scheduleOf(
     dedupKey: undefined,
     options: optionsOf(jobOptions, 0),
     obstacle: schedulerObstacle(row, zone),
+    queueLimits: limitsOf(queue),
     features: {
       ...featuresOf(queue),
       ends: row.has_end && 'has a limit or an endDate, and would never end in Millrace',
@@ -85,11 +87,16 @@ function schedulerObstacle(row: SchedulerRow, zone: string | undefined): string 
 }
 
 function featuresOf(queue: QueueRow | undefined): OldWork['features'] {
+  return { pause: queue?.is_paused === true && PAUSED }
+}
+
+function limitsOf(queue: QueueRow | undefined): OldQueueLimits | undefined {
+  if (queue === undefined) return undefined
+  const { concurrency, max, duration, has_limiter } = queue
+  const rate = `{ limit: ${max ?? '<max>'}, per: ${duration ?? '<duration>'} }`
   return {
-    pause: queue?.is_paused === true && PAUSED,
-    limits:
-      queue?.is_limited === true &&
-      'the queue has a rate limit or a global concurrency, and Millrace has neither',
+    concurrency: concurrency ?? undefined,
+    rate: max !== null || has_limiter ? rate : undefined,
   }
 }
 

@@ -6,15 +6,23 @@ import type { Batch } from '../source.ts'
 export interface QueueRow {
   readonly queue: string
   readonly is_paused: boolean
-  readonly is_limited: boolean
+  readonly concurrency: string | null
+  /** The global rate limit. */
+  readonly max: string | null
+  readonly duration: string | null
+  readonly has_limiter: boolean
 }
 
 // A worker's `limiter` is not stored, but its counter is.
 export const readQueues: OldQuery<QueueRow> = {
   name: 'read_bullmq_queues',
   text: `
-select queue, bool_or(field = 'paused') as is_paused, bool_or(field in ('concurrency', 'max')) as is_limited
-from (select queue, field from bullmq.meta union all select queue, 'max' from bullmq.rate_limit) m
+select
+  queue, bool_or(field = 'paused') as is_paused, bool_or(field = 'limiter') as has_limiter,
+  min(value) filter (where field = 'concurrency') as concurrency,
+  min(value) filter (where field = 'max') as max,
+  min(value) filter (where field = 'duration') as duration
+from (select queue, field, value::text from bullmq.meta union all select queue, 'limiter', null from bullmq.rate_limit) m
 group by queue`,
 }
 

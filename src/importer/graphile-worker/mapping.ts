@@ -3,7 +3,7 @@ import type { CatchUp } from '../../schedules/record.ts'
 import { boundaryUntil, readTiming } from '../../schedules/time/timing.ts'
 import { remainingRetry } from '../remaining-retry.ts'
 import type { OldCurve } from '../remaining-retry.ts'
-import type { OldJob, OldSchedule } from '../source.ts'
+import type { OldJob, OldSchedule, Serial } from '../source.ts'
 import type { CronItem } from './crontab.ts'
 import type { JobRow } from './queries.ts'
 
@@ -20,15 +20,10 @@ export function jobOf(row: JobRow): OldJob {
     dueAt: row.run_at,
     priority: row.priority,
     dedupKey: row.key ?? undefined,
-    serialKey: row.queue_name ?? undefined,
+    serial: serialOf(row.queue_name ?? undefined),
     options: { retry: remainingRetry({ runs: row.max_attempts, failed: row.attempts, curve }) },
     obstacle: row.is_locked ? 'locked by an old worker' : undefined,
-    features: {
-      order:
-        row.queue_name !== null &&
-        'a named queue runs one at a time, which needs an outbox in Millrace',
-      flags: row.has_flags && 'has flags, and Millrace has no forbiddenFlags',
-    },
+    features: { flags: row.has_flags && 'has flags, and Millrace has no forbiddenFlags' },
     notes: [row.attempts > 0 && 'has failed, and keeps the attempts that it had left'],
   }
 }
@@ -48,15 +43,21 @@ export function scheduleOf(
     resumes: { after: Math.max(servedUntil ?? now, now - Math.max(item.fillMs, 60_000)) },
     priority: item.priority,
     dedupKey: item.jobKey,
+    serial: serialOf(item.queue),
     options: { retry: remainingRetry({ runs: item.maxAttempts, failed: 0, curve }) },
     // With a wrong id the item would fire on both sides.
     obstacle:
       servedUntil === undefined
         ? 'no old worker has used this id. Pass the crontab that they use'
         : undefined,
-    features: { order: item.queue !== undefined && 'a named queue runs its jobs one at a time' },
+    features: {},
     notes: ['the input has no _cron'],
   }
+}
+
+function serialOf(queueName: string | undefined): Serial | undefined {
+  if (queueName === undefined) return undefined
+  return { key: queueName, isOrdered: false, text: 'a named queue runs one at a time' }
 }
 
 const MAX_CATCH_UP = 1_000

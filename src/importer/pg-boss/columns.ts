@@ -34,6 +34,7 @@ export interface JobColumns extends Settings {
   readonly startedon?: string
   readonly singletonon?: string
   readonly groupid?: string
+  readonly grouptier?: string
   readonly blocked?: boolean
   readonly blocking?: boolean
   readonly oncomplete?: boolean
@@ -53,7 +54,7 @@ export interface ScheduleColumns {
     readonly deleteafterseconds?: number
     readonly singletonseconds?: number
     readonly startafter?: unknown
-    readonly group?: unknown
+    readonly group?: { readonly id?: string; readonly tier?: string }
   }
 }
 

@@ -2,7 +2,7 @@ import type { StampedOptions } from '../../jobs/define/stamped-options.ts'
 import { remainingRetry } from '../remaining-retry.ts'
 import type { OldCurve } from '../remaining-retry.ts'
 import { IN_FLOW, PAUSED, RUNNING } from '../source.ts'
-import type { OldJob, OldSchedule } from '../source.ts'
+import type { OldJob, OldSchedule, Serial } from '../source.ts'
 import type { JobColumns, QueueColumns, ScheduleColumns, Settings } from './columns.ts'
 
 export interface JobContext {
@@ -31,7 +31,8 @@ export function jobOf(job: JobColumns, context: JobContext): OldJob {
       job.singletonon !== undefined && queue === undefined
         ? undefined
         : dedupKeyOf(job.name, job, queue),
-    serialKey: isSerial(job) ? job.singletonkey || job.name : undefined,
+    serial: serialOf(job.name, job),
+    group: job.groupid,
     options: {
       // pg-boss counts a retry when it starts.
       ...optionsOf(job, job.retrycount + (hasRun ? 1 : 0)),
@@ -41,15 +42,12 @@ export function jobOf(job: JobColumns, context: JobContext): OldJob {
     features: {
       pause: queue?.pausedon !== undefined && PAUSED,
       'dead-letters': isDeadLetter && 'in a dead letter queue',
-      order:
-        isSerial(job) &&
-        `policy ${job.policy} runs one at a time, which needs an outbox in Millrace`,
-      limits: job.groupid !== undefined && GROUP,
     },
     notes: [
       hasRun && 'has failed, and keeps the retries that it had left',
       job.singletonon !== undefined && THROTTLE,
       job.deadletter !== undefined && DEAD_LETTER,
+      tierNote(job.grouptier),
       job.oncomplete === true && 'onComplete is not called',
     ],
   }
@@ -79,23 +77,22 @@ export function scheduleOf(
     catchUp: options.missed === 'once' ? 'last' : 'skip',
     priority: settings.priority ?? 0,
     dedupKey: dedupKeyOf(name, settings, queue),
+    serial: serialOf(name, settings),
+    group: options.group?.id,
     options: { ...optionsOf(settings, 0), expires: isShort(retention) ? retention : undefined },
     obstacle: patternObstacle(kind, cron),
     features: {
       pause: queue?.pausedon !== undefined && PAUSED,
-      order: isSerial(settings) && `policy ${settings.policy} runs its jobs one at a time`,
-      limits:
-        (options.group !== undefined && GROUP) ||
-        (options.singletonseconds !== undefined && THROTTLE),
+      limits: options.singletonseconds !== undefined && THROTTLE,
     },
     notes: [
       options.startafter !== undefined && 'startAfter is left out',
       settings.deadletter !== undefined && DEAD_LETTER,
+      tierNote(options.group?.tier),
     ],
   }
 }
 
-const GROUP = 'has a group, and Millrace has no limits for groups'
 const THROTTLE = 'the time slot of singletonSeconds does not move'
 const DEAD_LETTER = 'becomes a dead job, not a dead letter, if it fails permanently'
 
@@ -118,8 +115,20 @@ function patternObstacle(kind: string | undefined, cron: string): string | undef
     : undefined
 }
 
-function isSerial({ policy }: Settings): boolean {
-  return policy === 'singleton' || policy === 'key_strict_fifo'
+function serialOf(name: string, { policy, singletonkey }: Settings): Serial | undefined {
+  const key = singletonkey || name
+  if (policy === 'singleton')
+    return { key, isOrdered: false, text: 'policy singleton runs one at a time' }
+  const text = 'policy key_strict_fifo keeps the order of a key, which needs an outbox in Millrace'
+  return policy === 'key_strict_fifo' ? { key, isOrdered: true, text } : undefined
+}
+
+// The limits of tiers are options of the old workers, and not in the tables.
+function tierNote(tier: string | undefined): string | false {
+  return (
+    tier !== undefined &&
+    `tier ${JSON.stringify(tier)} is left out. Set its limit for each of its groups: millrace queues limit <queue> --group <group> --concurrency <number>`
+  )
 }
 
 function dedupKeyOf(
