@@ -30,6 +30,7 @@ const groups = async (): Promise<unknown[]> =>
   (await sql(`select group_name from millrace.all_jobs where state = 'pending'`)).map(
     (row) => row['group_name'],
   )
+const warnings = async (): Promise<string> => (await run(module, '--dry-run')).warnings.join('\n')
 const payloads = async (): Promise<unknown[]> =>
   (await sql('select payload::text from millrace.jobs order by id')).map((row) => row['payload'])
 
@@ -239,7 +240,6 @@ test('the report warns if live workers would run the jobs without the limits', s
   const limits = { perGroup: { concurrency: 1 } }
   await using earlier = mill.worker().handle(defineJob('debit', options), () => undefined)
   await earlier.start()
-  const warnings = async () => (await run(module, '--dry-run')).warnings.join('\n')
   await until(async () => (await warnings()).includes('have not declared the limits'))
   await using later = mill
     .worker()
