@@ -7,13 +7,19 @@ groups:
           millrace_jobs{state="due"} > 0
             unless on (queue, kind) millrace_claiming_workers > 0
             unless on (queue) millrace_queue_paused == 1
+            # An autoscaler may stop all workers while holds and paused groups let no job start.
+            unless on (queue) millrace_wanted_slots == 0
         for: 3m
         labels: { severity: page }
         annotations:
           summary: 'No worker claims {{ $labels.kind }} from {{ $labels.queue }}'
           description: '{{ $value }} jobs are due.'
       - alert: MillraceWaitsTooLong
-        expr: millrace_oldest_due_seconds > 300 unless on (queue) millrace_queue_paused == 1
+        expr: |
+          millrace_oldest_due_seconds > 300
+            unless on (queue) millrace_queue_paused == 1
+            # A backlog behind a limit is intended. MillraceBacklogGrows finds a limit that is too low.
+            unless on (queue) millrace_queue_limited == 1
         for: 5m
         labels: { severity: page }
         annotations:

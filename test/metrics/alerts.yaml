@@ -36,6 +36,47 @@ tests:
         exp_alerts:
           - exp_labels: { severity: page, queue: mail, kind: a }
             exp_annotations: { summary: 'A job of a in mail has waited for 11m 0s' }
+  - name: a backlog behind a limit may wait, but not grow for good
+    interval: 1m
+    input_series:
+      - { series: 'millrace_oldest_due_seconds{queue="sync",kind="a"}', values: '0+60x60' }
+      - { series: 'millrace_queue_limited{queue="sync"}', values: '1x44 0x16' }
+      - { series: 'millrace_jobs_enqueued_total{queue="sync",kind="a"}', values: '0+200x60' }
+      - {
+          series: 'millrace_runs_total{queue="sync",kind="a",outcome="completed"}',
+          values: '0+100x60',
+        }
+      - { series: 'millrace_jobs{queue="sync",kind="a",state="due"}', values: '0+100x60' }
+    alert_rule_test:
+      - { alertname: MillraceWaitsTooLong, eval_time: 40m, exp_alerts: [] }
+      - alertname: MillraceBacklogGrows
+        eval_time: 40m
+        exp_alerts:
+          - exp_labels: { severity: ticket, queue: sync }
+            exp_annotations:
+              summary: 'More jobs are enqueued in sync than its workers complete'
+      # The limit is no longer the cause.
+      - alertname: MillraceWaitsTooLong
+        eval_time: 50m
+        exp_alerts:
+          - exp_labels: { severity: page, queue: sync, kind: a }
+            exp_annotations: { summary: 'A job of a in sync has waited for 50m 0s' }
+  - name: a limited queue needs a worker, unless none of its jobs may start
+    interval: 1m
+    input_series:
+      - { series: 'millrace_jobs{queue="rate",kind="a",state="due"}', values: '5x20' }
+      - { series: 'millrace_queue_limited{queue="rate"}', values: '1x20' }
+      - { series: 'millrace_wanted_slots{queue="rate"}', values: '1x20' }
+      - { series: 'millrace_jobs{queue="held",kind="a",state="due"}', values: '5x20' }
+      - { series: 'millrace_queue_limited{queue="held"}', values: '1x20' }
+      - { series: 'millrace_wanted_slots{queue="held"}', values: '0x20' }
+    alert_rule_test:
+      - alertname: MillraceNoWorker
+        eval_time: 5m
+        exp_alerts:
+          - exp_labels: { severity: page, queue: rate, kind: a, state: due }
+            exp_annotations:
+              { summary: 'No worker claims a from rate', description: '5 jobs are due.' }
   - name: many runs fail, and jobs die
     interval: 1m
     input_series:
