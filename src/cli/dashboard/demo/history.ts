@@ -1,9 +1,10 @@
 import { ulid } from 'ulid'
+import { joinQueue } from '../../../core/stored-queue.ts'
 import { createCounts } from './counts.ts'
 import type { Random } from './random.ts'
 import { generateRuns, MAX_FAILURES } from './past-runs.ts'
 import type { PastRun } from './past-runs.ts'
-import { WORKLOADS } from './workloads.ts'
+import { sellerOf, WORKLOADS } from './workloads.ts'
 import type { Workload } from './workloads.ts'
 
 /** Rows for the tables of Millrace: the jobs that ended within the last hour. */
@@ -30,14 +31,15 @@ export function generateHistory(now: number, random: Random): History {
     if (last === undefined || last.endedAt > now || last.retryAt !== null) continue
     const id = ulid(createdAt, random.next)
     const { queue, kind, input } = workload
-    const job = { kind: kind.name, queue }
+    const payload = input(random)
+    const job = { kind: kind.name, queue: joinQueue(queue, sellerOf(payload)) }
     counts.addJob(workload, createdAt)
     for (const run of runs) {
       counts.addRun(workload, run)
       if (run.retryAt !== null) journal.push(retriedRow(id, run))
     }
     const options = { failures: MAX_FAILURES }
-    jobs.push({ id, ...job, payload: input(random), created_at: isoText(createdAt), options })
+    jobs.push({ id, ...job, payload, created_at: isoText(createdAt), options })
     finished.push({ job_id: id, ...job, ...endRow(last) })
   }
   journal.sort((a, b) => String(a['at']).localeCompare(String(b['at'])))

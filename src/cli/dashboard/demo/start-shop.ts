@@ -3,7 +3,16 @@ import { defineOutbox, defineStream, GiveUp, typed } from '../../../index.ts'
 import type { Mill, OutboxDefinition, Run, StreamDefinition, Worker } from '../../../index.ts'
 import type { Random } from './random.ts'
 import { fulfilmentHandlers, placeOrders } from './fulfilment.ts'
-import { EXPIRE_CART, simulateError, REPORT, runTime, WORKLOADS } from './workloads.ts'
+import {
+  EXPIRE_CART,
+  LARGE_SELLER,
+  LISTINGS,
+  SMALL_SELLERS,
+  simulateError,
+  REPORT,
+  runTime,
+  WORKLOADS,
+} from './workloads.ts'
 import type { Workload } from './workloads.ts'
 
 type Shipped = { readonly order: number; readonly status: string }
@@ -58,7 +67,7 @@ async function simulate(workload: Workload, random: Random, { signal }: Run): Pr
   if (error !== undefined) throw error
 }
 
-/** Creates the initial state: delayed jobs, jobs without a worker, a halted key, a paused queue. */
+/** Creates the initial state: delayed jobs, jobs without a worker, a halted key, a paused queue, a backlog behind a limit. */
 async function prepare(mill: Mill, random: Random): Promise<void> {
   await Promise.all(
     WORKLOADS.slice(0, 5).flatMap(({ kind, input }) =>
@@ -82,6 +91,20 @@ async function prepare(mill: Mill, random: Random): Promise<void> {
   })
   await mill.schedule('sweep-carts', { every: '1m', kind: EXPIRE_CART, input: { cart: 0 } })
   await mill.queues.pause('imports')
+  await uploadListings(mill)
+}
+
+async function uploadListings(mill: Mill): Promise<void> {
+  const { kind, queue } = LISTINGS
+  const why = 'the catalogue must be online by tonight'
+  await mill.queues.limit(queue, { concurrency: 3 }, { group: LARGE_SELLER, by: 'grace', why })
+  await mill.enqueueMany(
+    kind,
+    Array.from({ length: 2_400 }, (_, listing) => ({ seller: LARGE_SELLER, listing })),
+  )
+  // The dashboard lists a group only while it has unfinished jobs.
+  for (const seller of SMALL_SELLERS)
+    await mill.enqueue(kind, { seller, listing: 0 }, { delay: '12h' })
 }
 
 /** Orders arrive, and each one leads to jobs, a message and an event. */

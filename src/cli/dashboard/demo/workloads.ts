@@ -50,6 +50,30 @@ const CARTS = defineWorkload('expire-cart', 'default', {
   input: (random) => ({ cart: random.integer(1, 99_999) }),
 })
 
+/** The sellers of the shop's marketplace. The large one has just uploaded its whole catalogue. */
+export const LARGE_SELLER = 'megastore'
+export const SMALL_SELLERS = ['atelier-nord', 'bike-barn', 'casa-verde', 'paper-moon'] as const
+
+/** The group of a job. */
+export function sellerOf({ seller }: Input): string | undefined {
+  return typeof seller === 'string' ? seller : undefined
+}
+
+/** The sellers take turns, within the limits of the service that translates their listings. */
+export const LISTINGS: Workload = {
+  kind: defineJob('translate-listing', {
+    input: typed<Input>(),
+    queue: 'listings',
+    group: sellerOf,
+    limits: { concurrency: 6, rate: { limit: 300, per: '1m' }, perGroup: { concurrency: 2 } },
+  }),
+  queue: 'listings',
+  perMinute: 20,
+  medianMs: 3_000,
+  errors: [],
+  input: (random) => ({ seller: random.pick(SMALL_SELLERS), listing: random.integer(1, 900) }),
+}
+
 /** The regular jobs of the shop. */
 export const WORKLOADS: readonly Workload[] = [
   defineWorkload('charge-card', 'billing', {
@@ -112,6 +136,7 @@ export const WORKLOADS: readonly Workload[] = [
     input: (random) => ({ order: order(random) }),
   }),
   CARTS,
+  LISTINGS,
 ]
 
 /** A kind that no worker of the shop handles, so that its jobs wait. */
