@@ -50,8 +50,8 @@ curl -s http://127.0.0.1:4311/api/jobs/retry -H 'content-type: application/json'
   -d '{"filter":{"state":["dead"],"kind":["charge-card"]},"why":"the card service is back"}'
 \`\`\`
 
-- Reads are \`GET\`, with names in the query string. Where a filter has \`dedupKey\`, \`text\` or \`error\`, the read is a \`POST\`:
-  addresses are written to logs.
+- Reads are \`GET\`, with names in the query string. Where a filter has \`group\`, \`dedupKey\`, \`text\` or \`error\`, and for
+  the list of groups, the read is a \`POST\`: addresses are written to logs.
 - Changes are \`POST\` with a JSON body of at most 1 MB and \`content-type: application/json\`.
 - Times are ISO 8601 in UTC. A page of a list has \`next\`: pass it as \`cursor\`. A page may be empty and still have \`next\`,
   because a search stops after a second.
@@ -74,7 +74,7 @@ Errors are \`{ "error": { "code": "UNKNOWN_JOB", "message": "…" } }\`. [Errors
 | --- | --- |
 | 400 | \`INVALID_OPTION\`, \`INVALID_NAME\`, \`INVALID_INPUT\`, \`NOT_JSON\`: the message has the value and the cure |
 | 401 | the password of the command is missing or wrong |
-| 403 | \`NO_ACCESS\`; \`READ_ONLY\`: the level is \`view\`; \`NO_PAYLOADS\`: a search in inputs or keys by a viewer who may not see them; \`CROSS_SITE\`: the request comes from a page of another site |
+| 403 | \`NO_ACCESS\`; \`READ_ONLY\`: the level is \`view\`; \`NO_PAYLOADS\`: a search in inputs, keys or groups, or the list of groups, by a viewer who may not see them; \`CROSS_SITE\`: the request comes from a page of another site |
 | 404 | \`UNKNOWN_JOB\`, \`UNKNOWN_SCHEDULE\`, \`EVENTS_TRIMMED\`, \`UNKNOWN_ROUTE\` |
 | 413 | \`PAYLOAD_TOO_LARGE\` |
 | 500 | \`FAILED\`: the log of the server says what |
@@ -124,10 +124,19 @@ const TEXTS: ReadonlyMap<string, Text> = new Map<string, Text>([
   ['POST jobs/reschedule', [CHANGED, '`RescheduleRequest`']],
   ['POST jobs/copy', ['`CopyResponse`', '`CopyRequest`']],
   ['GET failures', ['`FailuresResponse`', 'groups by kind and error; `last` such as `1h`, `kind`']],
-  ['GET queues', ['`QueuesResponse`', 'queues, and the numbers of their kinds']],
+  ['GET queues', ['`QueuesResponse`', 'queues with their limits, and the numbers of their kinds']],
   ['GET queues/next', ['`NextJobsResponse`', 'the next jobs of `queue`, at most `limit`']],
+  [
+    'GET queues/decisions',
+    ['`DecisionsResponse`', 'the last 10 manual changes of `queue` and its groups'],
+  ],
+  [
+    'POST queues/groups',
+    ['`GroupsResponse`', '`GroupsQuery`; only for a viewer who may see payloads'],
+  ],
   ['POST queues/pause', ['', '`QueueRequest`']],
-  ['POST queues/resume', ['', '`QueueRequest`']],
+  ['POST queues/resume', ['', '`QueueRequest`; also ends a hold']],
+  ['POST queues/limit', ['', '`QueueRequest`; `limits` replaces the override']],
   ['POST queues/defaults', ['', '`QueueRequest`; `defaults` replaces those that were set']],
   ['GET workers', ['`WorkersResponse`', 'workers of the last day, with their running jobs']],
   [

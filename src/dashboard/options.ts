@@ -26,7 +26,7 @@ export interface DashboardOptions<Context> {
   /** Shown in the header and in the browser's tab, for example `'shop, production'`. Default none. */
   title?: string | undefined
   /**
-   * Who sees inputs, results, carries, attachments, notes and keys: those who may `view`, only those
+   * Who sees inputs, results, carries, attachments, notes, keys and groups: those who may `view`, only those
    * who may `operate`, or no one. Default `'operate'`.
    */
   payloads?: 'view' | 'operate' | 'never' | undefined

@@ -9,6 +9,8 @@ export interface Parameters {
   /** Throws if there is a field that the route does not know. */
   only(...known: readonly string[]): void
   has(name: string): boolean
+  /** The other getters treat null as a missing field. */
+  isNull(name: string): boolean
   string(name: string): string | undefined
   /** Like `string`, but throws if the field is missing. */
   required(name: string): string
@@ -67,6 +69,7 @@ function createParameters(values: ReadonlyMap<string, unknown>): Parameters {
     string,
     object,
     has: (name) => get(name) !== undefined,
+    isNull: (name) => values.get(name) === null,
     only(...known) {
       for (const [name, value] of values) {
         if (known.includes(name)) continue

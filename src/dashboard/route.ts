@@ -22,7 +22,7 @@ export interface RouteContext {
 /** A request that has passed the access and origin checks. */
 export interface Call {
   readonly viewer: Viewer
-  /** Whether this viewer sees inputs, results, carries, attachments, notes and keys. */
+  /** Whether this viewer sees inputs, results, carries, attachments, notes, keys and groups. */
   readonly seesPayloads: boolean
   readonly parameters: Parameters
   /** The job id in the path; empty for other routes. */

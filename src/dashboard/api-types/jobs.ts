@@ -25,6 +25,8 @@ export interface JobResponse {
   readonly id: string
   readonly kind: string
   readonly queue: string
+  /** Absent if it has no group. Null for a viewer who may not see payloads. */
+  readonly group?: string | null
   readonly state: StateName
   /** Why it waits; null if it does not. */
   readonly waiting: WaitingName | null
@@ -108,6 +110,10 @@ export interface ReasonResponse {
   readonly text: string
   /** The job that holds or halts its key. */
   readonly job: string | null
+  /** Only if it waits for a limit of all workers together. `hold`: a run threw `RateLimited`. */
+  readonly limit?: 'concurrency' | 'rate' | 'hold'
+  /** Only if the limit or the pause is that of its group, and not of the whole queue. */
+  readonly ofGroup?: true
 }
 
 /** An entry of the journal. Fields that do not apply are null. */

@@ -1,6 +1,12 @@
 import type { DocumentResponse, JobErrorResponse, JobResponse } from './jobs.ts'
 import type { KindResponse } from './overview.ts'
-import type { CountResponse, PolledResponse, Time } from './values.ts'
+import type {
+  CountResponse,
+  LimitsResponse,
+  LimitStatusResponse,
+  PolledResponse,
+  Time,
+} from './values.ts'
 
 /** `GET api/queues` */
 export interface QueuesResponse extends PolledResponse {
@@ -15,6 +21,42 @@ export interface QueueResponse {
   readonly pausedWhy: string | null
   /** The defaults for new jobs; null: none were set. */
   readonly defaults: Readonly<Record<string, unknown>> | null
+  /** Absent if it has no limits, and neither it nor a group had a hold lately. */
+  readonly limits?: LimitStatusResponse
+}
+
+/** `POST api/queues/groups`: the groups that have pending or running jobs, or settings. Sorted by name. */
+export interface GroupsResponse extends PolledResponse {
+  readonly groups: readonly GroupResponse[]
+  /** Pass it as `cursor`. Null on the last page. */
+  readonly next: string | null
+}
+
+export interface GroupResponse {
+  readonly group: string
+  readonly running: number
+  readonly due: CountResponse
+  readonly oldestDueAt: Time | null
+  /** A pause of its queue does not show here. */
+  readonly isPaused: boolean
+  readonly heldUntil: Time | null
+  /** Null: `perGroup` of the queue applies. */
+  readonly override: LimitsResponse | null
+}
+
+/** `GET api/queues/decisions?queue=…`: the latest manual changes of a queue and its groups, newest first. */
+export interface DecisionsResponse extends PolledResponse {
+  readonly decisions: readonly DecisionResponse[]
+}
+
+export interface DecisionResponse {
+  readonly at: Time
+  /** `resume-queue` also ends a hold. `set-queue` changes defaults or limits. */
+  readonly what: 'pause-queue' | 'resume-queue' | 'set-queue'
+  /** Absent if it applies to the whole queue. Null for a viewer who may not see payloads. */
+  readonly group?: string | null
+  readonly by: string | null
+  readonly why: string | null
 }
 
 /** `GET api/queues/next?queue=…`: due jobs in the order in which workers take them. */
@@ -67,6 +109,8 @@ export interface ScheduleResponse {
   readonly name: string
   readonly kind: string
   readonly queue: string
+  /** Absent if its jobs have no group. Null for a viewer who may not see payloads. */
+  readonly group?: string | null
   readonly cron: string | null
   readonly everyMs: number | null
   readonly timezone: string

@@ -1,5 +1,11 @@
 import type { GroupErrorResponse } from './jobs.ts'
-import type { CountResponse, PolledResponse, PercentilesResponse, Time } from './values.ts'
+import type {
+  CountResponse,
+  LimitStatusResponse,
+  PolledResponse,
+  PercentilesResponse,
+  Time,
+} from './values.ts'
 
 /** `GET api/session`: the current viewer and their permissions. */
 export interface SessionResponse {
@@ -7,7 +13,7 @@ export interface SessionResponse {
   readonly by: string | null
   readonly title: string
   readonly version: string
-  /** Whether this viewer sees inputs, results, carries, attachments and keys. */
+  /** Whether this viewer sees inputs, results, carries, attachments, keys and groups. */
   readonly seesPayloads: boolean
   /** URL templates with the placeholders `{traceId}`, `{id}` and `{worker}`. */
   readonly links: { readonly trace: string | null; readonly logs: string | null }
@@ -102,6 +108,10 @@ export interface OverviewResponse extends PolledResponse {
   readonly failures: readonly FailureResponse[]
   readonly kinds: readonly KindResponse[]
   readonly pausedQueues: readonly string[]
+  readonly limitedQueues: readonly {
+    readonly queue: string
+    readonly limits: LimitStatusResponse
+  }[]
 }
 
 /** Failed runs of one kind with the same error. Digits in messages are replaced by `#`. */

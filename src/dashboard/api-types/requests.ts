@@ -3,12 +3,14 @@ import type { Time } from './values.ts'
 
 /**
  * Selects jobs. In a query string, repeat a name for several values: `?state=dead&state=cancelled`. A query
- * string cannot have `dedupKey` or `text`; `POST api/jobs/query` accepts all fields in its body.
+ * string cannot have `group`, `dedupKey` or `text`; `POST api/jobs/query` accepts all fields in its body.
  */
 export interface JobsFilter {
   readonly state?: readonly (StateName | WaitingName)[]
   readonly kind?: readonly string[]
   readonly queue?: readonly string[]
+  /** Without `queue` it matches these groups in every queue. */
+  readonly group?: readonly string[]
   readonly createdAfter?: Time
   readonly createdBefore?: Time
   readonly schedule?: string
@@ -85,11 +87,28 @@ export interface SignalRequest {
   readonly signalId?: string
 }
 
-/** `POST api/queues/pause`, `resume` and `defaults` */
+/** `POST api/queues/pause`, `resume`, `limit` and `defaults` */
 export interface QueueRequest {
   readonly queue: string
   readonly why?: string
+  /** Only for `defaults`. */
   readonly defaults?: Readonly<Record<string, unknown>>
+  /** Required for `limit`: the override, as for `mill.queues.limit`. `{}` removes it. */
+  readonly limits?: Readonly<Record<string, unknown>>
+  /** Changes only this group of the queue. Not for `defaults`. */
+  readonly group?: string
+  /** In place of `group`, the id of one of its jobs: a viewer may not know its name. */
+  readonly groupOf?: string
+}
+
+/** `POST api/queues/groups` */
+export interface GroupsQuery {
+  readonly queue: string
+  /** Starts the list at this name. `cursor` takes precedence. */
+  readonly from?: string
+  readonly cursor?: string
+  /** At most 200. Default 50. */
+  readonly limit?: number
 }
 
 /** `POST api/schedules/pause`, `resume` and `run`; `POST api/locks/release` */

@@ -32,6 +32,34 @@ export interface PageResponse<T> {
   } | null
 }
 
+/** Limits for all workers together. Null: no limit. `per` is in milliseconds. */
+export interface LimitsResponse {
+  readonly concurrency?: number | null
+  readonly rate?: { readonly limit: number; readonly per: number; readonly burst?: number } | null
+}
+
+export interface QueueLimitsResponse extends LimitsResponse {
+  readonly perGroup?: LimitsResponse
+}
+
+/** The limits of a queue, and their current use. */
+export interface LimitStatusResponse {
+  /** From the option `limits` of its kinds. */
+  readonly declared: QueueLimitsResponse
+  readonly override: QueueLimitsResponse
+  readonly overrideBy: string | null
+  readonly overrideWhy: string | null
+  /** Each member of the override, and the declared ones for the rest. */
+  readonly effective: QueueLimitsResponse
+  /** No job of the queue starts before this time, because a run threw `RateLimited`. */
+  readonly heldUntil: Time | null
+  readonly running: number
+  /** It has due jobs that wait because of limits or holds. */
+  readonly isWaiting: boolean
+  /** Workers whose runs the limits do not count. If that lasts, they run an older release. */
+  readonly uncountedWorkers: readonly string[]
+}
+
 /** Milliseconds. */
 export interface PercentilesResponse {
   readonly p50: number

@@ -3,12 +3,22 @@ import type { JobErrorResponse, JobResponse } from '../api-types/jobs.ts'
 import type { Time } from '../api-types/values.ts'
 import type { Redaction } from '../secrets/redaction.ts'
 
+/** What a viewer sees of a job. */
+export interface Visibility {
+  readonly seesPayloads: boolean
+  readonly redaction: Redaction
+}
+
 /** A job in a list. Errors are shown to every viewer, with secrets redacted. */
-export function toJobResponse(job: JobSummary, redaction: Redaction): JobResponse {
+export function toJobResponse(
+  job: JobSummary,
+  { seesPayloads, redaction }: Visibility,
+): JobResponse {
   return {
     id: job.id,
     kind: job.kind,
     queue: job.queue,
+    ...groupField(job, seesPayloads),
     state: job.state,
     waiting: job.state === 'pending' ? (job.suspended === true ? 'suspended' : job.waiting) : null,
     priority: job.priority,
@@ -24,6 +34,14 @@ export function toJobResponse(job: JobSummary, redaction: Redaction): JobRespons
     reason: job.state === 'dead' ? job.reason : null,
     error: errorOf(job, redaction),
   }
+}
+
+/** Like a key, a group usually comes from the input, and may be personal data. */
+export function groupField(
+  { group }: { readonly group?: string },
+  seesPayloads: boolean,
+): Pick<JobResponse, 'group'> {
+  return group === undefined ? {} : { group: seesPayloads ? group : null }
 }
 
 export function timeOrNull(date: Date | null | undefined): Time | null {

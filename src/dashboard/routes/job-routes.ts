@@ -6,7 +6,7 @@ import type { RedactAbout } from '../secrets/redaction.ts'
 import { toEntryResponse } from './entry-response.ts'
 import { toJobResponse, timeOrNull } from './job-response.ts'
 import { kindInLastHour } from './job-kind.ts'
-import { toReasonResponse } from './reason-response.ts'
+import { summaryWithoutGroup, toReasonResponse } from './reason-response.ts'
 import { readSteps } from './step-response.ts'
 
 const JOURNAL_PAGE_SIZE = 50
@@ -60,11 +60,14 @@ async function readJob(call: Call, context: RouteContext, isFull: boolean): Prom
   const reasons = report.reasons.map((reason) =>
     toReasonResponse(reason, (text, part) => redaction.text(text, { kind, part })),
   )
-  // The summary of the report can contain step names or the error of the last run.
+  // The summary of the report can contain step names, the group or the error of the last run.
   const summary =
     reasons[0]?.code === 'suspended'
       ? reasons[0].text
-      : redaction.text(report.summary, { kind, part: 'error' })
+      : redaction.text(call.seesPayloads ? report.summary : summaryWithoutGroup(report), {
+          kind,
+          part: 'error',
+        })
   return {
     at: report.at,
     isFinal: [job, hook].every((each) => each?.state !== 'pending' && each?.state !== 'running'),
@@ -111,7 +114,7 @@ function detailsOf(job: JobTexts, { call, context, isFull }: DetailsContext): Jo
     seesPayloads ? redaction.document(stored, { kind: job.kind, part }, isFull) : null
   const note = 'note' in job ? job.note : null
   return {
-    ...toJobResponse(job, redaction),
+    ...toJobResponse(job, { seesPayloads, redaction }),
     expiresAt: job.state === 'pending' ? timeOrNull(job.expiresAt) : null,
     keptUntil: 'keptUntil' in job ? timeOrNull(job.keptUntil) : null,
     leaseEndsAt: job.state === 'running' ? job.leaseEndsAt.toISOString() : null,

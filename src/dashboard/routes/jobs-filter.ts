@@ -19,7 +19,7 @@ export const FILTER_FIELDS: readonly string[] = [
   'parent',
 ]
 /** These may contain personal data, and URLs end up in logs. */
-export const BODY_ONLY_FIELDS: readonly string[] = ['dedupKey', 'text', 'error']
+export const BODY_ONLY_FIELDS: readonly string[] = ['group', 'dedupKey', 'text', 'error']
 
 const STATES: readonly JobState[] = ['pending', 'running', 'completed', 'dead', 'cancelled']
 const WAITING: readonly WaitingName[] = ['due', 'scheduled', 'retrying', 'paused', 'suspended']
@@ -32,6 +32,7 @@ export async function parseJobFilter(
   if (!seesPayloads && (parameters.has('text') || parameters.has('dedupKey'))) {
     throw new HttpError(403, 'NO_PAYLOADS', 'You may not search in inputs and keys.')
   }
+  if (parameters.has('group')) checkSeesGroups(seesPayloads)
   const names = parameters.strings('state')
   for (const name of names ?? []) {
     if (isIn(STATES, name) || isIn(WAITING, name)) continue
@@ -50,6 +51,7 @@ export async function parseJobFilter(
     waiting: filtersByWaiting ? waiting : undefined,
     kind: parameters.strings('kind'),
     queue: parameters.strings('queue'),
+    group: parameters.strings('group'),
     createdAfter: parameters.time('createdAfter'),
     createdBefore: parameters.time('createdBefore'),
     finishedAfter: parameters.time('finishedAfter'),
@@ -63,6 +65,10 @@ export async function parseJobFilter(
   // A bulk change warns about undefined fields.
   const fields = Object.entries(filter).filter(([, value]) => value !== undefined)
   return Object.fromEntries([...fields, [AS_COUNTED, true]])
+}
+
+export function checkSeesGroups(seesPayloads: boolean): void {
+  if (!seesPayloads) throw new HttpError(403, 'NO_PAYLOADS', 'You may not see or search groups.')
 }
 
 async function parseErrorFilter(

@@ -35,10 +35,12 @@ const BODY_ONLY_MESSAGE =
   'this may contain personal data, and URLs end up in logs. Send it in the body of POST api/jobs/query.'
 
 async function listJobs(call: Call, context: RouteContext): Promise<PageResponse<JobResponse>> {
+  const { seesPayloads } = call
+  const { redaction } = context
   const filter = await parseJobFilter(call, context)
   const { items, next, looked } = await readPage(filter, call.parameters, context)
   return {
-    items: items.map((job) => toJobResponse(job, context.redaction)),
+    items: items.map((job) => toJobResponse(job, { seesPayloads, redaction })),
     next,
     looked: { ...looked, until: timeOrNull(looked.until) },
   }
@@ -58,8 +60,8 @@ function readPage(
     cursor: parameters.string('cursor'),
   } as const
   if (order !== 'oldest' && from === undefined && selectsOnlyDead(filter)) {
-    const { kind, queue, error } = filter
-    return mill.jobs.dead({ kind, queue, error }, paging).page()
+    const { kind, queue, group, error } = filter
+    return mill.jobs.dead({ kind, queue, group, error }, paging).page()
   }
   return mill.jobs.list(filter, { ...paging, order, from, bodies: false, trustIds: true }).page()
 }
@@ -69,6 +71,7 @@ function selectsOnlyDead({
   state,
   kind: _kind,
   queue: _queue,
+  group: _group,
   error: _error,
   ...others
 }: JobFilter): boolean {

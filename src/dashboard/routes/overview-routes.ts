@@ -6,22 +6,28 @@ import { toFailureResponse } from './failures-routes.ts'
 import { toFindingResponse } from './finding-response.ts'
 import { timeOrNull } from './job-response.ts'
 import { readKindStats, toStatsResponse } from './kind-stats.ts'
+import { toLimitStatusResponse } from './limits-response.ts'
 
 export const overviewRoutes: Routes = {
   'GET overview': {
     type: 'cached',
-    async handle({ parameters }, context) {
+    async handle({ parameters, seesPayloads }, context) {
       parameters.only()
-      return context.cache.get({ key: 'overview' }, () => readOverview(context))
+      return context.cache.get({ key: `overview ${seesPayloads}` }, () =>
+        readOverview(context, seesPayloads),
+      )
     },
   },
   'GET doctor': {
     type: 'cached',
-    async handle({ parameters }, { cache, mill, settings: { targets } }) {
+    async handle({ parameters, seesPayloads }, { cache, mill, settings: { targets } }) {
       parameters.only()
-      return cache.get({ key: 'doctor', minTtlMs: 30_000 }, async () => {
+      return cache.get({ key: `doctor ${seesPayloads}`, minTtlMs: 30_000 }, async () => {
         const { findings, ...others } = await mill.health.diagnose({ targets })
-        return { ...others, findings: findings.map((each) => toFindingResponse(each)) }
+        return {
+          ...others,
+          findings: findings.map((each) => toFindingResponse(each, seesPayloads)),
+        }
       })
     },
   },
@@ -29,7 +35,10 @@ export const overviewRoutes: Routes = {
 
 type OverviewData = Omit<OverviewResponse, 'at' | 'refresh'> & { readonly at: Date }
 
-async function readOverview({ mill, statsCache, redaction }: RouteContext): Promise<OverviewData> {
+async function readOverview(
+  { mill, statsCache, redaction }: RouteContext,
+  seesPayloads: boolean,
+): Promise<OverviewData> {
   const stats = await statsCache.stats.get()
   const queues = await mill.queues.list()
   const [rates, failures, attention, kinds] = await Promise.all([
@@ -40,7 +49,7 @@ async function readOverview({ mill, statsCache, redaction }: RouteContext): Prom
   ])
   return {
     at: stats.at,
-    attention: attention.map((each) => toFindingResponse(each)),
+    attention: attention.map((each) => toFindingResponse(each, seesPayloads)),
     total: toStatsResponse(stats.total),
     workers: stats.workers,
     nextRetryAt: timeOrNull(stats.total.nextRetryAt),
@@ -50,6 +59,9 @@ async function readOverview({ mill, statsCache, redaction }: RouteContext): Prom
     failures: failures.groups.slice(0, 5).map((group) => toFailureResponse(group, redaction)),
     kinds,
     pausedQueues: queues.filter(({ paused }) => paused).map(({ queue }) => queue),
+    limitedQueues: queues.flatMap(({ queue, limits }) =>
+      limits === undefined ? [] : { queue, limits: toLimitStatusResponse(limits) },
+    ),
   }
 }
 

@@ -1,11 +1,20 @@
-import type { QueueRecord } from '../../index.ts'
-import type { NextJobsResponse, QueueResponse, QueuesResponse } from '../api-types/operations.ts'
+import { InvalidOptionError, UnknownJobError } from '../../errors.ts'
+import type { GroupDecisionOptions, Mill, QueueRecord } from '../../index.ts'
+import type {
+  DecisionsResponse,
+  NextJobsResponse,
+  QueueResponse,
+  QueuesResponse,
+} from '../api-types/operations.ts'
 import { decisionFromRequest } from '../route.ts'
-import type { RouteContext, Routes } from '../route.ts'
-import { toJobResponse, timeOrNull } from './job-response.ts'
+import type { Call, RouteContext, Routes } from '../route.ts'
+import { groupField, toJobResponse, timeOrNull } from './job-response.ts'
 import { readKindStats } from './kind-stats.ts'
+import { toLimitStatusResponse } from './limits-response.ts'
 
 const MAX_NEXT_JOBS = 200
+const MAX_DECISIONS = 10
+const TARGET_FIELDS = ['queue', 'group', 'groupOf', 'why']
 
 export const queuesRoutes: Routes = {
   'GET queues': {
@@ -17,23 +26,32 @@ export const queuesRoutes: Routes = {
   },
   'GET queues/next': {
     type: 'cached',
-    async handle({ parameters }, { cache, mill, redaction }) {
+    async handle({ parameters, seesPayloads }, { cache, mill, redaction }) {
       parameters.only('queue', 'limit')
       const queue = parameters.required('queue')
       const limit = parameters.integer('limit', MAX_NEXT_JOBS) ?? 50
-      const key = JSON.stringify(['next', queue, limit])
+      const key = JSON.stringify(['next', queue, limit, seesPayloads])
       return cache.get({ key }, async (): Promise<Omit<NextJobsResponse, 'at' | 'refresh'>> => {
         const jobs = await mill.queues.next(queue, { limit })
-        return { jobs: jobs.map((job) => toJobResponse(job, redaction)) }
+        return { jobs: jobs.map((job) => toJobResponse(job, { seesPayloads, redaction })) }
       })
+    },
+  },
+  'GET queues/decisions': {
+    type: 'cached',
+    async handle({ parameters, seesPayloads }, { cache, mill }) {
+      parameters.only('queue')
+      const queue = parameters.required('queue')
+      const key = JSON.stringify(['decisions', queue, seesPayloads])
+      return cache.get({ key }, () => readDecisions(mill, queue, seesPayloads))
     },
   },
   'POST queues/pause': {
     type: 'change',
     async handle(call, { mill }) {
       const { parameters } = call
-      parameters.only('queue', 'why')
-      await mill.queues.pause(parameters.required('queue'), decisionFromRequest(call))
+      parameters.only(...TARGET_FIELDS)
+      await mill.queues.pause(parameters.required('queue'), await groupDecision(call, mill))
       return {}
     },
   },
@@ -41,8 +59,24 @@ export const queuesRoutes: Routes = {
     type: 'change',
     async handle(call, { mill }) {
       const { parameters } = call
-      parameters.only('queue', 'why')
-      await mill.queues.resume(parameters.required('queue'), decisionFromRequest(call))
+      parameters.only(...TARGET_FIELDS)
+      await mill.queues.resume(parameters.required('queue'), await groupDecision(call, mill))
+      return {}
+    },
+  },
+  'POST queues/limit': {
+    type: 'change',
+    async handle(call, { mill }) {
+      const { parameters } = call
+      parameters.only(...TARGET_FIELDS, 'limits')
+      const limits = parameters.object('limits')
+      if (limits === undefined)
+        throw new InvalidOptionError(
+          'limits',
+          limits,
+          'it is required. To remove the override, pass {}.',
+        )
+      await mill.queues.limit(parameters.required('queue'), limits, await groupDecision(call, mill))
       return {}
     },
   },
@@ -58,6 +92,50 @@ export const queuesRoutes: Routes = {
   },
 }
 
+/** Who makes a change and why, and the group if it applies to only one. */
+async function groupDecision(call: Call, mill: Mill): Promise<GroupDecisionOptions> {
+  const { parameters } = call
+  // Otherwise a missing tenant id would pause or limit all tenants.
+  for (const name of ['group', 'groupOf'].filter((each) => parameters.isNull(each))) {
+    throw new InvalidOptionError(
+      name,
+      null,
+      'it would apply to the whole queue. Pass a string, or leave it out.',
+    )
+  }
+  const decision = decisionFromRequest(call)
+  const group = parameters.string('group')
+  const id = parameters.string('groupOf')
+  if (id === undefined) return group === undefined ? decision : { ...decision, group }
+  if (group !== undefined)
+    throw new InvalidOptionError('groupOf', id, 'pass either group or groupOf.')
+  const job = await mill.jobs.get(id, { text: true })
+  if (job === null) throw new UnknownJobError(id)
+  if (job.group === undefined || job.queue !== parameters.required('queue'))
+    throw new InvalidOptionError(
+      'groupOf',
+      id,
+      'pass the id of a job that has a group in this queue.',
+    )
+  return { ...decision, group: job.group }
+}
+
+async function readDecisions(
+  mill: Mill,
+  queue: string,
+  seesPayloads: boolean,
+): Promise<Omit<DecisionsResponse, 'at' | 'refresh'>> {
+  const { items } = await mill.decisions.list({ name: queue, limit: MAX_DECISIONS }).page()
+  return {
+    // A schedule, lock or outbox may have the same name.
+    decisions: items.flatMap(({ at, what, by, why, ...decision }) =>
+      what === 'pause-queue' || what === 'resume-queue' || what === 'set-queue'
+        ? { at: at.toISOString(), what, ...groupField(decision, seesPayloads), by, why }
+        : [],
+    ),
+  }
+}
+
 async function readQueues({
   mill,
   statsCache,
@@ -71,6 +149,14 @@ async function readQueues({
   }
 }
 
-function toQueueResponse({ paused: _paused, pausedSince, ...others }: QueueRecord): QueueResponse {
-  return { ...others, pausedSince: timeOrNull(pausedSince) }
+function toQueueResponse(record: QueueRecord): QueueResponse {
+  const { queue, pausedSince, pausedBy, pausedWhy, defaults, limits } = record
+  return {
+    queue,
+    pausedSince: timeOrNull(pausedSince),
+    pausedBy,
+    pausedWhy,
+    defaults,
+    ...(limits && { limits: toLimitStatusResponse(limits) }),
+  }
 }

@@ -1,5 +1,5 @@
 import { STEP_LABELS } from '../../core/step-labels.ts'
-import type { ExplainReason, SuspendedReason } from '../../index.ts'
+import type { ExplainReason, ExplainReport, SuspendedReason } from '../../index.ts'
 import type { ReasonResponse } from '../api-types/jobs.ts'
 
 /** Hides secrets in the error of the last run, or in the name of a step. */
@@ -11,18 +11,45 @@ export function toReasonResponse(reason: ExplainReason, redact: RedactText): Rea
   if (reason.code === 'not-due' && reason.suspended !== undefined) {
     return { code: 'suspended', text: suspendedText(reason.suspended, redact), job }
   }
-  return { code: reason.code, text: textOf(reason, redact), job }
+  const limit = 'limit' in reason ? reason.limit?.type : undefined
+  return {
+    code: reason.code,
+    text: textOf(reason, redact),
+    job,
+    ...(limit !== undefined && { limit }),
+    ...(groupOf(reason) !== undefined && { ofGroup: true }),
+  }
+}
+
+/** The summary for a viewer who may not see groups. It describes the first reason. */
+export function summaryWithoutGroup({ summary, reasons: [first] }: ExplainReport): string {
+  const group = first === undefined ? undefined : groupOf(first)
+  return group === undefined
+    ? summary
+    : summary.replace(`group ${JSON.stringify(group)}`, 'its group')
+}
+
+function groupOf(reason: ExplainReason): string | undefined {
+  if (reason.code === 'queue-paused') return reason.group
+  return 'limit' in reason ? reason.limit?.group : undefined
 }
 
 function textOf(reason: ExplainReason, redact: RedactText): string {
+  // The sentences do not name the group, so that they are the same for every viewer.
+  const isGroup = groupOf(reason) !== undefined
+  const subject = isGroup ? 'Its group' : 'The queue'
   switch (reason.code) {
     case 'not-due': {
+      if (reason.limit?.type === 'hold')
+        return `${subject} is on hold until ${reason.dueAt.toISOString()}, because a run threw RateLimited.`
+      if (reason.limit !== undefined)
+        return `${subject} is at its rate limit: the next job may start at ${reason.dueAt.toISOString()}.`
       const after =
         reason.error === undefined ? '' : ` Its last run failed: ${redact(reason.error, 'error')}`
       return `It is due at ${reason.dueAt.toISOString()} (${reason.because}).${after}`
     }
     case 'queue-paused':
-      return `The queue ${reason.queue} has been paused since ${reason.since.toISOString()}.`
+      return `${isGroup ? subject : `${subject} ${reason.queue}`} has been paused since ${reason.since.toISOString()}.`
     case 'no-worker': {
       const seen = reason.lastSeenAt
       const last = seen === null ? '' : ` The last one reported at ${seen.toISOString()}.`
@@ -31,7 +58,7 @@ function textOf(reason: ExplainReason, redact: RedactText): string {
     case 'kind-at-cap':
       return `${reason.kind} is at its limit: ${reason.running} of ${reason.cap} are running.`
     case 'queue-at-cap':
-      return `The queue is at its limit: ${reason.running} of ${reason.cap} are running.`
+      return `${subject} is at its limit: ${reason.running} of ${reason.cap} are running.`
     case 'worker-full':
       return `All workers are full: ${reason.running} of ${reason.cap} slots are taken.`
     case 'behind':

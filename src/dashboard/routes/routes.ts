@@ -1,5 +1,6 @@
 import type { Route, Routes } from '../route.ts'
 import { failuresRoutes } from './failures-routes.ts'
+import { groupsRoutes } from './groups-routes.ts'
 import { jobRoutes } from './job-routes.ts'
 import { jobChangeRoutes } from './job-change-routes.ts'
 import { jobsRoutes } from './jobs-routes.ts'
@@ -22,6 +23,7 @@ const ALL: Routes = {
   ...workflowRoutes,
   ...failuresRoutes,
   ...queuesRoutes,
+  ...groupsRoutes,
   ...workersRoutes,
   ...schedulesRoutes,
   ...streamsRoutes,

@@ -3,7 +3,8 @@ import type { CopyResponse } from '../api-types/requests.ts'
 import type { ScheduleResponse, SchedulesResponse } from '../api-types/operations.ts'
 import { decisionFromRequest } from '../route.ts'
 import type { RouteContext, Routes } from '../route.ts'
-import { toJobResponse, timeOrNull } from './job-response.ts'
+import { groupField, toJobResponse, timeOrNull } from './job-response.ts'
+import type { Visibility } from './job-response.ts'
 
 /**
  * With more schedules than this, the list has only the next time of each, and no last job. Pass `name` for
@@ -14,11 +15,11 @@ const MAX_DETAILED = 100
 export const schedulesRoutes: Routes = {
   'GET schedules': {
     type: 'cached',
-    async handle({ parameters }, context) {
+    async handle({ parameters, seesPayloads }, context) {
       parameters.only('name')
       const name = parameters.string('name')
-      const key = JSON.stringify(['schedules', name])
-      return context.cache.get({ key }, () => readSchedules(context, name))
+      const key = JSON.stringify(['schedules', name, seesPayloads])
+      return context.cache.get({ key }, () => readSchedules(context, name, seesPayloads))
     },
   },
   'POST schedules/pause': {
@@ -56,6 +57,7 @@ export const schedulesRoutes: Routes = {
 async function readSchedules(
   context: RouteContext,
   name: string | undefined,
+  seesPayloads: boolean,
 ): Promise<Omit<SchedulesResponse, 'at' | 'refresh'>> {
   const all = await context.mill.schedules.list()
   const selected = name === undefined ? all : all.filter((each) => each.name === name)
@@ -67,19 +69,18 @@ async function readSchedules(
           next: each.nextFireAt === null ? [] : [each.nextFireAt],
           lastJob: null,
         }))
-  return { schedules: shown.map((each) => toScheduleResponse(each, context)) }
+  const visibility = { seesPayloads, redaction: context.redaction }
+  return { schedules: shown.map((each) => toScheduleResponse(each, visibility)) }
 }
 
-function toScheduleResponse(
-  schedule: ScheduleOverview,
-  { redaction }: RouteContext,
-): ScheduleResponse {
+function toScheduleResponse(schedule: ScheduleOverview, visibility: Visibility): ScheduleResponse {
   const { name, kind, queue, cron, everyMs, timezone, catchUp, overlap, paused, lastJob } = schedule
   const next = paused ? [] : schedule.next
   return {
     name,
     kind,
     queue,
+    ...groupField(schedule, visibility.seesPayloads),
     cron,
     everyMs,
     timezone,
@@ -88,6 +89,6 @@ function toScheduleResponse(
     catchUp: typeof catchUp === 'string' ? catchUp : `all, at most ${catchUp.all}`,
     next: next.map((time) => time.toISOString()),
     lastFireAt: timeOrNull(schedule.lastFireAt),
-    lastJob: lastJob === null ? null : toJobResponse(lastJob, redaction),
+    lastJob: lastJob === null ? null : toJobResponse(lastJob, visibility),
   }
 }

@@ -1,23 +1,25 @@
 import type { WorkerRecord } from '../../index.ts'
 import type { WorkerResponse } from '../api-types/operations.ts'
 import type { Routes } from '../route.ts'
-import type { Redaction } from '../secrets/redaction.ts'
 import { toJobResponse, timeOrNull } from './job-response.ts'
+import type { Visibility } from './job-response.ts'
 
 export const workersRoutes: Routes = {
   'GET workers': {
     type: 'cached',
-    async handle({ parameters }, { cache, statsCache, redaction }) {
+    async handle({ parameters, seesPayloads }, { cache, statsCache, redaction }) {
       parameters.only()
-      return cache.get({ key: 'workers' }, async () => {
+      return cache.get({ key: `workers ${seesPayloads}` }, async () => {
         const workers = await statsCache.workers.get()
-        return { workers: workers.map((each) => toWorkerResponse(each, redaction)) }
+        return {
+          workers: workers.map((each) => toWorkerResponse(each, { seesPayloads, redaction })),
+        }
       })
     },
   },
 }
 
-function toWorkerResponse(worker: WorkerRecord, redaction: Redaction): WorkerResponse {
+function toWorkerResponse(worker: WorkerRecord, visibility: Visibility): WorkerResponse {
   const { id, startedAt, seenAt, isAlive, concurrency, busy, queues, kinds, running } = worker
   const { lastStall } = worker
   return {
@@ -31,7 +33,7 @@ function toWorkerResponse(worker: WorkerRecord, redaction: Redaction): WorkerRes
     kinds,
     ...(lastStall && { lastStall: { ...lastStall, at: lastStall.at.toISOString() } }),
     running: running.map((job) => ({
-      ...toJobResponse(job, redaction),
+      ...toJobResponse(job, visibility),
       leaseEndsAt: job.leaseEndsAt.toISOString(),
       cancelRequestedAt: timeOrNull(job.cancelRequestedAt),
     })),

@@ -26,9 +26,10 @@ export const workflowRoutes: Routes = {
   },
   'GET jobs/<id>/children': {
     type: 'cached',
-    async handle({ id, parameters }, context) {
-      parameters.only()
-      return context.cache.get({ key: `children ${id}` }, () => readChildren(id, context))
+    async handle(call, context) {
+      call.parameters.only()
+      const key = `children ${call.id} ${call.seesPayloads}`
+      return context.cache.get({ key }, () => readChildren(call, context))
     },
   },
   'POST jobs/signal': { type: 'change', handle: sendSignal },
@@ -44,13 +45,16 @@ async function kindOf(mill: Mill, id: string): Promise<string> {
 const SEARCH = { bodies: false, within: '100ms' } as const
 
 async function readChildren(
-  parent: string,
+  { id: parent, seesPayloads }: Call,
   { mill, redaction }: RouteContext,
 ): Promise<Omit<ChildrenResponse, keyof PolledResponse>> {
   const page = await mill.jobs.list({ parent }, { ...SEARCH, limit: MAX_CHILDREN }).page()
   const items = []
   for (const job of page.items.toReversed()) {
-    items.push({ ...toJobResponse(job, redaction), hasChildren: await hasChildren(mill, job) })
+    items.push({
+      ...toJobResponse(job, { seesPayloads, redaction }),
+      hasChildren: await hasChildren(mill, job),
+    })
   }
   return { items, hasMore: page.next !== null }
 }

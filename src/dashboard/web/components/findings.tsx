@@ -34,8 +34,8 @@ const LINKS: Readonly<Record<PageName, string>> = {
 export function Findings({ of, here }: { of: readonly FindingResponse[]; here: PageName }): VNode {
   return (
     <ul class="findings">
-      {of.map((finding) => (
-        <li key={`${finding.code} ${finding.subject}`}>
+      {of.map((finding, at) => (
+        <li key={`${finding.code} ${finding.subject} ${at}`}>
           <Glyph
             name={GLYPHS[finding.code] ?? 'warn'}
             tone={finding.level === 'error' ? 'dead' : 'retrying'}

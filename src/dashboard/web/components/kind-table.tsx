@@ -1,8 +1,10 @@
 import type { VNode } from 'preact'
 import type { KindResponse } from '../../api-types/overview.ts'
+import type { QueueResponse } from '../../api-types/operations.ts'
 import { durationText } from '../format/duration.ts'
 import { percentText } from '../format/numbers.ts'
 import { Glyph } from './glyph.tsx'
+import { LimitSummary } from './limit-summary.tsx'
 import { Table } from './table.tsx'
 import type { Column } from './table.tsx'
 import { Since } from './time.tsx'
@@ -13,6 +15,8 @@ import { Link } from './link.tsx'
 interface KindTableProps {
   readonly kinds: readonly KindResponse[]
   readonly pausedQueues: readonly string[]
+  /** Their limits are shown below their names. */
+  readonly queues?: readonly Pick<QueueResponse, 'queue' | 'limits'>[] | undefined
   readonly isLoading: boolean
   /** All rows belong to one queue, which the page's heading names. */
   readonly isOneQueue?: boolean
@@ -30,6 +34,7 @@ export function KindTable({ kinds, pausedQueues, isLoading, ...props }: KindTabl
     ...(title === undefined ? {} : { title }),
     sort: sort(label),
   })
+  const limitsOf = new Map(props.queues?.map(({ queue, limits }) => [queue, limits]))
   const hasSuspended = kinds.some(({ suspended }) => suspended.value > 0)
   return (
     <Table
@@ -60,6 +65,7 @@ export function KindTable({ kinds, pausedQueues, isLoading, ...props }: KindTabl
           <Row
             key={`${kind.queue}\n${kind.kind}`}
             {...{ kind, isPaused, hasSuspended }}
+            limits={limitsOf.get(kind.queue)}
             rows={isFirst ? rows : 0}
           />
         )
@@ -77,12 +83,13 @@ function countOf(kinds: readonly KindResponse[], from: number): number {
 interface RowProps {
   readonly kind: KindResponse
   readonly isPaused: boolean
+  readonly limits: QueueResponse['limits']
   readonly hasSuspended: boolean
   /** How many rows the queue cell spans; 0 if an earlier row has it. */
   readonly rows: number
 }
 
-function Row({ kind, isPaused, hasSuspended, rows }: RowProps): VNode {
+function Row({ kind, isPaused, limits, hasSuspended, rows }: RowProps): VNode {
   const hasNoWorker = kind.due.value > 0 && kind.workers === 0 && !isPaused
   const failed = kind.failedShare ?? 0
   return (
@@ -97,6 +104,7 @@ function Row({ kind, isPaused, hasSuspended, rows }: RowProps): VNode {
               <Glyph name="paused" /> paused
             </span>
           ) : null}
+          <LimitSummary of={limits} />
         </th>
       )}
       <td class="k">

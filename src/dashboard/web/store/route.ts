@@ -5,10 +5,11 @@ import { createValue } from './value.ts'
 import type { Value } from './value.ts'
 
 /**
- * Keys, search text and lock names may contain personal data. They are kept in the state of the history
+ * Keys, groups, search text and lock names may contain personal data. They are kept in the state of the history
  * entry, never in the URL.
  */
 export interface HiddenParams {
+  readonly group?: string
   readonly dedupKey?: string
   readonly text?: string
   readonly name?: string

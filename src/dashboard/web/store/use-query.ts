@@ -6,7 +6,18 @@ import type { QueryCache, QueryState } from './query-cache.ts'
 import { createValue } from './value.ts'
 import type { Value } from './value.ts'
 
-export const queryCache: QueryCache = createQueryCache({ fetchApi, clock })
+export const queryCache: QueryCache = createQueryCache({
+  clock,
+  fetchApi(key, options) {
+    const [path = '', body] = key.split('\n')
+    return fetchApi(path, body === undefined ? options : { body: JSON.parse(body) })
+  },
+})
+
+/** The path for `useQuery` of a query whose parameters must not appear in a URL. They are sent by POST. */
+export function withBody(path: string, body: object): string {
+  return `${path}\n${JSON.stringify(body)}`
+}
 
 /** Whether the viewer stopped the updates. */
 export const isPaused: Value<boolean> = createValue(false)

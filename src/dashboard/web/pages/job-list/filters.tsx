@@ -52,6 +52,9 @@ export function Filters({ filters, set }: FiltersProps): VNode {
           suggestions={kinds.map(({ queue }) => queue)}
           set={(queue) => change({ queue })}
         />
+        {seesPayloads ? (
+          <TextFilter label="Group" value={filters.group} set={(group) => change({ group })} />
+        ) : null}
         <Select
           label="Created"
           value={filters.created}

@@ -8,6 +8,7 @@ export interface JobFilters {
   readonly state: string
   readonly kind: string
   readonly queue: string
+  readonly group: string
   /** The maximum age: `1h`. */
   readonly created: string
   readonly schedule: string
@@ -41,6 +42,7 @@ export function filtersFromRoute({
     parent: text('parent'),
     from: text('from'),
     cursor: text('cursor'),
+    group: hidden.group ?? '',
     dedupKey: hidden.dedupKey ?? '',
     text: hidden.text ?? '',
     error: hidden.error ?? null,
@@ -52,10 +54,11 @@ export function filtersToRoute(filters: JobFilters): {
   query: Record<string, string>
   hidden: HiddenParams
 } {
-  const { dedupKey, text, error, ...query } = filters
+  const { group, dedupKey, text, error, ...query } = filters
   return {
     query,
     hidden: {
+      ...(group === '' ? {} : { group }),
       ...(dedupKey === '' ? {} : { dedupKey }),
       ...(text === '' ? {} : { text }),
       ...(error === null ? {} : { error }),
@@ -67,11 +70,12 @@ export function filtersToRoute(filters: JobFilters): {
 export function toApiFilter(filters: JobFilters, now: number): JobsFilter {
   const age = AGES.find(([name]) => name === filters.created)?.[2]
   const state = stateOf(filters.state)
-  const { kind, queue, schedule, parent, dedupKey, text, error } = filters
+  const { kind, queue, group, schedule, parent, dedupKey, text, error } = filters
   return {
     ...(state === null ? {} : { state: [state] }),
     ...(kind === '' ? {} : { kind: [kind] }),
     ...(queue === '' ? {} : { queue: [queue] }),
+    ...(group === '' ? {} : { group: [group] }),
     ...(age === undefined ? {} : { createdAfter: new Date(now - age).toISOString() }),
     ...(schedule === '' ? {} : { schedule }),
     ...(parent === '' ? {} : { parent }),
@@ -89,12 +93,13 @@ function stateOf(name: string): StateName | WaitingName | null {
 export function activeFilters(
   filters: JobFilters,
 ): readonly (readonly [labels: string, without: JobFilters])[] {
-  const { state, kind, queue, created, schedule, parent, dedupKey, text, error } = filters
+  const { state, kind, queue, group, created, schedule, parent, dedupKey, text, error } = filters
   const age = AGES.find(([name]) => name === created)?.[1]
   const labels: (readonly [string, JobFilters])[] = []
   if (state !== '') labels.push([state, { ...filters, state: '' }])
   if (kind !== '') labels.push([`of kind ${kind}`, { ...filters, kind: '' }])
   if (queue !== '') labels.push([`in queue ${queue}`, { ...filters, queue: '' }])
+  if (group !== '') labels.push([`of group ${group}`, { ...filters, group: '' }])
   if (age !== undefined) labels.push([`created ${age}`, { ...filters, created: '' }])
   if (schedule !== '') labels.push([`of schedule ${schedule}`, { ...filters, schedule: '' }])
   if (parent !== '') labels.push([`called by ${parent}`, { ...filters, parent: '' }])

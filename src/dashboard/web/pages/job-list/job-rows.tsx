@@ -29,6 +29,7 @@ export function JobRows({ label, jobs, isLoading = false, ...props }: JobRowsPro
     if (!ids.delete(id)) ids.add(id)
     select(ids)
   }
+  const hasGroups = jobs.some(({ group }) => typeof group === 'string')
   return (
     <Table
       label={label}
@@ -39,6 +40,7 @@ export function JobRows({ label, jobs, isLoading = false, ...props }: JobRowsPro
         { label: 'State', className: 'st' },
         { label: 'Kind', className: 'k' },
         { label: 'Queue', className: 'w' },
+        hasGroups ? { label: 'Group', className: 'w' } : null,
         { label: 'Created', className: 'at' },
         {
           label: 'Ran',
@@ -72,6 +74,7 @@ export function JobRows({ label, jobs, isLoading = false, ...props }: JobRowsPro
           <td class="w">
             <Name>{job.queue}</Name>
           </td>
+          {hasGroups ? <td class="w">{job.group ? <Name>{job.group}</Name> : null}</td> : null}
           <td class="at">
             <Moment at={job.createdAt} />{' '}
             <span class="faint">

@@ -174,8 +174,9 @@ export function isInClaimOrder(filters: JobFilters): boolean {
   return filters.state === 'due' && filters.queue !== '' && filters.kind === '' && isPlain(filters)
 }
 
-function isPlain({ dedupKey, text, error, created, schedule, parent }: JobFilters): boolean {
+function isPlain({ group, dedupKey, text, error, created, schedule, parent }: JobFilters): boolean {
   return (
-    [dedupKey, text, created, schedule, parent].every((value) => value === '') && error === null
+    [group, dedupKey, text, created, schedule, parent].every((value) => value === '') &&
+    error === null
   )
 }

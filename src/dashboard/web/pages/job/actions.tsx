@@ -5,7 +5,7 @@ import { useTimeContext } from '../../components/time.tsx'
 import { Link } from '../../components/link.tsx'
 import { useMayOperate } from '../../store/session.ts'
 import { CopyDialog } from './copy-dialog.tsx'
-import { cancel, force, remedyOf, retry } from './job-actions.ts'
+import { cancel, force, remediesOf, retry } from './job-actions.ts'
 import type { Remedy } from './job-actions.ts'
 import { RescheduleDialog } from './reschedule-dialog.tsx'
 import { RetryButton } from './retry-button.tsx'
@@ -29,6 +29,7 @@ export function Actions({
   const hasRetryDialog = job.finishedAt !== null && (steps.items.length > 0 || hasHook)
   const buttons =
     mayOperate && !hasRetryDialog ? buttonsOf({ job, explain }, new Date(now).toISOString()) : []
+  const limited = explain.reasons.find(({ limit }) => limit !== undefined)
   const close = (): void => setOpen(null)
   return (
     <div class="actions">
@@ -62,7 +63,18 @@ export function Actions({
           Open the other job
         </Link>
       )}
-      {explain.reasons.some(({ code }) => CAPACITY_REASONS.has(code)) ? (
+      {limited === undefined ? null : (
+        <Link
+          page="queues"
+          of={job.queue}
+          hidden={limited.ofGroup && job.group ? { group: job.group } : {}}
+        >
+          Show limits
+        </Link>
+      )}
+      {explain.reasons.some(
+        ({ code, limit }) => CAPACITY_REASONS.has(code) && limit === undefined,
+      ) ? (
         <Link page="workers">Show workers</Link>
       ) : null}
       {open === 'reschedule' ? <RescheduleDialog job={job} close={close} /> : null}
@@ -75,10 +87,7 @@ const KEYS: Readonly<Record<string, string>> = { Retry: 'r', 'Run now': 'r', Can
 
 function buttonsOf({ job, explain }: ExplainedJob, now: string): readonly Remedy[] {
   const stop = { label: 'Cancel', run: () => cancel(job) }
-  if (job.state === 'pending') {
-    const remedies = explain.reasons.map((reason) => remedyOf(job, reason, now))
-    return [...remedies.filter((remedy) => remedy !== null), stop]
-  }
+  if (job.state === 'pending') return [...remediesOf(job, explain.reasons, now), stop]
   if (job.state === 'running') {
     return job.cancelRequestedAt === null ? [stop] : [{ label: 'Force', run: () => force(job) }]
   }

@@ -43,6 +43,15 @@ export function JobDetails({
             <bdi>{job.queue}</bdi>
           </Link>
         </Detail>
+        <Detail name="Group">
+          {typeof job.group === 'string' ? (
+            <Link page="queues" of={job.queue} hidden={{ group: job.group }}>
+              <bdi>{job.group}</bdi>
+            </Link>
+          ) : job.group === null ? (
+            <span class="faint">hidden</span>
+          ) : null}
+        </Detail>
         <Detail name="Priority">{job.priority}; 0 is first</Detail>
         <Detail name="Key">
           {job.dedupKey === null ? null : <bdi class="mono">{job.dedupKey}</bdi>}

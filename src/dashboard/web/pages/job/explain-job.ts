@@ -32,7 +32,8 @@ function pendingText(
 ): string {
   const [first, ...others] = explain.reasons
   if (first === undefined) return 'It is due. A worker may take it at any moment.'
-  const opening = first.code === 'not-due' ? notDueText(job, now) : sentence(first.text)
+  const isOwnTime = first.code === 'not-due' && first.limit === undefined
+  const opening = isOwnTime ? notDueText(job, now) : sentence(first.text)
   const more = others.map(({ text }) => sentence(text))
   return [opening, failuresText(job), ...more].filter((text) => text !== '').join(' ')
 }

@@ -1,7 +1,8 @@
 import type { JobResponse, ReasonResponse } from '../../../api-types/jobs.ts'
 import { mutate, mutateJob } from '../../store/mutate.ts'
+import { endHold, resume } from '../queue-list/queue-actions.ts'
 
-type Job = Pick<JobResponse, 'id' | 'kind' | 'queue' | 'dueAt'>
+type Job = Pick<JobResponse, 'id' | 'kind' | 'queue' | 'group' | 'dueAt'>
 
 export function retry(job: Job): Promise<void> {
   const undo = { label: 'Cancel it again', run: () => void cancel(job) }
@@ -32,21 +33,8 @@ export function setTime(job: Job, at: string, why = ''): Promise<void> {
 
 export function runFirst(job: Job): Promise<void> {
   const body = { ids: [job.id], priority: 0 }
-  return mutateJob('jobs/reschedule', body, { text: `${job.kind} comes first in ${job.queue}.` })
-}
-
-export async function resumeQueue(queue: string): Promise<void> {
-  const undo = { label: 'Pause it again', run: () => void pauseQueue(queue, '') }
-  await mutate('queues/resume', { queue }, { text: `The queue ${queue} was resumed.`, undo })
-}
-
-export async function pauseQueue(queue: string, why: string): Promise<void> {
-  const undo = { label: 'Resume', run: () => void resumeQueue(queue) }
-  const body = { queue, ...(why === '' ? {} : { why }) }
-  await mutate('queues/pause', body, {
-    text: `The queue ${queue} was paused. Running jobs continue.`,
-    undo,
-  })
+  const where = job.group === undefined ? job.queue : 'its group'
+  return mutateJob('jobs/reschedule', body, { text: `${job.kind} comes first in ${where}.` })
 }
 
 export async function skipMessage(outbox: string, id: string): Promise<void> {
@@ -63,10 +51,27 @@ export interface Remedy {
   readonly run: () => Promise<void>
 }
 
-export function remedyOf(job: Job, reason: ReasonResponse, now: string): Remedy | null {
+export function remediesOf(
+  job: Job,
+  reasons: readonly ReasonResponse[],
+  now: string,
+): readonly Remedy[] {
+  // Resuming ends a hold too.
+  const isPaused = ({ ofGroup }: ReasonResponse): boolean =>
+    reasons.some((each) => each.code === 'queue-paused' && each.ofGroup === ofGroup)
+  return reasons
+    .filter((reason) => reason.limit !== 'hold' || !isPaused(reason))
+    .flatMap((reason) => remedyOf(job, reason, now) ?? [])
+}
+
+function remedyOf(job: Job, reason: ReasonResponse, now: string): Remedy | null {
   const other = reason.job
-  if (reason.code === 'queue-paused')
-    return { label: 'Resume queue', run: () => resumeQueue(job.queue) }
+  const scope = reason.ofGroup ? 'group' : 'queue'
+  const target = { queue: job.queue, ...(reason.ofGroup && { groupOf: job.id }) }
+  if (reason.code === 'queue-paused') return { label: `Resume ${scope}`, run: () => resume(target) }
+  if (reason.limit === 'hold') return { label: `End hold of ${scope}`, run: () => endHold(target) }
+  // A new due time does not get a job past a limit.
+  if (reason.limit !== undefined) return null
   if (reason.code === 'not-due') return { label: 'Run now', run: () => setTime(job, now) }
   if (reason.code === 'behind') return { label: 'Run first', run: () => runFirst(job) }
   if (reason.code === 'key-halted' && other !== null) {

@@ -44,6 +44,7 @@ export function OverviewPage(): VNode {
             </div>
             <KindTable
               kinds={shown}
+              queues={data?.limitedQueues}
               pausedQueues={data?.pausedQueues ?? []}
               isLoading={data === null}
             />

@@ -13,6 +13,7 @@ export function NextRows({
   jobs: readonly JobResponse[]
   isLoading: boolean
 }): VNode {
+  const hasGroups = jobs.some(({ group }) => typeof group === 'string')
   return (
     <Table
       label="Next to run"
@@ -21,6 +22,7 @@ export function NextRows({
       columns={[
         { label: 'Position', className: 'n position' },
         { label: 'Kind', className: 'k' },
+        hasGroups ? { label: 'Group', className: 'w' } : null,
         { label: 'Due since', className: 'w' },
         { label: 'Waiting', className: 'n' },
         { label: 'Priority', className: 'n w', title: '0 is first' },
@@ -35,6 +37,7 @@ export function NextRows({
               <Name>{job.kind}</Name>
             </Link>
           </td>
+          {hasGroups ? <td class="w">{job.group ? <Name>{job.group}</Name> : null}</td> : null}
           <td class="w">{job.dueAt === null ? null : <Moment at={job.dueAt} />}</td>
           <td class="n">{job.dueAt === null ? null : <Since at={job.dueAt} />}</td>
           <td class="n w">{job.priority}</td>

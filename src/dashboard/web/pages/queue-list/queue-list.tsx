@@ -8,6 +8,7 @@ import { Glyph } from '../../components/glyph.tsx'
 import { KindTable } from '../../components/kind-table.tsx'
 import { Empty } from '../../components/table.tsx'
 import { Name } from '../../components/labels.tsx'
+import { LimitSummary } from '../../components/limit-summary.tsx'
 import { Link } from '../../components/link.tsx'
 import { queryCache, useQuery } from '../../store/use-query.ts'
 import { QueuePage } from './queue.tsx'
@@ -28,7 +29,11 @@ const VALUES: Readonly<Partial<Record<string, (kind: KindResponse) => number>>> 
 }
 
 export function QueuesPage({ route }: PageProps): VNode {
-  return route.of === null ? <QueueList /> : <QueuePage queue={route.of} />
+  return route.of === null ? (
+    <QueueList />
+  ) : (
+    <QueuePage key={route.of} queue={route.of} group={route.hidden.group ?? ''} />
+  )
 }
 
 /** Statistics for all queues. Sorted by name by default, so that rows keep their positions. */
@@ -56,6 +61,7 @@ function QueueList(): VNode {
           pausedQueues={(data?.queues ?? [])
             .filter(({ pausedSince }) => pausedSince !== null)
             .map(({ queue }) => queue)}
+          queues={data?.queues}
           isSorted={value !== undefined}
           sort={(label) =>
             isOrder(label)
@@ -78,7 +84,7 @@ function Idle({ of }: { of: readonly QueueResponse[] }): VNode | null {
     <section>
       <h2>Without jobs</h2>
       <ul class="names">
-        {of.map(({ queue, pausedSince }) => (
+        {of.map(({ queue, pausedSince, limits }) => (
           <li key={queue}>
             <Link page="queues" of={queue}>
               <Name>{queue}</Name>
@@ -88,6 +94,7 @@ function Idle({ of }: { of: readonly QueueResponse[] }): VNode | null {
                 <Glyph name="paused" /> paused
               </span>
             )}
+            <LimitSummary of={limits} />
           </li>
         ))}
       </ul>

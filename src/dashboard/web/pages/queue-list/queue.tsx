@@ -16,14 +16,20 @@ import { Moment } from '../../components/time.tsx'
 import { Name } from '../../components/labels.tsx'
 import { Link } from '../../components/link.tsx'
 import { queryCache, useQuery } from '../../store/use-query.ts'
-import { useMayOperate } from '../../store/session.ts'
-import { resumeQueue } from '../job/job-actions.ts'
+import { session, useMayOperate } from '../../store/session.ts'
+import { useValue } from '../../store/value.ts'
+import { Decisions } from './decisions.tsx'
 import { DefaultsDialog } from './defaults-dialog.tsx'
+import { Groups } from './groups.tsx'
+import { LimitsDialog } from './limits-dialog.tsx'
+import { Limits } from './limits.tsx'
 import { NextRows } from './next-rows.tsx'
 import { PauseDialog } from './pause-dialog.tsx'
+import { endHold, resume } from './queue-actions.ts'
 
-/** One queue: its next jobs, its workers and its defaults. */
-export function QueuePage({ queue }: { queue: string }): VNode {
+/** One queue: its limits, groups, next jobs, workers and defaults. The list of groups starts at `group`. */
+export function QueuePage({ queue, group }: { queue: string; group: string }): VNode {
+  const seesPayloads = useValue(session)?.seesPayloads === true
   const query = useQuery<QueuesResponse>('queues')
   const path = `queues/next?queue=${encodeURIComponent(queue)}`
   const next = useQuery<NextJobsResponse>(path)
@@ -35,6 +41,9 @@ export function QueuePage({ queue }: { queue: string }): VNode {
   const settings = data?.queues.find((one) => one.queue === queue)
   const kinds = (data?.kinds ?? []).filter((one) => one.queue === queue)
   const isPaused = settings !== undefined && settings.pausedSince !== null
+  const limits = settings?.limits
+  // The jobs of such groups count as due, but not for the oldest one.
+  const hasOnlyStopped = kinds.some(({ due, oldestDueAt }) => due.value > 0 && oldestDueAt === null)
   const jobs = next.data?.jobs ?? []
   return (
     <Page
@@ -49,6 +58,12 @@ export function QueuePage({ queue }: { queue: string }): VNode {
       }
     >
       {isPaused ? <Pause of={settings} /> : null}
+      {limits?.heldUntil ? (
+        <p class="why">
+          It is on hold until <Moment at={limits.heldUntil} />, because a run threw{' '}
+          <code>RateLimited</code>.
+        </p>
+      ) : null}
       {findings.length === 0 ? null : <Findings of={findings} here="queues" />}
       {data === null ? null : <Actions queue={queue} settings={settings} isPaused={isPaused} />}
       <section>
@@ -59,11 +74,28 @@ export function QueuePage({ queue }: { queue: string }): VNode {
           pausedQueues={isPaused ? [queue] : []}
         />
       </section>
+      {limits === undefined ? null : <Limits of={limits} />}
+      {seesPayloads ? (
+        <Groups
+          key={group}
+          queue={queue}
+          perGroup={limits?.effective.perGroup ?? {}}
+          start={group}
+        />
+      ) : jobs.some((job) => job.group === null) ? (
+        <section>
+          <h2>Groups</h2>
+          <p class="dim">You do not have permission to see groups.</p>
+        </section>
+      ) : null}
       <div class="cols">
         <section>
           <h2>Next to run</h2>
           {next.data !== null && jobs.length === 0 ? (
-            <Empty>No job of this queue is due.</Empty>
+            <Empty>
+              No job of this queue is due
+              {hasOnlyStopped ? ', except in groups that are paused or on hold' : ''}.
+            </Empty>
           ) : (
             <NextRows jobs={jobs} isLoading={next.data === null} />
           )}
@@ -74,6 +106,7 @@ export function QueuePage({ queue }: { queue: string }): VNode {
             <h2>Defaults for new jobs</h2>
             <Defaults of={settings?.defaults ?? null} />
           </section>
+          <Decisions queue={queue} />
         </aside>
       </div>
     </Page>
@@ -97,13 +130,13 @@ interface ActionsProps {
 }
 
 function Actions({ queue, settings, isPaused }: ActionsProps): VNode | null {
-  const [open, setOpen] = useState<'pause' | 'defaults' | null>(null)
+  const [open, setOpen] = useState<'pause' | 'limits' | 'defaults' | null>(null)
   const close = (): void => setOpen(null)
   if (!useMayOperate()) return null
   return (
     <div class="actions">
       {isPaused ? (
-        <button type="button" class="main" onClick={() => void resumeQueue(queue)}>
+        <button type="button" class="main" onClick={() => void resume({ queue })}>
           Resume queue
         </button>
       ) : (
@@ -111,10 +144,26 @@ function Actions({ queue, settings, isPaused }: ActionsProps): VNode | null {
           Pause queue
         </button>
       )}
+      {settings?.limits?.heldUntil && !isPaused ? (
+        <button type="button" class="main" onClick={() => void endHold({ queue })}>
+          End hold
+        </button>
+      ) : null}
+      <button type="button" onClick={() => setOpen('limits')}>
+        Edit limits
+      </button>
       <button type="button" onClick={() => setOpen('defaults')}>
         Edit defaults
       </button>
-      {open === 'pause' ? <PauseDialog queue={queue} close={close} /> : null}
+      {open === 'pause' ? <PauseDialog target={{ queue }} close={close} /> : null}
+      {open === 'limits' ? (
+        <LimitsDialog
+          target={{ queue }}
+          override={settings?.limits?.override ?? {}}
+          inherited={settings?.limits?.declared ?? {}}
+          close={close}
+        />
+      ) : null}
       {open === 'defaults' ? (
         <DefaultsDialog queue={queue} defaults={settings?.defaults ?? null} close={close} />
       ) : null}

@@ -73,6 +73,7 @@ function Detail({
   name,
   kind,
   queue,
+  group,
   cron,
   isPaused,
   overlap,
@@ -86,6 +87,15 @@ function Detail({
     <>
       <p>
         It enqueues <b>{kind}</b> in <b>{queue}</b>
+        {typeof group === 'string' ? (
+          <>
+            {' '}
+            for the group{' '}
+            <b>
+              <Name>{group}</Name>
+            </b>
+          </>
+        ) : null}
         {cron === null ? '' : ' on the schedule '}
         {cron === null ? null : <code>{cron}</code>}.
         {overlap === 'skip'

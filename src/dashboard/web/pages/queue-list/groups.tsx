@@ -1,0 +1,137 @@
+import type { VNode } from 'preact'
+import { useState } from 'preact/hooks'
+import type { GroupResponse, GroupsResponse } from '../../../api-types/operations.ts'
+import type { GroupsQuery } from '../../../api-types/requests.ts'
+import type { LimitsResponse } from '../../../api-types/values.ts'
+import { Empty, Table } from '../../components/table.tsx'
+import { Now } from '../../components/time.tsx'
+import { ErrorBanner } from '../../layout/error-banner.tsx'
+import { useMayOperate } from '../../store/session.ts'
+import { queryCache, useQuery, withBody } from '../../store/use-query.ts'
+import { GroupRow } from './group-row.tsx'
+import { LimitsDialog } from './limits-dialog.tsx'
+import { PauseDialog } from './pause-dialog.tsx'
+
+const PAGE_SIZE = 20
+
+interface GroupsProps {
+  readonly queue: string
+  readonly perGroup: LimitsResponse
+  /** The name at which the list starts at first. Empty: at the beginning. */
+  readonly start: string
+}
+
+/** The groups of a queue, a page at a time. Renders nothing if the queue has none. */
+export function Groups({ queue, perGroup, start }: GroupsProps): VNode | null {
+  // `cursors` leads from the name `from` to the current page. Null until the viewer moves in the list.
+  const [position, move] = useState<{ from: string; cursors: readonly string[] } | null>(null)
+  const [text, setText] = useState(start)
+  const [open, setOpen] = useState<readonly ['pause' | 'limit', GroupResponse] | null>(null)
+  const { from, cursors } = position ?? { from: start, cursors: [] }
+  const cursor = cursors.at(-1)
+  const body: GroupsQuery = {
+    queue,
+    limit: PAGE_SIZE,
+    ...(from !== '' && { from }),
+    ...(cursor && { cursor }),
+  }
+  const path = withBody('queues/groups', body)
+  const query = useQuery<GroupsResponse>(path)
+  const mayOperate = useMayOperate()
+  const { groups = [], next = null } = query.data ?? {}
+  const isUntouched = position === null && start === '' && open === null
+  if (isUntouched && groups.length === 0 && query.error === null) return null
+  const close = (): void => setOpen(null)
+  const find = (event: Event): void => {
+    event.preventDefault()
+    move({ from: text, cursors: [] })
+  }
+  return (
+    <section>
+      <div class="h">
+        <h2>Groups</h2>
+        <form class="go-to" onSubmit={find}>
+          <input
+            type="search"
+            aria-label="Go to group"
+            placeholder="Go to group"
+            value={text}
+            autocomplete="off"
+            autocapitalize="off"
+            spellcheck={false}
+            onInput={({ currentTarget: { value } }) => {
+              setText(value)
+              if (value === '') move({ from: '', cursors: [] })
+            }}
+          />
+        </form>
+      </div>
+      <ErrorBanner query={query} refetch={() => queryCache.refetch(path)} />
+      {groups.length === 0 && (query.data ?? query.error) !== null ? (
+        query.error === null && (
+          <Empty>
+            No {from === '' && !cursor ? '' : 'further '}group has unfinished jobs or settings.
+          </Empty>
+        )
+      ) : (
+        <Now.Provider value={query.at}>
+          <Table
+            label="Groups"
+            class="groups"
+            isLoading={query.data === null}
+            columns={[
+              { label: 'Group', className: 'k' },
+              { label: 'Running', className: 'n' },
+              { label: 'Due', className: 'n' },
+              { label: 'Oldest', className: 'n', title: 'How long the oldest due job has waited' },
+              { label: 'State' },
+              { label: 'Override' },
+              mayOperate ? { label: 'Actions', className: 'act' } : null,
+            ]}
+          >
+            {groups.map((group) => (
+              <GroupRow
+                key={group.group}
+                {...{ queue, perGroup }}
+                of={group}
+                open={mayOperate ? (dialog) => setOpen([dialog, group]) : null}
+              />
+            ))}
+          </Table>
+        </Now.Provider>
+      )}
+      {next === null && position === null ? null : (
+        // A disabled button would lose the focus.
+        <div class="actions">
+          <button
+            type="button"
+            data-key="["
+            aria-disabled={cursor === undefined}
+            onClick={() => move({ from, cursors: cursors.slice(0, -1) })}
+          >
+            Previous groups
+          </button>
+          <button
+            type="button"
+            data-key="]"
+            aria-disabled={next === null}
+            onClick={() => next !== null && move({ from, cursors: [...cursors, next] })}
+          >
+            Next groups
+          </button>
+        </div>
+      )}
+      {open?.[0] === 'pause' ? (
+        <PauseDialog target={{ queue, group: open[1].group }} close={close} />
+      ) : null}
+      {open?.[0] === 'limit' ? (
+        <LimitsDialog
+          target={{ queue, group: open[1].group }}
+          override={open[1].override ?? {}}
+          inherited={perGroup}
+          close={close}
+        />
+      ) : null}
+    </section>
+  )
+}
