@@ -1,5 +1,5 @@
 import { sum } from '../core/numbers.ts'
-import type { Count, DurationCounts } from '../index.ts'
+import type { Count, DurationCounts, QueueRecord, QueueStats } from '../index.ts'
 import type { Snapshot, KindSnapshot } from './snapshot.ts'
 import type { Histogram, Metric, Sample } from './text-format.ts'
 
@@ -77,20 +77,21 @@ function jobMetrics({ stats, kinds, queues }: Snapshot): readonly Metric[] {
 
 function wantedSlots({ kinds, queues }: Pick<Snapshot, 'kinds' | 'queues'>): readonly Sample[] {
   const records = new Map(queues.map((record) => [record.queue, record]))
-  const counts = new Map<string, { running: number; due: number }>()
-  for (const { queue, jobs } of kinds) {
-    const count = counts.get(queue) ?? { running: 0, due: 0 }
-    count.running += sum(jobs.map(({ running }) => running))
-    count.due += sum(jobs.map(({ due }) => due.value))
-    counts.set(queue, count)
-  }
-  return [...counts].map(([queue, { running, due }]) => {
-    const record = records.get(queue)
-    return {
-      labels: { queue },
-      value: running + (record?.paused === true ? 0 : (record?.startable ?? due)),
-    }
-  })
+  const byQueue = new Map<string, QueueStats[]>()
+  for (const { queue, jobs } of kinds) byQueue.set(queue, [...(byQueue.get(queue) ?? []), ...jobs])
+  return [...byQueue].map(([queue, jobs]) => ({
+    labels: { queue },
+    value: sum(jobs.map(({ running }) => running)) + startable(records.get(queue), jobs),
+  }))
+}
+
+function startable(record: QueueRecord | undefined, jobs: readonly QueueStats[]): number {
+  if (record?.paused === true) return 0
+  if (record?.startable === undefined) return sum(jobs.map(({ due }) => due.value))
+  // `startable` reads only the first groups of a queue. A due job in a later one must keep a worker alive.
+  const needsWorker =
+    record.limits?.isWaiting !== true && jobs.some(({ oldestDueAt }) => oldestDueAt !== null)
+  return Math.max(record.startable, needsWorker ? 1 : 0)
 }
 
 function runMetrics(kinds: readonly KindSnapshot[]): readonly Metric[] {

@@ -109,6 +109,22 @@ test('the jobs of a paused group want no slots, and do not count as waiting long
   )
 })
 
+test(
+  'a due job wants a slot behind thousands of groups that have only later jobs',
+  { tags: ['slow'] },
+  async () => {
+    await using t = await manualSetup()
+    await t.mill.queues.limit('sync', { concurrency: 5 })
+    await t.mill.enqueueMany(
+      sync,
+      Array.from({ length: 2_500 }, (_, at) => `later-${at}`),
+      { delay: '1d' },
+    )
+    await t.mill.enqueue(sync, 'zenith')
+    expect(await gauges(t.mill)).toEqual({ limited: 0, wanted: 1 })
+  },
+)
+
 test('a group is never a label', async () => {
   await using t = await manualSetup()
   await fill(t.mill)
