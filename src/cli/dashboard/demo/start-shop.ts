@@ -67,7 +67,7 @@ async function simulate(workload: Workload, random: Random, { signal }: Run): Pr
   if (error !== undefined) throw error
 }
 
-/** Creates the initial state: delayed jobs, jobs without a worker, a halted key, a paused queue, a backlog behind a limit. */
+/** Creates the initial state: delayed jobs, jobs without a worker, a halted key, a paused queue. */
 async function prepare(mill: Mill, random: Random): Promise<void> {
   await Promise.all(
     WORKLOADS.slice(0, 5).flatMap(({ kind, input }) =>
@@ -91,10 +91,10 @@ async function prepare(mill: Mill, random: Random): Promise<void> {
   })
   await mill.schedule('sweep-carts', { every: '1m', kind: EXPIRE_CART, input: { cart: 0 } })
   await mill.queues.pause('imports')
-  await uploadListings(mill)
 }
 
-async function uploadListings(mill: Mill): Promise<void> {
+/** Creates a backlog behind a limit. */
+export async function uploadListings(mill: Mill): Promise<void> {
   const { kind, queue } = LISTINGS
   const why = 'the catalogue must be online by tonight'
   await mill.queues.limit(queue, { concurrency: 3 }, { group: LARGE_SELLER, by: 'grace', why })

@@ -50,7 +50,7 @@ const CARTS = defineWorkload('expire-cart', 'default', {
   input: (random) => ({ cart: random.integer(1, 99_999) }),
 })
 
-/** The sellers of the shop's marketplace. The large one has just uploaded its whole catalogue. */
+/** The sellers of the shop's marketplace. The large one has uploaded its whole catalogue. */
 export const LARGE_SELLER = 'megastore'
 export const SMALL_SELLERS = ['atelier-nord', 'bike-barn', 'casa-verde', 'paper-moon'] as const
 

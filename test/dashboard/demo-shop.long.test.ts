@@ -1,0 +1,18 @@
+import { expect, test } from 'vitest'
+import { openShop } from '../../src/cli/dashboard/demo/open-shop.ts'
+import { collect } from '../support/collect.ts'
+
+test('the large seller of the demo shop has an old backlog, which causes no finding', async () => {
+  await using shop = await openShop()
+  const { mill } = shop
+  const listings = async () => (await mill.queues.list()).find(({ queue }) => queue === 'listings')
+  await expect.poll(listings, { timeout: 30_000 }).toMatchObject({ limits: { isWaiting: true } })
+  const groups = await collect(mill.queues.groups('listings'))
+  expect(groups).toHaveLength(5)
+  const large = groups.filter(({ due }) => due.value > 1_000)
+  expect(large).toMatchObject([{ group: 'megastore' }])
+  expect(large[0]?.oldestDueAt?.getTime()).toBeLessThan(Date.now() - 600_000)
+  const subjects = (await mill.health.attention()).map(({ subject }) => subject)
+  expect(subjects).toContain('reports')
+  expect(subjects).not.toContain('listings')
+})
