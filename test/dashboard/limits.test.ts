@@ -14,7 +14,7 @@ const sync = defineJob('sync', {
   group: (tenant) => tenant,
   limits: { concurrency: 50, perGroup: { concurrency: 1 } },
 })
-const ADA = { access: () => ({ level: 'operate', by: 'ada' }) } as const
+const ADA = { access: () => ({ level: 'operate', by: 'ada' }) as const }
 const iso = (afterMs: number): string => new Date(NOON + afterMs).toISOString()
 
 async function hold(mill: Mill, scope: 'group' | 'queue'): Promise<void> {
@@ -151,7 +151,7 @@ test('a read-only viewer and a page of another site change no limit and no group
   expect((await viewer.post('api/queues/groups', { queue: 'sync' }, crossSite)).status).toBe(403)
 })
 
-test('lists and bulk changes with a group touch only that group', async () => {
+test('lists and bulk changes with a group touch only that group', { tags: ['slow'] }, async () => {
   await using t = await manualSetup()
   const board = boardOf(t.mill)
   await t.mill.enqueueMany(sync, ['acme', 'acme2', 'bolt'])

@@ -193,7 +193,7 @@ test('a read-only viewer sees limits without buttons, and groups only with paylo
 test.each([1280, 375])(
   'hostile names of groups stay text, on a screen of %d pixels',
   async (width) => {
-    const [long = ''] = HOSTILE.filter((name) => name.length === 200)
+    const long = HOSTILE.find((name) => name.length === 200) ?? ''
     const { mill, page, go } = await show({
       browser: { viewport: { width, height: 800 }, colorScheme: width > 400 ? 'light' : 'dark' },
       async fill(mill) {

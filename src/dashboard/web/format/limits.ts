@@ -61,7 +61,11 @@ export function parseLimitFields({
   burst,
 }: LimitFields): Record<string, unknown> {
   const [limit = '', ...period] = rate.split('/')
-  const given = { limit: parseField(limit), per: period.join('/').trim(), burst: parseField(burst) }
+  const given = {
+    limit: parseField(limit),
+    per: parseField(period.join('/')) ?? '',
+    burst: parseField(burst),
+  }
   const hasNoRate = (given.limit ?? null) === null && given.per === '' && given.burst === undefined
   return { concurrency: parseField(concurrency), rate: hasNoRate ? given.limit : given }
 }

@@ -32,7 +32,11 @@ export function Limits({ of }: { of: LimitStatusResponse }): VNode | null {
             <th scope="row">{scope}</th>
             {cells.map((text, at) => (
               <td key={at} data-label={COLUMNS[at]}>
-                {text === '' ? <span class="faint">none</span> : text}
+                {text === '' ? (
+                  <span class="faint">{at === 2 ? 'no limit' : 'not set'}</span>
+                ) : (
+                  text
+                )}
               </td>
             ))}
           </tr>
