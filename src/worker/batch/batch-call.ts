@@ -1,6 +1,7 @@
 import { runDetached } from '../../core/async/run-detached.ts'
 import { afterRealTime } from '../../core/time/clock.ts'
 import { InvalidOptionError, ShutdownError } from '../../errors.ts'
+import { pausedValue } from '../run/run.ts'
 import type { AnyBatchHandler, Batch, BatchJob } from './batch-handler.ts'
 
 /**
@@ -73,7 +74,7 @@ export function createBatchCall(runs: readonly StartedRun[]): BatchCall {
         callWhenComplete()
       }),
     leave(run) {
-      arrived.delete(run)
+      // One that has arrived stays until the call rejects it. Otherwise its middleware would wait forever.
       if (expected.delete(run)) callWhenComplete()
     },
   }
@@ -101,6 +102,12 @@ async function callHandler(arrivals: readonly Arrival[]): Promise<void> {
 }
 
 function outcomesOf(returned: unknown, jobs: number): readonly unknown[] | undefined {
+  if (returned === pausedValue())
+    throw new InvalidOptionError(
+      'outcomes',
+      'run.pause()',
+      'it pauses only its own job. Return an array with one outcome for each job.',
+    )
   if (!Array.isArray(returned)) return undefined
   if (returned.length === jobs) return returned
   // Their rejections must not end the process.

@@ -92,6 +92,11 @@ export function checkBatching({
   }
 }
 
+/** The maximum size of a batch with a job that has failed this often. */
+export function sizeAfter(failures: number, size: number): number {
+  return Math.max(1, Math.floor(size / 2 ** failures))
+}
+
 /** The handler of one job, which adds it to its batch. So leases, timeouts, middleware and spans stay per job. */
 export function joiningHandler(
   handler: AnyBatchHandler,

@@ -1,11 +1,13 @@
 import { storedText } from '../../core/stored-queue.ts'
 import type { StoredQueue } from '../../core/stored-queue.ts'
 import type { Clock } from '../../core/time/clock.ts'
+import { MAX_CLAIM_SIZE } from '../claim/claimer.ts'
 import { isLastChance } from '../claim/last-chance.ts'
 import type { ClaimSlots, Slots } from '../claim/slots.ts'
 import type { ActiveRun } from '../run/active-run.ts'
 import { hasTimeLeft } from '../run/waiting-runs.ts'
 import { createBatchCall } from './batch-call.ts'
+import { sizeAfter } from './batch-handler.ts'
 import type { BatchSettings } from './batch-handler.ts'
 
 /**
@@ -35,6 +37,7 @@ export interface BatchesOptions {
   readonly slots: Slots
   /** For `drain` of the testing kit, whose clock stands still: no batch waits for jobs, and none is put back. */
   readonly isStepped: boolean
+  readonly isLimited: (queue: StoredQueue) => boolean
   readonly onReady: () => void
   /** The slot of a batch is free. */
   readonly onClosed: () => void
@@ -51,6 +54,8 @@ interface OpenBatch {
 
 // Jobs that have failed need more slots than their claim expected. Other workers may have some.
 const MAX_SLOT_WAIT_MS = 2_000
+// The claim of a limited queue is this small, and its groups take turns. More groups would get half-empty batches.
+const MAX_LIMITED_SHARES = 200
 
 export function createBatches(options: BatchesOptions): Batches {
   const { clock, settings, slots, isStepped } = options
@@ -63,6 +68,8 @@ export function createBatches(options: BatchesOptions): Batches {
   const batchOf = new Map<ActiveRun, OpenBatch>()
   let runningRuns = 0
   let lastFree = 0
+  // The last claim needed more batches than there were slots.
+  let lacksSlot = false
   // That of the job claimed last. During an outage all waiting jobs have failed equally often.
   let expectedSize = size
 
@@ -77,18 +84,22 @@ export function createBatches(options: BatchesOptions): Batches {
 
   function add(runs: readonly ActiveRun[]): void {
     slots.park(runs.length)
+    lacksSlot = false
     for (const run of runs) addRun(run)
     slots.noteClaim(false)
-    if (withinMs === 0) for (const batch of forming.values()) close(batch)
+    // A forming batch has no room for jobs with another number of failures. If it stayed open, claims would never end.
+    if (withinMs === 0 || lacksSlot) for (const batch of forming.values()) close(batch)
   }
 
   function addRun(run: ActiveRun): void {
-    expectedSize = Math.max(1, Math.floor(size / 2 ** run.row.failures))
+    expectedSize = sizeAfter(run.row.failures, size)
     const key = keyOf(run.queue, expectedSize)
     const known = forming.get(key)
-    // A job that one crash would end must not wait for a slot.
-    if (known === undefined && !isStepped && isLastChance(run.row) && freeSlots() === 0)
-      return release(run, false)
+    if (known === undefined && !isStepped && freeSlots() === 0) {
+      lacksSlot = true
+      // A job that one crash would end must not wait for a slot.
+      if (isLastChance(run.row)) return release(run, false)
+    }
     const batch = known ?? open(key, expectedSize)
     run.isWaiting = true
     batch.runs.add(run)
@@ -163,18 +174,21 @@ export function createBatches(options: BatchesOptions): Batches {
   }
 
   function free(): number {
-    // Updates what `immediate` returns.
-    slots.free()
+    // While the other kinds have no room the claim loop must sleep, so that the end of their runs wakes it.
+    const isFull = slots.free() === 0
+    // A claim of the maximum size would end amid a batch.
+    const maxBatches = isFull ? 0 : Math.floor(MAX_CLAIM_SIZE / expectedSize)
     lastFree = [...forming.values()].reduce(
       (room, batch) => room + roomIn(batch),
-      freeSlots() * expectedSize,
+      Math.min(freeSlots(), maxBatches) * expectedSize,
     )
     return lastFree
   }
 
   function sharesOf(names: readonly StoredQueue[]): ReadonlyMap<StoredQueue, number> {
     const shares = new Map<StoredQueue, number>()
-    let left = freeSlots()
+    const maxJobs = names.some(options.isLimited) ? MAX_LIMITED_SHARES : MAX_CLAIM_SIZE
+    let left = Math.min(freeSlots(), Math.max(1, Math.floor(maxJobs / expectedSize)))
     for (const name of names) {
       const batch = forming.get(keyOf(name, expectedSize))
       if (batch !== undefined) shares.set(name, roomIn(batch))
@@ -203,6 +217,7 @@ export function createBatches(options: BatchesOptions): Batches {
     },
     drop,
     putBack(matches) {
+      if (isStepped) return
       for (const run of batchOf.keys()) if (matches(run)) drop(run, false)
     },
     get extraRuns() {

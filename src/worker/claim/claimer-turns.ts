@@ -20,28 +20,32 @@ export function takeTurns(members: readonly KindClaimer[], clock: Clock): QueueC
   const [first] = claimers
   if (first !== undefined && claimers.length === 1 && members[0]?.slots.isForBatches !== true)
     return first
-  /** When each one last had no more jobs, since the claim loop woke. */
+  /** When each one last had no more jobs, unless a job was announced since. */
   const emptyAt = new Map<KindClaimer, number>()
   let order = members
 
   async function claim(only: Parameters<QueueClaimer['claim']>[0]): Promise<Claim> {
     let result: Claim = { jobs: [], hasMore: false }
     let isCapped = false
+    if (!hasMore()) emptyAt.clear()
     for (const member of order) {
       const isRecent =
         clock.elapsed() - (emptyAt.get(member) ?? Number.NEGATIVE_INFINITY) < RETRY_INTERVAL_MS
       if (isRecent || member.slots.free() === 0) continue
+      // Before the claim, so that a notification during it counts.
+      emptyAt.set(member, clock.elapsed())
       result = await member.claimer.claim(only)
       isCapped ||= result.isCapped === true
       if (result.hasMore) emptyAt.delete(member)
-      else emptyAt.set(member, clock.elapsed())
       if (result.jobs.length === 0) continue
       order = [...order.filter((each) => each !== member), member]
       break
     }
-    const hasMore = members.some((member) => !emptyAt.has(member) && member.slots.free() > 0)
-    if (!hasMore) emptyAt.clear()
-    return { ...result, hasMore, isCapped, isImmediate: true }
+    return { ...result, hasMore: hasMore(), isCapped, isImmediate: true }
+  }
+
+  function hasMore(): boolean {
+    return members.some((member) => !emptyAt.has(member) && member.slots.free() > 0)
   }
 
   const each = (action: (claimer: QueueClaimer) => void): void => claimers.forEach(action)
@@ -64,7 +68,10 @@ export function takeTurns(members: readonly KindClaimer[], clock: Clock): QueueC
     untilRescan: () => Math.min(...claimers.map((claimer) => claimer.untilRescan())),
     requestRescan: () => each((claimer) => claimer.requestRescan()),
     scanFromStart: () => each((claimer) => claimer.scanFromStart()),
-    markQueueDue: (queue, due) => each((claimer) => claimer.markQueueDue(queue, due)),
+    markQueueDue(queue, due) {
+      emptyAt.clear()
+      each((claimer) => claimer.markQueueDue(queue, due))
+    },
     startSearching: () => each((claimer) => claimer.startSearching()),
     get isSearching() {
       return claimers.some((claimer) => claimer.isSearching)

@@ -128,6 +128,7 @@ export function createRuns(options: RunsOptions): Runs {
         settings,
         slots,
         isStepped,
+        isLimited: limits.queues.has,
         onReady: startWaiting,
         onClosed: wakeup.wake,
         onDropped,
