@@ -13,6 +13,7 @@ import type { WorkerContext } from '../../worker/worker-context.ts'
 import type { DrainAction } from './next-action.ts'
 import { createRelatives } from '../../jobs/workflow/relatives.ts'
 import { wakeSuspended } from '../../jobs/workflow/wake.ts'
+import { sizeAfter } from '../../worker/batch/batch-handler.ts'
 import { queueOf } from '../../core/stored-queue.ts'
 import { escapeQueueName } from '../../core/queue-patterns.ts'
 import { createOnDemandClaimer, spaceOf } from '../../worker/claim/on-demand-claimer.ts'
@@ -97,7 +98,7 @@ export function createDrainActions({
       if (row.dedup_key !== null) return (await fireKeyed(fire, firing)) !== undefined
       return (await firePlain([fire], lane, firing)).length > 0
     },
-    async run({ detail: queue, kind }) {
+    async run({ detail: queue, kind, failures }) {
       const handled = setup.kinds.get(kind ?? '')
       if (handled === undefined) return false
       const { batch } = handled
@@ -111,7 +112,7 @@ export function createDrainActions({
         ...(mixesGroups && { served: servedQueues([escapeQueueName(queueOf(queue))]) }),
       })
       claimer.startSearching()
-      const jobs = await claimer.claim(batch?.size ?? 1)
+      const jobs = await claimer.claim(sizeAfter(failures ?? 0, batch?.size ?? 1))
       if (jobs.length > 0) await run(jobs)
       return jobs.length > 0
     },

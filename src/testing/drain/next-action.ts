@@ -18,8 +18,9 @@ export interface DrainAction {
   readonly subject: string
   /** For `run` the stored name of the queue. For `turn` the keys whose head has ended, as JSON. */
   readonly detail: string
-  /** For `run` the kind of the job. */
+  /** For `run` the kind of the job, and its failures. */
   readonly kind: string | null
+  readonly failures: number | null
 }
 
 export interface DrainScope {
@@ -132,7 +133,8 @@ steps (type, rank, due_at, subject, detail) as (
 )
 select
   type, ceil(extract(epoch from greatest(due_at, $now::text::timestamptz)) * 1000)::float8 as at, subject, detail,
-  (select j.kind from millrace.jobs j where type = 'run' and j.id = subject) as kind
+  (select j.kind from millrace.jobs j where type = 'run' and j.id = subject) as kind,
+  (select r.failures from millrace.ready r where type = 'run' and r.job_id = subject) as failures
 from steps
 where due_at < 'infinity'
 order by at, rank, due_at, subject
