@@ -3,7 +3,7 @@ import type { StoredQueue } from '../core/stored-queue.ts'
 import { statement } from '../database/statement.ts'
 import type { Statement } from '../database/statement.ts'
 import { freeSlots, startable } from '../jobs/inspect/capacity-statements.ts'
-import { servesQueue } from '../jobs/inspect/explain-statements.ts'
+import { servesQueue, usedSlots } from '../jobs/inspect/explain-statements.ts'
 import { firstJobsOfGroups } from '../jobs/inspect/group-statements.ts'
 import { RESTRICTED_QUEUES } from './statements.ts'
 
@@ -56,7 +56,7 @@ with_room as materialized (
   select w.queues
   from millrace.workers w
   left join (select worker, sum(jobs) as jobs from running group by worker) r on r.worker = w.worker
-  where w.seen_at > $alive_after::text::timestamptz and coalesce(r.jobs, 0) < w.concurrency
+  where w.seen_at > $alive_after::text::timestamptz and ${usedSlots('w', 'r.jobs')} < w.concurrency
 )
 select
   q.queue, l.declared::text as declared, l.override::text as override, l.override_by, l.override_why,

@@ -2,6 +2,7 @@ import { statement } from '../../database/statement.ts'
 import type { Statement } from '../../database/statement.ts'
 import { STALL_NOTE } from '../../worker/maintenance/heartbeat-statements.ts'
 import { sqlQueueOf } from '../../core/stored-queue.ts'
+import { usedSlots } from '../../jobs/inspect/explain-statements.ts'
 import {
   KNOWN_QUEUES,
   STOPPED_GROUPS,
@@ -12,6 +13,7 @@ import {
 export interface WorkerRow {
   readonly worker: string
   readonly seen_at: number
+  /** Counted in jobs: a batch takes one slot, and adds room for its other jobs. */
   readonly concurrency: number
   /** JSON objects of limits by name. */
   readonly queues: string
@@ -22,9 +24,14 @@ export const reportedWorkers: Statement<{ most: number }, WorkerRow> = statement
   'reported_workers',
   `
 select
-  w.worker, (extract(epoch from w.seen_at) * 1000)::float8 as seen_at, w.concurrency,
+  w.worker, (extract(epoch from w.seen_at) * 1000)::float8 as seen_at,
+  case when s.slots < w.concurrency then w.concurrency - s.slots + coalesce(l.jobs, 0) else w.concurrency end::int4 as concurrency,
   w.queues::text as queues, w.kinds::text as kinds
 from millrace.workers w
+left join (
+  select worker, count(*) as jobs from millrace.leases where lease_ends_at > $now::text::timestamptz group by worker
+) l on l.worker = w.worker
+cross join lateral (select ${usedSlots('w', 'l.jobs')} as slots) s
 order by w.seen_at desc
 limit $most::int`,
 )

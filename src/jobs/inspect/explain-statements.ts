@@ -71,6 +71,13 @@ const asLike = (name: string): string =>
 export const servesQueue = (name: string, queue: string): string =>
   `(${name} = ${queue} or (strpos(${name}, '*') > 0 and ${queue} like ${asLike(name)}))`
 
+/**
+ * How many slots a worker uses that holds this many leases. More leases than slots are prefetched jobs, or batches, which
+ * take one slot each. Only its last report tells these apart.
+ */
+export const usedSlots = (worker: string, leases: string): string =>
+  `case when ${leases} > ${worker}.concurrency then greatest(1, ${worker}.busy) else coalesce(${leases}, 0) end`
+
 // The conditions of the claim: due, not expired, of a kind that the workers take.
 const CLAIMABLE = `
         r.due_at <= $now::text::timestamptz
@@ -103,7 +110,7 @@ with job as materialized (
 ),
 able as materialized (
   select
-    w.worker, w.seen_at, w.kinds, w.concurrency as cap,
+    w.worker, w.seen_at, w.kinds, w.concurrency, w.busy, w.concurrency as cap,
     q.cap as queue_cap,
     (w.kinds ->> job.kind)::int4 as kind_cap
   from job
@@ -128,7 +135,7 @@ used as materialized (
   group by l.worker
 ),
 alive as materialized (
-  select a.*, coalesce(u.running, 0) as running, coalesce(u.of_queue, 0) as of_queue, coalesce(u.of_kind, 0) as of_kind
+  select a.*, ${usedSlots('a', 'u.running')} as running, coalesce(u.of_queue, 0) as of_queue, coalesce(u.of_kind, 0) as of_kind
   from able a
   left join used u on u.worker = a.worker
   where a.seen_at > $alive_after::text::timestamptz

@@ -41,8 +41,8 @@ export interface WorkerRecord {
   /** How many jobs it runs at once. */
   readonly concurrency: number
   /**
-   * How many jobs it holds at this moment. While jobs are short a worker claims ahead, so there may
-   * be more than `concurrency`.
+   * How many jobs it holds at this moment. There may be more than `concurrency`: a worker prefetches
+   * short jobs, and a batch takes one slot.
    */
   readonly busy: number
   /** Its queues as passed in its options; `*` is all. */
