@@ -57,6 +57,8 @@ test('sorting the jobs in place fails, instead of mixing up their outcomes', asy
   )
 })
 
+const after = (minutes: number): Date => new Date(NOON + minutes * 60_000)
+
 test('each entry of a list decides about its own job', async () => {
   await using t = await manualSetup()
   await t.mill.enqueueMany(double, numbers(7))
@@ -78,7 +80,6 @@ test('each entry of a list decides about its own job', async () => {
   await worker.start()
   await firstOutcomes(t, 7)
   const { items } = await t.mill.jobs.list({ kind: double }, { order: 'oldest' }).page()
-  const after = (minutes: number): Date => new Date(NOON + minutes * 60_000)
   expect(items).toMatchObject([
     { state: 'completed', result: 0 },
     { waiting: 'retrying', failures: 1 },
@@ -156,13 +157,14 @@ test('middleware runs for each job, and the call is outside of its async context
   expect(seen).toEqual([undefined, [1, 2], [2, 4]])
 })
 
+const filter: Middleware = async ({ input, run }, next) => {
+  if (input === 0) throw new Error('denied')
+  return input === 3 ? run.pause({ for: '1h' }) : next()
+}
+
 test('a job that its middleware fails or pauses is left out of the call', async () => {
   await using t = await manualSetup()
   const calls: number[][] = []
-  const filter: Middleware = async ({ input, run }, next) => {
-    if (input === 0) throw new Error('denied')
-    return input === 3 ? run.pause({ for: '1h' }) : next()
-  }
   await t.mill.enqueueMany(index, numbers(4))
   const options = { size: 4, middleware: [filter] }
   const worker = t.mill.worker()
@@ -174,7 +176,7 @@ test('a job that its middleware fails or pauses is left out of the call', async 
 test('middleware that lets one job pass at a time gets all done', { tags: ['slow'] }, async () => {
   await using t = await manualSetup()
   let last: Promise<unknown> = Promise.resolve()
-  const oneByOne: Middleware = (_context, next) => (last = last.then(next))
+  const oneByOne: Middleware = (_context, proceed) => (last = last.then(proceed))
   const calls: number[][] = []
   await t.mill.enqueueMany(index, numbers(3))
   const worker = t.mill.worker({ middleware: [oneByOne] })

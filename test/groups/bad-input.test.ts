@@ -27,7 +27,7 @@ async function errorOf(call: () => unknown): Promise<unknown> {
   return undefined
 }
 
-async function expectError(
+async function assertError(
   call: () => unknown,
   type: abstract new (...args: never[]) => Error,
   message: RegExp,
@@ -70,7 +70,7 @@ describe('groups', () => {
         () => mill.jobs.dead({ group }).page(),
         () => mill.jobs.cancel({ group }),
       ])
-        await expectError(call, InvalidNameError, message)
+        await assertError(call, InvalidNameError, message)
     }
     expect(statements.names).toEqual([])
   })
@@ -104,13 +104,13 @@ describe('groups', () => {
       () => t.mill.queues.resume('sync', options),
       () => t.mill.queues.limit('sync', { concurrency: 1 }, options),
     ])
-      await expectError(call, InvalidOptionError, /whole queue/)
+      await assertError(call, InvalidOptionError, /whole queue/)
   })
 
   test('a filter with an undefined group does not change the jobs of all tenants', async () => {
     await using t = await manualSetup()
     await t.mill.enqueue(sync, undefined, { group: 'acme' })
-    await expectError(() => t.mill.jobs.cancel({ group: undefined }), InvalidOptionError, /./)
+    await assertError(() => t.mill.jobs.cancel({ group: undefined }), InvalidOptionError, /./)
   })
 
   test.each(['group', 'cost'])('the caller gets the error of a function for %s', async (option) => {
@@ -133,9 +133,9 @@ describe('groups', () => {
   })
 })
 
-describe('limits', () => {
-  const rate = (more: object): object => ({ rate: { limit: 10, per: '1s', ...more } })
+const rate = (more: object): object => ({ rate: { limit: 10, per: '1s', ...more } })
 
+describe('limits', () => {
   test('a kind and an override reject the same limits, with the value and the fix', async () => {
     await using t = await manualSetup()
     using statements = watchStatements(t.schema)
@@ -161,20 +161,20 @@ describe('limits', () => {
     ]
     for (const [value, message] of cases) {
       const limits = unchecked(value)
-      await expectError(() => defineJob('a', { queue: 'a', limits }), InvalidOptionError, message)
-      await expectError(() => t.mill.queues.limit('a', limits), InvalidOptionError, message)
+      await assertError(() => defineJob('a', { queue: 'a', limits }), InvalidOptionError, message)
+      await assertError(() => t.mill.queues.limit('a', limits), InvalidOptionError, message)
     }
     expect(statements.names).toEqual([])
   })
 
   test.each([0, -1, 1.5, 1e9 + 1, Number.NaN, '3'])('a cost of %j is rejected', async (value) => {
     const cost = unchecked(value)
-    await expectError(() => defineJob('a', { cost }), InvalidOptionError, /from 1 to 1.000.000.000/)
+    await assertError(() => defineJob('a', { cost }), InvalidOptionError, /from 1 to 1.000.000.000/)
   })
 
   test.each([undefined, () => 'sync'])('they need one named queue', async (queue) => {
     const define = (): unknown => defineJob('a', { queue, limits: { concurrency: 1 } })
-    await expectError(define, InvalidOptionError, /name it.*use group/)
+    await assertError(define, InvalidOptionError, /name it.*use group/)
   })
 
   test('two kinds of a worker cannot declare different limits for one queue', async () => {
@@ -182,7 +182,7 @@ describe('limits', () => {
     const one = defineJob('one', { queue: 'api', limits: { concurrency: 1 } })
     const two = defineJob('two', { queue: 'api', limits: { concurrency: 2 } })
     const worker = t.mill.worker().handle(one, nothing).handle(two, nothing)
-    await expectError(() => worker.start(), InvalidOptionError, /"one" and "two".*"api"/)
+    await assertError(() => worker.start(), InvalidOptionError, /"one" and "two".*"api"/)
     expect((await t.sql.query('select from queue_limits')).rowCount).toBe(0)
   })
 
@@ -190,7 +190,7 @@ describe('limits', () => {
     await using t = await manualSetup()
     const limits = unchecked({ perGroup: { concurrency: 1 } })
     const call = (): unknown => t.mill.queues.limit('sync', limits, { group: 'acme' })
-    await expectError(call, InvalidOptionError, /Pass \{ concurrency, rate \}/)
+    await assertError(call, InvalidOptionError, /Pass \{ concurrency, rate \}/)
   })
 
   test('an override for an unknown queue or group is stored, and * is no pattern', async () => {
@@ -216,7 +216,7 @@ describe('limits', () => {
     [{ limits: { rate: { limit: 1, duration: 1 } } }, 'per'],
   ])('for %j of other queues the error names %s', async (options, ours) => {
     const define = (): unknown => defineJob('a', { queue: 'a', ...options })
-    await expectError(define, InvalidOptionError, new RegExp(`Use ${ours}\\.`))
+    await assertError(define, InvalidOptionError, new RegExp(`Use ${ours}\\.`))
   })
 })
 
@@ -260,13 +260,13 @@ describe('batches', () => {
     [{ batchSize: 2 }, /Use size/],
   ])('the options %j are rejected', async (options, message) => {
     const add = (): unknown => defineHandlers().handleMany(sync, nothing, unchecked(options))
-    await expectError(add, InvalidOptionError, message)
+    await assertError(add, InvalidOptionError, message)
   })
 
   test('a kind cannot have both handle and handleMany', async () => {
     const handlers = defineHandlers().handle(sync, nothing)
     const add = (): unknown => handlers.handleMany(sync, unchecked(nothing), { size: 2 })
-    await expectError(add, UnknownKindError, /already has a handler/)
+    await assertError(add, UnknownKindError, /already has a handler/)
   })
 })
 

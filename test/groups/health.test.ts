@@ -110,13 +110,13 @@ describe('explain', () => {
   })
 })
 
-describe('attention', () => {
-  async function findingsAfter(t: ManualSetup, minutes: number) {
-    t.clock.leap(minutes * MINUTE)
-    await reportWorker(t)
-    return t.mill.health.attention()
-  }
+async function findingsAfter(t: ManualSetup, minutes: number) {
+  t.clock.leap(minutes * MINUTE)
+  await reportWorker(t)
+  return t.mill.health.attention()
+}
 
+describe('attention', () => {
   test.each<QueueLimits>([
     { concurrency: 1 },
     { perGroup: { concurrency: 1 } },

@@ -47,7 +47,7 @@ async function readEverything(mill: Mill): Promise<readonly unknown[]> {
     await collect(jobs.steps(id)),
   ])
   return Promise.all([
-    records,
+    collect(jobs.list()),
     Promise.all(ofJobs),
     collect(jobs.list({}, { bodies: false })),
     collect(jobs.dead()),
@@ -75,7 +75,7 @@ test('nothing that a user sees has the separator of a group', { tags: ['slow'] }
   const see = (message: unknown): void => void seen.push(message)
   for (const name of ['millrace:notice', 'tracing:millrace:run:start']) {
     channel(name).subscribe(see)
-    onTestFinished(() => void channel(name).unsubscribe(see))
+    onTestFinished(() => channel(name).unsubscribe(see))
   }
   await using otel = startOpenTelemetry()
   const logger = { error: log, warn: log, info: log, debug: log }

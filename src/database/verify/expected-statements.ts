@@ -244,7 +244,7 @@ export const EXPECTED_STATEMENTS: Readonly<Record<string, string>> = {
   renew_leases: 'text, text, text → text, integer, double precision',
   renew_locks: 'text, text → text, text, double precision',
   reopen_children: 'text, text, integer, integer, integer, integer → text, integer, text',
-  reported_workers: 'integer → text, double precision, integer, text, text',
+  reported_workers: 'text, integer → text, double precision, integer, text, text',
   reschedule_jobs:
     'text, text, text, text, double precision, integer, text, text, text → text, text, boolean',
   restart_job: 'text, text, integer, text, text → text',
