@@ -8,6 +8,8 @@ export interface Finding {
    * repeat it, so print both.
    */
   readonly subject: string | null
+  /** Only if it is about one group of the queue. `message` and `cure` then contain that name. */
+  readonly group?: string
   /** What is wrong, in sentences with numbers. Contains no inputs and no dedup keys. */
   readonly message: string
   /** The command, call or statement that helps. */

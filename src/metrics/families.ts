@@ -87,11 +87,7 @@ function wantedSlots({ kinds, queues }: Pick<Snapshot, 'kinds' | 'queues'>): rea
 
 function startable(record: QueueRecord | undefined, jobs: readonly QueueStats[]): number {
   if (record?.paused === true) return 0
-  if (record?.startable === undefined) return sum(jobs.map(({ due }) => due.value))
-  // `startable` reads only the first groups of a queue. A due job in a later one must keep a worker alive.
-  const needsWorker =
-    record.limits?.isWaiting !== true && jobs.some(({ oldestDueAt }) => oldestDueAt !== null)
-  return Math.max(record.startable, needsWorker ? 1 : 0)
+  return record?.startable ?? sum(jobs.map(({ due }) => due.value))
 }
 
 function runMetrics(kinds: readonly KindSnapshot[]): readonly Metric[] {

@@ -1,4 +1,4 @@
-import { checkName, checkOptions } from '../core/names.ts'
+import { checkName, checkOptions, checkGroup } from '../core/names.ts'
 import { groupOf, joinQueue } from '../core/stored-queue.ts'
 import type { Runner } from '../database/connections/executor.ts'
 import { limitsFrom } from '../jobs/define/limits.ts'
@@ -27,6 +27,8 @@ export interface GroupRecord {
 }
 
 export interface GroupListOptions {
+  /** Starts at this name, or at the next one if there is no such group. Names are sorted by their bytes in UTF-8. */
+  from?: string | undefined
   /** The page size, default 100. If set, it also limits the total of an iteration. */
   limit?: number | undefined
   /** Where to continue: `next` of the previous page. */
@@ -39,12 +41,14 @@ export function listGroupsOf(
   options: GroupListOptions,
 ): Listing<GroupRecord> {
   checkName('queue', queue)
-  checkOptions('queues.groups()', options, ['limit', 'cursor'])
+  checkOptions('queues.groups()', options, ['from', 'limit', 'cursor'])
   const { limit, cursor } = options
+  const first = options.from === undefined ? '' : checkGroup(options.from)
   return listing({ limit, cursor, isKey }, async ({ after, limit: pageSize }) => {
     const rows = await runner().run(listGroups, {
       queue,
-      after: joinQueue(queue, after ?? ''),
+      // No name lies between the last one and this.
+      from: joinQueue(queue, after === null ? first : `${after}\u0001`),
       most: pageSize + 1,
     })
     const items = rows.slice(0, pageSize).map(toGroupRecord)

@@ -127,8 +127,8 @@ export const nextJobs: Statement<Named & { readonly most: number }, JobRow> = st
   `
 with groups as materialized (
   select f.queue, f.priority
-  from ${firstJobsOfGroups('$queue::text', MAX_PROBED_GROUPS)} f
-  where f.due_at <= $now::text::timestamptz and f.queue not in (${STOPPED_GROUPS}
+  from ${firstJobsOfGroups('$queue::text', MAX_PROBED_GROUPS, '<=')} f
+  where f.queue not in (${STOPPED_GROUPS}
   )
   order by f.due_at
   limit least($most::int, 100)

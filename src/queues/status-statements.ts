@@ -76,8 +76,8 @@ cross join lateral (
   with capacity as materialized (
     select * from millrace.queue_capacity(q.queue, q.queue || array(
       select distinct f.queue
-      from ${firstJobsOfGroups('q.queue', MAX_PROBED_GROUPS)} f
-      where f.due_at <= $now::text::timestamptz and f.queue not in (select queue from millrace.queues where paused_at is not null)
+      from ${firstJobsOfGroups('q.queue', MAX_PROBED_GROUPS, '<=')} f
+      where f.queue not in (select queue from millrace.queues where paused_at is not null)
     ), $now::text::timestamptz, false)
   ),
   with_due as materialized (
@@ -118,33 +118,33 @@ export const GROUP_COUNT_LIMIT = 10_000
 
 const END = sqlGroupsEnd('$queue::text')
 
-// Each source gives its next `$most` names after the cursor, so the first `$most` of all are complete.
+// Each source gives its next `$most` names from `$from` on, so the first `$most` of all are complete.
 export const listGroups: Statement<
-  { readonly queue: string; readonly after: StoredQueue; readonly most: number },
+  { readonly queue: string; readonly from: StoredQueue; readonly most: number },
   GroupRow
 > = statement(
   'list_groups',
   `
 with recursive pending as (
-  select $after::text collate "C" as queue, 0 as place
+  select (select r.queue from millrace.ready r where r.queue >= $from::text and r.queue < ${END} order by r.queue limit 1) as queue, 1 as place
   union all
   select (select r.queue from millrace.ready r where r.queue > p.queue and r.queue < ${END} order by r.queue limit 1), p.place + 1
   from pending p
   where p.queue is not null and p.place < $most::int
 ),
 running as materialized (
-  select queue, count(*) as jobs from millrace.leases where queue > $after::text and queue < ${END} group by queue
+  select queue, count(*) as jobs from millrace.leases where queue >= $from::text and queue < ${END} group by queue
 ),
 names as materialized (
-  select queue from pending where place > 0 and queue is not null
+  select queue from pending where queue is not null
   union
   select queue from running
   union
-  select queue from millrace.queues where queue > $after::text and queue < ${END} and paused_at is not null
+  select queue from millrace.queues where queue >= $from::text and queue < ${END} and paused_at is not null
   union (
     select queue
     from millrace.queue_limits
-    where queue > $after::text and queue < ${END} and (override <> '{}' or held_until > $now::text::timestamptz)
+    where queue >= $from::text and queue < ${END} and (override <> '{}' or held_until > $now::text::timestamptz)
     order by queue
     limit $most::int
   )

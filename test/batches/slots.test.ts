@@ -129,7 +129,7 @@ describe('several kinds in one worker', () => {
     { concurrency: 1 },
     { concurrency: 1, ahead: 0 },
     { concurrency: 4 },
-    { concurrency: 4, ahead: 0, queues: { default: 3 } },
+    { concurrency: 4, queues: { default: 3 } },
   ])('no backlog keeps the other kinds waiting, with %j', SLOW, async (options) => {
     await using t = await setup()
     const kinds = [single, index, other]

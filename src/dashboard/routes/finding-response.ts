@@ -1,6 +1,7 @@
 import type { Finding } from '../../index.ts'
 import type { FindingResponse, PageName } from '../api-types/overview.ts'
 import { timeOrNull } from './job-response.ts'
+import { shellQuote } from '../../core/text.ts'
 
 export function toFindingResponse(finding: Finding, seesPayloads: boolean): FindingResponse {
   const { code, level, subject, message, cure, since } = seesPayloads
@@ -11,15 +12,14 @@ export function toFindingResponse(finding: Finding, seesPayloads: boolean): Find
   return { code, level, subject, message, cure, since: timeOrNull(since), page }
 }
 
-const LEADING_GROUP = /^group "(?:[^"\\]|\\.)*"/
-
-/** A finding about a group starts with its name as JSON, and its command ends with it. */
 function withoutGroup(finding: Finding): Finding {
-  if (!LEADING_GROUP.test(finding.message)) return finding
+  const { group, message, cure } = finding
+  if (group === undefined) return finding
+  const quoted = shellQuote(group)
   return {
     ...finding,
-    message: finding.message.replace(LEADING_GROUP, 'a group'),
-    cure: finding.cure.replace(/ --group[ =].*/s, ' --group <group>'),
+    message: message.replace(`group ${JSON.stringify(group)}`, 'a group'),
+    cure: cure.replace(`--group${group.startsWith('-') ? '=' : ' '}${quoted}`, '--group <group>'),
   }
 }
 

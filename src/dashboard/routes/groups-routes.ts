@@ -1,4 +1,3 @@
-import { checkGroup } from '../../core/names.ts'
 import type { GroupRecord } from '../../index.ts'
 import type { GroupResponse, GroupsResponse } from '../api-types/operations.ts'
 import type { Routes } from '../route.ts'
@@ -17,10 +16,9 @@ export const groupsRoutes: Routes = {
       parameters.only('queue', 'from', 'cursor', 'limit')
       checkSeesGroups(seesPayloads)
       const queue = parameters.required('queue')
-      const from = parameters.string('from')
       const options = {
-        cursor:
-          parameters.string('cursor') ?? (from === undefined ? undefined : cursorBefore(from)),
+        from: parameters.string('from'),
+        cursor: parameters.string('cursor'),
         limit: Math.max(1, parameters.integer('limit', MAX_PAGE_SIZE) ?? DEFAULT_PAGE_SIZE),
       }
       const listing = mill.queues.groups(queue, options)
@@ -44,19 +42,4 @@ function toGroupResponse(record: GroupRecord): GroupResponse {
     heldUntil: timeOrNull(record.heldUntil),
     override: override && toLimitsResponse(override),
   }
-}
-
-/**
- * A cursor of `queues.groups` encodes the name after which its page begins, in the order of code points. This one has
- * a name just before `group`: its last character is one lower, and the highest character follows.
- */
-function cursorBefore(group: string): string | undefined {
-  const characters = Array.from(checkGroup(group))
-  const last = characters.pop()?.codePointAt(0) ?? 1
-  // A name cannot contain U+0000, or the surrogates that precede U+E000.
-  if (last > 1)
-    characters.push(String.fromCodePoint(last === 0xe0_00 ? 0xd7_ff : last - 1, 0x10_ff_ff))
-  return characters.length === 0
-    ? undefined
-    : Buffer.from(characters.join('')).toString('base64url')
 }

@@ -220,15 +220,17 @@ export interface DueRow {
 const MAX_PROBED_GROUPS = 5_000
 
 // `levels` has each priority of each queue, and those of its first groups that have jobs. Paused and held groups are left out.
-const LEVELS = `
+const levelsWith = (due: '<=' | '>'): string => `
 recursive ${KNOWN_QUEUES},
+of_groups as materialized (
+  select q.queue as name, f.queue, f.priority
+  from (select queue from known where has_groups) q
+  cross join lateral ${firstJobsOfGroups('q.queue', MAX_PROBED_GROUPS, due)} f
+),
 levels as materialized (
   select q.queue as name, q.queue, p.level::smallint as priority from known q cross join generate_series(0, 9) p (level)
   union all
-  select q.queue, f.queue, f.priority
-  from (select queue from known where has_groups) q
-  cross join lateral ${firstJobsOfGroups('q.queue', MAX_PROBED_GROUPS)} f
-  where f.queue not in (${STOPPED_GROUPS}
+  select * from of_groups where queue not in (${STOPPED_GROUPS}
   )
 )`
 
@@ -237,14 +239,13 @@ levels as materialized (
 export const dueJobs: Statement<{ most: number }, DueRow> = statement(
   'due_jobs',
   `
-with ${LEVELS},
+with ${levelsWith('<=')},
 share as materialized (
   select
     greatest(100, least(10000, $most::int / greatest(1, (select count(*) from known))))::int8 as of_queue,
     greatest(2, least(10000, $most::int / greatest(1, count(*))))::int8 as of_group,
-    count(*) >= ${MAX_PROBED_GROUPS} as has_more_groups
-  from levels
-  where queue <> name
+    array(select name from of_groups group by name having count(*) = ${MAX_PROBED_GROUPS}) as with_more_groups
+  from of_groups
 )
 select
   q.name as queue, w.kind, count(*)::float8 as due,
@@ -252,7 +253,7 @@ select
   (extract(epoch from min(w.due_at)) * 1000)::float8 as oldest_due_at
 from levels q
 cross join lateral (
-  select case when q.queue = q.name then of_queue else of_group end as jobs, q.queue <> q.name and has_more_groups as is_cut from share
+  select case when q.queue = q.name then of_queue else of_group end as jobs, q.name = any (with_more_groups) as is_cut from share
 ) s
 cross join lateral (
   select r.kind, r.due_at, row_number() over () as place
@@ -281,7 +282,7 @@ export interface LaterRow {
 export const laterJobs: Statement<{ most: number }, LaterRow> = statement(
   'later_jobs',
   `
-with ${LEVELS}
+with ${levelsWith('>')}
 select q.name as queue, w.kind, (extract(epoch from min(w.due_at)) * 1000)::float8 as next_due_at
 from levels q
 cross join lateral (

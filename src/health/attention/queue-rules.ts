@@ -129,6 +129,7 @@ export function stoppedTooLong({ now, stopped, command }: Facts): readonly Findi
       code: 'pause-forgotten',
       level: 'warning',
       subject: queue,
+      ...(group !== undefined && { group }),
       message:
         since === null
           ? `${what} is on hold for another ${formatAge((until ?? now) - now)}, because a run threw RateLimited.`

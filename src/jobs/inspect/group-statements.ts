@@ -35,9 +35,10 @@ known as materialized (
 
 /**
  * A subquery for the first job of each priority of each group of a queue, in the order of the groups' names. It has at
- * most `limit` rows, and needs one index probe for each.
+ * most `limit` rows, and needs one index probe for each. With `due` it has only jobs that are due (`<=`) or not (`>`). The
+ * server passes the others within the index.
  */
-export const firstJobsOfGroups = (queue: string, limit: number): string => `(
+export const firstJobsOfGroups = (queue: string, limit: number, due?: '<=' | '>'): string => `(
       with recursive firsts as (
         select
           ${sqlGroupsStart(queue)} collate "C" as queue, 0::smallint as priority, null::timestamptz as due_at,
@@ -49,10 +50,15 @@ export const firstJobsOfGroups = (queue: string, limit: number): string => `(
           select r.queue, r.priority, r.due_at, r.kind, r.expires_at
           from millrace.ready r
           where (r.queue, r.priority) > (f.queue, f.priority)
+            and r.queue < ${sqlGroupsEnd(queue)}${
+              due === undefined
+                ? ''
+                : `
+            and r.due_at ${due} $now::text::timestamptz`
+            }
           order by r.queue, r.priority, r.due_at, r.job_id
           limit 1
         ) n
-        where n.queue < ${sqlGroupsEnd(queue)}
       )
       select * from firsts where due_at is not null limit ${limit}
     )`

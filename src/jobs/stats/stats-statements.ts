@@ -122,9 +122,8 @@ due as materialized (${walked('<=', 'min(due_at) filter (where queue not in (sel
 firsts as materialized (
   select q.queue, f.kind, min(f.due_at) as oldest
   from (select queue from known where has_groups and queue in (${exceeded('due')})) q
-  cross join lateral ${firstJobsOfGroups('q.queue', MAX_PROBED_GROUPS)} f
-  where f.due_at <= $now::text::timestamptz
-    and (f.expires_at is null or f.expires_at > $now::text::timestamptz)
+  cross join lateral ${firstJobsOfGroups('q.queue', MAX_PROBED_GROUPS, '<=')} f
+  where (f.expires_at is null or f.expires_at > $now::text::timestamptz)
     and f.queue not in (select queue from stopped)
   group by q.queue, f.kind
 ),

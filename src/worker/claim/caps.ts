@@ -46,6 +46,8 @@ export function createCaps({ kinds, queueCaps, ahead }: CapsOptions): Caps {
     if (concurrency !== null) byKind.set(name, createCap(concurrency))
   const byQueue = new Map<string, Cap>()
   const exist = byKind.size > 0 || queueCaps.size > 0
+  // A batch needs room under the cap of its queue, and prefetched jobs would never leave any.
+  const hasBatches = [...kinds.values()].some(({ batch }) => batch !== undefined)
   let evictAt = MAX_QUEUES
   let full = NO_CAPS
 
@@ -66,7 +68,11 @@ export function createCaps({ kinds, queueCaps, ahead }: CapsOptions): Caps {
   }
 
   function room({ max, taken, rate }: Cap): number {
-    return roomOf(max, taken, ahead?.(taken >= max, rate) ?? 0)
+    return roomOf(
+      max,
+      taken,
+      hasBatches && queueCaps.size > 0 ? 0 : (ahead?.(taken >= max, rate) ?? 0),
+    )
   }
 
   return {

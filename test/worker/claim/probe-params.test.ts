@@ -21,7 +21,7 @@ function rowsOf(
   const positions = createScanPositions()
   for (const [queue, level, lane] of moved) {
     const probe = {
-      queue: `q${storedText(queue)}`,
+      queue: `q${queue}`,
       level,
       lane: lanes[lane % lanes.length]?.key ?? '',
     }

@@ -1,4 +1,4 @@
-import type { Cursor, GroupRecord, Mill, QueueRecord } from '../../../index.ts'
+import type { GroupRecord, Mill, QueueRecord } from '../../../index.ts'
 import { printWarning } from '../../input/option-warnings.ts'
 
 export interface GroupName {
@@ -10,19 +10,12 @@ export async function findQueue(mill: Mill, queue: string): Promise<QueueRecord 
   return (await mill.queues.list()).find((each) => each.queue === queue)
 }
 
-const PAGE_SIZE = 2_000
-
 /** A group that has neither jobs nor settings gets an empty record. */
 export async function readGroup(mill: Mill, { queue, group }: GroupName): Promise<GroupRecord> {
-  let cursor: Cursor | undefined
-  for (;;) {
-    const { items, next } = await mill.queues.groups(queue, { limit: PAGE_SIZE, cursor }).page()
-    // The list is sorted by the bytes of the names.
-    const first = items.find((each) => Buffer.from(each.group).compare(Buffer.from(group)) >= 0)
-    if (first?.group === group) return first
-    if (first !== undefined || next === null) return { group, ...EMPTY_GROUP }
-    cursor = next
-  }
+  const {
+    items: [first],
+  } = await mill.queues.groups(queue, { from: group, limit: 1 }).page()
+  return first?.group === group ? first : { group, ...EMPTY_GROUP }
 }
 
 const EMPTY_GROUP = {
