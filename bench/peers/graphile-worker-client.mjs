@@ -1,5 +1,6 @@
 // graphile-worker as a client of the production cases. It has neither queues in Millrace's sense nor
-// caps per kind, so it ignores both, unless the cap applies to the whole worker.
+// caps per kind, so it ignores both, unless the cap applies to the whole worker. A group is a named queue,
+// which runs one job at a time.
 import { makeWorkerUtils, run } from 'graphile-worker'
 import { BATCHING, logger, worker } from './graphile-worker.mjs'
 import { inTransaction } from './in-transaction.mjs'
@@ -22,13 +23,29 @@ export async function connect(url) {
         runAt: kind.isDelayed ? new Date(Date.now() + DAY_MS) : undefined,
       }),
     enqueueMany: (kind, list) =>
-      utils.addJobs(list.map((payload) => ({ identifier: kind.name, payload }))),
-    async work({ kinds, concurrency, hasBacklog }, onJob) {
+      utils.addJobs(
+        list.map((payload) => ({
+          identifier: kind.name,
+          payload,
+          queueName: kind.isGrouped ? payload.group : undefined,
+        })),
+      ),
+    async work({ kinds, concurrency, hasBacklog, localQueueSize }, onJob) {
       const slots = (kinds.length === 1 ? kinds[0].cap : undefined) ?? concurrency
       const task = (data, { withPgClient }) =>
         onJob(data, (work) => withPgClient((client) => inTransaction(client, work)))
+      const localQueue = {
+        ...BATCHING.localQueue,
+        size: localQueueSize ?? BATCHING.localQueue.size,
+      }
       runner = await run({
-        preset: { worker: { ...shared, ...worker(slots), ...(hasBacklog ? BATCHING : {}) } },
+        preset: {
+          worker: {
+            ...shared,
+            ...worker(slots),
+            ...(hasBacklog ? { ...BATCHING, localQueue } : {}),
+          },
+        },
         noHandleSignals: true,
         taskList: Object.fromEntries(kinds.map(({ name }) => [name, task])),
       })

@@ -30,7 +30,19 @@ export async function connect(url, { isPolling = false, isProducer = false }) {
   }
 
   /** Its options and its handler. */
-  function workerOf({ slots, hasBacklog, isTransactional }, onJob) {
+  function workerOf(
+    { slots, hasBacklog, isTransactional, batchSize, limits, fetchers = 1 },
+    onJob,
+  ) {
+    const together = (jobs) => Promise.all(jobs.map(({ data }) => onJob(data, plainTransaction)))
+    if (batchSize !== undefined) {
+      return [batches(batchSize, slots), (jobs) => onJob(jobs.map(({ data }) => data))]
+    }
+    // It pauses for half a second after a fetch that is not full, so the batches must fit into the limits.
+    if (limits !== undefined) {
+      const groupConcurrency = limits.perGroup.concurrency
+      return [{ ...batches(slots / fetchers, fetchers), groupConcurrency }, together]
+    }
     // Each slot fetches a batch and runs it in order, which is the closest it has to a prefetch.
     if (hasBacklog) {
       const inOrder = async (jobs) => {
@@ -44,7 +56,6 @@ export async function connect(url, { isPolling = false, isProducer = false }) {
         onJob(data, (work) => work({ query: (text, values) => db.executeSql(text, values) }))
       return [{ transactional: true }, alone]
     }
-    const together = (jobs) => Promise.all(jobs.map(({ data }) => onJob(data, plainTransaction)))
     return [batches(slots, 1), together]
   }
 
@@ -62,12 +73,12 @@ export async function connect(url, { isPolling = false, isProducer = false }) {
     enqueueMany: (kind, list) =>
       boss.insert(
         kind.name,
-        list.map((data) => ({ data })),
+        list.map((data) => (kind.isGrouped ? { data, group: { id: data.group } } : { data })),
       ),
     async work({ kinds, concurrency, ...options }, onJob) {
       pool = new Pool({ connectionString: url, max: concurrency })
-      for (const { name, cap = concurrency } of kinds) {
-        await boss.work(name, ...workerOf({ ...options, slots: cap }, onJob))
+      for (const { name, cap = concurrency, batchSize, limits } of kinds) {
+        await boss.work(name, ...workerOf({ ...options, slots: cap, batchSize, limits }, onJob))
       }
     },
     async close() {

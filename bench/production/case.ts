@@ -1,7 +1,10 @@
 import type { Bound } from '../compare/goals.ts'
 
-export const SYSTEMS = ['millrace', 'graphile-worker', 'pg-boss'] as const
+export const SYSTEMS = ['millrace', 'graphile-worker', 'pg-boss', 'bullmq'] as const
 export type System = (typeof SYSTEMS)[number]
+
+/** The name of the build that `--before` names. */
+export const BEFORE = 'millrace before'
 
 /** The columns of the tables. Those up to `nodeMs` are per job, except for the connections. */
 export const HEADINGS = {
@@ -27,6 +30,24 @@ export const HEADINGS = {
   tableRows: 'table rows',
   tableMb: 'tables MB',
   heapMb: 'heap MB',
+  peak: 'max running',
+  groupPeak: 'max running in a group',
+  peakStarts: 'max starts in 1 s',
+  refusals: 'HTTP 429',
+  failures: 'failed runs',
+  unfinished: 'unfinished jobs',
+  backlogRate: 'backlog jobs/s',
+  firstJobMs: 'first job ms',
+  statsMs: 'jobs.stats() ms',
+  listMs: 'queues.list() ms',
+  groupsMs: 'queues.groups() ms',
+  attentionMs: 'health.attention() ms',
+  doctorMs: 'doctor ms',
+  findings: 'many-groups findings',
+  firstPages: 'pages of a claim at first',
+  lastPages: 'pages of a claim at the end',
+  firstClaimJobs: 'jobs of a claim at first',
+  lastClaimJobs: 'jobs of a claim at the end',
 } as const
 export type Figure = keyof typeof HEADINGS
 
@@ -50,14 +71,24 @@ export interface Variant {
   readonly route?: number | 'pgbouncer'
   /** The peers lack the feature, or it is only a baseline for Millrace. */
   readonly isMillraceOnly?: boolean
+  /** Only these peers run it, each with the options that differ for it. By default all do. */
+  readonly peers?: Readonly<Partial<Record<System, Variant['options']>>>
+  /** A build from before groups and limits skips it. */
+  readonly needsLimits?: boolean
   /** Runs in the first round only: it mostly waits, and load on the machine hardly changes its result. */
   readonly isOnce?: boolean
   /** Runs beside `--backlog` waiting jobs, in a database that is seeded once for each contender. */
   readonly isLarge?: boolean
+  /** Variants with the same name here share a database in all rounds. The first one seeds it. */
+  readonly database?: string
 }
 
 /** The median of a figure: Millrace's, or that of a peer. Null if it was not measured. */
-export type Lookup = (variant: string, figure: Figure, peer?: System) => number | null
+export type Lookup = (
+  variant: string,
+  figure: Figure,
+  peer?: System | typeof BEFORE,
+) => number | null
 
 export interface Goal {
   readonly what: string
@@ -83,13 +114,13 @@ export function absolute(variant: string, figure: Figure, bound: Bound): Goal {
   return { what: `${variant}: ${HEADINGS[figure]}`, bound, measure: (at) => at(variant, figure) }
 }
 
-/** A variant against a peer in the same variant, or against another variant of Millrace. */
+/** A variant against a peer or the earlier build in the same variant, or against another variant of Millrace. */
 export function ratio(
   [variant, other]: readonly [string, string],
   figure: Figure,
   bound: Bound,
 ): Goal {
-  const peer = SYSTEMS.find((system) => system === other)
+  const peer = ([...SYSTEMS, BEFORE] as const).find((name) => name === other)
   return {
     what: `${variant} ÷ ${other}: ${HEADINGS[figure]}`,
     bound,

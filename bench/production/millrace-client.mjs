@@ -11,14 +11,17 @@ export async function connect(url, { build, connections }) {
     ...(connections === undefined ? {} : { connections }),
   })
   const definitions = new Map()
-  function define({ name, queue = 'default', isKeyed = false }) {
+  function define({ name, queue = 'default', isKeyed = false, isGrouped = false, limits }) {
     if (!definitions.has(name)) {
       const dedup = isKeyed ? { dedup: ({ key }) => key } : {}
-      definitions.set(name, defineJob(name, { input: typed(), queue, ...dedup }))
+      const group = isGrouped ? { group: (data) => data.group } : {}
+      const options = { queue, ...dedup, ...group, ...(limits !== undefined && { limits }) }
+      definitions.set(name, defineJob(name, { input: typed(), ...options }))
     }
     return definitions.get(name)
   }
   return {
+    mill,
     install: async () => {},
     enqueue(kind, data) {
       const delay = kind.isDelayed ? '1d' : kind.delayMs
@@ -28,10 +31,15 @@ export async function connect(url, { build, connections }) {
     schedule: (kind, data) =>
       mill.schedule(data.key, { every: '1d', kind: define(kind), input: data }),
     async work({ kinds, concurrency }, onJob) {
-      const handler = (data, run) => onJob(data, (work) => run.transaction(work))
+      const handler = (data, run) => onJob(data, (work) => run.transaction(work), run)
       let worker = mill.worker({ concurrency })
       for (const kind of kinds) {
-        worker = worker.handle(define(kind), handler, { concurrency: kind.cap })
+        worker =
+          kind.batchSize === undefined
+            ? worker.handle(define(kind), handler, { concurrency: kind.cap })
+            : worker.handleMany(define(kind), (jobs) => onJob(jobs.map(({ input }) => input)), {
+                size: kind.batchSize,
+              })
       }
       await worker.start()
     },

@@ -1,9 +1,9 @@
-import { existsSync } from 'node:fs'
+import { existsSync, readFileSync } from 'node:fs'
 import { resolve } from 'node:path'
 import { pathToFileURL } from 'node:url'
 import { parseArgs } from 'node:util'
 import { parseCount, parseChoices, parsePositive } from '../compare/options.ts'
-import { SYSTEMS } from './case.ts'
+import { BEFORE } from './case.ts'
 import type { Case, System } from './case.ts'
 import { CASES } from './cases.ts'
 import { createSoakCase } from './soak.ts'
@@ -14,6 +14,12 @@ export interface ProductionOptions {
   readonly rounds: number
   readonly backlog: number
   readonly json: boolean
+  /** The URL of the module that exports the tasks. */
+  readonly tasks: string
+  /** For the head of the report. */
+  readonly sizes: string
+  /** What a reader must know to judge the tables. */
+  readonly notes: string
 }
 
 export interface Contender {
@@ -21,9 +27,11 @@ export interface Contender {
   readonly system: System
   /** What a client of Millrace imports. */
   readonly build: string
+  /** A build from before groups and limits. */
+  readonly lacksLimits?: boolean
 }
 
-export const BEFORE = 'millrace before'
+const SYSTEMS: readonly System[] = ['millrace', 'graphile-worker', 'pg-boss']
 const NAMES = CASES.map(({ name }) => name)
 
 export const PRODUCTION_USAGE: string = `usage: npm run bench -- production [options]    keys, caps, transactions, fleets and round trips
@@ -55,23 +63,44 @@ export function productionOptions(args: readonly string[]): ProductionOptions {
   const only = parseChoices('--only', values.only, [...NAMES, 'soak'])
   const all = [...CASES, createSoakCase(parsePositive('--minutes', values.minutes))]
   const systems = parseChoices('--peers', values.peers, SYSTEMS)
+  const backlog = parseCount('--backlog', values.backlog)
   return {
     cases: all.filter(({ name }) => only.includes(name)),
-    contenders: [
-      ...(values.before === undefined ? [] : [contenderAt(values.before)]),
-      ...systems.map((system) => ({ name: system, system, build: 'millrace' })),
-    ],
+    contenders: contendersOf(systems, values.before),
     rounds: parseCount('--rounds', values.rounds),
-    backlog: parseCount('--backlog', values.backlog),
+    backlog,
     json: values.json,
+    tasks: new URL('tasks/index.mjs', import.meta.url).href,
+    sizes: `backlog: ${backlog} jobs`,
+    notes: NOTES,
   }
+}
+
+export function contendersOf(systems: readonly System[], before: string | undefined): Contender[] {
+  return [
+    ...(before === undefined ? [] : [contenderAt(before)]),
+    ...systems.map((system) => ({ name: system, system, build: 'millrace' })),
+  ]
 }
 
 function contenderAt(checkout: string): Contender {
   const entry = resolve(checkout, 'dist/index.js')
-  if (existsSync(entry))
-    return { name: BEFORE, system: 'millrace', build: pathToFileURL(entry).href }
+  if (existsSync(entry)) {
+    const lacksLimits = !readFileSync(entry, 'utf8').includes('RateLimited')
+    return { name: BEFORE, system: 'millrace', build: pathToFileURL(entry).href, lacksLimits }
+  }
   throw new RangeError(
     `--before got "${checkout}", which has no dist/index.js: run npm run build there`,
   )
 }
+
+const NOTES = `### How it was measured
+
+- Statements, rows, bytes and CPU are per job, and include the producer where one runs. Statements are the top-level calls in pg_stat_statements, BEGIN and COMMIT included.
+- Rows read are index entries and rows of sequential scans. Backends report them late, so they cover the whole life of the clients, start and warm-up included, divided by all jobs of that time.
+- Bytes and connections are counted at the sockets of the clients. There is a proxy only where a round trip is named; it shares the cores with the server and the clients.
+- The workers of a fleet share one process, each with its own client. Windows last a few seconds, so Node's CPU includes compilation.
+- Jobs at a fixed rate do not wait for each other. A system that cannot keep up claims them in batches, which lowers its cost per job: see its p50.
+- Variants that mostly wait run once: user-sql, connections, frozen workers, the idle worker and soak. In connections the costs include the idle time.
+- graphile-worker has no caps per kind. In front of a backlog it has a local queue of 500 jobs and batches completions; pg-boss fetches 20 jobs for each slot. Their transactions there do not include the completion of the job.
+- A duplicate key replaces the waiting job in Millrace and graphile-worker; pg-boss drops the call.`

@@ -2,9 +2,8 @@ import { verdictOn } from '../compare/goals.ts'
 import type { Bound, Verdict } from '../compare/goals.ts'
 import { markdown } from '../compare/tables.ts'
 import { median } from '../median.ts'
-import { HEADINGS } from './case.ts'
+import { BEFORE, HEADINGS } from './case.ts'
 import type { Case, Figure, Lookup, Sample } from './case.ts'
-import { BEFORE } from './options.ts'
 
 export interface GoalResult {
   readonly case: string

@@ -1,6 +1,7 @@
 import type { TestServer } from '../../test/support/postgres-server.ts'
 import { startProcess } from '../compare/child-process.ts'
 import type { ChildResult } from '../compare/child-process.ts'
+import { startRedis } from '../compare/redis-server.ts'
 import { createPostgresStore } from '../compare/stores.ts'
 import type { Store } from '../compare/stores.ts'
 import { rotate } from '../compare/run.ts'
@@ -29,28 +30,32 @@ const CLIENTS: Readonly<Record<System, string>> = {
   millrace: at('millrace-client.mjs'),
   'graphile-worker': at('../peers/graphile-worker-client.mjs'),
   'pg-boss': at('../peers/pg-boss-client.mjs'),
+  bullmq: at('../peers/bullmq-client.mjs'),
 }
 
 interface Step {
   readonly name: string
   readonly variant: Variant
   readonly contender: Contender
+  readonly tasks: string
 }
 
-/** Each measurement has a new process, and a new database unless it needs the large one. */
+/** Each measurement has a new process, and a new database unless it shares a large one. */
 export async function runProduction(
   server: TestServer,
   options: ProductionOptions,
   listener: Listener,
 ): Promise<readonly Sample[]> {
   const samples: Sample[] = []
-  const largeStores = new Map<Contender, Store>()
+  const largeStores = new Map<string, Store>()
 
   async function take(step: Step): Promise<ChildResult> {
     const { variant, contender } = step
-    if (variant.isLarge === true) {
-      const store = largeStores.get(contender) ?? (await createPostgresStore(server))
-      largeStores.set(contender, store)
+    if (variant.isLarge === true || variant.database !== undefined) {
+      const key = `${contender.name}, ${variant.database ?? 'large'}`
+      const store = largeStores.get(key) ?? (await createPostgresStore(server))
+      largeStores.set(key, store)
+      if (variant.isLarge !== true) return measure(server, store, step)
       const large = { ...variant, options: { ...variant.options, waiting: options.backlog } }
       return measure(server, store, { ...step, variant: large })
     }
@@ -78,30 +83,39 @@ export async function runProduction(
 }
 
 /** The contenders take turns, so that other load on the machine affects all of them. */
-function stepsOf({ name, variants }: Case, { contenders, rounds }: ProductionOptions): Step[] {
+function stepsOf({ name, variants }: Case, options: ProductionOptions): Step[] {
+  const { contenders, rounds, tasks } = options
   const stepsIn = (round: number): Step[] =>
     variants
       .filter(({ isOnce }) => round === 0 || isOnce !== true)
       .flatMap((variant) => {
         const able = contenders.filter((contender) => {
           if (name === 'soak') return contender.name === 'millrace'
-          return contender.system === 'millrace' || variant.isMillraceOnly !== true
+          return canRun(contender, variant)
         })
-        return rotate(able, round).map((contender) => ({ name, variant, contender }))
+        return rotate(able, round).map((contender) => ({ name, variant, contender, tasks }))
       })
   return Array.from({ length: rounds }, (_, round) => stepsIn(round)).flat()
+}
+
+export function canRun({ system, lacksLimits }: Contender, variant: Variant): boolean {
+  if (system === 'millrace') return lacksLimits !== true || variant.needsLimits !== true
+  return variant.isMillraceOnly !== true && (variant.peers === undefined || system in variant.peers)
 }
 
 async function measure(server: TestServer, store: Store, step: Step): Promise<ChildResult> {
   const { variant, contender } = step
   await using route = await openRoute(store.url, variant.route)
+  const redis = contender.system === 'bullmq' ? await startRedis() : undefined
   const values = {
     module: at('session.mjs'),
-    taskModule: at('tasks/index.mjs'),
+    taskModule: step.tasks,
     task: variant.task,
     url: route.url,
     options: {
       ...variant.options,
+      ...variant.peers?.[contender.system],
+      redisUrl: redis?.url,
       system: CLIENTS[contender.system],
       build: contender.build,
       directUrl: store.url,
@@ -110,14 +124,15 @@ async function measure(server: TestServer, store: Store, step: Step): Promise<Ch
   const readings: (number | null)[] = []
   const what = `${contender.name}, ${variant.task}`
   const child = startProcess({ what, values, execArgv: ['--expose-gc'] }, async () => {
-    readings.push(serverCpuMs(server.pid))
+    readings.push(serverCpuMs((redis ?? server).pid))
   })
-  const { statementsTotal, bytesTotal, nodeMs, remoteMs, ...figures } = await child.result
+  const result = await child.result.finally(() => redis?.close())
+  const { statementsTotal, bytesTotal, nodeMs, remoteMs, ...figures } = result
   const [begin = null, end = null] = readings
   const perJob = (total: number | null = null): number | null => divide(total, figures['jobs'] ?? 0)
   return {
     ...figures,
-    statements: perJob(statementsTotal),
+    ...(redis === undefined ? { statements: perJob(statementsTotal) } : { rows: null }),
     bytes: perJob(bytesTotal),
     serverMs: perJob(begin === null || end === null ? null : end - begin),
     nodeMs: perJob((nodeMs ?? 0) + (remoteMs ?? 0)),

@@ -5,9 +5,10 @@ import { createObserver } from './observer.mjs'
 import { resetPeak, socketUsage, watchSockets } from './sockets.mjs'
 
 /**
- * @typedef {{ name: string, queue?: string, cap?: number, isKeyed?: boolean, isDelayed?: boolean }} Kind
- *   A keyed kind takes its key from `data.key`. The jobs of a delayed kind are due in a day.
- * @typedef {(data: object, transaction: (work: (tx: { query: Function }) => Promise<unknown>) => Promise<unknown>) => unknown} OnJob
+ * @typedef {{ name: string, queue?: string, cap?: number, isKeyed?: boolean, isDelayed?: boolean, isGrouped?: boolean, limits?: object, batchSize?: number }} Kind
+ *   A keyed kind takes its key from `data.key`. The jobs of a delayed kind are due in a day. A grouped
+ *   kind takes its group from `data.group`. `limits` has Millrace's form. With `batchSize`, `onJob` gets an array.
+ * @typedef {(data: object, transaction: (work: (tx: { query: Function }) => Promise<unknown>) => Promise<unknown>, run?: object) => unknown} OnJob
  *
  * @typedef {object} Client
  * @property {(kinds: Kind[]) => Promise<unknown>} install Creates the tables and the queues.
@@ -25,8 +26,8 @@ const NO_USAGE = { bytes: 0, peak: 0, nodeMs: 0 }
 
 /** `url` may lead through a proxy or a pooler; `directUrl` does not. */
 export async function open({ url, options }) {
-  const { directUrl, system: module, build, isPolling } = options
-  const clientOptions = { build, isPolling }
+  const { directUrl, system: module, build, isPolling, redisUrl } = options
+  const clientOptions = { build, isPolling, redisUrl }
   const observer = await createObserver(directUrl)
   const system = await import(module)
   watchSockets()
