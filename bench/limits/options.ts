@@ -62,7 +62,7 @@ const NOTES = `### How it was measured
 - Statements, rows, bytes and CPU are per job, as in \`production\`. They include the producer where one runs. BullMQ's server is a Redis that keeps nothing on disk.
 - A drain lasts 1.5 s after a warm-up, or until its backlog is nearly empty. The jobs of the groups are enqueued in turns, which is the best order for the peers.
 - "Max running" counts handlers, in all processes. Empty handlers hardly overlap, so the case exact checks the limits of groups with runs of 20 ms.
-- Millrace drains with 100 slots. pg-boss has \`groupConcurrency\` and fetches 1 000 jobs at once, which is all that the limits allow: after a smaller fetch it would pause for half a second. graphile-worker has named queues, 24 slots, a local queue and batched completions.
+- Millrace drains with 100 slots, and with 1 000 under limits. pg-boss has \`groupConcurrency\` and two workers that fetch 500 jobs each, which is all that the limits allow: after a fetch that is not full it would pause for half a second. graphile-worker has named queues, 24 slots, a local queue and batched completions.
 - In tenant, "free slot" has the large tenant at its limit with runs that do not end; in "busy" its runs take 10 ms. In orders the backlog has runs of 10 ms and a cap of half the slots.
 - Statements a second in herd are those of the workers, without the enqueues.
 - The cases exact, quota, orders-reads, herd and snapshot run once.`

@@ -4,9 +4,10 @@ import { ANY_BUILD, ONCE, perGroup, perSecond, variant } from './variant.ts'
 
 const GRAPHILE = 'graphile-worker'
 const DRAIN = { concurrency: 100, durationMs: 1_500 }
-const LIMIT_10 = { ...DRAIN, groups: 100, limits: perGroup(10) }
-// One fetch takes all that 100 groups allow.
-const PG_BOSS = { peers: { 'pg-boss': { concurrency: 1_000, fetchers: 1 } } }
+// Limited jobs are not prefetched, so the best worker has as many slots as the limits allow runs.
+const LIMITED = { ...DRAIN, concurrency: 1_000 }
+const LIMIT_10 = { ...LIMITED, groups: 100, limits: perGroup(10) }
+const PG_BOSS = { peers: { 'pg-boss': { fetchers: 2 } } }
 const GRAPHILE_BEST = { concurrency: 24, localQueueSize: 500 }
 const FOUR = { processes: 4, concurrency: 25, jobs: 3_000, durationMs: 2_000 }
 const SLOTS = { processes: 2, concurrency: 10, jobs: 1_000, jobMs: 200, durationMs: 2_000 }
@@ -54,7 +55,7 @@ export function throughputCases(scaled: (count: number) => number): readonly Cas
       variants: [
         variant(
           ['1 000 keys', 'drain'],
-          { ...DRAIN, groups: 1_000, limits: perGroup(1), jobs: scaled(30_000) },
+          { ...LIMITED, groups: 1_000, limits: perGroup(1), jobs: scaled(30_000) },
           { peers: { [GRAPHILE]: GRAPHILE_BEST } },
         ),
       ],

@@ -5,7 +5,7 @@ import { createGate, kindOf } from './seed.mjs'
 
 const CONCURRENCY = 10
 const INTERVAL_MS = 10
-const WARM_UP_MS = 2_500
+const WARM_UP_MS = 4_000
 
 /** Many workers, and more new jobs than the limits let start. Without `jobMs` the runs never end. */
 export async function herd(session, options, measured) {
@@ -28,6 +28,7 @@ export async function herd(session, options, measured) {
     producer.request('produce', { kinds, count: ms / INTERVAL_MS, intervalMs: INTERVAL_MS })
   const ofWorkers = async () => (await observer.statements()) - (await observer.value(ENQUEUES))
   await produce(WARM_UP_MS)
+  if ((await observer.value(ENQUEUES)) === 0) throw new Error('ENQUEUES matches no statement')
   return session.measure({ measured, count: () => started, producer }, async () => {
     const [before, start, first] = [await ofWorkers(), now(), started]
     await produce(durationMs)
@@ -42,4 +43,4 @@ export async function herd(session, options, measured) {
 const ENQUEUES = `
   select coalesce(sum(calls), 0)::float8 as value
   from pg_stat_statements
-  where toplevel and query ~ 'insert into "?millrace"?.jobs' and query !~ 'schedules'`
+  where toplevel and query like 'with body as (%insert into "millrace"."jobs"%'`
