@@ -5,7 +5,7 @@ import { tmpdir } from 'node:os'
 import { setTimeout as pause } from 'node:timers/promises'
 
 /** A Redis of the bench's own, in memory only. */
-export interface RedisServer {
+export interface RedisServer extends AsyncDisposable {
   readonly url: string
   readonly pid: number
   close(): Promise<void>
@@ -34,7 +34,7 @@ export async function startRedis(): Promise<RedisServer> {
     server.kill('SIGKILL')
     await exit
   }
-  return { url: `redis://127.0.0.1:${port}`, pid, close }
+  return { url: `redis://127.0.0.1:${port}`, pid, close, [Symbol.asyncDispose]: close }
 }
 
 /** A shell that waits for the end of a pipe which only this process holds, however this process ends. */

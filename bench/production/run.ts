@@ -106,7 +106,7 @@ export function canRun({ system, lacksLimits }: Contender, variant: Variant): bo
 async function measure(server: TestServer, store: Store, step: Step): Promise<ChildResult> {
   const { variant, contender } = step
   await using route = await openRoute(store.url, variant.route)
-  const redis = contender.system === 'bullmq' ? await startRedis() : undefined
+  await using redis = contender.system === 'bullmq' ? await startRedis() : undefined
   const values = {
     module: at('session.mjs'),
     taskModule: step.tasks,
@@ -126,8 +126,7 @@ async function measure(server: TestServer, store: Store, step: Step): Promise<Ch
   const child = startProcess({ what, values, execArgv: ['--expose-gc'] }, async () => {
     readings.push(serverCpuMs((redis ?? server).pid))
   })
-  const result = await child.result.finally(() => redis?.close())
-  const { statementsTotal, bytesTotal, nodeMs, remoteMs, ...figures } = result
+  const { statementsTotal, bytesTotal, nodeMs, remoteMs, ...figures } = await child.result
   const [begin = null, end = null] = readings
   const perJob = (total: number | null = null): number | null => divide(total, figures['jobs'] ?? 0)
   return {

@@ -7,6 +7,7 @@ import { backlogScenario, scaleScenario, snapshotScenario } from './load/gates.t
 import { failover, failoverText } from './failover/failover.ts'
 import { checkHistory } from './history/check.ts'
 import { countsText, lifecycle } from './lifecycle.ts'
+import { limitsScenario } from './limits/limits.ts'
 import { migrationsUnderLoad, rollouts } from './migrations/scenario.ts'
 import { parseTortureArgs, USAGE } from './options.ts'
 import type { TortureArgs } from './options.ts'
@@ -33,6 +34,7 @@ const SCENARIOS: ReadonlyMap<string, Scenario> = new Map([
   ['streams', streamsScenario],
   ['outbox', outboxScenario],
   ['workflows', workflowsScenario],
+  ['limits', limitsScenario],
   ['migrations', migrationsScenario],
   ['rollout', rolloutScenario],
   ['failover', failoverScenario],

@@ -46,6 +46,12 @@ workflows: random workflows against a model and orders against a ledger, while w
   --orders <n>      orders a second, and as many signals to long-lived jobs (4)
   --seed <n>        which workflows, and which faults (from the clock)
 
+limits: workers with different kinds in limited queues are killed, frozen and restarted, while limits
+change and groups are paused and held, beside an old snapshot
+
+  --minutes <n>     how long (10)
+  --seed <n>        which jobs, limits and faults (from the clock)
+
 migrations: from each earlier version of the tables, while workers of that version run
 
   --workers <n>     processes of each version, with one producer fewer (3)

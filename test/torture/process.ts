@@ -40,6 +40,8 @@ export type Program =
   | 'chaos/worker-process.ts'
   | 'chaos/producer-process.ts'
   | 'workflows/role-process.ts'
+  | 'limits/worker-process.ts'
+  | 'migrations/grouped-worker-process.ts'
 
 export interface ProgramOptions {
   /** By how much its wall clock is shifted. */

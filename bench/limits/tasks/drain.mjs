@@ -16,16 +16,15 @@ export async function drain(session, options, measured) {
     enqueueJobs(
       session,
       client,
-      kind,
-      blocked === undefined ? options : { jobs: blocked, groups: 1, prefix: 'full' },
+      blocked === undefined ? options : { ...options, jobs: blocked, groups: 1, prefix: 'full' },
     ),
   )
   const meter = createPeakMeter()
   const gate = createGate()
   const client = await session.connect()
   if (blocked !== undefined) {
-    await fillGroup(session, kind, meter, gate)
-    await enqueueJobs(session, client, kind, options)
+    await fillGroup(session, kind, { meter, gate })
+    await enqueueJobs(session, client, options)
   }
   let done = 0
   async function onJob(data) {
@@ -54,7 +53,7 @@ export async function drain(session, options, measured) {
 }
 
 /** A second worker takes all slots of the only group so far, and keeps them. */
-async function fillGroup(session, kind, meter, gate) {
+async function fillGroup(session, kind, { meter, gate }) {
   const { concurrency } = kind.limits.perGroup
   const holder = await session.connect()
   await holder.work({ kinds: [kind], concurrency }, ({ group }) => {

@@ -18,7 +18,7 @@ export async function latency(session, options, measured) {
   await session.prepare([kind], async (client) => {
     // A queue stays limited for a while after its limits are gone, and variants share the database.
     await session.observer.query('delete from millrace.queue_limits')
-    if (jobs > 0) await copyJobs(session, client, kind, options)
+    if (jobs > 0) await copyJobs(session, client, options)
   })
   const [waits, meter, gate] = [createWaitHistogram(1), createPeakMeter(), createGate()]
   const client = await session.connect()

@@ -80,7 +80,7 @@ async function prepareFleet(session, options) {
   const remotes = range(options.processes, () => session.startRemote())
   const requestAll = (name, values) =>
     Promise.all(remotes.map((each) => each.request(name, values)))
-  await session.prepare([kind], (client) => enqueueJobs(session, client, kind, options))
+  await session.prepare([kind], (client) => enqueueJobs(session, client, options))
   await requestAll('prepareRecorder', { ...options, kinds: [kind] })
   return {
     runs: async () => (await requestAll('runs')).flatMap(({ result }) => result),

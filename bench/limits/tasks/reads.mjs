@@ -11,7 +11,7 @@ const READS = {
 /** What operators and the dashboard read, beside pending jobs in many groups or queues. No worker runs. */
 export async function reads(session, options, measured) {
   const kind = kindOf(options)
-  await session.prepare([kind], (client) => copyJobs(session, client, kind, options))
+  await session.prepare([kind], (client) => copyJobs(session, client, options))
   const { mill } = await session.connect()
   if (kind.limits !== undefined) await mill.queues.limit(kind.queue, kind.limits)
   return session.measure({ measured, count: () => 0 }, async () => {

@@ -9,7 +9,9 @@ export function kindOf({ groups, limits, batchSize, cap }) {
 }
 
 /** Enqueues `jobs`, for one group after the other. */
-export async function enqueueJobs({ observer }, client, kind, { jobs, groups, prefix = 'tenant' }) {
+export async function enqueueJobs({ observer }, client, options) {
+  const { jobs, groups, prefix = 'tenant' } = options
+  const kind = kindOf(options)
   const list = range(jobs, (number) =>
     groups === undefined ? { number } : { number, group: `${prefix}-${number % groups}` },
   )
@@ -22,9 +24,10 @@ export async function enqueueJobs({ observer }, client, kind, { jobs, groups, pr
  * Fills Millrace's tables with copies of one due job, unless an earlier measurement has. With `names`, the
  * copies are spread over that many groups, or queues if the kind has no groups.
  */
-export async function copyJobs({ observer, system }, client, kind, { jobs, names }) {
+export async function copyJobs({ observer, system }, client, options) {
+  const { jobs, names } = options
   if (await observer.value('select exists (select from millrace.ready) as value')) return
-  await client.enqueue(kind, { group: 'large-' })
+  await client.enqueue(kindOf(options), { group: 'large-' })
   const { id } = system.WAITING_ROWS['millrace.jobs']
   const spread = names === undefined ? {} : { queue: `queue || i % ${names}` }
   const tables = { 'millrace.jobs': { id, ...spread }, 'millrace.ready': { job_id: id, ...spread } }

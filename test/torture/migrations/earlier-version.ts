@@ -45,8 +45,17 @@ const LAST_RELEASE = '501e3d8d810a0940b5dfae4d7eb4bc41e0b1bdaa'
 
 /** Undefined if the history does not have it, as in a shallow clone. */
 export function lastRelease(): EarlierVersion | undefined {
-  const newest = migrationsOf(LAST_RELEASE).length
-  return newest === 0 ? undefined : { newest, commit: LAST_RELEASE }
+  return versionAt(LAST_RELEASE)
+}
+
+/** The last release that knows neither groups nor limits. */
+export function releaseBeforeGroups(): EarlierVersion | undefined {
+  return versionAt('501e3d8d810a0940b5dfae4d7eb4bc41e0b1bdaa')
+}
+
+function versionAt(commit: string): EarlierVersion | undefined {
+  const newest = migrationsOf(commit).length
+  return newest === 0 ? undefined : { newest, commit }
 }
 
 /** This version. */
