@@ -64,7 +64,7 @@ export function throughputCases(scaled: (count: number) => number): readonly Cas
     {
       name: 'exact',
       title: 'Does each system keep the limit of a group? 5 groups, runs of 20 ms, 4 processes',
-      figures: ['groupPeak', 'rate'],
+      figures: ['groupPeak'],
       variants: [
         variant(
           ['limit 10', 'processes'],
