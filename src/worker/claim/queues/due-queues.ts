@@ -1,5 +1,6 @@
 import type { Clock } from '../../../core/time/clock.ts'
 import { createDueTimes } from './due-times.ts'
+import { hasGroup } from '../../../core/stored-queue.ts'
 import type { StoredQueue } from '../../../core/stored-queue.ts'
 import { createQueueRotation } from './queue-rotation.ts'
 import type { Groups } from './queue-rotation.ts'
@@ -88,6 +89,10 @@ export function createDueQueues(
   const rotation = createQueueRotation()
   let addedSinceScan = new Set<StoredQueue>()
 
+  const probesOf = (queue: StoredQueue): readonly number[] => dueNow.get(queue) ?? all
+  const isWaitingGroup = (name: StoredQueue): boolean =>
+    limits?.waits.has(name) === true && hasGroup(name)
+
   limits?.waits.watch((queue) => {
     if (dueNow.has(queue)) rotation.add(queue, false)
   })
@@ -149,7 +154,7 @@ export function createDueQueues(
         if (names.length > 0) return names
         continue
       }
-      const where = dueNow.get(queue) ?? all
+      const where = probesOf(queue)
       if (!mayProbe(queue, where)) continue
       if (isAlone) return [queue]
       found.push(queue)
@@ -168,13 +173,15 @@ export function createDueQueues(
       limits?.has(queue) === true
         ? Math.max(MIN_LIMITED_GROUPS, 2 * groups.lastServed)
         : budget.queues
+    // Many may be full, or have been emptied by other workers. Then the next claim probes more of them.
+    const max = Math.min(useful, budget.queues) + groups.lastMissed
     const found = new Set<StoredQueue>()
     let probeCount = 0
     for (const name of groups.inOrder()) {
-      if (found.size >= Math.min(useful, budget.queues) || probeCount >= budget.probes) break
-      const where = dueNow.get(name) ?? all
+      if (found.size >= max || probeCount >= budget.probes) break
+      const where = probesOf(name)
       // It comes back when its wait ends, so that many waiting groups cost nothing.
-      if (name !== queue && limits?.waits.has(name) === true) rotation.remove(name)
+      if (isWaitingGroup(name)) rotation.remove(name)
       else if (!found.has(name) && mayProbe(name, where)) {
         found.add(name)
         probeCount += where.length
@@ -193,18 +200,24 @@ export function createDueQueues(
     get queueCount() {
       return rotation.queues.size
     },
-    probesOf: (queue) => dueNow.get(queue) ?? all,
+    probesOf,
     beginScan() {
       addedSinceScan = new Set()
     },
     scanned(results) {
-      // A queue goes to the end only if it returned jobs. Otherwise it keeps its turn.
-      rotation.served(
-        [...results].flatMap(([queue, { returnedJobs }]) => (returnedJobs ? [queue] : [])),
-      )
+      const served: StoredQueue[] = []
+      const missed: StoredQueue[] = []
+      // One that the claim did not reach keeps its turn. One without jobs must not: if it is announced during every
+      // claim, queues that need a claim of their own would never get one.
+      for (const [queue, { returnedJobs, empty }] of results) {
+        if (returnedJobs) served.push(queue)
+        else if (isWaitingGroup(queue) || probesOf(queue).every((probe) => empty.has(probe)))
+          missed.push(queue)
+      }
+      rotation.record(served, missed)
       for (const [queue, { returnedJobs, empty }] of results) {
         if (returnedJobs) remember(queue)
-        const known = dueNow.get(queue) ?? all
+        const known = probesOf(queue)
         const left = addedSinceScan.has(queue) ? known : known.filter((probe) => !empty.has(probe))
         if (left.length === 0) {
           removeEmpty(queue)

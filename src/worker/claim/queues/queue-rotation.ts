@@ -12,8 +12,8 @@ export interface QueueRotation {
   /** It goes to the end, unless it is there already. `isNew`: it had no due jobs. */
   add(name: StoredQueue, isNew: boolean): void
   remove(name: StoredQueue): void
-  /** These have returned jobs, and go to the end. */
-  served(names: readonly StoredQueue[]): void
+  /** After a claim. `served` have returned jobs, and `missed` had none to return. Both go to the end. */
+  record(served: readonly StoredQueue[], missed: readonly StoredQueue[]): void
   /** The queues in the order of their turns. Null for one without groups. */
   readonly queues: ReadonlyMap<string, Groups | null>
 }
@@ -23,6 +23,8 @@ export interface Groups {
   inOrder(): Iterable<StoredQueue>
   /** How many returned jobs in the last claim that took any. */
   readonly lastServed: number
+  /** How many had none to return in the last claim. */
+  readonly lastMissed: number
 }
 
 class GroupRing implements Groups {
@@ -30,7 +32,8 @@ class GroupRing implements Groups {
   /** Those that have returned no job since they became due. */
   readonly unserved = new Set<StoredQueue>()
   areUnservedFirst = true
-  lastServed = 0;
+  lastServed = 0
+  lastMissed = 0;
 
   *inOrder(): Iterable<StoredQueue> {
     if (this.areUnservedFirst) yield* this.unserved
@@ -55,22 +58,33 @@ export function createQueueRotation(): QueueRotation {
     if (isNew) ring.unserved.add(name)
   }
 
-  function served(names: readonly StoredQueue[]): void {
-    const rings = new Set<GroupRing>()
-    for (const name of names) {
-      const queue = queueOf(name)
-      const ring = queues.get(queue)
-      if (ring === undefined) continue
-      queues.delete(queue)
-      queues.set(queue, ring)
+  function moveToEnd(name: StoredQueue): GroupRing | null {
+    const queue = queueOf(name)
+    const ring = queues.get(queue)
+    if (ring === undefined) return null
+    queues.delete(queue)
+    queues.set(queue, ring)
+    if (ring?.all.delete(name) === true) ring.all.add(name)
+    return ring
+  }
+
+  // A claim for groups has only one queue.
+  function record(served: readonly StoredQueue[], missed: readonly StoredQueue[]): void {
+    for (const name of missed) {
+      const ring = moveToEnd(name)
       if (ring === null) continue
-      if (!rings.has(ring)) {
-        rings.add(ring)
-        ring.lastServed = names.length
+      ring.lastMissed = missed.length
+      if (ring.unserved.delete(name)) ring.unserved.add(name)
+    }
+    for (const name of served) {
+      const ring = moveToEnd(name)
+      if (ring === null) continue
+      if (name === served[0]) {
+        ring.lastServed = served.length
+        ring.lastMissed = missed.length
         ring.areUnservedFirst = !(ring.areUnservedFirst && ring.unserved.has(name))
       }
       ring.unserved.delete(name)
-      if (ring.all.delete(name)) ring.all.add(name)
     }
   }
 
@@ -83,7 +97,7 @@ export function createQueueRotation(): QueueRotation {
       ring?.unserved.delete(name)
       if (ring === null ? name === queue : ring?.all.size === 0) queues.delete(queue)
     },
-    served,
+    record,
     queues,
   }
 }
