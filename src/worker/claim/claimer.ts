@@ -17,7 +17,7 @@ import { readNextDue } from './next-due-reader.ts'
 import type { NextDueReader } from './next-due-reader.ts'
 import { lookBeforeMarks, waitingLevels } from './peek-statements.ts'
 import { probeParams } from './probe-params.ts'
-import { idleUnderCaps, planClaim } from './probes.ts'
+import { hasSeveralPriorities, idleUnderCaps, planClaim } from './probes.ts'
 import type { ClaimPlan, ProbeSpace, Room } from './probes.ts'
 import { interleave, isCut, queuesServed, shareOfFound, shareOfQueue } from './queue-turns.ts'
 import { createQueueFinder } from './queues/queue-finder.ts'
@@ -228,7 +228,10 @@ export function createClaimer(options: ClaimerOptions): QueueClaimer {
       queues,
     )
     // Only a claim that counts keeps to the share of a group over all its priorities.
-    const counting = batchShares === undefined ? plan : { ...plan, mustCount: true }
+    const hasShares =
+      batchShares !== undefined ||
+      (share < limit && queues.some(hasGroup) && hasSeveralPriorities(plan))
+    const counting = hasShares ? { ...plan, mustCount: true } : plan
     return ratio === null ? counting : withRotation(counting, { priorities, ratio })
   }
 

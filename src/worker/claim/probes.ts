@@ -152,6 +152,13 @@ export function idleUnderCaps({ rows }: ClaimPlan, caps: Caps, ofGroups?: number
   return idle
 }
 
+/** Whether the plan probes more than one priority of any queue or group. */
+export function hasSeveralPriorities({ rows }: ClaimPlan): boolean {
+  return rows.some(
+    ({ turn, level }, index) => turn === rows[index + 1]?.turn && level !== rows[index + 1]?.level,
+  )
+}
+
 function rotate(queues: readonly StoredQueue[], turn: number): readonly StoredQueue[] {
   const first = queues.length === 0 ? 0 : turn % queues.length
   return [...queues.slice(first), ...queues.slice(0, first)]

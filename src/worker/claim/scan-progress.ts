@@ -3,6 +3,7 @@ import type { ProbeRow } from './due-rows.ts'
 import type { HiddenRow, NothingHidden, WaitingRow } from './peek-statements.ts'
 import { NO_CAP, PRIORITIES } from './probes.ts'
 import type { ClaimPlan, KindLane, ProbeSpace } from './probes.ts'
+import { queuesServed } from './queue-turns.ts'
 import type { ScanPositions } from './scan-positions.ts'
 import type { StoredQueue } from '../../core/stored-queue.ts'
 import { storedText } from '../../core/stored-queue.ts'
@@ -33,6 +34,9 @@ export function recordScan(
   // Needed only if the claim had to count.
   const isCut = plan.mustCount ? cutByCaps(plan, claimed) : never
   const isPassed = plan.mustCount ? passedBy(plan, taken) : never
+  // A claim that counts serves the queues in turn. If it was full, that cut off only the last one and those after it.
+  const isFull = plan.mustCount && claimed.length >= state.limit
+  const cutFromTurn = isFull ? queuesServed(plan, claimed) - 1 : Number.POSITIVE_INFINITY
   let pulled = 0
   for (const row of plan.rows) {
     const lane = state.space.lanes[row.lane]
@@ -45,7 +49,7 @@ export function recordScan(
     const exhausted = plan.mustCount
       ? rows.length < row.most &&
         (isPassed(row) ||
-          (claimed.length < state.limit && !isCut(row) && state.limited?.has(row.queue) !== true))
+          (row.turn < cutFromTurn && !isCut(row) && state.limited?.has(row.queue) !== true))
       : pulled < state.limit && rows.length < row.most
     if (!exhausted) state.left?.push(row)
     state.positions.scanned(
