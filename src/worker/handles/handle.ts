@@ -181,6 +181,7 @@ export function createHandle(parts: HandleParts, services: HandleServices): Hand
       checkOptions('retry()', options, ['delay', 'error'])
       const { error } = options
       if (!isInstance(error, RateLimited)) return decide(() => afterRetry(options))
+      if (decision !== undefined && (await hasEnded(decision))) return false
       const hold = await services.hold(error)
       return decide(() => afterRateLimit(job, hold, state.changedCarry()))
     },

@@ -21,32 +21,33 @@ export interface HoldsOptions {
   readonly onFailure: (error: unknown) => void
 }
 
-// The jobs of a batch throw together. They share one statement.
-const SAME_HOLD_MS = 50
-
-interface PendingHold {
-  readonly until: number
-  readonly stored: Promise<void>
-}
-
 export function createHolds({ lane, settings, onStored, onFailure }: HoldsOptions): Holds {
-  const pending = new Map<StoredQueue, PendingHold>()
+  /** The latest end of each hold that is being stored. */
+  const pending = new Map<StoredQueue, number>()
+  const storing = new Map<StoredQueue, Promise<void>>()
 
-  async function store({ queue, until }: Hold): Promise<void> {
+  async function write({ queue, until }: Hold): Promise<void> {
     await lane.run(holdQueue, { queue, until: instantText(until) })
     if (!settings.limited.has(queueOf(queue))) await settings.readChange(lane)
   }
 
+  // Many runs throw together. Those that do so during a statement share the next one.
+  async function store({ queue, until }: Hold): Promise<void> {
+    await write({ queue, until }).catch(onFailure)
+    const latest = pending.get(queue) ?? until
+    if (latest > until) return store({ queue, until: latest })
+    pending.delete(queue)
+    storing.delete(queue)
+    return onStored?.()
+  }
+
   return {
-    async add(hold) {
+    add(hold) {
       const { queue, until } = hold
-      const earlier = pending.get(queue)
-      if (earlier !== undefined && until <= earlier.until + SAME_HOLD_MS) return earlier.stored
-      const own = { until, stored: store(hold).catch(onFailure) }
-      pending.set(queue, own)
-      await own.stored
-      if (pending.get(queue) === own) pending.delete(queue)
-      onStored?.()
+      pending.set(queue, Math.max(until, pending.get(queue) ?? until))
+      const stored = storing.get(queue) ?? store(hold)
+      storing.set(queue, stored)
+      return stored
     },
     isPending: (queue) => pending.size > 0 && (pending.has(queue) || pending.has(queueOf(queue))),
   }
