@@ -35,8 +35,8 @@ export interface LimitedQueuesOptions {
   readonly lane: Runner
 }
 
-// Another statement had locked a lease, or the queue.
-const RETRY_DELAY_MS = { lease: 20, queue: 1_000 }
+// Another statement has locked a lease, or the queue. A transaction of a handler may do so for minutes.
+const RETRY_DELAY_MS = { min: 20, max: 1_000 }
 
 export function createLimitedQueues(options: LimitedQueuesOptions): LimitedQueues {
   const { kinds, served, settings, waits, lane } = options
@@ -46,6 +46,7 @@ export function createLimitedQueues(options: LimitedQueuesOptions): LimitedQueue
   const newlyLimited = new Set<string>()
   let known: QueueSettings['limited'] | undefined
   let exist = false
+  let retryDelayMs = RETRY_DELAY_MS.min
 
   async function declare(): Promise<void> {
     // Without declarations this removes those that the kinds had in an earlier deploy.
@@ -76,7 +77,11 @@ export function createLimitedQueues(options: LimitedQueuesOptions): LimitedQueue
     if (row?.is_done === true) {
       counted.add(queue)
       newlyLimited.delete(queue)
-    } else waits.add(queue, row === undefined ? RETRY_DELAY_MS.queue : RETRY_DELAY_MS.lease)
+      retryDelayMs = RETRY_DELAY_MS.min
+      return
+    }
+    waits.add(queue, row === undefined ? RETRY_DELAY_MS.max : retryDelayMs)
+    retryDelayMs = Math.min(RETRY_DELAY_MS.max, retryDelayMs * 2)
   }
 
   async function countNew(): Promise<void> {
