@@ -1,4 +1,4 @@
-import { sqlHasGroup, sqlIsGroupOf, sqlQueueOf, sqlGroupsEnd } from '../core/stored-queue.ts'
+import { sqlHasGroup, sqlIsGroupOf, sqlQueueOf, sqlHasNoGroup } from '../core/stored-queue.ts'
 import type { StoredQueue } from '../core/stored-queue.ts'
 import { HINTS_FIT } from '../database/notifier/notification-queue.ts'
 import { OPAQUE_LIMIT, statement } from '../database/statement.ts'
@@ -100,8 +100,8 @@ from of_queue
 where is_new and ${HINTS_FIT}`,
 )
 
-// A queue whose row is deleted is claimed at full speed again. That row goes last, since workers prune only while a
-// queue is limited.
+// A queue whose row is deleted is claimed at full speed again. That row goes after those of its groups, since workers
+// prune only while a queue is limited. The usage of the queue itself goes with it: each claim renews that.
 export const pruneLimits: Statement<{ readonly most: number }, { readonly pruned: number }> =
   statement(
     'prune_limits',
@@ -111,7 +111,7 @@ with empty as materialized (
   from millrace.queue_limits l
   where l.declared_by = '{}' and l.override = '{}'
     and greatest(l.used_at, l.held_until) < $now::text::timestamptz - interval '10 minutes'
-    and (select true from millrace.limit_usage u where u.queue >= l.queue and u.queue < ${sqlGroupsEnd('l.queue')} order by u.queue limit 1) is null
+    and (select true from millrace.limit_usage u where ${sqlIsGroupOf('u.queue', 'l.queue')} order by u.queue limit 1) is null
     and (select true from millrace.queue_limits g where ${sqlIsGroupOf('g.queue', 'l.queue')} order by g.queue limit 1) is null
   order by l.queue
   limit ${OPAQUE_LIMIT}
@@ -124,7 +124,7 @@ limits as (
 refilled as materialized (
   select ctid as tid
   from millrace.limit_usage
-  where prune_at < $now::text::timestamptz
+  where prune_at < $now::text::timestamptz or queue = any (array(select queue from empty where ${sqlHasNoGroup('queue')}))
   order by queue, version
   limit ${OPAQUE_LIMIT}
   for update skip locked
