@@ -60,6 +60,8 @@ const COMMIT_MARGIN_MS = 250
 // An application may use an unbounded number of queues. When there are too many, the next scans
 // start from the beginning again.
 const MAX_QUEUES = 1_000
+// A worker may go without a scan for hours. A floor that is dropped is like a lost notification.
+const MAX_FLOORS = 50_000
 
 export function createScanPositions(): ScanPositions {
   const byQueue = new Map<StoredQueue, Map<string, ScanPosition>>()
@@ -80,6 +82,7 @@ export function createScanPositions(): ScanPositions {
   }
 
   function addFloor(key: StoredQueue, to: ScanPosition): void {
+    if (floors.size >= MAX_FLOORS) floors.clear()
     floors.set(key, earlier(to, floors.get(key) ?? to))
   }
 

@@ -1,6 +1,6 @@
 import type { Clock } from '../../../core/time/clock.ts'
 import { createDueTimes } from './due-times.ts'
-import { hasGroup } from '../../../core/stored-queue.ts'
+import { hasGroup, queueOf } from '../../../core/stored-queue.ts'
 import type { StoredQueue } from '../../../core/stored-queue.ts'
 import { createQueueRotation } from './queue-rotation.ts'
 import type { Groups } from './queue-rotation.ts'
@@ -72,6 +72,9 @@ export interface QueueResult {
 
 const MAX_RECENT = 10
 const MIN_LIMITED_GROUPS = 10
+// A worker whose slots stay full would remember every group that others serve meanwhile. Beyond this number in one
+// queue, only a search adds groups.
+const MAX_ANNOUNCED_GROUPS = 50_000
 
 export function createDueQueues(
   clock: Pick<Clock, 'now'>,
@@ -92,14 +95,17 @@ export function createDueQueues(
   const probesOf = (queue: StoredQueue): readonly number[] => dueNow.get(queue) ?? all
   const isWaitingGroup = (name: StoredQueue): boolean =>
     limits?.waits.has(name) === true && hasGroup(name)
+  const isCrowded = (name: StoredQueue): boolean =>
+    hasGroup(name) && (rotation.queues.get(queueOf(name))?.size ?? 0) >= MAX_ANNOUNCED_GROUPS
 
   limits?.waits.watch((queue) => {
     if (dueNow.has(queue)) rotation.add(queue, false)
   })
 
   function addDue(queue: StoredQueue, added: readonly number[]): boolean {
-    addedSinceScan.add(queue)
     const known = dueNow.get(queue)
+    if (known === undefined && added === all && isCrowded(queue)) return false
+    addedSinceScan.add(queue)
     if (known === undefined) {
       dueNow.set(queue, added)
       rotation.add(queue, true)
@@ -112,6 +118,8 @@ export function createDueQueues(
 
   function addLater(queue: StoredQueue, due: number): boolean {
     if (due === Number.POSITIVE_INFINITY || (dueLater.get(queue) ?? due + 1) <= due) return false
+    // A worker that does not claim must not collect these either.
+    if (dueLater.size >= MAX_ANNOUNCED_GROUPS) promoteDue()
     dueLater.set(queue, due)
     byTime.add(due, queue)
     return true

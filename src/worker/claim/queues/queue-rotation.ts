@@ -21,6 +21,7 @@ export interface QueueRotation {
 export interface Groups {
   /** In the order of their turns. A name may come twice. */
   inOrder(): Iterable<StoredQueue>
+  readonly size: number
   /** How many returned jobs in the last claim that took any. */
   readonly lastServed: number
   /** How many had none to return in the last claim. */
@@ -33,7 +34,11 @@ class GroupRing implements Groups {
   readonly unserved = new Set<StoredQueue>()
   areUnservedFirst = true
   lastServed = 0
-  lastMissed = 0;
+  lastMissed = 0
+
+  get size(): number {
+    return this.all.size
+  }
 
   *inOrder(): Iterable<StoredQueue> {
     if (this.areUnservedFirst) yield* this.unserved
