@@ -12,7 +12,8 @@ import { createDueTimes } from '../queues/due-times.ts'
  */
 export interface LimitWaits {
   has(queue: StoredQueue): boolean
-  isFull(queue: StoredQueue): boolean
+  /** By the last claim. A worker without a free slot makes none, so the wait may be over. */
+  wasFull(queue: StoredQueue): boolean
   /** A claim starts. A slot that is freed until it returns may be missing from its count. */
   beginClaim(): void
   /** The claim has returned. */
@@ -67,6 +68,8 @@ export function createLimitWaits({ clock, random, onElapsed }: LimitWaitsOptions
   const listeners: ((queue: StoredQueue) => void)[] = []
   /** For each queue, how many claims in a row found that other workers had taken the tokens. */
   const misses = new Map<string, number>()
+  /** For each queue, the names that were full after its last claim. */
+  const lastFull = new Map<string, readonly StoredQueue[]>()
   const freedDuringClaim = new Set<StoredQueue>()
   let isClaiming = false
   let timer: { readonly at: number; readonly cancel: () => void } | undefined
@@ -106,13 +109,17 @@ export function createLimitWaits({ clock, random, onElapsed }: LimitWaitsOptions
 
   return {
     has: (queue) => waits.has(queue),
-    isFull,
+    wasFull: (name) => isFull(name) || lastFull.get(queueOf(name))?.includes(name) === true,
     beginClaim() {
       isClaiming = true
       freedDuringClaim.clear()
     },
     record(queue, { reports, jobs }) {
       isClaiming = false
+      lastFull.set(
+        queue,
+        reports.flatMap((each) => (each.isFull ? [each.queue] : [])),
+      )
       if (reports.length === 0) set(queue, LOCKED_WAIT_MS, false)
       // In a large fleet most claims miss. The delay grows until there are about as many claims as tokens.
       const missed = jobs > 0 ? 0 : (misses.get(queue) ?? 0) + 1
@@ -144,6 +151,7 @@ export function createLimitWaits({ clock, random, onElapsed }: LimitWaitsOptions
       return full.length > 0
     },
     clear(queue) {
+      if (queue !== undefined) for (const map of [misses, lastFull]) map.delete(queue)
       for (const name of waits.keys()) if (queue === undefined || queueOf(name) === queue) end(name)
     },
     watch: (listener) => void listeners.push(listener),

@@ -46,12 +46,12 @@ export function createSlotSharing(options: SlotSharingOptions): SlotSharing {
     void sending.track(sent.catch(options.onFailure))
   }
 
+  // The interval starts with the first run after an offer. Otherwise a worker would pass a slot on as soon as it got one.
   function isTimeToOffer(queue: string): boolean {
     const now = clock.elapsed()
     const at = nextOfferAt.get(queue)
-    if (at !== undefined && at > now) return false
-    nextOfferAt.set(queue, now + OFFER_INTERVAL_MS)
-    return at !== undefined
+    if (at === undefined) nextOfferAt.set(queue, now + OFFER_INTERVAL_MS)
+    return at !== undefined && at <= now
   }
 
   return {
@@ -62,10 +62,11 @@ export function createSlotSharing(options: SlotSharingOptions): SlotSharing {
         return
       }
       const queue = queueOf(stored)
-      const full = [queue, stored].find(waits.isFull)
+      const full = isTimeToOffer(queue) ? [queue, stored].find(waits.wasFull) : undefined
       waits.freeSlot(stored)
-      if (full !== undefined && options.isListening() && isTimeToOffer(queue)) {
-        waits.add(full, OFFER_DURATION_MS)
+      if (full !== undefined && options.isListening()) {
+        nextOfferAt.delete(queue)
+        if (!waits.has(full)) waits.add(full, OFFER_DURATION_MS)
         offer(stored)
       }
       wake()
