@@ -45,7 +45,7 @@ export interface DueQueues {
   takeEmptied(limit: number): readonly StoredQueue[]
   /** Puts them back after that query failed. */
   restoreEmptied(emptied: readonly StoredQueue[]): void
-  /** The queues that returned jobs and may have more. */
+  /** The queues that returned jobs and may have more, in the order of their next turns. */
   readonly busy: ReadonlySet<StoredQueue>
   /** The few queues that returned jobs last, the latest at the end. */
   readonly recent: ReadonlySet<StoredQueue>
@@ -231,7 +231,10 @@ export function createDueQueues(
           removeEmpty(queue)
           continue
         }
-        if (returnedJobs) busy.add(queue)
+        if (returnedJobs) {
+          busy.delete(queue)
+          busy.add(queue)
+        }
         if (!dueNow.has(queue)) rotation.add(queue, false)
         dueNow.set(queue, left)
       }
