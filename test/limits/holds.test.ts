@@ -1,3 +1,4 @@
+import { setImmediate as nextTick } from 'node:timers/promises'
 import { expect, test } from 'vitest'
 import { defineJob, defineOutbox, RateLimited, typed } from '../../src/index.ts'
 import type { Mill } from '../../src/index.ts'
@@ -231,15 +232,17 @@ test(
     let started = 0
     await t.mill.enqueueMany(call, repeated('x', 2_000))
     await t.mill
-      .worker({ concurrency: 1 })
+      .worker({ concurrency: 2 })
       .handle(call, async () => {
         started += 1
         if (started === 300) throw new RateLimited('1h')
+        await nextTick()
       })
       .start()
     await t.passUntil(() => countOf(t.sql, PAUSED), 10)
     await until(async () => (await countOf(t.sql, 'leases')) === 0)
-    expect(started).toBe(300)
+    // The other slot may start a job while the error propagates.
+    expect(started).toBeLessThanOrEqual(301)
   },
 )
 

@@ -2,6 +2,10 @@ import type { Client } from 'pg'
 import { expect, test } from 'vitest'
 import { joinQueue } from '../../src/core/stored-queue.ts'
 import { defineJob, typed } from '../../src/index.ts'
+import { createLimitWaits } from '../../src/worker/claim/limits/limit-waits.ts'
+import { createLimitedQueues } from '../../src/worker/claim/limits/limited-queues.ts'
+import { claimerOn } from '../support/claimer.ts'
+import { executorOn } from '../support/executor.ts'
 import { untilBlocked } from '../support/blocked.ts'
 import { assertEachJobInOneTable } from '../support/mill.ts'
 import { proxyTo } from '../support/proxy.ts'
@@ -17,9 +21,9 @@ const CAPACITY = 'queue_capacity(text, text[], timestamptz, boolean)'
 const LARGE = 'x'.repeat(90_000)
 
 /** Opens a transaction that holds the lock of the queue, as a claim does until its commit. */
-async function lockQueue(session: Client): Promise<void> {
+async function lockQueue(session: Client, queue = 'api'): Promise<void> {
   await session.query('begin')
-  await session.query(`select from queue_capacity('api', array['api'], now(), true)`)
+  await session.query(`select from queue_capacity($1, array[$1], now(), true)`, [queue])
 }
 
 /** From now on each claim stops before its commit, until the returned function is called. */
@@ -87,7 +91,7 @@ test.each([
 })
 
 test(
-  'while a transaction holds the lock of a queue, its claims take and skip nothing, and other queues go on',
+  'while a transaction holds the lock of a queue, its claims take nothing, and other queues go on',
   SLOW,
   async () => {
     await using t = await manualFleet({ wake: 'poll' })
@@ -109,6 +113,29 @@ test(
     await t.completed(33)
   },
 )
+
+test('a claim that does not get the lock moves no scan position', SLOW, async () => {
+  await using t = await manualFleet()
+  await using executor = await executorOn(t, t.clock)
+  const waits = createLimitWaits({ clock: t.clock, random: () => 0 })
+  const limits = createLimitedQueues({
+    kinds: [],
+    served: { has: () => true },
+    settings: { limited: new Map([['default', '1']]), readChange: async () => undefined },
+    waits,
+    lane: executor.lane('claim'),
+  })
+  await limits.count('default')
+  // It never searches, which would find a job that a claim has skipped.
+  const claimer = claimerOn(executor, 'call', { limits })
+  await t.mill.enqueue(call, 'x', { queue: 'default' })
+  t.clock.advance(5_000)
+  await lockQueue(t.sql, 'default')
+  expect((await claimer.claim()).jobs).toHaveLength(0)
+  await t.sql.query('rollback')
+  waits.clear()
+  expect((await claimer.claim()).jobs).toHaveLength(1)
+})
 
 test.each(['commit', 'rollback'])(
   'no claim waits for the open transaction of a producer, which ends with a %s',

@@ -30,28 +30,24 @@ test.each([PER_KEY, { concurrency: 1 }])(
 )
 
 test(
-  'the first run of a workflow gives up its slot while another handler holds a lock',
+  'a kind that had no steps so far gives up its slot for its child, also while it holds a lock',
   SLOW,
   async () => {
     await using t = await fleet()
-    using runs = heldRuns()
-    const first = defineJob('first', { input, queue: 'api', limits: { concurrency: 1 } })
-    const locker = defineJob('locker', { input })
-    await t.mill.enqueue(first, 'x')
+    const mixed = defineJob('mixed', { input, queue: 'api', limits: { concurrency: 1 } })
     await t.mill
       .worker()
-      .handle(locker, async (name) => {
-        await using _lock = await t.mill.lock('report', { ttl: '1h' })
-        await runs.hold(name)
-      })
       .handle(child, (name) => name)
-      .handle(first, async (name, run) => {
-        if (run.number === 1) await t.mill.enqueue(locker, 'locked')
-        await until(() => runs.running.length === 1)
+      .handle(mixed, async (name, run) => {
+        if (name === 'plain') return
+        await using _lock = await t.mill.lock('report', { ttl: '1h' })
         await run.call(child, name)
       })
       .start()
-    await t.completed(2)
+    await t.mill.enqueue(mixed, 'plain')
+    await t.completed(1)
+    await t.mill.enqueue(mixed, 'with a child')
+    await t.completed(3)
   },
 )
 
