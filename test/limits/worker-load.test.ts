@@ -301,3 +301,22 @@ test.each([0, 10])(
     expect(due.next(all, (name) => name !== 'api')).toEqual([other])
   },
 )
+
+test('planning a claim does not read the groups whose only kind is at its cap, and the others take turns', () => {
+  const due = createDueQueues(createManualClock(NOON), 3)
+  for (const n of range(5_000)) due.add(joinQueue('api', String(n)), NOON, [0])
+  const open = ['a', 'b', 'c'].map((name) => joinQueue('api', name))
+  for (const [index, name] of open.entries()) due.add(name, NOON, [index === 0 ? 1 : 2])
+  let checks = 0
+  const served = range(6).flatMap(() => {
+    const names = due.next({ queues: 1, probes: 100 }, (_name, probes) => {
+      checks += 1
+      return probes.some((probe) => probe > 0)
+    })
+    due.beginScan()
+    due.scanned(new Map(names.map((name) => [name, { returnedJobs: true, empty: new Set() }])))
+    return names
+  })
+  expect(new Set(served)).toEqual(new Set(open))
+  expect(checks).toBeLessThan(100)
+})

@@ -3,7 +3,7 @@ import { createDueTimes } from './due-times.ts'
 import { hasGroup, queueOf } from '../../../core/stored-queue.ts'
 import type { StoredQueue } from '../../../core/stored-queue.ts'
 import { createQueueRotation } from './queue-rotation.ts'
-import type { Groups } from './queue-rotation.ts'
+import type { Groups } from './group-ring.ts'
 import type { LimitedQueues } from '../limits/limited-queues.ts'
 import type { LimitWaits } from '../limits/limit-waits.ts'
 
@@ -89,10 +89,10 @@ export function createDueQueues(
   const emptied = new Set<StoredQueue>()
   const busy = new Set<StoredQueue>()
   const recent = new Set<StoredQueue>()
-  const rotation = createQueueRotation()
   let addedSinceScan = new Set<StoredQueue>()
 
   const probesOf = (queue: StoredQueue): readonly number[] => dueNow.get(queue) ?? all
+  const rotation = createQueueRotation(probesOf)
   const isWaitingGroup = (name: StoredQueue): boolean =>
     limits?.waits.has(name) === true && hasGroup(name)
   const isCrowded = (name: StoredQueue): boolean =>
@@ -112,8 +112,13 @@ export function createDueQueues(
       return true
     }
     const missing = added.filter((probe) => !known.includes(probe))
-    if (missing.length > 0) dueNow.set(queue, [...known, ...missing])
-    return missing.length > 0
+    if (missing.length === 0) return false
+    dueNow.set(
+      queue,
+      [...known, ...missing].toSorted((a, b) => a - b),
+    )
+    rotation.add(queue, false)
+    return true
   }
 
   function addLater(queue: StoredQueue, due: number): boolean {
@@ -185,7 +190,7 @@ export function createDueQueues(
     const max = Math.min(useful, budget.queues) + groups.lastMissed
     const found = new Set<StoredQueue>()
     let probeCount = 0
-    for (const name of groups.inOrder()) {
+    for (const name of groups.inOrder((where) => mayProbe(queue, where))) {
       if (found.size >= max || probeCount >= budget.probes) break
       const where = probesOf(name)
       // It comes back when its wait ends, so that many waiting groups cost nothing.
@@ -235,8 +240,8 @@ export function createDueQueues(
           busy.delete(queue)
           busy.add(queue)
         }
-        if (!dueNow.has(queue)) rotation.add(queue, false)
         dueNow.set(queue, left)
+        rotation.add(queue, false)
       }
     },
     emptied,

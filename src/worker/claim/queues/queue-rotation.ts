@@ -1,5 +1,7 @@
 import { hasGroup, queueOf } from '../../../core/stored-queue.ts'
 import type { StoredQueue } from '../../../core/stored-queue.ts'
+import { GroupRing } from './group-ring.ts'
+import type { Groups } from './group-ring.ts'
 
 /**
  * The order in which queues with due jobs take turns, and the groups within each. A queue has one turn, however many
@@ -9,7 +11,7 @@ import type { StoredQueue } from '../../../core/stored-queue.ts'
  * claim.
  */
 export interface QueueRotation {
-  /** It goes to the end, unless it is there already. `isNew`: it had no due jobs. */
+  /** It goes to the end, unless it is there already. Also to be called when its probes change. `isNew`: it had no due jobs. */
   add(name: StoredQueue, isNew: boolean): void
   remove(name: StoredQueue): void
   /** After a claim. `served` have returned jobs, and `missed` had none to return. Both go to the end. */
@@ -18,35 +20,9 @@ export interface QueueRotation {
   readonly queues: ReadonlyMap<string, Groups | null>
 }
 
-export interface Groups {
-  /** In the order of their turns. A name may come twice. */
-  inOrder(): Iterable<StoredQueue>
-  readonly size: number
-  /** How many returned jobs in the last claim that took any. */
-  readonly lastServed: number
-  /** How many had none to return in the last claim. */
-  readonly lastMissed: number
-}
-
-class GroupRing implements Groups {
-  readonly all = new Set<StoredQueue>()
-  /** Those that have returned no job since they became due. */
-  readonly unserved = new Set<StoredQueue>()
-  areUnservedFirst = true
-  lastServed = 0
-  lastMissed = 0
-
-  get size(): number {
-    return this.all.size
-  }
-
-  *inOrder(): Iterable<StoredQueue> {
-    if (this.areUnservedFirst) yield* this.unserved
-    yield* this.all
-  }
-}
-
-export function createQueueRotation(): QueueRotation {
+export function createQueueRotation(
+  probesOf: (name: StoredQueue) => readonly number[],
+): QueueRotation {
   const queues = new Map<string, GroupRing | null>()
 
   function add(name: StoredQueue, isNew: boolean): void {
@@ -57,9 +33,9 @@ export function createQueueRotation(): QueueRotation {
       return
     }
     const ring = known ?? new GroupRing()
-    if (known === null) ring.all.add(queue)
+    if (known === null) ring.set(queue, probesOf(queue))
     queues.set(queue, ring)
-    ring.all.add(name)
+    ring.set(name, probesOf(name))
     if (isNew) ring.unserved.add(name)
   }
 
@@ -69,7 +45,7 @@ export function createQueueRotation(): QueueRotation {
     if (ring === undefined) return null
     queues.delete(queue)
     queues.set(queue, ring)
-    if (ring?.all.delete(name) === true) ring.all.add(name)
+    ring?.moveToEnd(name)
     return ring
   }
 
@@ -98,9 +74,8 @@ export function createQueueRotation(): QueueRotation {
     remove(name) {
       const queue = queueOf(name)
       const ring = queues.get(queue)
-      ring?.all.delete(name)
-      ring?.unserved.delete(name)
-      if (ring === null ? name === queue : ring?.all.size === 0) queues.delete(queue)
+      ring?.delete(name)
+      if (ring === null ? name === queue : ring?.size === 0) queues.delete(queue)
     },
     record,
     queues,
