@@ -1,8 +1,9 @@
 import type { Clock } from '../../../core/time/clock.ts'
 import { createDueTimes } from './due-times.ts'
+import { hasGroup, queueOf } from '../../../core/stored-queue.ts'
 import type { StoredQueue } from '../../../core/stored-queue.ts'
 import { createQueueRotation } from './queue-rotation.ts'
-import type { Groups } from './queue-rotation.ts'
+import type { Groups } from './group-ring.ts'
 import type { LimitedQueues } from '../limits/limited-queues.ts'
 import type { LimitWaits } from '../limits/limit-waits.ts'
 
@@ -44,7 +45,7 @@ export interface DueQueues {
   takeEmptied(limit: number): readonly StoredQueue[]
   /** Puts them back after that query failed. */
   restoreEmptied(emptied: readonly StoredQueue[]): void
-  /** The queues that returned jobs and may have more. */
+  /** The queues that returned jobs and may have more, in the order of their next turns. */
   readonly busy: ReadonlySet<StoredQueue>
   /** The few queues that returned jobs last, the latest at the end. */
   readonly recent: ReadonlySet<StoredQueue>
@@ -71,6 +72,9 @@ export interface QueueResult {
 
 const MAX_RECENT = 10
 const MIN_LIMITED_GROUPS = 10
+// A worker whose slots stay full would remember every group that others serve meanwhile. Beyond this number in one
+// queue, only a search adds groups.
+const MAX_ANNOUNCED_GROUPS = 50_000
 
 export function createDueQueues(
   clock: Pick<Clock, 'now'>,
@@ -85,28 +89,42 @@ export function createDueQueues(
   const emptied = new Set<StoredQueue>()
   const busy = new Set<StoredQueue>()
   const recent = new Set<StoredQueue>()
-  const rotation = createQueueRotation()
   let addedSinceScan = new Set<StoredQueue>()
+
+  const probesOf = (queue: StoredQueue): readonly number[] => dueNow.get(queue) ?? all
+  const rotation = createQueueRotation(probesOf)
+  const isWaitingGroup = (name: StoredQueue): boolean =>
+    limits?.waits.has(name) === true && hasGroup(name)
+  const isCrowded = (name: StoredQueue): boolean =>
+    hasGroup(name) && (rotation.queues.get(queueOf(name))?.size ?? 0) >= MAX_ANNOUNCED_GROUPS
 
   limits?.waits.watch((queue) => {
     if (dueNow.has(queue)) rotation.add(queue, false)
   })
 
   function addDue(queue: StoredQueue, added: readonly number[]): boolean {
-    addedSinceScan.add(queue)
     const known = dueNow.get(queue)
+    if (known === undefined && added === all && isCrowded(queue)) return false
+    addedSinceScan.add(queue)
     if (known === undefined) {
       dueNow.set(queue, added)
       rotation.add(queue, true)
       return true
     }
     const missing = added.filter((probe) => !known.includes(probe))
-    if (missing.length > 0) dueNow.set(queue, [...known, ...missing])
-    return missing.length > 0
+    if (missing.length === 0) return false
+    dueNow.set(
+      queue,
+      [...known, ...missing].toSorted((a, b) => a - b),
+    )
+    rotation.add(queue, false)
+    return true
   }
 
   function addLater(queue: StoredQueue, due: number): boolean {
     if (due === Number.POSITIVE_INFINITY || (dueLater.get(queue) ?? due + 1) <= due) return false
+    // A worker that does not claim must not collect these either.
+    if (dueLater.size >= MAX_ANNOUNCED_GROUPS) promoteDue()
     dueLater.set(queue, due)
     byTime.add(due, queue)
     return true
@@ -149,7 +167,7 @@ export function createDueQueues(
         if (names.length > 0) return names
         continue
       }
-      const where = dueNow.get(queue) ?? all
+      const where = probesOf(queue)
       if (!mayProbe(queue, where)) continue
       if (isAlone) return [queue]
       found.push(queue)
@@ -168,13 +186,15 @@ export function createDueQueues(
       limits?.has(queue) === true
         ? Math.max(MIN_LIMITED_GROUPS, 2 * groups.lastServed)
         : budget.queues
+    // Many may be full, or have been emptied by other workers. Then the next claim probes more of them.
+    const max = Math.min(useful, budget.queues) + groups.lastMissed
     const found = new Set<StoredQueue>()
     let probeCount = 0
-    for (const name of groups.inOrder()) {
-      if (found.size >= Math.min(useful, budget.queues) || probeCount >= budget.probes) break
-      const where = dueNow.get(name) ?? all
+    for (const name of groups.inOrder((where) => mayProbe(queue, where))) {
+      if (found.size >= max || probeCount >= budget.probes) break
+      const where = probesOf(name)
       // It comes back when its wait ends, so that many waiting groups cost nothing.
-      if (name !== queue && limits?.waits.has(name) === true) rotation.remove(name)
+      if (isWaitingGroup(name)) rotation.remove(name)
       else if (!found.has(name) && mayProbe(name, where)) {
         found.add(name)
         probeCount += where.length
@@ -193,26 +213,35 @@ export function createDueQueues(
     get queueCount() {
       return rotation.queues.size
     },
-    probesOf: (queue) => dueNow.get(queue) ?? all,
+    probesOf,
     beginScan() {
       addedSinceScan = new Set()
     },
     scanned(results) {
-      // A queue goes to the end only if it returned jobs. Otherwise it keeps its turn.
-      rotation.served(
-        [...results].flatMap(([queue, { returnedJobs }]) => (returnedJobs ? [queue] : [])),
-      )
+      const served: StoredQueue[] = []
+      const missed: StoredQueue[] = []
+      // One that the claim did not reach keeps its turn. One without jobs must not: if it is announced during every
+      // claim, queues that need a claim of their own would never get one.
+      for (const [queue, { returnedJobs, empty }] of results) {
+        if (returnedJobs) served.push(queue)
+        else if (isWaitingGroup(queue) || probesOf(queue).every((probe) => empty.has(probe)))
+          missed.push(queue)
+      }
+      rotation.record(served, missed)
       for (const [queue, { returnedJobs, empty }] of results) {
         if (returnedJobs) remember(queue)
-        const known = dueNow.get(queue) ?? all
+        const known = probesOf(queue)
         const left = addedSinceScan.has(queue) ? known : known.filter((probe) => !empty.has(probe))
         if (left.length === 0) {
           removeEmpty(queue)
           continue
         }
-        if (returnedJobs) busy.add(queue)
-        if (!dueNow.has(queue)) rotation.add(queue, false)
+        if (returnedJobs) {
+          busy.delete(queue)
+          busy.add(queue)
+        }
         dueNow.set(queue, left)
+        rotation.add(queue, false)
       }
     },
     emptied,

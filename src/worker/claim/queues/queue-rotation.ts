@@ -1,5 +1,7 @@
 import { hasGroup, queueOf } from '../../../core/stored-queue.ts'
 import type { StoredQueue } from '../../../core/stored-queue.ts'
+import { GroupRing } from './group-ring.ts'
+import type { Groups } from './group-ring.ts'
 
 /**
  * The order in which queues with due jobs take turns, and the groups within each. A queue has one turn, however many
@@ -9,36 +11,18 @@ import type { StoredQueue } from '../../../core/stored-queue.ts'
  * claim.
  */
 export interface QueueRotation {
-  /** It goes to the end, unless it is there already. `isNew`: it had no due jobs. */
+  /** It goes to the end, unless it is there already. Also to be called when its probes change. `isNew`: it had no due jobs. */
   add(name: StoredQueue, isNew: boolean): void
   remove(name: StoredQueue): void
-  /** These have returned jobs, and go to the end. */
-  served(names: readonly StoredQueue[]): void
+  /** After a claim. `served` have returned jobs, and `missed` had none to return. Both go to the end. */
+  record(served: readonly StoredQueue[], missed: readonly StoredQueue[]): void
   /** The queues in the order of their turns. Null for one without groups. */
   readonly queues: ReadonlyMap<string, Groups | null>
 }
 
-export interface Groups {
-  /** In the order of their turns. A name may come twice. */
-  inOrder(): Iterable<StoredQueue>
-  /** How many returned jobs in the last claim that took any. */
-  readonly lastServed: number
-}
-
-class GroupRing implements Groups {
-  readonly all = new Set<StoredQueue>()
-  /** Those that have returned no job since they became due. */
-  readonly unserved = new Set<StoredQueue>()
-  areUnservedFirst = true
-  lastServed = 0;
-
-  *inOrder(): Iterable<StoredQueue> {
-    if (this.areUnservedFirst) yield* this.unserved
-    yield* this.all
-  }
-}
-
-export function createQueueRotation(): QueueRotation {
+export function createQueueRotation(
+  probesOf: (name: StoredQueue) => readonly number[],
+): QueueRotation {
   const queues = new Map<string, GroupRing | null>()
 
   function add(name: StoredQueue, isNew: boolean): void {
@@ -49,28 +33,39 @@ export function createQueueRotation(): QueueRotation {
       return
     }
     const ring = known ?? new GroupRing()
-    if (known === null) ring.all.add(queue)
+    if (known === null) ring.set(queue, probesOf(queue))
     queues.set(queue, ring)
-    ring.all.add(name)
+    ring.set(name, probesOf(name))
     if (isNew) ring.unserved.add(name)
   }
 
-  function served(names: readonly StoredQueue[]): void {
-    const rings = new Set<GroupRing>()
-    for (const name of names) {
-      const queue = queueOf(name)
-      const ring = queues.get(queue)
-      if (ring === undefined) continue
-      queues.delete(queue)
-      queues.set(queue, ring)
+  function moveToEnd(name: StoredQueue): GroupRing | null {
+    const queue = queueOf(name)
+    const ring = queues.get(queue)
+    if (ring === undefined) return null
+    queues.delete(queue)
+    queues.set(queue, ring)
+    ring?.moveToEnd(name)
+    return ring
+  }
+
+  // A claim for groups has only one queue.
+  function record(served: readonly StoredQueue[], missed: readonly StoredQueue[]): void {
+    for (const name of missed) {
+      const ring = moveToEnd(name)
       if (ring === null) continue
-      if (!rings.has(ring)) {
-        rings.add(ring)
-        ring.lastServed = names.length
+      ring.lastMissed = missed.length
+      if (ring.unserved.delete(name)) ring.unserved.add(name)
+    }
+    for (const name of served) {
+      const ring = moveToEnd(name)
+      if (ring === null) continue
+      if (name === served[0]) {
+        ring.lastServed = served.length
+        ring.lastMissed = missed.length
         ring.areUnservedFirst = !(ring.areUnservedFirst && ring.unserved.has(name))
       }
       ring.unserved.delete(name)
-      if (ring.all.delete(name)) ring.all.add(name)
     }
   }
 
@@ -79,11 +74,10 @@ export function createQueueRotation(): QueueRotation {
     remove(name) {
       const queue = queueOf(name)
       const ring = queues.get(queue)
-      ring?.all.delete(name)
-      ring?.unserved.delete(name)
-      if (ring === null ? name === queue : ring?.all.size === 0) queues.delete(queue)
+      ring?.delete(name)
+      if (ring === null ? name === queue : ring?.size === 0) queues.delete(queue)
     },
-    served,
+    record,
     queues,
   }
 }
