@@ -61,7 +61,7 @@ comment on index millrace.limit_usage_pkey is 'queue_capacity finds the newest r
 -- miss the leases of the claim that held the lock before.
 create function millrace.queue_capacity(of_queue text, names text[], at_instant timestamptz, takes_lock boolean)
 returns table (
-  queue text, running int, concurrency int, tokens float8, tokens_per_ms float8, bucket_size float8, held_until timestamptz,
+  place int, queue text, running int, concurrency int, tokens float8, tokens_per_ms float8, bucket_size float8, held_until timestamptz,
   first_lease_end timestamptz
 )
 language plpgsql volatile rows 10
@@ -100,7 +100,7 @@ begin
     ) c
   )
   select
-    n.name,
+    n.place::int - 1, n.name,
     coalesce(case when n.name = of_queue then total.runs else (total.by_name ->> n.name)::int end, 0),
     x.concurrency,
     -- least() ignores null: without a row the bucket is full, and without a rate it is infinite. A row from the
@@ -110,7 +110,7 @@ begin
       then used.tokens + date_part('epoch', at_instant - used.counted_at) * 1000 * x.per_ms
     end),
     x.per_ms, x.size, case when own.held_until > at_instant then own.held_until end, total.first_end
-  from unnest(names) n (name)
+  from unnest(names) with ordinality n (name, place)
   cross join total
   left join lateral (select l.override, l.held_until from millrace.queue_limits l where l.queue = n.name limit 1) own on true
   cross join lateral (

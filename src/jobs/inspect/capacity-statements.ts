@@ -11,8 +11,12 @@ export const freeSlots = (c: string): string =>
 export const startable = (c: string, withinMs = 0): string => {
   const tokens =
     withinMs === 0 ? `${c}.tokens` : `${c}.tokens + coalesce(${c}.tokens_per_ms, 0) * ${withinMs}`
+  const isHeld =
+    withinMs === 0
+      ? `${c}.held_until is not null`
+      : `${c}.held_until > $now::text::timestamptz + interval '${withinMs} ms'`
   return `case
-      when ${c}.held_until > $now::text::timestamptz + interval '${withinMs} ms' then 0
+      when ${isHeld} then 0
       else greatest(0, least(${freeSlots(c)}, floor(${tokens} + ${TOKEN_TOLERANCE})))::int
     end`
 }
@@ -22,5 +26,5 @@ export const untilToken = (c: string, tokens = `${c}.tokens`): string =>
   `ceil((1 - ${TOKEN_TOLERANCE} / 2 - ${tokens}) / ${c}.tokens_per_ms)`
 
 /** Milliseconds until neither the rate nor a hold keeps a job from starting. */
-export const untilStart = (c: string, tokens?: string): string =>
-  `greatest(0, ${untilToken(c, tokens)}, ceil(date_part('epoch', ${c}.held_until - $now::text::timestamptz) * 1000))`
+export const untilStart = (c: string, tokens?: string, now = '$now::text::timestamptz'): string =>
+  `greatest(0, ${untilToken(c, tokens)}, ceil(date_part('epoch', ${c}.held_until - ${now}) * 1000))`

@@ -9,6 +9,7 @@ import { hasTimeLeft } from '../run/waiting-runs.ts'
 import { createBatchCall } from './batch-call.ts'
 import { sizeAfter } from './batch-handler.ts'
 import type { BatchSettings } from './batch-handler.ts'
+import { MAX_LIMITED_CLAIM_SIZE } from '../claim/limits/group-shares.ts'
 
 /**
  * The batches of one kind. A batch takes one slot from its first job on, and its jobs take none. It is `forming` until it
@@ -54,8 +55,6 @@ interface OpenBatch {
 
 // Jobs that have failed need more slots than their claim expected. Other workers may have some.
 const MAX_SLOT_WAIT_MS = 2_000
-// The claim of a limited queue is this small, and its groups take turns. More groups would get half-empty batches.
-const MAX_LIMITED_SHARES = 200
 
 export function createBatches(options: BatchesOptions): Batches {
   const { clock, settings, slots, isStepped } = options
@@ -187,7 +186,8 @@ export function createBatches(options: BatchesOptions): Batches {
 
   function sharesOf(names: readonly StoredQueue[]): ReadonlyMap<StoredQueue, number> {
     const shares = new Map<StoredQueue, number>()
-    const maxJobs = names.some(options.isLimited) ? MAX_LIMITED_SHARES : MAX_CLAIM_SIZE
+    // The groups of a limited queue take turns within its small claim. More groups would get half-empty batches.
+    const maxJobs = names.some(options.isLimited) ? MAX_LIMITED_CLAIM_SIZE : MAX_CLAIM_SIZE
     let left = Math.min(freeSlots(), Math.max(1, Math.floor(maxJobs / expectedSize)))
     for (const name of names) {
       const batch = forming.get(keyOf(name, expectedSize))

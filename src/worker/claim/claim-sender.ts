@@ -121,12 +121,12 @@ export function createClaimSender(options: ClaimSenderOptions): ClaimSender {
         return { ...row, ...rest }
       })
       const states: readonly LimitState[] = JSON.parse(response?.states ?? '[]')
-      const reports = states.map(([index, isFull, waitMs, slackMs, isCut]) => ({
+      const reports = states.map(([index, isFull, waitMs, slackMs, left]) => ({
         queue: names[index] ?? queue,
         isFull,
         waitMs,
         slackMs,
-        isCut,
+        left,
       }))
       return { jobs, reports }
     },

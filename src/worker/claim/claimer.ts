@@ -25,8 +25,16 @@ import type { QueueFinder, ScanResult } from './queues/queue-finder.ts'
 import type { ServedQueues } from './queues/served-queues.ts'
 import { createRescans } from './rescans.ts'
 import type { ScanPositions } from './scan-positions.ts'
-import { isCutByCaps, lowerPositions, recordPeek, recordScan } from './scan-progress.ts'
+import {
+  isCutByCaps,
+  lowerPositions,
+  recordPeek,
+  recordScan,
+  recordLimitedScan,
+} from './scan-progress.ts'
 import type { ClaimSlots } from './slots.ts'
+import { createGroupShares, MAX_LIMITED_CLAIM_SIZE } from './limits/group-shares.ts'
+import type { JobsLeft } from './limits/limit-statements.ts'
 
 export interface ClaimerOptions {
   readonly worker: string
@@ -60,8 +68,6 @@ export interface ClaimerOptions {
 
 // If the response is lost, all jobs of the claim have to be returned.
 export const MAX_CLAIM_SIZE = 1_000
-// Other workers wait for the lock of the queue meanwhile.
-const MAX_LIMITED_CLAIM_SIZE = 200
 const PEEK_INTERVAL_MS = 1_000
 // A rescan also finds jobs for which there is no free slot at the moment.
 const ROOM_FOR_ALL: Room = { freeOfKind: () => MAX_CLAIM_SIZE, freeOfQueue: () => MAX_CLAIM_SIZE }
@@ -69,6 +75,7 @@ const ROOM_FOR_ALL: Room = { freeOfKind: () => MAX_CLAIM_SIZE, freeOfQueue: () =
 export function createClaimer(options: ClaimerOptions): QueueClaimer {
   const { clock, space, served, limits, slots, positions, lostClaims, ratio } = options
   const priorities = createPriorities()
+  const groupShares = createGroupShares()
   const rescans = createRescans(clock, options.isListening)
   const sender = options.sender ?? createClaimSender(options)
   const room = withinLimits(withoutPaused(slots))
@@ -106,7 +113,8 @@ export function createClaimer(options: ClaimerOptions): QueueClaimer {
     // the plan. Those that arrive later lower the positions that this scan will set.
     const free = Math.min(MAX_CLAIM_SIZE, slots.free())
     const found =
-      queueFinder?.next(free, room) ?? space.queues.filter((queue) => only?.has(queue) !== false)
+      queueFinder?.next(free, room, (queue) => groupsToProbe(queue, free)) ??
+      space.queues.filter((queue) => only?.has(queue) !== false)
     batchShares = slots.sharesOf?.(found)
     const names = batchShares === undefined ? found : [...batchShares.keys()]
     if (limits === undefined || !names.some(limits.has)) return claimUnlimited(names, free)
@@ -169,7 +177,7 @@ export function createClaimer(options: ClaimerOptions): QueueClaimer {
     }: { readonly queue: string; readonly names: readonly StoredQueue[]; readonly free: number },
   ): Promise<Claim> {
     const isCapped = slots.caps.watchFull()
-    const limit = Math.min(MAX_LIMITED_CLAIM_SIZE, free, room.freeOfQueue(queue))
+    const limit = limitedSize(queue, free)
     const plan = { ...planOf(names, limit, shareOf(limit, names)), mustCount: true }
     if (plan.rows.length === 0) return { jobs: [], hasMore: false, isCapped }
     const bounds = beginScan(limit)
@@ -177,26 +185,29 @@ export function createClaimer(options: ClaimerOptions): QueueClaimer {
     const { jobs, reports } = await sender.sendLimited(plan, { ...bounds, queue })
     waits.record(queue, { reports, jobs: jobs.length })
     if (jobs.length > 0) slots.noteClaim(false)
+    groupShares.record(queue, { jobs, reports })
+    const leftByName = new Map(reports.map((each) => [each.queue, each.left]))
     // Without the lock it has probed nothing.
-    const limited = new Set(
-      reports.length === 0 ? names : reports.flatMap((each) => (each.isCut ? [each.queue] : [])),
-    )
-    const left: ProbeRow[] = []
-    recordScan(plan, jobs, {
-      space,
-      positions,
-      now: bounds.dueBefore,
-      limit: Number.POSITIVE_INFINITY,
-      left,
-      limited,
-    })
+    const leftIn = (name: StoredQueue): JobsLeft => leftByName.get(name) ?? 'any'
+    const left = recordLimitedScan(plan, jobs, { space, positions, now: bounds.dueBefore, leftIn })
     queueFinder?.scanned(plan, jobs, left)
     priorities.count(jobs)
-    if (plan.rotated !== null && !limited.has(plan.rotated.queue))
+    if (plan.rotated !== null && leftIn(plan.rotated.queue) === 'none')
       forgetEmpty(plan, jobs, priorities)
     hadMore = left.length > 0 || plan.rotated !== null
     const hasMore = queueFinder?.hasNext(room) ?? false
-    return { jobs: interleave(jobs), hasMore, isCapped, isLimited: true, isImmediate: true }
+    return { jobs: interleave(jobs), hasMore, isCapped, isLimited: true }
+  }
+
+  function limitedSize(queue: string, free: number): number {
+    return Math.min(MAX_LIMITED_CLAIM_SIZE, free, room.freeOfQueue(queue))
+  }
+
+  function groupsToProbe(queue: string, free: number): number {
+    return groupShares.groupsFor(queue, {
+      size: limitedSize(queue, free),
+      areRunsShort: slots.free() > slots.idle,
+    })
   }
 
   function beginScan(max: number): ClaimBounds {

@@ -55,12 +55,21 @@ export const RANGES = `json_to_recordset($probes::text::json) as g(
  */
 export const HAS_GROUPS: string = `exists (select from (select distinct queue from ranges) g where ${hasGroups('g.queue')})`
 
+interface ProbeVariant {
+  readonly ranges?: string
+  /** The start of the condition, to skip the lookup. */
+  readonly unless?: string
+}
+
 /**
  * Reads the parameters of `probe-params.ts`. `p` has a row for each probe, but only in the priorities that have
  * a job `r` of any kind with the condition. So an empty priority costs one index lookup, however many lanes
  * there are. The order is that of the probes if there is one lane.
  */
-export const probesWhere = (condition: string, ranges = `select * from ${RANGES}`): string => `
+export const probesWhere = (
+  condition: string,
+  { ranges = `select * from ${RANGES}`, unless = '' }: ProbeVariant = {},
+): string => `
 lanes as materialized (
   select lane, kinds, max as lane_most
   from json_to_recordset($lanes::text::json) as l(lane int, kinds text[], max int)
@@ -75,7 +84,7 @@ p as materialized (
   from ranges g
   cross join lateral unnest(g.levels) as level
   join lanes l on g.lanes is null or l.lane = any (g.lanes)
-  where (
+  where ${unless}(
     select 1
     from millrace.ready r
     where r.queue = g.queue and r.priority = level and ${condition}
@@ -85,11 +94,15 @@ p as materialized (
 )`
 
 /** For probes that read from their marks up to this parameter. */
-export const probesDueBy = (time: string, ranges?: string): string =>
+export const probesDueBy = (time: string, variant?: ProbeVariant): string =>
   probesWhere(
     `(r.due_at, r.job_id) >= (g.mark_due, g.mark_id) and r.due_at <= ${time}::text::timestamptz`,
-    ranges,
+    variant,
   )
+
+/** For claims of many groups. With one lane the lookup would only repeat the probe, for each group. */
+export const probesOfRanges = (ranges: string): string =>
+  probesDueBy('$due_before', { ranges, unless: '(select count(*) from lanes) = 1 or ' })
 
 export const PROBES: string = probesDueBy('$due_before')
 

@@ -7,6 +7,7 @@ import { queuesServed } from './queue-turns.ts'
 import type { ScanPositions } from './scan-positions.ts'
 import type { StoredQueue } from '../../core/stored-queue.ts'
 import { storedText } from '../../core/stored-queue.ts'
+import type { JobsLeft } from './limits/limit-statements.ts'
 
 /**
  * Moves the scan positions as far as a claim has read. `claimed` must be in order. `now` is the
@@ -26,8 +27,6 @@ export function recordScan(
     readonly limit: number
     /** Collects the probes that may have more due jobs, if the caller needs them. */
     readonly left?: ProbeRow[] | null
-    /** The queues and groups whose limits may have left due jobs. */
-    readonly limited?: ReadonlySet<StoredQueue>
   },
 ): void {
   const taken = groupByProbe(claimed, state.space.lanes)
@@ -47,9 +46,7 @@ export function recordScan(
     // Once a claim is full, the probes that follow are not made. In a claim that counts all probes are
     // made, but the lanes of a priority take turns, so being full tells nothing about any of them.
     const exhausted = plan.mustCount
-      ? rows.length < row.most &&
-        (isPassed(row) ||
-          (row.turn < cutFromTurn && !isCut(row) && state.limited?.has(row.queue) !== true))
+      ? rows.length < row.most && (isPassed(row) || (row.turn < cutFromTurn && !isCut(row)))
       : pulled < state.limit && rows.length < row.most
     if (!exhausted) state.left?.push(row)
     state.positions.scanned(
@@ -61,6 +58,40 @@ export function recordScan(
       },
     )
   }
+}
+
+/** The same for the claim of a limited queue, which has made all probes that its limits allowed. */
+export function recordLimitedScan(
+  plan: ClaimPlan,
+  claimed: readonly ClaimedRow[],
+  state: {
+    readonly space: ProbeSpace
+    readonly positions: ScanPositions
+    readonly now: number
+    readonly leftIn: (queue: StoredQueue) => JobsLeft
+  },
+): readonly ProbeRow[] {
+  const taken = groupByProbe(claimed, state.space.lanes)
+  // Only needed for a group with several probes.
+  let isPassed: ReturnType<typeof passedBy> | undefined
+  return plan.rows.filter((row) => {
+    const rows = taken.get(probeKey(row.queue, row.level, row.lane)) ?? []
+    const last = rows.at(-1)
+    const left = state.leftIn(row.queue)
+    const exhausted =
+      last === undefined
+        ? left !== 'any' || (isPassed ??= passedBy(plan, taken))(row)
+        : left === 'none' && rows.length < row.most
+    state.positions.scanned(
+      { queue: row.queue, level: row.level, lane: state.space.lanes[row.lane]?.key ?? '' },
+      {
+        last: last === undefined ? undefined : { due: last.due_at, id: last.job_id },
+        exhausted,
+        now: state.now,
+      },
+    )
+    return !exhausted
+  })
 }
 
 function never(): boolean {

@@ -9,7 +9,7 @@ import {
 } from '../../../jobs/inspect/capacity-statements.ts'
 import { bodiesOf, LEASE, responseFrom, take } from '../claim-statements.ts'
 import type { ClaimDefaultParams, ClaimResponse } from '../claim-statements.ts'
-import { probesDueBy, RANGES, RANKED_UNDER_LOCK } from '../due-rows.ts'
+import { probesOfRanges, RANGES, RANKED_UNDER_LOCK } from '../due-rows.ts'
 import type { ProbeParams } from '../due-rows.ts'
 
 /** A queue or a group after a claim. */
@@ -21,9 +21,11 @@ export type LimitState = readonly [
   waitMs: number,
   /** How late the next claim may be without losing tokens. */
   slackMs: number,
-  /** Its limits, or the size of the claim, may have left due jobs. */
-  isCut: boolean,
+  left: JobsLeft,
 ]
+
+/** Where limits, or the size of the claim, may have left due jobs: in no probe, in those that returned jobs, or in any. */
+export type JobsLeft = 'none' | 'some' | 'any'
 
 export interface LimitedResponse extends Omit<ClaimResponse, 'is_truncated'> {
   /** False: only `ids` is set, and `read_claimed_jobs` has the rest. */
@@ -82,7 +84,7 @@ of_queue as materialized (
 ),
 capacity as materialized (
   select c.*, least(c.most, (select most from of_queue)) as allowed from counted c
-),${probesDueBy('$due_before', ALLOWED_RANGES)},${RANKED_UNDER_LOCK},
+),${probesOfRanges(ALLOWED_RANGES)},${RANKED_UNDER_LOCK},
 with_cost as materialized (
   select f.tid, f.job_id, f.queue, f.turn, f.place_in_queue, c.tokens, ${COST} as cost
   from in_queues f
@@ -115,7 +117,7 @@ remaining as materialized (
     c.*,
     case when c.queue = $queue::text then t.taken else coalesce(s.taken, 0) end as taken,
     c.tokens - case when c.queue = $queue::text then t.cost else coalesce(s.cost, 0) end as tokens_left,
-    coalesce(s.found, 0) >= c.allowed or coalesce(s.found > s.taken, false) as is_cut
+    case when c.allowed = 0 or s.found > s.taken then 'any' when s.found >= c.allowed then 'some' else 'none' end as jobs_left
   from capacity c
   left join sums s on s.queue = c.queue
   cross join (select coalesce(sum(taken), 0) as taken, coalesce(sum(cost), 0) as cost from sums) t
@@ -136,8 +138,8 @@ select
   size.is_whole,
   (
     select json_agg(json_build_array(
-      array_position((select $names::text::text[]), c.queue) - 1, c.taken >= ${freeSlots('c')}, ${untilStart('c', 'c.tokens_left')},
-      coalesce(floor((c.bucket_size - 1) / c.tokens_per_ms), 0), c.is_cut
+      c.place, c.taken >= ${freeSlots('c')}, ${untilStart('c', 'c.tokens_left', NOW)}::int8,
+      coalesce((c.bucket_size - 1) / c.tokens_per_ms, 0)::int8, c.jobs_left
     ))::text
     from remaining c
   ) as states

@@ -2,6 +2,7 @@ import { hasGroup, queueOf } from '../../../core/stored-queue.ts'
 import type { StoredQueue } from '../../../core/stored-queue.ts'
 import type { Clock } from '../../../core/time/clock.ts'
 import { createDueTimes } from '../queues/due-times.ts'
+import type { JobsLeft } from './limit-statements.ts'
 
 /**
  * The limited queues and groups from which a claim would take nothing now. One that has used up its rate, or is on
@@ -38,7 +39,7 @@ export interface LimitReport {
   readonly isFull: boolean
   readonly waitMs: number
   readonly slackMs: number
-  readonly isCut: boolean
+  readonly left: JobsLeft
 }
 
 export interface LimitWaitsOptions {
@@ -132,7 +133,7 @@ export function createLimitWaits({ clock, random, onElapsed }: LimitWaitsOptions
         // A wait that `add` has set meanwhile stays.
         if (waits.has(name)) continue
         // A group without due jobs is forgotten. There may be one for each order.
-        if (waitMs > 0 && (report.isCut || !hasGroup(name)))
+        if (waitMs > 0 && (report.left !== 'none' || !hasGroup(name)))
           set(
             name,
             Math.max(backoffMs, waitMs + jitter * Math.min(MAX_JITTER_MS, report.slackMs / 2)),

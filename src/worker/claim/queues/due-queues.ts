@@ -62,6 +62,8 @@ export type KnownLimits = Pick<LimitedQueues, 'has'> & {
 export interface ClaimBudget {
   readonly queues: number
   readonly probes: number
+  /** How many groups of a limited queue, at most. */
+  readonly limitedGroups?: ((queue: string) => number) | undefined
 }
 
 export interface QueueResult {
@@ -184,7 +186,10 @@ export function createDueQueues(
     // A limit may allow far fewer jobs than there are free slots, and each probed group costs a row lock.
     const useful =
       limits?.has(queue) === true
-        ? Math.max(MIN_LIMITED_GROUPS, 2 * groups.lastServed)
+        ? Math.min(
+            Math.max(MIN_LIMITED_GROUPS, 2 * groups.lastServed),
+            budget.limitedGroups?.(queue) ?? budget.queues,
+          )
         : budget.queues
     // Many may be full, or have been emptied by other workers. Then the next claim probes more of them.
     const max = Math.min(useful, budget.queues) + groups.lastMissed

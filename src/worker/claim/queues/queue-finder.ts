@@ -8,7 +8,7 @@ import { planClaim, PRIORITIES } from '../probes.ts'
 import type { ClaimPlan, ProbeSpace, Room } from '../probes.ts'
 import type { ScanPositions } from '../scan-positions.ts'
 import { createDueQueues, firstOf } from './due-queues.ts'
-import type { MayProbe, QueueResult, KnownLimits } from './due-queues.ts'
+import type { MayProbe, QueueResult, KnownLimits, ClaimBudget } from './due-queues.ts'
 import { nextDueByQueue, seekQueues } from './queue-statements.ts'
 import type { FoundJob, SearchStart } from './queue-statements.ts'
 import type { ServedQueues } from './served-queues.ts'
@@ -33,7 +33,11 @@ export interface QueueFinder {
    */
   refreshDueTimes(): Promise<void>
   /** The queues to probe in a claim of `limit` jobs, in the order of their turns. */
-  next(limit: number, room: Room): readonly StoredQueue[]
+  next(
+    limit: number,
+    room: Room,
+    limitedGroups?: ClaimBudget['limitedGroups'],
+  ): readonly StoredQueue[]
   /** How many queues may have due jobs. Groups do not count. */
   readonly queueCount: number
   /** Whether there may be due jobs. */
@@ -210,10 +214,10 @@ export function createQueueFinder(options: QueueFinderOptions): QueueFinder {
       await pollNamed()
       if (clock.elapsed() >= nextRefreshAt && due.emptied.size <= maxQueues) await queryEmptied()
     },
-    next(limit, room) {
+    next(limit, room, limitedGroups) {
       const isOpen = createProbeFilter(room)
       const queues = Math.max(MIN_QUEUES, limit)
-      const found = due.next({ queues, probes: MAX_PROBES }, isOpen)
+      const found = due.next({ queues, probes: MAX_PROBES, limitedGroups }, isOpen)
       if (found.length > 0 || options.isListening?.() !== false) return found
       // Without notifications the worker probes the queues that had jobs recently.
       return [...due.recent].filter(
