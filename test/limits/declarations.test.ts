@@ -11,6 +11,7 @@ import type { ManualFleet } from './fleet.ts'
 const input = typed<string>()
 const call = defineJob('call', { input, queue: 'api' })
 const nothing = (): undefined => undefined
+const declared = (limits: QueueLimits): unknown => expect.objectContaining({ declared: limits })
 const MINUTE_MS = 60_000
 
 /** Starts a worker for a kind with these limits, lets it run one job, and stops it. */
@@ -109,7 +110,7 @@ test(
   SLOW,
   async () => {
     await using t = await manualFleet()
-    const declared = (limits: QueueLimits): unknown => expect.objectContaining({ declared: limits })
+
     await deploy(t, 'billing', { concurrency: 5 })
     await deploy(t, 'search', { concurrency: 7 })
     await deploy(t, 'bystander')

@@ -8,6 +8,7 @@ import { startPglite } from '../support/pglite.ts'
 import { runSql } from '../support/sql.ts'
 import { until } from '../support/until.ts'
 import { overlap, range, SLOW } from './fleet.ts'
+import type { Overlap } from './fleet.ts'
 
 const sync = defineJob('sync', {
   input: typed<number>(),
@@ -15,8 +16,10 @@ const sync = defineJob('sync', {
   limits: { concurrency: 3, rate: { limit: 500, per: '1s' }, perGroup: { concurrency: 1 } },
 })
 
+const WITHIN_LIMITS = { peak: expect.toBeOneOf([1, 2, 3]), peakOfKey: 1 }
+
 /** Each client runs a worker. The first also enqueues, and gives the groups in the calls. */
-async function expectLimitsKept(mills: readonly [Mill, ...Mill[]]): Promise<void> {
+async function runJobs(mills: readonly [Mill, ...Mill[]]): Promise<Overlap> {
   const runs = overlap()
   const done = new Set<number>()
   for (const mill of mills)
@@ -35,14 +38,13 @@ async function expectLimitsKept(mills: readonly [Mill, ...Mill[]]): Promise<void
       { group: String(group) },
     )
   await until(() => done.size === 30)
-  expect(runs.peak).toBeLessThanOrEqual(3)
-  expect(runs.peakOfKey).toBe(1)
+  return runs
 }
 
 test('groups, limits and holds work on PGlite', SLOW, async () => {
   await using database = await startPglite()
   await using mill = await open(database, { migrate: 'auto', logger: false })
-  await expectLimitsKept([mill, mill])
+  expect(await runJobs([mill, mill])).toMatchObject(WITHIN_LIMITS)
 })
 
 test
@@ -55,7 +57,7 @@ test
     await using pooler = await startPgBouncer(database.url, { mode: 'transaction', settings })
     await using one = await open(pooler.url, { migrate: 'auto', logger: false })
     await using two = await open(pooler.url, { logger: false })
-    await expectLimitsKept([one, two])
+    expect(await runJobs([one, two])).toMatchObject(WITHIN_LIMITS)
     await Promise.all([one.close(), two.close()])
     const locks = `select from pg_locks l join pg_database d on d.oid = l.database where locktype = 'advisory' and datname = current_database()`
     expect(await runSql(database.url, locks)).toEqual([])

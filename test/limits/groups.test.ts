@@ -96,7 +96,7 @@ test.each([
     await until(() => started.length >= 80)
     const counted = started.slice(0, 80)
     for (const name of ['a', 'b', 'c', 'none'])
-      expect(Math.abs(occurrences(counted, name) - 20), name).toBeLessThanOrEqual(concurrency)
+      expect(Math.abs(occurrences(counted, name) - 20)).toBeLessThanOrEqual(concurrency)
   },
 )
 

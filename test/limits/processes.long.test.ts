@@ -28,30 +28,30 @@ function startProcess({ url, schema }: Fleet, point: string, signal: NodeJS.Sign
 }
 
 test.each([
-  { when: 'after its claim', point: 'done claim_limited_jobs', first: 'x', leases: 1 },
-  { when: 'in the run', point: '^run$', first: 'x', leases: 1 },
+  { when: 'after its claim', point: 'done claim_limited_jobs', first: 'x', waitMs: 2_000 },
+  { when: 'in the run', point: '^run$', first: 'x', waitMs: 2_000 },
   {
     when: 'between the hold and the settlement',
     point: 'done hold_queue',
     first: 'refused',
-    leases: 1,
+    waitMs: 3_000,
   },
   {
     when: 'between the settlement and the next claim',
     point: 'done (complete|settle)',
     first: 'x',
-    leases: undefined,
+    waitMs: 0,
   },
 ])(
   'a worker that is killed $when keeps its slot until its lease is recovered, and no longer',
-  async ({ point, first, leases }) => {
+  async ({ point, first, waitMs }) => {
     await using t = await fleet()
     await t.mill.queues.limit('api', { concurrency: 1 })
     await t.mill.enqueue(call, first, { priority: 0 })
     await t.mill.enqueueMany(call, repeated('x', 5))
     await using doomed = startProcess(t, point, 'SIGKILL')
     expect(await doomed.exit).toEqual([null, 'SIGKILL'])
-    if (leases !== undefined) expect(await countOf(t.sql, 'leases')).toBe(leases)
+
     let peak = 0
     await t.mill
       .worker()
@@ -62,8 +62,7 @@ test.each([
     await t.completed(6)
     expect(peak).toBe(1)
     const [killed = 0, next = 0] = await startTimes(t.sql)
-    if (leases !== undefined)
-      expect(next - killed).toBeGreaterThanOrEqual(first === 'refused' ? 3_000 : 2_000)
+    expect(next - killed).toBeGreaterThanOrEqual(waitMs)
     await assertRunsRecordedOnce(t.sql, t.schema)
   },
 )

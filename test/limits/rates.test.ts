@@ -75,6 +75,7 @@ test('a worker uses over 90 % of a rate of 128 a second', SLOW, async () => {
   await t.completed(1)
   await t.pass(1_000, 40)
   await t.completed(116)
+  expect(maxWithin(await startTimes(t.sql), 1_000)).toBeLessThanOrEqual(128)
 })
 
 test('a burst starts at once, and then the rate holds; an idle time saves no more than the burst', async () => {

@@ -26,6 +26,7 @@ test.each([PER_KEY, { concurrency: 1 }])(
       })
       .start()
     await t.completed(6)
+    expect(await countOf(t.sql, 'finished where failures > 0')).toBe(0)
   },
 )
 
@@ -48,6 +49,7 @@ test(
     await t.completed(1)
     await t.mill.enqueue(mixed, 'with a child')
     await t.completed(3)
+    expect(await t.mill.tryLock('report', { ttl: '1h' })).not.toBeNull()
   },
 )
 
