@@ -269,9 +269,9 @@ test(
   'cancels, reschedules and merges into another group meet claims: each token is one lease',
   SLOW,
   async () => {
-    await using t = await manualFleet()
+    await using t = await fleet()
     const other = await t.join()
-    const rate = { limit: 1_000, per: '1d', burst: 1_000 } as const
+    const rate = { limit: 100, per: '1d', burst: 100 } as const
     const save = defineJob('save', {
       input,
       queue: 'api',
@@ -281,7 +281,6 @@ test(
     for (const round of range(15)) {
       const keys = range(4).map((n) => `${round} ${n}`)
       const [cancelled, moved] = await t.mill.enqueueMany(save, keys, { group: 'a' })
-      t.clock.advance(1)
       const change = [
         () => other.jobs.cancel(cancelled?.id ?? ''),
         () => other.jobs.reschedule(moved?.id ?? '', { delay: '1h' }),
@@ -292,10 +291,10 @@ test(
         ...change.map((each) => each()),
       ])
     }
-    expect(await tokens(t.sql)).toBe(1_000 - (await countOf(t.sql, 'leases')))
+    expect(await tokens(t.sql)).toBe(100 - (await countOf(t.sql, 'leases')))
     for (const group of ['a', 'b'])
-      expect((await tokens(t.sql, joinQueue('api', group))) ?? 1_000).toBe(
-        1_000 -
+      expect((await tokens(t.sql, joinQueue('api', group))) ?? 100).toBe(
+        100 -
           (await countOf(t.sql, `all_jobs where state = 'running' and group_name = '${group}'`)),
       )
     await assertEachJobInOneTable(t.sql, t.schema)
