@@ -197,7 +197,8 @@ test.each([
     await t.passUntil(() => countOf(t.sql, `ready where reason = 'pause'`), 50)
     await t.mill.enqueue(child, 'passes', { group: 'other' })
     await t.mill.enqueue(child, 'is held', { group: 'acme' })
-    await t.completed(1)
+    // After the first hold of a queue the worker may wait a moment to count its leases.
+    await t.passUntil(() => countOf(t.sql, 'finished'), 5)
     await t.idle()
     expect(await countOf(t.sql, 'finished')).toBe(1)
     await t.passUntil(async () => (await countOf(t.sql, 'finished')) === 3, 2_500)
