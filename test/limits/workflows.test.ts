@@ -26,6 +26,7 @@ test.each([PER_KEY, { concurrency: 1 }])(
       })
       .start()
     await t.completed(6)
+    expect(await countOf(t.sql, 'finished where failures > 0')).toBe(0)
   },
 )
 
@@ -48,6 +49,7 @@ test(
     await t.completed(1)
     await t.mill.enqueue(mixed, 'with a child')
     await t.completed(3)
+    expect(await t.mill.tryLock('report', { ttl: '1h' })).not.toBeNull()
   },
 )
 
@@ -195,7 +197,8 @@ test.each([
     await t.passUntil(() => countOf(t.sql, `ready where reason = 'pause'`), 50)
     await t.mill.enqueue(child, 'passes', { group: 'other' })
     await t.mill.enqueue(child, 'is held', { group: 'acme' })
-    await t.completed(1)
+    // After the first hold of a queue the worker may wait a moment to count its leases.
+    await t.passUntil(() => countOf(t.sql, 'finished'), 5)
     await t.idle()
     expect(await countOf(t.sql, 'finished')).toBe(1)
     await t.passUntil(async () => (await countOf(t.sql, 'finished')) === 3, 2_500)
