@@ -11,7 +11,12 @@ import { ANNOUNCED, LIMITED_QUEUES, NEXT_CHANGE } from './statements.ts'
 // several queues in the order of their names, so that they cannot deadlock.
 
 const OTHER_KINDS = `array(select k from unnest(l.declared_by) k where k <> all ($kinds::text::text[]))`
-const DECLARED_BY = `array(select k from unnest(${OTHER_KINDS} || excluded.declared_by) k order by k collate "C")`
+// A kind that was renamed would otherwise keep its limits declared for ever.
+const KEPT_KINDS = `array(
+    select k from unnest(${OTHER_KINDS}) k
+    where excluded.declared_by = '{}' or exists (select from millrace.workers w where (w.kinds -> k) is not null)
+  )`
+const DECLARED_BY = `array(select k from unnest(${KEPT_KINDS} || excluded.declared_by) k order by k collate "C")`
 const DECLARED = `case when excluded.declared_by = '{}' and ${OTHER_KINDS} <> '{}' then l.declared else excluded.declared end`
 
 // `$kinds` are all kinds of the worker. Those that no longer declare limits are removed, and the limits with the last

@@ -108,15 +108,16 @@ export function planClaim(
   }))
   const open = lanes.filter((lane) => lane.limit > 0)
   const { mayHave } = state
-  const lanesIn = (queue: StoredQueue, priority: number): typeof open =>
-    mayHave === undefined ? open : open.filter(({ index }) => mayHave(queue, priority, index))
-  const rows = rotate(queues, state.turn).flatMap((queue, turn) => {
+  const rows: ProbeRow[] = []
+  // Plain loops, because a claim may have hundreds of groups.
+  for (const [turn, queue] of rotate(queues, state.turn).entries()) {
     const queueLimit = Math.min(share, slots.freeOfQueue(queue))
-    if (queueLimit === 0) return []
-    return PRIORITIES.flatMap((level) =>
-      lanesIn(queue, level).map((lane): ProbeRow => {
+    if (queueLimit === 0) continue
+    for (const level of PRIORITIES) {
+      for (const lane of open) {
+        if (mayHave?.(queue, level, lane.index) === false) continue
         const position = state.positions.of({ queue, level, lane: lane.key })
-        return {
+        rows.push({
           turn,
           queue,
           level,
@@ -127,10 +128,10 @@ export function planClaim(
           most: Math.min(lane.limit, queueLimit),
           lane_most: lane.capped ? lane.limit : NO_CAP,
           queue_most: queueLimit,
-        }
-      }),
-    )
-  })
+        })
+      }
+    }
+  }
   const mustCount = space.queueCaps.size > 0 || space.lanes.some((lane) => lane.capped)
   return { rows, mustCount, rotated: null }
 }

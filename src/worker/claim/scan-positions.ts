@@ -59,7 +59,7 @@ const COMMIT_MARGIN_MS = 250
 
 // An application may use an unbounded number of queues. When there are too many, the next scans
 // start from the beginning again.
-const MAX_QUEUES = 1_000
+const MAX_QUEUES = 20_000
 // A worker may go without a scan for hours. A floor that is dropped is like a lost notification.
 const MAX_FLOORS = 50_000
 

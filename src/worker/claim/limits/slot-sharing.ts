@@ -39,11 +39,14 @@ export function createSlotSharing(options: SlotSharingOptions): SlotSharing {
   const { waits } = limits
   const sending = createPendingWork()
   const nextOfferAt = new Map<string, number>()
+  /** The queues whose offer is being sent. At a shutdown hundreds of runs may end together. */
+  const offered = new Set<string>()
   let isStopping = false
 
   function offer(queue: StoredQueue): void {
+    offered.add(queueOf(queue))
     const sent = lane.run(announceWorker, { hint: `slot ${storedText(queue)}` })
-    void sending.track(sent.catch(options.onFailure))
+    void sending.track(sent.catch(options.onFailure).finally(() => offered.delete(queueOf(queue))))
   }
 
   // The interval starts with the first run after an offer. Otherwise a worker would pass a slot on as soon as it got one.
@@ -58,7 +61,7 @@ export function createSlotSharing(options: SlotSharingOptions): SlotSharing {
     onLeaseEnded(stored) {
       if (!limits.has(stored)) return
       if (isStopping) {
-        if (options.isListening()) offer(stored)
+        if (options.isListening() && !offered.has(queueOf(stored))) offer(stored)
         return
       }
       const queue = queueOf(stored)
