@@ -2,9 +2,7 @@ import { expect, test } from 'vitest'
 import { defineHandlers, defineJob, open, typed } from 'millrace'
 import type { Mill } from 'millrace'
 import { millrace } from '../support/command-line.ts'
-import { databaseOfFile } from '../support/file-database.ts'
 import type { ProgramResult } from '../support/in-process.ts'
-import { schemaOf } from '../support/migrated-template.ts'
 import { freshNamespace } from './namespace.ts'
 
 interface Fixture extends AsyncDisposable {
@@ -110,13 +108,7 @@ test.each([
   [['cleanup'], '--older-than 30d'],
   [['cleanup', '--older-than', '1d', '--state', 'running'], 'Allowed choices'],
 ])('invalid arguments are rejected with exit code 2: %j', async (args, why) => {
-  const { code, out, err } = await millrace([
-    ...args,
-    '-d',
-    await databaseOfFile(),
-    '-s',
-    schemaOf(1),
-  ])
+  const { code, out, err } = await millrace([...args, ...(await freshNamespace()).args])
   expect({ code, out }).toEqual({ code: 2, out: '' })
   expect(err).toContain(why)
 })

@@ -1,8 +1,6 @@
 import { expect, test } from 'vitest'
 import { open } from 'millrace'
 import { millrace } from '../support/command-line.ts'
-import { databaseOfFile } from '../support/file-database.ts'
-import { schemaOf } from '../support/migrated-template.ts'
 import { runSql } from '../support/sql.ts'
 import { freshNamespace } from './namespace.ts'
 
@@ -62,13 +60,7 @@ test.each([
   [['jobs', 'list', '--limit', '0'], 'at least 1'],
   [['jobs', 'list', '--state', 'done'], 'pending, running'],
 ])('invalid arguments are rejected with exit code 2: %j', async (args, why) => {
-  const { code, out, err } = await millrace([
-    ...args,
-    '-d',
-    await databaseOfFile(),
-    '-s',
-    schemaOf(1),
-  ])
+  const { code, out, err } = await millrace([...args, ...(await freshNamespace()).args])
 
   expect({ code, out }).toEqual({ code: 2, out: '' })
   expect(err).toContain(why)

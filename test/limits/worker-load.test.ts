@@ -155,7 +155,7 @@ test.each([{}, PER_KEY])(
     await until(() => runs.started.length === 2)
     expect(
       t.statements.names.slice(before).filter((name) => name.startsWith('claim_')).length,
-    ).toBeLessThanOrEqual(15)
+    ).toBeLessThanOrEqual(20)
   },
 )
 

@@ -113,6 +113,12 @@ function readConcurrency(option: string, value: unknown): number {
 
 function readRate(path: string, value: unknown): StoredRate {
   const raw = checkOptions(path, value, ['limit', 'per', 'burst'])
+  if (typeof raw['limit'] === 'number' && raw['limit'] > 0 && raw['limit'] < 1)
+    throw new InvalidOptionError(
+      `${path}.limit`,
+      raw['limit'],
+      "pass an integer and a longer period, such as { limit: 1, per: '2s' }.",
+    )
   const limit = checkCount(`${path}.limit`, raw['limit'])
   const per = readPeriod(`${path}.per`, raw['per'])
   if (raw['burst'] === undefined) {
@@ -124,6 +130,8 @@ function readRate(path: string, value: unknown): StoredRate {
 }
 
 function readPeriod(option: string, value: unknown): number {
+  if (value === undefined || value === '')
+    throw new InvalidOptionError(option, value, "a rate needs a period, as in 100 per '1m'.")
   const ms = checkDuration(option, value, { max: MAX_PERIOD_MS })
   if (ms >= MIN_PERIOD_MS) return ms
   const hint =

@@ -19,6 +19,7 @@ import { escapeQueueName } from '../../core/queue-patterns.ts'
 import { createOnDemandClaimer, spaceOf } from '../../worker/claim/on-demand-claimer.ts'
 import { servedQueues } from '../../worker/claim/queues/served-queues.ts'
 import type { LimitedQueues } from '../../worker/claim/limits/limited-queues.ts'
+import { decodePolicy } from '../../jobs/define/policy.ts'
 
 /**
  * Performs an action with the worker's own code. False: nothing changed, because a row is locked.
@@ -98,7 +99,7 @@ export function createDrainActions({
       if (row.dedup_key !== null) return (await fireKeyed(fire, firing)) !== undefined
       return (await firePlain([fire], lane, firing)).length > 0
     },
-    async run({ detail: queue, kind, failures }) {
+    async run({ detail: queue, kind, failures, options }) {
       const handled = setup.kinds.get(kind ?? '')
       if (handled === undefined) return false
       const { batch } = handled
@@ -112,7 +113,9 @@ export function createDrainActions({
         ...(mixesGroups && { served: servedQueues([escapeQueueName(queueOf(queue))]) }),
       })
       claimer.startSearching()
-      const jobs = await claimer.claim(sizeAfter(failures ?? 0, batch?.size ?? 1))
+      const jobs = await claimer.claim(
+        sizeAfter(failures ?? 0, batch?.size ?? 1, decodePolicy(options).failures),
+      )
       if (jobs.length > 0) await run(jobs)
       return jobs.length > 0
     },

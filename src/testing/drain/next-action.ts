@@ -18,9 +18,10 @@ export interface DrainAction {
   readonly subject: string
   /** For `run` the stored name of the queue. For `turn` the keys whose head has ended, as JSON. */
   readonly detail: string
-  /** For `run` the kind of the job, and its failures. */
+  /** For `run` the kind of the job, its failures and its stored options. */
   readonly kind: string | null
   readonly failures: number | null
+  readonly options: string | null
 }
 
 export interface DrainScope {
@@ -134,7 +135,8 @@ steps (type, rank, due_at, subject, detail) as (
 select
   type, ceil(extract(epoch from greatest(due_at, $now::text::timestamptz)) * 1000)::float8 as at, subject, detail,
   (select j.kind from millrace.jobs j where type = 'run' and j.id = subject) as kind,
-  (select r.failures from millrace.ready r where type = 'run' and r.job_id = subject) as failures
+  (select r.failures from millrace.ready r where type = 'run' and r.job_id = subject) as failures,
+  (select j.options::text from millrace.jobs j where type = 'run' and j.id = subject) as options
 from steps
 where due_at < 'infinity'
 order by at, rank, due_at, subject

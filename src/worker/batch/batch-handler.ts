@@ -46,8 +46,8 @@ export type BatchHandler<K extends JobKind> = (
 /** How batches are formed. */
 export interface Batching {
   /**
-   * The maximum number of jobs in a call: 1 to 1 000. After its n-th failure a job is in batches of at most
-   * size / 2ⁿ jobs, so that a bad job ends up alone.
+   * The maximum number of jobs in a call: 1 to 1 000. After each failure a job is in a batch of at most half
+   * the size, and alone at its last attempt. So a bad job does not end the others.
    */
   size: number
   /** How long the first job may wait for more, at most a minute. Default 0: a batch has the jobs that are due. */
@@ -92,9 +92,15 @@ export function checkBatching({
   }
 }
 
-/** The maximum size of a batch with a job that has failed this often. */
-export function sizeAfter(failures: number, size: number): number {
-  return Math.max(1, Math.floor(size / 2 ** failures))
+/**
+ * The maximum size of a batch with a job that has failed this often. It shrinks by half, or faster if that is needed to
+ * reach 1 at the job's last attempt. Otherwise healthy jobs would die together with a bad one.
+ */
+export function sizeAfter(failures: number, size: number, failureLimit: number): number {
+  if (failures === 0) return size
+  const attemptsLeft = Math.max(0, failureLimit - 1 - failures)
+  const inTime = attemptsLeft === 0 ? 1 : Math.round(size ** (attemptsLeft / (failureLimit - 1)))
+  return Math.max(1, Math.min(Math.floor(size / 2 ** failures), inTime))
 }
 
 /** The handler of one job, which adds it to its batch. So leases, timeouts, middleware and spans stay per job. */

@@ -91,7 +91,7 @@ export function createBatches(options: BatchesOptions): Batches {
   }
 
   function addRun(run: ActiveRun): void {
-    expectedSize = sizeAfter(run.row.failures, size)
+    expectedSize = sizeAfter(run.row.failures, size, run.policy.failures)
     const key = keyOf(run.queue, expectedSize)
     const known = forming.get(key)
     if (known === undefined && !isStepped && freeSlots() === 0) {

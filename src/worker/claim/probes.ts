@@ -108,28 +108,27 @@ export function planClaim(
   }))
   const open = lanes.filter((lane) => lane.limit > 0)
   const { mayHave } = state
+  const probes = PRIORITIES.flatMap((level) => open.map((lane) => ({ level, lane })))
   const rows: ProbeRow[] = []
   // Plain loops, because a claim may have hundreds of groups.
   for (const [turn, queue] of rotate(queues, state.turn).entries()) {
     const queueLimit = Math.min(share, slots.freeOfQueue(queue))
     if (queueLimit === 0) continue
-    for (const level of PRIORITIES) {
-      for (const lane of open) {
-        if (mayHave?.(queue, level, lane.index) === false) continue
-        const position = state.positions.of({ queue, level, lane: lane.key })
-        rows.push({
-          turn,
-          queue,
-          level,
-          lane: lane.index,
-          kinds: lane.kinds,
-          mark_due: positionText(position.due),
-          mark_id: position.id,
-          most: Math.min(lane.limit, queueLimit),
-          lane_most: lane.capped ? lane.limit : NO_CAP,
-          queue_most: queueLimit,
-        })
-      }
+    for (const { level, lane } of probes) {
+      if (mayHave?.(queue, level, lane.index) === false) continue
+      const position = state.positions.of({ queue, level, lane: lane.key })
+      rows.push({
+        turn,
+        queue,
+        level,
+        lane: lane.index,
+        kinds: lane.kinds,
+        mark_due: positionText(position.due),
+        mark_id: position.id,
+        most: Math.min(lane.limit, queueLimit),
+        lane_most: lane.capped ? lane.limit : NO_CAP,
+        queue_most: queueLimit,
+      })
     }
   }
   const mustCount = space.queueCaps.size > 0 || space.lanes.some((lane) => lane.capped)

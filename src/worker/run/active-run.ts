@@ -31,6 +31,7 @@ export interface JobAtWork {
  */
 export interface ActiveRun extends WaitingRun, EndedRun {
   readonly row: ClaimedRow
+  readonly policy: Policy
   leaseEndsAt: number
   /** When its handler was called. */
   startedAt: number

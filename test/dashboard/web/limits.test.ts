@@ -25,6 +25,12 @@ test('a form that was not edited gives the same limits', () => {
   })
 })
 
+test('a period without a number is one unit, as on the command line', () => {
+  expect(parseLimitFields({ ...toLimitFields(), rate: '35/s' })).toEqual({
+    rate: { limit: 35, per: '1s' },
+  })
+})
+
 test('a period without a unit is in milliseconds, as in the library', () => {
   expect(parseLimitFields({ ...toLimitFields(), rate: ' 5 / 30000' })).toEqual({
     rate: { limit: 5, per: 30_000 },

@@ -49,7 +49,7 @@ test('the ranges stand for exactly the probes, and with one lane in their order'
         ),
       )
       const planned = rows.map(
-        ({ queue, level, lane, mark_due }) => `${queue} ${level} ${lane} ${mark_due}`,
+        ({ queue, level, lane, mark_due }) => `${storedText(queue)} ${level} ${lane} ${mark_due}`,
       )
       expect(caps === 0 ? sent : sent.toSorted()).toEqual(caps === 0 ? planned : planned.toSorted())
     }),

@@ -1,5 +1,5 @@
 import type { Command } from 'commander'
-import type { ExplainReport } from '../../../index.ts'
+import type { ExplainReport, ExplainReason } from '../../../index.ts'
 import { EXIT_OK } from '../../exit-code.ts'
 import { groupCell, printable } from '../../output/output.ts'
 import { runReadOnly } from '../../run-command.ts'
@@ -21,7 +21,16 @@ export function addExplainCommand(group: Command): void {
 
 /** The main reason as a sentence, then the other reasons with their code and details. */
 function explainText({ summary, reasons }: ExplainReport, group: string | undefined): string {
-  const others = reasons.slice(1).map(({ code, ...facts }) => `${code} ${JSON.stringify(facts)}`)
+  const others = reasons.slice(1).map(otherReasonText)
   const groupLine = group === undefined ? [] : [`  group: ${groupCell(group)}`]
   return [summary, ...others.map((each) => `  also: ${each}`), ...groupLine].join('\n')
+}
+
+function otherReasonText({ code, ...facts }: ExplainReason): string {
+  const limit = 'limit' in facts ? facts.limit : undefined
+  if (limit === undefined) return `${code} ${JSON.stringify(facts)}`
+  // Here the code alone would mislead: it is `not-due` also for a due job that waits for a rate.
+  const subject = limit.group === undefined ? 'its queue' : `group ${JSON.stringify(limit.group)}`
+  const until = 'dueAt' in facts ? ` until ${facts.dueAt.toISOString()}` : ''
+  return `${subject} is ${limit.type === 'hold' ? 'on hold' : `at its ${limit.type} limit`}${until}`
 }

@@ -63,7 +63,8 @@ export function parseLimitFields({
   const [limit = '', ...period] = rate.split('/')
   const given = {
     limit: parseField(limit),
-    per: parseField(period.join('/')) ?? '',
+    // As on the command line, 35/s means 35/1s.
+    per: parseField(period.join('/').replace(/^\s*(?=[a-z]+\s*$)/, '1')) ?? '',
     burst: parseField(burst),
   }
   const hasNoRate = (given.limit ?? null) === null && given.per === '' && given.burst === undefined

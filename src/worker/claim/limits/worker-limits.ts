@@ -10,6 +10,7 @@ import { createLimitedQueues } from './limited-queues.ts'
 import type { LimitedQueues } from './limited-queues.ts'
 import { createSlotSharing } from './slot-sharing.ts'
 import type { SlotSharing } from './slot-sharing.ts'
+import { DEFAULT_QUEUE } from '../../../jobs/define/options.ts'
 
 /** The parts of a worker that deal with limits for all workers (docs/adr/0035). */
 export interface WorkerLimits {
@@ -26,6 +27,8 @@ export interface WorkerLimitsOptions {
   readonly wake: () => void
   readonly warn: Warnings['of']
 }
+
+const WARNING_INTERVAL_MS = 3_600_000
 
 export function createWorkerLimits({
   setup,
@@ -50,9 +53,20 @@ export function createWorkerLimits({
     onStored: wake,
     onFailure: warn('the hold of a RateLimited could not be stored'),
   })
+  const warnOfDefaultQueue = warn(
+    'RateLimited holds the default queue, and so the jobs of all other kinds in it',
+    WARNING_INTERVAL_MS,
+  )
   return {
     queues,
-    holds,
+    holds: {
+      ...holds,
+      add(hold) {
+        if (hold.queue === DEFAULT_QUEUE && setup.kinds.size > 1)
+          warnOfDefaultQueue('give the kind its own queue')
+        return holds.add(hold)
+      },
+    },
     sharing: createSlotSharing({
       clock,
       limits: queues,
