@@ -172,20 +172,25 @@ test.each([
     await using t = await fleet()
     await using proxy = await proxyTo(t.url)
     await t.mill.queues.limit('api', { concurrency: 1, rate: { limit: 10, per: '1d', burst: 10 } })
-    const { id } = await t.mill.enqueue(call, payload)
     const mill = await t.join({ url: proxy.url })
     const runs: number[] = []
-    const lost = proxy.dropResponse(statement)
     await mill
       .worker()
       .handle(call, (_input, { number }) => void runs.push(number))
       .start()
-    await lost
+    // The first claim of a worker only prepares the statement.
+    await t.mill.enqueue(call, 'first')
     await t.completed(1)
+    await mill.queues.pause('api')
+    const { id } = await t.mill.enqueue(call, payload)
+    const lost = proxy.dropResponse(statement)
+    await t.mill.queues.resume('api')
+    await lost
+    await t.completed(2)
     await mill.close()
-    expect(runs).toHaveLength(1)
+    expect(runs).toHaveLength(2)
     expect(await t.mill.jobs.get(id)).toMatchObject({ failures: 0 })
-    expect(await tokens(t.sql)).toBe(8)
+    expect(await tokens(t.sql)).toBe(7)
   },
 )
 

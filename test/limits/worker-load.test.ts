@@ -107,7 +107,8 @@ test(
     await t.completed(1)
     await t.mill.enqueueMany(mail, repeated('x', 20))
     await t.completed(21)
-    expect(t.statements.count('claim_limited_jobs')).toBeLessThanOrEqual(2)
+    // The first one only prepares the statement.
+    expect(t.statements.count('claim_limited_jobs')).toBeLessThanOrEqual(3)
   },
 )
 

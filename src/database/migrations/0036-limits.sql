@@ -103,11 +103,13 @@ begin
     n.place::int - 1, n.name,
     coalesce(case when n.name = of_queue then total.runs else (total.by_name ->> n.name)::int end, 0),
     x.concurrency,
-    -- least() ignores null: without a row the bucket is full, and without a rate it is infinite. A row from the
-    -- future means that the clock was set back.
+    -- least() ignores null, so without a rate the bucket is infinite. A row from the future means that the clock was
+    -- set back. Without a row the bucket has its burst, but no slack: the first runs of a process are slow to send
+    -- their requests, which would arrive together with later ones.
     least('infinity', x.size, case
       when used.counted_at < at_instant + interval '1 minute'
       then used.tokens + date_part('epoch', at_instant - used.counted_at) * 1000 * x.per_ms
+      else x.burst
     end),
     x.per_ms, x.size, case when own.held_until > at_instant then own.held_until end, total.first_end
   from unnest(names) with ordinality n (name, place)
@@ -117,7 +119,8 @@ begin
     select
       (e.limits ->> 'concurrency')::int as concurrency,
       (e.limits #>> '{rate,bucketSize}')::float8 as size,
-      (e.limits #>> '{rate,tokensPerMs}')::float8 as per_ms
+      (e.limits #>> '{rate,tokensPerMs}')::float8 as per_ms,
+      case when e.limits #>> '{rate,bucketSize}' is not null then coalesce((e.limits #>> '{rate,burst}')::float8, 1) end as burst
     from (select case when n.name = of_queue then of_all else coalesce(of_groups || own.override, of_groups) end as limits offset 0) e
     offset 0
   ) x

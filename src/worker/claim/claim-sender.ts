@@ -6,7 +6,7 @@ import type { Lane } from '../../database/connections/executor.ts'
 import { DatabaseError } from '../../errors.ts'
 import type { LostClaims } from '../maintenance/lost-claims.ts'
 import { claimedRows, defaultParams, defaultsFrom, initialDefaults } from './claim-response.ts'
-import { claimJobs, claimJobsWithinCaps } from './claim-statements.ts'
+import { claimJobs, claimJobsWithinCaps, NO_CLAIM } from './claim-statements.ts'
 import type { ClaimDefaultParams, ClaimedRow, ClaimResponse } from './claim-statements.ts'
 import type { ProbeParams } from './due-rows.ts'
 import { claimLimitedJobs, readClaimedJobs } from './limits/limit-statements.ts'
@@ -27,6 +27,11 @@ export interface ClaimSender {
     plan: ClaimPlan,
     bounds: ClaimBounds & { readonly queue: string },
   ): Promise<LimitedResult>
+  /**
+   * Makes the server plan that statement, by a claim of nothing. Tokens count from the time at which a claim is sent, so
+   * the jobs of a slow first claim would start together with those of later ones.
+   */
+  prepareLimited?(queue: string, now: number): Promise<void>
 }
 
 export interface ClaimBounds {
@@ -63,6 +68,7 @@ type Params = ProbeParams & ClaimDefaultParams
 export function createClaimSender(options: ClaimSenderOptions): ClaimSender {
   const { worker, lostClaims, claimLane, leaseMs = null } = options
   let defaults = initialDefaults(options.space)
+  let isPrepared = false
 
   /** `request` calls `onCommitted` as soon as leases exist. A later failure then makes it a lost claim. */
   async function claimWith<Response extends Omit<ClaimResponse, 'is_truncated'>>(
@@ -105,6 +111,23 @@ export function createClaimSender(options: ClaimSenderOptions): ClaimSender {
         return row
       })
       return { jobs, isTruncated: response?.is_truncated === true }
+    },
+    async prepareLimited(queue, now) {
+      if (isPrepared) return
+      const at = instantText(now)
+      await claimLane.run(claimLimitedJobs, {
+        ...probeParams([]),
+        ...defaultParams(defaults),
+        queue,
+        names: toArrayLiteral([queue]),
+        lease_ms: null,
+        most: 0,
+        worker,
+        claim: NO_CLAIM,
+        due_before: at,
+        now: at,
+      })
+      isPrepared = true
     },
     async sendLimited(plan, bounds) {
       const { queue } = bounds

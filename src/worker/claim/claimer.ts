@@ -123,6 +123,8 @@ export function createClaimer(options: ClaimerOptions): QueueClaimer {
     if (isAlone && limits.isCounted(queue)) return claimLimited(limits, { queue, names, free })
     // Otherwise it has become limited just now, and the next claim starts to search.
     if (isAlone) await limits.count(queue)
+    if (isAlone && queueFinder !== null && limits.isCounted(queue))
+      await sender.prepareLimited?.(queue, clock.now())
     return { jobs: [], hasMore: true }
   }
 
@@ -324,7 +326,7 @@ export function createClaimer(options: ClaimerOptions): QueueClaimer {
     claim,
     catchUp,
     async nextDue() {
-      if (queueFinder?.needsSearch === true && slots.idle > 0) rescans.request()
+      if (queueFinder?.needsSearch === true && slots.idle > 0 && !rescans.areSlow) rescans.request()
       if (queueFinder !== null) return queueFinder.nextDue(room)
       const params = probeParams(allProbes(slots).rows)
       const row = await (options.nextDueReader?.(params) ?? readNextDue(options.claimLane, params))

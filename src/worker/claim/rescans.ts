@@ -14,6 +14,8 @@ export interface Rescans {
   readonly untilNext: number
   /** A recent one has met few dead index entries. */
   readonly areFast: boolean
+  /** They take so long that one more would cost more than it gains. */
+  readonly areSlow: boolean
 }
 
 const INTERVAL_MS = 1_000
@@ -24,6 +26,7 @@ const MAX_DELAY_MS = 20_000
 // The shortest of the last few durations counts. A longer one may only mean that the machine was busy.
 const MAX_DURATIONS = 3
 const FAST_MS = 10
+const SLOW_MS = 1_000
 
 export function createRescans(clock: Clock, isListening: () => boolean): Rescans {
   let nextAt = Number.NEGATIVE_INFINITY
@@ -62,6 +65,9 @@ export function createRescans(clock: Clock, isListening: () => boolean): Rescans
     },
     get untilNext() {
       return Math.max(0, nextAt - clock.elapsed())
+    },
+    get areSlow() {
+      return durations.length > 0 && Math.min(...durations) > SLOW_MS
     },
     get areFast() {
       return Math.min(...durations) <= FAST_MS

@@ -91,7 +91,8 @@ const REFRESH_INTERVAL_MS = 1_000
 const POLL_INTERVAL_MS = 900
 // A search finds jobs that are due within this time. A worker sleeps for half of that at most.
 const HORIZON_MS = 60_000
-const PRIORITIES_PER_SEARCH = 20_000
+// In one statement. Reading a larger response would block the event loop noticeably.
+const PRIORITIES_PER_SEARCH = 2_000
 const ROOM_FOR_ALL: Room = {
   freeOfKind: () => Number.POSITIVE_INFINITY,
   freeOfQueue: () => Number.POSITIVE_INFINITY,
