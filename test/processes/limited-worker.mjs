@@ -6,9 +6,11 @@ import { defineJob, open, RateLimited, shutdownSignal, typed } from 'millrace'
 const { url, schema, point, signal } = JSON.parse(process.argv[2])
 const pattern = new RegExp(point)
 let hasSignalled = false
+// The first claim only prepares the statement.
+const ignored = new Set(['sent claim_limited_jobs', 'done claim_limited_jobs'])
 
 function reach(name) {
-  if (hasSignalled || !pattern.test(name)) return
+  if (ignored.delete(name) || hasSignalled || !pattern.test(name)) return
   hasSignalled = true
   process.kill(process.pid, signal)
 }
