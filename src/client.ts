@@ -57,6 +57,7 @@ import { createWorker } from './worker/api.ts'
 import type { Worker } from './worker/api.ts'
 import { workerId } from './worker/worker-context.ts'
 import type { WorkerContext } from './worker/worker-context.ts'
+import { freeMessageKeys } from './outbox/turns.ts'
 
 /** The dependencies of a client. */
 export interface ClientParts {
@@ -162,6 +163,7 @@ export class Client implements Mill {
       documents,
       maxPayload,
       sendSignal: this.#producers.own.signal,
+      freeMessageKeys: (keys) => freeMessageKeys(runner(), keys, hintUntil()),
       stepError,
     })
     this.jobs = this.#jobs.jobs

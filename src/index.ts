@@ -134,7 +134,12 @@ export type { GroupListOptions, GroupRecord } from './queues/groups.ts'
 export type { LimitStatus, Restrictions } from './queues/limit-status.ts'
 export type { Limits, QueueLimits, Rate } from './jobs/define/limits.ts'
 export type { DecisionOptions, DecisionWhat } from './journal/decisions.ts'
-export type { DecisionListOptions, DecisionRecord, Decisions } from './jobs/inspect/decisions.ts'
+export type {
+  DecisionListOptions,
+  DecisionRecord,
+  Decisions,
+  RemovalRecord,
+} from './jobs/inspect/decisions.ts'
 export type { QueueDefaults } from './jobs/define/queue-defaults.ts'
 
 // Schedule
@@ -184,7 +189,7 @@ export type { ExplainReason, ExplainReport } from './jobs/inspect/explain.ts'
 export type { Percentiles } from './core/time/duration-buckets.ts'
 export type { Rates, RateSeries, RatesOptions } from './jobs/stats/rates.ts'
 export type { DurationCounts, JobTotals } from './jobs/stats/totals.ts'
-export type { Count, QueueStats, Stats } from './jobs/stats/stats.ts'
+export type { Count, QueueStats, Stats, StatsOptions } from './jobs/stats/stats.ts'
 export type { EventsOptions, JobNews } from './jobs/events/event-stream.ts'
 export type { SentEvent } from './jobs/events/event-text.ts'
 export type { JobEvent, JobEventName } from './core/contracts/job-events.ts'
@@ -221,6 +226,10 @@ export type { Bulk, Changed, ChangedStep, Ids, StepOptions } from './jobs/change
 export type { CancelOptions } from './jobs/change/cancel.ts'
 export type { CleanupFilter } from './jobs/change/cleanup.ts'
 export type { CopyOptions } from './jobs/change/copy.ts'
+export type { InputPattern } from './jobs/inspect/input-pattern.ts'
+export type { LogLine } from './jobs/inspect/logs.ts'
+export type { RemoveOptions } from './jobs/change/remove.ts'
+export type { CountOptions } from './jobs/stats/count.ts'
 export type { AttemptOptions } from './jobs/define/step-options.ts'
 export type { BlockedJob } from './jobs/change/planned-retries.ts'
 export type { HookInput } from './jobs/define/hooks.ts'

@@ -68,6 +68,10 @@ export const sqlHasNoGroup = (stored: string): string => `strpos(${stored}, ${SE
 export const sqlGroupOf = (stored: string): string =>
   `case when ${sqlHasGroup(stored)} then substr(${stored}, strpos(${stored}, ${SEPARATOR_SQL}) + 1) end`
 
+/** The same group, if any, in another queue. */
+export const sqlWithQueue = (stored: string, queue: string): string =>
+  `(${queue} || substr(${stored}, length(${sqlQueueOf(stored)}) + 1))`
+
 /** The stored names of a queue's groups are at least this… */
 export const sqlGroupsStart = (queue: string): string => `(${queue} || ${SEPARATOR_SQL})`
 

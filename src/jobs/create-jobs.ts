@@ -36,6 +36,10 @@ import { createWaitForStep } from './inspect/wait-for-step.ts'
 import type { StepErrorFactory } from './inspect/wait-for-step.ts'
 import { warnAboutFilter } from './inspect/filter.ts'
 import type { Jobs } from './jobs.ts'
+import { remove } from './change/remove.ts'
+import type { RemoveContext } from './change/remove.ts'
+import { countJobs } from './stats/count.ts'
+import { listLogLines } from './inspect/logs.ts'
 
 export interface JobsOptions {
   readonly runner: () => Runner
@@ -51,6 +55,7 @@ export interface JobsOptions {
   readonly documents: Documents
   readonly maxPayload: number
   readonly sendSignal: Jobs['signal']
+  readonly freeMessageKeys: RemoveContext['freeMessageKeys']
   readonly stepError: StepErrorFactory
 }
 
@@ -66,6 +71,7 @@ export function createJobs(options: JobsOptions): JobsParts {
   const inspector = createInspector(options.runner, options)
   const searcher = createInspector(longRunner, options)
   const endWatcher = createEndWatcher(options)
+  const longReads = { ...options, runner: longRunner }
   const closing = new AbortController()
 
   async function get(id: string): Promise<JobRecord | null>
@@ -132,12 +138,14 @@ export function createJobs(options: JobsOptions): JobsParts {
     },
     failures: async (settings = {}) => readFailures(settings, longRunner(), clock),
     journal: (id, settings = {}) => inspector.journal(id, settings),
+    log: (id, settings = {}) => listLogLines(id, settings, options.runner),
     signals: (id, settings = {}) => listJobSignals(id, settings, options.runner),
     steps: (id, settings = {}) => listJobSteps(id, settings, options),
     cancel: async (which, settings = {}) => cancel(which, settings, options),
     retry: async (which, settings = {}) => redrive(which, settings, options),
     reschedule: async (which, to, settings = {}) =>
       reschedule(which, to, { options: settings, context: options }),
+    remove: async (which, settings = {}) => remove(which, settings, options),
     copy: async (id, settings = {}) => copy(id, settings, options),
     cleanup: async (filter, settings = {}) => cleanUp(filter, settings, options),
     explain: async (id) => explain(id, options.runner(), clock),
@@ -147,7 +155,10 @@ export function createJobs(options: JobsOptions): JobsParts {
         throw new InvalidOptionError('wake', 'poll', NO_EVENTS)
       return createEventStream(settings, { ...options, closing: closing.signal })
     },
-    stats: async () => readStats(longRunner(), clock),
+    // It also serves as a callback, and then gets other arguments.
+    stats: async (settings?: unknown) =>
+      readStats(isPlainObject(settings) ? settings : {}, longReads),
+    count: async (filter = {}, settings = {}) => countJobs(filter, settings, longReads),
     rates: async (settings = {}) => readRates(settings, longRunner(), clock),
     totals: async () => readTotals(options.runner()),
   }
@@ -158,6 +169,13 @@ export function createJobs(options: JobsOptions): JobsParts {
       endWatcher.close()
     },
   }
+}
+
+function isPlainObject(value: unknown): value is object {
+  return (
+    Object.prototype.toString.call(value) === '[object Object]' &&
+    value?.constructor?.name === 'Object'
+  )
 }
 
 /** Whether `get` was called with `{ text: true }`. Throws `InvalidOptionError`. */

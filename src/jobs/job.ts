@@ -21,11 +21,13 @@ export interface EnqueueResult {
   readonly asked: string
 }
 
-/** What a run reported with `run.progress(done, total)`. */
+/** What a run reported with `run.progress(done, total, message)`. */
 export interface Progress {
   readonly done: number
   /** Null if the run does not know it. */
   readonly total: number | null
+  /** Absent if the last report had none. */
+  readonly message?: string
 }
 
 /**
@@ -86,6 +88,8 @@ export type JournalEntry =
   | (Entry & {
       readonly outcome: 'cancelled'
       readonly run: number
+      /** Of a job that was retried since: when it would have been due without the cancel. */
+      readonly wasDueAt?: Date
       readonly by: string | null
       readonly why: string | null
     })

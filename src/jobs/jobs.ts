@@ -23,13 +23,16 @@ import type { RetryOptions, RetryResult } from './change/redrive.ts'
 import type { Reschedule, RescheduleOptions } from './change/reschedule.ts'
 import type { Rates, RatesOptions } from './stats/rates.ts'
 import type { JobTotals } from './stats/totals.ts'
-import type { Stats } from './stats/stats.ts'
+import type { Stats, Count, StatsOptions } from './stats/stats.ts'
 import type { JobStep, StepListOptions } from './inspect/steps.ts'
 import type { JobTexts } from './inspect/text-records.ts'
 import type { WaitOptions } from './inspect/wait.ts'
 import type { WaitForStepOptions } from './inspect/wait-for-step.ts'
 import type { JobSignal } from './inspect/signals.ts'
 import type { SignalSender } from './workflow/signal-sender.ts'
+import type { CountOptions } from './stats/count.ts'
+import type { RemoveOptions } from './change/remove.ts'
+import type { LogLine } from './inspect/logs.ts'
 
 /**
  * Reads jobs, and changes them manually: `mill.jobs`. `which` is an id, an array of ids or a filter.
@@ -87,6 +90,13 @@ export interface Jobs extends SignalSender<Ids | Omit<JobFilter, 'kind'>> {
   /** The history of a job: each run, and each change from outside. Oldest first. */
   journal(id: string, options?: ListOptions): Listing<JournalEntry>
   /**
+   * The lines of `run.log`, of all runs, oldest first.
+   *
+   * @example
+   * for await (const { at, text } of mill.jobs.log(id)) console.log(at, text)
+   */
+  log(id: string, options?: ListOptions): Listing<LogLine>
+  /**
    * The steps of a workflow, in the order in which it started them. A wait is listed from its start, a
    * `run.step` once an attempt has ended, or its last one has started. The list is empty for any other job.
    *
@@ -138,7 +148,7 @@ export interface Jobs extends SignalSender<Ids | Omit<JobFilter, 'kind'>> {
    */
   cancel(which: Ids | JobFilter, options?: CancelOptions): Promise<ChangedStep>
   /**
-   * Runs dead or cancelled jobs again. They are due now, with no failures and no expiry. They keep
+   * Runs dead or cancelled jobs again. They have no failures and no expiry, and are due now unless you pass `due`. They keep
    * their id, and the journal keeps how they had ended. Jobs in other states do not change.
    *
    * A workflow repeats the failure that ended it. It keeps completed steps, and failures that its handler
@@ -149,7 +159,7 @@ export interface Jobs extends SignalSender<Ids | Omit<JobFilter, 'kind'>> {
    */
   retry(which: Ids | JobFilter, options?: RetryOptions): Promise<RetryResult>
   /**
-   * Changes when pending jobs are due, or their priority. Jobs in other states do not change.
+   * Changes when pending jobs are due, their priority or their queue. Jobs in other states do not change.
    *
    * @example
    * await mill.jobs.reschedule(id, { delay: 0 })   // now
@@ -160,6 +170,18 @@ export interface Jobs extends SignalSender<Ids | Omit<JobFilter, 'kind'>> {
     to: Reschedule,
     options?: RescheduleOptions,
   ): Promise<ChangedStep>
+  /**
+   * Deletes pending and ended jobs with everything stored for them: input, result, journal, log, steps, signals and the
+   * completed hook. It cannot be undone, and fires no hook. Running jobs only count in `matched`.
+   *
+   * Nothing keeps waiting: a parent sees the child as cancelled, unfinished children are cancelled, the next message
+   * of the key gets its turn, and `jobs.wait` throws `UnknownJobError`. An empty filter, or a field that is undefined,
+   * is an error. `decisions.list({ what: 'remove-jobs' })` has who removed how many jobs, but not the filter.
+   *
+   * @example
+   * await mill.jobs.remove({ input: { customerId: 7 } }, { by: 'ada', why: 'erasure request' })
+   */
+  remove(which: Ids | JobFilter, options?: RemoveOptions): Promise<ChangedStep>
   /**
    * Enqueues a copy of a job, whatever its state: the same kind, input, queue, priority and
    * options, due now. It has no dedup key, no expiry and no schedule, and starts without a carry. The journal of the
@@ -204,13 +226,23 @@ export interface Jobs extends SignalSender<Ids | Omit<JobFilter, 'kind'>> {
   /**
    * Counts jobs by queue and kind, in one snapshot: waiting and why, running, dead, and done in the
    * last minute. Counts are exact up to 100 000 in a queue. It takes a few milliseconds, but about 300 ms for each
-   * queue in which 100 000 jobs wait. So do not call it in each request.
+   * queue in which 100 000 jobs wait. So do not call it in each request, or pass `queue`: then it
+   * reads only those queues.
    *
    * @example
    * const { total, workers } = await mill.jobs.stats()
    * if (total.due.value > 0 && workers.alive === 0) alert('no worker is running')
    */
+  stats(options: StatsOptions | undefined): Promise<Stats>
   stats(): Promise<Stats>
+  /**
+   * Counts the jobs that `list` would return. With `queue`, and states other than `completed`, the server reads only
+   * that queue, in one snapshot. Other filters cost as much as for a list.
+   *
+   * @example
+   * const { value, exact } = await mill.jobs.count({ queue: 'mail', state: 'pending' }, { upTo: 1_000 })
+   */
+  count<K extends JobKind = JobKind>(filter?: JobFilter<K>, options?: CountOptions): Promise<Count>
   /**
    * How many jobs were enqueued, completed and failed, per time step, and how long they waited and ran,
    * by queue and kind. The numbers are up to ten seconds old. Jobs that the SQL function `enqueue` created are not

@@ -35,10 +35,15 @@ const KEPT_MS = {
 }
 
 /**
- * Deletes the steps, signals and links to children of the jobs in `ids.a`. The range excludes no row. It makes the planner
- * expect few children, even if one workflow has nearly all of them.
+ * Deletes the logs, steps, signals and links to children of the jobs in `ids.a`. The range excludes no row. It makes the
+ * planner expect few children, even if one workflow has nearly all of them. A link that is still open stays, so that the
+ * child gets cancelled.
  */
-export const WORKFLOW_ROWS = `
+export const DEPENDENT_ROWS = `
+unlogged as (
+  delete from millrace.logs
+  where job_id = any ((select a from ids)::text[])
+),
 stepped as (
   delete from millrace.steps
   where job_id = any ((select a from ids)::text[])
@@ -51,6 +56,7 @@ called as (
   delete from millrace.children
   where parent_id = any ((select a from ids)::text[])
     and parent_id between (select min(id collate "C") from ids, unnest(a) id) and (select max(id collate "C") from ids, unnest(a) id)
+    and (outcome is not null) is true
 )`
 
 /**
@@ -73,7 +79,7 @@ export const isUnneeded = (row: string): string => `(
     )`
 
 /**
- * Deletes journal, carry, steps and payload of the jobs whose records a CTE deleted. Their ids are in `ids.a`. A child may
+ * Deletes journal, carry, log, steps and payload of the jobs whose records a CTE deleted. Their ids are in `ids.a`. A child may
  * have completed after it was reported as dead or cancelled. Its link keeps that, or a retry of the parent would start it again.
  */
 export const removedWith = (gone: string): string => `
@@ -88,7 +94,7 @@ carried as (
   delete from millrace.carries
   where job_id = any ((select a from ids)::text[])
 ),
-${WORKFLOW_ROWS.trim()},
+${DEPENDENT_ROWS.trim()},
 completed_late as (
   update millrace.children c
   set outcome = 'completed', value = (select f.result from millrace.finished f where f.job_id = c.child_id and c.position = 0)

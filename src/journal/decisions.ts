@@ -82,12 +82,13 @@ export interface DecisionRow {
   readonly job_id: string | null
   readonly decided_by: string | null
   readonly why: string | null
+  readonly removed_jobs: number | null
 }
 
 export const listDecisions: Statement<
   {
     readonly before: string
-    readonly what: string | null
+    readonly types: string
     readonly name: string | null
     readonly most: number
   },
@@ -96,10 +97,11 @@ export const listDecisions: Statement<
   'list_decisions',
   `
 select
-  d.id::text as entry, (extract(epoch from d.at) * 1000)::float8 as at, d.what, d.name, d.job_id, d.decided_by, d.why
+  d.id::text as entry, (extract(epoch from d.at) * 1000)::float8 as at, d.what, d.name, d.job_id, d.decided_by, d.why,
+  d.removed_jobs
 from millrace.decisions d
 where d.id < $before::text::bigint
-  and ($what::text is null or d.what = $what::text)
+  and d.what = any ($types::text::text[])
   and ($name::text is null or d.name = $name::text or (d.what like '%-queue' and ${sqlQueueOf('d.name')} = $name::text))
 order by d.id desc
 limit $most::int`,

@@ -1,6 +1,6 @@
 import { createBackgroundLoop } from '../core/async/background-loop.ts'
 import type { Clock } from '../core/time/clock.ts'
-import type { Lane } from '../database/connections/executor.ts'
+import type { Lane, Runner } from '../database/connections/executor.ts'
 import type { WakeHint } from '../database/notifier/hint.ts'
 import { decodeJson } from '../core/json.ts'
 import { pruneMessages } from './outbox-admin-statements.ts'
@@ -217,4 +217,13 @@ function createLineCleaner(lane: Lane): { next(): Promise<void> } {
       after = row === undefined || row.looked_at < SCAN_BATCH_SIZE ? '0' : (row.last ?? '0')
     },
   }
+}
+
+/** Gives the turn to the next message of these keys, from any client. The scans of the workers find what it leaves. */
+export async function freeMessageKeys(
+  runner: Runner,
+  keys: readonly { readonly kind: string; readonly key: string }[],
+  hintUntil: string,
+): Promise<void> {
+  await runner.run(takeTurns, { keys: JSON.stringify(keys), most: MAX_KEYS, hint_until: hintUntil })
 }

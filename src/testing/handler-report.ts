@@ -14,10 +14,11 @@ export interface Written {
   /** The carry from before the run, or of its last checkpoint. */
   readonly carry: string | null
   readonly progress: Progress | null
+  readonly log: readonly string[]
 }
 
 export function reportOf<K extends JobKind>(written: Written, now: number): HandlerReport<K> {
-  const { update, followUps, carry, progress } = written
+  const { update, followUps, carry, progress, log } = written
   const dueAt = update.delay_ms === undefined ? update.due_ms : now + update.delay_ms
   return {
     // Only recovery has this outcome, never a run.
@@ -29,6 +30,7 @@ export function reportOf<K extends JobKind>(written: Written, now: number): Hand
     note: update.note ?? null,
     attachment: decodeJson(update.attachment ?? 'null'),
     progress,
+    ...(log.length > 0 && { log }),
     ...(update.restart !== undefined && { restart: { input: decodeJson(update.restart.input) } }),
     enqueued: followUps.map(({ kind, payload, stamp }) => ({
       kind,

@@ -44,6 +44,8 @@ export interface HandlerReport<K extends JobKind = JobKind> {
   readonly attachment: unknown
   /** The last progress that the handler reported. */
   readonly progress: Progress | null
+  /** The lines of `run.log`. Absent if there are none. */
+  readonly log?: readonly string[]
   /** Only after `run.restart`, with the outcome `paused`. */
   readonly restart?: { readonly input: unknown }
   /** The jobs of `run.enqueue`. A run that failed enqueues none. */

@@ -120,6 +120,7 @@ function execute(
   const clock = { now: () => now, elapsed: timers.elapsed, after: timers.after }
   let { carry } = row
   let progress: Progress | null = null
+  const log: string[] = []
   return new Promise<Written>((resolve, reject) => {
     async function needsDatabase(): Promise<never> {
       const rule =
@@ -138,6 +139,7 @@ function execute(
         return true
       },
       progress: (_run, reported) => void (progress = reported),
+      logs: { append: ({ message }) => void log.push(message), flush: async () => undefined },
       prepareJob: environment.prepare,
       transact: needsDatabase,
       clock,
@@ -169,7 +171,7 @@ function execute(
       failures: null,
       onEnd(_run, end) {
         signal?.removeEventListener('abort', abort)
-        if (end.type === 'update') resolve({ ...end, carry, progress })
+        if (end.type === 'update') resolve({ ...end, carry, progress, log })
         else reject(new LeaseLostError(row.job_id, row.run))
       },
       onAborted: noop,

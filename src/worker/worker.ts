@@ -28,6 +28,7 @@ import { createWorkflows } from './maintenance/workflows.ts'
 import { createStepStore } from './steps/step-store.ts'
 import { createWorkerLimits } from './claim/limits/worker-limits.ts'
 import type { Runs } from './run/runs.ts'
+import { createLogWriter } from './run/log-writer.ts'
 
 /**
  * A running worker, from `start()` to `stop()`. A job goes through three folders:
@@ -116,6 +117,12 @@ export function startWorker(id: string, setup: WorkerSetup, context: WorkerConte
     lane: executor.lane('renew'),
     onFailure: warn.of('progress could not be written'),
   })
+  const logs = createLogWriter({
+    worker: id,
+    clock,
+    runner: executor.lane('carry'),
+    onFailure: warn.of('lines of run.log() could not be written'),
+  })
   const leases = createLeaseRenewal({
     worker: id,
     clock,
@@ -149,6 +156,7 @@ export function startWorker(id: string, setup: WorkerSetup, context: WorkerConte
       pool,
       holds,
       progress,
+      logs,
       steps: createStepStore(shared),
       hold(hold) {
         const stored = limits.holds.add(hold)
@@ -266,7 +274,7 @@ export function startWorker(id: string, setup: WorkerSetup, context: WorkerConte
       limits.queues.waits.close()
       await unwatch()
       await Promise.all([others, announced, endNotices.idle(), limits.sharing.idle()])
-      await pool.close()
+      await Promise.all([logs.close(), pool.close()])
     },
     stopNow: () => force.abort(),
     runClaimed(rows) {

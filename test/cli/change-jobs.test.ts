@@ -101,7 +101,7 @@ test.each([
   [['jobs', 'cancel', UNKNOWN, '--kind', 'visit'], 'pass either ids'],
   [['jobs', 'cancel', 'x'], 'pass the id'],
   [['jobs', 'retry', '--state', 'gone'], 'expected one of pending'],
-  [['jobs', 'reschedule', UNKNOWN], 'pass at, delay or priority'],
+  [['jobs', 'reschedule', UNKNOWN], 'pass at, delay, priority or queue'],
   [['jobs', 'reschedule', UNKNOWN, '--at', '2100-01-01', '--delay', '1s'], 'Pass only one of them'],
   [['jobs', 'reschedule', UNKNOWN, '--priority', '10'], '0 (first) to 9'],
   [['jobs', 'wait', 'x'], 'pass the id'],
@@ -112,3 +112,74 @@ test.each([
   expect({ code, out }).toEqual({ code: 2, out: '' })
   expect(err).toContain(why)
 })
+
+test('jobs remove needs a confirmation for a filter, and is audited', async () => {
+  await using fixture = await setup()
+  const { mill, run } = fixture
+  const { id } = await mill.enqueue(visit, 'a')
+  await mill.enqueueMany(visit, ['b', 'b', 'c'])
+
+  expect(await run('jobs', 'remove', '--input', '"b"')).toMatchObject({
+    code: 2,
+    err: expect.stringMatching(/2 jobs.*--yes/),
+  })
+  expect(await run('jobs', 'remove', '--input', '{a}')).toMatchObject({
+    code: 2,
+    err: expect.stringMatching(/--input.*not valid JSON/),
+  })
+  expect((await run('jobs', 'remove', '--input', '"b"', '--yes', '--by', 'ada')).out).toBe(
+    'removed 2 of 2\n',
+  )
+  expect((await run('jobs', 'count', '--up-to', '1')).out).toBe('1+\n')
+  expect((await run('jobs', 'remove', id)).code).toBe(0)
+  expect((await run('jobs', 'remove', id)).code).toBe(1)
+  expect((await run('decisions', '--removals')).out).toMatch(/remove-jobs +2 jobs +ada/)
+})
+
+test('jobs are moved to another queue, and a cancel is undone', async () => {
+  await using fixture = await setup()
+  const { mill, run } = fixture
+  const at = new Date('2100-01-01Z')
+  const { id } = await mill.enqueue(visit, 'a', { at })
+  await mill.enqueue(visit, 'b')
+
+  await run('jobs', 'reschedule', id, '--to-queue', 'slow')
+  await run('jobs', 'cancel', id)
+  expect((await run('jobs', 'show', id)).out).toMatch(/was due +2100-01-01/)
+  await run('jobs', 'retry', id, '--due', 'as-before')
+
+  expect(JSON.parse((await run('jobs', 'list', '--offset', '1', '--json')).out)).toMatchObject({
+    id,
+    queue: 'slow',
+    dueAt: at.toISOString(),
+  })
+  expect(JSON.parse((await run('stats', '--queue', 'slow', '--json')).out).queues).toMatchObject([
+    { queue: 'slow' },
+  ])
+})
+
+test(
+  'jobs log --follow prints each line once, as text, until the job has ended',
+  { tags: ['slow'] },
+  async () => {
+    await using fixture = await setup()
+    const { mill, run } = fixture
+    const { id } = await mill.enqueue(visit, 'a')
+    const following = run('jobs', 'log', id, '--follow')
+    await mill
+      .worker()
+      .handle(visit, (_input, { log, number, pause }) => {
+        log(`\u001B[2J${number}`)
+        return number === 1 ? pause({ for: 400 }) : undefined
+      })
+      .start()
+
+    const { code, out } = await following
+
+    expect([code, out.replaceAll(/^\S+ +/gm, '')]).toEqual([
+      0,
+      'run 1  \\u001b[2J1\nrun 2  \\u001b[2J2\n',
+    ])
+    expect((await run('jobs', 'log', UNKNOWN)).code).toBe(1)
+  },
+)

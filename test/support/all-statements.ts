@@ -14,9 +14,14 @@ export async function allStatements(within: RegExp = /^/): Promise<readonly Stat
     .filter((path) => path.endsWith('.ts') && within.test(path.replaceAll(sep, '/')))
     .map((path) => join(source, path))
     // Other modules, such as the command line, do something when they are imported.
-    .filter((path) => /export const \w+: Statement</.test(readFileSync(path, 'utf8')))
+    .filter((path) =>
+      /export const \w+: (?:Statement<|ListStatements)/.test(readFileSync(path, 'utf8')),
+    )
   const modules: readonly object[] = await Promise.all(paths.map((path) => import(path)))
-  return modules.flatMap((each) => Object.values(each)).filter(isStatement)
+  return modules
+    .flatMap((each) => Object.values(each))
+    .flatMap((each) => (each?.oldest === undefined ? [each] : Object.values(each)))
+    .filter(isStatement)
 }
 
 function isStatement(value: unknown): value is Statement {

@@ -69,6 +69,7 @@ export const JOB_TABLES: RelationDescriptions = {
       cancel_why: 'The option `why` of the cancel.',
       progress_done: 'The last progress that the handler reported.',
       progress_total: 'The total that goes with it. Null: not known.',
+      progress_message: 'The message that goes with it.',
       limited_queue:
         'The queue whose limits count this run. Null: it had no limits at the claim, or an older release claimed the job.',
       claim:
@@ -106,10 +107,12 @@ export const JOB_TABLES: RelationDescriptions = {
       error: 'The last error of a dead job, at most 32 kB.',
       hook_id: 'The job that `whenDead` or `whenCancelled` has enqueued.',
       is_obsolete: 'This is a hook, and its job was retried since.',
+      was_due_at: 'Of a job that was cancelled before it was due: when that would have been.',
     },
     indexes: {
       finished_prune: 'Finds records to delete.',
       finished_deaths: 'Lists and counts dead jobs, the newest death first.',
+      finished_queue: 'Counts the dead and cancelled jobs of a queue.',
       finished_rare: 'Lists dead and cancelled jobs among many completed ones.',
     },
   },

@@ -229,6 +229,17 @@ export const OTHER_TABLES: RelationDescriptions = {
       labelled_at: 'When the data got this label.',
     },
   },
+  logs: {
+    about:
+      'The newest 1 000 lines that the runs of a job wrote with `run.log`. They are deleted with the job.',
+    columns: {
+      job_id: 'The job.',
+      at: 'When the handler wrote the line.',
+      run: 'The run that wrote it.',
+      line: 'Its number within the run, from 1.',
+      message: 'The text, at most 2 kB.',
+    },
+  },
   decisions: {
     about:
       'Changes by hand to queues, schedules, locks and outboxes: who made them, and why. Kept for 90 days.',
@@ -240,6 +251,7 @@ export const OTHER_TABLES: RelationDescriptions = {
       job_id: 'The job that it enqueued, or the message that it skipped. Null: none.',
       decided_by: 'Who did it. Null: the caller did not say.',
       why: 'The reason. Null: the caller gave none.',
+      removed_jobs: 'Of `remove-jobs`: how many jobs the call has deleted.',
     },
     indexes: {
       decisions_name: 'Finds who paused a queue.',

@@ -90,6 +90,8 @@ export const FUNCTIONS: Readonly<Record<string, string>> = {
   enqueue_in_group: 'The same as `enqueue`, for a job with a group.',
   queue_capacity: 'Internal: what the limits of a queue and its groups allow.',
   save_limit_usage: 'Internal: replaces a row of `limit_usage`.',
+  payload_contains:
+    'Internal: the filter `input`. As `@>`, but a payload that `jsonb` rejects is no error.',
   readable:
     'Returns a payload, result or attachment whose members can be read as text. JSON can hold characters that PostgreSQL text cannot; they become U+FFFD.',
   enqueue_hook: 'Internal: enqueues the `whenDead` or `whenCancelled` job of a job that ends.',

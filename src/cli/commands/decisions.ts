@@ -1,5 +1,5 @@
 import type { Command } from 'commander'
-import type { DecisionRecord } from '../../index.ts'
+import type { DecisionRecord, RemovalRecord } from '../../index.ts'
 import { EXIT_OK } from '../exit-code.ts'
 import { groupCell, table } from '../output/output.ts'
 import { runReadOnly } from '../run-command.ts'
@@ -11,10 +11,15 @@ export function addDecisionsCommand(program: Command): void {
     .description('list who paused, resumed, limited, released or skipped something, newest first')
     .argument('[name]', 'of a queue, schedule, lock or outbox')
     .option('-n, --limit <number>', 'the maximum number of entries', '20')
-    .action((name: string | undefined, flags: { readonly limit: string }, command: Command) => {
+    .option('--removals', 'also list who removed jobs, and how many')
+    .action((name: string | undefined, flags: DecisionFlags, command: Command) => {
       const limit = countOption('--limit', flags.limit, 1)
       return runReadOnly(command, async (mill, { output }) => {
-        const { items } = await mill.decisions.list({ name, limit }).page()
+        const { items } = await (
+          flags.removals === true
+            ? mill.decisions.list({ what: 'all', name, limit })
+            : mill.decisions.list({ name, limit })
+        ).page()
         if (output.isJson) for (const each of items) output.record(each)
         else output.text(items.length === 0 ? 'no decisions' : decisionTable(items))
         return EXIT_OK
@@ -22,13 +27,18 @@ export function addDecisionsCommand(program: Command): void {
     })
 }
 
-function decisionTable(decisions: readonly DecisionRecord[]): string {
+interface DecisionFlags {
+  readonly limit: string
+  readonly removals?: boolean
+}
+
+function decisionTable(decisions: readonly (DecisionRecord | RemovalRecord)[]): string {
   return table(
     ['at', 'what', 'name', 'group', 'by', 'why'],
-    decisions.map(({ at, what, name, group, by, why }) => [
+    decisions.map(({ at, what, name, group, by, why, ...rest }) => [
       at,
       what,
-      name,
+      'count' in rest ? `${rest.count} ${rest.count === 1 ? 'job' : 'jobs'}` : name,
       groupCell(group),
       by,
       why,

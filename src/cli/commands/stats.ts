@@ -10,34 +10,38 @@ import { runReadOnly } from '../run-command.ts'
 import { statsText } from '../output/stats-text.ts'
 import { withReconnects } from '../reconnect.ts'
 import { warnIfIgnored } from '../input/option-warnings.ts'
-import { durationOption } from '../input/values.ts'
+import { durationOption, collectValues } from '../input/values.ts'
 
 export function addStatsCommand(program: Command): void {
   program
     .command('stats')
     .description('show how many jobs are due, scheduled, running and dead, by queue and kind')
+    .option('-q, --queue <name>', 'only this queue; repeat it for several', collectValues)
     .option('-w, --watch', 'refresh until you stop it')
     .option('--every <duration>', 'the refresh interval of --watch', '2s')
     .option('--attention', 'list only what needs attention; exits with 1 if there is anything')
     .action((flags: StatsFlags, command: Command) => {
       const everyMs = durationOption('--every', flags.every)
       if (flags.attention === true) warnIfIgnored(command, 'watch', 'with --attention')
+      if (flags.attention === true) warnIfIgnored(command, 'queue', 'with --attention')
       if (flags.watch !== true) warnIfIgnored(command, 'every', 'without --watch')
       return runReadOnly(command, (mill, { output }) => {
         if (flags.attention === true) return showAttention(mill, output)
-        return flags.watch === true ? watch(mill, output, everyMs) : show(mill, output)
+        const read = (): Promise<Stats> => mill.jobs.stats({ queue: flags.queue })
+        return flags.watch === true ? watch(read, output, everyMs) : show(read, output)
       })
     })
 }
 
 interface StatsFlags {
+  readonly queue?: readonly string[]
   readonly watch?: boolean
   readonly every: string
   readonly attention?: boolean
 }
 
-async function show(mill: Mill, output: Output): Promise<ExitCode> {
-  const stats = await mill.jobs.stats()
+async function show(read: () => Promise<Stats>, output: Output): Promise<ExitCode> {
+  const stats = await read()
   output.document(stats, () => statsText(stats))
   return EXIT_OK
 }
@@ -50,10 +54,14 @@ async function showAttention(mill: Mill, output: Output): Promise<ExitCode> {
   return findings.length === 0 ? EXIT_OK : EXIT_NEGATIVE
 }
 
-async function watch(mill: Mill, output: Output, everyMs: number): Promise<ExitCode> {
+async function watch(
+  read: () => Promise<Stats>,
+  output: Output,
+  everyMs: number,
+): Promise<ExitCode> {
   const signal = shutdownSignal()
   while (!signal.aborted) {
-    print(await withReconnects(signal, mill.jobs.stats), output)
+    print(await withReconnects(signal, read), output)
     // Ctrl-C ends the pause, and then the loop.
     await pause(everyMs, undefined, { signal }).catch(() => undefined)
   }

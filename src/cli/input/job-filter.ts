@@ -2,6 +2,7 @@ import type { Command } from 'commander'
 import type { ErrorKey, JobFilter, JobState, Waiting } from '../../index.ts'
 import { InvalidOptionError } from '../../errors.ts'
 import { collectGroups, collectValues, instantOption } from './values.ts'
+import { jsonOption } from './json-input.ts'
 
 /** The options that select jobs. All commands that take a filter have them. */
 export interface FilterFlags {
@@ -18,6 +19,8 @@ export interface FilterFlags {
   readonly schedule?: string
   readonly parent?: string
   readonly text?: string
+  readonly input?: string
+  readonly id?: readonly string[]
   readonly error?: string
 }
 
@@ -44,6 +47,8 @@ export function addFilterOptions(command: Command): Command {
     .option('--schedule <name>', 'only jobs of this schedule')
     .option('--parent <id>', 'only the child jobs of this workflow')
     .option('--text <text>', 'only jobs with this text in their input')
+    .option('--input <json>', `only jobs whose input contains this: '{"customerId":7}'`)
+    .option('--id <id>', 'only this job; repeat it for several', collectValues)
     .option('--error <error>', ERROR_HELP)
   return command
 }
@@ -63,6 +68,8 @@ export function filterFromFlags(flags: FilterFlags): JobFilter {
     schedule: flags.schedule,
     parent: flags.parent,
     text: flags.text,
+    input: flags.input === undefined ? undefined : jsonOption('--input', flags.input),
+    id: flags.id,
     error: parseErrorKey(flags.error),
   }
   return Object.fromEntries(Object.entries(filter).filter(([, value]) => value !== undefined))

@@ -9,12 +9,20 @@ import { readStandardInput } from './standard-input.ts'
 export async function readJsonArgument(json: string | undefined): Promise<JsonText | null> {
   if (json === undefined) return null
   const isStdin = json === '-'
+  return jsonOption('json', isStdin ? await readStandardInput('json') : json, isStdin)
+}
+
+export function jsonOption(option: string, json: string, isStdin = false): JsonText {
   // `trim` also removes a byte-order mark, which `$(cat file)` may add.
-  const text = (isStdin ? await readStandardInput('json') : json).trim()
+  const text = json.trim()
   try {
     JSON.parse(text)
   } catch (cause) {
-    throw new InvalidOptionError('json', text, { text: problemOf(text, isStdin, cause), cause })
+    const problem = problemOf(text, isStdin, cause)
+    throw new InvalidOptionError(option, text, {
+      text: option === 'json' ? problem.replace(QUOTING_HINT, QUOTING_HINT + STDIN_HINT) : problem,
+      cause,
+    })
   }
   return new JsonText(text)
 }
@@ -38,7 +46,8 @@ function problemOf(text: string, isStdin: boolean, cause: unknown): string {
   return `it is not valid JSON (${why})${isStdin ? '' : QUOTING_HINT}`
 }
 
-const QUOTING_HINT = `. Quote it for the shell: '{"a":1}', or write - and pass it on standard input`
+const QUOTING_HINT = `. Quote it for the shell: '{"a":1}'`
+const STDIN_HINT = ', or write - and pass it on standard input'
 
 // Web pages and word processors replace spaces with these. They look like normal spaces in a message.
 const UNICODE_SPACE = /[\u00A0\u1680\u2000-\u200F\u2028\u2029\u202F\u205F\u2060\u3000\uFEFF]/

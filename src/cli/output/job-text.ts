@@ -1,4 +1,4 @@
-import type { JobRecord, JobSummary, JournalEntry, PendingJob } from '../../index.ts'
+import type { JobRecord, JobSummary, JournalEntry, PendingJob, Progress } from '../../index.ts'
 import { documentText } from './json-output.ts'
 import { groupCell, keyValueTable, table } from './output.ts'
 import type { Cell } from './output.ts'
@@ -93,6 +93,12 @@ function when(job: JobSummary): string {
   }
 }
 
+function progressText(progress: Progress | null): string | null {
+  if (progress === null) return null
+  const { done, total, message } = progress
+  return `${done}${total === null ? '' : ` of ${total}`}${message === undefined ? '' : `: ${message}`}`
+}
+
 const LAST_INSTANT = 8.64e15
 
 /** The record has the last possible time while the job waits for another one of its key, a signal or a child. */
@@ -119,6 +125,7 @@ function stateDetails(job: JobRecord): readonly Detail[] {
         ['worker', job.worker],
         ['started', job.startedAt],
         ['lease ends', job.leaseEndsAt],
+        ['progress', progressText(job.progress)],
         ['cancel requested', job.cancelRequestedAt],
       ]
     case 'completed':
@@ -126,7 +133,12 @@ function stateDetails(job: JobRecord): readonly Detail[] {
     case 'dead':
       return [...endDetails(job), ['error', job.error?.message]]
     case 'cancelled':
-      return [...endDetails(job), ['cancelled by', job.by], ['why', job.why]]
+      return [
+        ...endDetails(job),
+        ['cancelled by', job.by],
+        ['why', job.why],
+        ['was due', job.wasDueAt],
+      ]
     default:
       return job satisfies never
   }

@@ -119,7 +119,10 @@ function detailsOf(job: JobTexts, { call, context, isFull }: DetailsContext): Jo
     keptUntil: 'keptUntil' in job ? timeOrNull(job.keptUntil) : null,
     leaseEndsAt: job.state === 'running' ? job.leaseEndsAt.toISOString() : null,
     cancelRequestedAt: job.state === 'running' ? timeOrNull(job.cancelRequestedAt) : null,
-    progress: job.state === 'running' ? job.progress : null,
+    progress:
+      job.state === 'running' && job.progress !== null
+        ? { done: job.progress.done, total: job.progress.total }
+        : null,
     schedule:
       job.schedule === null
         ? null

@@ -263,4 +263,19 @@ export const EXPECTED_CATALOGUE: Readonly<Record<number, Readonly<Record<string,
     'function enqueue_in_group':
       'group_name text, kind text, payload json, queue text, priority integer, due_at timestamp with time zone, id text returns text',
   },
+  38: {
+    'column decisions.removed_jobs': 'integer',
+    'function payload_contains': 'payload json, pattern jsonb returns boolean',
+    'index logs_pkey': 'primary key on logs using btree (job_id, run, line)',
+    'table logs':
+      'job_id text collate "C" not null; at timestamp with time zone not null; run integer not null; line integer not null; message text not null',
+  },
+  39: {
+    'column leases.progress_message': 'text',
+  },
+  40: {
+    'column finished.was_due_at': 'timestamp with time zone',
+    'index finished_queue':
+      "index on finished using btree (split_part(queue, ''::text, 1), state) INCLUDE (queue, kind, finished_at) WHERE ((state <> 'completed'::text) AND (queue <> ''::text))",
+  },
 }

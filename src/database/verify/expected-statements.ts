@@ -8,6 +8,7 @@ export const EXPECTED_STATEMENTS: Readonly<Record<string, string>> = {
   announce_rerun: 'text → integer',
   announce_waits: 'text, text, text → integer',
   announce_worker: 'text → integer',
+  append_logs: 'text, text → integer',
   append_rollups: 'text, text → integer',
   await_schedule: 'text → text',
   awaited_steps: 'text, integer → integer, boolean, text, text, text, text, text, text',
@@ -22,13 +23,13 @@ export const EXPECTED_STATEMENTS: Readonly<Record<string, string>> = {
   cancelled_runs: 'text → text, integer, text, boolean',
   check_suspensions: 'text, text, text, boolean, integer → integer, boolean',
   claim_handles:
-    'text, text, text, integer, text, text, double precision, integer → text, integer, integer, text, text, integer, integer, double precision, double precision, double precision, text, text, text, boolean',
+    'text, text, text, integer, text, text, double precision, integer → text, integer, integer, text, text, integer, integer, double precision, double precision, text, double precision, double precision, text, text, text, boolean',
   claim_jobs:
-    'text, text, text, integer, integer, text, text, integer, text, text, integer, double precision, text → text, text, text, text, text, text, boolean',
+    'text, text, text, integer, integer, text, text, integer, text, text, integer, double precision, text → text, text, text, text, text, text, text, boolean',
   claim_jobs_within_caps:
-    'text, text, text, integer, integer, text, text, integer, text, text, integer, double precision, text → text, text, text, text, text, text, boolean',
+    'text, text, text, integer, integer, text, text, integer, text, text, integer, double precision, text → text, text, text, text, text, text, text, boolean',
   claim_limited_jobs:
-    'text, text, text, text, text, text, integer, text, double precision, integer, text, text, integer, double precision, text → text, text, text, text, text, text, boolean, text',
+    'text, text, text, text, text, text, integer, text, double precision, integer, text, text, integer, double precision, text → text, text, text, text, text, text, text, boolean, text',
   claimed_texts: 'text → text, text',
   clean_up_finished: 'text, integer, text, text, text → integer, integer, text',
   complete_alike_runs: 'text[], integer, text, text, double precision → integer, text, text',
@@ -38,6 +39,8 @@ export const EXPECTED_STATEMENTS: Readonly<Record<string, string>> = {
   connection_counts: '→ integer, integer, integer, integer, integer, integer, integer',
   copy_job: 'text, text, text, text, text, text, text → text, text, boolean',
   count_finished: 'text, integer, text, text, text → integer, integer, text',
+  count_queue_jobs:
+    'text, text, text, text, text, text, text, text, double precision → double precision',
   crowded_queues: '→ text',
   current_role: '→ text',
   date_migrations: 'timestamp with time zone, text →',
@@ -76,7 +79,7 @@ export const EXPECTED_STATEMENTS: Readonly<Record<string, string>> = {
   forget_worker: 'text → text',
   free_refused: 'text, text, text, text, text → integer',
   get_job:
-    'text, text → text, text, text, integer, text, text, text, text, double precision, text, double precision, text, text, integer, integer, text, double precision, boolean, double precision, text, double precision, double precision, double precision, double precision, double precision, double precision, double precision, text, text, text, text, text, text, text',
+    'text, text → text, text, text, integer, text, text, text, text, double precision, text, double precision, text, text, integer, integer, text, double precision, boolean, double precision, text, double precision, double precision, double precision, double precision, double precision, text, double precision, double precision, double precision, text, text, text, text, text, text, text',
   get_schedule:
     'text → text, text, text, text, text, text, text, text, double precision, integer, boolean, integer, double precision, double precision, text, double precision',
   granted_privileges: 'text, text, text → text, text, boolean, text, text',
@@ -99,6 +102,7 @@ export const EXPECTED_STATEMENTS: Readonly<Record<string, string>> = {
     'text, text, text → text, text, double precision, double precision, double precision, double precision, double precision, double precision, double precision, double precision, double precision, double precision, double precision, double precision, double precision, boolean, boolean, boolean, double precision, double precision, double precision',
   job_totals:
     'integer, text → text, text, double precision, double precision, double precision, double precision, double precision, double precision, double precision, double precision, text, text',
+  jobs_in_cleanup: 'text → text',
   keep_consumer:
     'text, text, double precision, double precision, text, double precision → double precision',
   label_first: 'text, timestamp with time zone →',
@@ -106,7 +110,7 @@ export const EXPECTED_STATEMENTS: Readonly<Record<string, string>> = {
   lapsed_leases:
     'text, text, integer → text, integer, text, integer, text, integer, boolean, double precision, double precision, text',
   last_fired_jobs:
-    'text, text → text, text, text, integer, text, text, text, text, double precision, text, double precision, text, text, integer, integer, text, double precision, boolean, double precision, text, double precision, double precision, double precision, double precision, double precision, double precision, double precision, text, text, text, text, text, text, text',
+    'text, text → text, text, text, integer, text, text, text, text, double precision, text, double precision, text, text, integer, integer, text, double precision, boolean, double precision, text, double precision, double precision, double precision, double precision, double precision, text, double precision, double precision, double precision, text, text, text, text, text, text, text',
   late_schedules: 'text, integer → text, text, boolean, double precision',
   later_jobs: 'text, integer → text, text, double precision',
   latest_signal: 'text, text → double precision, text',
@@ -114,28 +118,32 @@ export const EXPECTED_STATEMENTS: Readonly<Record<string, string>> = {
   limit_lock_wait: '→ text',
   limit_migration: 'text → text',
   list_children_newest:
-    'text, text, text, text, integer, text, text, text, text, text, text, text, text, text, text, text, text, text, text, integer, boolean → text, integer, text, text, text, text, integer, text, text, text, text, double precision, text, double precision, text, text, integer, integer, text, double precision, boolean, double precision, text, double precision, double precision, double precision, double precision, double precision, double precision, double precision, text, text, text, text, text, text, text',
+    'text, text, text, text, integer, text, text, text, text, text, text, text, text, text, text, text, text, text, text, text, integer, integer, boolean → text, integer, text, integer, text, text, text, integer, text, text, text, text, double precision, text, double precision, text, text, integer, integer, text, double precision, boolean, double precision, text, double precision, double precision, double precision, double precision, double precision, text, double precision, double precision, double precision, text, text, text, text, text, text, text',
   list_children_oldest:
-    'text, text, text, text, integer, text, text, text, text, text, text, text, text, text, text, text, text, text, text, integer, boolean → text, integer, text, text, text, text, integer, text, text, text, text, double precision, text, double precision, text, text, integer, integer, text, double precision, boolean, double precision, text, double precision, double precision, double precision, double precision, double precision, double precision, double precision, text, text, text, text, text, text, text',
+    'text, text, text, text, integer, text, text, text, text, text, text, text, text, text, text, text, text, text, text, text, integer, integer, boolean → text, integer, text, integer, text, text, text, integer, text, text, text, text, double precision, text, double precision, text, text, integer, integer, text, double precision, boolean, double precision, text, double precision, double precision, double precision, double precision, double precision, text, double precision, double precision, double precision, text, text, text, text, text, text, text',
   list_consumers: 'text, text → text, double precision, double precision, text',
   list_dead:
-    'text, text, integer, text, text, text, text, text, integer, text → text, text, integer, text, integer, text, text, text, integer, text, text, text, text, double precision, text, double precision, text, text, integer, integer, text, double precision, boolean, double precision, text, double precision, double precision, double precision, double precision, double precision, double precision, double precision, text, text, text, text, text, text, text',
+    'text, text, integer, text, text, text, text, text, integer, text → text, text, integer, text, integer, text, text, text, integer, text, text, text, text, double precision, text, double precision, text, text, integer, integer, text, double precision, boolean, double precision, text, double precision, double precision, double precision, double precision, double precision, text, double precision, double precision, double precision, text, text, text, text, text, text, text',
   list_decisions:
-    'text, text, text, integer → text, double precision, text, text, text, text, text',
+    'text, text, text, integer → text, double precision, text, text, text, text, text, integer',
   list_fired_newest:
-    'text, text, text, integer, text, text, text, text, text, text, text, text, text, text, text, text, text, text, integer, boolean → text, integer, text, text, text, text, integer, text, text, text, text, double precision, text, double precision, text, text, integer, integer, text, double precision, boolean, double precision, text, double precision, double precision, double precision, double precision, double precision, double precision, double precision, text, text, text, text, text, text, text',
+    'text, text, text, integer, text, text, text, text, text, text, text, text, text, text, text, text, text, text, text, integer, integer, boolean → text, integer, text, integer, text, text, text, integer, text, text, text, text, double precision, text, double precision, text, text, integer, integer, text, double precision, boolean, double precision, text, double precision, double precision, double precision, double precision, double precision, text, double precision, double precision, double precision, text, text, text, text, text, text, text',
   list_fired_oldest:
-    'text, text, text, integer, text, text, text, text, text, text, text, text, text, text, text, text, text, text, integer, boolean → text, integer, text, text, text, text, integer, text, text, text, text, double precision, text, double precision, text, text, integer, integer, text, double precision, boolean, double precision, text, double precision, double precision, double precision, double precision, double precision, double precision, double precision, text, text, text, text, text, text, text',
+    'text, text, text, integer, text, text, text, text, text, text, text, text, text, text, text, text, text, text, text, integer, integer, boolean → text, integer, text, integer, text, text, text, integer, text, text, text, text, double precision, text, double precision, text, text, integer, integer, text, double precision, boolean, double precision, text, double precision, double precision, double precision, double precision, double precision, text, double precision, double precision, double precision, text, text, text, text, text, text, text',
   list_groups:
     'text, text, integer, text → text, double precision, double precision, double precision, boolean, double precision, text',
+  list_ids_newest:
+    'text, text, integer, text, text, text, text, text, text, text, text, text, text, text, text, text, text, text, text, integer, text, integer, boolean → text, integer, text, integer, text, text, text, integer, text, text, text, text, double precision, text, double precision, text, text, integer, integer, text, double precision, boolean, double precision, text, double precision, double precision, double precision, double precision, double precision, text, double precision, double precision, double precision, text, text, text, text, text, text, text',
+  list_ids_oldest:
+    'text, text, integer, text, text, text, text, text, text, text, text, text, text, text, text, text, text, text, text, integer, text, integer, boolean → text, integer, text, integer, text, text, text, integer, text, text, text, text, double precision, text, double precision, text, text, integer, integer, text, double precision, boolean, double precision, text, double precision, double precision, double precision, double precision, double precision, text, double precision, double precision, double precision, text, text, text, text, text, text, text',
   list_jobs_newest:
-    'text, text, text, integer, text, text, text, text, text, text, boolean, text, text, text, text, integer, text, text, text, text, boolean → text, integer, text, text, text, text, integer, text, text, text, text, double precision, text, double precision, text, text, integer, integer, text, double precision, boolean, double precision, text, double precision, double precision, double precision, double precision, double precision, double precision, double precision, text, text, text, text, text, text, text',
+    'text, text, text, integer, text, text, text, text, text, text, boolean, text, text, text, text, text, integer, text, text, text, text, integer, boolean → text, integer, text, integer, text, text, text, integer, text, text, text, text, double precision, text, double precision, text, text, integer, integer, text, double precision, boolean, double precision, text, double precision, double precision, double precision, double precision, double precision, text, double precision, double precision, double precision, text, text, text, text, text, text, text',
   list_jobs_oldest:
-    'text, text, text, integer, text, text, text, text, text, text, boolean, text, text, text, text, integer, text, text, text, text, boolean → text, integer, text, text, text, text, integer, text, text, text, text, double precision, text, double precision, text, text, integer, integer, text, double precision, boolean, double precision, text, double precision, double precision, double precision, double precision, double precision, double precision, double precision, text, text, text, text, text, text, text',
+    'text, text, text, integer, text, text, text, text, text, text, boolean, text, text, text, text, text, integer, text, text, text, text, integer, boolean → text, integer, text, integer, text, text, text, integer, text, text, text, text, double precision, text, double precision, text, text, integer, integer, text, double precision, boolean, double precision, text, double precision, double precision, double precision, double precision, double precision, text, double precision, double precision, double precision, text, text, text, text, text, text, text',
   list_keyed_newest:
-    'text, text, text, integer, text, text, text, text, text, text, boolean, text, text, text, text, integer, text, text, text, text, boolean → text, integer, text, text, text, text, integer, text, text, text, text, double precision, text, double precision, text, text, integer, integer, text, double precision, boolean, double precision, text, double precision, double precision, double precision, double precision, double precision, double precision, double precision, text, text, text, text, text, text, text',
+    'text, text, text, integer, text, text, text, text, text, text, boolean, text, text, text, text, text, integer, text, text, text, text, integer, boolean → text, integer, text, integer, text, text, text, integer, text, text, text, text, double precision, text, double precision, text, text, integer, integer, text, double precision, boolean, double precision, text, double precision, double precision, double precision, double precision, double precision, text, double precision, double precision, double precision, text, text, text, text, text, text, text',
   list_keyed_oldest:
-    'text, text, text, integer, text, text, text, text, text, text, boolean, text, text, text, text, integer, text, text, text, text, boolean → text, integer, text, text, text, text, integer, text, text, text, text, double precision, text, double precision, text, text, integer, integer, text, double precision, boolean, double precision, text, double precision, double precision, double precision, double precision, double precision, double precision, double precision, text, text, text, text, text, text, text',
+    'text, text, text, integer, text, text, text, text, text, text, boolean, text, text, text, text, text, integer, text, text, text, text, integer, boolean → text, integer, text, integer, text, text, text, integer, text, text, text, text, double precision, text, double precision, text, text, integer, integer, text, double precision, boolean, double precision, text, double precision, double precision, double precision, double precision, double precision, text, double precision, double precision, double precision, text, text, text, text, text, text, text',
   list_locks:
     'text, text, integer → text, text, double precision, double precision, double precision, integer',
   list_outboxes:
@@ -148,7 +156,7 @@ export const EXPECTED_STATEMENTS: Readonly<Record<string, string>> = {
     'text, integer, integer, integer → integer, text, text, text, integer, integer, double precision, double precision, double precision, text, text, text, integer, integer, boolean',
   list_streams: '→ text, double precision, double precision, integer',
   list_workers:
-    'text, text, text → text, double precision, double precision, boolean, integer, integer, text, text, text, text, text, text, integer, text, text, text, text, double precision, text, double precision, text, text, integer, integer, text, double precision, boolean, double precision, text, double precision, double precision, double precision, double precision, double precision, double precision, double precision, text, text, text, text, text, text, text',
+    'text, text, text → text, double precision, double precision, boolean, integer, integer, text, text, text, text, text, text, integer, text, text, text, text, double precision, text, double precision, text, text, integer, integer, text, double precision, boolean, double precision, text, double precision, double precision, double precision, double precision, double precision, text, double precision, double precision, double precision, text, text, text, text, text, text, text',
   live_catalogue: 'text, json, text → text, text, text, boolean',
   lock_environments: 'text → text',
   lock_indexes: 'bigint → boolean',
@@ -170,13 +178,15 @@ export const EXPECTED_STATEMENTS: Readonly<Record<string, string>> = {
   mark_fires: 'text, text, text, text, boolean → text',
   mark_handled: 'text, integer, text, text → text',
   matching_children:
-    'text, text, text, text, integer, text, text, text, text, text, text, text, text, text, text, text, text, text, text, integer → text, text',
+    'text, text, text, text, integer, text, text, text, text, text, text, text, text, text, text, text, text, text, text, text, integer → text, text',
+  matching_ids:
+    'text, text, integer, text, text, text, text, text, text, text, text, text, text, text, text, text, text, text, text, integer → text, text',
   matching_jobs:
-    'text, text, text, integer, text, text, text, text, text, text, boolean, text, text, text, text, integer, text, text, text, text → text, text',
+    'text, text, text, integer, text, text, text, text, text, text, boolean, text, text, text, text, text, integer, text, text, text, text → text, text',
   matching_keyed:
-    'text, text, text, integer, text, text, text, text, text, text, boolean, text, text, text, text, integer, text, text, text, text → text, text',
+    'text, text, text, integer, text, text, text, text, text, text, boolean, text, text, text, text, text, integer, text, text, text, text → text, text',
   matching_receivers:
-    'text, text, text, integer, text, text, text, text, text, text, boolean, text, text, text, text, integer, text, text, text, text → text, text',
+    'text, text, text, integer, text, text, text, text, text, text, boolean, text, text, text, text, text, integer, text, text, text, text → text, text',
   merge_into_keys: 'text, text, text, text → text',
   merged_asks: 'text, text → text',
   migration_history: '→ integer, text, text, integer, double precision, text',
@@ -188,7 +198,7 @@ export const EXPECTED_STATEMENTS: Readonly<Record<string, string>> = {
   next_due: 'text, text, text → double precision, boolean',
   next_due_by_queue: 'text, text, text → text, double precision',
   next_jobs:
-    'text, text, integer → text, text, text, integer, text, text, text, text, double precision, text, double precision, text, text, integer, integer, text, double precision, boolean, double precision, text, double precision, double precision, double precision, double precision, double precision, double precision, double precision, text, text, text, text, text, text, text',
+    'text, text, integer → text, text, text, integer, text, text, text, text, double precision, text, double precision, text, text, integer, integer, text, double precision, boolean, double precision, text, double precision, double precision, double precision, double precision, double precision, text, double precision, double precision, double precision, text, text, text, text, text, text, text',
   note_stall: 'text, text, integer, text →',
   notify_channel: 'text, text → integer',
   notify_events: 'text → integer',
@@ -199,6 +209,7 @@ export const EXPECTED_STATEMENTS: Readonly<Record<string, string>> = {
   override_limits: 'text, text, text, text, text → text',
   pause_queue: 'text, text, text, text → text',
   pause_schedule: 'text, text, text, text → text',
+  pending_hooks_among: 'text → text',
   place_beside_workflows: 'text, text, text, text → text',
   place_independent: 'text, text, text, text → text',
   place_keyed: 'text, text, text, text → text',
@@ -217,19 +228,23 @@ export const EXPECTED_STATEMENTS: Readonly<Record<string, string>> = {
   prune_throttles: 'text, integer → integer',
   publish_events: 'text, text, boolean → integer',
   queue_in_use: 'text → boolean',
+  queue_stats:
+    'text, text, text, text → text, text, double precision, double precision, double precision, double precision, double precision, double precision, double precision, double precision, double precision, double precision, double precision, double precision, double precision, boolean, boolean, boolean, double precision, double precision, double precision',
   read_claimed_jobs:
-    'text, text, integer, text, text, integer, double precision, text → text, text, text, text, text, text',
+    'text, text, integer, text, text, integer, double precision, text → text, text, text, text, text, text, text',
   read_events:
     'text, double precision, integer → double precision, text, text, text, double precision',
   read_events_of_key:
     'text, text, double precision, integer → double precision, text, text, text, double precision',
+  read_log_newest: 'text, integer, integer, integer → double precision, integer, integer, text',
+  read_log_oldest: 'text, integer, integer, integer → double precision, integer, integer, text',
   read_queues: '→ text, double precision, text, text',
   read_steps:
     'text[], text[] → text, text, integer, text, text, text, double precision, double precision, integer, integer, integer, integer, boolean, text, boolean, integer, integer, boolean, text, double precision, text, text, double precision, text, double precision',
   recent_runs: 'text → text, double precision, double precision',
   record_migration: 'integer, text, text, integer, timestamp with time zone, text →',
   recover_runs: 'text, text, text, text, text → text, integer, text, text, text, text, text',
-  redrive_jobs: 'text, text, text, boolean, text, boolean, text, text, text → text',
+  redrive_jobs: 'text, text, text, boolean, text, boolean, boolean, text, text, text → text',
   refusals_before: 'text[], text → text, integer',
   refused_inputs: 'text, text, text, text → text, text',
   register_schedule:
@@ -240,13 +255,15 @@ export const EXPECTED_STATEMENTS: Readonly<Record<string, string>> = {
   release_reruns: 'text, text → integer, boolean',
   release_reruns_of: 'text, text, text → integer, boolean',
   release_suspensions: 'text →',
+  remove_jobs: 'text, text, text, text, text, text → text, text, text, text, text, boolean, text',
+  remove_links: 'text → integer',
   remove_schedule: 'text, text, text, text → text',
   renew_leases: 'text, text, text → text, integer, double precision',
   renew_locks: 'text, text → text, text, double precision',
   reopen_children: 'text, text, integer, integer, integer, integer → text, integer, text',
   reported_workers: 'text, integer → text, double precision, integer, text, text',
   reschedule_jobs:
-    'text, text, text, text, double precision, integer, text, text, text → text, text, boolean',
+    'text, text, text, text, double precision, integer, text, text, text, text → text, text, boolean',
   restart_job: 'text, text, integer, text, text → text',
   restricted_queues:
     'text, text → text, text, text, text, text, double precision, double precision, double precision, boolean, text',

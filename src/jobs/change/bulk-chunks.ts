@@ -3,8 +3,17 @@ import type { Clock } from '../../core/time/clock.ts'
 import { isId } from '../../core/id.ts'
 import type { Runner } from '../../database/connections/executor.ts'
 import { InvalidOptionError } from '../../errors.ts'
-import { matchingChildren, matchingJobs, matchingKeyed } from './bulk-statements.ts'
-import { ALL_IDS, boundOf, filterParams, isKeyed, statesOf } from '../inspect/filter.ts'
+import { matchingChildren, matchingJobs, matchingKeyed, matchingIds } from './bulk-statements.ts'
+import {
+  ALL_IDS,
+  boundOf,
+  filterParams,
+  isKeyed,
+  statesOf,
+  checkId,
+  createIdWindow,
+  rejectUndefined,
+} from '../inspect/filter.ts'
 import type { JobFilter } from '../inspect/list-options.ts'
 import { keyOf } from '../inspect/listing.ts'
 import type { JobState } from '../job.ts'
@@ -56,9 +65,7 @@ export function* idChunks(
   { after }: BulkPosition,
 ): Generator<Chunk, void> {
   const sorted = [...new Set(typeof which === 'string' ? [which] : which)].toSorted()
-  for (const id of sorted) {
-    if (!isId(id)) throw new InvalidOptionError('id', id, 'pass the id that enqueue() returned')
-  }
+  for (const id of sorted) checkId(id)
   const ids = sorted.filter((id) => id > after)
   for (let start = 0; start < ids.length; start += CHUNK_SIZE) {
     const chunk = ids.slice(start, start + CHUNK_SIZE)
@@ -83,22 +90,33 @@ interface SearchOptions {
 export async function* matchingChunks(
   filter: JobFilter,
   changeable: readonly JobState[],
-  { start, runner, chunkSize, byKey = matchingKeyed }: SearchOptions,
+  options: SearchOptions,
 ): AsyncGenerator<Chunk, void> {
   const requested = statesOf(requireRestriction(filter))
   const states = changeable.filter((state) => requested.includes(state))
-  const params = filterParams({
-    ...filter,
-    ...timeBoundsOf(filter, changeable, start),
-    state: states,
-  })
+  yield* searchChunks(
+    { ...filter, ...timeBoundsOf(filter, changeable, options.start), state: states },
+    options,
+  )
+}
+
+/** The same for any filter, also an empty one. */
+export async function* searchChunks(
+  filter: JobFilter,
+  { start, runner, chunkSize, byKey = matchingKeyed }: SearchOptions,
+): AsyncGenerator<Chunk, void> {
+  const params = filterParams(filter)
+  const states = statesOf(filter)
   if (states.length === 0) return
-  const matching =
-    params.parent !== null ? matchingChildren : isKeyed(params) ? byKey : matchingJobs
+  let matching = isKeyed(params) ? byKey : matchingJobs
+  if (params.parent !== null) matching = matchingChildren
+  if (filter.id !== undefined) matching = matchingIds
+  const idWindow = createIdWindow(filter, 'asc')
+  const bound = boundOf(filter)
   const { before } = ALL_IDS
   let { after } = start
   for (;;) {
-    const keys = { after, before, bound: boundOf(params), most: chunkSize }
+    const keys = { after, before, ids: idWindow({ after, before }, bound), bound, most: chunkSize }
     const rows = await runner().run(matching, { ...params, ...keys })
     const ids = rows.flatMap(({ id }) => id ?? [])
     const last = ids.length === chunkSize ? (ids.at(-1) ?? null) : (rows[0]?.looked_until ?? null)
@@ -118,7 +136,7 @@ function timeBoundsOf(
   { startedAt, now }: BulkPosition,
 ): Pick<JobFilter, 'createdBefore' | 'finishedBefore'> {
   const created = createdBefore ?? new Date((startedAt ?? now) + 1)
-  if (startedAt === null || !changeable.includes('dead')) {
+  if (startedAt === null || changeable.includes('pending')) {
     return { createdBefore: created, finishedBefore }
   }
   const ended = new Date(Math.min(finishedBefore?.getTime() ?? Infinity, startedAt + 1))
@@ -130,10 +148,15 @@ export function idsText(ids: Iterable<string>): string {
   return toPlainArrayLiteral([...ids])
 }
 
+export function idsOf(text: string): readonly string[] {
+  return text === '{}' ? [] : text.slice(1, -1).split(',')
+}
+
 /** Rejects a filter that matches more than the caller meant, as when it comes from variables that are not set. */
 export function requireRestriction(filter: JobFilter): JobFilter {
   // Checks the caller's own values, before defaults replace a null.
   const { text } = filterParams(filter)
+  rejectUndefined(filter, ['id', 'input'])
   if (text?.trim() === '') {
     throw new InvalidOptionError(
       'text',

@@ -3,7 +3,7 @@ import type { Statement } from '../../database/statement.ts'
 import type { JobState } from '../job.ts'
 import { foundJobs, KEYED_SOURCES, SIGNAL_RECEIVER_SOURCES } from '../inspect/match-statements.ts'
 import type { MatchParams } from '../inspect/match-statements.ts'
-import { foundChildren } from '../inspect/owned-statements.ts'
+import { foundChildren, foundByIds } from '../inspect/owned-statements.ts'
 
 export interface JobStateRow {
   readonly id: string
@@ -61,4 +61,9 @@ export const matchingReceivers: Statement<MatchParams, MatchRow> = matching(
 export const matchingChildren: Statement<MatchParams, MatchRow> = matching(
   'matching_children',
   foundChildren('asc'),
+)
+
+export const matchingIds: Statement<MatchParams, MatchRow> = matching(
+  'matching_ids',
+  foundByIds('asc'),
 )

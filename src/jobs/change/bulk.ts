@@ -16,6 +16,7 @@ import {
   requireRestriction,
   toCursorKey,
   parseBulkCursor,
+  idsOf,
 } from './bulk-chunks.ts'
 import type { Chunk } from './bulk-chunks.ts'
 import { statesOfJobs } from './bulk-statements.ts'
@@ -47,7 +48,7 @@ export interface Bulk {
 
 export const BULK_OPTIONS: readonly string[] = ['dryRun', 'onProgress', 'signal']
 
-/** Options for `cancel`, `retry` and `reschedule`. */
+/** Options for `cancel`, `retry`, `reschedule` and `remove`. */
 export interface StepOptions extends Bulk {
   /** Who makes the change, for the journal: at most 1 000 bytes. */
   by?: string | undefined
@@ -76,7 +77,7 @@ export interface StepOptions extends Bulk {
 
 export const STEP_OPTIONS: readonly string[] = [...BULK_OPTIONS, 'by', 'why', 'within', 'cursor']
 
-/** The result of `cancel`, `retry` and `reschedule`. */
+/** The result of `cancel`, `retry`, `reschedule` and `remove`. */
 export interface ChangedStep extends Changed {
   /** The cursor of the next step. Null: all jobs are done. */
   readonly next: Cursor | null
@@ -95,6 +96,8 @@ export interface BulkContext {
 export interface Change {
   /** The states that allow it. */
   readonly states: readonly JobState[]
+  /** The states in which a filter finds jobs. Default: `states`. */
+  readonly matchedStates?: readonly JobState[]
   /**
    * Changes the jobs with these ids in these states (both as array literals). Returns the ids of those changed, and
    * calls `skip` for those that it rejects.
@@ -109,7 +112,7 @@ export interface Change {
 }
 
 /**
- * Manual changes to one job or many: cancel, retry, reschedule. The caller selects them by id or by a filter.
+ * Manual changes to one job or many: cancel, retry, reschedule, remove. The caller selects them by id or by a filter.
  *
  * A job may be moving between two tables when the statement looks for it, or be locked by another session.
  * Then the statement is sent again, ten times in about five seconds. It never waits for a lock, so that a change
@@ -134,7 +137,7 @@ export async function changeJobs(
   }
   const chunks = isIds(which)
     ? idChunks(which, states, start)
-    : matchingChunks(which, states, {
+    : matchingChunks(which, change.matchedStates ?? states, {
         start,
         runner: context.runner,
         chunkSize: dryRun ? DRY_RUN_CHUNK_SIZE : CHUNK_SIZE,
@@ -163,6 +166,17 @@ export function isIds(which: Ids | JobFilter): which is Ids {
   return typeof which === 'string' || Array.isArray(which)
 }
 
+/** Calls `skip` for the jobs of these rows, and returns the other ids. */
+export function withoutSkipped(
+  ids: string,
+  rows: readonly { readonly id: string }[],
+  skip: (id: string) => void,
+): string {
+  const skipped = new Set(rows.map(({ id }) => id))
+  for (const id of skipped) skip(id)
+  return idsText(idsOf(ids).filter((id) => !skipped.has(id)))
+}
+
 async function countChunk(
   { ids, states, areFound }: Chunk,
   { preview }: Change,
@@ -182,10 +196,11 @@ const MAX_RETRIES = 10
 const FIRST_RETRY_DELAY_MS = 5
 
 async function changeChunk(
-  { ids, states }: Chunk,
+  { ids, states: matchedStates }: Chunk,
   change: Change,
   { signal, context }: { readonly signal: Bulk['signal']; readonly context: BulkContext },
 ): Promise<Changed> {
+  const states = matchedStates.filter((state) => change.states.includes(state))
   const remaining = new Set(ids)
   const skipped = new Set<string>()
   let applied = 0

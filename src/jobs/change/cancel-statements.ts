@@ -22,7 +22,8 @@ export interface CancelledRow {
 }
 
 // Locked rows are skipped, and the caller tries them again. If the statement waited, it would hold the locks of all its
-// other jobs meanwhile, and their settlements would wait as well.
+// other jobs meanwhile, and their settlements would wait as well. A message that waits for its turn has its time in
+// `outbox_line`. A suspended workflow has it in its steps.
 const pending = (ids: string): string => `
 waiting as materialized (
   select job_id
@@ -35,7 +36,17 @@ waiting as materialized (
 gone as (
   delete from millrace.ready
   where job_id = any (array(select job_id from waiting))
-  returning job_id, kind, queue, run, failures
+  returning job_id, kind, queue, run, failures, (
+    select t.due_at
+    from (
+      select case reason
+        when 'line' then (select l.due_at from millrace.outbox_line l where l.job_id = ready.job_id limit 1)
+        when 'suspend' then null
+        else ready.due_at
+      end as due_at
+    ) t
+    where t.due_at > $now::text::timestamptz and t.due_at < 'infinity'
+  ) as was_due_at
 )`
 
 // Notifies the worker by its name, in the same commit. The worker then reads which of its runs were cancelled. Clients with
@@ -53,11 +64,11 @@ hints as (
 export const cancelling = (ids: string): string => `${pending(ids)},
 ended as (
   insert into millrace.finished (
-    job_id, state, kind, queue, run, failures, finished_at, prune_at, decided_by, why
+    job_id, state, kind, queue, run, failures, finished_at, prune_at, decided_by, why, was_due_at
   )
   select
     g.job_id, 'cancelled', g.kind, g.queue, g.run, g.failures, $now::text::timestamptz,
-    ${pruneAt('g.job_id', 'cancelled')}, $by::text, $why::text
+    ${pruneAt('g.job_id', 'cancelled')}, $by::text, $why::text, g.was_due_at
   from gone g
   on conflict (job_id) do nothing
 ),
@@ -135,20 +146,22 @@ marked as (
   returning worker
 ),
 done as (
-  select job_id, kind, queue, run, failures, null::text as worker, null::timestamptz as started_at, null::text as dedup_key
+  select job_id, kind, queue, run, failures, null::text as worker, null::timestamptz as started_at, null::text as dedup_key,
+    was_due_at
   from gone
   union all
-  select job_id, kind, queue, run, failures, worker, started_at, dedup_key
+  select job_id, kind, queue, run, failures, worker, started_at, dedup_key, null
   from taken
 ),
 ended as (
   insert into millrace.finished (
-    job_id, state, kind, queue, run, failures, worker, recovered_by, started_at, finished_at, prune_at, decided_by, why
+    job_id, state, kind, queue, run, failures, worker, recovered_by, started_at, finished_at, prune_at, decided_by, why,
+    was_due_at
   )
   select
     d.job_id, 'cancelled', d.kind, d.queue, d.run, d.failures, d.worker,
     case when d.worker is not null then 'forced' end, d.started_at, $now::text::timestamptz,
-    ${pruneAt('d.job_id', 'cancelled')}, $by::text, $why::text
+    ${pruneAt('d.job_id', 'cancelled')}, $by::text, $why::text, d.was_due_at
   from done d
   on conflict (job_id) do nothing
 ),
@@ -158,10 +171,18 @@ from done
 where (select sent from hints) is not null`,
 )
 
-export const hooksAmong: Statement<{ ids: string }, { id: string }> = statement(
-  'hooks_among',
-  `
+const HOOKS = `
 select x.id
 from unnest($ids::text::text[]) x (id)
-where (select millrace.readable(j.options) -> 'isHook' is not null from millrace.jobs j where j.id = x.id limit 1)`,
+where (select millrace.readable(j.options) -> 'isHook' is not null from millrace.jobs j where j.id = x.id limit 1)`
+
+export const hooksAmong: Statement<{ ids: string }, { id: string }> = statement(
+  'hooks_among',
+  HOOKS,
+)
+
+export const pendingHooksAmong: Statement<{ ids: string }, { id: string }> = statement(
+  'pending_hooks_among',
+  `${HOOKS}
+  and (select true from millrace.ready r where r.job_id = x.id limit 1)`,
 )

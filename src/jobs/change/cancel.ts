@@ -1,6 +1,5 @@
 import { checkOptions } from '../../core/names.ts'
-import { idsText } from './bulk-chunks.ts'
-import { changeJobs, isIds, decisionFromOptions, STEP_OPTIONS } from './bulk.ts'
+import { changeJobs, isIds, decisionFromOptions, STEP_OPTIONS, withoutSkipped } from './bulk.ts'
 import type { BulkContext, ChangedStep, Ids, StepOptions } from './bulk.ts'
 import { cancelJobs, forceCancelJobs, hooksAmong } from './cancel-statements.ts'
 import type { CancelledRow } from './cancel-statements.ts'
@@ -27,19 +26,17 @@ export function cancel(
   const decision = decisionFromOptions(options)
 
   // The hooks of one cancel match the filter of the next, and their refunds must not get lost.
-  const skipsHooks = !isIds(which) && which?.kind === undefined && decision.by !== BY_LABEL
+  const skipsHooks =
+    !isIds(which) && (which?.kind ?? which?.id) === undefined && decision.by !== BY_LABEL
 
   async function withoutHooks(ids: string, skip: (id: string) => void): Promise<string> {
-    const hooks = new Set((await context.runner().run(hooksAmong, { ids })).map(({ id }) => id))
-    if (hooks.size === 0) return ids
-    for (const id of hooks) skip(id)
-    context.warn('cancel has skipped hooks. To cancel them too, name their kind or their ids.', {})
-    return idsText(
-      ids
-        .slice(1, -1)
-        .split(',')
-        .filter((id) => !hooks.has(id)),
-    )
+    const hooks = await context.runner().run(hooksAmong, { ids })
+    if (hooks.length > 0)
+      context.warn(
+        'cancel has skipped hooks. To cancel them too, name their kind or their ids.',
+        {},
+      )
+    return withoutSkipped(ids, hooks, skip)
   }
 
   async function apply(

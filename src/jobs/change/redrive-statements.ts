@@ -152,6 +152,8 @@ export type RedriveParams = {
   readonly plans: string
   readonly is_forced: boolean
   readonly discards_signals: boolean
+  /** A cancelled job gets back the time at which it was due. */
+  readonly keeps_time: boolean
   readonly by: string | null
   readonly why: string | null
   readonly hint_until: string
@@ -196,7 +198,7 @@ gone as (
         or (job_id, run, coalesce(hook_id, '')) in (select id, run, coalesce(hook_id, '') from unchanged)
       )
   ))
-  returning *
+  returning *, greatest($now::text::timestamptz, case when $keeps_time::boolean then was_due_at end) as due_at
 ),
 obsolete as (
   update millrace.finished
@@ -205,7 +207,7 @@ obsolete as (
 ),
 lined as (
   update millrace.outbox_line
-  set is_over = false, due_at = $now::text::timestamptz
+  set is_over = false, due_at = (select g.due_at from gone g where g.job_id = outbox_line.job_id)
   where job_id = any (array(select job_id from gone))
   returning job_id, kind, key, due_at, halts
 ),
@@ -218,7 +220,7 @@ again as (
   insert into millrace.ready (job_id, queue, kind, priority, due_at, lease_ms, run, failures, reason, dedup_key, sibling)
   select
     g.job_id, g.queue, g.kind, coalesce(j.priority, 5),
-    case when l.job_id is null then $now::text::timestamptz else 'infinity' end,
+    case when l.job_id is null then g.due_at else 'infinity' end,
     case when j.options ->> 'leaseMs' ~ '^\\d{1,10}$' then (j.options ->> 'leaseMs')::bigint else 60000 end, g.run, 0,
     case when l.job_id is null then 'redrive' else 'line' end,
     j.dedup_key, case when j.dedup_key is null then '' else g.job_id end
@@ -241,7 +243,7 @@ logged as (
     case step when 1 then g.failures else 0 end,
     case step when 1 then g.worker end,
     case step when 1 then g.started_at end,
-    case step when 2 then $now::text::timestamptz end,
+    case step when 1 then g.was_due_at else g.due_at end,
     case step when 1 then g.reason end,
     case step when 1 then g.recovered_by end,
     case step when 1 then g.decided_by else $by::text end,
@@ -262,7 +264,7 @@ hints as (
         else 'due ' || floor(extract(epoch from due_at) * 1000)::bigint || ' ' || queue
       end as hint
     from again
-    where $now::text::timestamptz <= $hint_until::text::timestamptz
+    where case when due_at = 'infinity' then $now::text::timestamptz else due_at end <= $hint_until::text::timestamptz
   ) h
   where ${HINTS_FIT}
 )

@@ -8,6 +8,11 @@ import type { BlockedJob, PlannedJob } from './planned-retries.ts'
 
 export interface RetryOptions extends StepOptions {
   /**
+   * `'as-before'` undoes a cancel: the job is due when it would have been, or now if that time has passed. Dead jobs
+   * are due now in any case. Default `'now'`.
+   */
+  due?: 'now' | 'as-before' | undefined
+  /**
    * The name of a step. A workflow forgets it and all steps that began after it. Those that had completed run again
    * with new idempotency keys. Jobs without this step do not change.
    */
@@ -45,13 +50,21 @@ export interface RetryResult extends ChangedStep {
 const MAX_LISTED = 100
 const MAX_NAMED = 30
 
-/** Makes dead and cancelled jobs pending again: due now, with no failures and the same id. How they ended stays in the journal. */
+/** Makes dead and cancelled jobs pending again, with no failures and the same id. How they ended stays in the journal. */
 export function redrive(
   which: Ids | JobFilter,
   options: RetryOptions,
   context: BulkContext,
 ): Promise<RetryResult> {
-  checkOptions('retry()', options, [...STEP_OPTIONS, 'from', 'force', 'discardSignals'])
+  checkOptions('retry()', options, [...STEP_OPTIONS, 'from', 'force', 'discardSignals', 'due'])
+  const { due = 'now' } = options
+  if (due !== 'now' && due !== 'as-before') {
+    throw new InvalidOptionError(
+      'due',
+      due,
+      "pass 'now' or 'as-before'. For another time, call reschedule() afterwards.",
+    )
+  }
   const force = checkFlag('force', options.force)
   const discardSignals = checkFlag('discardSignals', options.discardSignals)
   const decision = decisionFromOptions(options)
@@ -70,6 +83,7 @@ export function redrive(
         ...decision,
         is_forced: force,
         discards_signals: discardSignals,
+        keeps_time: due === 'as-before',
         hint_until: context.hintUntil(),
       }
       const retried = await retryPlanned(context.runner(), jobs, params)

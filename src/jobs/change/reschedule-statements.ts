@@ -1,6 +1,7 @@
 import { statement } from '../../database/statement.ts'
 import type { Statement } from '../../database/statement.ts'
 import { hintsOf } from '../enqueue/enqueue-statements.ts'
+import { sqlQueueOf, sqlWithQueue } from '../../core/stored-queue.ts'
 
 export type RescheduleParams = {
   readonly ids: string
@@ -10,6 +11,8 @@ export type RescheduleParams = {
   readonly delay_ms: number | null
   /** Null: unchanged. */
   readonly priority: number | null
+  /** Null: unchanged. A job keeps its group. */
+  readonly queue: string | null
   readonly by: string | null
   readonly why: string | null
   readonly hint_until: string
@@ -21,15 +24,15 @@ interface RescheduledRow {
   readonly expires_first: boolean | null
 }
 
-// Changes pending jobs only. A claim that began earlier skips the changed row and takes it next time. The priority in `jobs`
-// changes as well, so that a later retry keeps it. A job that waits for the end of a run of its key no longer waits when
+// Changes pending jobs only. A claim that began earlier skips the changed row and takes it next time. Priority and queue in
+// `jobs` change as well, so that a later retry or copy keeps them. A job that waits for the end of a run of its key no longer waits when
 // it gets a time. A message that waits behind another of its key keeps its position; the new time counts when it is
 // next. A suspended workflow keeps its time, which is that of its waits. Steps in backoff get the new time.
 export const rescheduleJobs: Statement<RescheduleParams, RescheduledRow> = statement(
   'reschedule_jobs',
   `
 with waiting as materialized (
-  select job_id
+  select job_id, ${sqlQueueOf('queue')} as queue
   from millrace.ready
   where job_id = any ($ids::text::text[])
     and 'pending' = any ($states::text::text[])
@@ -48,7 +51,8 @@ changed as (
   set
     due_at = case when reason in ('line', 'suspend') then due_at else coalesce((select due_at from moment), due_at) end,
     reason = case when reason = 'rerun' and exists (select from moment) then null else reason end,
-    priority = coalesce($priority::int, priority)
+    priority = coalesce($priority::int, priority),
+    queue = coalesce(${sqlWithQueue('queue', '$queue::text')}, queue)
   where job_id = any (array(select job_id from waiting))
   returning job_id, queue, due_at, run, failures, priority, reason, expires_at
 ),
@@ -65,13 +69,15 @@ attempts as (
 ),
 bodies as (
   update millrace.jobs
-  set priority = $priority::int
+  set priority = coalesce($priority::int, priority), queue = coalesce(${sqlWithQueue('queue', '$queue::text')}, queue)
   where id = any (array(select job_id from changed))
-    and $priority::int is not null
+    and ($priority::int is not null or $queue::text is not null)
 ),
 logged as (
-  insert into millrace.journal (job_id, at, outcome, run, failures, due_at, decided_by, why)
-  select job_id, $now::text::timestamptz, 'rescheduled', run, failures, due_at, $by::text, $why::text
+  insert into millrace.journal (job_id, at, outcome, run, failures, due_at, decided_by, why, note)
+  select
+    job_id, $now::text::timestamptz, 'rescheduled', run, failures, due_at, $by::text, $why::text,
+    (select 'moved from queue ' || w.queue || ' to ' || $queue::text from waiting w where w.queue <> $queue::text and w.job_id = changed.job_id)
   from changed
 ),
 ${hintsOf('changed')}

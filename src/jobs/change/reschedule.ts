@@ -2,7 +2,7 @@ import type { Duration } from '../../core/time/duration.ts'
 import { checkDuration } from '../../core/time/duration.ts'
 import { instantText } from '../../core/time/instant-text.ts'
 import { checkInstant } from '../../core/time/instant.ts'
-import { checkOptions } from '../../core/names.ts'
+import { checkOptions, checkStoredQueue } from '../../core/names.ts'
 import { InvalidOptionError } from '../../errors.ts'
 import { changeJobs, decisionFromOptions, STEP_OPTIONS } from './bulk.ts'
 import type { BulkContext, ChangedStep, Ids, StepOptions } from './bulk.ts'
@@ -11,19 +11,22 @@ import type { Priority } from '../define/stamped-options.ts'
 import { rescheduleJobs } from './reschedule-statements.ts'
 import type { RescheduleParams } from './reschedule-statements.ts'
 import { readOption } from '../define/stamped-options.ts'
+import { queueOf } from '../../core/stored-queue.ts'
 
-/** The new time, as `at` or `delay`, the new priority, or both. */
+/** A new time (`at` or `delay`), priority or queue. What you leave out stays. */
 export interface Reschedule {
   /** When the jobs are due. A time in the past means now. */
   at?: Date | undefined
   /** How long from now the jobs are due. 0 means now. */
   delay?: Duration | undefined
   priority?: Priority | undefined
+  /** The jobs keep their group, time and options. A worker must serve this queue: see its option `queues`. */
+  queue?: string | undefined
 }
 
 export type RescheduleOptions = StepOptions
 
-/** Changes when pending jobs are due, or their priority. Jobs in other states stay as they are. */
+/** Changes when pending jobs are due, their priority or their queue. Jobs in other states stay as they are. */
 export function reschedule(
   which: Ids | JobFilter,
   to: Reschedule,
@@ -53,17 +56,24 @@ const EXPIRES_FIRST =
 
 function toRescheduleParams(
   to: Reschedule,
-): Pick<RescheduleParams, 'due_at' | 'delay_ms' | 'priority'> {
-  const { at, delay, priority } = checkOptions('reschedule()', to, ['at', 'delay', 'priority'])
+): Pick<RescheduleParams, 'due_at' | 'delay_ms' | 'priority' | 'queue'> {
+  const { at, delay, priority, queue } = checkOptions('reschedule()', to, [
+    'at',
+    'delay',
+    'priority',
+    'queue',
+  ])
   if (at !== undefined && delay !== undefined) {
     throw new InvalidOptionError('delay', delay, '`at` is also set. Pass only one of them.')
   }
-  if (at === undefined && delay === undefined && priority === undefined) {
-    throw new InvalidOptionError('reschedule', to, 'pass at, delay or priority')
+  if ([at, delay, priority, queue].every((value) => value === undefined)) {
+    throw new InvalidOptionError('reschedule', to, 'pass at, delay, priority or queue')
   }
   return {
     due_at: at === undefined ? null : instantText(checkInstant('at', at)),
     delay_ms: delay === undefined ? null : checkDuration('delay', delay, { zero: true }),
     priority: priority === undefined ? null : (readOption('priority', priority).priority ?? null),
+    // Any of the jobs may have a group.
+    queue: queue === undefined ? null : queueOf(checkStoredQueue(queue, 'group')),
   }
 }

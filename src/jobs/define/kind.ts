@@ -143,7 +143,13 @@ export type DeadJob<K extends JobKind = JobKind> = JobFacts<K> &
   }
 
 export type CancelledJob<K extends JobKind = JobKind> = JobFacts<K> &
-  Ended & { readonly state: 'cancelled'; readonly by: string | null; readonly why: string | null }
+  Ended & {
+    readonly state: 'cancelled'
+    readonly by: string | null
+    readonly why: string | null
+    /** When it would have been due. Absent if it was due already, or was running or suspended. */
+    readonly wasDueAt?: Date
+  }
 
 export type FinishedJob<K extends JobKind = JobKind> =
   | CompletedJob<K>

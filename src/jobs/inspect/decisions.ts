@@ -8,23 +8,29 @@ import { textOption } from './filter.ts'
 import type { Cursor, Listing } from './list-options.ts'
 import { listing } from './listing.ts'
 import { queueFields } from '../../core/stored-queue.ts'
+import { toPlainArrayLiteral } from '../../core/array-literal.ts'
 
 /**
- * The audit log of manual changes: `mill.decisions`. Changes to jobs are in the journal of each job. Decisions are kept
+ * The audit log of manual changes: `mill.decisions`. Changes to jobs are in the journal of each job, apart from removals. Decisions are kept
  * for 90 days, and the pause of a queue as long as it lasts.
  */
 export interface Decisions {
   /**
    * Lists decisions, newest first. A change that had no effect, such as a second pause, is not recorded.
+   * Removals of jobs are listed only with `what: 'remove-jobs'` or `what: 'all'`.
    *
    * @example
    * for await (const { at, what, by, why } of mill.decisions.list({ name: 'mail' })) …
    */
+  list(options: Omit<DecisionListOptions, 'what'> & { what: 'remove-jobs' }): Listing<RemovalRecord>
+  list(
+    options: Omit<DecisionListOptions, 'what'> & { what: 'all' },
+  ): Listing<DecisionRecord | RemovalRecord>
   list(options?: DecisionListOptions): Listing<DecisionRecord>
 }
 
 export interface DecisionListOptions {
-  /** Default: all. */
+  /** Default: all types of `DecisionWhat`. */
   what?: DecisionWhat | undefined
   /** The name of a queue, schedule, lock or outbox. Default: all. */
   name?: string | undefined
@@ -48,6 +54,13 @@ export interface DecisionRecord {
   readonly why: string | null
 }
 
+/** A call of `jobs.remove`. It is no `DecisionWhat`, because programs switch over that type. */
+export interface RemovalRecord extends Omit<DecisionRecord, 'what'> {
+  readonly what: 'remove-jobs'
+  /** How many jobs it has deleted, including their completed hooks. */
+  readonly count: number
+}
+
 const DECISION_TYPES: readonly DecisionWhat[] = [
   'pause-queue',
   'resume-queue',
@@ -61,33 +74,45 @@ const DECISION_TYPES: readonly DecisionWhat[] = [
 ]
 const AFTER_ALL = '9223372036854775807'
 
+const ALL_TYPES: readonly string[] = [...DECISION_TYPES, 'remove-jobs']
+
+type AnyOptions = Omit<DecisionListOptions, 'what'> & { readonly what?: string | undefined }
+
 export function createDecisions({ runner }: { readonly runner: () => Runner }): Decisions {
-  return {
-    list(options = {}) {
-      checkOptions('decisions.list()', options, ['what', 'name', 'limit', 'cursor'])
-      const { what = null, limit, cursor } = options
-      if (what !== null && !DECISION_TYPES.includes(what)) {
-        throw new InvalidOptionError('what', what, `pass one of ${DECISION_TYPES.join(', ')}`)
-      }
-      const name = options.name === undefined ? null : textOption('name', options.name)
-      return listing({ limit, cursor, isKey }, async ({ after, limit: pageSize }) => {
-        const before = after ?? AFTER_ALL
-        const rows = await runner().run(listDecisions, { before, what, name, most: pageSize + 1 })
-        const taken = rows.slice(0, pageSize)
-        const last = rows.length > pageSize ? (taken.at(-1)?.entry ?? null) : null
-        return { items: taken.flatMap(toDecisionRecords), last }
-      })
-    },
+  function list(options: AnyOptions & { what: 'remove-jobs' }): Listing<RemovalRecord>
+  function list(options: AnyOptions & { what: 'all' }): Listing<DecisionRecord | RemovalRecord>
+  function list(options?: DecisionListOptions): Listing<DecisionRecord>
+  function list(options: AnyOptions = {}): Listing<DecisionRecord | RemovalRecord> {
+    checkOptions('decisions.list()', options, ['what', 'name', 'limit', 'cursor'])
+    const { limit, cursor } = options
+    const types = toPlainArrayLiteral(typesOf(options.what ?? null))
+    const name = options.name === undefined ? null : textOption('name', options.name)
+    return listing({ limit, cursor, isKey }, async ({ after, limit: pageSize }) => {
+      const before = after ?? AFTER_ALL
+      const rows = await runner().run(listDecisions, { before, types, name, most: pageSize + 1 })
+      const taken = rows.slice(0, pageSize)
+      const last = rows.length > pageSize ? (taken.at(-1)?.entry ?? null) : null
+      return { items: taken.map(toRecord), last }
+    })
   }
+  return { list }
 }
 
-/** Skips types of decisions that only a later release knows. */
-function toDecisionRecords(row: DecisionRow): readonly DecisionRecord[] {
-  const what = DECISION_TYPES.find((each) => each === row.what)
-  if (what === undefined) return []
+function typesOf(what: string | null): readonly string[] {
+  if (what === null) return DECISION_TYPES
+  if (what === 'all') return ALL_TYPES
+  if (ALL_TYPES.includes(what)) return [what]
+  throw new InvalidOptionError('what', what, `pass one of ${ALL_TYPES.join(', ')}, or all`)
+}
+
+function toRecord(row: DecisionRow): DecisionRecord | RemovalRecord {
   const { name, job_id: jobId, decided_by: by, why } = row
+  const what = DECISION_TYPES.find((each) => each === row.what)
+  const at = dateFrom(row.at)
+  if (what === undefined)
+    return { at, what: 'remove-jobs', name, jobId, by, why, count: row.removed_jobs ?? 0 }
   const { queue, ...group } = what.endsWith('-queue') ? queueFields(name) : { queue: name }
-  return [{ at: dateFrom(row.at), what, name: queue, ...group, jobId, by, why }]
+  return { at, what, name: queue, ...group, jobId, by, why }
 }
 
 function isKey(key: string): boolean {

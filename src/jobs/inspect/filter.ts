@@ -1,4 +1,4 @@
-import { toArrayLiteral } from '../../core/array-literal.ts'
+import { toArrayLiteral, toPlainArrayLiteral } from '../../core/array-literal.ts'
 import { AS_COUNTED } from '../../core/contracts/counted-filter.ts'
 import { idPrefixAt, isId } from '../../core/id.ts'
 import { instantText } from '../../core/time/instant-text.ts'
@@ -9,12 +9,14 @@ import { InvalidOptionError } from '../../errors.ts'
 import { errorKeyOption } from './error-key.ts'
 import type { JobFilter } from './list-options.ts'
 import type { JobState } from '../job.ts'
-import type { FilterParams } from './match-statements.ts'
+import type { FilterParams, Order } from './match-statements.ts'
 import { COUNTED_PREFIX } from './waiting-statements.ts'
+import { inputPatternText } from './input-pattern.ts'
 
 export const STATES: readonly JobState[] = ['pending', 'running', 'completed', 'dead', 'cancelled']
 
 const FILTER_OPTIONS: readonly string[] = [
+  'id',
   'kind',
   'queue',
   'group',
@@ -28,6 +30,7 @@ const FILTER_OPTIONS: readonly string[] = [
   'schedule',
   'parent',
   'text',
+  'input',
   'error',
 ]
 
@@ -39,7 +42,9 @@ export function filterParams(filter: JobFilter): FilterParams {
     dedup_key: textOrNull('dedupKey', filter.dedupKey),
     schedule: textOrNull('schedule', filter.schedule),
     text: textOrNull('text', filter.text),
+    input: filter.input === undefined ? null : inputPatternText(filter.input),
   }
+  for (const id of toArray(filter.id) ?? []) checkId(id)
   const error = filter.error === undefined ? null : errorKeyOption(filter.error)
   return {
     ...ofBody,
@@ -85,10 +90,38 @@ export function warnAboutUndefined(filter: object, warn: Warn): void {
   }
 }
 
+/** Rejects fields that are undefined, where "any" would do harm. Throws `InvalidOptionError`. */
+export function rejectUndefined(filter: object, options: readonly string[] = FILTER_OPTIONS): void {
+  for (const [option, value] of Object.entries(filter ?? {})) {
+    if (value !== undefined || !options.includes(option)) continue
+    throw new InvalidOptionError(option, undefined, 'pass a value, or leave it out of the filter.')
+  }
+}
+
+/** Throws `InvalidOptionError`. */
+export function checkId(id: unknown): void {
+  if (!isId(id)) throw new InvalidOptionError('id', id, 'pass the id that enqueue() returned')
+}
+
 /** How many jobs of each table one statement reads, matching or not: that takes about 20 ms. */
-export function boundOf({ dedup_key, schedule, text, parent }: FilterParams): number {
-  if (parent !== null) return 2_000
-  return [dedup_key, schedule, text].every((each) => each === null) ? 20_000 : 5_000
+export function boundOf({ id, dedupKey, schedule, text, input, parent }: JobFilter): number {
+  if ((id ?? parent) !== undefined) return 2_000
+  return (dedupKey ?? schedule ?? text ?? input) === undefined ? 20_000 : 5_000
+}
+
+/** For the parameter `ids`: those that the next statement of a search reads. Null without the filter `id`. */
+export function createIdWindow(
+  { id }: JobFilter,
+  order: Order,
+): (range: IdRange, bound: number) => string | null {
+  if (id === undefined) return () => null
+  const ids = [...new Set(toArray(id))].toSorted()
+  if (order === 'desc') ids.reverse()
+  return ({ after, before }, bound) => {
+    const start = ids.findIndex((each) => (order === 'asc' ? each > after : each < before))
+    const next = start === -1 ? [] : ids.slice(start, start + bound)
+    return toPlainArrayLiteral(next.filter((each) => each > after && each < before))
+  }
 }
 
 /** Whether jobs that have not ended can be found by the indexes of their keys. */

@@ -1,8 +1,8 @@
 import { statement } from '../../database/statement.ts'
 import type { Statement } from '../../database/statement.ts'
 import { countedJobs, foundJobs, KEYED_SOURCES } from './match-statements.ts'
-import type { MatchParams } from './match-statements.ts'
-import { countedOwned, foundChildren, foundFired } from './owned-statements.ts'
+import type { MatchParams, Order } from './match-statements.ts'
+import { countedOwned, foundChildren, foundFired, foundByIds } from './owned-statements.ts'
 import type { StoredQueue } from '../../core/stored-queue.ts'
 
 /** All columns of a record. Those of tables in which the job has no row are null. */
@@ -32,6 +32,8 @@ export interface JobRow {
   readonly cancel_requested_at: number | null
   readonly progress_done: number | null
   readonly progress_total: number | null
+  readonly progress_message: string | null
+  readonly was_due_at: number | null
   readonly finished_at: number | null
   readonly prune_at: number | null
   readonly decided_by: string | null
@@ -109,7 +111,8 @@ export const recordColumns = (bodies: BodyColumns): string => `
   ${instant('coalesce(l.started_at, f.started_at)', 'started_at')},
   ${instant('l.lease_ends_at', 'lease_ends_at')},
   ${instant('l.cancel_requested_at', 'cancel_requested_at')},
-  l.progress_done, l.progress_total,
+  l.progress_done, l.progress_total, l.progress_message,
+  ${instant('f.was_due_at', 'was_due_at')},
   ${instant('f.finished_at', 'finished_at')},
   ${instant('f.prune_at', 'prune_at')},
   f.decided_by, f.why, f.hook_id, f.note,
@@ -138,6 +141,8 @@ where j.id = $id::text
 export type ListParams = MatchParams & {
   /** False: payload, carry, attachment, result and the stack of an error are not read. */
   readonly bodies: boolean
+  /** How many matches to leave out. They count towards `most`. */
+  readonly skip: number
 }
 
 /** Each row also says how far the statement read. A page without a match is one row without id. */
@@ -147,6 +152,7 @@ export interface ListRow extends Omit<JobRow, 'id'> {
   /** How many jobs were read, and the last of them. */
   readonly looked_count: number
   readonly looked_last: string | null
+  readonly skipped: number
 }
 
 // Reads the documents of $most jobs at most.
@@ -159,69 +165,44 @@ const listJobs = (
     name,
     `
 with ${found}
-select looked.looked_until, counted.looked_count, counted.looked_last, m.*
+select looked.looked_until, counted.looked_count, counted.looked_last,
+  least((select count(*) from found), $skip::int)::int4 as skipped, m.*
 from looked
 cross join counted
 left join (
   select ${recordColumns(BODIES_IF_REQUESTED)}
-  from found
+  from (select job_id from found order by job_id ${order} offset $skip::int) found
   cross join lateral (select * from millrace.jobs j where j.id = found.job_id limit 1) j
   ${RECORD_JOINS}
 ) m on true
 order by m.id ${order}`,
   )
 
-export const listJobsOldest: Statement<ListParams, ListRow> = listJobs(
-  'list_jobs_oldest',
-  'asc',
-  `${foundJobs('asc')},
-${countedJobs('asc')}`,
-)
-export const listJobsNewest: Statement<ListParams, ListRow> = listJobs(
-  'list_jobs_newest',
-  'desc',
-  `${foundJobs('desc')},
-${countedJobs('desc')}`,
-)
+/** The statements of a search, for both orders. */
+export type ListStatements = Readonly<Record<'oldest' | 'newest', Statement<ListParams, ListRow>>>
+
+const bothOrders = (
+  name: string,
+  found: (order: Order) => string,
+  counted: (order: Order) => string,
+): ListStatements => ({
+  oldest: listJobs(`list_${name}_oldest`, 'asc', `${found('asc')},\n${counted('asc')}`),
+  newest: listJobs(`list_${name}_newest`, 'desc', `${found('desc')},\n${counted('desc')}`),
+})
+
+export const listAllJobs: ListStatements = bothOrders('jobs', foundJobs, countedJobs)
 
 /** The jobs of a kind and key. */
-export const listKeyedOldest: Statement<ListParams, ListRow> = listJobs(
-  'list_keyed_oldest',
-  'asc',
-  `${foundJobs('asc', KEYED_SOURCES)},
-${countedJobs('asc', KEYED_SOURCES)}`,
-)
-export const listKeyedNewest: Statement<ListParams, ListRow> = listJobs(
-  'list_keyed_newest',
-  'desc',
-  `${foundJobs('desc', KEYED_SOURCES)},
-${countedJobs('desc', KEYED_SOURCES)}`,
+export const listKeyed: ListStatements = bothOrders(
+  'keyed',
+  (order) => foundJobs(order, KEYED_SOURCES),
+  (order) => countedJobs(order, KEYED_SOURCES),
 )
 
 /** The jobs of a schedule. */
-export const listFiredOldest: Statement<ListParams, ListRow> = listJobs(
-  'list_fired_oldest',
-  'asc',
-  `${foundFired('asc')},
-${countedOwned('asc')}`,
-)
-export const listFiredNewest: Statement<ListParams, ListRow> = listJobs(
-  'list_fired_newest',
-  'desc',
-  `${foundFired('desc')},
-${countedOwned('desc')}`,
-)
+export const listFired: ListStatements = bothOrders('fired', foundFired, countedOwned)
 
 /** The children of a workflow. */
-export const listChildrenOldest: Statement<ListParams, ListRow> = listJobs(
-  'list_children_oldest',
-  'asc',
-  `${foundChildren('asc')},
-${countedOwned('asc')}`,
-)
-export const listChildrenNewest: Statement<ListParams, ListRow> = listJobs(
-  'list_children_newest',
-  'desc',
-  `${foundChildren('desc')},
-${countedOwned('desc')}`,
-)
+export const listChildren: ListStatements = bothOrders('children', foundChildren, countedOwned)
+
+export const listByIds: ListStatements = bothOrders('ids', foundByIds, countedOwned)

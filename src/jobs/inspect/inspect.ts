@@ -10,20 +10,17 @@ import { InvalidOptionError } from '../../errors.ts'
 import { jobJournalNewest, jobJournalOldest } from '../../journal/statements.ts'
 import { KEPT_ENTRIES } from './journals.ts'
 import { entryOf, recordOf, summaryOf } from './records.ts'
-import { ALL_IDS, boundOf, filterParams, isKeyed, listedIds } from './filter.ts'
+import { ALL_IDS, boundOf, filterParams, isKeyed, listedIds, createIdWindow } from './filter.ts'
 import type { IdRange } from './filter.ts'
 import {
   getJob,
-  listChildrenNewest,
-  listChildrenOldest,
-  listFiredNewest,
-  listFiredOldest,
-  listJobsNewest,
-  listJobsOldest,
-  listKeyedNewest,
-  listKeyedOldest,
+  listAllJobs,
+  listByIds,
+  listChildren,
+  listFired,
+  listKeyed,
 } from './inspect-statements.ts'
-import type { JobRow, ListRow } from './inspect-statements.ts'
+import type { JobRow, ListRow, ListStatements } from './inspect-statements.ts'
 import type {
   JobFilter,
   JobListOptions,
@@ -58,10 +55,7 @@ export interface Inspector {
   journal(id: string, options: ListOptions): Listing<JournalEntry>
 }
 
-const JOBS = { oldest: listJobsOldest, newest: listJobsNewest }
-const KEYED = { oldest: listKeyedOldest, newest: listKeyedNewest }
-const CHILDREN = { oldest: listChildrenOldest, newest: listChildrenNewest }
-const FIRED = { oldest: listFiredOldest, newest: listFiredNewest }
+const MAX_OFFSET = 100_000
 // The jobs of a schedule are scattered across the table, and nearly all of them match.
 const FIRED_SCAN_SIZE = 1_000
 const FIRST_ENTRY = '-1'
@@ -85,9 +79,11 @@ export function createInspector(
     query: PageQuery,
   ): Promise<SearchedPage<T>> {
     const params = { ...filterParams(filter), bodies: hasBodies(options) }
-    const bound = filter.schedule === undefined ? boundOf(params) : FIRED_SCAN_SIZE
+    const bound = filter.schedule === undefined ? boundOf(filter) : FIRED_SCAN_SIZE
     const isOldest = options.order === 'oldest'
-    const list = statementsFor(params)
+    const list = statementsFor(filter, params)
+    const idWindow = createIdWindow(filter, isOldest ? 'asc' : 'desc')
+    let skip = query.after === null ? offsetOf(options) : 0
     const time = createTimeBudget(clock, withinOf(options))
     const all = idsFrom(options, trustsIds(options) ? listedIds(filter) : ALL_IDS)
     const items: T[] = []
@@ -101,9 +97,12 @@ export function createInspector(
       const rows = await runner().run(isOldest ? list.oldest : list.newest, {
         ...params,
         ...range,
+        ids: idWindow(range, bound),
         bound,
-        most: remaining + 1,
+        skip,
+        most: skip + remaining + 1,
       })
+      skip -= rows[0]?.skipped ?? 0
       const found = rows.filter(isJobRow)
       const taken = found.slice(0, remaining)
       items.push(...taken.map(itemOf))
@@ -121,7 +120,8 @@ export function createInspector(
 
   function listOf<T>(walk: JobWalk<T>): SearchListing<T> {
     const { filter, options } = walk
-    checkListOptions(options, ['from', 'within', 'bodies', 'trustIds'])
+    checkListOptions(options, ['from', 'within', 'bodies', 'trustIds', 'offset'])
+    offsetOf(options)
     withinOf(options)
     idsFrom(options, ALL_IDS)
     trustsIds(options)
@@ -197,10 +197,28 @@ interface JobWalk<T> {
   readonly itemOf: (row: JobRow) => T
 }
 
-function statementsFor(params: FilterParams): typeof JOBS {
-  if (params.parent !== null) return CHILDREN
-  if (params.schedule !== null) return FIRED
-  return isKeyed(params) ? KEYED : JOBS
+function statementsFor(filter: JobFilter, params: FilterParams): ListStatements {
+  if (filter.id !== undefined) return listByIds
+  if (params.parent !== null) return listChildren
+  if (params.schedule !== null) return listFired
+  return isKeyed(params) ? listKeyed : listAllJobs
+}
+
+function offsetOf({
+  offset = 0,
+  cursor,
+  within,
+}: Pick<JobListOptions, 'offset' | 'cursor' | 'within'>): number {
+  if (!Number.isInteger(offset) || offset < 0 || offset > MAX_OFFSET) {
+    throw new InvalidOptionError(
+      'offset',
+      offset,
+      `pass an integer from 0 to ${MAX_OFFSET}. Beyond that, use cursor.`,
+    )
+  }
+  if (offset === 0 || (cursor ?? within) === undefined) return offset
+  const other = cursor === undefined ? 'within' : 'cursor'
+  throw new InvalidOptionError('offset', offset, `\`${other}\` is also set. Pass only one of them.`)
 }
 
 /** The ids that come after the last one read. */

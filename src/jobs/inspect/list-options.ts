@@ -1,8 +1,10 @@
 import type { Duration } from '../../core/time/duration.ts'
 import type { RecordedError } from '../../core/recorded-error.ts'
 import type { ErrorKey } from './error-key.ts'
-import type { DeadJob, JobKind, JobRecord, PendingJob } from '../define/kind.ts'
+import type { DeadJob, JobKind, JobRecord, PendingJob, InputOf } from '../define/kind.ts'
 import type { JobState } from '../job.ts'
+import type { InputPattern } from './input-pattern.ts'
+import type { JsonText } from '../../core/json-text.ts'
 
 /**
  * A job in a list with `bodies: false`: without input, carry, attachment and result, and without
@@ -66,13 +68,15 @@ export interface SearchListing<T> extends Listing<T> {
  * Selects the jobs that match all the fields you set. Time bounds are exclusive.
  *
  * Some filters are slow if few jobs match, because the server then searches all completed jobs.
- * Their comments say so. They are fast if `state` leaves out `'completed'`, except `text`. With the
+ * Their comments say so. They are fast if `state` leaves out `'completed'`, except `text` and `input`. With the
  * option `trustIds` of a list, times are fast too.
  *
  * @example
  * mill.jobs.list({ kind: 'charge', state: ['dead', 'cancelled'], finishedAfter: yesterday })
  */
 export interface JobFilter<K extends JobKind = JobKind> {
+  /** The server reads only these jobs. An empty array matches nothing. */
+  id?: string | readonly string[] | undefined
   /** If the kind is rare or does not exist, the server searches all completed jobs. */
   kind?: K | string | readonly (K | string)[] | undefined
   /** If the queue is rare or does not exist, the server searches all completed jobs. */
@@ -99,6 +103,12 @@ export interface JobFilter<K extends JobKind = JobKind> {
   /** A substring of the input's JSON text. The server searches all jobs. */
   text?: string | undefined
   /**
+   * Only jobs whose input contains this value, as with PostgreSQL's `@>`: `{ customerId: 7 }`. Objects may have more
+   * fields, and arrays more items. An empty object, an empty array or `undefined` inside it is an error. The server
+   * searches all jobs of the other fields.
+   */
+  input?: NoInfer<NonNullable<InputPattern<InputOf<K>>>> | JsonText | undefined
+  /**
    * Only dead jobs with this error: `error` of a group of `jobs.failures()`, or of any dead job.
    * Numbers in the message do not matter.
    */
@@ -118,6 +128,11 @@ export interface ListOptions {
 }
 
 export interface JobListOptions extends ListOptions {
+  /**
+   * Skips this many jobs, for numbered pages: at most 100 000. The server reads the skipped jobs, and pages shift when
+   * jobs are added, so prefer `cursor`. It cannot be combined with `cursor` or `within`.
+   */
+  offset?: number | undefined
   /**
    * Starts the list at this time: with the jobs enqueued before it, or after it if the oldest come
    * first. It uses the timestamps in the ids.

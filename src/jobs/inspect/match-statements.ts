@@ -18,6 +18,8 @@ export type FilterParams = {
   readonly schedule: string | null
   readonly parent: string | null
   readonly text: string | null
+  /** JSON. */
+  readonly input: string | null
   /** The key of an error; both or none are null. */
   readonly error_name: string | null
   readonly error_message: string | null
@@ -29,6 +31,8 @@ export type MatchParams = FilterParams & {
   /** A range of ids. Both bounds are exclusive. */
   readonly after: string
   readonly before: string
+  /** Of the filter `id`: the next `bound` of them. */
+  readonly ids: string | null
   /** How many jobs of each table the statement reads, matching or not. */
   readonly bound: number
   /** The maximum number of ids that it returns. */
@@ -144,7 +148,8 @@ export const CREATED_BEFORE = `j.created_at < (select $created_before::text::tim
 
 export const BODY_MATCHES = `($created_after::text is null or j.created_at > (select $created_after::text::timestamptz))
           and ($dedup_key::text is null or j.dedup_key = $dedup_key::text)
-          and ($text::text is null or strpos(j.payload::text, $text::text) > 0)`
+          and ($text::text is null or strpos(j.payload::text, $text::text) > 0)
+          and ($input::text is null or millrace.payload_contains(j.payload, (select $input::text::jsonb)))`
 
 // A job is looked up only for a filter that needs it. A job that ended before a time was also created before it.
 const matches = ({ among }: JobSource): string => `${among ?? 'true'}

@@ -73,7 +73,20 @@ export const foundChildren = (order: Order): string =>
   order by c.parent_id || c.child_id ${order}`,
   )
 
-/** Like `countedJobs`, for both. */
+/** Like `foundJobs`, for the jobs with certain ids. */
+export const foundByIds = (order: Order): string =>
+  foundAmong(
+    order,
+    `
+  select
+    x.id collate "C" as job_id,
+    $parent::text is null
+      or (select c.parent_id = $parent::text from millrace.children c where c.child_id = x.id limit 1) as may_match
+  from unnest($ids::text::text[]) x (id)
+  order by 1 ${order}`,
+  )
+
+/** Like `countedJobs`, for all three. */
 export const countedOwned = (order: Order): string =>
   counted(
     order,

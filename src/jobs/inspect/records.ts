@@ -58,7 +58,14 @@ export function recordOf<K extends JobKind>(row: JobRow): JobRecord<K> {
         error: errorOf(row.error),
       }
     case 'cancelled':
-      return { ...facts, ...endOf(row), state: 'cancelled', by: row.decided_by, why: row.why }
+      return {
+        ...facts,
+        ...endOf(row),
+        state: 'cancelled',
+        by: row.decided_by,
+        why: row.why,
+        ...wasDue(row.was_due_at),
+      }
   }
 }
 
@@ -123,8 +130,13 @@ function factsOf<K extends JobKind>(row: JobRow): JobFacts<K> {
   }
 }
 
-function progressOf({ progress_done: done, progress_total: total }: JobRow): Progress | null {
-  return done === null ? null : { done, total }
+function progressOf(row: JobRow): Progress | null {
+  const { progress_done: done, progress_total: total, progress_message: message } = row
+  return done === null ? null : { done, total, ...(message !== null && { message }) }
+}
+
+function wasDue(milliseconds: number | null): { readonly wasDueAt?: Date } {
+  return milliseconds === null ? {} : { wasDueAt: dateFrom(milliseconds) }
 }
 
 function endOf(row: JobRow): Ended {
@@ -200,7 +212,7 @@ function decisionOf(row: JournalRow): JournalEntry | null {
         error: errorOf(row.error),
       }
     case 'cancelled':
-      return { ...entry(row), outcome: 'cancelled', run, by, why }
+      return { ...entry(row), outcome: 'cancelled', run, by, why, ...wasDue(row.due_at) }
     case 'merged':
       return {
         ...entry(row),

@@ -2,7 +2,13 @@ import { statement } from '../../database/statement.ts'
 import type { Statement } from '../../database/statement.ts'
 import { IS_RETRYING, IS_SCHEDULED } from '../inspect/waiting-statements.ts'
 import { sqlIsGroupOf, sqlQueueOf } from '../../core/stored-queue.ts'
-import { KNOWN_QUEUES, STOPPED_GROUPS, firstJobsOfGroups } from '../inspect/group-statements.ts'
+import {
+  KNOWN_QUEUES,
+  STOPPED_GROUPS,
+  firstJobsOfGroups,
+  hasGroups,
+} from '../inspect/group-statements.ts'
+import { endedInQueue } from './count-statements.ts'
 
 /** The numbers of a queue and kind. Without any job there is one row, in which both are null. */
 export interface StatsRow {
@@ -108,12 +114,18 @@ export type StatsParams = {
   readonly now: string
 }
 
+/** Which queues a statement counts. */
+interface StatsScope {
+  readonly known: string
+  readonly dead: string
+  /** A condition on the column `queue`. */
+  readonly isChosen: string
+}
+
 // One statement and so one snapshot: no job is counted twice or left out. A message that waits for its turn has no due
 // time yet, so it is not the next scheduled job.
-export const jobStats: Statement<StatsParams, StatsRow> = statement(
-  'job_stats',
-  `
-with recursive ${KNOWN_QUEUES},
+const stats = ({ known, dead, isChosen }: StatsScope): string => `
+with recursive ${known},
 stopped as materialized (${STOPPED_GROUPS}
 ),
 due as materialized (${walked('<=', 'min(due_at) filter (where queue not in (select queue from stopped)) as oldest')}
@@ -128,21 +140,17 @@ firsts as materialized (
   group by q.queue, f.kind
 ),
 waiting as materialized (${walked(
-    '>',
-    `
+  '>',
+  `
       count(*) filter (where ${IS_SCHEDULED}) as scheduled,
       count(*) filter (where ${IS_RETRYING}) as retrying,
       count(*) filter (where reason = 'pause') as paused,
       count(*) filter (where reason = 'suspend') as suspended,
       min(due_at) filter (where ${IS_RETRYING}) as next_retry,
       min(due_at) filter (where due_at < 'infinity' and (${IS_SCHEDULED})) as next_scheduled`,
-  )}
+)}
 ),
-dead as materialized (
-  select ${sqlQueueOf('f.queue')} as queue, f.kind
-  from millrace.finished f
-  where f.state = 'dead'
-  order by f.finished_at desc
+dead as materialized (${dead}
   limit ${COUNT_LIMIT + 1}
 ),
 counted as (
@@ -164,6 +172,7 @@ counted as (
   union all
   select queue, kind, ${counting({ running: 'count(*)' })}
   from millrace.leases
+  where ${isChosen}
   group by queue, kind
   union all
   select queue, kind, ${counting({ dead: 'count(*)' })}
@@ -176,7 +185,7 @@ counted as (
     failed: 'sum(failed)',
   })}
   from millrace.rollups
-  where at > $rolled_after::text::timestamptz
+  where at > $rolled_after::text::timestamptz and ${isChosen}
   group by queue, kind
 ),
 workers as (
@@ -215,5 +224,35 @@ left join (
   from counted
   group by 1, kind
 ) c on true
-order by c.queue, c.kind`,
+order by c.queue, c.kind`
+
+export const jobStats: Statement<StatsParams, StatsRow> = statement(
+  'job_stats',
+  stats({
+    known: KNOWN_QUEUES,
+    dead: `
+  select ${sqlQueueOf('f.queue')} as queue, f.kind
+  from millrace.finished f
+  where f.state = 'dead'
+  order by f.finished_at desc`,
+    isChosen: 'true',
+  }),
+)
+
+/** The same for some queues. It reads no pending or dead job of another one. */
+export const queueStats: Statement<StatsParams & { readonly queues: string }, StatsRow> = statement(
+  'queue_stats',
+  stats({
+    known: `known as materialized (
+  select q.queue, ${hasGroups('q.queue')} as has_groups
+  from (select distinct unnest($queues::text::text[]) collate "C" as queue) q
+)`,
+    dead: `
+  select q.queue, f.kind
+  from known q
+  cross join lateral (
+    select f.kind from millrace.finished f where ${endedInQueue('q.queue')} and f.state = 'dead' offset 0
+  ) f`,
+    isChosen: `${sqlQueueOf('queue')} = any ($queues::text::text[])`,
+  }),
 )

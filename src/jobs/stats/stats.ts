@@ -1,9 +1,10 @@
-import type { Clock } from '../../core/time/clock.ts'
 import { dateFrom, instantText } from '../../core/time/instant-text.ts'
-import type { Runner } from '../../database/connections/executor.ts'
 import { dateOrNull } from '../inspect/records.ts'
-import { jobStats } from './stats-statements.ts'
+import { jobStats, queueStats } from './stats-statements.ts'
 import type { StatsRow } from './stats-statements.ts'
+import { checkOptions } from '../../core/names.ts'
+import { namesOrNull, warnAboutFilter } from '../inspect/filter.ts'
+import type { BulkContext } from '../change/bulk.ts'
 
 /** A count. With `exact: false` it is a lower bound. */
 export interface Count {
@@ -63,13 +64,27 @@ export interface Stats {
 export const WORKER_ALIVE_TTL_MS = 120_000
 const THROUGHPUT_WINDOW_MS = 60_000
 
-export async function readStats(runner: Runner, clock: Clock): Promise<Stats> {
+export interface StatsOptions {
+  /** Counts only these queues. `workers` still has all workers. Default: all queues. */
+  queue?: string | readonly string[] | undefined
+}
+
+export async function readStats(
+  options: StatsOptions,
+  { runner, clock, warn }: Pick<BulkContext, 'runner' | 'clock' | 'warn'>,
+): Promise<Stats> {
+  checkOptions('stats()', options, ['queue'])
+  const names = namesOrNull('queue', options.queue)
+  warnAboutFilter(options, warn)
   const now = clock.now()
-  const rows = await runner.run(jobStats, {
+  const params = {
     rolled_after: instantText(now - THROUGHPUT_WINDOW_MS),
     alive_after: instantText(now - WORKER_ALIVE_TTL_MS),
     now: instantText(now),
-  })
+  }
+  const rows = await (names === null
+    ? runner().run(jobStats, params)
+    : runner().run(queueStats, { ...params, queues: names }))
   const queues = rows.flatMap(toQueueStats)
   const [{ alive, slots, busy } = { alive: 0, slots: 0, busy: 0 }] = rows
   return { at: dateFrom(now), total: totalOf(queues), queues, workers: { alive, slots, busy } }

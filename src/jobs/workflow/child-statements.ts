@@ -4,7 +4,7 @@ import { CANCELLED, cancelling } from '../change/cancel-statements.ts'
 import type { CancelledRow } from '../change/cancel-statements.ts'
 import { hasOpenChild } from './open-children.ts'
 import { announced, isLive } from './signal-statements.ts'
-import { WORKFLOW_ROWS } from '../retention-statements.ts'
+import { DEPENDENT_ROWS } from '../retention-statements.ts'
 
 /** Jobs that have ended, as comma-separated ids. Null: none. */
 export interface RelativesRow {
@@ -151,22 +151,30 @@ closed as (
 ${CANCELLED}`,
 )
 
-// Deletes steps, signals and children of jobs without a record. Retention of an earlier release leaves them, and so does a
-// signal that is committed late. It checks the jobs of the next rows; `last` is null at the end of both tables.
+const OWNERS = { steps: 'job_id', signals: 'job_id', logs: 'job_id', children: 'parent_id' }
+
+const eachOwner = (part: (table: string, owner: string) => string, separator: string): string =>
+  Object.entries(OWNERS)
+    .map(([table, owner]) => part(table, owner))
+    .join(separator)
+
+// Deletes logs, steps, signals and children of jobs without a record. Retention of an earlier release leaves them, and so
+// do a signal that is committed late and an interrupted `remove`. It checks the jobs of the next rows; `last` is null at
+// the end of all tables.
 export const pruneLeftovers: Statement<
   { after: string; most: number },
   { pruned: number; last: string | null }
 > = statement(
   'prune_leftovers',
   `
-with of_steps as materialized (
-  ${firstRows('select job_id from millrace.steps where job_id > $after::text order by job_id')}
-),
-of_signals as materialized (
-  ${firstRows('select job_id from millrace.signals where job_id > $after::text order by job_id')}
-),
+with ${eachOwner(
+    (table, owner) => `of_${table} as materialized (
+  ${firstRows(`select ${owner} as job_id from millrace.${table} where ${owner} > $after::text order by ${owner}`)}
+)`,
+    ',\n',
+  )},
 owners as materialized (
-  select job_id from of_steps union select job_id from of_signals
+  ${eachOwner((table) => `select job_id from of_${table}`, ' union ')}
 ),
 ids as materialized (
   select coalesce(array_agg(owners.job_id), '{}') as a
@@ -174,12 +182,11 @@ ids as materialized (
   where (select true from millrace.jobs j where j.id = owners.job_id limit 1) is null
     and not ${hasOpenChild('owners.job_id')}
 ),
-${WORKFLOW_ROWS}
+${DEPENDENT_ROWS}
 select
   cardinality(a)::int4 as pruned,
   least(
-    (select max(job_id) from of_steps having count(*) = $most::int),
-    (select max(job_id) from of_signals having count(*) = $most::int)
+    ${eachOwner((table) => `(select max(job_id) from of_${table} having count(*) = $most::int)`, ',\n    ')}
   ) as last
 from ids`,
 )

@@ -25,6 +25,7 @@ import { signalSchema } from '../define/signals.ts'
 import type { JobFilter } from '../inspect/list-options.ts'
 import type { SignalResult } from './signal-sender.ts'
 import { sendSignals } from './signal-statements.ts'
+import { rejectUndefined } from '../inspect/filter.ts'
 
 export type SendSignal = (
   kind: JobKind,
@@ -57,9 +58,7 @@ export function createSendSignal(options: SendSignalOptions): SendSignal {
       throw new InvalidOptionError('which', which, NO_IDS)
     }
     // Elsewhere that means "any". Here it would send the signal of one user to the jobs of all.
-    const [unset] = Object.entries(which ?? {}).find(([, value]) => value === undefined) ?? []
-    if (unset !== undefined)
-      throw new InvalidOptionError(unset, undefined, 'pass a value, or leave it out of the filter.')
+    rejectUndefined(which)
     if (requireRestriction(which).kind !== undefined) {
       throw new InvalidOptionError(
         'kind',

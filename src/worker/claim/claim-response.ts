@@ -1,5 +1,5 @@
 import { decodeJson, RECORD_SEPARATOR } from '../../core/json.ts'
-import { OMITTED } from './claim-statements.ts'
+import { OMITTED, SAME_IDS } from './claim-statements.ts'
 import type {
   ClaimResponse,
   ClaimDefaultParams,
@@ -16,7 +16,7 @@ import type { StoredQueue } from '../../core/stored-queue.ts'
  *
  *   ids:      'A,B,C'
  *   payloads: '{"to":1}␞{"to":2}␞{"to":3}'
- *   unusual:  '[["B","mail","default",0,60000,1,0,null]]'   B has priority 0
+ *   unusual:  '[["B","mail","default",0,60000,1,0,null,null]]'   B has priority 0
  *
  * The defaults are those of the last job claimed. If they are wrong, the response is only longer.
  */
@@ -83,6 +83,7 @@ export function claimedRows(
     claim,
     leaseMs,
     meanLength: (response.payloads?.length ?? 0) / due.length,
+    created: new LazyTimes(response.created),
   }
   const unusual = new Map(
     parseArray<UnusualJob>(response.unusual).map((row) => [row[0], sharedFrom(row, claimInfo)]),
@@ -95,6 +96,7 @@ export function claimedRows(
     return new Claimed(unusual.get(id) ?? usual, {
       job_id: id,
       due_at: (due[index] ?? 0) / 1_000,
+      bodyIndex: payload,
       payload: payloads.texts[payload] ?? null,
       decoded: payloads.values[payload],
       options: options === undefined ? defaults.options : options,
@@ -111,8 +113,9 @@ class Claimed implements ClaimedRow {
   readonly options: string | null
   carry: string | null
   readonly #shared: Shared
+  readonly #bodyIndex: number
 
-  constructor(shared: Shared, { job_id, due_at, payload, decoded, options }: OwnValues) {
+  constructor(shared: Shared, { job_id, due_at, bodyIndex, payload, decoded, options }: OwnValues) {
     this.job_id = job_id
     this.due_at = due_at
     this.payload = payload
@@ -120,6 +123,15 @@ class Claimed implements ClaimedRow {
     this.options = options
     this.carry = shared.carry
     this.#shared = shared
+    this.#bodyIndex = bodyIndex
+  }
+
+  get created_at(): number {
+    return this.#shared.created.at(this.#bodyIndex) ?? this.due_at
+  }
+
+  get dedup_key(): string | null {
+    return this.#shared.dedup_key
   }
 
   get run(): number {
@@ -159,7 +171,24 @@ class Claimed implements ClaimedRow {
   }
 }
 
-type OwnValues = Pick<ClaimedRow, 'job_id' | 'due_at' | 'payload' | 'decoded' | 'options'>
+type OwnValues = Pick<ClaimedRow, 'job_id' | 'due_at' | 'payload' | 'decoded' | 'options'> & {
+  readonly bodyIndex: number
+}
+
+/** Few handlers read these times, so they are parsed on demand. */
+class LazyTimes {
+  readonly #text: string | null
+  #times: readonly number[] | undefined
+
+  constructor(text: string | null) {
+    this.#text = text
+  }
+
+  at(index: number): number | undefined {
+    this.#times ??= parseArray<number>(inBrackets(this.#text))
+    return this.#times[index]
+  }
+}
 
 /** Whether the payload or the carry was too long for the claim. It is read when the run starts. */
 export function isCutShort({ payload, carry }: ClaimedRow): boolean {
@@ -167,8 +196,8 @@ export function isCutShort({ payload, carry }: ClaimedRow): boolean {
 }
 
 type Shared = Omit<ClaimDefaults, 'options'> &
-  Pick<ClaimedRow, 'run' | 'failures' | 'carry'> &
-  Pick<ClaimInfo, 'claim' | 'meanLength'> & { readonly leaseEndsAt: number }
+  Pick<ClaimedRow, 'run' | 'failures' | 'carry' | 'dedup_key'> &
+  Pick<ClaimInfo, 'claim' | 'meanLength' | 'created'> & { readonly leaseEndsAt: number }
 
 interface ClaimInfo {
   readonly claim: number
@@ -176,13 +205,14 @@ interface ClaimInfo {
   readonly leaseMs: number | null
   readonly now: number
   readonly meanLength: number
+  readonly created: LazyTimes
 }
 
 // Both functions list the fields in the same order. With a spread V8 would give the objects
 // different shapes, and reading thousands of them would be slower.
 function sharedOf(
   { kind, queue, priority, lease_ms }: ClaimDefaults,
-  { now, claim, leaseMs, meanLength }: ClaimInfo,
+  { now, claim, leaseMs, meanLength, created }: ClaimInfo,
 ): Shared {
   return {
     kind,
@@ -192,15 +222,17 @@ function sharedOf(
     leaseEndsAt: now + (leaseMs ?? lease_ms),
     claim,
     meanLength,
+    created,
     run: 1,
     failures: 0,
     carry: null,
+    dedup_key: null,
   }
 }
 
 function sharedFrom(
-  [, kind, queue, priority, lease_ms, run, failures, carry]: UnusualJob,
-  { now, claim, leaseMs, meanLength }: ClaimInfo,
+  [, kind, queue, priority, lease_ms, run, failures, carry, dedup_key]: UnusualJob,
+  { now, claim, leaseMs, meanLength, created }: ClaimInfo,
 ): Shared {
   return {
     kind,
@@ -210,9 +242,11 @@ function sharedFrom(
     leaseEndsAt: now + (leaseMs ?? lease_ms),
     claim,
     meanLength,
+    created,
     run,
     failures,
     carry,
+    dedup_key,
   }
 }
 
@@ -226,13 +260,13 @@ interface Payloads {
 
 /** Payloads come in the order of their ids. Most of the time the jobs have the same order. */
 function parsePayloads({
-  ids,
   body_ids: payloadIds,
   payloads,
 }: Omit<ClaimResponse, 'is_truncated'>): Payloads {
   const values = decodeBatch(payloads)
   const texts = values === null ? split(payloads, RECORD_SEPARATOR) : []
-  if (payloadIds === ids) return { texts, values: values ?? [], indexOf: (_id, index) => index }
+  if (payloadIds === SAME_IDS)
+    return { texts, values: values ?? [], indexOf: (_id, index) => index }
   const indexById = new Map(split(payloadIds, ',').map((id, index) => [id, index]))
   return { texts, values: values ?? [], indexOf: (id) => indexById.get(id) ?? -1 }
 }

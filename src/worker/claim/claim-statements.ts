@@ -18,6 +18,8 @@ export interface ClaimedRow {
   readonly priority: number
   readonly failures: number
   readonly due_at: number
+  readonly created_at: number
+  readonly dedup_key: string | null
   readonly lease_ms: number
   readonly lease_ends_at: number
   /** Removed once it was read, to free memory while the outcome waits to be written. */
@@ -36,8 +38,8 @@ export interface ClaimedRow {
  * eleven columns for each job, most of them always the same, the client needs twice as long
  * (docs/adr/0013). Each string is null if no job was due.
  *
- * `ids` and `due` have one order, and `body_ids` and `payloads` another, so that the server need not join
- * them.
+ * `ids` and `due` have one order, and `body_ids`, `created` and `payloads` another, so that the server need
+ * not join them.
  */
 export interface ClaimResponse {
   /** Separated by commas. */
@@ -46,8 +48,10 @@ export interface ClaimResponse {
   readonly due: string | null
   /** A JSON array of `UnusualJob`: the jobs that differ from the defaults. */
   readonly unusual: string | null
-  /** The jobs that have a payload, separated by commas. */
+  /** The jobs that have a payload, separated by commas. `SAME_IDS` if that equals `ids`. */
   readonly body_ids: string | null
+  /** When each job was enqueued, in milliseconds since the epoch, separated by commas. */
+  readonly created: string | null
   /** Separated by `SEPARATOR`. A long payload is `OMITTED`. */
   readonly payloads: string | null
   /** A JSON array of `Stamp`: the jobs whose options differ from the defaults. */
@@ -66,12 +70,15 @@ export type UnusualJob = readonly [
   run: number,
   failures: number,
   carry: string | null,
+  dedupKey: string | null,
 ]
 
 export type Stamp = readonly [id: string, options: string | null]
 
 /** Placeholder for a value that is read later, with `claimed_texts`. It is not valid JSON. */
 export const OMITTED = '*'
+
+export const SAME_IDS = '='
 
 export type ClaimDefaultParams = {
   readonly usual_kind: string
@@ -136,7 +143,7 @@ leased as (
 
 const LEASED = `
 from leased l
-left join lateral (select payload, options from millrace.jobs j where j.id = l.job_id limit 1) j on true`
+left join lateral (select payload, options, created_at from millrace.jobs j where j.id = l.job_id limit 1) j on true`
 
 // Only runs and merges leave a carry, so for most first runs the statement skips the lookup.
 const carryOf = (text: string): string => `
@@ -156,10 +163,15 @@ const unlessLong = (json: string): string => `
 
 export const bodiesOf = (jobs: string): string => `
 bodies as materialized (
-  select j.id, j.payload, j.options::text as options
+  select j.id, j.payload, j.options::text as options, j.created_at
   from millrace.jobs j
   where j.id = any (array(select job_id from ${jobs}))
 )`
+
+/** The columns of a `ClaimResponse`. */
+export const RESPONSE_COLUMNS: string = `places.*,
+  case when texts.body_ids = places.ids then '${SAME_IDS}' else texts.body_ids end as body_ids,
+  texts.created, texts.payloads, texts.stamps`
 
 /**
  * The `from` clause of a `ClaimResponse`, from `leased` and `bodies`. Payloads are read in the order of their ids and not
@@ -171,7 +183,8 @@ from (
     string_agg(l.job_id, ',') as ids,
     string_agg((date_part('epoch', greatest(l.due_at, 'epoch')) * 1000000)::int8::text, ',') as due,
     json_agg(json_build_array(
-      l.job_id, l.kind, l.queue, l.priority, l.lease_ms, l.run, l.failures,${carryOf(unlessLong('c.carry'))}
+      l.job_id, l.kind, l.queue, l.priority, l.lease_ms, l.run, l.failures,${carryOf(unlessLong('c.carry'))},
+      l.dedup_key
     )) filter (where (
       l.kind = $usual_kind::text
       and l.queue = $usual_queue::text
@@ -186,6 +199,7 @@ from (
 cross join (
   select
     string_agg(j.id, ',') as body_ids,
+    string_agg((date_part('epoch', greatest(least(j.created_at, '9999-12-31Z'), 'epoch')) * 1000)::int8::text, ',') as created,
     string_agg(${unlessLong('j.payload')}, E'\\x1E') as payloads,
     json_agg(json_build_array(j.id, j.options))
       filter (where j.options is distinct from $usual_options::text)::text as stamps
@@ -194,7 +208,7 @@ cross join (
 ) texts`
 
 const AS_ONE_ROW = `${bodiesOf('chosen')},${CUTOFF},${take(LEASE, { limit: '(select size from cutoff)' })}
-select places.*, texts.*, exists (select from cutoff) as is_truncated${responseFrom(
+select ${RESPONSE_COLUMNS}, exists (select from cutoff) as is_truncated${responseFrom(
   'not exists (select from cutoff) or j.id in (select job_id from leased)',
 )}`
 
@@ -202,6 +216,7 @@ const AS_ROWS = `
 select
   l.job_id, l.run, $claim::int as claim, l.kind, l.queue, l.priority::int4 as priority, l.failures,
   ${milliseconds('l.due_at')} as due_at,
+  coalesce(${milliseconds('j.created_at')}, 0) as created_at, l.dedup_key,
   l.lease_ms::float8 as lease_ms,
   ${milliseconds('l.lease_ends_at')} as lease_ends_at,
   j.payload::text as payload,

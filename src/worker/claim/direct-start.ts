@@ -134,6 +134,8 @@ export function rowOf(job: NewJob, startedAt: number): ClaimedRow {
     priority: stamp.priority,
     failures: 0,
     due_at: startedAt,
+    created_at: startedAt,
+    dedup_key: job.keyed?.key ?? null,
     lease_ms: stamp.leaseMs,
     lease_ends_at: startedAt + stamp.leaseMs,
     payload: job.payload,

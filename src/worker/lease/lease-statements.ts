@@ -199,7 +199,7 @@ export const saveProgress: Statement<{ runs: string; worker: string }, { job_id:
     'save_progress',
     `
 with x as materialized (
-  select * from json_to_recordset($runs::text::json) as x(id text, run int, done float8, total float8)
+  select * from json_to_recordset($runs::text::json) as x(id text, run int, done float8, total float8, message text)
 ),
 held as materialized (
   select l.job_id
@@ -211,9 +211,9 @@ held as materialized (
   for no key update skip locked
 )
 update millrace.leases l
-set
-  progress_done = (select x.done from x where x.id = l.job_id and x.run = l.run),
-  progress_total = (select x.total from x where x.id = l.job_id and x.run = l.run)
+set (progress_done, progress_total, progress_message) = (
+  select x.done, x.total, x.message from x where x.id = l.job_id and x.run = l.run
+)
 where l.job_id = any (array(select job_id from held))
 returning l.job_id`,
   )

@@ -182,7 +182,7 @@ export function createCleaner(options: CleanerOptions): Cleaner {
 const LEFTOVER_BATCH_SIZE = 10_000
 
 /**
- * Deletes rows of workflows whose jobs have no record. Each call checks the next rows, and returns
+ * Deletes logs and rows of workflows whose jobs have no record. Each call checks the next rows, and returns
  * for how many jobs it deleted any.
  */
 export function createLeftoverPruning(runner: Runner): () => Promise<number> {

@@ -27,9 +27,13 @@ import { queueOf, groupOf } from '../../core/stored-queue.ts'
 import { createBatchCall } from '../batch/batch-call.ts'
 import { JOIN_BATCH } from '../batch/batch-handler.ts'
 import type { AnyBatchHandler, BatchMember } from '../batch/batch-handler.ts'
+import { dateFrom } from '../../core/time/instant-text.ts'
+import { isLastAttempt } from '../settle/outcome.ts'
+import { logText } from './log-writer.ts'
 
 const DEFAULT_HISTORY_LIMIT = 100
 const MAX_HISTORY_LIMIT = 10_000
+const MAX_PROGRESS_BYTES = 1_024
 
 /** Calls the handler with its `run`. */
 export function callHandler(internals: RunInternals, state: RunState, input: unknown): unknown {
@@ -71,6 +75,30 @@ class HandlerRun implements Run, Stamped, Abandonable, BatchMember {
 
   get [stamped](): string | null {
     return this.#internals.row.options
+  }
+
+  get failureLimit(): number {
+    return this.#internals.policy.failures
+  }
+
+  get isLastAttempt(): boolean {
+    return isLastAttempt(this.#internals)
+  }
+
+  get createdAt(): Date {
+    return dateFrom(this.#internals.row.created_at)
+  }
+
+  get dueAt(): Date {
+    return dateFrom(this.#internals.row.due_at)
+  }
+
+  get priority(): number {
+    return this.#internals.row.priority
+  }
+
+  get dedupKey(): string | null {
+    return this.#internals.row.dedup_key
   }
 
   get signal(): AbortSignal {
@@ -122,13 +150,26 @@ class HandlerRun implements Run, Stamped, Abandonable, BatchMember {
     }
   }
 
+  get log(): Run['log'] {
+    return (text) => {
+      const { logs } = this.#internals.services
+      const state = this.#state
+      // Called last, so the log is complete when the job has ended.
+      if (state.logLines === undefined) (state.deferred ??= []).unshift(logs.flush)
+      state.logLines = (state.logLines ?? 0) + 1
+      logs.append({ id: this.id, run: this.number, line: state.logLines, message: logText(text) })
+    }
+  }
+
   get progress(): Run['progress'] {
-    return (done, total) => {
+    return (done: number, total?: number, message?: unknown) => {
       this.#internals.services.progress(
         { id: this.id, run: this.number },
         {
           done: checkCount('done', done),
           total: total === undefined ? null : checkCount('total', total),
+          // As a callback of `forEach` it gets an array here.
+          ...(typeof message === 'string' && { message: noteText(message, MAX_PROGRESS_BYTES) }),
         },
       )
     }

@@ -43,9 +43,9 @@ export function createProgressWriter({
   }
 
   return {
-    report({ id, run }, { done, total }) {
+    report({ id, run }, progress) {
       if (stopped) return
-      latest.set(`${id} ${run}`, { id, run, done, ...(total === null ? {} : { total }) })
+      latest.set(`${id} ${run}`, { id, run, ...progress })
       cancel ??= clock.after(WRITE_INTERVAL_MS, () => void write())
     },
     stop() {

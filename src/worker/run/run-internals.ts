@@ -13,6 +13,7 @@ import type { WorkflowSummary, WorkflowServices } from '../steps/workflow-host.t
 import type { RunTransaction } from '../transaction/settle-in-transaction.ts'
 import type { Hold } from '../settle/control-errors.ts'
 import type { BatchCall } from '../batch/batch-call.ts'
+import type { LogWriter } from './log-writer.ts'
 
 /** What a run needs from its worker. */
 export interface RunServices extends WorkflowServices {
@@ -30,6 +31,7 @@ export interface RunServices extends WorkflowServices {
     run: { readonly id: string; readonly run: number },
     progress: Progress,
   ) => void
+  readonly logs: Pick<LogWriter, 'append' | 'flush'>
   /** Gets the arguments of `run.transaction`: `fn`, or a database and `fn`. */
   readonly transact: (run: RunTransaction, args: readonly unknown[]) => Promise<unknown>
   /** Decides about a job that this release cannot read. */

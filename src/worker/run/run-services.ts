@@ -23,6 +23,7 @@ export interface ServicesOptions {
   readonly pool: TransactionServices['pool']
   readonly holds: TransactionServices['holds']
   readonly progress: ProgressWriter
+  readonly logs: RunServices['logs']
   readonly steps: RunServices['steps']
   readonly hold: RunServices['hold']
   readonly signalListeners: RunServices['signalListeners']
@@ -87,6 +88,7 @@ export function createRunServices(options: ServicesOptions): RunServices {
       return saved.length > 0
     },
     progress: progress.report,
+    logs: options.logs,
     prepareJob: context.tracing === undefined ? prepareJob : traceJobs(context.tracing, prepareJob),
     transact(run, [first, ...rest]) {
       // A postgres.js `sql` is a function too. So the number of arguments decides.

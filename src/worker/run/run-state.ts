@@ -27,6 +27,8 @@ export class RunState {
   workflow: Workflow | undefined
   /** The functions of `run.defer` that have not been called. */
   deferred: (() => unknown)[] | undefined
+  /** How many lines `run.log` has got. */
+  declare logLines: number | undefined
   /** The scope that the handler runs in, if it needs one. */
   scope: RunScope | undefined
   /** Notifies middleware that the handler will not end. */

@@ -40,6 +40,17 @@ export interface Run<K extends JobKind = JobKind> extends WorkflowRun<K> {
   readonly number: number
   /** How many runs of this job failed before this one. */
   readonly failures: number
+  /** The job is dead at this failure: its `retry.failures`, or the worker's limit if that is lower. */
+  readonly failureLimit: number
+  /** Whether the job is dead if this run fails. A step has its own attempts. */
+  readonly isLastAttempt: boolean
+  /** When the job was enqueued. */
+  readonly createdAt: Date
+  /** When this run became due: at the enqueue, or at the end of a delay, a backoff or a pause. */
+  readonly dueAt: Date
+  /** 0 to 9, 0 first. */
+  readonly priority: number
+  readonly dedupKey: string | null
   /**
    * Aborts when the handler should stop. The reason is a `LeaseLostError`, `RunTimeoutError`,
    * `CancelledError` or `ShutdownError`.
@@ -79,7 +90,16 @@ export interface Run<K extends JobKind = JobKind> extends WorkflowRun<K> {
    * cannot be reached for 10 seconds.
    */
   checkpoint(): Promise<void>
-  /** Reports progress. `jobs.get` shows it. Written at most once a second. */
+  /**
+   * Adds a line to the job's log, which `jobs.log` returns within a second. A job keeps its newest 1 000 lines, each
+   * truncated to 2 kB. It never throws, and a database failure does not fail the run.
+   */
+  log(text: string): void
+  /**
+   * Reports progress. `jobs.get` shows it while the job runs. Written at most once a second. The message is
+   * truncated to 1 kB.
+   */
+  progress(done: number, total: number | undefined, message: string | undefined): void
   progress(done: number, total?: number): void
   /**
    * Ends this run without a failure. The job runs again later, with its carry. It pauses even if
@@ -160,8 +180,8 @@ export const MAX_NOTE_BYTES = 8_192
 /**
  * The string to store for a note of any type: truncated, and without characters that PostgreSQL rejects.
  */
-export function noteText(text: unknown): string {
-  return storableText(safeString(text), MAX_NOTE_BYTES).text
+export function noteText(text: unknown, maxBytes: number = MAX_NOTE_BYTES): string {
+  return storableText(safeString(text), maxBytes).text
 }
 
 function safeString(value: unknown): string {

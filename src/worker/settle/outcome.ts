@@ -91,10 +91,14 @@ export function afterRestart(job: JobRun, restart: Restart): JobUpdate {
 export function afterThrow(job: JobRun, error: unknown, carry?: string): JobUpdate {
   const control = controlErrorOf(error)
   if (control instanceof GiveUp) return dead(job, 'gave-up', error)
+  if (isLastAttempt(job)) return dead(job, 'failed', error)
   const failures = nextFailureCount(job)
-  if (failures >= job.policy.failures) return dead(job, 'failed', error)
   const delayMs = control instanceof RetryIn ? control.delayMs : backoff(job, failures)
   return afterRetry(job, { error, failures, delayMs }, carry)
+}
+
+export function isLastAttempt(job: JobRun): boolean {
+  return nextFailureCount(job) >= job.policy.failures
 }
 
 /** The run has failed, and the job runs again. */

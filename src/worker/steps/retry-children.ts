@@ -28,6 +28,7 @@ const RETRY_PARAMS = {
   states: '{dead,cancelled}',
   is_forced: false,
   discards_signals: false,
+  keeps_time: false,
   by: null,
   why: 'its parent was retried',
 }

@@ -17,11 +17,7 @@ import {
   enqueueStartingJob,
   enqueueStartingJobs,
 } from '../../../src/jobs/enqueue/enqueue-statements.ts'
-import {
-  getJob,
-  listJobsNewest,
-  listJobsOldest,
-} from '../../../src/jobs/inspect/inspect-statements.ts'
+import { getJob, listAllJobs } from '../../../src/jobs/inspect/inspect-statements.ts'
 import { pruneThrottles, insertThrottled } from '../../../src/jobs/dedup/key-statements.ts'
 import {
   insertIndependentJobs,
@@ -154,6 +150,8 @@ const list = {
   bound: 20_000,
   most: 101,
   bodies: true,
+  ids: null,
+  skip: 0,
   now,
 }
 const keyed = (count: number): string =>
@@ -194,7 +192,7 @@ const entries = { job_id: seededId('F', 1), after: '-1', before: null, most: 101
 const mayRead = ['journal_pkey']
 const cancelled = { states: '{pending,running}', by: null, why: null, now }
 const decision = { by: null, why: null, hint_until: now, now }
-const moved = { due_at: now, delay_ms: null, priority: 1, ...decision }
+const moved = { due_at: now, delay_ms: null, priority: 1, queue: 'other', ...decision }
 const cleanup = {
   states: '{completed}',
   before: now,
@@ -276,6 +274,7 @@ export const SAMPLES: readonly PlanSample[] = [
       plans: '[]',
       is_forced: false,
       discards_signals: false,
+      keeps_time: true,
       ...decision,
     },
     ['finished_pkey', 'jobs_pkey', 'outbox_line_pkey'],
@@ -294,8 +293,8 @@ export const SAMPLES: readonly PlanSample[] = [
   rare(endedJobs, { ids: ids('H') }, ['ready_pkey', 'leases_pkey']),
   rare(trimJournal, { after: '0', keep: 1_000, most: 1_000 }, ['journal_pkey', 'journal_job']),
   rare(getJob, { id: seededId('F', 1), now }, [...RECORD, 'children_pkey']),
-  rare(listJobsOldest, list, [...RECORD, 'children_pkey', 'finished_rare']),
-  rare(listJobsNewest, list, [...RECORD, 'children_pkey', 'finished_rare']),
+  rare(listAllJobs.oldest, list, [...RECORD, 'children_pkey', 'finished_rare']),
+  rare(listAllJobs.newest, list, [...RECORD, 'children_pkey', 'finished_rare']),
   { ...rare(jobJournalOldest, entries, JOURNAL), mayRead },
   { ...rare(jobJournalNewest, entries, JOURNAL), mayRead },
   ...LOCK_SAMPLES,

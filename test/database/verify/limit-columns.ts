@@ -23,6 +23,7 @@ const JOBS = {
   due: 'text',
   unusual: 'text',
   body_ids: 'text',
+  created: 'text',
   payloads: 'text',
   stamps: 'text',
 } as const

@@ -4,11 +4,14 @@ import {
   matchingKeyed,
   matchingReceivers,
   statesOfJobs,
+  matchingIds,
 } from '../../../src/jobs/change/bulk-statements.ts'
+import * as logs from '../../../src/journal/log-statements.ts'
+import * as removing from '../../../src/jobs/change/remove-statements.ts'
 import { copyJob } from '../../../src/jobs/change/copy-statements.ts'
 import { listDead } from '../../../src/jobs/inspect/dead-statements.ts'
 import { listSignals, listSteps } from '../../../src/jobs/inspect/steps-statements.ts'
-import { jobStats } from '../../../src/jobs/stats/stats-statements.ts'
+import { jobStats, queueStats } from '../../../src/jobs/stats/stats-statements.ts'
 import { listDecisions, pruneDecisions } from '../../../src/journal/decisions.ts'
 import { listWorkers } from '../../../src/worker/inspect/worker-statements.ts'
 import { JOB, TAKEN } from '../plans/column-shapes.ts'
@@ -70,6 +73,7 @@ export const operationColumns: readonly Described[] = [
     job_id: 'text',
     decided_by: 'text',
     why: 'text',
+    removed_jobs: 'int4',
   }),
   columnsOf(pruneDecisions, { pruned: 'int4' }),
   columnsOf(queueing.nextJobs, JOB),
@@ -189,18 +193,39 @@ const LISTED = {
   looked_until: 'text',
   looked_count: 'int4',
   looked_last: 'text',
+  skipped: 'int4',
 } as const
 
 /** The columns of the statements that search for jobs. */
 export const listColumns: readonly Described[] = [
-  columnsOf(inspecting.listJobsOldest, LISTED),
-  columnsOf(inspecting.listJobsNewest, LISTED),
-  columnsOf(inspecting.listKeyedOldest, LISTED),
-  columnsOf(inspecting.listKeyedNewest, LISTED),
-  columnsOf(inspecting.listFiredOldest, LISTED),
-  columnsOf(inspecting.listFiredNewest, LISTED),
-  columnsOf(inspecting.listChildrenOldest, LISTED),
-  columnsOf(inspecting.listChildrenNewest, LISTED),
+  columnsOf(inspecting.listAllJobs.oldest, LISTED),
+  columnsOf(inspecting.listAllJobs.newest, LISTED),
+  columnsOf(inspecting.listKeyed.oldest, LISTED),
+  columnsOf(inspecting.listKeyed.newest, LISTED),
+  columnsOf(inspecting.listFired.oldest, LISTED),
+  columnsOf(inspecting.listFired.newest, LISTED),
+  columnsOf(inspecting.listChildren.oldest, LISTED),
+  columnsOf(inspecting.listChildren.newest, LISTED),
+  columnsOf(inspecting.listByIds.oldest, LISTED),
+  columnsOf(inspecting.listByIds.newest, LISTED),
+  columnsOf(matchingIds, { id: 'text', looked_until: 'text' }),
+  columnsOf(countQueueJobs, { jobs: 'float8' }),
+  columnsOf(logs.appendLogs, { added: 'int4' }),
+  ...[logs.readLogOldest, logs.readLogNewest].map((read) =>
+    columnsOf(read, { at: 'float8', run: 'int4', line: 'int4', message: 'text' }),
+  ),
+  columnsOf(pendingHooksAmong, { id: 'text' }),
+  columnsOf(removing.jobsInCleanup, { id: 'text' }),
+  columnsOf(removing.removeLinks, { jobs: 'int4' }),
+  columnsOf(removing.removeJobs, {
+    job_id: 'text',
+    kind: 'text',
+    dedup_key: 'text',
+    message_key: 'text',
+    hook_id: 'text',
+    has_open_child: 'bool',
+    decision: 'text',
+  }),
   columnsOf(listSignals, { id: 'text', name: 'text', sent_at: 'float8', is_read: 'bool' }),
   columnsOf(listSteps, {
     entry: 'int4',
@@ -314,12 +339,15 @@ export const statisticsColumns: readonly Described[] = [
   columnsOf(rolling.pruneRollupMinutes, { pruned: 'int4' }),
   columnsOf(rolling.pruneRollupHours, { pruned: 'int4' }),
   columnsOf(jobStats, STATS),
+  columnsOf(queueStats, STATS),
   columnsOf(rates.jobRates, RATES),
   columnsOf(rates.jobRatesByHour, RATES),
   columnsOf(rates.jobTotals, TOTALS),
 ]
 
 import * as transactions from '../../../src/worker/transaction/transaction-statements.ts'
+import { countQueueJobs } from '../../../src/jobs/stats/count-statements.ts'
+import { pendingHooksAmong } from '../../../src/jobs/change/cancel-statements.ts'
 
 const BOUND = { bound: 'text', pid: 'int4', began: 'text' } as const
 

@@ -6,10 +6,10 @@ import { bind } from '../../../src/database/statement.ts'
 import { instantText } from '../../../src/core/time/instant-text.ts'
 import { boundOf, listedIds, filterParams } from '../../../src/jobs/inspect/filter.ts'
 import {
-  listChildrenNewest,
-  listFiredNewest,
-  listJobsNewest,
-  listKeyedNewest,
+  listAllJobs,
+  listChildren,
+  listFired,
+  listKeyed,
 } from '../../../src/jobs/inspect/inspect-statements.ts'
 import type { JobFilter } from '../../../src/jobs/inspect/list-options.ts'
 import { jobStats } from '../../../src/jobs/stats/stats-statements.ts'
@@ -50,6 +50,8 @@ async function fill({ sql }: Setup): Promise<void> {
 }
 
 const PAGE = {
+  ids: null,
+  skip: 0,
   after: '',
   before: '8',
   bound: 1_000,
@@ -80,8 +82,8 @@ test.each<[string, JobFilter, number]>([
   'the first page of %s is found without a scan over the others',
   async (_what, filter, maxBuffers) => {
     const params = filterParams(filter)
-    const page = { ...PAGE, ...listedIds(filter), bound: boundOf(params) }
-    const query = bind(listJobsNewest, { ...params, ...page }, createNamespace(t.schema))
+    const page = { ...PAGE, ...listedIds(filter), bound: boundOf(filter) }
+    const query = bind(listAllJobs.newest, { ...params, ...page }, createNamespace(t.schema))
     for (const mode of ['force_custom_plan', 'force_generic_plan'] as const) {
       const plan = await analyzedPlanOf(t.sql, mode, query)
       expect(planViolations(plan)).toEqual([])
@@ -92,7 +94,7 @@ test.each<[string, JobFilter, number]>([
 
 test('the jobs of a schedule are found by their own index', async () => {
   const params = filterParams({ schedule: 'nightly' })
-  const query = bind(listFiredNewest, { ...params, ...PAGE }, createNamespace(t.schema))
+  const query = bind(listFired.newest, { ...params, ...PAGE }, createNamespace(t.schema))
   for (const mode of ['force_custom_plan', 'force_generic_plan'] as const) {
     const plan = await analyzedPlanOf(t.sql, mode, query)
     expect(indexesOf(plan)).toContain('jobs_fires')
@@ -109,7 +111,7 @@ test('a page of children costs the same however many the parent has', async () =
   )
   for (const filter of [{ parent }, { parent, state: 'dead' }] as const) {
     const query = bind(
-      listChildrenNewest,
+      listChildren.newest,
       { ...filterParams(filter), ...PAGE },
       createNamespace(t.schema),
     )
@@ -140,7 +142,7 @@ test('pending and running jobs of a key are found by the indexes of keys', async
   )
   await t.sql.query('vacuum analyze ready')
   const params = filterParams({ kind: 'greet', dedupKey: 'key 7', state: ['pending', 'running'] })
-  const query = bind(listKeyedNewest, { ...params, ...PAGE }, createNamespace(t.schema))
+  const query = bind(listKeyed.newest, { ...params, ...PAGE }, createNamespace(t.schema))
   for (const mode of ['force_custom_plan', 'force_generic_plan'] as const) {
     const plan = await analyzedPlanOf(t.sql, mode, query)
     expect([...indexesOf(plan)]).toEqual(expect.arrayContaining(['ready_key', 'leases_key']))

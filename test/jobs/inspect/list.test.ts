@@ -5,7 +5,7 @@ import { typed } from '../../../src/core/schema.ts'
 import { createNamespace } from '../../../src/database/namespace.ts'
 import { bind } from '../../../src/database/statement.ts'
 import { filterParams } from '../../../src/jobs/inspect/filter.ts'
-import { listJobsNewest } from '../../../src/jobs/inspect/inspect-statements.ts'
+import { listAllJobs } from '../../../src/jobs/inspect/inspect-statements.ts'
 import type { JobFilter, ListOptions } from '../../../src/jobs/inspect/list-options.ts'
 import type { JobRecord } from '../../../src/jobs/define/kind.ts'
 import type { JobState } from '../../../src/jobs/job.ts'
@@ -251,7 +251,7 @@ test('a statement that scans many jobs returns no more records than needed', asy
   const params = { ...filterParams({ kind: 'greet' }), bound: 2_000, most: 11, bodies: true }
   const all = { after: '', before: '8' }
   const now = instantText(NOON)
-  const query = bind(listJobsNewest, { ...params, ...all, now }, createNamespace(t.schema))
+  const query = bind(listAllJobs.newest, { ...params, ...all, now }, createNamespace(t.schema))
   const { rowCount } = await t.sql.query(query.text, [...query.values])
   expect(rowCount).toBe(11)
 })

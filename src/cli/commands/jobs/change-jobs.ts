@@ -117,10 +117,11 @@ interface CancelFlags extends ChangeFlags {
 
 export function addRescheduleCommand(group: Command): void {
   addChangeOptions(group.command('reschedule'))
-    .description('change when pending jobs start, or their priority')
+    .description('change when pending jobs start, their priority or their queue')
     .option('--at <time>', 'start at this time: 2030-01-31T12:00:00Z; a past time means now')
     .option('--delay <duration>', 'start after this time: 30s, 5m; 0s is now')
     .option('--priority <0-9>', '0 is first; or high, normal, low')
+    .option('--to-queue <name>', 'move them to this queue; they keep their group')
     .action((ids: readonly string[], flags: RescheduleFlags, command: Command) => {
       const to = rescheduleOf(flags)
       return runChange(
@@ -138,12 +139,14 @@ interface RescheduleFlags extends ChangeFlags {
   readonly at?: string
   readonly delay?: string
   readonly priority?: string
+  readonly toQueue?: string
 }
 
-function rescheduleOf({ at, delay, priority }: RescheduleFlags): Reschedule {
+function rescheduleOf({ at, delay, priority, toQueue }: RescheduleFlags): Reschedule {
   return {
     at: at === undefined ? undefined : instantOption('--at', at),
     delay: delay === undefined ? undefined : durationOption('--delay', delay),
     priority: priority === undefined ? undefined : priorityOption('--priority', priority),
+    queue: toQueue,
   }
 }

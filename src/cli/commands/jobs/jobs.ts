@@ -19,6 +19,9 @@ import { addRetryCommand } from './retry.ts'
 import { addSignalCommand } from './signal.ts'
 import { addStepsCommand } from './steps.ts'
 import { addWaitCommand } from './wait.ts'
+import { addCountCommand } from './count.ts'
+import { addLogCommand } from './log.ts'
+import { addRemoveCommand } from './remove.ts'
 
 export function addJobsCommands(program: Command): void {
   const group = program.command('jobs').description('inspect and change jobs')
@@ -27,6 +30,7 @@ export function addJobsCommands(program: Command): void {
     .option('--oldest', 'list the oldest first')
     .option('-n, --limit <number>', 'the maximum number of jobs', '20')
     .option('--cursor <cursor>', 'continue from the cursor of the previous page')
+    .option('--offset <number>', 'skip this many jobs')
     .option('--all', 'list all matching jobs')
     .option('--no-bodies', 'with --json: omit inputs, results and stack traces')
     .option('--within <duration>', 'the time limit of the search: 10s')
@@ -59,6 +63,8 @@ export function addJobsCommands(program: Command): void {
     .action((id: string, _options: object, command: Command) =>
       runReadOnly(command, (mill, { output }) => journal(mill, output, id)),
     )
+  addCountCommand(group)
+  addLogCommand(group)
   addStepsCommand(group)
   addFailureCommands(group)
   addExplainCommand(group)
@@ -66,12 +72,13 @@ export function addJobsCommands(program: Command): void {
   addCancelCommand(group)
   addRetryCommand(group)
   addRescheduleCommand(group)
+  addRemoveCommand(group)
   addCopyCommand(group)
   addSignalCommand(group)
 }
 
 const SLOW_SEARCH_HELP = `
-With millions of completed jobs some lists are slow: those by --dedup-key, --text or --finished-after, and those
+With millions of completed jobs some lists are slow: those by --dedup-key, --text, --input or --finished-after, and those
 of a rare kind or queue. To make them fast, add --created-after with --trust-ids, or leave out completed jobs:
 --state dead --state cancelled. Or use --within 10s: it ends the search, and prints where to continue.`
 
@@ -79,6 +86,7 @@ interface ListFlags extends FilterFlags {
   readonly oldest?: boolean
   readonly limit: string
   readonly cursor?: string
+  readonly offset?: string
   readonly all?: boolean
   readonly bodies: boolean
   readonly within?: string
@@ -150,6 +158,7 @@ function listOptionsOf({
   oldest,
   limit,
   cursor,
+  offset,
   all,
   within,
   trustIds,
@@ -158,6 +167,7 @@ function listOptionsOf({
     order: oldest === true ? 'oldest' : 'newest',
     limit: all === true ? undefined : countOption('--limit', limit, 1),
     cursor,
+    offset: offset === undefined ? undefined : countOption('--offset', offset, 0),
     within: within === undefined ? undefined : durationOption('--within', within),
     trustIds,
   }

@@ -1,13 +1,14 @@
-import { createInterface } from 'node:readline/promises'
+import { Option } from 'commander'
 import type { Command } from 'commander'
-import { InvalidOptionError } from '../../../errors.ts'
 import type { BlockedJob, KindStep, RetryResult } from '../../../index.ts'
 import { addChangeOptions, runChange } from './change-jobs.ts'
 import type { ChangeFlags, JobChange } from './change-jobs.ts'
 import { printable } from '../../output/output.ts'
+import { confirm } from '../../input/confirm.ts'
 
 interface RetryJobsFlags extends ChangeFlags {
   readonly from?: string
+  readonly due?: 'now' | 'as-before'
   readonly yes?: boolean
   readonly force?: boolean
   readonly discardSignals?: boolean
@@ -15,7 +16,13 @@ interface RetryJobsFlags extends ChangeFlags {
 
 export function addRetryCommand(group: Command): void {
   addChangeOptions(group.command('retry'))
-    .description('run dead and cancelled jobs again, now')
+    .description('run dead and cancelled jobs again')
+    .addOption(
+      new Option(
+        '--due <when>',
+        'as-before: a cancelled job is due when it would have been (default: now)',
+      ).choices(['now', 'as-before']),
+    )
     .option(
       '--from <step>',
       'workflows: also repeat this step and all later ones, even completed ones',
@@ -32,20 +39,23 @@ function retryAfterPreview({
   from,
   force,
   discardSignals,
+  due,
   yes,
   dryRun,
 }: RetryJobsFlags): JobChange {
   return {
     label: 'enqueued again:',
     apply: (mill, which, options) =>
-      mill.jobs.retry(which, { ...options, from, force, discardSignals }),
+      mill.jobs.retry(which, { ...options, from, force, discardSignals, due }),
     async confirm(mill, which, output) {
       const preview = await mill.jobs.retry(which, { from, force, dryRun: true })
       for (const line of previewLines(preview)) output.info(line)
       if (force === true && from === undefined) output.info(FORCE_WITHOUT_FROM)
       const isRisky =
         (from !== undefined || force === true) && preview.matched > (preview.skipped ?? 0)
-      return !isRisky || yes === true || dryRun === true || promptUser(output.isJson, from)
+      if (!isRisky || yes === true || dryRun === true) return true
+      const [flag, value] = from === undefined ? ['--force', true] : ['--from', from]
+      return confirm(output, { question: 'Retry?', flag, value, done: 'retried' })
     },
   }
 }
@@ -95,19 +105,4 @@ function namesOf(steps: readonly KindStep[] = []): readonly string[] {
 
 function listOf(heading: string, items: readonly string[]): readonly string[] {
   return items.length === 0 ? [] : [heading, ...items.map((item) => printable(`  ${item}`))]
-}
-
-async function promptUser(isJson: boolean, from: string | undefined): Promise<boolean> {
-  if (isJson || !process.stdin.isTTY) {
-    const [flag, value] = from === undefined ? ['--force', true] : ['--from', from]
-    const rule =
-      'it needs a confirmation, so nothing was retried. Check it with --dry-run, then add --yes.'
-    throw new InvalidOptionError(flag, value, rule)
-  }
-  const terminal = createInterface({ input: process.stdin, output: process.stderr })
-  // Ctrl+C and Ctrl+D mean no.
-  const closed = new Promise<string>((resolve) => void terminal.once('close', () => resolve('')))
-  const reply = await Promise.race([terminal.question('Retry? [y/N] ').catch(() => ''), closed])
-  terminal.close()
-  return /^y(?:es)?$/i.test(reply.trim())
 }

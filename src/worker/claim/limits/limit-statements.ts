@@ -7,7 +7,7 @@ import {
   TOKEN_TOLERANCE,
   untilStart,
 } from '../../../jobs/inspect/capacity-statements.ts'
-import { bodiesOf, LEASE, responseFrom, take } from '../claim-statements.ts'
+import { bodiesOf, LEASE, responseFrom, take, RESPONSE_COLUMNS } from '../claim-statements.ts'
 import type { ClaimDefaultParams, ClaimResponse } from '../claim-statements.ts'
 import { probesOfRanges, RANGES, RANKED_UNDER_LOCK } from '../due-rows.ts'
 import type { ProbeParams } from '../due-rows.ts'
@@ -131,10 +131,10 @@ stored as materialized (
   select coalesce(sum(pg_column_size(payload)), 0) <= ${MAX_RESPONSE_BYTES / 2} as is_small from bodies
 ),
 response as materialized (
-  select places.*, texts.*${responseFrom('(select is_small from stored)')}
+  select ${RESPONSE_COLUMNS}${responseFrom('(select is_small from stored)')}
 )
 select
-  r.ids, ${['due', 'unusual', 'body_ids', 'payloads', 'stamps'].map(ifWhole).join(',\n  ')},
+  r.ids, ${['due', 'unusual', 'body_ids', 'created', 'payloads', 'stamps'].map(ifWhole).join(',\n  ')},
   size.is_whole,
   (
     select json_agg(json_build_array(
@@ -147,7 +147,7 @@ from response r
 cross join saved
 cross join lateral (
   select (select is_small from stored)
-    and octet_length(concat(r.ids, r.due, r.unusual, r.body_ids, r.payloads, r.stamps)) <= ${MAX_RESPONSE_BYTES} as is_whole
+    and octet_length(concat(r.ids, r.due, r.unusual, r.body_ids, r.created, r.payloads, r.stamps)) <= ${MAX_RESPONSE_BYTES} as is_whole
   offset 0
 ) size`,
 )
@@ -162,7 +162,7 @@ export const readClaimedJobs: Statement<
 with leased as materialized (
   select * from millrace.leases where job_id = any ($ids::text::text[]) and (worker = $worker::text and claim = $claim::int) is true
 ),${bodiesOf('leased')}
-select places.*, texts.*${responseFrom('true')}`,
+select ${RESPONSE_COLUMNS}${responseFrom('true')}`,
 )
 
 // Makes the limits of a queue count the runs that started before it had any. No row: it did not get the lock.

@@ -1,0 +1,40 @@
+import type { Command } from 'commander'
+import { confirm } from '../../input/confirm.ts'
+import { addChangeOptions, runChange } from './change-jobs.ts'
+import type { ChangeFlags } from './change-jobs.ts'
+
+interface RemoveFlags extends ChangeFlags {
+  readonly yes?: boolean
+}
+
+export function addRemoveCommand(group: Command): void {
+  addChangeOptions(group.command('remove'))
+    .description(
+      'delete pending and ended jobs with everything stored for them; it cannot be undone',
+    )
+    .option('--yes', 'with a filter: do not ask for confirmation')
+    .action((ids: readonly string[], flags: RemoveFlags, command: Command) =>
+      runChange(
+        command,
+        { ids, flags },
+        {
+          label: 'removed',
+          apply: (mill, which, options) => mill.jobs.remove(which, options),
+          async confirm(mill, which, output) {
+            if (ids.length > 0 || flags.yes === true || flags.dryRun === true) return true
+            const { matched } = await mill.jobs.remove(which, { dryRun: true })
+            const jobs = `${matched} ${matched === 1 ? 'job' : 'jobs'}`
+            return (
+              matched === 0 ||
+              confirm(output, {
+                question: `Remove ${jobs}?`,
+                flag: 'filter',
+                value: jobs,
+                done: 'removed',
+              })
+            )
+          },
+        },
+      ),
+    )
+}

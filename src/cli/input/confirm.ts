@@ -1,0 +1,32 @@
+import { createInterface } from 'node:readline/promises'
+import { InvalidOptionError } from '../../errors.ts'
+import type { Output } from '../output/output.ts'
+
+interface Confirmation {
+  readonly question: string
+  /** What needs the confirmation. */
+  readonly flag: string
+  readonly value: unknown
+  /** Completes "nothing was". */
+  readonly done: string
+}
+
+/** Asks the user. Without a terminal it throws `InvalidOptionError`. */
+export async function confirm(
+  { isJson }: Output,
+  { question, flag, value, done }: Confirmation,
+): Promise<boolean> {
+  if (isJson || !process.stdin.isTTY) {
+    const rule = `it needs a confirmation, so nothing was ${done}. Check it with --dry-run, then add --yes.`
+    throw new InvalidOptionError(flag, value, rule)
+  }
+  const terminal = createInterface({ input: process.stdin, output: process.stderr })
+  // Ctrl+C and Ctrl+D mean no.
+  const closed = new Promise<string>((resolve) => void terminal.once('close', () => resolve('')))
+  const reply = await Promise.race([
+    terminal.question(`${question} [y/N] `).catch(() => ''),
+    closed,
+  ])
+  terminal.close()
+  return /^y(?:es)?$/i.test(reply.trim())
+}

@@ -1,0 +1,132 @@
+import { NOW, statement } from '../../database/statement.ts'
+import type { Statement } from '../../database/statement.ts'
+import { DEPENDENT_ROWS, removedWith } from '../retention-statements.ts'
+import { hasOpenChild } from '../workflow/open-children.ts'
+import { isLive } from '../workflow/signal-statements.ts'
+
+export type RemoveParams = {
+  readonly ids: string
+  readonly states: string
+  /** The row of `decisions` that an earlier chunk of this call has written. */
+  readonly decision: string | null
+  readonly by: string | null
+  readonly why: string | null
+}
+
+export interface RemovedRow {
+  readonly job_id: string
+  readonly kind: string
+  /** Of a pending job that has run: another job of this key may wait for its end. */
+  readonly dedup_key: string | null
+  /** The key of a message. */
+  readonly message_key: string | null
+  /** Its hook, if that has completed. */
+  readonly hook_id: string | null
+  readonly has_open_child: boolean
+  readonly decision: string
+}
+
+const needsSteps = (row: string): string => `(
+      ${row}.hook_id is not null and ${isLive(`${row}.hook_id`)}
+      and (select true from millrace.steps s where s.job_id = ${row}.job_id limit 1) is not null
+    )`
+
+/** The workflows among these jobs whose hook has not ended. It may read their steps to undo them. */
+export const jobsInCleanup: Statement<{ ids: string }, { id: string }> = statement(
+  'jobs_in_cleanup',
+  `
+select f.job_id as id
+from millrace.finished f
+where f.job_id = any ($ids::text::text[]) and ${needsSteps('f')} is true`,
+)
+
+// Deletes pending and ended jobs. No row goes into `finished`, so no hook is fired. Locked rows are skipped, and the
+// caller tries them again; so is a child whose end is not reported, or its parent would take it for cancelled. A locked
+// throttle belongs to a new job. The audit record is written in the same commit.
+export const removeJobs: Statement<RemoveParams, RemovedRow> = statement(
+  'remove_jobs',
+  `
+with waiting as materialized (
+  select job_id
+  from millrace.ready
+  where job_id = any ($ids::text::text[]) and 'pending' = any ($states::text::text[])
+  order by job_id
+  for update skip locked
+),
+ended as materialized (
+  select f.job_id
+  from millrace.finished f
+  where f.job_id = any ($ids::text::text[])
+    and (f.state = any ($states::text::text[]) and not ${needsSteps('f')}) is true
+    and (select c.outcome is null from millrace.children c where c.child_id = f.job_id) is not true
+  order by f.job_id
+  for update skip locked
+),
+gone_pending as (
+  delete from millrace.ready
+  where job_id = any (array(select job_id from waiting))
+  returning job_id, kind, case when run > 0 then dedup_key end as dedup_key
+),
+gone_ended as (
+  delete from millrace.finished
+  where job_id = any (array(select job_id from ended))
+  returning job_id, kind, hook_id
+),
+gone as materialized (
+  select job_id, kind, dedup_key, null::text as hook_id from gone_pending
+  union all
+  select job_id, kind, null, hook_id from gone_ended
+),
+${removedWith('gone').trim()},
+unlined as (
+  delete from millrace.outbox_line
+  where job_id = any ((select a from ids)::text[])
+  returning job_id, key
+),
+windows as materialized (
+  select t.tid
+  from gone g
+  cross join lateral (select dedup_key from millrace.jobs j where j.id = g.job_id limit 1) j
+  cross join lateral (
+    select ctid as tid from millrace.throttles t
+    where t.kind = g.kind and t.dedup_key = j.dedup_key and t.job_id = g.job_id
+    for update skip locked
+  ) t
+  where j.dedup_key is not null
+),
+unthrottled as (
+  delete from millrace.throttles where ctid = any (array(select tid from windows))
+),
+decided as (
+  insert into millrace.decisions (at, what, name, decided_by, why, removed_jobs)
+  select ${NOW}, 'remove-jobs', 'jobs', $by::text, $why::text, cardinality(a)
+  from ids
+  where $decision::text is null and cardinality(a) > 0
+  returning id
+),
+counted as (
+  update millrace.decisions
+  set removed_jobs = removed_jobs + (select cardinality(a) from ids)
+  where id = $decision::text::bigint
+)
+select
+  g.job_id, g.kind, g.dedup_key, m.key as message_key,
+  (select h.job_id from millrace.finished h where h.job_id = g.hook_id and (h.state = 'completed') is true) as hook_id,
+  ${hasOpenChild('g.job_id')} as has_open_child,
+  coalesce($decision::text, (select id::text from decided)) as decision
+from gone g
+left join unlined m on m.job_id = g.job_id`,
+)
+
+// Deletes the links of removed workflows to the children that were cancelled since.
+export const removeLinks: Statement<{ ids: string }, { jobs: number }> = statement(
+  'remove_links',
+  `
+with ids as materialized (
+  select coalesce(array_agg(x.id), '{}') as a
+  from unnest($ids::text::text[]) x (id)
+  where (select true from millrace.jobs j where j.id = x.id limit 1) is null
+),${DEPENDENT_ROWS}
+select cardinality(a)::int4 as jobs
+from ids`,
+)

@@ -1,0 +1,71 @@
+import { checkOptions } from '../../core/names.ts'
+import { InvalidOptionError } from '../../errors.ts'
+import { parseBulkCursor, searchChunks } from '../change/bulk-chunks.ts'
+import type { BulkContext } from '../change/bulk.ts'
+import { filterParams, statesOf, warnAboutFilter } from '../inspect/filter.ts'
+import type { JobFilter } from '../inspect/list-options.ts'
+import { countQueueJobs } from './count-statements.ts'
+import { COUNT_LIMIT } from './stats-statements.ts'
+import type { Count } from './stats.ts'
+
+export interface CountOptions {
+  /** Stops at this number, and returns it with `exact: false` if there are more. Default 100 000. May be `Infinity`. */
+  upTo?: number | undefined
+  /** Aborts a long count between two statements. */
+  signal?: AbortSignal | undefined
+}
+
+const CHUNK_SIZE = 10_000
+const INDEXED_OPTIONS = new Set([
+  'queue',
+  'group',
+  'kind',
+  'state',
+  'waiting',
+  'finishedAfter',
+  'finishedBefore',
+])
+
+export async function countJobs(
+  filter: JobFilter,
+  options: CountOptions,
+  { runner, clock, warn }: Pick<BulkContext, 'runner' | 'clock' | 'warn'>,
+): Promise<Count> {
+  checkOptions('count()', options, ['upTo', 'signal'])
+  const { upTo = COUNT_LIMIT, signal } = options
+  if (upTo !== Infinity && !(Number.isInteger(upTo) && upTo > 0)) {
+    throw new InvalidOptionError('upTo', upTo, 'pass a positive integer, or Infinity.')
+  }
+  const params = filterParams(filter)
+  warnAboutFilter(filter, warn)
+  signal?.throwIfAborted()
+  let found = 0
+  if (isIndexed(filter)) {
+    const most = Math.min(upTo + 1, Number.MAX_SAFE_INTEGER)
+    const [row] = await runner().run(countQueueJobs, { ...params, most })
+    found = row?.jobs ?? 0
+  } else {
+    // In the order of ids, so a job that changes its state meanwhile is counted once.
+    const search = {
+      start: parseBulkCursor(null, clock),
+      runner,
+      chunkSize: Math.min(upTo + 1, CHUNK_SIZE),
+    }
+    for await (const { ids } of searchChunks(filter, search)) {
+      found += ids.length
+      if (found > upTo) break
+      signal?.throwIfAborted()
+    }
+  }
+  return { value: Math.min(found, upTo), exact: found <= upTo }
+}
+
+function isIndexed(filter: JobFilter): boolean {
+  return (
+    filter.queue !== undefined &&
+    !statesOf(filter).includes('completed') &&
+    Object.entries(filter).every(
+      ([option, value]) => value === undefined || INDEXED_OPTIONS.has(option),
+    )
+  )
+}
