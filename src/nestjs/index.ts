@@ -1,6 +1,7 @@
 /** `millrace/nestjs`: a client to inject, and a worker for the methods of providers. */
 export { MillraceModule } from './millrace-module.ts'
 export { InjectMill, MILL } from './inject-mill.ts'
+export { InjectWorker, WORKER } from './inject-worker.ts'
 export { Deliver, Handle, HandleMany } from './decorators.ts'
 export type { HandlerDecorator } from './decorators.ts'
 export { findHandlers } from './find-handlers.ts'

@@ -2,9 +2,10 @@ import { ConfigurableModuleBuilder } from '@nestjs/common'
 import type { ConfigurableModuleCls, DynamicModule } from '@nestjs/common'
 import { ClientOwner, clientProviders } from './client-providers.ts'
 import { MILL } from './inject-mill.ts'
+import { WORKER } from './inject-worker.ts'
 import { MILLRACE_OPTIONS } from './options.ts'
 import type { MillraceModuleOptions } from './options.ts'
-import { workerModule } from './worker-module.ts'
+import { workerModule, workerProvider } from './worker-module.ts'
 
 const ConfigurableModule: ConfigurableModuleCls<
   MillraceModuleOptions,
@@ -32,7 +33,7 @@ function withClientAndWorker(module: DynamicModule): DynamicModule {
     ...module,
     global: true,
     imports: [...(module.imports ?? []), workerModule],
-    providers: [...(module.providers ?? []), ...clientProviders],
-    exports: [MILL, MILLRACE_OPTIONS, ClientOwner],
+    providers: [...(module.providers ?? []), ...clientProviders, workerProvider],
+    exports: [MILL, WORKER, MILLRACE_OPTIONS, ClientOwner],
   }
 }

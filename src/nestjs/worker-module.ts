@@ -1,13 +1,41 @@
-import type { DynamicModule, OnApplicationBootstrap, OnModuleDestroy } from '@nestjs/common'
+import type {
+  DynamicModule,
+  OnApplicationBootstrap,
+  OnModuleDestroy,
+  Provider,
+} from '@nestjs/common'
 import { ModulesContainer } from '@nestjs/core'
 import type { Mill, Worker } from '../index.ts'
 import { ClientOwner } from './client-providers.ts'
 import { handlersIn } from './find-handlers.ts'
 import { MILL } from './inject-mill.ts'
+import { WORKER } from './inject-worker.ts'
 import { MILLRACE_OPTIONS } from './options.ts'
 import type { MillraceModuleOptions } from './options.ts'
 
 class MillraceWorkerModule {}
+
+export const workerProvider: Provider = {
+  provide: WORKER,
+  inject: [MILL, MILLRACE_OPTIONS, ClientOwner],
+  async useFactory(mill: Mill, { worker = true }: MillraceModuleOptions, owner: ClientOwner) {
+    try {
+      return worker === false
+        ? await stoppedWorker(mill)
+        : mill.worker(worker === true ? {} : worker)
+    } catch (error) {
+      await owner.close()
+      throw error
+    }
+  },
+}
+
+/** A test may have replaced the client by an object that only enqueues. */
+async function stoppedWorker(mill: Partial<Mill>): Promise<Worker | null> {
+  const worker = mill.worker?.()
+  await worker?.stop()
+  return worker ?? null
+}
 
 /** Separate from the client's module, because the client must close last and the worker stop first. */
 export const workerModule: DynamicModule = {
@@ -15,25 +43,23 @@ export const workerModule: DynamicModule = {
   providers: [
     {
       provide: 'MillraceWorker',
-      inject: [MILL, MILLRACE_OPTIONS, ModulesContainer, ClientOwner],
+      inject: [WORKER, MILLRACE_OPTIONS, ModulesContainer, ClientOwner],
       useFactory: createHooks,
     },
   ],
 }
 
-type Injected = readonly [Mill, MillraceModuleOptions, ModulesContainer, ClientOwner]
+type Injected = readonly [Worker, MillraceModuleOptions, ModulesContainer, ClientOwner]
 
 function createHooks(
-  ...[mill, { worker: options = true }, modules, owner]: Injected
+  ...[worker, { worker: options = true }, modules, owner]: Injected
 ): OnApplicationBootstrap & OnModuleDestroy {
-  let worker: Worker | undefined
   startLastAndStopFirst(modules)
   return {
     async onApplicationBootstrap() {
       if (options === false) return
       try {
         const handlers = handlersIn(modules)
-        worker = mill.worker(options === true ? {} : options)
         if (handlers !== undefined) await worker.use(handlers).start()
       } catch (error) {
         // Nest calls no hook after a failed start.
@@ -42,7 +68,7 @@ function createHooks(
       }
     },
     async onModuleDestroy() {
-      await worker?.[Symbol.asyncDispose]()
+      if (options !== false) await worker[Symbol.asyncDispose]()
     },
   }
 }

@@ -18,13 +18,14 @@ import {
   batchedKind,
 } from './handlers.ts'
 import type { HandledKind, HandlerOptions, Handlers, Once, BatchOptions } from './handlers.ts'
-import { checkWorkerOptions, setupOf } from './options.ts'
-import type { CheckedWorkerOptions, WorkerOptions } from './options.ts'
+import { checkWorkerOptions, setupOf, withChanges } from './options.ts'
+import type { CheckedWorkerOptions, WorkerChanges, WorkerOptions } from './options.ts'
 import { startWorker } from './worker.ts'
 import type { RunningWorker } from './worker.ts'
 import type { WorkerContext } from './worker-context.ts'
 import { ineffectiveOptions } from './option-warnings.ts'
 import type { BatchHandler } from './batch/batch-handler.ts'
+import { createCallers } from './control/callers.ts'
 
 /**
  * Takes jobs of the kinds that it has handlers for, and runs them.
@@ -38,6 +39,8 @@ export interface Worker<Names extends string = never> extends AsyncDisposable {
   readonly id: string
   /** The jobs whose handlers are running. */
   readonly running: readonly JobAtWork[]
+  /** True from `pause` until `resume`. */
+  readonly isPaused: boolean
   /** Adds the handler of a kind. Throws `UnknownKindError` if there is one already. Only before `start`. */
   handle<K extends JobKind>(
     kind: K,
@@ -82,9 +85,31 @@ export interface Worker<Names extends string = never> extends AsyncDisposable {
    *
    */
   stop(options?: { grace?: Duration | undefined }): Promise<void>
-  /** Calls `start`, and `stop` when the signal aborts. Resolves when all jobs have ended. */
-  run(options?: { signal?: AbortSignal | undefined }): Promise<void>
+  /**
+   * Calls `start`, and `stop` when the signal aborts. Resolves when all jobs have ended.
+   *
+   * With `until: 'idle'` it fires the schedules that are due, and also stops when no job that it could run is due.
+   * It then rejects if the database keeps failing.
+   */
+  run(options?: { signal?: AbortSignal | undefined; until?: 'idle' | undefined }): Promise<void>
+  /**
+   * Changes `concurrency` or `queues` at once. Running jobs go on, also above a lower limit or in a removed queue.
+   * Throws as `mill.worker()` does.
+   *
+   * @example
+   * worker.set({ concurrency: 2, queues: ['mail'] })
+   */
+  set(changes: WorkerChanges): void
+  /**
+   * Starts no more jobs in this worker, and aborts none. Resolves when no run is left, or at `resume`. A handler may
+   * await it: then it does not wait for the runs that do so. The worker still fires schedules and does maintenance.
+   */
+  pause(): Promise<void>
+  /** Takes jobs again after `pause`. */
+  resume(): void
 }
+
+type RunOptions = Parameters<Worker['run']>[0]
 
 export interface WorkerParts {
   readonly id: string
@@ -100,7 +125,11 @@ export function createWorker(parts: WorkerParts): Worker {
 class JobWorker implements Worker<string> {
   readonly id: string
   readonly #parts: WorkerParts
-  readonly #options: CheckedWorkerOptions
+  readonly #callers = createCallers()
+  readonly #warned = new Set<string>()
+  readonly #stopCalled = new AbortController()
+  #options: CheckedWorkerOptions
+  #isPaused = false
   #kinds: ReadonlyMap<string, HandledKind> = new Map()
   #runningWorker: RunningWorker | undefined
   #stopping: Promise<void> | undefined
@@ -118,6 +147,10 @@ class JobWorker implements Worker<string> {
 
   get running(): readonly JobAtWork[] {
     return this.#runningWorker?.running ?? []
+  }
+
+  get isPaused(): boolean {
+    return this.#isPaused
   }
 
   handle(kind: JobKind, handler: unknown, options?: HandlerOptions): this {
@@ -153,27 +186,49 @@ class JobWorker implements Worker<string> {
     }
     if (this.#runningWorker !== undefined) return
     const context = this.#parts.context()
-    const warn = createWarn(context.executor)
-    for (const text of ineffectiveOptions(this.#options, this.#kinds))
-      warn(text, { worker: this.id })
-    this.#runningWorker = runDetached(
-      startWorker,
-      this.id,
-      setupOf(this.#options, this.#kinds),
-      context,
-    )
+    this.#warnOfOptions()
+    const setup = { ...setupOf(this.#options, this.#kinds), isPaused: this.#isPaused }
+    this.#runningWorker = runDetached(startWorker, this.id, setup, context)
+  }
+
+  set(changes: WorkerChanges): void {
+    const before = this.#options
+    const after = withChanges(before, changes)
+    this.#options = after
+    const control = this.#control
+    if (control === undefined) return
+    if (queuesText(after) !== queuesText(before)) {
+      const { queues, served, queueCaps } = setupOf(after, this.#kinds)
+      runDetached(control.setQueues, { queues, served, queueCaps })
+      this.#warnOfOptions()
+    }
+    if (after.concurrency !== before.concurrency)
+      runDetached(control.setConcurrency, after.concurrency)
+  }
+
+  async pause(): Promise<void> {
+    this.#setPaused(true)
+    // The caller is found only along promises that have a single listener, so no other may be added.
+    await this.#runningWorker?.control.untilDrained(this.#callers.current)
+  }
+
+  resume(): void {
+    this.#setPaused(false)
   }
 
   stop(options: { grace?: Duration | undefined } = {}): Promise<void> {
     const { grace } = options
     const graceMs =
       grace === undefined ? this.#options.graceMs : checkDuration('grace', grace, { zero: true })
+    this.#stopCalled.abort()
     if (this.#stopping === undefined) this.#stopping = pendingShutdowns.track(this.#stop(graceMs))
     else this.#runningWorker?.stopNow()
     return this.#stopping
   }
 
-  async run({ signal }: { signal?: AbortSignal | undefined } = {}): Promise<void> {
+  async run({ signal, until }: RunOptions = {}): Promise<void> {
+    if (until !== undefined && until !== 'idle')
+      throw new InvalidOptionError('until', until, "pass 'idle', or leave it out")
     if (signal?.aborted === true) {
       await pauseBriefly()
       return this.stop()
@@ -185,6 +240,7 @@ class JobWorker implements Worker<string> {
     signal?.addEventListener('abort', stop, { once: true })
     try {
       await this.start()
+      if (until === 'idle') await this.#stopWhenIdle()
       await this.#end
       await this.#stopping
     } finally {
@@ -198,6 +254,37 @@ class JobWorker implements Worker<string> {
    */
   [Symbol.asyncDispose](): Promise<void> {
     return this.#stopping ?? this.stop()
+  }
+
+  /** Undefined before the start and from the stop on. */
+  get #control(): RunningWorker['control'] | undefined {
+    return this.#stopCalled.signal.aborted ? undefined : this.#runningWorker?.control
+  }
+
+  #setPaused(isPaused: boolean): void {
+    if (isPaused === this.#isPaused) return
+    this.#isPaused = isPaused
+    const control = this.#control
+    if (control !== undefined) runDetached(control.setPaused, isPaused)
+  }
+
+  #warnOfOptions(): void {
+    const warn = createWarn(this.#parts.context().executor)
+    for (const text of ineffectiveOptions(this.#options, this.#kinds)) {
+      if (!this.#warned.has(text)) warn(text, { worker: this.id })
+      this.#warned.add(text)
+    }
+  }
+
+  async #stopWhenIdle(): Promise<void> {
+    const control = this.#control
+    if (control === undefined) return
+    try {
+      // A statement of the check may hang, and must not delay a stop.
+      await Promise.race([runDetached(control.untilIdle, this.#stopCalled.signal), this.#end])
+    } finally {
+      await this[Symbol.asyncDispose]()
+    }
   }
 
   async #stop(graceMs: number): Promise<void> {
@@ -217,6 +304,11 @@ class JobWorker implements Worker<string> {
         'the worker has started. Add handlers before start()',
       )
     }
-    this.#kinds = withHandler(this.#kinds, withMiddleware(handled, this.#options.middleware))
+    const composed = withMiddleware(handled, this.#options.middleware)
+    this.#kinds = withHandler(this.#kinds, this.#callers.mark(composed))
   }
+}
+
+function queuesText({ queues, queueCaps }: CheckedWorkerOptions): string {
+  return JSON.stringify([queues, [...queueCaps]])
 }

@@ -102,6 +102,7 @@ export interface HandledKind {
   readonly abort?: AbortMode | undefined
   /** Only for `handleMany`. */
   readonly batch?: BatchSettings
+  readonly batchHandler?: AnyBatchHandler
 }
 
 /**
@@ -188,6 +189,7 @@ export function batchedKind(kind: JobKind, handler: unknown, options: BatchOptio
     ...handled,
     concurrency: null,
     batch: { ...checkBatching(options), concurrency: handled.concurrency },
+    batchHandler: handler,
   }
 }
 

@@ -61,6 +61,9 @@ export interface WorkerOptions {
   middleware?: readonly Middleware[] | undefined
 }
 
+/** The options that `worker.set` changes. One that is left out stays as it is. */
+export type WorkerChanges = Pick<WorkerOptions, 'concurrency' | 'queues'>
+
 /** The checked options, with defaults filled in, and the handlers. */
 export interface WorkerSetup {
   readonly kinds: ReadonlyMap<string, HandledKind>
@@ -78,6 +81,7 @@ export interface WorkerSetup {
   readonly pollMs: number
   /** The poll interval while no notifications arrive. */
   readonly fallbackPollMs: number
+  readonly isPaused: boolean
 }
 
 /** What can be checked before there are handlers, so that the invalid call itself throws. */
@@ -145,6 +149,19 @@ export function checkWorkerOptions(options: WorkerOptions): CheckedWorkerOptions
   }
 }
 
+export function withChanges(
+  options: CheckedWorkerOptions,
+  changes: WorkerChanges,
+): CheckedWorkerOptions {
+  checkOptions('worker.set()', changes, ['concurrency', 'queues'])
+  const { concurrency, queues, queueCaps } = checkWorkerOptions(changes)
+  return {
+    ...options,
+    ...(changes.concurrency !== undefined && { concurrency }),
+    ...(changes.queues !== undefined && { queues, queueCaps }),
+  }
+}
+
 export function setupOf(
   options: CheckedWorkerOptions,
   kinds: ReadonlyMap<string, HandledKind>,
@@ -162,6 +179,7 @@ export function setupOf(
     abort: options.abort,
     pollMs: options.pollMs ?? LISTENING_POLL_MS,
     fallbackPollMs: Math.min(options.pollMs ?? FALLBACK_POLL_MS, FALLBACK_POLL_MS),
+    isPaused: false,
   }
 }
 

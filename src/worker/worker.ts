@@ -27,7 +27,9 @@ import type { WorkerContext } from './worker-context.ts'
 import { createWorkflows } from './maintenance/workflows.ts'
 import { createStepStore } from './steps/step-store.ts'
 import { createWorkerLimits } from './claim/limits/worker-limits.ts'
-import type { Runs } from './run/runs.ts'
+import type { Runs } from './run/runs-types.ts'
+import { createWorkerControl } from './control/worker-control.ts'
+import type { LiveSetup, WorkerControl } from './control/worker-control.ts'
 
 /**
  * A running worker, from `start()` to `stop()`. A job goes through three folders:
@@ -48,6 +50,7 @@ export interface RunningWorker {
   /** For a stepped worker: runs jobs that were claimed in its name. Resolves when the runs are recorded. */
   runClaimed(rows: readonly ClaimedRow[]): Promise<void>
   readonly running: readonly JobAtWork[]
+  readonly control: WorkerControl
 }
 
 // How long to search for the leases of a claim whose response was lost.
@@ -57,7 +60,12 @@ const LOST_CLAIM_SEARCH_MS = 60_000
  * Creates the parts of a worker and starts them. A part may call those created before it, never one
  * created later.
  */
-export function startWorker(id: string, setup: WorkerSetup, context: WorkerContext): RunningWorker {
+export function startWorker(
+  id: string,
+  initial: WorkerSetup,
+  context: WorkerContext,
+): RunningWorker {
+  const setup: LiveSetup = { ...initial }
   const { executor, notifier, queueSettings, hintUntil, clockJumps } = context
   const { clock, events } = executor
   // Aborts when nothing may be waited for any more.
@@ -189,7 +197,7 @@ export function startWorker(id: string, setup: WorkerSetup, context: WorkerConte
   })
 
   // Where jobs come from.
-  const { claimLoop, directStarts, replicas } = createJobSources({
+  const sources = createJobSources({
     worker: id,
     setup,
     context,
@@ -205,8 +213,23 @@ export function startWorker(id: string, setup: WorkerSetup, context: WorkerConte
     onPolled: maintenance.onPolled,
     warn: warn.of,
   })
+  const { claimLoop, directStarts, replicas } = sources
 
   // What comes from outside.
+  const control = createWorkerControl({
+    worker: id,
+    setup,
+    context,
+    prefetch,
+    slots,
+    wakeup,
+    runs,
+    sources,
+    maintenance,
+    workflows,
+    successors,
+    isConnectionHeld: () => holds.isHeld,
+  })
   const unwatch = queueSettings.watch({
     // Claims wait for this result, and it must not wait for maintenance.
     runner: executor.lane('claim'),
@@ -242,6 +265,7 @@ export function startWorker(id: string, setup: WorkerSetup, context: WorkerConte
   }
 
   return {
+    control,
     async stop(graceMs) {
       // Take nothing new. Jobs that wait for a slot go back, and running handlers are notified.
       stopClaimHints()

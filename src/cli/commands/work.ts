@@ -1,3 +1,4 @@
+import { setTimeout } from 'node:timers'
 import { Option } from 'commander'
 import type { Command } from 'commander'
 import { shutdownSignal } from '../../index.ts'
@@ -31,6 +32,7 @@ export function addWorkCommand(program: Command): void {
       'how long running jobs may take to finish at shutdown (default: 25s)',
     )
     .option('--poll <duration>', 'how often to poll for jobs without a notification')
+    .option('--once', 'fire the due schedules, run the due jobs, then exit')
     .addOption(
       new Option(
         '--environment <name>',
@@ -41,18 +43,27 @@ export function addWorkCommand(program: Command): void {
       for (const option of ['concurrency', 'grace', 'poll', 'environment'] as const) {
         if (flags[option] === '') warnIfIgnored(command, option, 'with an empty value')
       }
-      const job = { path, options: workerOptions(flags) }
+      const job = { path, options: workerOptions(flags), isOnce: flags.once === true }
       // `MILLRACE_ENVIRONMENT=` sets an empty string, which means none.
       const environment = flags.environment || undefined
       const connections =
         flags.connections === undefined
           ? undefined
           : countOption('--connections', flags.connections, 4)
-      return runWithMill(command, (mill, { output }) => work(mill, output, job), {
+      const working = runWithMill(command, (mill, { output }) => work(mill, output, job), {
         environment,
         connections,
       })
+      return job.isOnce ? working.finally(exitSoon) : working
     })
+}
+
+// Time for the module to send its last logs and spans.
+const LINGER_MS = 2_000
+
+/** A pool or a timer of the module would keep the process alive, and no signal comes to end it. */
+function exitSoon(): void {
+  setTimeout(() => process.exit(), LINGER_MS).unref()
 }
 
 interface WorkFlags {
@@ -62,17 +73,19 @@ interface WorkFlags {
   readonly grace?: string
   readonly poll?: string
   readonly environment?: string
+  readonly once?: boolean
 }
 
 interface ModuleAndOptions {
   readonly path: string
   readonly options: WorkerOptions
+  readonly isOnce: boolean
 }
 
 async function work(
   mill: Mill,
   output: Output,
-  { path, options }: ModuleAndOptions,
+  { path, options, isOnce }: ModuleAndOptions,
 ): Promise<ExitCode> {
   // Created before the module is loaded, so that no signal gets lost meanwhile.
   const signal = shutdownSignal()
@@ -82,7 +95,7 @@ async function work(
     `worker ${worker.id} started; Ctrl-C lets its jobs finish, a second Ctrl-C stops it at once`,
   )
   const stopWatching = releaseJobsOnCrash(worker, output)
-  await worker.run({ signal }).finally(stopWatching)
+  await worker.run({ signal, until: isOnce ? 'idle' : undefined }).finally(stopWatching)
   output.info(`worker ${worker.id} ended`)
   return EXIT_OK
 }

@@ -20,6 +20,11 @@ export interface FireLoop {
   run(): Promise<void>
   /** Takes the result of another statement, which saves a poll. */
   readonly onPolled: (fire: PolledFire) => void
+  /**
+   * Ends the loop, so that frequent schedules cannot keep a worker busy forever. The returned function fires the schedules that
+   * were due at this call, and returns the name of one that it could not fire.
+   */
+  fireRemaining(): () => Promise<string | undefined>
   stop(): void
 }
 
@@ -55,12 +60,15 @@ export function createFireLoop(options: FireLoopOptions): FireLoop {
     async () => untilPolledFire() || fireDue().catch(pauseAfterFailure),
   )
   const names = toArrayLiteral([...kinds.keys()])
-  const keyed = createKeyedFires({
+  const keyedOptions = {
     ...options,
     onDone: loop.wake,
     onFailure: reportFailure,
     pauseMs: { held: LOCKED_RETRY_DELAY_MS, failed: POLL_INTERVAL_MS },
-  })
+  }
+  let keyed = createKeyedFires(keyedOptions)
+  let running = Promise.resolve()
+  let isStopped = false
   let polled: PolledFire | undefined
 
   async function run(): Promise<void> {
@@ -72,6 +80,26 @@ export function createFireLoop(options: FireLoopOptions): FireLoop {
     await loop.run()
     unsubscribe()
     await keyed.idle()
+  }
+
+  /** Repeats as long as that changes which schedules are due. */
+  async function fireDueBy(cutoff: number): Promise<string | undefined> {
+    await running
+    let before = ''
+    while (!isStopped) {
+      const due = (await soonest()).filter((row) => isDue(row, cutoff))
+      const state = JSON.stringify(due.map((row) => [row.schedule, row.next_fire_at]))
+      if (due.length === 0 || state === before || isStopped) return due[0]?.schedule
+      before = state
+      const now = Math.max(cutoff, certainNow(executor))
+      // A new one does not pause after a failure.
+      keyed = createKeyedFires(keyedOptions)
+      keyed.start(due.filter(hasKey), now)
+      const plain = due.filter((row) => !hasKey(row))
+      await fire(plain, now)
+      await keyed.idle()
+    }
+    return undefined
   }
 
   /** For how long nothing is due according to the last poll. */
@@ -156,12 +184,18 @@ export function createFireLoop(options: FireLoopOptions): FireLoop {
   }
 
   return {
-    run,
+    run: () => (running = run()),
+    fireRemaining() {
+      loop.stop()
+      const cutoff = certainNow(executor)
+      return () => fireDueBy(cutoff)
+    },
     onPolled(fire) {
       polled = fire
       loop.wake()
     },
     stop() {
+      isStopped = true
       keyed.stop()
       loop.stop()
     },

@@ -26,6 +26,8 @@ export interface Batches {
   /** Removes a run that has not started. */
   drop(run: ActiveRun, isLost: boolean): void
   putBack(matches: (run: ActiveRun) => boolean): void
+  /** No batch waits for more jobs. */
+  startForming(): void
   /** How many more runs than batches are running. */
   readonly extraRuns: number
   /** The slots of the worker, counted in jobs of this kind. */
@@ -130,6 +132,10 @@ export function createBatches(options: BatchesOptions): Batches {
     options.onReady()
   }
 
+  function startForming(): void {
+    for (const batch of forming.values()) startEarly(batch)
+  }
+
   function remove(run: ActiveRun): void {
     const batch = batchOf.get(run)
     batchOf.delete(run)
@@ -198,8 +204,7 @@ export function createBatches(options: BatchesOptions): Batches {
       }
     }
     // Other groups have due jobs and no slot, so no batch may keep its slot idle.
-    if (names.length > 0 && shares.size === 0)
-      for (const batch of forming.values()) startEarly(batch)
+    if (names.length > 0 && shares.size === 0) startForming()
     return shares
   }
 
@@ -209,6 +214,7 @@ export function createBatches(options: BatchesOptions): Batches {
       return ready.size > 0 && running.size < concurrency
     },
     next,
+    startForming,
     ended(run) {
       runningRuns -= 1
       slots.park(-1)

@@ -25,6 +25,15 @@ export interface Caps {
   watchFull(): boolean
   /** Whether one of those has room again. */
   hasReopened(): boolean
+  /** Replaces the caps of queues. */
+  setQueueCaps(queueCaps: QueueCaps, held: HeldJobs): void
+}
+
+/** The jobs that have a slot. They count for new caps, too. */
+export interface HeldJobs {
+  /** The queue of each. */
+  readonly taken: readonly StoredQueue[]
+  readonly running: readonly { readonly queue: StoredQueue; readonly startedAt: number }[]
 }
 
 export interface CapsOptions {
@@ -40,12 +49,13 @@ const NO_CAPS: readonly Cap[] = []
 // jobs are evicted.
 const MAX_QUEUES = 200
 
-export function createCaps({ kinds, queueCaps, ahead }: CapsOptions): Caps {
+export function createCaps(options: CapsOptions): Caps {
+  const { kinds, ahead } = options
+  let { queueCaps } = options
   const byKind = new Map<string, Cap>()
   for (const [name, { concurrency }] of kinds)
     if (concurrency !== null) byKind.set(name, createCap(concurrency))
   const byQueue = new Map<string, Cap>()
-  const exist = byKind.size > 0 || queueCaps.size > 0
   // A batch needs room under the cap of its queue, and prefetched jobs would never leave any.
   const hasBatches = [...kinds.values()].some(({ batch }) => batch !== undefined)
   let evictAt = MAX_QUEUES
@@ -75,22 +85,34 @@ export function createCaps({ kinds, queueCaps, ahead }: CapsOptions): Caps {
     )
   }
 
-  return {
-    exist,
+  const caps: Caps & { exist: boolean } = {
+    exist: byKind.size > 0 || queueCaps.size > 0,
     ofKind: (kind) => byKind.get(kind),
     ofQueue,
     of: ({ kind, queue }) =>
-      exist ? [byKind.get(kind), ofQueue(queue)].filter((cap) => cap !== undefined) : NO_CAPS,
+      caps.exist ? [byKind.get(kind), ofQueue(queue)].filter((cap) => cap !== undefined) : NO_CAPS,
     room,
     watchFull() {
-      if (exist)
+      if (caps.exist)
         full = [...byKind.values(), ...byQueue.values()].filter(
           (cap) => cap.taken >= cap.max && room(cap) === 0,
         )
       return full.length > 0
     },
     hasReopened: () => full.some((cap) => room(cap) > 0),
+    setQueueCaps(changed, { taken, running }) {
+      queueCaps = changed
+      byQueue.clear()
+      full = NO_CAPS
+      caps.exist = byKind.size > 0 || queueCaps.size > 0
+      for (const queue of taken) {
+        const cap = ofQueue(queue)
+        if (cap !== undefined) cap.taken += 1
+      }
+      for (const { queue, startedAt } of running) ofQueue(queue)?.rate.started(startedAt)
+    },
   }
+  return caps
 }
 
 /**

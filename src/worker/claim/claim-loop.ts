@@ -24,10 +24,17 @@ export interface ClaimLoop {
   run(): Promise<void>
   onHint(hint: WakeHint): void
   stop(): void
+  /** A claim is in flight. */
+  readonly isClaiming: boolean
+  /** Claimed jobs that have their slots, and are not dispatched yet. */
+  readonly undispatched: readonly ClaimedRow[]
+  /** Throws the error of the last claim, if that failed. */
+  throwIfFailing(): void
 }
 
 export interface ClaimLoopOptions {
   readonly clock: Clock
+  /** It is replaced when the queues change. */
   readonly claimer: Claimer
   readonly slots: Pick<Slots, 'free' | 'take' | 'caps'>
   readonly wakeup: Wakeup
@@ -63,9 +70,11 @@ const CLAIM_ALL_INTERVAL_MS = 10_000
 const DUE_TOLERANCE_MS = 50
 
 export function createClaimLoop(options: ClaimLoopOptions): ClaimLoop {
-  const { clock, claimer, slots, wakeup, positions, replicas } = options
+  const { clock, slots, wakeup, positions, replicas } = options
   let stopped = false
   let isQuiet = false
+  let isClaiming = false
+  let failure: { readonly error: unknown } | undefined
   let retryDelayMs = MIN_RETRY_DELAY_MS
   let failureDelayMs = INITIAL_FAILURE_DELAY_MS
   let rescan: Promise<void> | undefined
@@ -98,7 +107,7 @@ export function createClaimLoop(options: ClaimLoopOptions): ClaimLoop {
   async function whileFull(): Promise<number> {
     next = undefined
     replicas.handled({ isFull: true })
-    await claimer.catchUp().catch(options.onFailure)
+    await options.claimer.catchUp().catch(options.onFailure)
     return MAX_RETRY_DELAY_MS
   }
 
@@ -115,7 +124,7 @@ export function createClaimLoop(options: ClaimLoopOptions): ClaimLoop {
     const reasons = wakeup.takeReasons()
     const isAnnounced = reasons === 'all' || reasons.size > 0
     const only = reasons !== 'all' && mayCheckFirst() ? reasons : undefined
-    if (isQuiet) claimer.scanFromStart()
+    if (isQuiet) options.claimer.scanFromStart()
     if (!isAnnounced && (isQuiet || only !== undefined)) {
       const untilDue = await untilNextDue()
       if (untilDue > 0) return sleepTime(untilDue)
@@ -125,7 +134,10 @@ export function createClaimLoop(options: ClaimLoopOptions): ClaimLoop {
     const known = isAllQueues ? undefined : next
     next = undefined
     const startedAt = clock.elapsed()
-    const claim = await claimer.claim(isAllQueues ? undefined : only)
+    isClaiming = true
+    const claim = await options.claimer.claim(isAllQueues ? undefined : only)
+    isClaiming = false
+    failure = undefined
     options.onDuration?.(clock.elapsed() - startedAt)
     if (isAllQueues) claimedAllAt = startedAt
     failureDelayMs = INITIAL_FAILURE_DELAY_MS
@@ -155,6 +167,8 @@ export function createClaimLoop(options: ClaimLoopOptions): ClaimLoop {
   }
 
   function delayAfterFailure(error: unknown): number {
+    isClaiming = false
+    failure = { error }
     next = undefined
     options.onFailure(error)
     replicas.handled({ isFull: true })
@@ -194,7 +208,7 @@ export function createClaimLoop(options: ClaimLoopOptions): ClaimLoop {
     wakeup.isFull = slots.free() === 0
     const isCapped = slots.caps.watchFull() || wakeup.isFull
     const readAt = clock.elapsed()
-    const found = await claimer.nextDue()
+    const found = await options.claimer.nextDue()
     const isLeft = leaveToReplica(replicas.checkTimeForNext(found))
     const dueAt = found === null || isLeft ? Number.POSITIVE_INFINITY : found
     next = { dueAt, readAt, isCapped }
@@ -213,7 +227,7 @@ export function createClaimLoop(options: ClaimLoopOptions): ClaimLoop {
     wakeup.isIdle = true
     return isRescanning
       ? untilDue
-      : Math.min(untilDue, claimer.untilRescan(), MAX_SLEEP_WITHOUT_RESCAN_MS)
+      : Math.min(untilDue, options.claimer.untilRescan(), MAX_SLEEP_WITHOUT_RESCAN_MS)
   }
 
   function nextRetryDelay(): number {
@@ -228,9 +242,9 @@ export function createClaimLoop(options: ClaimLoopOptions): ClaimLoop {
    * also wakes if the scan fails, so that it is tried again.
    */
   function rescanInBackground(): boolean {
-    if (!claimer.mayRescan()) return false
+    if (!options.claimer.mayRescan()) return false
     isRescanned = true
-    rescan = claimer.rescan().then(
+    rescan = options.claimer.rescan().then(
       (found) => {
         if (found) wakeup.wake()
       },
@@ -247,7 +261,7 @@ export function createClaimLoop(options: ClaimLoopOptions): ClaimLoop {
     run,
     onHint(hint) {
       if (hint.type === 'resync') {
-        claimer.requestRescan()
+        options.claimer.requestRescan()
         wakeup.wake()
         return
       }
@@ -266,6 +280,15 @@ export function createClaimLoop(options: ClaimLoopOptions): ClaimLoop {
     stop() {
       stopped = true
       wakeup.wake()
+    },
+    get isClaiming() {
+      return isClaiming
+    },
+    get undispatched() {
+      return notStarted?.jobs ?? []
+    },
+    throwIfFailing() {
+      if (failure !== undefined) throw failure.error
     },
   }
 }

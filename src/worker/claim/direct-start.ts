@@ -23,6 +23,8 @@ export interface DirectStarts {
   stop(): void
   /** Resolves when no job is being written. */
   idle(): Promise<void>
+  /** The jobs that have a slot, and are being written. */
+  readonly inFlight: ReadonlySet<NewJob>
 }
 
 export interface DirectStartsOptions {
@@ -44,7 +46,7 @@ export interface DirectStartsOptions {
 export function createDirectStarts(options: DirectStartsOptions): DirectStarts {
   const { worker, slots, wakeup, lostClaims } = options
   let isStopped = false
-  let inFlight = 0
+  const inFlight = new Set<NewJob>()
   let whenIdle: (() => void) | undefined
 
   function offer(job: NewJob): DirectStart | null {
@@ -52,11 +54,13 @@ export function createDirectStarts(options: DirectStartsOptions): DirectStarts {
     const { kind } = job
     const { queue } = job.stamp
     slots.take(kind, queue)
-    inFlight += 1
+    inFlight.add(job)
     let sentAt = 0
 
     function start(): void {
       const rows = [rowOf(job, sentAt)]
+      // Before the dispatch, from which on the job counts as a run.
+      inFlight.delete(job)
       options.dispatch(rows)
       lostClaims.markResolved(sentAt)
       close()
@@ -71,6 +75,7 @@ export function createDirectStarts(options: DirectStartsOptions): DirectStarts {
       // In a later turn of the event loop, so that `enqueue` returns before the job starts.
       committed: () => void setImmediate(start),
       failed(isUncertain) {
+        inFlight.delete(job)
         slots.release(kind, queue)
         if (isUncertain) lostClaims.markLost(sentAt, job.id)
         else lostClaims.markResolved(sentAt)
@@ -105,19 +110,19 @@ export function createDirectStarts(options: DirectStartsOptions): DirectStarts {
   }
 
   function close(): void {
-    inFlight -= 1
-    if (inFlight === 0) whenIdle?.()
+    if (inFlight.size === 0) whenIdle?.()
   }
 
   return {
     offer,
+    inFlight,
     stop() {
       isStopped = true
     },
     idle: () =>
       new Promise((resolve) => {
         whenIdle = resolve
-        if (inFlight === 0) resolve()
+        if (inFlight.size === 0) resolve()
       }),
   }
 }

@@ -5,6 +5,7 @@ import type { WorkerContext } from '../worker-context.ts'
 import { createClaimLoop } from './claim-loop.ts'
 import type { ClaimLoop, ClaimLoopOptions } from './claim-loop.ts'
 import { createClaimer } from './claimer.ts'
+import type { QueueClaimer } from './claimer-types.ts'
 import { createDirectStarts } from './direct-start.ts'
 import type { DirectStarts } from './direct-start.ts'
 import { createNextDueReader } from './next-due-reader.ts'
@@ -14,6 +15,7 @@ import { probeSpaceOf } from './probes.ts'
 import { createReplicas } from './replicas.ts'
 import type { Replicas } from './replicas.ts'
 import { createScanPositions } from './scan-positions.ts'
+import { queueOf } from '../../core/stored-queue.ts'
 import type { StoredQueue } from '../../core/stored-queue.ts'
 import type { HandledKind } from '../handlers.ts'
 import { takeTurns } from './claimer-turns.ts'
@@ -27,6 +29,14 @@ export interface JobSources {
   readonly claimLoop: ClaimLoop
   readonly directStarts: DirectStarts
   readonly replicas: Replicas
+  /** Whether jobs may be on their way to the worker. */
+  readonly isClaiming: boolean
+  /** The queue of each job that has a slot, and is not dispatched yet. */
+  undispatched(): readonly StoredQueue[]
+  /** To be called when the worker has other queues, is paused or resumes. Claims start anew. */
+  changeQueues(): void
+  /** A job may start now, whatever the claim loop believes. */
+  markDue(queue: StoredQueue, dueAt: number): void
 }
 
 export interface JobSourcesOptions extends Pick<
@@ -51,7 +61,7 @@ export function createJobSources(options: JobSourcesOptions): JobSources {
   const { worker, setup, prefetch, slots, wakeup, lostClaims, limits, isPaused, warn } = options
   const { executor, notifier, queueSettings } = options.context
   const { clock, aheadMs } = executor
-  const { served, pollMs } = setup
+  const { pollMs } = setup
   const maintenanceLane = executor.lane('maintenance')
   const claimLane = executor.lane('claim')
   const lanes = { claimLane, scanLane: maintenanceLane, isListening: () => notifier.isListening }
@@ -78,7 +88,7 @@ export function createJobSources(options: JobSourcesOptions): JobSources {
       clock,
       aheadMs,
       space: probeSpaceOf(setup, kinds),
-      served,
+      served: setup.served,
       hasGroups: kinds.some(({ kind, batch }) => hasGroupOption(kind) || batch?.perGroup === true),
       limits,
       slots: kindSlots,
@@ -94,31 +104,35 @@ export function createJobSources(options: JobSourcesOptions): JobSources {
 
   const single = [...setup.kinds.values()].filter(({ batch }) => batch === undefined)
   const batched = [...setup.kinds.values()].filter(({ batch }) => batch !== undefined)
-  const members = [
-    ...(single.length === 0 ? [] : [claimerFor(single, slots)]),
-    ...batched.map((handled) => claimerFor([handled], options.batchSlots(handled))),
-  ]
-  const claimer = takeTurns(members, clock)
+  const memberSlots = [...(single.length === 0 ? [] : [slots]), ...batched.map(options.batchSlots)]
+  const free =
+    batched.length === 0 ? slots.free : () => Math.max(...memberSlots.map((each) => each.free()))
+  const serves = (queue: StoredQueue): boolean => !setup.isPaused && setup.served.has(queue)
+
+  function createClaimers(): QueueClaimer {
+    const members = [
+      ...(single.length === 0 ? [] : [claimerFor(single, slots)]),
+      ...batched.map((handled) => claimerFor([handled], options.batchSlots(handled))),
+    ]
+    return takeTurns(members, clock)
+  }
+
+  let claimer = createClaimers()
   const claimLoop = createClaimLoop({
     clock,
-    slots:
-      batched.length === 0
-        ? slots
-        : {
-            caps: slots.caps,
-            take: slots.take,
-            free: () => Math.max(...members.map((each) => each.slots.free())),
-          },
+    slots: { caps: slots.caps, take: slots.take, free: () => (setup.isPaused ? 0 : free()) },
     wakeup,
-    positions: claimer,
+    positions: { markQueueDue: (queue, due) => claimer.markQueueDue(queue, due) },
     served: {
-      has: served.has,
+      has: serves,
       get names() {
-        return claimer.isSearching ? null : served.names
+        return claimer.isSearching ? null : setup.served.names
       },
     },
     replicas,
-    claimer,
+    get claimer() {
+      return claimer
+    },
     onClaimed: prefetch.onClaimed,
     onDuration: prefetch.onClaimDuration,
     pollMs: () => (notifier.isListening && !lostClaims.isSearching ? pollMs : setup.fallbackPollMs),
@@ -128,7 +142,7 @@ export function createJobSources(options: JobSourcesOptions): JobSources {
   })
   const directStarts = createDirectStarts({
     worker,
-    served,
+    served: { has: serves },
     handles: (kind) => setup.kinds.has(kind) && setup.kinds.get(kind)?.batch === undefined,
     isRestricted: (queue) => isPaused(queue) || limits.has(queue),
     isBehind: options.isBehind,
@@ -141,5 +155,27 @@ export function createJobSources(options: JobSourcesOptions): JobSources {
     },
     onDeclined: (queue) => claimer.markQueueDue(queue, clock.now()),
   })
-  return { claimLoop, directStarts, replicas }
+  return {
+    claimLoop,
+    directStarts,
+    replicas,
+    get isClaiming() {
+      return claimLoop.isClaiming || claimLoop.undispatched.length + directStarts.inFlight.size > 0
+    },
+    undispatched: () => [
+      ...claimLoop.undispatched.map(({ queue }) => queue),
+      ...[...directStarts.inFlight].map(({ stamp }) => stamp.queue),
+    ],
+    changeQueues() {
+      replicas.leave()
+      limits.changeQueues()
+      claimer = createClaimers()
+      wakeup.wake()
+    },
+    markDue(queue, dueAt) {
+      limits.waits.clear(queueOf(queue))
+      claimer.markQueueDue(queue, dueAt)
+      wakeup.wake()
+    },
+  }
 }

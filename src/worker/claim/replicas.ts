@@ -35,6 +35,10 @@ export interface Replicas {
   }): void
   /** Leaves no jobs to that worker for a while. Returns whether any may have been left to it. */
   exclude(hint: WorkerHint): boolean
+  /** This worker has other queues now, or none. Its former replicas leave no more jobs to it, nor it to them. */
+  leave(): void
+  /** Discards the list of replicas. */
+  forget(): void
   /** Notifies the others that this worker takes no more jobs. Never rejects. */
   stop(): Promise<void>
 }
@@ -120,9 +124,18 @@ export function createReplicas({
   }
 
   function announce(type: WorkerHint['type']): void {
-    if (others.size < MIN_OTHERS) return
+    if (others.size >= MIN_OTHERS) send(type)
+  }
+
+  function send(type: WorkerHint['type']): void {
     announcedAt = clock.elapsed()
     void sending.track(lane.run(announceWorker, { hint: `${type} ${worker}` }).catch(onFailure))
+  }
+
+  function forget(): void {
+    others = new Map()
+    readAt = Number.NEGATIVE_INFINITY
+    readAfterMs = READ_DELAY_MS.min
   }
 
   /** How many replicas rank before this worker. */
@@ -200,6 +213,12 @@ export function createReplicas({
       replica.excludedUntil = Math.max(replica.excludedUntil, clock.elapsed() + EXCLUSION_MS[type])
       return wasAvailable
     },
+    leave() {
+      // They may know this worker although it has never read the list.
+      if (isListening()) send('stopping')
+      forget()
+    },
+    forget,
     async stop() {
       announce('stopping')
       await sending.idle()

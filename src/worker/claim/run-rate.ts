@@ -10,8 +10,8 @@ const MIN_RUN_MS = 0.02
  * of runs: a few long runs then say nothing about the short ones that run concurrently.
  */
 export class RunRate {
-  readonly #slots: number
-  readonly #interval: Average
+  #slots = 0
+  #interval = new Average(AVERAGE_WINDOW)
   // How many handlers run at once. With handlers that block the event loop it is one, however many slots there are.
   readonly #concurrent = new Average(AVERAGE_WINDOW)
   #running = 0
@@ -19,6 +19,11 @@ export class RunRate {
   #since = 0
 
   constructor(slots: number) {
+    this.resize(slots)
+  }
+
+  /** What was measured with another number of slots says nothing. */
+  resize(slots: number): void {
     this.#slots = slots
     this.#interval = new Average(Math.max(AVERAGE_WINDOW, 4 * slots))
   }

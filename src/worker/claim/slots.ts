@@ -38,6 +38,7 @@ export interface Slots {
   /** How many more jobs could start at once. */
   readonly idle: number
   readonly caps: Caps
+  resize(concurrency: number): void
 }
 
 /** What a claimer reads of the slots. */
@@ -57,7 +58,8 @@ export interface SlotOptions extends CapsOptions {
 }
 
 export function createSlots(options: SlotOptions): Slots {
-  const { concurrency, ahead } = options
+  const { ahead } = options
+  let { concurrency } = options
   const caps = createCaps(options)
   let taken = 0
   let maxWaiting = 0
@@ -100,6 +102,9 @@ export function createSlots(options: SlotOptions): Slots {
     release: (kind, queue) => count(kind, queue, -1),
     park(by) {
       taken -= by
+    },
+    resize(to) {
+      concurrency = to
     },
     get busy() {
       return Math.min(taken, concurrency)

@@ -38,6 +38,8 @@ export interface WorkerRecord {
   readonly seenAt: Date
   /** False if it has not reported for two minutes. Its jobs then go to other workers when their leases end. */
   readonly isAlive: boolean
+  /** Only while it is paused by `worker.pause()`. It has no `queues` then. */
+  readonly isPaused?: true
   /** How many jobs it runs at once. */
   readonly concurrency: number
   /**
@@ -107,6 +109,7 @@ function recordOf(rows: readonly WorkerRow[]): readonly WorkerRecord[] {
       startedAt: dateFrom(first.began_at),
       seenAt: dateFrom(first.seen_at),
       isAlive: first.is_alive,
+      ...(first.queues === '{}' && first.kinds !== '{}' && { isPaused: true }),
       concurrency: first.concurrency,
       busy: first.busy,
       queues: limitsOf(first.queues),

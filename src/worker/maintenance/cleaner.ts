@@ -23,6 +23,8 @@ export interface Cleaner {
   run(): Promise<void>
   /** One whole pass now. */
   sweep(): Promise<void>
+  /** Resolves when the pass of the loop has ended, if there is one. */
+  idle(): Promise<void>
   /** Only expires jobs. Returns how many there were. */
   expire(): Promise<number>
   stop(): void
@@ -63,8 +65,10 @@ export function createCleaner(options: CleanerOptions): Cleaner {
     run: (statement, params) =>
       options.lane.run(statement, { now: instantText(safeClock.now()), ...params }),
   }
+  let passing = Promise.resolve()
   const loop = createBackgroundLoop(clock, async () => {
-    await pass().catch(options.onFailure)
+    passing = pass().catch(options.onFailure)
+    await passing
     return intervalMs
   })
   const trim = createJournalTrim(lane)
@@ -174,6 +178,7 @@ export function createCleaner(options: CleanerOptions): Cleaner {
   return {
     run: loop.run,
     sweep,
+    idle: () => passing,
     expire: () => runInBatches(expire),
     stop: loop.stop,
   }

@@ -36,7 +36,8 @@ values (
   $worker::text, $started_at::text::timestamptz, $now::text::timestamptz, $concurrency::int, $busy::int,
   $queues::text::json, $kinds::text::json, $schema_version::int, $stall::text::json, $connections::int
 )
-on conflict (worker) do update set seen_at = excluded.seen_at, busy = excluded.busy, stall = excluded.stall
+on conflict (worker) do update
+set seen_at = excluded.seen_at, concurrency = excluded.concurrency, busy = excluded.busy, queues = excluded.queues, stall = excluded.stall
 returning w.worker`,
 )
 

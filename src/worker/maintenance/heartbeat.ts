@@ -17,6 +17,8 @@ import type { StallReports } from './stall-reports.ts'
  */
 export interface Heartbeat {
   run(): Promise<void>
+  /** Reports at once. Resolves when that was tried, or when the worker stops. */
+  report(): Promise<void>
   /** Deletes the row. `run` resolves afterwards. */
   stop(): void
 }
@@ -39,30 +41,45 @@ export interface HeartbeatOptions {
 export const HEARTBEAT_INTERVAL_MS = 60_000
 /** The row of a worker that was not seen for this long is deleted. */
 export const WORKER_ROW_TTL_MS = 86_400_000
+const RETRY_DELAY_MS = 1_000
 
 export function createHeartbeat(options: HeartbeatOptions): Heartbeat {
   const { worker, clock, lane, setup, slots, stallReports } = options
+  let requests: (() => void)[] = []
+  let isOutdated = false
   const loop = createBackgroundLoop(clock, async () => {
-    await report().catch(options.onFailure)
-    return HEARTBEAT_INTERVAL_MS
+    const served = requests
+    requests = []
+    isOutdated ||= served.length > 0
+    try {
+      await report()
+      isOutdated = false
+    } catch (error) {
+      options.onFailure(error)
+    }
+    for (const resolve of served) resolve()
+    return isOutdated ? RETRY_DELAY_MS : HEARTBEAT_INTERVAL_MS
   })
   stallReports.onChange = loop.wake
   const startedAt = instantText(clock.now())
 
   async function run(): Promise<void> {
     await loop.run()
+    for (const resolve of requests) resolve()
     await lane.run(forgetWorker, { worker }).catch(options.onFailure)
   }
 
   async function report(): Promise<unknown> {
     const { latest } = stallReports
+    // Without queues it counts for no job and as no replica, also in earlier releases.
+    const queues = setup.isPaused ? [] : setup.queues
     return lane.run(tellWorker, {
       worker,
       started_at: startedAt,
       concurrency: Math.min(setup.concurrency, MAX_INT4),
       busy: slots.busy,
       queues: JSON.stringify(
-        capsByName(setup.queues, (text) => setup.queueCaps.get(unescapeQueueName(text))),
+        capsByName(queues, (text) => setup.queueCaps.get(unescapeQueueName(text))),
       ),
       kinds: JSON.stringify(
         capsByName(setup.kinds.keys(), (kind) => setup.kinds.get(kind)?.concurrency),
@@ -76,6 +93,12 @@ export function createHeartbeat(options: HeartbeatOptions): Heartbeat {
 
   return {
     run,
+    report: () =>
+      new Promise((resolve) => {
+        if (loop.isStopped) resolve()
+        else requests.push(resolve)
+        loop.wake()
+      }),
     stop: loop.stop,
   }
 }

@@ -26,6 +26,11 @@ import type { StallReports } from './stall-reports.ts'
 export interface Maintenance {
   run(): Promise<void>
   readonly onPolled: FireLoop['onPolled']
+  readonly fireRemaining: FireLoop['fireRemaining']
+  /** Reports a change of the worker: see `Heartbeat`. */
+  report(): Promise<void>
+  /** Recovers and expires jobs now. It waits for the cleanup, which a short-lived worker would otherwise never finish. */
+  sweep(): Promise<void>
   stop(): void
 }
 
@@ -100,6 +105,14 @@ export function createMaintenance(options: MaintenanceOptions): Maintenance {
       await Promise.all(parts.map((part) => part.run()))
     },
     onPolled: fireLoop.onPolled,
+    fireRemaining: fireLoop.fireRemaining,
+    report: heartbeat.report,
+    async sweep() {
+      await lostClaims.returnAll()
+      await recovery.sweep()
+      await cleaner.idle()
+      await cleaner.expire()
+    },
     stop() {
       for (const part of parts) part.stop()
     },

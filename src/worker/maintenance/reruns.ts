@@ -22,6 +22,8 @@ export interface Reruns {
   ended(rows: readonly SettledRow[]): void
   /** A run of this kind ended; its dedup key is not known here. */
   endedOf(kind: string): void
+  /** One check now. */
+  sweep(): Promise<void>
   stop(): void
 }
 
@@ -88,6 +90,7 @@ export function createReruns(options: RerunsOptions): Reruns {
     endedOf(kind) {
       if (mayHaveWaiters(kind)) loop.wake()
     },
+    sweep: poll,
     stop: loop.stop,
   }
 }

@@ -6,6 +6,7 @@ import { isOutboxKind } from '../../outbox/outbox.ts'
 import { createOutboxTurns } from '../../outbox/turns.ts'
 import type { Wakeup } from '../claim/wakeup.ts'
 import type { SettledRow } from '../settle/settle-statements.ts'
+import { giveAllTurns } from './all-turns.ts'
 import { createReruns } from './reruns.ts'
 
 /**
@@ -19,6 +20,8 @@ export interface Successors {
   settled(rows: readonly SettledRow[]): void
   /** A run of this kind completed in a transaction of its own. */
   completed(kind: string): void
+  /** Makes them due now, whoever has ended the job before them. */
+  sweep(): Promise<void>
   stop(): void
 }
 
@@ -66,6 +69,10 @@ export function createSuccessors(options: SuccessorsOptions): Successors {
       turns.ended(rows)
     },
     completed: reruns.endedOf,
+    async sweep() {
+      await reruns.sweep()
+      if (outboxes.size > 0) await giveAllTurns(executor.lane('turns'), hintUntil)
+    },
     stop() {
       reruns.stop()
       turns.stop()

@@ -22,6 +22,10 @@ export interface Workflows extends Pick<WorkflowServices, 'signalListeners'> {
   onHint(hint: WakeHint): void
   /** To be called for each run that is recorded. */
   settled(run: SettledRun): void
+  /** One whole pass now. */
+  sweep(): Promise<void>
+  /** From now on a woken parent does not wait for the ends of further children. */
+  wakeAtOnce(): void
   stop(): void
 }
 
@@ -65,6 +69,7 @@ export function createWorkflows(options: WorkflowsOptions): Workflows {
   const parents = batcherOf(relatives.cancelChildren)
   // Only then can a signal be for a job of this worker.
   let hasWorkflows = options.kinds.some((kind) => (definitionOf(kind).signals?.size ?? 0) > 0)
+  let gatherMs = GATHER_DELAY_MS
   let hasChildren = false
   let isScanning = false
   // A signal that came while its job ran here can wake the job as soon as it is suspended.
@@ -77,7 +82,7 @@ export function createWorkflows(options: WorkflowsOptions): Workflows {
   async function wake(): Promise<number> {
     mayHaveKept = true
     await checkSuspensions()
-    const found = await wakeSuspended({ ...shared, worker, gatherMs: GATHER_DELAY_MS })
+    const found = await wakeSuspended({ ...shared, worker, gatherMs })
     mayHaveKept = found.forRuns.length > 0
     for (const [job, name, id] of found.forRuns) signalListeners.get(job)?.(name, id)
     if (found.woken > 0) options.onWoken()
@@ -130,6 +135,17 @@ export function createWorkflows(options: WorkflowsOptions): Workflows {
       if (mayHaveKept || !hasWorkflows) waker.wake()
       hasWorkflows = true
       hasRunWorkflows = true
+    },
+    async sweep() {
+      await Promise.all([children.idle(), parents.idle()])
+      // Its own scan starts at the first child.
+      const all = createRelatives({ ...shared, events })
+      let hasMore = true
+      while (hasMore && !isStopped()) ({ hasMore } = await all.scan())
+      await wake()
+    },
+    wakeAtOnce() {
+      gatherMs = 0
     },
     stop() {
       waker.stop()

@@ -1,92 +1,29 @@
 import { runDetached } from '../../core/async/run-detached.ts'
 import { isTraced, runChannel } from '../../core/contracts/telemetry.ts'
-import type { JobTracing } from '../../core/contracts/tracing.ts'
-import type { Executor } from '../../database/connections/executor.ts'
 import { LeaseLostError, ShutdownError } from '../../errors.ts'
 import { isLastChance } from '../claim/last-chance.ts'
-import type { Prefetch } from '../claim/prefetch.ts'
 import type { ClaimedRow } from '../claim/claim-statements.ts'
-import type { Settler } from '../settle/settler.ts'
 import { createRun } from './execution.ts'
 import type { ActiveRun, ExecuteContext } from './active-run.ts'
-import type { HandlerEnd, RunServices } from './run-internals.ts'
-import type { LeaseRenewal } from '../lease/lease-renewal.ts'
+import type { HandlerEnd } from './run-internals.ts'
 import { createCappedRuns } from './capped-runs.ts'
 import { hasTimeLeft } from './waiting-runs.ts'
 import { createUnrecordedRuns } from '../settle/unrecorded-runs.ts'
-import type { CancelWatcher } from '../lease/cancel-watcher.ts'
-import type { Successors } from '../maintenance/successors.ts'
-import type { Wakeup } from '../claim/wakeup.ts'
-import type { WorkerSetup } from '../options.ts'
-import type { TrackedRuns } from '../lease/tracked-runs.ts'
 import { createRunSet } from './run-set.ts'
-import type { Slots, ClaimSlots } from '../claim/slots.ts'
 import { createRunStarter } from './run-starter.ts'
 import { createStallMonitor } from './stall-monitor.ts'
-import type { StallReports } from '../maintenance/stall-reports.ts'
 import { createTickBudget } from './tick-budget.ts'
+import type { TickBudget } from './tick-budget.ts'
+import type { WaitingRuns } from './waiting-runs.ts'
 import { createBatches } from '../batch/batches.ts'
 import type { Batches } from '../batch/batches.ts'
-import type { WorkerLimits } from '../claim/limits/worker-limits.ts'
-import type { HandledKind } from '../handlers.ts'
-
-/**
- * Runs the handlers. A claimed job starts as soon as there is a slot; until then it waits in
- * this process. When its handler has ended, the outcome goes to `settle/` and the slot to the
- * next job. A run is one object from its claim to its record, because thousands exist at a
- * time: see ADR 0016.
- */
-export interface Runs {
-  /**
-   * Takes claimed jobs in the order in which they should start. The caller has taken their slots.
-   * Jobs that cannot run here are put back. `isLimited`: they were claimed within the limits of their queue.
-   */
-  dispatch(rows: readonly ClaimedRow[], isLimited: boolean): void
-  /** The slots as they count for a kind with a batch handler. */
-  batchSlots(handled: HandledKind): ClaimSlots
-  /**
-   * Puts back those waiting jobs for which this is true, for example because their
-   * queue was paused.
-   */
-  putBack(matches: (run: Pick<ActiveRun, 'queue' | 'isLimited'>) => boolean): void
-  /**
-   * To be called when the worker stops. Puts back waiting jobs, and signals the running ones.
-   */
-  windDown(): void
-  /** Puts back the running jobs, even if their handlers do not end. */
-  releaseAll(): void
-  /** The runs whose handlers are running. */
-  readonly active: readonly ActiveRun[]
-  /** Resolves when no handler runs and all outcomes are written. */
-  ended(): Promise<void>
-}
-
-export interface RunsOptions {
-  readonly worker: string
-  readonly executor: Executor
-  readonly setup: WorkerSetup
-  readonly services: RunServices
-  readonly slots: Slots
-  readonly wakeup: Pick<Wakeup, 'slotFreed' | 'wake'>
-  readonly prefetch: Pick<Prefetch, 'rate'>
-  readonly tracked: TrackedRuns
-  readonly leases: Pick<LeaseRenewal, 'onRunAdded'>
-  readonly cancels: Pick<CancelWatcher, 'onRunAdded'>
-  readonly settler: Settler
-  /** Called for each run whose outcome is stored. */
-  readonly onRecorded: (run: ActiveRun) => void
-  readonly successors: Pick<Successors, 'completed'>
-  readonly stallReports: Pick<StallReports, 'report' | 'lost'>
-  readonly limits: WorkerLimits
-  readonly isStepped: boolean
-  readonly tracing: JobTracing | undefined
-}
+import type { Runs, RunsOptions } from './runs-types.ts'
 
 export function createRuns(options: RunsOptions): Runs {
   const { worker, executor, setup, services, slots, wakeup, tracked, leases, settler, limits } =
     options
   const { clock, events } = executor
-  const { kinds, concurrency, failures } = setup
+  const { kinds, failures } = setup
   const onWriteError = settler.onWriteError
   const context: ExecuteContext = {
     worker,
@@ -102,21 +39,19 @@ export function createRuns(options: RunsOptions): Runs {
   const active = createRunSet()
   const starter = createRunStarter(executor.origin, options.tracing)
   const stalls = createStallMonitor({ clock, active, onStall: options.stallReports.report })
-  const tickBudget = createTickBudget({ concurrency, onNextTick: startWaiting })
+  let tickBudget = createBudget()
   let isStarting = false
   // When the last run ended. The next one can start at that time, without reading the clock again.
   let endedAt = 0
   let isWindingDown = false
+  let hasQueuesChanged = false
+  let startedCount = 0
+  // The middleware of its first run may change the queues, while the others neither wait nor run.
+  let startingBatch: readonly ActiveRun[] = []
   // How many runs are not recorded yet, and how many jobs are being put back.
   let unwritten = 0
   let allWritten: (() => void) | undefined
-  const waiting = createCappedRuns<ActiveRun>({
-    clock,
-    slots,
-    canWait: (run) => !isLastChance(run.row),
-    onParked: wakeup.slotFreed,
-    onDropped,
-  })
+  let waiting = createWaiting()
   const batchesByKind = new Map<string, Batches>()
   for (const [name, { batch: settings }] of kinds) {
     if (settings === undefined) continue
@@ -137,6 +72,15 @@ export function createRuns(options: RunsOptions): Runs {
   }
   const batches = [...batchesByKind.values()]
 
+  function createBudget(): TickBudget {
+    return createTickBudget({ concurrency: setup.concurrency, onNextTick: startWaiting })
+  }
+
+  function createWaiting(): WaitingRuns<ActiveRun> {
+    const canWait = (run: ActiveRun): boolean => !isLastChance(run.row)
+    return createCappedRuns({ clock, slots, canWait, onParked: wakeup.slotFreed, onDropped })
+  }
+
   function onDropped(run: ActiveRun, isLost: boolean): void {
     tracked.remove(run)
     releaseSlot(run)
@@ -154,7 +98,8 @@ export function createRuns(options: RunsOptions): Runs {
       const isTooLate = !hasTimeLeft(row.lease_ends_at - now, row.lease_ms)
       // Some jobs may have been claimed before the worker learned that their queue is paused or limited.
       const isStopped = limits.isPaused(row.queue) || (!isLimited && limits.queues.has(row.queue))
-      if (isWindingDown || isTooLate || handled === undefined || isStopped) {
+      const isRefused = isWindingDown || setup.isPaused || (hasQueuesChanged && isOutdated(row))
+      if (isRefused || isTooLate || handled === undefined || isStopped) {
         if (!tracked.has(row.job_id, row.run)) handBack(row)
         releaseSlot(row)
         continue
@@ -176,6 +121,12 @@ export function createRuns(options: RunsOptions): Runs {
     startWaiting()
   }
 
+  /** Whether the job was claimed for queues or caps that no longer apply. Only a claim keeps batches within a cap. */
+  function isOutdated({ kind, queue }: ClaimedRow): boolean {
+    const cap = batchesByKind.has(kind) ? slots.caps.ofQueue(queue) : undefined
+    return !setup.served.has(queue) || (cap !== undefined && cap.taken > cap.max)
+  }
+
   function releaseSlot({ kind, queue }: Pick<ActiveRun, 'kind' | 'queue'>): void {
     slots.release(kind, queue)
     wakeup.slotFreed()
@@ -195,7 +146,7 @@ export function createRuns(options: RunsOptions): Runs {
    * returned.
    */
   function addToWaiting(claimed: readonly ActiveRun[]): void {
-    const idle = Math.max(0, concurrency - busySlots() - waiting.size)
+    const idle = Math.max(0, setup.concurrency - busySlots() - waiting.size)
     const isInOrder = claimed.every((run, index) => index < idle || !isLastChance(run.row))
     const first = isInOrder ? [] : claimed.filter((run) => isLastChance(run.row))
     for (const run of first) waiting.add(run)
@@ -229,7 +180,9 @@ export function createRuns(options: RunsOptions): Runs {
     while (canStart()) {
       const ofKind = batches.length === 0 ? undefined : batches.find(isReady)
       if (ofKind !== undefined) {
-        for (const run of ofKind.next(now)) start(run, now, isObserved)
+        startingBatch = ofKind.next(now)
+        for (const run of startingBatch) start(run, now, isObserved)
+        startingBatch = []
         continue
       }
       const run = waiting.next(now)
@@ -242,7 +195,7 @@ export function createRuns(options: RunsOptions): Runs {
   function canStart(): boolean {
     return (
       (waiting.size > 0 || batches.some(isReady)) &&
-      busySlots() < concurrency &&
+      busySlots() < setup.concurrency &&
       tickBudget.canStart
     )
   }
@@ -255,13 +208,14 @@ export function createRuns(options: RunsOptions): Runs {
 
   function start(run: ActiveRun, now: number, isObserved: boolean): void {
     active.add(run)
+    startedCount += 1
     options.cancels.onRunAdded(run)
     run.startedAt = now
-    events.emit('started', run)
     tickBudget.started(now)
     unwritten += 1
     if (run.batchCall === undefined) options.prefetch.rate.started(now)
     for (const { rate } of slots.caps.of(run)) rate.started(now)
+    events.emit('started', run)
     stalls.started()
     starter.start(run, isObserved)
   }
@@ -326,6 +280,26 @@ export function createRuns(options: RunsOptions): Runs {
     dispatch,
     batchSlots: ({ kind }) => batchesByKind.get(kind.name)?.slots ?? slots,
     putBack,
+    resize() {
+      tickBudget = createBudget()
+      startWaiting()
+    },
+    changeQueues(undispatched) {
+      hasQueuesChanged = true
+      putBack(() => true)
+      const running = active.all()
+      const held = [...new Set([...running, ...startingBatch])].filter((run) => !run.isEnded)
+      const taken = [...undispatched, ...held.map(({ queue }) => queue)]
+      slots.caps.setQueueCaps(setup.queueCaps, { taken, running })
+      waiting = createWaiting()
+    },
+    startBatches: () => batches.forEach((each) => each.startForming()),
+    get startedCount() {
+      return startedCount
+    },
+    get isWritten() {
+      return unwritten === active.size
+    },
     windDown() {
       isWindingDown = true
       unrecordedRuns.close()

@@ -95,6 +95,8 @@ function createOptions(claim: Claimer['claim'], slots: Slots): ClaimLoopOptions 
     positions: createScanPositions(),
     served: servedQueues(['default']),
     replicas: {
+      leave: () => undefined,
+      forget: () => undefined,
       delayFor: () => null,
       checkTimeFor: () => null,
       checkTimeForNext: () => null,

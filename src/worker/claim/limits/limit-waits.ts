@@ -30,6 +30,8 @@ export interface LimitWaits {
   clear(queue?: string): void
   /** Calls the listener for each wait that ends. */
   watch(listener: (queue: StoredQueue) => void): void
+  /** Removes all listeners. */
+  unwatch(): void
   close(): void
 }
 
@@ -156,6 +158,7 @@ export function createLimitWaits({ clock, random, onElapsed }: LimitWaitsOptions
       for (const name of waits.keys()) if (queue === undefined || queueOf(name) === queue) end(name)
     },
     watch: (listener) => void listeners.push(listener),
+    unwatch: () => void listeners.splice(0),
     close() {
       isClosed = true
       timer?.cancel()

@@ -25,6 +25,8 @@ export interface LimitedQueues {
   isCounted(queue: string): boolean
   /** Makes them count. If that fails for the moment, the queue waits. */
   count(queue: string): Promise<void>
+  /** Other queues are served now, by new claimers. */
+  changeQueues(): void
 }
 
 export interface LimitedQueuesOptions {
@@ -101,5 +103,10 @@ export function createLimitedQueues(options: LimitedQueuesOptions): LimitedQueue
     },
     isCounted: (queue) => counted.has(queue),
     count,
+    changeQueues() {
+      waits.unwatch()
+      waits.clear()
+      if (known !== undefined) applyChanges()
+    },
   }
 }

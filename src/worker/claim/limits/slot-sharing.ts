@@ -25,6 +25,8 @@ export interface SlotSharing {
 export interface SlotSharingOptions {
   readonly clock: Clock
   readonly limits: Pick<LimitedQueues, 'has' | 'waits'>
+  /** False: the worker will not take the slot again. */
+  readonly serves: (queue: StoredQueue) => boolean
   readonly lane: Runner
   readonly isListening: () => boolean
   readonly wake: () => void
@@ -60,7 +62,7 @@ export function createSlotSharing(options: SlotSharingOptions): SlotSharing {
   return {
     onLeaseEnded(stored) {
       if (!limits.has(stored)) return
-      if (isStopping) {
+      if (isStopping || !options.serves(stored)) {
         if (options.isListening() && !offered.has(queueOf(stored))) offer(stored)
         return
       }

@@ -42,7 +42,7 @@ export function createWorkerLimits({
   const lane = executor.lane('claim')
   const queues = createLimitedQueues({
     kinds: [...setup.kinds.values()].map(({ kind }) => kind),
-    served: setup.served,
+    served: { has: (queue) => setup.served.has(queue) },
     settings,
     waits: createLimitWaits({ clock, random: secureRandom, onElapsed: wake }),
     lane,
@@ -70,6 +70,7 @@ export function createWorkerLimits({
     sharing: createSlotSharing({
       clock,
       limits: queues,
+      serves: (queue) => !setup.isPaused && setup.served.has(queue),
       lane,
       isListening: () => notifier.isListening,
       wake,

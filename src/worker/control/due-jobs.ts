@@ -1,0 +1,86 @@
+import { toArrayLiteral } from '../../core/array-literal.ts'
+import { queueOf, sqlQueueOf, storedText } from '../../core/stored-queue.ts'
+import type { StoredQueue } from '../../core/stored-queue.ts'
+import { instantText } from '../../core/time/instant-text.ts'
+import { statement } from '../../database/statement.ts'
+import type { Statement } from '../../database/statement.ts'
+import { freeSlots, untilStart } from '../../jobs/inspect/capacity-statements.ts'
+import { seekQueues } from '../claim/queues/queue-statements.ts'
+import type { SearchStart } from '../claim/queues/queue-statements.ts'
+import type { WorkerSetup } from '../options.ts'
+import type { WorkerContext } from '../worker-context.ts'
+
+/** The first due job of a priority in a queue or group. */
+export interface DueJob {
+  readonly queue: StoredQueue
+  readonly dueAt: number
+  /** How long until the rate of its queue lets it start. */
+  readonly waitMs: number
+}
+
+const PRIORITIES_PER_SEARCH = 500
+
+/**
+ * Reads the tables from the start, and returns some of the due jobs that the worker may start within `maxWaitMs`. Empty:
+ * there are none. Pauses, holds and the concurrency limits of queues last for an unknown time, so their jobs do not count.
+ */
+export async function findDueJobs(
+  { served, kinds }: WorkerSetup,
+  { executor, queueSettings }: WorkerContext,
+  maxWaitMs: number,
+): Promise<readonly DueJob[]> {
+  const lane = executor.lane('maintenance')
+  const lanes = JSON.stringify([{ lane: 0, kinds: [...kinds.keys()] }])
+
+  async function withinLimits(jobs: readonly DueJob[]): Promise<readonly DueJob[]> {
+    const limited = jobs.filter(({ queue }) => queueSettings.limited.has(queueOf(queue)))
+    if (limited.length === 0) return jobs
+    const queues = toArrayLiteral([...new Set(limited.map(({ queue }) => storedText(queue)))])
+    const rows = await lane.run(startDelays, { queues })
+    const delays = new Map(rows.map(({ queue, wait_ms }) => [queue, wait_ms ?? Infinity]))
+    return jobs
+      .map((job) => ({ ...job, waitMs: delays.get(job.queue) ?? 0 }))
+      .filter(({ waitMs }) => waitMs <= maxWaitMs)
+  }
+
+  // The notification of a resume may not have arrived.
+  await queueSettings.readChange(lane)
+  const until = instantText(executor.clock.now())
+  for (const beginning of served.prefixes) {
+    let start: SearchStart | undefined = { beginning, queue: beginning, level: -1 }
+    while (start !== undefined) {
+      const starts: string = JSON.stringify([start])
+      const rows = await lane.run(seekQueues, { starts, lanes, until, most: PRIORITIES_PER_SEARCH })
+      const found = rows.filter((row) => row.queue !== null)
+      const jobs = await withinLimits(
+        found.flatMap(({ queue, due_at: dueAt }) =>
+          dueAt !== null && served.has(queue) && !queueSettings.isPaused(queue)
+            ? [{ queue, dueAt, waitMs: 0 }]
+            : [],
+        ),
+      )
+      if (jobs.length > 0) return jobs
+      start = found.find((row) => row.is_last === true)
+    }
+  }
+  return []
+}
+
+// How long until the limits of each queue or group let a job start. Null: it is full, or on hold.
+export const startDelays: Statement<
+  { queues: string },
+  { queue: StoredQueue; wait_ms: number | null }
+> = statement(
+  'start_delays',
+  `
+select
+  n.queue,
+  case
+    when bool_and(${freeSlots('c')} > 0 and c.held_until is null) then max(${untilStart('c')})
+  end::float8 as wait_ms
+from unnest($queues::text::text[]) n (queue)
+cross join lateral millrace.queue_capacity(
+  ${sqlQueueOf('n.queue')}, array[${sqlQueueOf('n.queue')}, n.queue], $now::text::timestamptz, false
+) c
+group by n.queue`,
+)

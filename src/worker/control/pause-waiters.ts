@@ -1,0 +1,71 @@
+import type { ActiveRun } from '../run/active-run.ts'
+import type { Caller } from './callers.ts'
+import { pollDelay } from './real-time.ts'
+
+/** The calls of `pause()` that wait for runs to end. */
+export interface PauseWaiters {
+  /** Resolves when no run is left. If a run awaits it: when all that are left do so. */
+  wait(currentCaller: () => Caller | undefined): Promise<void>
+  /** Ends all waits. */
+  release(): void
+}
+
+export interface PauseWaitersOptions {
+  readonly active: () => readonly ActiveRun[]
+  /** Whether the database knows of the pause, and has no other leases of this worker than those of active runs. */
+  readonly isWritten: () => boolean
+}
+
+interface Waiter {
+  caller?: Caller | undefined
+  isReleased: boolean
+}
+
+export function createPauseWaiters({ active, isWritten }: PauseWaitersOptions): PauseWaiters {
+  const waiters = new Set<Waiter>()
+
+  function check(waiter: Waiter): void {
+    const runs = active()
+    if (runs.length === 0) waiter.isReleased ||= isWritten()
+    else if (waiter.caller !== undefined && areAllCallers(runs, waiters) && isWritten()) {
+      // Together, or each would wait for the end of those that were released before it.
+      for (const each of waiters) each.isReleased ||= each.caller !== undefined
+    }
+  }
+
+  return {
+    async wait(currentCaller) {
+      const waiter: Waiter = { isReleased: false }
+      waiters.add(waiter)
+      for (let checks = 0; !waiter.isReleased; checks += 1) {
+        await pollDelay(checks)
+        // Each time, because a handler may await the promise only later.
+        waiter.caller ??= currentCaller()
+        if (!waiter.isReleased) check(waiter)
+      }
+      waiters.delete(waiter)
+    },
+    release() {
+      for (const waiter of waiters) waiter.isReleased = true
+    },
+  }
+}
+
+/** Whether there is a waiting caller for each run. One caller stands for all runs of its batch. */
+function areAllCallers(runs: readonly ActiveRun[], waiters: Iterable<Waiter>): boolean {
+  const calls = [...new Map(runs.map((run) => [run.batchCall ?? run, run])).values()]
+  // Workflows last, since only they can be the caller in a step.
+  const left = calls.toSorted((a, b) => Number(isWorkflow(a)) - Number(isWorkflow(b)))
+  let steps = 0
+  for (const { caller, isReleased } of waiters) {
+    if (caller === undefined || isReleased) continue
+    if (caller.type === 'step') steps += 1
+    const index = left.findIndex(({ kind }) => caller.type === 'handler' && kind === caller.kind)
+    if (index >= 0) left.splice(index, 1)
+  }
+  return left.length <= steps && left.every(isWorkflow)
+}
+
+function isWorkflow({ asWorkflow }: ActiveRun): boolean {
+  return asWorkflow !== undefined
+}

@@ -1,0 +1,113 @@
+import { createWarn } from '../../core/warn.ts'
+import type { JobSources } from '../claim/job-sources.ts'
+import type { Prefetch } from '../claim/prefetch.ts'
+import type { Slots } from '../claim/slots.ts'
+import type { Wakeup } from '../claim/wakeup.ts'
+import type { Maintenance } from '../maintenance/maintenance.ts'
+import type { Workflows } from '../maintenance/workflows.ts'
+import type { WorkerSetup } from '../options.ts'
+import type { Runs } from '../run/runs-types.ts'
+import type { WorkerContext } from '../worker-context.ts'
+import type { Caller } from './callers.ts'
+import { createPauseWaiters } from './pause-waiters.ts'
+import { untilIdle } from './until-idle.ts'
+import { createWorkFinder } from './work-finder.ts'
+
+/** Changes what a running worker takes, and waits for it to run out of jobs. */
+export interface WorkerControl {
+  setConcurrency(concurrency: number): void
+  setQueues(queues: Pick<WorkerSetup, 'queues' | 'served' | 'queueCaps'>): void
+  setPaused(isPaused: boolean): void
+  /** For a paused worker: see `PauseWaiters`. */
+  untilDrained(currentCaller: () => Caller | undefined): Promise<void>
+  untilIdle(signal: AbortSignal): Promise<void>
+}
+
+/** The setup of a running worker. Only `WorkerControl` changes it, and the other parts read it anew each time. */
+export type LiveSetup = { -readonly [Key in keyof WorkerSetup]: WorkerSetup[Key] }
+
+export interface WorkerControlOptions {
+  readonly worker: string
+  readonly setup: LiveSetup
+  readonly context: WorkerContext
+  readonly prefetch: Prefetch
+  readonly slots: Slots
+  readonly wakeup: Wakeup
+  readonly runs: Runs
+  readonly sources: JobSources
+  readonly maintenance: Maintenance
+  readonly workflows: Workflows
+  readonly successors: { sweep(): Promise<void> }
+  /** Whether a transaction of a handler holds the only connection. */
+  readonly isConnectionHeld: () => boolean
+}
+
+export function createWorkerControl(options: WorkerControlOptions): WorkerControl {
+  const { worker, setup, context, slots, wakeup, runs, sources, maintenance, workflows } = options
+  let pendingReports = 0
+  const waiters = createPauseWaiters({
+    active: () => runs.active,
+    isWritten: () =>
+      options.isConnectionHeld() || (pendingReports === 0 && !sources.isClaiming && runs.isWritten),
+  })
+
+  async function report(): Promise<void> {
+    pendingReports += 1
+    await maintenance.report()
+    pendingReports -= 1
+  }
+
+  /** Replicas are found by their reports. So a list that was read before the report is wrong as well. */
+  function reportQueues(): void {
+    void report().then(sources.replicas.forget)
+  }
+
+  return {
+    setConcurrency(concurrency) {
+      const isLower = concurrency < setup.concurrency
+      setup.concurrency = concurrency
+      slots.resize(concurrency)
+      options.prefetch.rate.resize(concurrency)
+      // They would wait longer than planned.
+      if (isLower) runs.putBack(() => true)
+      runs.resize()
+      wakeup.wake()
+      void report()
+    },
+    setQueues(queues) {
+      Object.assign(setup, queues)
+      runs.changeQueues(sources.undispatched())
+      sources.changeQueues()
+      reportQueues()
+    },
+    setPaused(isPaused) {
+      setup.isPaused = isPaused
+      if (isPaused) runs.putBack(() => true)
+      else waiters.release()
+      sources.changeQueues()
+      reportQueues()
+    },
+    untilDrained: waiters.wait,
+    untilIdle(signal) {
+      // Otherwise a parent could be due a moment after the worker has ended.
+      workflows.wakeAtOnce()
+      const parts = [maintenance, workflows, options.successors]
+      return untilIdle({
+        signal,
+        isQuiet: () => slots.busy === 0 && !sources.isClaiming && runs.isWritten,
+        startBatches() {
+          if (!sources.isClaiming && runs.active.length === 0) runs.startBatches()
+        },
+        startedRuns: () => runs.startedCount,
+        findWork: createWorkFinder({ setup, context, sources, maintenance, parts }),
+        onStuck(what) {
+          sources.claimLoop.throwIfFailing()
+          createWarn(context.executor)(
+            `the worker ends although ${what} is due. An earlier warning has the cause, or an open transaction has locked it.`,
+            { worker },
+          )
+        },
+      })
+    },
+  }
+}

@@ -1,0 +1,79 @@
+import type { StoredQueue } from '../../core/stored-queue.ts'
+import type { JobTracing } from '../../core/contracts/tracing.ts'
+import type { Executor } from '../../database/connections/executor.ts'
+import type { Prefetch } from '../claim/prefetch.ts'
+import type { ClaimedRow } from '../claim/claim-statements.ts'
+import type { Settler } from '../settle/settler.ts'
+import type { ActiveRun } from './active-run.ts'
+import type { RunServices } from './run-internals.ts'
+import type { LeaseRenewal } from '../lease/lease-renewal.ts'
+import type { CancelWatcher } from '../lease/cancel-watcher.ts'
+import type { Successors } from '../maintenance/successors.ts'
+import type { Wakeup } from '../claim/wakeup.ts'
+import type { WorkerSetup } from '../options.ts'
+import type { TrackedRuns } from '../lease/tracked-runs.ts'
+import type { Slots, ClaimSlots } from '../claim/slots.ts'
+import type { StallReports } from '../maintenance/stall-reports.ts'
+import type { WorkerLimits } from '../claim/limits/worker-limits.ts'
+import type { HandledKind } from '../handlers.ts'
+
+/**
+ * Runs the handlers. A claimed job starts as soon as there is a slot; until then it waits in
+ * this process. When its handler has ended, the outcome goes to `settle/` and the slot to the
+ * next job. A run is one object from its claim to its record, because thousands exist at a
+ * time: see ADR 0016.
+ */
+export interface Runs {
+  /**
+   * Takes claimed jobs in the order in which they should start. The caller has taken their slots.
+   * Jobs that cannot run here are put back. `isLimited`: they were claimed within the limits of their queue.
+   */
+  dispatch(rows: readonly ClaimedRow[], isLimited: boolean): void
+  /** The slots as they count for a kind with a batch handler. */
+  batchSlots(handled: HandledKind): ClaimSlots
+  /**
+   * Puts back those waiting jobs for which this is true, for example because their
+   * queue was paused.
+   */
+  putBack(matches: (run: Pick<ActiveRun, 'queue' | 'isLimited'>) => boolean): void
+  /** To be called when the worker has another concurrency. */
+  resize(): void
+  /** To be called when it has other queues or caps. `undispatched`: the queues of other jobs that have a slot. */
+  changeQueues(undispatched: readonly StoredQueue[]): void
+  /** Starts the batches that wait for more jobs. */
+  startBatches(): void
+  readonly startedCount: number
+  /** Whether all runs that have ended are recorded, and no job is being put back. */
+  readonly isWritten: boolean
+  /**
+   * To be called when the worker stops. Puts back waiting jobs, and signals the running ones.
+   */
+  windDown(): void
+  /** Puts back the running jobs, even if their handlers do not end. */
+  releaseAll(): void
+  /** The runs whose handlers are running. */
+  readonly active: readonly ActiveRun[]
+  /** Resolves when no handler runs and all outcomes are written. */
+  ended(): Promise<void>
+}
+
+export interface RunsOptions {
+  readonly worker: string
+  readonly executor: Executor
+  readonly setup: WorkerSetup
+  readonly services: RunServices
+  readonly slots: Slots
+  readonly wakeup: Pick<Wakeup, 'slotFreed' | 'wake'>
+  readonly prefetch: Pick<Prefetch, 'rate'>
+  readonly tracked: TrackedRuns
+  readonly leases: Pick<LeaseRenewal, 'onRunAdded'>
+  readonly cancels: Pick<CancelWatcher, 'onRunAdded'>
+  readonly settler: Settler
+  /** Called for each run whose outcome is stored. */
+  readonly onRecorded: (run: ActiveRun) => void
+  readonly successors: Pick<Successors, 'completed'>
+  readonly stallReports: Pick<StallReports, 'report' | 'lost'>
+  readonly limits: WorkerLimits
+  readonly isStepped: boolean
+  readonly tracing: JobTracing | undefined
+}
