@@ -72,6 +72,30 @@ test(
   },
 )
 
+test(
+  'work --once runs the due jobs and exits 0, although the module has a timer',
+  { tags: ['slow'] },
+  async () => {
+    await using folder = await moduleFolder({
+      'handlers.mjs': `
+      import { defineHandlers, defineJob } from 'millrace'
+      setInterval(() => {}, 1000)
+      export const handlers = defineHandlers().handle(defineJob('once'), () => {})
+    `,
+    })
+    const [id = ''] = (await run(['enqueue', 'once'])).out.split(' ')
+    const worker = startMillrace([
+      'work',
+      '--once',
+      folder.path('handlers.mjs'),
+      '-d',
+      database.url,
+    ])
+    expect(await new Promise((resolve) => worker.on('close', resolve))).toBe(0)
+    expect((await run(['jobs', 'show', id])).out).toMatch(/^state +completed$/m)
+  },
+)
+
 test('a module may export a function that receives the client', async () => {
   await using folder = await moduleFolder({
     'handlers.mjs': `

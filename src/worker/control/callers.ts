@@ -16,10 +16,14 @@ export interface Callers {
   current(): Caller | undefined
 }
 
-/** The step of a workflow has no marker, so its kind is not known. */
-export type Caller = { readonly type: 'handler'; readonly kind: string } | { readonly type: 'step' }
+export interface Caller {
+  /** Undefined: the stack trace ends in a step or a transaction, before the marker of its handler. */
+  readonly kind: string | undefined
+}
 
 const MARKER_PREFIX = 'awaitMillraceRun'
+// The functions that await the callback of a step and of `run.transaction`.
+const SECTIONS: ReadonlySet<string> = new Set([inSection.name, 'lockAndSettle'])
 let markerCount = 0
 
 export function createCallers(): Callers {
@@ -34,9 +38,10 @@ export function createCallers(): Callers {
     current() {
       const names = awaitingFunctions()
       const marker = names.find((name) => name.startsWith(MARKER_PREFIX))
-      if (marker === undefined) return names.includes(inSection.name) ? { type: 'step' } : undefined
+      if (marker === undefined)
+        return names.some((name) => SECTIONS.has(name)) ? { kind: undefined } : undefined
       const kind = kindByMarker.get(marker)
-      return kind === undefined ? undefined : { type: 'handler', kind }
+      return kind === undefined ? undefined : { kind }
     },
   }
 }

@@ -53,19 +53,12 @@ export function createPauseWaiters({ active, isWritten }: PauseWaitersOptions): 
 
 /** Whether there is a waiting caller for each run. One caller stands for all runs of its batch. */
 function areAllCallers(runs: readonly ActiveRun[], waiters: Iterable<Waiter>): boolean {
-  const calls = [...new Map(runs.map((run) => [run.batchCall ?? run, run])).values()]
-  // Workflows last, since only they can be the caller in a step.
-  const left = calls.toSorted((a, b) => Number(isWorkflow(a)) - Number(isWorkflow(b)))
-  let steps = 0
+  const left = [...new Map(runs.map((run) => [run.batchCall ?? run, run.kind])).values()]
+  let ofAnyKind = 0
   for (const { caller, isReleased } of waiters) {
     if (caller === undefined || isReleased) continue
-    if (caller.type === 'step') steps += 1
-    const index = left.findIndex(({ kind }) => caller.type === 'handler' && kind === caller.kind)
-    if (index >= 0) left.splice(index, 1)
+    if (caller.kind === undefined) ofAnyKind += 1
+    else if (left.includes(caller.kind)) left.splice(left.indexOf(caller.kind), 1)
   }
-  return left.length <= steps && left.every(isWorkflow)
-}
-
-function isWorkflow({ asWorkflow }: ActiveRun): boolean {
-  return asWorkflow !== undefined
+  return left.length <= ofAnyKind
 }

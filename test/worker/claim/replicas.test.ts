@@ -80,6 +80,24 @@ test('a worker that cannot take all jobs wakes the others at once', async () => 
 })
 
 test(
+  'no job is left to a worker that is paused or has other queues, and none by it',
+  { tags: ['slow'] },
+  async () => {
+    await using t = await manualSetup()
+    let ran = 0
+    const [first, second, moved] = await fleet(t, () => void (ran += 1), { concurrency: 5 })
+    moved?.set({ queues: ['new'] })
+    await Promise.all([first?.pause(), second?.pause()])
+    for (let job = 1; job <= 20; job += 1) {
+      await enqueueInTransaction(t)
+      await t.mill.enqueueMany(mail, [1, 2], { queue: 'new' })
+      await until(() => ran === 3 * job)
+    }
+    expect(ran).toBe(60)
+  },
+)
+
+test(
   'a job that was left to a dead worker starts within a second',
   { tags: ['slow'] },
   async () => {

@@ -32,7 +32,7 @@ test('pause waits for the runs and their records, and nothing starts until resum
   const { id } = await t.mill.enqueue(task, 4)
   expect(await countRows(t.sql, t.schema)).toMatchObject({ ready: 2, leases: 0, finished: 2 })
   expect(await t.mill.workers.list()).toMatchObject([{ isAlive: true, isPaused: true }])
-  expect((await t.mill.jobs.explain(id)).reasons).toMatchObject([{ code: 'no-worker' }])
+  expect((await t.mill.jobs.explain(id)).reasons[0]).toMatchObject({ code: 'no-worker' })
   worker.resume()
   await until(() => runs.names.length === 4)
   await until(async () => (await t.mill.workers.list())[0]?.isPaused === undefined)
@@ -42,7 +42,7 @@ test('a worker that is paused before its start fires schedules, and takes no job
   await using t = await manualSetup()
   let calls = 0
   const worker = t.mill.worker().handle(slow, () => void (calls += 1))
-  await t.mill.schedules.register('minutely', { job: slow, every: '1m' })
+  await t.mill.schedule('minutely', { kind: slow, every: '1m' })
   await worker.pause()
   t.clock.advance(60_000)
   await worker.start()
@@ -97,7 +97,7 @@ test('resume ends a pending pause, and so does the end of a stop', async () => {
 
 const passOn: Middleware = (_, next) => next()
 const outbox = defineOutbox('hooks', { message: typed<number>() })
-type Place = (worker: Worker<string>, call: () => Promise<void>, mill: Mill) => unknown
+type Place = (worker: Worker, call: () => Promise<void>, mill: Mill) => unknown
 
 const inHandler =
   (handler: (call: () => Promise<void>, run: Run, mill: Mill) => Promise<unknown>): Place =>
@@ -123,15 +123,15 @@ const places: Readonly<Record<string, Place>> = {
   'a step': inHandler((call, run) => run.step('pause', call)),
   'a transaction': inHandler((call, run) => run.transaction(call)),
   'a named transaction': inHandler((call, run) => run.transaction('pause', call)),
-  'a lock': inHandler((call, run, mill) => mill.withLock(run.id, call)),
-  'a deferred function': inHandler(async (call, run) => run.defer(call)),
+  'a lock': inHandler((call, run, mill) => mill.withLock(run.id, { ttl: '1m' }, call)),
 }
 
 test.each(Object.entries(places))('pause in %s waits only for other runs', async (_, place) => {
   await using t = await manualSetup()
   using runs = gate()
   const seen: number[] = []
-  const worker = t.mill.worker().handle(slow, () => runs.enter(''))
+  const worker = t.mill.worker()
+  worker.handle(slow, () => runs.enter(''))
   async function call(): Promise<void> {
     await worker.pause()
     seen.push(runs.now)

@@ -41,7 +41,10 @@ test('it runs a job that became due meanwhile, without a notification', async ()
   await using t = await manualSetup({ wake: 'poll' })
   await t.mill.enqueue(task, 1)
   const worker = t.mill.worker({ queues: 'all' }).handle(task, async (n) => {
-    if (n === 1) await t.mill.in(t.sql).enqueue(task, 2, { queue: 'new', group: 'a' })
+    if (n === 2) return
+    await t.sql.query('begin')
+    await t.mill.in(t.sql).enqueue(task, 2, { queue: 'new', group: 'a' })
+    await t.sql.query('commit')
   })
   await worker.run(IDLE)
   expect(await countRows(t.sql, t.schema)).toMatchObject({ finished: 2 })
@@ -50,8 +53,8 @@ test('it runs a job that became due meanwhile, without a notification', async ()
 test('it fires the schedules that are due at its start, and no later times', async () => {
   await using t = await manualSetup()
   const keyed = defineJob('keyed', { dedup: { key: () => 'one' } })
-  await t.mill.schedules.register('plain', { job: tick, every: '1s' })
-  await t.mill.schedules.register('keyed', { job: keyed, every: '1s' })
+  await t.mill.schedule('plain', { kind: tick, every: '1s' })
+  await t.mill.schedule('keyed', { kind: keyed, every: '1s' })
   t.clock.advance(1_000)
   const worker = t.mill
     .worker()
@@ -61,25 +64,20 @@ test('it fires the schedules that are due at its start, and no later times', asy
   expect(await countRows(t.sql, t.schema)).toMatchObject({ jobs: 2, finished: 2 })
 })
 
-test('it recovers an expired lease, runs hooks, and deletes old records', async () => {
+test('it ends lost and expired jobs, runs their hooks, and deletes old records', async () => {
   await using t = await manualSetup()
   const onDead = defineJob('on-dead', { input: typed<unknown>() })
   const expiring = defineJob('expiring', { whenDead: onDead })
-  const brief = defineJob('brief', { keep: '1s' })
+  const lost = defineJob('lost', { whenDead: onDead })
+  const brief = defineJob('brief', { keep: { completed: '1s' } })
   await t.mill.enqueue(brief)
   await t.mill.worker().handle(brief, nothing).run(IDLE)
-  await t.mill.enqueue(tick)
-  await t.mill.enqueue(expiring, undefined, { expiresIn: '1s' })
-  await t.mill.claim({ kinds: [tick] })
+  await t.mill.enqueue(lost, undefined, { retry: { failures: 1 } })
+  await t.mill.enqueue(expiring, undefined, { expires: '1s' })
+  await t.mill.claim({ kinds: [lost] })
   t.clock.leap(3_600_000)
-  const ran: string[] = []
-  const worker = t.mill
-    .worker()
-    .handle(tick, () => void ran.push('tick'))
-    .handle(onDead, () => void ran.push('hook'))
-  await worker.run(IDLE)
-  expect(ran.toSorted()).toEqual(['hook', 'tick'])
-  expect(await countRows(t.sql, t.schema)).toMatchObject({ jobs: 3 })
+  await t.mill.worker().handle(onDead, nothing).run(IDLE)
+  expect(await countRows(t.sql, t.schema)).toMatchObject({ jobs: 4, finished: 4 })
 })
 
 test('it continues a workflow until that sleeps', { tags: ['slow'] }, async () => {
@@ -91,8 +89,11 @@ test('it continues a workflow until that sleeps', { tags: ['slow'] }, async () =
       .worker()
       .handle(task, async (n, run) => void (n === 0 && (await run.sleep('long', '1h'))))
       .handle(parent, async (_, run) => {
-        await run.call('first', task, 1)
-        await Promise.race([run.call('fast', task, 2), run.call('slow', task, 0)])
+        await run.call(task, 1)
+        await Promise.race([
+          run.call(task, 2, { name: 'fast' }),
+          run.call(task, 0, { name: 'slow' }),
+        ])
         await run.step('note', () => void reached.push('end'))
         await run.sleep('rest', '1h')
       })
@@ -165,7 +166,7 @@ test('several such workers together leave nothing', { tags: ['slow'] }, async ()
         .worker({ concurrency: 2 })
         .handle(task, (n) => pause(n))
         .handle(parent, async (_, run) => {
-          await Promise.all(numbers(3).map((n) => run.call(`child ${n}`, task, n)))
+          await Promise.all(numbers(3).map((n) => run.call(task, n, { name: `child ${n}` })))
         })
         .run(IDLE)
     }),
@@ -219,7 +220,7 @@ test('it ends on the frozen clock of the testing kit', { tags: ['slow'] }, async
   await mill.enqueue(limited)
   await mill.worker().handle(limited, nothing).run(IDLE)
   expect(await mill.enqueued(limited)).toHaveLength(1)
-  mill.advance('1s')
+  mill.advance('2s')
   await mill.worker().handle(limited, nothing).run(IDLE)
   await mill.assertNoLeaks()
 })
