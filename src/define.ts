@@ -5,7 +5,7 @@
 export { defineJob } from './jobs/define/kind.ts'
 export { defineStream } from './streams/stream.ts'
 export { defineOutbox } from './outbox/outbox.ts'
-export { typed } from './core/schema.ts'
+export { jsonOf, typed } from './core/schema.ts'
 export { duration } from './core/time/duration.ts'
 export { InvalidNameError, InvalidOptionError, MillraceError } from './errors.ts'
 
@@ -53,7 +53,15 @@ export type { Backoff, BackoffType } from './core/backoff.ts'
 export type { Duration, Unit } from './core/time/duration.ts'
 export type { Json, JsonSafe, MustBeJson } from './core/json.ts'
 export type { RecordedError } from './core/recorded-error.ts'
-export type { Schema, SchemaIn, SchemaIssue, SchemaOut, SchemaResult } from './core/schema.ts'
+export type { JsonOf, Stored } from './core/json-of.ts'
+export type {
+  JsonOfSchema,
+  Schema,
+  SchemaIn,
+  SchemaIssue,
+  SchemaOut,
+  SchemaResult,
+} from './core/schema.ts'
 export type { DeclaredSignals, Signals } from './jobs/define/signals.ts'
 export type { HookInput } from './jobs/define/hooks.ts'
 export type { Limits, QueueLimits, Rate } from './jobs/define/limits.ts'

@@ -37,8 +37,16 @@ export type {
   Retry,
   StampedOptions,
 } from './jobs/define/stamped-options.ts'
-export { typed } from './core/schema.ts'
-export type { Schema, SchemaIn, SchemaIssue, SchemaOut, SchemaResult } from './core/schema.ts'
+export { jsonOf, typed } from './core/schema.ts'
+export type { JsonOf, Stored } from './core/json-of.ts'
+export type {
+  JsonOfSchema,
+  Schema,
+  SchemaIn,
+  SchemaIssue,
+  SchemaOut,
+  SchemaResult,
+} from './core/schema.ts'
 export { JsonText } from './core/json-text.ts'
 export type { Json, JsonSafe, MustBeJson } from './core/json.ts'
 export { duration } from './core/time/duration.ts'
@@ -47,6 +55,7 @@ export type { Backoff, BackoffType } from './core/backoff.ts'
 export type { OneOf } from './core/one-of.ts'
 
 // Enqueue
+export type { DedupDue, EnqueueDedup } from './jobs/define/dedup-options.ts'
 export type { JobProducer, Producer } from './jobs/enqueue/producer.ts'
 export type { EnqueueOptions, InputArgs } from './jobs/define/options.ts'
 export type {

@@ -42,7 +42,7 @@ export type MustBeJson<T, Where extends string> = [T] extends [Json]
     ? unknown
     : {
         readonly [
-          Problem in `${Where} must survive JSON: use a string (ISO instant, decimal, base64) in place of Date, bigint, Map, Set or bytes`
+          Problem in `${Where} must survive JSON: use jsonOf<T>() for a Date or a class, and a string or an array in place of bigint, Map, Set or bytes`
         ]: never
       }
 
@@ -78,10 +78,52 @@ export function encodeJson(value: unknown): string {
     if (problem === undefined) return JSON.stringify(value)
   } catch (error) {
     // A getter or a proxy threw, or the text is longer than a string can be.
-    throw new UnencodableError([], 'reading it failed. See the cause', { cause: error })
+    throw new UnencodableError([], UNREADABLE, { cause: error })
   }
   if (value instanceof JsonText) return checkedText(value)
   throw new UnencodableError(problem.segments.toReversed(), problem.reason)
+}
+
+/**
+ * Returns the text of `JSON.stringify`, also if it parses back to another value. Throws `UnencodableError` if there is no
+ * such text, or the server could not read it.
+ */
+export function stringifyJson(value: unknown): string {
+  if (value instanceof JsonText) return checkedText(value)
+  let text: string | undefined
+  try {
+    text = JSON.stringify(value)
+  } catch (cause) {
+    throw stringifyFailure(value, cause)
+  }
+  if (text === undefined) return typeof value === 'object' ? 'null' : encodeJson(value)
+  if (text.length > 2 * MAX_DEPTH && depthOf(text) > MAX_DEPTH)
+    throw new UnencodableError([], TOO_DEEP)
+  return text
+}
+
+/** The error of `JSON.stringify` has no path. A second pass fails at the same value, and notes where that is. */
+function stringifyFailure(root: unknown, cause: unknown): UnencodableError {
+  if (cause instanceof RangeError)
+    return new UnencodableError([], `it is too large or too deep (${cause.message})`, { cause })
+  const paths = new Map<unknown, UnencodableError['segments']>()
+  let last: { path: UnencodableError['segments']; value: unknown } = { path: [], value: null }
+  let reason: string | undefined
+  try {
+    JSON.stringify(root, function visit(this: unknown, key, value: unknown) {
+      const parent = paths.get(this)
+      const path = parent === undefined ? [] : [...parent, Array.isArray(this) ? Number(key) : key]
+      last = { path, value }
+      if (typeof value === 'object' && value !== null) paths.set(value, path)
+      return value
+    })
+  } catch {
+    if (typeof last.value === 'bigint') reason = NO_BIGINT
+    else if (cause instanceof TypeError && /circular|cyclic/i.test(cause.message)) reason = CYCLE
+  }
+  return reason === undefined
+    ? new UnencodableError([], UNREADABLE, { cause })
+    : new UnencodableError(last.path, reason, { cause })
 }
 
 /** Returns the text, after a check that it is JSON and that the server can read it. */
@@ -129,6 +171,9 @@ interface Problem {
 // 20.
 const MAX_DEPTH = 1_000
 const TOO_DEEP = `it is nested deeper than ${MAX_DEPTH} levels`
+const NO_BIGINT = 'JSON has no bigint. Pass it as a string'
+const CYCLE = 'it contains itself. Pass a value without cycles'
+const UNREADABLE = 'reading it failed. See the cause'
 
 /**
  * The objects that contain a value, innermost first. A linked list is cheaper than an array for small
@@ -152,7 +197,7 @@ function problemIn(value: unknown, parent: Ancestors | undefined): Problem | und
     case 'undefined':
       return problem('undefined in an array would be stored as null. Pass null, or leave it out')
     case 'bigint':
-      return problem('JSON has no bigint. Pass it as a string')
+      return problem(NO_BIGINT)
     default:
       return problem(`JSON has no ${typeof value}. Leave it out`)
   }
@@ -161,7 +206,7 @@ function problemIn(value: unknown, parent: Ancestors | undefined): Problem | und
 function problemInside(value: object, parent: Ancestors | undefined): Problem | undefined {
   const depth = (parent?.depth ?? 0) + 1
   for (let outer = parent; outer !== undefined; outer = outer.parent) {
-    if (outer.value === value) return problem('it contains itself. Pass a value without cycles')
+    if (outer.value === value) return problem(CYCLE)
   }
   if (depth > MAX_DEPTH) return problem(TOO_DEEP)
   const here = { value, parent, depth }
@@ -204,14 +249,15 @@ function hasToJson(value: object): boolean {
 
 function reasonFor(value: object): string {
   const tag = tagOf(value)
-  if (tag === 'Date') return 'a Date would come back as a string. Pass date.toISOString()'
+  if (tag === 'Date')
+    return 'a Date would come back as a string. Pass date.toISOString(), or declare the type with jsonOf<T>()'
   if (tag === 'Map') return 'a Map would be stored empty. Pass Object.fromEntries(map)'
   if (tag === 'Set') return 'a Set would be stored empty. Pass [...set]'
   if (ArrayBuffer.isView(value) || tag.endsWith('ArrayBuffer')) {
     return 'JSON has no bytes. Pass them as a base64 string'
   }
   return hasToJson(value)
-    ? 'an object with a toJSON() would come back as something else. Pass what toJSON() returns'
+    ? 'an object with a toJSON() would come back as something else. Pass what toJSON() returns, or declare the type with jsonOf<T>()'
     : `the object (${tag}) would not come back as it is. Pass a plain object or a string`
 }
 

@@ -1,4 +1,6 @@
 import { InvalidInputError } from '../errors.ts'
+import { decodeJson, encodeJson, stringifyJson } from './json.ts'
+import type { JsonOf } from './json-of.ts'
 
 /**
  * Any schema that follows Standard Schema v1: zod, valibot, arktype and others. `In` is the type of
@@ -29,8 +31,18 @@ export type SchemaIn<S extends Schema> = NonNullable<S['~standard']['types']>['i
 /** The output type of a schema. */
 export type SchemaOut<S extends Schema> = NonNullable<S['~standard']['types']>['output']
 
+/** What `jsonOf<T>()` returns. */
+export interface JsonOfSchema<T> extends Schema<T, JsonOf<T>> {
+  readonly '~stringifies': true
+}
+
+/** The type of what is stored for a schema: its input, or with `jsonOf` the JSON of that. */
+export type SchemaStored<S extends Schema> = S extends { readonly '~stringifies': true }
+  ? SchemaOut<S>
+  : SchemaIn<S>
+
 /**
- * A schema that only carries a type. It checks nothing at run time.
+ * A schema that only carries a type. It checks nothing at run time. For a type with a `Date`, use `jsonOf`.
  *
  * @example
  * const resize = defineJob('resize', { input: typed<{ url: string; width: number }>() })
@@ -45,6 +57,39 @@ export function typed<T>(): Schema<T, T> {
   }
 }
 
+/**
+ * Like `typed`, for values that JSON changes. The caller passes a `T`, which is stored as `JSON.stringify` writes it.
+ * Handlers and the functions of a kind get that JSON: a `Date` is a string, and an instance has only its own fields, or is
+ * what its `toJSON` returns.
+ *
+ * @example
+ * const remind = defineJob('remind', { input: jsonOf<{ user: string; at: Date }>() })
+ * worker.handle(remind, ({ user, at }) => send(user, new Date(at)))
+ */
+export function jsonOf<T>(): JsonOfSchema<T> {
+  return {
+    '~stringifies': true,
+    '~standard': {
+      version: 1,
+      vendor: 'millrace',
+      validate(input) {
+        const value = input === undefined ? input : decodeJson(stringifyJson(input))
+        return isTrusted<JsonOf<T>>(value) ? { value } : { issues: [] }
+      },
+    },
+  }
+}
+
+/** Whether `jsonOf` created the schema, in any copy of this package. */
+export function isJsonOf(schema: Schema | null | undefined): boolean {
+  return schema !== null && schema !== undefined && '~stringifies' in schema
+}
+
+/** The JSON text to store for a value of the schema. Throws `UnencodableError`. */
+export function encodeFor(schema: Schema | null | undefined, value: unknown): string {
+  return isJsonOf(schema) ? stringifyJson(value) : encodeJson(value)
+}
+
 /** Whether the value is a schema. Some libraries make them functions. */
 export function isSchema(value: unknown): value is Schema {
   if ((typeof value !== 'object' && typeof value !== 'function') || value === null) return false
@@ -56,8 +101,11 @@ export function isSchema(value: unknown): value is Schema {
 /**
  * Checks `value` and returns the output of the schema. Returns a promise only if the schema is
  * asynchronous, so that most calls need not wait. Throws, or rejects with, `InvalidInputError`.
+ *
+ * With `jsonOf` it returns the value as it is: `encodeFor` has converted it, once, and readers pass the parsed text.
  */
 export function validate(schema: Schema, kind: string, value: unknown): unknown {
+  if (isJsonOf(schema)) return value
   let result: ReturnType<Schema['~standard']['validate']>
   try {
     result = schema['~standard'].validate(value)

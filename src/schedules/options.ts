@@ -3,6 +3,7 @@ import { checkOptions } from '../core/names.ts'
 import type { RawOptions } from '../core/names.ts'
 import type { OneOf } from '../core/one-of.ts'
 import { InvalidOptionError } from '../errors.ts'
+import type { EnqueueDedup } from '../jobs/define/dedup-options.ts'
 import type { InputOf, JobKind } from '../jobs/define/kind.ts'
 import type { StampedOptions } from '../jobs/define/stamped-options.ts'
 import type { EnqueueOptions } from '../jobs/define/options.ts'
@@ -28,8 +29,8 @@ export type ScheduleOptions<K extends JobKind> = OneOf<
     kind: K
     /** How long a job may wait after the schedule fired. Then it is dead. Default: no limit. */
     expires?: Duration | undefined
-    /** The dedup key of the jobs. Default: the one of the kind. */
-    dedup?: string | undefined
+    /** The dedup key of the jobs, or `{ key, scope, due }`. Default: those of the kind. */
+    dedup?: EnqueueDedup | undefined
     /**
      * What happens to the times that passed while no worker ran.
      *

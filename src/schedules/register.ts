@@ -88,7 +88,8 @@ const MAX_ATTEMPTS = 10
 function keyedColumns({ keyed }: NewJob): Pick<RegisterParams, 'dedup_key' | 'dedup' | 'merge'> {
   if (keyed === null) return { dedup_key: null, dedup: null, merge: null }
   const { key, mode, definition } = keyed
-  const { merge } = definition
+  // An older worker fires scope `record` as `pending`, and must not replace the input.
+  const merge = mode.type === 'record' ? 'keep' : definition.merge
   return {
     dedup_key: key,
     dedup: JSON.stringify(mode),

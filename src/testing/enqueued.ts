@@ -1,6 +1,8 @@
 import { AssertionError } from 'node:assert'
 import { inspect } from 'node:util'
 import type { DataOf, JobKind, Mill, PendingJob, StreamDefinition } from '../index.ts'
+import { decodeJson } from '../core/json.ts'
+import { encodeFor, isJsonOf } from '../core/schema.ts'
 import { definitionOf } from '../jobs/define/definition.ts'
 import { outboxSource } from '../outbox/outbox.ts'
 import type { TestMill } from './api.ts'
@@ -39,16 +41,27 @@ export function createEnqueuedChecks(client: () => Mill): EnqueuedChecks {
     },
     async assertEnqueued(kind, part) {
       const jobs = await pending(kind)
-      const [found] = matching(jobs, part)
+      const [found] = matching(jobs, asStored(kind, part))
       if (found === undefined)
         throw createAssertionError(`a pending job "${kind.name}"`, part, jobs)
       return found
     },
     async assertNotEnqueued(kind, part) {
-      const found = matching(await pending(kind), part)
+      const found = matching(await pending(kind), asStored(kind, part))
       if (found.length > 0) throw createAssertionError(`no pending job "${kind.name}"`, part, found)
     },
   }
+}
+
+/** With `jsonOf` a test may expect a `Date`, while the job has its string. A field that is undefined must be absent. */
+function asStored(kind: JobKind, part: unknown): unknown {
+  const { input: schema } = definitionOf(kind)
+  if (!isJsonOf(schema) || typeof part !== 'object' || part === null) return part
+  if ('toJSON' in part) return decodeJson(encodeFor(schema, part))
+  if (Array.isArray(part)) return part.map((item) => asStored(kind, item) ?? null)
+  return Object.fromEntries(
+    Object.entries(part).map(([key, value]) => [key, asStored(kind, value)]),
+  )
 }
 
 function matching<Job extends PendingJob>(jobs: readonly Job[], part: unknown): readonly Job[] {

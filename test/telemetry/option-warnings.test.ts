@@ -60,6 +60,21 @@ test.each<readonly [string, (mill: Mill) => unknown]>([
     },
   ],
   [
+    'dedup.due has no effect',
+    (mill) =>
+      mill.enqueue(defineJob('a', { merge: 'keep' }), undefined, { dedup: { key, due: 'new' } }),
+  ],
+  [
+    'when the current run ends',
+    async (mill) => {
+      const sync = defineJob('sync', { dedup: { key, scope: 'live', rerun: true, due: 'new' } })
+      await mill.enqueue(sync)
+      await mill.claim({ kinds: [sync] })
+      await mill.enqueue(sync)
+      await mill.enqueue(sync, undefined, { at: later })
+    },
+  ],
+  [
     'on a rerun',
     async (mill) => {
       const sync = defineJob('sync', { dedup: { key, scope: 'live', rerun: true } })
@@ -100,6 +115,9 @@ test('options that work together get no warning', async () => {
   await t.mill.enqueue(kind, undefined, { dedup: key, at: later, expires: '2h' })
   await t.mill.enqueue(kind, undefined, { dedup: key, at: later })
   await t.mill.enqueue(defineJob('a', { dedup: { key, throttle: '1s' }, merge: 'keep' }))
+  const latest = new Date(NOON + 7_200_000)
+  await t.mill.enqueue(kind, undefined, { dedup: { key, due: 'earlier' }, at: latest })
+  await t.mill.enqueue(kind, undefined, { dedup: { key, due: 'new' }, at: latest })
   await t.mill.jobs.list({ kind: undefined }).page()
   await t.mill.jobs.reschedule({ waiting: 'scheduled' }, { delay: 0 })
   expect(seen.messages).toEqual([])

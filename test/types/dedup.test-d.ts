@@ -54,11 +54,30 @@ describe('dedup', () => {
     expectTypeOf<Dedup<{ n: number }>>().not.toBeAny()
   })
 
-  test('is a string in a call', () => {
+  test('is a key in a call, or a key with a scope and a due time', () => {
     const kind = defineJob('a', { input })
     void mill.enqueue(kind, { user: 'a', n: 1 }, { dedup: 'k' })
-    // @ts-expect-error expected a string
-    void mill.enqueue(kind, { user: 'a', n: 1 }, { dedup: { key: 'k' } })
+    const item = { user: 'a', n: 1 }
+    void mill.enqueue(kind, item, { dedup: { key: 'k' } })
+    void mill.enqueue(kind, item, { dedup: { key: 'k', scope: 'live', due: 'new' } })
+    void mill.enqueue(kind, item, { dedup: { scope: 'record' } })
+    void mill.enqueueMany(kind, [item], ({ user }) => ({ dedup: { key: user, due: 'earlier' } }))
+    void mill.schedule('s', { kind, input: item, every: '1h', dedup: { key: 'k', scope: 'live' } })
+    // @ts-expect-error a record is never moved
+    void mill.enqueue(kind, item, { dedup: { key: 'k', scope: 'record', due: 'new' } })
+    // @ts-expect-error only a kind has a window
+    void mill.enqueue(kind, item, { dedup: { key: 'k', throttle: '1h' } })
+    // @ts-expect-error the key of a call is a string
+    void mill.enqueue(kind, item, { dedup: { key } })
+  })
+
+  test('takes due only where a call moves the waiting job', () => {
+    defineJob('a', { input, dedup: { key, due: 'new' } })
+    defineJob('a', { input, dedup: { key, scope: 'live', rerun: true, due: 'new' } })
+    // @ts-expect-error a debounce sets the time
+    defineJob('a', { input, dedup: { key, debounce: '1s', due: 'new' } })
+    // @ts-expect-error no such value
+    defineJob('a', { input, dedup: { key, due: 'later' } })
   })
 })
 

@@ -1,7 +1,8 @@
 import { Option } from 'commander'
 import type { Command } from 'commander'
 import { defineJob, typed } from '../../index.ts'
-import type { EnqueueOptions, Mill } from '../../index.ts'
+import type { DedupDue, EnqueueOptions, Mill } from '../../index.ts'
+import { InvalidOptionError } from '../../errors.ts'
 import { EXIT_OK } from '../exit-code.ts'
 import type { ExitCode } from '../exit-code.ts'
 import { readJsonArgument } from '../input/json-input.ts'
@@ -31,11 +32,30 @@ export function addEnqueueCommand(program: Command): void {
     .option('--expires <duration>', 'expire it if it has not started within this duration: 1h')
     .option('--timeout <duration>', 'how long a run may take (default: no limit)')
     .option('--id <ulid>', 'your own id; enqueueing the same id again has no effect')
+    .option('--dedup-key <key>', 'create no job if another one of the kind has this key')
+    .addOption(
+      new Option('--dedup-scope <scope>', 'which jobs count (default: pending)').choices(SCOPES),
+    )
+    .addOption(
+      new Option(
+        '--dedup-due <due>',
+        'the time of a job that is replaced (default: earlier)',
+      ).choices(['earlier', 'new']),
+    )
+    .addOption(
+      new Option(
+        '--merge <strategy>',
+        'what happens to the waiting job of the key (default: replace)',
+      ).choices(['replace', 'keep']),
+    )
     .action(async (...[kind, json, flags, command]: Arguments) => {
-      const job = { kind, input: await readJsonArgument(json), options: enqueueOptions(flags) }
+      const options = enqueueOptions(flags)
+      const job = { kind, input: await readJsonArgument(json), options, merge: flags.merge }
       await runWithMill(command, (mill, { output }) => enqueue(mill, output, job))
     })
 }
+
+const SCOPES = ['pending', 'live', 'record'] as const
 
 type Arguments = readonly [
   kind: string,
@@ -52,16 +72,21 @@ interface EnqueueFlags extends GroupFlags, RetryFlags {
   readonly expires?: string
   readonly timeout?: string
   readonly id?: string
+  readonly dedupKey?: string
+  readonly dedupScope?: (typeof SCOPES)[number]
+  readonly dedupDue?: DedupDue
+  readonly merge?: 'replace' | 'keep'
 }
 
 interface NewJob {
   readonly kind: string
   readonly input: unknown
   readonly options: EnqueueOptions
+  readonly merge: EnqueueFlags['merge']
 }
 
 async function enqueue(mill: Mill, output: Output, job: NewJob): Promise<ExitCode> {
-  const kind = defineJob(job.kind, { input: typed<unknown>() })
+  const kind = defineJob(job.kind, { input: typed<unknown>(), merge: job.merge })
   const result = await mill.enqueue(kind, job.input, job.options)
   output.document(result, () => `${result.id} ${result.outcome}`)
   return EXIT_OK
@@ -78,10 +103,29 @@ function enqueueOptions(flags: EnqueueFlags): EnqueueOptions {
     timeout: millisecondsOf('--timeout', flags.timeout),
     retry: retryOption(flags),
     id: flags.id,
+    dedup: dedupOption(flags),
     ...(flags.at === undefined
       ? { delay: millisecondsOf('--delay', flags.delay) }
       : { at: instantOption('--at', flags.at) }),
   }
+}
+
+function dedupOption(flags: EnqueueFlags): EnqueueOptions['dedup'] {
+  const { dedupKey: key, dedupScope: scope, dedupDue: due, merge } = flags
+  if (key === undefined) {
+    if ((scope ?? due ?? merge) === undefined) return undefined
+    const fix = '--dedup-scope, --dedup-due and --merge need a key. Pass one.'
+    throw new InvalidOptionError('--dedup-key', key, fix)
+  }
+  if (key === '') {
+    const fix = 'it is empty, perhaps because a variable is. Pass a key, or leave the option out.'
+    throw new InvalidOptionError('--dedup-key', key, fix)
+  }
+  if (scope !== 'record' && merge !== 'keep') return { key, scope, due }
+  const fix = `${scope === 'record' ? '--dedup-scope record' : '--merge keep'} never changes the existing job. Remove one of the two.`
+  if (due !== undefined) throw new InvalidOptionError('--dedup-due', due, fix)
+  if (merge === 'replace') throw new InvalidOptionError('--merge', merge, fix)
+  return { key, scope }
 }
 
 function millisecondsOf(option: string, text: string | undefined): number | undefined {

@@ -108,7 +108,7 @@ async function decide(
 async function addMerge(
   decision: KeyDecision,
   { job, plan }: { readonly job: KeyedJob; readonly plan: MergePlan },
-  { maxPayload, now, requestedAt }: KeyedContext,
+  { maxPayload, now, requestedAt, warn }: KeyedContext,
 ): Promise<boolean> {
   const step = await decideMerge(job, plan, maxPayload).catch((error: unknown) => ({ error }))
   if ('error' in step) decision.outcomes.set(job.id, step)
@@ -119,6 +119,7 @@ async function addMerge(
     // With a custom id it may be the oldest job of the key now.
     return !job.hasCustomId
   } else {
+    if (plan.isRerun) warnIfRerunHasTime(job, plan.id, warn)
     decision.plan = withMerge(
       plan,
       { job, step },
@@ -141,7 +142,7 @@ async function writeMerges(decisions: readonly KeyDecision[], write: KeyedWrite)
     for (const [id, outcome] of outcomes) write.outcomes.set(id, outcome)
     if (!plan.isEarly) continue
     write.warn(
-      `at has no effect on a job of kind "${kind}": the waiting job of its key keeps its earlier time. To postpone it, use dedup.debounce or jobs.reschedule().`,
+      `at has no effect on a job of kind "${kind}": the waiting job of its key keeps its earlier time. To postpone it, use dedup.due: 'new' or jobs.reschedule().`,
       { id: plan.id },
     )
   }
@@ -169,13 +170,19 @@ async function insertBesideRunning(
   const reruns = inserted.filter(isRerun)
   for (const job of inserted) write.outcomes.set(job.id, insertedResult(job))
   if (reruns.length > 0) await write.runner.run(announceRerun, { hint_until: write.hintUntil() })
-  for (const { id, kind, stamp } of reruns) {
-    if (stamp.at === null && (stamp.delayMs ?? 0) === 0) continue
-    write.warn(
-      `delay and at have no effect on a rerun of kind "${kind}": it is due when the current run ends.`,
-      { id },
-    )
-  }
+  for (const job of reruns) warnIfRerunHasTime(job, job.id, write.warn)
+}
+
+function warnIfRerunHasTime(
+  { kind, stamp }: KeyedJob,
+  id: string,
+  warn: KeyedContext['warn'],
+): void {
+  if (stamp.at === null && (stamp.delayMs ?? 0) === 0) return
+  warn(
+    `delay and at have no effect on a rerun of kind "${kind}": it is due when the current run ends.`,
+    { id },
+  )
 }
 
 const OUTCOMES: Readonly<Record<MergeEntry['decision'], EnqueueResult['outcome']>> = {

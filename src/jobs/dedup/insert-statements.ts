@@ -13,7 +13,7 @@ export interface KeyedRow extends NewJobRow {
   readonly dedup_key: string
   readonly is_rerun?: boolean
   readonly is_live?: boolean
-  /** Only with `throttle`. */
+  /** Only if the kind has `throttle`. */
   readonly window_ms?: number
 }
 

@@ -35,7 +35,7 @@ export function keyedRows(jobs: readonly KeyedJob[], isBesideRunning = false): s
     jobs.map((job): KeyedRow => ({
       ...newJobRow(withDebounce(job)),
       dedup_key: job.keyed.key,
-      ...(job.keyed.mode.type === 'throttle' && { window_ms: job.keyed.mode.windowMs }),
+      ...throttleWindowOf(job),
       ...(isBesideRunning && isRerun(job)
         ? { is_rerun: true }
         : job.keyed.mode.type === 'live'
@@ -43,6 +43,12 @@ export function keyedRows(jobs: readonly KeyedJob[], isBesideRunning = false): s
           : {}),
     })),
   )
+}
+
+// Scope `record` writes the same row of `throttles`, which must not throttle the kind for longer than its own window.
+function throttleWindowOf({ keyed }: KeyedJob): Pick<KeyedRow, 'window_ms'> | undefined {
+  const mode = keyed.mode.type === 'record' ? keyed.definition.dedup?.mode : keyed.mode
+  return mode?.type === 'throttle' ? { window_ms: mode.windowMs } : undefined
 }
 
 /** The result of a call that created a job. */

@@ -1,4 +1,5 @@
 import { instantText } from '../../core/time/instant-text.ts'
+import { dueOf } from '../define/dedup-options.ts'
 import type { JournalEntry } from '../job.ts'
 import type { KeyLookup, MergeRow } from './dedup-statements.ts'
 import type { KeyedJob } from './keyed-job.ts'
@@ -16,7 +17,7 @@ export interface MergePlan extends ExistingJob {
   readonly dueAt: number
   readonly expiresAt: number | null
   readonly createdAt: number
-  /** A new input runs before the `at` of its call. */
+  /** A new input runs before the `at` of its call, which did not ask for that with `due`. */
   readonly isEarly: boolean
 }
 
@@ -88,6 +89,7 @@ function withInput(
     (stamp.expiresAfterMs === null ? null : times.requestedAt + stamp.expiresAfterMs)
   const expiresAt =
     plan.expiresAt === null || expiry === null ? null : Math.max(plan.expiresAt, expiry)
+  const isEarly = (stamp.at ?? Number.NEGATIVE_INFINITY) > Math.max(dueAt, times.now)
   return {
     ...plan,
     payload,
@@ -96,7 +98,7 @@ function withInput(
     expiresAt,
     carry: isReplaced ? null : (carry ?? plan.carry),
     failures: isReplaced ? 0 : plan.failures,
-    isEarly: plan.isEarly || (stamp.at ?? Number.NEGATIVE_INFINITY) > Math.max(dueAt, times.now),
+    isEarly: plan.isEarly || (isEarly && dueOf(job.keyed.mode) === undefined),
     row: {
       ...plan.row,
       payload,
@@ -112,7 +114,7 @@ function withInput(
   }
 }
 
-/** The earlier of the two times. A debounce postpones the job instead, up to `atMost` after its first call. */
+/** The earlier of the two times, or the new one. A debounce postpones the job instead, up to `atMost` after its first call. */
 function dueTimeAfter(
   { dueAt, createdAt }: MergePlan,
   { stamp, keyed: { mode } }: KeyedJob,
@@ -122,6 +124,7 @@ function dueTimeAfter(
     stamp.at ?? Number.NEGATIVE_INFINITY,
     stamp.delayMs === null ? Number.NEGATIVE_INFINITY : requestedAt + stamp.delayMs,
   )
+  if (dueOf(mode) === 'new') return Math.max(now, requested)
   if (mode.type !== 'debounce') return Math.min(dueAt, Math.max(now, requested))
   const latest = createdAt + (mode.atMostMs ?? Number.POSITIVE_INFINITY)
   return Math.max(Math.min(latest, requestedAt + mode.windowMs), requested)

@@ -14,7 +14,7 @@ import type { KeyedInsertParams } from './insert-statements.ts'
 // of its key in `throttles`. An upsert that conflicts with a row which its snapshot cannot see fails with a
 // serialization error.
 //
-// A client that defines the kind with another scope takes no lock. If it has just inserted the key, no id is returned,
+// A call with scope `pending` takes no lock. If it has just inserted the key, no id is returned,
 // and the next attempt finds its job.
 export const insertUnlessRecorded: Statement<KeyedInsertParams, ThrottleRow> = statement(
   'place_unless_recorded',
@@ -48,13 +48,14 @@ body as (
   select x.id, x.kind, x.queue, x.payload::json, x.priority, $asked_at::text::timestamptz, x.options::json, x.dedup_key
   from x
   where x.id in (select job_id from place)
-  returning id, kind, dedup_key
+  returning id
 ),
 marked as (
   insert into millrace.throttles (kind, dedup_key, until, job_id)
-  select kind, dedup_key, $asked_at::text::timestamptz + interval '1 hour', id
-  from body
-  order by kind, dedup_key
+  select kind, dedup_key, $asked_at::text::timestamptz + coalesce(window_ms * interval '1 millisecond', interval '1 hour'), id
+  from x
+  where id in (select id from body)
+  order by kind collate "C", dedup_key collate "C"
   on conflict (kind, dedup_key) do update set until = excluded.until, job_id = excluded.job_id
 ),
 ${hintsOf('place')}

@@ -11,6 +11,12 @@ import { InvalidOptionError } from '../../errors.ts'
 export type DedupKey<In> = string | ((input: In) => string | undefined)
 
 /**
+ * When a waiting job is due after a call has updated it: at the `'earlier'` of the two times (default), or at the time of
+ * the `'new'` call, even if that is later. A call without `delay` or `at` means now.
+ */
+export type DedupDue = 'earlier' | 'new'
+
+/**
  * When two jobs of a kind are duplicates. Each kind has its own keys.
  *
  * - a key alone, or `scope: 'pending'`: if a job with the key is waiting, `enqueue` updates it (see
@@ -30,17 +36,41 @@ export type DedupKey<In> = string | ((input: In) => string | undefined)
 export type Dedup<In> =
   | DedupKey<In>
   | OneOf<
-      | { key: DedupKey<In>; scope?: 'pending' | undefined }
-      | { key: DedupKey<In>; scope: 'live'; rerun?: boolean | undefined }
+      | { key: DedupKey<In>; scope?: 'pending' | undefined; due?: DedupDue | undefined }
+      | {
+          key: DedupKey<In>
+          scope: 'live'
+          rerun?: boolean | undefined
+          due?: DedupDue | undefined
+        }
       | { key: DedupKey<In>; scope: 'record' }
       | { key: DedupKey<In>; throttle: Duration }
       | { key: DedupKey<In>; debounce: Duration; atMost?: Duration | undefined }
     >
 
-/** The validated `dedup` option, without the key. */
+/**
+ * The dedup key of one call, or its rule. What the call leaves out comes from the kind. A `scope` replaces the kind's
+ * `scope`, `throttle` or `debounce`, for this call only.
+ *
+ * @example
+ * await mill.enqueue(ship, { order }, { dedup: { key: order, scope: 'record' } }) // once per order
+ * await mill.enqueue(remind, { user }, { at, dedup: { key: user, due: 'new' } }) // moves the waiting job
+ */
+export type EnqueueDedup =
+  | string
+  | OneOf<
+      | {
+          key?: string | undefined
+          scope?: 'pending' | 'live' | undefined
+          due?: DedupDue | undefined
+        }
+      | { key?: string | undefined; scope: 'record' }
+    >
+
+/** The validated `dedup` option, without the key. Schedules store it, so `due` is absent unless it was passed. */
 export type DedupMode =
-  | { readonly type: 'pending' }
-  | { readonly type: 'live'; readonly rerun: boolean }
+  | { readonly type: 'pending'; readonly due?: DedupDue }
+  | { readonly type: 'live'; readonly rerun: boolean; readonly due?: DedupDue }
   | { readonly type: 'record' }
   | { readonly type: 'throttle'; readonly windowMs: number }
   | { readonly type: 'debounce'; readonly windowMs: number; readonly atMostMs: number | null }
@@ -60,6 +90,7 @@ export function readDedup(value: unknown): DedupRule {
   const options = checkOptions('dedup', value, [
     'key',
     'scope',
+    'due',
     'rerun',
     'throttle',
     'debounce',
@@ -72,16 +103,73 @@ export function readDedup(value: unknown): DedupRule {
       'pass a string, or a function of the input',
     )
   }
-  return { key: keySource(options['key']), mode: readMode(options) }
+  return { key: keySource(options['key']), mode: withDue(readMode(options), options['due']) }
 }
 
-/** The key of one job: from the call, or else from the kind. Null: it has none. */
-export function keyOf(rule: DedupRule | null, input: unknown, call: unknown): string | null {
-  if (call !== undefined) return checkKey('dedup key', call)
-  if (rule === null) return null
-  const key = typeof rule.key === 'string' ? rule.key : rule.key(input)
+/** The rule for one job: the `dedup` of the call over that of the kind. Null: neither has one. */
+export function ruleOf(rule: DedupRule | null, call: unknown): DedupRule | null {
+  if (call === undefined) return rule
+  const ofKind = rule?.mode ?? PENDING
+  if (typeof call !== 'object' || call === null || call instanceof Promise)
+    return { key: checkKey('dedup key', call), mode: ofKind }
+  for (const option of KIND_ONLY) {
+    const value: unknown = Reflect.get(call, option)
+    if (value === undefined) continue
+    const fix = `a call takes only key, scope and due. Set ${option === 'merge' ? option : `dedup.${option}`} in defineJob().`
+    throw new InvalidOptionError(`dedup.${option}`, value, fix)
+  }
+  const { key, scope, due } = checkOptions('dedup', call, ['key', 'scope', 'due'])
+  const source = key === undefined ? rule?.key : checkKey('dedup key', key)
+  if (source === undefined) {
+    const fix =
+      'the kind has no key either. Pass a string, or leave dedup out for a job without a key.'
+    throw new InvalidOptionError('dedup.key', key, fix)
+  }
+  const mode =
+    scope === undefined || (scope === 'live' && ofKind.type === 'live')
+      ? ofKind
+      : readScope(scope, undefined)
+  return {
+    key: source,
+    mode: withDue(mode, due === undefined && hasDue(mode) ? dueOf(ofKind) : due),
+  }
+}
+
+// A window belongs to all calls of a key, and workers poll for the reruns of kinds that declare them.
+const KIND_ONLY = ['throttle', 'debounce', 'atMost', 'rerun', 'merge'] as const
+
+/** Undefined: it was not passed, or the mode has none. */
+export function dueOf(mode: DedupMode): DedupDue | undefined {
+  return hasDue(mode) ? mode.due : undefined
+}
+
+/** The key of one job. Null: it has none. */
+export function keyOf(rule: DedupRule, input: unknown): string | null {
+  if (typeof rule.key === 'string') return rule.key
+  const key = rule.key(input)
   return key === undefined ? null : checkKey('dedup key', key)
 }
+
+function hasDue(mode: DedupMode): mode is Extract<DedupMode, { type: 'pending' | 'live' }> {
+  return mode.type === 'pending' || mode.type === 'live'
+}
+
+function withDue(mode: DedupMode, due: unknown): DedupMode {
+  if (due === undefined) return mode
+  if (due !== 'earlier' && due !== 'new') {
+    const fix = "pass 'earlier' or 'new'. The time itself is the option delay or at."
+    throw new InvalidOptionError('dedup.due', due, fix)
+  }
+  if (hasDue(mode)) return { ...mode, due }
+  const fix = `${WITHOUT_DUE[mode.type]}. Remove due, or use scope: 'pending' or 'live'.`
+  throw new InvalidOptionError('dedup.due', due, fix)
+}
+
+const WITHOUT_DUE = {
+  record: "with scope: 'record' an enqueue never changes the existing job",
+  throttle: "with the kind's throttle an enqueue never changes the existing job",
+  debounce: "the kind's debounce sets the time",
+} as const
 
 function readMode(options: RawOptions): DedupMode {
   const { scope, rerun, throttle, debounce, atMost } = options

@@ -1,5 +1,6 @@
-import { decodeJson, encodeJson, UnencodableError } from '../../core/json.ts'
-import { validate } from '../../core/schema.ts'
+import { decodeJson, UnencodableError } from '../../core/json.ts'
+import { plainValue } from '../../core/json-text.ts'
+import { encodeFor, isJsonOf, validate } from '../../core/schema.ts'
 import { byteLength } from '../../core/text.ts'
 import { InvalidInputError, PayloadTooLargeError } from '../../errors.ts'
 import type { Definition } from './definition.ts'
@@ -7,12 +8,10 @@ import type { Definition } from './definition.ts'
 // The input is stored as the caller passed it. The worker parses it again, with the schema of its own
 // release, before it calls the handler. No input (undefined) is stored as JSON null.
 
+type Target = Pick<Definition, 'name'> & Partial<Pick<Definition, 'input'>>
+
 /** The text to store. Throws `PayloadTooLargeError`, or `InvalidInputError` with the path of the bad value. */
-export function encodeInput(
-  definition: Pick<Definition, 'name'>,
-  input: unknown,
-  maxBytes: number,
-): string {
+export function encodeInput(definition: Target, input: unknown, maxBytes: number): string {
   const text = encodeOrThrow(definition, input)
   // A UTF-16 unit has at most three bytes in UTF-8, so the bytes of short payloads need not be counted.
   const bytes = text.length * 3 <= maxBytes ? text.length : byteLength(text)
@@ -31,6 +30,12 @@ export function parseInput({ name, input: schema }: Definition, input: unknown):
   if (input === undefined) return undefined
   const message = 'this kind takes no input. Pass none, or declare an input in defineJob()'
   throw new InvalidInputError(name, [{ message, path: [] }])
+}
+
+/** Like `parseInput`, for what a caller has passed, and the text of `encodeInput` for it. */
+export function parsePassed(definition: Definition, input: unknown, payload: string): unknown {
+  const isConverted = input !== undefined && isJsonOf(definition.input)
+  return parseInput(definition, isConverted ? decodeJson(payload) : plainValue(input))
 }
 
 /** Like `inputFrom`, for the stored text. Also throws `SyntaxError`. */
@@ -52,13 +57,13 @@ export function inputFrom(definition: Definition, stored: unknown): unknown {
 }
 
 /** The carry to store. Throws `InvalidInputError` with the path of the bad value. */
-export function encodeCarry(definition: Definition, carry: unknown): string {
-  return encodeOrThrow(definition, carry)
+export function encodeCarry({ name }: Definition, carry: unknown): string {
+  return encodeOrThrow({ name }, carry)
 }
 
-function encodeOrThrow(definition: Pick<Definition, 'name'>, input: unknown): string {
+function encodeOrThrow(definition: Target, input: unknown): string {
   try {
-    return encodeJson(input)
+    return encodeFor(definition.input, input)
   } catch (error) {
     if (!(error instanceof UnencodableError)) throw error
     const issue = { message: error.reason, path: error.segments }

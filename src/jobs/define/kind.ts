@@ -1,7 +1,8 @@
 import type { MustBeJson } from '../../core/json.ts'
+import type { Stored } from '../../core/json-of.ts'
 import { checkName } from '../../core/names.ts'
 import type { RecordedError } from '../../core/recorded-error.ts'
-import type { Schema, SchemaIn, SchemaOut } from '../../core/schema.ts'
+import type { Schema, SchemaIn, SchemaOut, SchemaStored } from '../../core/schema.ts'
 import type { DeadReason, Progress } from '../job.ts'
 import type { Dedup } from './dedup-options.ts'
 import { definition, definitionFrom } from './definition.ts'
@@ -184,9 +185,9 @@ export interface JobOptions<
 > extends Derivable<SchemaOut<S>> {
   /**
    * The type of the input: a Standard Schema (zod, valibot, arktype), which also validates each input,
-   * or `typed<T>()`, which does not. Without it the kind takes no input.
+   * or `typed<T>()` or `jsonOf<T>()`, which do not. Without it the kind takes no input.
    */
-  input?: (S & MustBeJson<SchemaIn<S>, 'input'>) | undefined
+  input?: (S & MustBeJson<SchemaStored<S>, 'input'>) | undefined
   /**
    * The type of what the handler returns. Without it no result is stored. The schema does not validate results: by then
    * the handler has done its work, and an error could not undo it.
@@ -203,7 +204,7 @@ export interface JobOptions<
    * What `enqueue` does if a job with the same key is already waiting. Default `'replace'`: it gets
    * the new input.
    */
-  merge?: Merge<SchemaIn<S>, NoInfer<Carry>> | undefined
+  merge?: Merge<SchemaStored<S>, NoInfer<Carry>, SchemaIn<S>> | undefined
   /** The signals that can be sent to a job until it ends: for each name the type of its data. See `run.waitFor`. */
   signals?: DeclaredSignals<Sigs> | undefined
   /**
@@ -220,13 +221,13 @@ export interface JobOptions<
    * A kind to enqueue in the commit that makes a job dead, whatever the cause. Its input is a `HookInput`. It is stored
    * with each job at its enqueue.
    */
-  whenDead?: (Dead & MustAccept<Dead, SchemaIn<S>, DeadReason>) | undefined
+  whenDead?: (Dead & MustAccept<Dead, SchemaStored<S>, DeadReason>) | undefined
   /** The same for a job that is cancelled, also by the end of its parent. */
-  whenCancelled?: (Cancelled & MustAccept<Cancelled, SchemaIn<S>, 'cancelled'>) | undefined
+  whenCancelled?: (Cancelled & MustAccept<Cancelled, SchemaStored<S>, 'cancelled'>) | undefined
 }
 
 type MustAccept<Hook extends JobKind, Input, Reason> =
-  HookInput<Input extends undefined ? null : Input, Reason> extends InputOf<Hook>
+  HookInput<Input extends undefined ? null : Input, Reason> extends Stored<InputOf<Hook>>
     ? unknown
     : 'the input of this hook must accept a HookInput with the input of the job'
 

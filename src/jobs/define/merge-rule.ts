@@ -29,7 +29,7 @@ export type MergeDecision<In, Carry> = 'keep' | 'replace' | 'independent' | Merg
  * - `'keep'`: the waiting job stays as it is;
  * - `'independent'`: both jobs run;
  * - a function decides, and can combine the inputs. It must not be async. Inputs are as they were passed to `enqueue`,
- *   before the schema transformed them.
+ *   before the schema transformed them. With `jsonOf` they are the stored JSON.
  *
  * @example
  * defineJob('recount', {
@@ -43,14 +43,14 @@ export type MergeDecision<In, Carry> = 'keep' | 'replace' | 'independent' | Merg
  *   }),
  * })
  */
-export type Merge<In, Carry> =
+export type Merge<In, Carry, Passed = In> =
   | 'keep'
   | 'replace'
   | 'independent'
   | ((
       existing: MergeExisting<In, Carry>,
       incoming: MergeSide<In, Carry>,
-    ) => MergeDecision<In, Carry>)
+    ) => MergeDecision<In | Passed, Carry>)
 
 /** The `merge` option of a kind, validated: a strategy or a function. */
 export type MergeRule = MergeStrategy | ((existing: unknown, incoming: unknown) => unknown)
@@ -64,16 +64,14 @@ const STRATEGIES: ReadonlySet<unknown> = new Set(['keep', 'replace', 'independen
 
 /** Checks the `merge` option of a kind. Default `replace`. */
 export function readMerge(value: unknown, dedup: DedupRule | null = null): MergeRule {
+  if (value === undefined) return 'replace'
   if (dedup?.mode.type === 'record') {
-    // Schedules store this. An older worker fires them with scope `pending`, and must not replace the input.
-    if (value === undefined) return 'keep'
     throw new InvalidOptionError(
       'merge',
       value,
       "with scope: 'record' an enqueue never changes the existing job. Remove merge, or use another scope.",
     )
   }
-  if (value === undefined) return 'replace'
   if (isStrategy(value) || isFunction(value)) return value
   throw new InvalidOptionError(
     'merge',

@@ -1,10 +1,12 @@
 import { checkDuration } from '../../core/time/duration.ts'
 import type { Duration } from '../../core/time/duration.ts'
 import { checkInstant } from '../../core/time/instant.ts'
+import type { Stored } from '../../core/json-of.ts'
 import type { RawOptions } from '../../core/names.ts'
 import { checkOptions, checkStoredQueue } from '../../core/names.ts'
 import type { OneOf } from '../../core/one-of.ts'
 import { InvalidOptionError } from '../../errors.ts'
+import type { EnqueueDedup } from './dedup-options.ts'
 import type { Definition } from './definition.ts'
 import type { InputOf, JobKind } from './kind.ts'
 import type { StampedOptions, Settings } from './stamped-options.ts'
@@ -30,15 +32,15 @@ export type EnqueueOptions = StampedOptions & {
    * of the job, a second call with the same id changes nothing. Default: a new id.
    */
   id?: string | undefined
-  /** The dedup key of this job, instead of the one from the kind. */
-  dedup?: string | undefined
+  /** The dedup key of this job, or `{ key, scope, due }`. Default: those of the kind. */
+  dedup?: EnqueueDedup | undefined
 } & OneOf<{ delay?: Duration | undefined } | { at?: Date | undefined }>
 
-/** Arguments after the kind: input and options. A kind without input needs none. */
+/** Arguments after the kind: input and options. A kind without input needs none. An input that was read back can be passed again. */
 export type InputArgs<K extends JobKind, Options> =
   undefined extends InputOf<K>
-    ? [input?: InputOf<K>, options?: Options]
-    : [input: InputOf<K>, options?: Options]
+    ? [input?: InputOf<K> | Stored<InputOf<K>>, options?: Options]
+    : [input: InputOf<K> | Stored<InputOf<K>>, options?: Options]
 
 /** Everything that is stored with a job besides its id and payload. Times are in milliseconds since the epoch. */
 export interface Stamp {

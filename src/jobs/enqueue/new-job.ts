@@ -1,11 +1,10 @@
 import { isId, createId } from '../../core/id.ts'
 import { instantText } from '../../core/time/instant-text.ts'
-import { plainValue } from '../../core/json-text.ts'
 import type { Warn } from '../../core/warn.ts'
 import { InvalidOptionError } from '../../errors.ts'
-import { encodeInput, parseInput } from '../define/input.ts'
+import { encodeInput, parsePassed } from '../define/input.ts'
 import type { JobKind } from '../define/kind.ts'
-import { keyOf, PENDING } from '../define/dedup-options.ts'
+import { keyOf, ruleOf } from '../define/dedup-options.ts'
 import type { DedupMode } from '../define/dedup-options.ts'
 import type { Definition } from '../define/definition.ts'
 import { definitionOf } from '../define/definition.ts'
@@ -68,7 +67,7 @@ export function prepareJob(
 ): NewJob | Promise<NewJob> {
   const definition = definitionOf(kind)
   const payload = encodeInput(definition, input, context.maxPayload)
-  const parsed = parseInput(definition, plainValue(input))
+  const parsed = parsePassed(definition, input, payload)
   // No closure here: enqueueMany would create one for each job.
   return parsed instanceof Promise
     ? stampParsed({ kind, payload, parsed }, context)
@@ -96,11 +95,17 @@ async function stampParsed(
  */
 function stampJob(checked: CheckedInput, context: NewJobContext): NewJob | Promise<NewJob> {
   const stamp = stampOptions(checked.kind, checked.parsed, context)
+  const job = newJobFrom(checked, stamp, context)
   const refreshed = context.queues?.fresh()
-  if (refreshed === undefined) return newJobFrom(checked, stamp, context)
+  if (refreshed === undefined) return withWarnings(job, context)
   return refreshed.then(() =>
-    newJobFrom(checked, stampOptions(checked.kind, checked.parsed, context), context),
+    withWarnings({ ...job, stamp: stampOptions(checked.kind, checked.parsed, context) }, context),
   )
+}
+
+function withWarnings(job: NewJob, { now, warn }: NewJobContext): NewJob {
+  if (warn !== undefined) warnAboutOptions(job, now, warn)
+  return job
 }
 
 function newJobFrom(checked: CheckedInput, stamp: Stamp, context: NewJobContext): NewJob {
@@ -109,7 +114,7 @@ function newJobFrom(checked: CheckedInput, stamp: Stamp, context: NewJobContext)
   const definition = definitionOf(kind)
   const keyed = dedupSettingsFrom(definition, checked, options.dedup)
   const hasCustomId = options.id !== undefined
-  const job: NewJob = {
+  return {
     id: idFrom(context),
     hasCustomId,
     kind: definition.name,
@@ -117,18 +122,17 @@ function newJobFrom(checked: CheckedInput, stamp: Stamp, context: NewJobContext)
     keyed,
     stamp,
   }
-  if (context.warn !== undefined) warnAboutOptions(job, context.now, context.warn)
-  return job
 }
 
 function dedupSettingsFrom(
   definition: Definition,
   { parsed, isAsync }: CheckedInput,
-  keyOption: unknown,
+  option: unknown,
 ): DedupSettings | null {
-  const key = keyOf(definition.dedup, parsed, keyOption)
-  if (key === null) return null
-  return { key, mode: definition.dedup?.mode ?? PENDING, definition, parsed, isAsync }
+  const rule = ruleOf(definition.dedup, option)
+  if (rule === null) return null
+  const key = keyOf(rule, parsed)
+  return key === null ? null : { key, mode: rule.mode, definition, parsed, isAsync }
 }
 
 function idFrom({ options, now }: NewJobContext): string {

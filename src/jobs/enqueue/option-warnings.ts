@@ -1,4 +1,5 @@
 import type { Warn } from '../../core/warn.ts'
+import { dueOf } from '../define/dedup-options.ts'
 import type { DedupMode } from '../define/dedup-options.ts'
 import type { Definition } from '../define/definition.ts'
 import type { Stamp } from '../define/options.ts'
@@ -24,6 +25,14 @@ export function warnAboutOptions(job: ResolvedOptions, now: number, warn: Warn):
     mode.type === 'debounce' || (mode.type === 'throttle' && definition.merge !== 'keep')
   if (isOverridden && definition.merge !== 'replace') {
     warn(`merge of kind "${kind}" has no effect with dedup.${mode.type}. Remove one of the two.`)
+  }
+  if (
+    dueOf(mode) === 'new' &&
+    (definition.merge === 'keep' || definition.merge === 'independent')
+  ) {
+    warn(
+      `dedup.due has no effect on a job of kind "${kind}": merge: '${definition.merge}' leaves the waiting job as it is. Remove one of the two.`,
+    )
   }
   if (mode.type === 'debounce' && mode.atMostMs !== null && mode.atMostMs < mode.windowMs) {
     warn(`dedup.debounce of kind "${kind}" has no effect, because atMost is shorter. Raise atMost.`)

@@ -1,5 +1,4 @@
 import type { NewJob } from '../../jobs/enqueue/new-job.ts'
-import { PENDING } from '../../jobs/define/dedup-options.ts'
 import type { DedupMode } from '../../jobs/define/dedup-options.ts'
 import { definitionOf } from '../../jobs/define/definition.ts'
 import type { Definition } from '../../jobs/define/definition.ts'
@@ -75,11 +74,12 @@ function withMergeMode(kind: string, merge: 'keep' | 'replace' | 'independent'):
 function modeFrom(text: string): DedupMode {
   const stored: Readonly<Record<string, unknown>> = JSON.parse(text)
   const { type, rerun, windowMs, atMostMs } = stored
-  if (type === 'live') return { type, rerun: rerun === true }
+  const due = stored['due'] === 'new' ? ({ due: 'new' } as const) : {}
+  if (type === 'live') return { type, rerun: rerun === true, ...due }
   if (type === 'record') return { type }
   if (type === 'throttle' && typeof windowMs === 'number') return { type, windowMs }
   if (type === 'debounce' && typeof windowMs === 'number') {
     return { type, windowMs, atMostMs: typeof atMostMs === 'number' ? atMostMs : null }
   }
-  return PENDING
+  return { type: 'pending', ...due }
 }

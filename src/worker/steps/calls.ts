@@ -1,5 +1,6 @@
 import { isIterable } from '../../core/async/iterable.ts'
 import { checkName, checkOptions } from '../../core/names.ts'
+import type { RawOptions } from '../../core/names.ts'
 import { inSection } from '../../core/run-scope.ts'
 import { wait } from '../../core/async/wait.ts'
 import { InvalidOptionError, describeValue } from '../../errors.ts'
@@ -56,7 +57,7 @@ const CHILD_POLL_INTERVAL_MS = 250
 function createStepCall(workflow: Workflow, { type, kind, options = {}, chunks }: Call): StepCall {
   const method = type === 'call' ? 'run.call()' : 'run.callMany()'
   const definition = definitionOf(kind)
-  const { name = definition.name, ...settings } = checkOptions(method, options, OPTIONS)
+  const { name = definition.name, ...settings } = checkCallOptions(method, options)
   const createChild = createChildFactory(workflow.host, kind, settings)
   return {
     name: checkName('step name', name),
@@ -77,6 +78,13 @@ function createStepCall(workflow: Workflow, { type, kind, options = {}, chunks }
       }
     },
   }
+}
+
+function checkCallOptions(method: string, options: unknown): RawOptions {
+  if (typeof options !== 'object' || options === null || !('dedup' in options))
+    return checkOptions(method, options, OPTIONS)
+  const rule = `${method} has no such option. A child belongs to one parent and starts only once. For a job that others share, use run.enqueue().`
+  throw new InvalidOptionError('dedup', options.dedup, rule)
 }
 
 interface Start {

@@ -2,6 +2,7 @@ import * as fc from 'fast-check'
 import { expect, test } from 'vitest'
 import { typed } from '../../../src/core/schema.ts'
 import { defineJob } from '../../../src/jobs/define/kind.ts'
+import type { EnqueueOptions } from '../../../src/jobs/define/options.ts'
 import type { EnqueueResult } from '../../../src/jobs/job.ts'
 import { manualSetup } from '../../support/mill.ts'
 import type { ManualSetup } from '../../support/mill.ts'
@@ -38,6 +39,15 @@ const lists = fc.array(
     options: fc.record({
       priority: fc.constantFrom(3, 5, 7),
       delay: fc.nat(9),
+      dedup: fc.constantFrom<EnqueueOptions['dedup']>(
+        undefined,
+        undefined,
+        undefined,
+        { scope: 'pending', due: 'new' },
+        { scope: 'pending', due: 'earlier' },
+        { scope: 'live', due: 'new' },
+        { scope: 'record' },
+      ),
       expires: fc.constantFrom('1d', '2d', undefined),
       queue: fc.constantFrom('default', 'other'),
     }),
@@ -66,11 +76,12 @@ async function waiting({ sql }: ManualSetup): Promise<readonly unknown[]> {
 }
 
 test(
-  'jobs with keys have the same outcome in one call as one by one',
+  'jobs with keys have the same outcome in one call, and in concurrent calls, as one by one',
   { tags: ['slow'] },
   async () => {
     await using alone = await manualSetup()
     await using together = await manualSetup()
+    await using concurrent = await manualSetup()
     await fc.assert(
       fc.asyncProperty(fc.constantFrom(...KINDS), lists, async (kind, list) => {
         const results: EnqueueResult[] = []
@@ -82,6 +93,9 @@ test(
         const bulkResults = await together.mill.enqueueMany(kind, inputs, optionsOf)
         expect(outcomes(bulkResults)).toEqual(outcomes(results))
         expect(await waiting(together)).toEqual(await waiting(alone))
+        const calls = list.map(({ item, options }) => concurrent.mill.enqueue(kind, item, options))
+        expect(outcomes(await Promise.all(calls))).toEqual(outcomes(results))
+        expect(await waiting(concurrent)).toEqual(await waiting(alone))
       }),
       { numRuns: 40 },
     )

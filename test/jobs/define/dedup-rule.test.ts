@@ -1,9 +1,15 @@
 import { expect, test } from 'vitest'
 import { InvalidNameError, InvalidOptionError } from '../../../src/errors.ts'
-import { keyOf, readDedup } from '../../../src/jobs/define/dedup-options.ts'
+import { keyOf, readDedup, ruleOf } from '../../../src/jobs/define/dedup-options.ts'
+import type { DedupRule } from '../../../src/jobs/define/dedup-options.ts'
 import { defineJob } from '../../../src/jobs/define/kind.ts'
 
 const key = (input: unknown): unknown => input
+
+function keyFor(ofKind: DedupRule | null, input: unknown, call: unknown): string | null {
+  const rule = ruleOf(ofKind, call)
+  return rule === null ? null : keyOf(rule, input)
+}
 
 test.each<readonly [what: string, given: unknown, mode: object]>([
   ['a string', 'k', { type: 'pending' }],
@@ -51,11 +57,11 @@ test('defineJob reads dedup and merge when the kind is defined', () => {
 
 test('the key of the call overrides that of the kind, and a key function that returns undefined sets none', () => {
   const rule = readDedup((input: unknown) => (input === 1 ? undefined : `k${String(input)}`))
-  expect(keyOf(rule, 2, undefined)).toBe('k2')
-  expect(keyOf(rule, 2, 'mine')).toBe('mine')
-  expect(keyOf(rule, 1, undefined)).toBeNull()
-  expect(keyOf(null, 1, undefined)).toBeNull()
-  expect(keyOf(null, 1, 'mine')).toBe('mine')
+  expect(keyFor(rule, 2, undefined)).toBe('k2')
+  expect(keyFor(rule, 2, 'mine')).toBe('mine')
+  expect(keyFor(rule, 1, undefined)).toBeNull()
+  expect(keyFor(null, 1, undefined)).toBeNull()
+  expect(keyFor(null, 1, 'mine')).toBe('mine')
 })
 
 test.each<readonly [what: string, key: unknown]>([
@@ -68,11 +74,46 @@ test.each<readonly [what: string, key: unknown]>([
   ['is null', null],
 ])('a key that %s is rejected with a short message', (_what, value) => {
   const rule = readDedup(() => value)
-  const read = (): unknown => keyOf(rule, {}, undefined)
+  const read = (): unknown => keyFor(rule, {}, undefined)
   expect(read).toThrow(InvalidNameError)
   expect(read).toThrow(/^.{20,500}$/s)
 })
 
 test('a key may have 1 000 bytes', () => {
-  expect(keyOf(null, {}, 'é'.repeat(500))).toHaveLength(500)
+  expect(keyFor(null, {}, 'é'.repeat(500))).toHaveLength(500)
+})
+
+test.each<readonly [ofKind: object, call: unknown, mode: object]>([
+  [{ scope: 'live', due: 'new' }, 'mine', { type: 'live', rerun: false, due: 'new' }],
+  [{ throttle: 5 }, { key: 'mine' }, { type: 'throttle', windowMs: 5 }],
+  [{ scope: 'live', rerun: true }, { due: 'new' }, { type: 'live', rerun: true, due: 'new' }],
+  [{ scope: 'live', rerun: true }, { scope: 'live' }, { type: 'live', rerun: true }],
+  [{ scope: 'live', rerun: true }, { scope: 'pending' }, { type: 'pending' }],
+  [{ due: 'new' }, { scope: 'live' }, { type: 'live', rerun: false, due: 'new' }],
+  [{ due: 'new' }, { due: 'earlier' }, { type: 'pending', due: 'earlier' }],
+  [{ due: 'new' }, { scope: 'record' }, { type: 'record' }],
+  [{ debounce: 5 }, { scope: 'pending', due: 'new' }, { type: 'pending', due: 'new' }],
+])('a kind with %j and a call with %j have the mode %j', (ofKind, call, mode) => {
+  expect(ruleOf(readDedup({ key, ...ofKind }), call)?.mode).toStrictEqual(mode)
+})
+
+test.each<readonly [call: unknown, ofKind: object | null, message: RegExp]>([
+  [{}, null, /dedup.key.*the kind has no key either/],
+  [{ key: undefined, scope: 'record' }, null, /leave dedup out/],
+  [{ key: 7 }, null, /number.*dedup key/],
+  [{ key }, null, /dedup key/],
+  [{ key: 'k', scope: 'running' }, null, /dedup.scope.*running.*'pending', 'live' or 'record'/],
+  [{ key: 'k', due: 'later' }, null, /dedup.due.*later.*'earlier' or 'new'/],
+  [{ key: 'k', due: new Date(0) }, null, /delay or at/],
+  [{ key: 'k', due: null }, null, /dedup.due/],
+  [{ key: 'k', scope: 'record', due: 'new' }, null, /never changes.*Remove due/],
+  [{ due: 'new' }, { scope: 'record' }, /never changes.*Remove due/],
+  [{ due: 'new' }, { throttle: 5 }, /kind's throttle/],
+  [{ due: 'earlier' }, { debounce: 5 }, /kind's debounce/],
+  [{ key: 'k', throttle: '1s' }, null, /Set dedup.throttle in defineJob/],
+  [{ key: 'k', merge: 'keep' }, null, /Set merge in defineJob/],
+  [{ key: 'k', scop: 'live' }, null, /Did you mean scope/],
+  [['k'], null, /expected an object/],
+])('a call with %j is rejected if the kind has %j', (call, ofKind, message) => {
+  expect(() => ruleOf(ofKind && readDedup({ key, ...ofKind }), call)).toThrow(message)
 })

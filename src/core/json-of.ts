@@ -1,0 +1,67 @@
+import type { Json, JsonSafe } from './json.ts'
+
+/**
+ * The type of `JSON.parse(JSON.stringify(value))` for a value of type `T`. A `bigint`, `Map` or `Set` stays in the type, so
+ * that a definition with one does not compile: the first cannot be written, and the others would lose their content.
+ *
+ * @example
+ * type Stored = JsonOf<{ at: Date; format(): string }> // { at: string }
+ */
+export type JsonOf<T> = unknown extends T
+  ? T
+  : T extends Unchanged
+    ? T
+    : T extends { toJSON(...key: never[]): infer Returned }
+      ? Written<Returned>
+      : Written<T>
+
+/** How a value of type `T` is read back. That is `T` itself, unless `jsonOf` has declared it. */
+export type Stored<T> = [T] extends [Json] ? T : [T] extends [JsonSafe<T>] ? T : Converted<T>
+
+// In generic code the compiler reduces this to `any`. So there `Stored<T>` can be assigned to `T`, as in programs that
+// return `job.result` as a `ResultOf<K>`.
+// oxlint-disable-next-line typescript/no-explicit-any -- `Stored` never passes `unknown`, so no value has this type
+type Converted<T> = T extends unknown ? (unknown extends T ? any : JsonOf<T>) : never
+
+type Unchanged =
+  | string
+  | number
+  | boolean
+  | null
+  | readonly Unchanged[]
+  | { readonly [key: string]: Unchanged | undefined }
+
+type Omitted = symbol | ((...values: never[]) => unknown)
+
+type Unwritable =
+  | ReadonlyMap<unknown, unknown>
+  | ReadonlySet<unknown>
+  | Uint8Array
+  | RegExp
+  | PromiseLike<unknown>
+
+/** `JSON.stringify` does not call the `toJSON` of what a `toJSON` has returned. */
+type Written<T> = T extends Unchanged | Unwritable
+  ? T
+  : T extends Omitted
+    ? undefined
+    : T extends readonly unknown[]
+      ? Items<T>
+      : T extends object
+        ? { [Key in keyof T as WrittenKey<Key, T[Key]>]: JsonOf<T[Key]> }
+        : T
+
+// An array type is resolved lazily, which a recursive type needs. A mapped type keeps the positions of a tuple.
+type Items<T extends readonly unknown[]> = '0' extends keyof T
+  ? { [Index in keyof T]: NullForUndefined<JsonOf<T[Index]>> }
+  : NullForUndefined<JsonOf<T[number]>>[]
+
+type NullForUndefined<T> = T extends undefined ? null : T
+
+type WrittenKey<Key, Value> = Key extends symbol
+  ? never
+  : unknown extends Value
+    ? Key
+    : [Value] extends [Omitted | undefined]
+      ? never
+      : Key

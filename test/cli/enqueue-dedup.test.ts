@@ -1,0 +1,30 @@
+import { expect, test } from 'vitest'
+import { millrace } from '../support/command-line.ts'
+import { setup } from '../support/mill.ts'
+
+test('enqueue takes a dedup key with its rule', { tags: ['slow'] }, async () => {
+  await using t = await setup()
+  async function enqueue(...args: readonly string[]): Promise<string> {
+    const target = ['-d', t.url, '--schema', t.schema]
+    return (await millrace(['enqueue', 'remind', ...args, '--dedup-key', 'k', ...target])).out
+  }
+  const [id = ''] = (await enqueue('1')).split(' ')
+  const at = '2999-01-01T00:00:00Z'
+  expect(await enqueue('2', '--dedup-due', 'new', '--at', at)).toBe(`${id} replaced\n`)
+  expect(await enqueue('3', '--dedup-scope', 'live', '--merge', 'keep')).toBe(`${id} kept\n`)
+  expect(await t.mill.jobs.get(id)).toMatchObject({ input: 2, dueAt: new Date(at) })
+  await t.mill.jobs.cancel(id)
+  expect(await enqueue('4', '--dedup-scope', 'record')).toBe(`${id} kept\n`)
+})
+
+test.each([
+  ['--dedup-scope live', 'need a key'],
+  ['--dedup-key=', 'it is empty'],
+  ['--dedup-key k --dedup-scope running', 'pending, live, record'],
+  ['--dedup-key k --dedup-scope record --dedup-due new', 'never changes'],
+  ['--dedup-key k --dedup-scope record --merge replace', 'never changes'],
+  ['--dedup-key k --merge keep --dedup-due new', 'never changes'],
+])('enqueue %s is refused before it needs a database', { tags: ['slow'] }, async (args, text) => {
+  const { err } = await millrace(['enqueue', 'remind', ...args.split(' ')])
+  expect(err).toContain(text)
+})

@@ -1,0 +1,100 @@
+// oxlint-disable vitest/expect-expect -- the compiler asserts: it rejects a @ts-expect-error over a
+// line that compiles
+import { expectTypeOf, test } from 'vitest'
+import { defineJob, jsonOf, typed } from '../../src/define.ts'
+import type { HookInput, InputOf, JobKind, JsonOf, ParsedOf, Stored } from '../../src/define.ts'
+import type { Mill } from '../../src/mill.ts'
+
+declare const mill: Mill
+
+declare class User {
+  name: string
+  joinedAt: Date
+  private readonly secret: string
+  greet(): string
+}
+
+interface Tree {
+  at: Date
+  children: Tree[]
+}
+
+type Nested = Date | Nested[] | { [key: string]: Nested }
+type Value = string | null | ValueList | { [key: string]: Value | undefined }
+interface ValueList extends Array<Value> {}
+
+const remind = defineJob('remind', { input: jsonOf<{ at: Date }>() })
+
+test('JsonOf is the type that JSON.parse returns', () => {
+  expectTypeOf<JsonOf<{ at?: Date; end: Date | null; n: 1 | 2 }>>().toEqualTypeOf<{
+    at?: string
+    end: string | null
+    n: 1 | 2
+  }>()
+  expectTypeOf<JsonOf<User>>().toEqualTypeOf<{ name: string; joinedAt: string }>()
+  expectTypeOf<JsonOf<{ toJSON(): { at: Date } }>>().toEqualTypeOf<{ at: string }>()
+  expectTypeOf<JsonOf<URL>>().toEqualTypeOf<string>()
+  expectTypeOf<JsonOf<Buffer>>().toEqualTypeOf<{ type: 'Buffer'; data: number[] }>()
+  expectTypeOf<JsonOf<(Date | undefined)[]>>().toEqualTypeOf<(string | null)[]>()
+  expectTypeOf<JsonOf<[Date, number]>>().toEqualTypeOf<[string, number]>()
+  expectTypeOf<JsonOf<Record<string, Date>>>().toEqualTypeOf<Record<string, string>>()
+  expectTypeOf<JsonOf<{ meta: unknown; done?: () => void }>>().toEqualTypeOf<{ meta: unknown }>()
+  expectTypeOf<JsonOf<{ is: 'a'; at: Date } | { is: 'b' }>>().toEqualTypeOf<
+    { is: 'a'; at: string } | { is: 'b' }
+  >()
+})
+
+test('recursive types compile', () => {
+  expectTypeOf<JsonOf<Tree>['children'][number]['at']>().toEqualTypeOf<string>()
+  defineJob('a', { input: jsonOf<{ tree: Tree; nested: Nested; value: Value }>() })
+})
+
+test('the caller passes T, and the handler gets its JSON', () => {
+  expectTypeOf<InputOf<typeof remind>>().toEqualTypeOf<{ at: Date }>()
+  expectTypeOf<ParsedOf<typeof remind>>().toEqualTypeOf<{ at: string }>()
+  void mill.enqueue(remind, { at: new Date() })
+  void mill.enqueueMany(remind, [{ at: new Date() }], ({ at }) => ({ at }))
+  // @ts-expect-error not a Date
+  void mill.enqueue(remind, { at: 5 })
+  mill.worker().handle(remind, (input, run) => run.enqueue(remind, input))
+})
+
+test('the functions of a kind get the JSON, and merge may return either form', () => {
+  defineJob('a', {
+    input: jsonOf<{ at: Date }>(),
+    dedup: ({ at }) => at,
+    group: ({ at }) => at,
+    merge(existing, incoming) {
+      expectTypeOf(existing.input).toEqualTypeOf<{ at: string }>()
+      return { input: existing.run > 0 ? incoming.input : { at: new Date() } }
+    },
+  })
+})
+
+test('a hook gets the JSON of the input', () => {
+  const input = jsonOf<{ at: Date }>()
+  const text = defineJob('text', { input: typed<HookInput<{ at: string }>>() })
+  const same = defineJob('same', { input: jsonOf<HookInput<{ at: Date }>>() })
+  const other = defineJob('other', { input: typed<HookInput<{ at: number }>>() })
+  defineJob('a', { input, whenDead: text, whenCancelled: same })
+  // @ts-expect-error it is a string
+  defineJob('a', { input, whenDead: other })
+})
+
+test('what JSON.stringify cannot write, or writes empty, does not compile', () => {
+  // @ts-expect-error it throws
+  defineJob('a', { input: jsonOf<{ id: bigint }>() })
+  // @ts-expect-error it would be empty
+  defineJob('a', { input: jsonOf<{ tags: Set<string> }>() })
+  // @ts-expect-error it would be empty
+  defineJob('a', { input: jsonOf<Map<string, Date>[]>() })
+  // @ts-expect-error typed still takes no Date
+  defineJob('a', { input: typed<{ at: Date }>() })
+})
+
+test('Stored changes only what JSON changes, and generic code can treat it as the input', () => {
+  expectTypeOf<Stored<{ n: readonly number[] }>>().toEqualTypeOf<{ n: readonly number[] }>()
+  expectTypeOf<Stored<unknown>>().toBeUnknown()
+  expectTypeOf<Stored<Date | undefined>>().toEqualTypeOf<string | undefined>()
+  expectTypeOf(<K extends JobKind>(input: Stored<InputOf<K>>): InputOf<K> => input).toBeFunction()
+})
