@@ -6,7 +6,7 @@ const BY_AGE =
 const PLUS_ONE = 'It counts the first attempt too: pass the number of retries plus 1'
 const KEEP_FIRST = "merge: 'keep' in defineJob()"
 const ONCE = "For one job per key while its record is kept, pass { key, scope: 'record' }"
-const JOB_KEY_MODES = `'replace' is dedup: { key, due: 'new' }, 'preserve_run_at' is close to dedup: key, and 'unsafe_dedupe' is scope: 'live' with ${KEEP_FIRST}`
+const JOB_KEY_MODES = `'replace' is dedup: { key, due: 'new' }, 'preserve_run_at' is close to dedup: key, and 'unsafe_dedupe' to scope: 'live' with ${KEEP_FIRST}`
 
 /**
  * The options of other job queues, and what they are called here. The error for an unknown option
