@@ -1,0 +1,27 @@
+import { spawnSync } from 'node:child_process'
+import { beforeAll, describe } from 'vitest'
+import { startRedis } from '../../../bench/compare/redis-server.ts'
+import type { RedisServer } from '../../../bench/compare/redis-server.ts'
+import { installPeers } from '../../importer/peers.ts'
+import type { Peers } from '../../importer/peers.ts'
+import { testScenarios } from '../test-scenarios.ts'
+import { bullmqScenarios } from './scenarios.ts'
+import { openBullmq } from './side.ts'
+
+const hasRedis = spawnSync('redis-server', ['--version']).status === 0
+
+describe.runIf(hasRedis)('on Redis', () => {
+  let peers: Peers
+  let redis: RedisServer
+  beforeAll(async () => {
+    peers = await installPeers()
+    redis = await startRedis()
+    return () => Promise.all([redis.close(), peers[Symbol.asyncDispose]()])
+  })
+
+  testScenarios(bullmqScenarios, (observer) => {
+    const connection = new (peers.load('ioredis').Redis)(redis.url, { maxRetriesPerRequest: null })
+    observer.defer(() => connection.disconnect())
+    return openBullmq(peers.load('bullmq'), connection, observer)
+  })
+})

@@ -1,0 +1,6 @@
+import type { Scenario } from '../scenario.ts'
+import { queues } from './queues.ts'
+import type { DbosSide } from './side.ts'
+import { workflows } from './workflows.ts'
+
+export const dbosScenarios: readonly Scenario<DbosSide>[] = [...workflows, ...queues]

@@ -1,0 +1,49 @@
+const PRO = 'BullMQ Pro is not on npm.'
+const NO_BEHAVIOUR = 'The row names what to install, not a behaviour.'
+const NO_SERVER =
+  "Inngest's server decides this. It is not on npm, and Inngest's test engine only returns what a test tells it."
+
+/** The rows of the guides that have no scenario, by peer, each with the reason. */
+export const EXEMPTIONS: Readonly<Record<string, Readonly<Record<string, string>>>> = {
+  'pg-boss': { needs: NO_BEHAVIOUR },
+  'graphile-worker': { needs: NO_BEHAVIOUR },
+  BullMQ: {
+    needs: NO_BEHAVIOUR,
+    '`lifo`': 'Millrace has nothing to compare it with.',
+    ...because(PRO, [
+      'tenants that take turns',
+      'many jobs in one call',
+      'Pro: `group: { id }`',
+      'Pro: `group.concurrency`, `group.limit` of the worker',
+      'Pro: `setGroupConcurrency`, `setGroupRateLimit`',
+      'Pro: `rateLimitGroup`',
+      'Pro: `pauseGroup`, `resumeGroup`',
+      'Pro: `batch: { size, timeout, groupAffinity }`',
+      'Pro: `setAsFailed`',
+    ]),
+  },
+  DBOS: {
+    'a transaction of a data source':
+      'The data sources that were tried (postgres 4.24, Prisma 5.1) call functions that DBOS 5.3 no longer has.',
+  },
+  Inngest: because(NO_SERVER, [
+    '`inngest.send`',
+    '`step.sleep`',
+    '`step.waitForEvent`',
+    'an event that is matched',
+    '`retries`, plus 1',
+    '`onFailure`',
+    '`step.invoke`',
+    '`idempotency`',
+    '`concurrency`',
+    '`throttle`',
+    '`key` of `concurrency` or `throttle`',
+    'their limit, with a `key`',
+    '`rateLimit`, which skips events',
+    '`batchEvents`: `maxSize`, `timeout`, `key`',
+  ]),
+}
+
+function because(reason: string, rows: readonly string[]): Record<string, string> {
+  return Object.fromEntries(rows.map((row) => [row, reason]))
+}

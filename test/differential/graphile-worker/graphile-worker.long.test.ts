@@ -1,0 +1,12 @@
+import { afterAll } from 'vitest'
+import { installPeers } from '../../importer/peers.ts'
+import { testScenarios } from '../test-scenarios.ts'
+import { graphileScenarios } from './scenarios.ts'
+import { openGraphile } from './side.ts'
+
+const peers = await installPeers()
+afterAll(() => peers[Symbol.asyncDispose]())
+
+testScenarios(graphileScenarios, (observer) =>
+  openGraphile(peers.load('graphile-worker'), observer),
+)

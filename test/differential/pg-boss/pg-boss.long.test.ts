@@ -1,0 +1,10 @@
+import { afterAll } from 'vitest'
+import { installPeers } from '../../importer/peers.ts'
+import { testScenarios } from '../test-scenarios.ts'
+import { pgBossScenarios } from './scenarios.ts'
+import { openPgBoss } from './side.ts'
+
+const peers = await installPeers()
+afterAll(() => peers[Symbol.asyncDispose]())
+
+testScenarios(pgBossScenarios, (observer) => openPgBoss(peers.load('pg-boss'), observer))
