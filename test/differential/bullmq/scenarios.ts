@@ -2,6 +2,7 @@ import type { Scenario } from '../scenario.ts'
 import { failures } from './failures.ts'
 import { jobs } from './jobs.ts'
 import { limits } from './limits.ts'
+import { operations } from './operations.ts'
 import { schedulers } from './schedulers.ts'
 import { keys } from './keys.ts'
 import type { BullmqSide } from './side.ts'
@@ -12,4 +13,5 @@ export const bullmqScenarios: readonly Scenario<BullmqSide>[] = [
   ...failures,
   ...limits,
   ...schedulers,
+  ...operations,
 ]

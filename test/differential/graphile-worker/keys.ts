@@ -123,6 +123,20 @@ export const keys: readonly Scenario<GraphileSide>[] = [
     },
   },
   {
+    title: 'jobKey replaces the priority, whereas Millrace keeps the better one',
+    rows: ['`jobKey`'],
+    async peer({ utils }) {
+      await utils.addJob('job', {}, { jobKey: 'key', priority: -1 })
+      return 5 + (await utils.addJob('job', {}, { jobKey: 'key', priority: 1 })).priority
+    },
+    async millrace({ mill }) {
+      const { id } = await mill.enqueue(job, { name: 'a' }, { dedup: REPLACE, priority: 4 })
+      await mill.enqueue(job, { name: 'b' }, { dedup: REPLACE, priority: 6 })
+      return (await mill.jobs.get(id))?.priority
+    },
+    differs: { stated: 'The better priority stays', peer: 6, millrace: 4 },
+  },
+  {
     title: 'a jobKey is unique among all tasks, and a dedup key within its kind',
     rows: ['`jobKey`'],
     async peer({ utils, stored }) {

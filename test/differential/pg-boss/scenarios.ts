@@ -1,5 +1,6 @@
 import type { Scenario } from '../scenario.ts'
 import { failures } from './failures.ts'
+import { operations } from './operations.ts'
 import { policies } from './policies.ts'
 import { schedules } from './schedules.ts'
 import { sending } from './sending.ts'
@@ -10,4 +11,5 @@ export const pgBossScenarios: readonly Scenario<PgBossSide>[] = [
   ...failures,
   ...policies,
   ...schedules,
+  ...operations,
 ]

@@ -9,23 +9,31 @@ const job = defineJob('job', { input })
 const timezone = 'Europe/Berlin'
 const PATTERNS = ['0 6 * * *', '*/20 9-10 * * MON-FRI', '0 0 13 * 5', '0 12 L * *']
 
-/** How many jobs an hourly schedule creates when the workers come back after three and a half hours. */
-async function bossAfterOutage({ frozen }: PgBossSide, options: object): Promise<number> {
+/** How many jobs a schedule for a quarter past each hour creates when the workers come back after `ms`. */
+async function bossAfterOutage(
+  { frozen }: PgBossSide,
+  options: object,
+  ms: number,
+): Promise<number> {
   const { boss, clock } = await frozen(
     {},
     { schedule: true, cronMonitorIntervalSeconds: 1, cronWorkerIntervalSeconds: 1 },
   )
   await boss.schedule('job', '15 * * * *', { name: 'a' }, options)
   await clock.tick(5_000)
-  await clock.setTime(clock.now() + 3.5 * HOUR_MS)
+  await clock.setTime(+MONDAY + ms)
   await clock.tick(10_000)
   return (await boss.findJobs('job')).length
 }
 
-async function millAfterOutage({ frozen }: MillraceSide, catchUp: CatchUp): Promise<number> {
+async function millAfterOutage(
+  { frozen }: MillraceSide,
+  catchUp: CatchUp,
+  ms: number,
+): Promise<number> {
   const mill = await frozen()
   await mill.schedule('job', { cron: '15 * * * *', kind: job, input: { name: 'a' }, catchUp })
-  mill.advance(3.5 * HOUR_MS)
+  mill.advance(ms)
   return (await mill.drain(defineHandlers().handle(job, () => {}))).length
 }
 
@@ -58,15 +66,22 @@ export const schedules: readonly Scenario<PgBossSide>[] = [
   {
     title: 'by default a schedule skips the times that it missed',
     rows: ["`missed: 'skip'` (the default), `'once'`"],
-    peer: (side) => bossAfterOutage(side, {}),
-    millrace: (side) => millAfterOutage(side, 'skip'),
+    peer: (side) => bossAfterOutage(side, {}, 3.5 * HOUR_MS),
+    millrace: (side) => millAfterOutage(side, 'skip', 3.5 * HOUR_MS),
     same: 0,
   },
   {
     title: "missed: 'once' creates one job for all the times that were missed",
     rows: ["`missed: 'skip'` (the default), `'once'`"],
-    peer: (side) => bossAfterOutage(side, { missed: 'once' }),
-    millrace: (side) => millAfterOutage(side, 'last'),
+    peer: (side) => bossAfterOutage(side, { missed: 'once' }, 3.5 * HOUR_MS),
+    millrace: (side) => millAfterOutage(side, 'last', 3.5 * HOUR_MS),
     same: 1,
+  },
+  {
+    title: 'a time that is half a minute old still gets its job, whereas Millrace skips it',
+    rows: ["`missed: 'skip'` (the default), `'once'`"],
+    peer: (side) => bossAfterOutage(side, {}, 15.5 * 60_000),
+    millrace: (side) => millAfterOutage(side, 'skip', 15.5 * 60_000),
+    differs: { stated: 'skips a time after 10 seconds, not 60', peer: 1, millrace: 0 },
   },
 ]
