@@ -40,6 +40,6 @@ export function describeCronError(
 
 /** How to write a step or a range, if the part has one. */
 function syntaxHintFor(part: string): string {
-  if (part.includes('/')) return '; steps are written */5 or 0-30/5'
+  if (part.includes('/')) return '; steps are written */5, 10/5 or 0-30/5'
   return /^\w{1,3}-\w{1,3}$/.test(part) ? '; a range must ascend, so write 22-23,0-2 for 22-2' : ''
 }

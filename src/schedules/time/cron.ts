@@ -2,6 +2,7 @@ import { Cron } from 'croner'
 import { InvalidOptionError } from '../../errors.ts'
 import { describeCronError } from './cron-errors.ts'
 import { CRON_NAMES, fieldsOf } from './cron-names.ts'
+import { withClosedSteps } from './cron-steps.ts'
 
 /**
  * A cron pattern, parsed by croner. It works with wall-clock times, which know no time zone and no
@@ -38,8 +39,8 @@ export function cronPattern(text: string): CronPattern {
 }
 
 /**
- * Checks a pattern from a user. The length is limited first, so that bad input cannot take long.
- * Throws `InvalidOptionError`.
+ * Checks a pattern from a user, and returns the text to store. The length is limited first, so that
+ * bad input cannot take long. Throws `InvalidOptionError`.
  */
 export function checkCron(value: unknown): string {
   if (typeof value !== 'string') throw invalidCronError(value, 'expected a string. ')
@@ -60,7 +61,9 @@ export function checkCron(value: unknown): string {
       "it fires in every second. For each minute leave the first field out; if you mean each second, write every: '1s'.",
     )
   }
-  return value
+  // Workers of earlier releases fire the stored pattern too, and cannot parse `5/10`.
+  const closed = withClosedSteps(fields).join(' ')
+  return closed === fields.join(' ') ? value : closed
 }
 
 const SECOND = 1_000
@@ -101,7 +104,7 @@ function canParse(text: string): boolean {
 }
 
 function parse(text: string): Cron {
-  const fields = fieldsOf(text).join(' ')
+  const fields = withClosedSteps(fieldsOf(text)).join(' ')
   return new Cron(fields, { timezone: 'UTC', mode: '5-or-6-parts', paused: true })
 }
 

@@ -31,6 +31,22 @@ test.each([
 })
 
 test.each([
+  ['0/15 * * * *', '0-59/15 * * * *', '0,15,30,45 * * * *'],
+  ['5/20 59/5 * * * *', '5-59/20 59-59/5 * * * *', '5,25,45 59 * * * *'],
+  ['0 0/1 * * *', '0 0-23/1 * * *', '0 * * * *'],
+  ['0 1,10/6,2-6/4 * * *', '0 1,10-23/6,2-6/4 * * *', '0 1,2,6,10,16,22 * * *'],
+  ['0 0 11/10 feb/5 *', '0 0 11-31/10 feb-12/5 *', '0 0 11,21,31 2,7,12 *'],
+  ['0 0 * * MON/2', '0 0 * * MON-7/2', '0 0 * * MON,WED,FRI,SUN'],
+  ['0 0 * * SUN/3', '0 0 * * SUN-7/3', '0 0 * * SUN,WED,SAT'],
+  ['0 0 13 * +5/2', '0 0 13 * +5-7/2', '0 0 13 * +FRI,SUN'],
+])('%s is stored as %s, which earlier releases parse, and fires like %s', (cron, stored, list) => {
+  const timezone = 'Europe/Berlin'
+  const timing = readTiming({ cron, timezone })
+  expect(timing).toEqual({ type: 'cron', cron: stored, timezone })
+  expect(fires(timing, 30)).toEqual(fires(readTiming({ cron: list, timezone }), 30))
+})
+
+test.each([
   ['@every 5m', 300_000],
   ['@every 1h30m', 5_400_000],
   ['@every 1h0m0s', 3_600_000],
@@ -62,7 +78,10 @@ test.each([
   ['0 0 0 * *', '"0" is not a valid day of the month'],
   ['0 24 * * *', '"24" is not a valid hour'],
   ['0 22-2 * * *', '"22-2" is not a valid hour: expected 0 to 23; a range must ascend'],
-  ['5/15 * * * *', '"5/15" is not a valid minute: expected 0 to 59; steps are written */5'],
+  ['60/15 * * * *', '"60/15" is not a valid minute: expected 0 to 59; steps are written */5'],
+  ['5/0 * * * *', '"5/0" is not a valid minute'],
+  ['0 0 0/2 * *', '"0/2" is not a valid day of the month'],
+  ['5/10 24 * * *', '"24" is not a valid hour'],
   ['0 0 * * MONDAY', '"MONDAY" is not a valid weekday'],
   ['0 0 * * FRI-MON', '"FRI-MON" is not a valid weekday'],
   ['70 0 0 * * *', '"70" is not a valid second'],
