@@ -69,7 +69,7 @@ export async function planWork(
     const { priority, note } = priorityOf(old.priority, rules)
     const due = isMessage ? { delay: Math.ceil(dueAt - rules.now) } : { at: new Date(dueAt) }
     const options = { ...old.options, ...due, id, priority }
-    const prepared = await prepare(found.kind, old.payload, { ...rules, options })
+    const { prepared, inputNote } = await prepareInput(found.kind, old, { ...rules, options })
     const { stamp } = prepared
     const { queue, ...placed } = placeWork(old, {
       queue: stamp.queue,
@@ -77,14 +77,21 @@ export async function planWork(
       isMessage,
       isSchedule: id === undefined,
     })
-    const lost = [...lostFeatures(old), ...placed.losses]
+    const key = isMessage ? old.serial?.key : old.dedupKey
+    const isLater = dueAt > rules.now
+    const holdsBack = isLater && isMessage && (prepared.keyed !== null || key !== undefined)
+    const lost = [
+      ...lostFeatures(old),
+      ...placed.losses,
+      ...(holdsBack && old.serial?.isOrdered !== true ? [HOLDS_BACK] : []),
+    ]
     const needed = lost.find(({ feature }) => !rules.ignored.some((each) => each === feature))
     if (needed !== undefined) return stay(lossText(needed))
-    const key = isMessage ? old.serial?.key : old.dedupKey
     const job = withKey({ ...prepared, stamp: { ...stamp, queue } }, found.kind, key)
     const notes = [
-      dueAt > rules.now && (isMessage && job.keyed !== null ? LATER_MESSAGE : 'due later'),
+      isLater && (holdsBack ? LATER_MESSAGE : 'due later'),
       note,
+      inputNote,
       ...old.notes,
       ...placed.notes,
       ...lost.map(({ text }) => `ignored: ${text}`),
@@ -96,6 +103,12 @@ export async function planWork(
 }
 
 const LATER_MESSAGE = 'due later, and later messages of its key wait for it'
+
+const HOLDS_BACK: Loss = {
+  feature: 'order',
+  text: 'other jobs overtake it until it is due, but in an outbox they would wait for it',
+  hint: 'Leave it to the old workers, or use a kind with limits: { perGroup: { concurrency: 1 } }',
+}
 
 export function isSelected({ from }: OldWork, { only }: SourceOptions): boolean {
   return only.length === 0 || only.includes(from)
@@ -128,6 +141,19 @@ function priorityOf(
   const level = 5 + (isLargestFirst ? -old : old)
   const priority = priorities.get(old) ?? LEVELS[Math.min(Math.max(0, level), 9)]
   return { priority, note: `priority ${old} becomes ${priority}` }
+}
+
+async function prepareInput(
+  kind: JobKind,
+  { payload, ownPayload }: OldWork,
+  context: NewJobContext,
+): Promise<{ readonly prepared: NewJob; readonly inputNote: string | false }> {
+  try {
+    return { prepared: await prepare(kind, payload, context), inputNote: false }
+  } catch (error) {
+    if (ownPayload === undefined) throw error
+    return { prepared: await prepare(kind, ownPayload.text, context), inputNote: ownPayload.note }
+  }
 }
 
 // The other queues store null or an empty object for a job without input.

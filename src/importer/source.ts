@@ -50,6 +50,8 @@ export interface OldWork {
   readonly jobName?: string | undefined
   /** The stored JSON text. */
   readonly payload: string
+  /** The same without what the old queue has added, for a kind that rejects the stored text. */
+  readonly ownPayload?: { readonly text: string; readonly note: string } | undefined
   readonly options: StampedOptions
   /** On the scale of the old queue. 0 is the default of each. */
   readonly priority: number

@@ -23,6 +23,7 @@ import { defineJob, defineOutbox, typed } from 'millrace'
 import { z } from 'zod'
 export const mail = defineJob('mail', { input: z.object({ n: z.number() }), queue: 'post' })
 export const sweep = defineJob('sweep')
+export const strict = defineJob('strict', { input: z.strictObject({ n: z.number() }) })
 export const ledger = defineOutbox('ledger', { message: typed() })
 export const draft = defineJob('draft', { input: typed(), dedup: { key: ({ of }) => of, debounce: '1h' } })
 const serial = { input: typed(), queue: 'accounts' }

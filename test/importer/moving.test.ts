@@ -184,6 +184,25 @@ test('a named queue moves completely or not at all, and keeps its order', async 
 
 const slow = { tags: ['slow'] }
 
+test('a job of the crontab loses _cron only if its kind rejects that', slow, async () => {
+  const cron = '"_cron":{"ts":"2030-01-01T00:00:00.000Z","backfilled":false}'
+  await add(
+    `(task_id, payload) values (1, '{"n":1,${cron}}'), (2, '{${cron}}'), (5, '{"n":2,${cron}}'), (5, '{"n":3,"_cron":1}')`,
+  )
+  const report = await run(module, '--kind', 'other=strict')
+  expect(report).toMatchObject({ moved: 3, left: 1 })
+  expect(report.jobs.at(-1)?.notes).toMatchObject([{ text: 'the input has no _cron' }])
+  expect(await payloads()).toEqual([`{"n":1,${cron}}`, 'null', '{"n":2}'])
+})
+
+test('a job that is due later stays if it would hold back its key in an outbox', slow, async () => {
+  await add(`(task_id, job_queue_id, run_at) values (3, 1, '2100-01-01'), (3, null, '2100-01-01')`)
+  const report = await run(module)
+  expect(report).toMatchObject({ moved: 1, left: 1 })
+  expect(reasons(report)).toMatch(/in an outbox they would wait for it.*--ignore order/)
+  expect(await run(module, '--ignore', 'order')).toMatchObject({ moved: 1, left: 0 })
+})
+
 test(
   'a named queue stays unless its groups run one at a time, or the user ignores that',
   slow,

@@ -16,6 +16,7 @@ export function jobOf(row: JobRow): OldJob {
     id: row.id,
     sequence: row.id,
     payload: row.payload,
+    ownPayload: withoutCron(row.payload),
     createdAt: row.created_at,
     dueAt: row.run_at,
     priority: row.priority,
@@ -51,8 +52,17 @@ export function scheduleOf(
         ? 'no old worker has used this id. Pass the crontab that they use'
         : undefined,
     features: {},
-    notes: ['the input has no _cron'],
+    notes: [NO_CRON],
   }
+}
+
+const NO_CRON = 'the input has no _cron'
+
+// The worker that adds `_cron` has serialised the payload in JavaScript, so parsing it loses nothing.
+function withoutCron(payload: string): OldJob['ownPayload'] {
+  if (!payload.includes('"_cron"')) return undefined
+  const { _cron, ...own } = JSON.parse(payload)
+  return _cron?.ts === undefined ? undefined : { text: JSON.stringify(own), note: NO_CRON }
 }
 
 function serialOf(queueName: string | undefined): Serial | undefined {
