@@ -1,6 +1,8 @@
 import { readRestrictions } from '../queues/limit-status.ts'
 import { claimingWorkers } from '../worker/inspect/claiming-workers.ts'
 import { createWorkers } from '../worker/inspect/workers.ts'
+import { connectRedis } from './bullmq/redis/connection.ts'
+import { openBullmqOnRedis } from './bullmq/redis/source.ts'
 import { openBullmq } from './bullmq/source.ts'
 import { checkImportOptions } from './options.ts'
 import type { ImportOptions } from './options.ts'
@@ -8,11 +10,14 @@ import { openGraphileWorker } from './graphile-worker/source.ts'
 import type { Kinds } from './kinds.ts'
 import { declaredLimits } from './limits.ts'
 import { moveJobs } from './move-jobs.ts'
+import type { ImportContext } from './move-jobs.ts'
 import { moveSchedules } from './move-schedules.ts'
 import type { OldQuery } from './old-tables.ts'
 import { openPgBoss } from './pg-boss/source.ts'
+import { stay } from './plan.ts'
 import { createTally } from './report.ts'
-import type { ImportReport, JobsReport, ScheduleReport } from './report.ts'
+import type { ImportReport, JobsReport, ScheduleReport, Tally } from './report.ts'
+import type { Batch } from './source.ts'
 import { withTarget } from './target.ts'
 import type { Target } from './target.ts'
 
@@ -25,29 +30,29 @@ const SOURCES = { 'pg-boss': openPgBoss, 'graphile-worker': openGraphileWorker, 
 export function importFrom(options: ImportOptions): Promise<ImportReport> {
   checkImportOptions(options)
   return withTarget(options, async (target) => {
-    const source = await target.transaction(({ tables }) =>
-      SOURCES[options.source](tables, { ...options, clock: target.clock }),
-    )
+    using redis = options.redis && (await connectRedis(options.redis, target.clock))
+    const source =
+      redis === undefined
+        ? await target.transaction(({ tables }) =>
+            SOURCES[options.source](tables, { ...options, clock: target.clock }),
+          )
+        : await openBullmqOnRedis(redis, target, options)
     const rules = {
       ...options,
       queues: target.queues,
       isLargestFirst: options.source === 'pg-boss',
     }
     const context = { source, target, rules }
+    const signal = options.createSignal?.()
     const schedules = options.movesSchedules ? await moveSchedules(context) : []
-    const batches = await target.transaction(async ({ tables }) => {
-      await tables.query(allowScans)
-      return source.listJobs(tables)
-    })
-    const tally = createTally()
-    for (const batch of batches) for (const job of await moveJobs(batch, context)) tally.add(job)
-    const jobs = tally.groups()
+    const jobs = await moveAllJobs(context, signal)
     const all = [...jobs, ...schedules]
     const count = (outcome: JobsReport['outcome']): number =>
       jobs.reduce((sum, group) => sum + (group.outcome === outcome ? group.count : 0), 0)
     return {
       source: options.source,
       fromSchema: options.fromSchema,
+      ...(redis === undefined ? {} : { redis: redis.name }),
       dryRun: options.isDryRun,
       moved: count('moves'),
       left: count('stays'),
@@ -60,6 +65,37 @@ export function importFrom(options: ImportOptions): Promise<ImportReport> {
       ],
     }
   })
+}
+
+async function moveAllJobs(
+  context: ImportContext,
+  signal: AbortSignal | undefined,
+): Promise<readonly JobsReport[]> {
+  const { source, target } = context
+  const listJobs = (): Promise<readonly Batch[]> =>
+    target.transaction(async ({ tables }) => {
+      await tables.query(allowScans)
+      return source.listJobs(tables)
+    })
+  const tally = createTally()
+  for (const batch of await listJobs()) {
+    const jobs = signal?.aborted === true ? skipJobs(batch) : await moveJobs(batch, context)
+    for (const job of jobs) tally.add(job)
+  }
+  const isEmpty = tally.groups().every(({ outcome }) => outcome === 'moves')
+  // After "0 left" the user stops the old workers, so a second list must confirm it.
+  if (isEmpty && source.mayMissJobs === true && !target.isDryRun) {
+    for (const batch of await listJobs())
+      for (const old of await target.transaction(({ tables }) => source.readJobs(tables, batch)))
+        tally.add({ old, plan: stay('added or changed during the import. Import again') })
+  }
+  return tally.groups()
+}
+
+function skipJobs({ queue, ids }: Batch): readonly Parameters<Tally['add']>[0][] {
+  const parsed: readonly string[] = JSON.parse(ids)
+  const plan = stay('the import was interrupted. Import again')
+  return parsed.map((id) => ({ old: { from: queue, id }, plan }))
 }
 
 // Millrace's connections avoid sequential scans, but this list needs the whole table.

@@ -1,6 +1,7 @@
 import { storedText } from '../core/stored-queue.ts'
 import { planJob, stay } from './plan.ts'
 import type { Move, Plan, Rules } from './plan.ts'
+import { IN_USE } from './source.ts'
 import type { Batch, OldJob, Source } from './source.ts'
 import type { Target } from './target.ts'
 import { findTakenKeys, writeJobs } from './write-jobs.ts'
@@ -17,7 +18,7 @@ export interface PlannedJob {
 }
 
 /**
- * Moves a batch in one transaction: locks the old jobs, writes the new ones, deletes the old ones.
+ * Moves a batch in one transaction: locks the old jobs, deletes them, writes the new ones.
  * Old workers skip locked jobs, and the importer skips theirs. So a job is always in exactly one of
  * the two queues, even if this process is killed.
  */
@@ -26,7 +27,8 @@ export async function moveJobs(
   { source, target, rules }: ImportContext,
 ): Promise<readonly PlannedJob[]> {
   const { isDryRun } = target
-  const { planned, taken, written } = await target.transaction(async ({ tables, runner }) => {
+  const transaction = source.transaction ?? target.transaction
+  const { planned, taken, written } = await transaction(async ({ tables, runner }) => {
     const locks = isDryRun ? [] : await source.lockJobs(tables, batch)
     const locked = new Set(locks.map(({ id }) => id))
     const current = { ...rules, now: target.clock.now() }
@@ -35,15 +37,18 @@ export async function moveJobs(
     for (const old of await source.readJobs(tables, batch)) {
       const plan = await planJob(old, current)
       const isBusy = plan.type === 'move' && !isDryRun && !locked.has(old.id)
-      each.push({ old, plan: isBusy ? stay('in use by another session. Import again') : plan })
+      each.push({ old, plan: isBusy ? stay(IN_USE) : plan })
     }
-    const planned = rules.ignored.includes('order') ? each : keepSerialJobsTogether(each)
+    const intended = rules.ignored.includes('order') ? each : keepSerialJobsTogether(each)
+    const ids = intended.filter(({ plan }) => plan.type === 'move').map(({ old }) => old.id)
+    const removal = { queue: batch.queue, ids: JSON.stringify(ids) }
+    const changed = isDryRun || ids.length === 0 ? [] : await source.removeJobs(tables, removal)
+    const planned = intended.map((job) =>
+      changed.some(({ id }) => id === job.old.id) ? { ...job, plan: stay(IN_USE) } : job,
+    )
     const moves = movesOf(planned)
     const taken = await findTakenKeys(runner, moves)
-    if (isDryRun || moves.length === 0) return { planned, taken, written: undefined }
-    const written = await writeJobs(runner, moves, current.now)
-    const ids = planned.filter(({ plan }) => plan.type === 'move').map(({ old }) => old.id)
-    await source.removeJobs(tables, { queue: batch.queue, ids: JSON.stringify(ids) })
+    const written = isDryRun ? undefined : await writeJobs(runner, moves, current.now)
     return { planned, taken, written }
   })
   target.countCreated(movesOf(planned).flatMap(({ job }) => (written?.has(job.id) ? [job] : [])))

@@ -8,6 +8,8 @@ import type { ImportContext } from './move-jobs.ts'
 import { isSelected, planWork, stayOnError, stay } from './plan.ts'
 import type { Move, Rules, Stay } from './plan.ts'
 import type { ScheduleReport } from './report.ts'
+import type { ScheduleRow } from '../schedules/statements.ts'
+import { IN_USE } from './source.ts'
 import type { OldSchedule } from './source.ts'
 import { writeJobs } from './write-jobs.ts'
 import { queueOf } from '../core/stored-queue.ts'
@@ -23,10 +25,11 @@ export function moveSchedules({
   rules,
 }: ImportContext): Promise<readonly ScheduleReport[]> {
   const { isDryRun, clock } = target
-  return target.transaction(async ({ tables, runner }) => {
+  const transaction = source.transaction ?? target.transaction
+  return transaction(async ({ tables, runner }) => {
     const schedules = await source.readSchedules(tables, !isDryRun)
     const existing = await runner.run(listSchedules, {})
-    const kindOf = new Map(existing.map(({ schedule, kind }) => [schedule, kind]))
+    const rowOf = new Map(existing.map((row) => [row.schedule, row]))
     const nameOf = new Map(existing.map(({ schedule, kind }) => [kind, schedule]))
     const movedNames = new Set<string>()
 
@@ -36,7 +39,8 @@ export function moveSchedules({
       const plan = await planSchedule(old, { ...rules, now })
       if (plan.type === 'stay') return { name, from, outcome: 'stays', notes: [plan.why] }
       const { kind, queue } = plan.registration
-      if (movedNames.has(name) || (kindOf.get(name) ?? kind) !== kind) {
+      const row = rowOf.get(name)
+      if (movedNames.has(name) || (row !== undefined && !isSame(row, old, plan.registration))) {
         return {
           name,
           from,
@@ -45,9 +49,10 @@ export function moveSchedules({
         }
       }
       movedNames.add(name)
-      if (!isDryRun) await old.remove()
+      if (!isDryRun && (await old.remove()).length > 0)
+        return { name, from, outcome: 'stays', notes: [IN_USE] }
       const moved = { name, from, outcome: 'moves', kind, queue: queueOf(queue) } as const
-      if (kindOf.has(name))
+      if (row !== undefined)
         return {
           ...moved,
           notes: ['already registered in Millrace, so only stopped in the old queue'],
@@ -70,6 +75,12 @@ export function moveSchedules({
     for (const old of schedules) if (isSelected(old, rules)) reports.push(await move(old))
     return reports
   })
+}
+
+function isSame(row: ScheduleRow, { isUnnamed }: OldSchedule, own: Registration): boolean {
+  const hasSameTiming =
+    row.cron === own.cron && row.timezone === own.timezone && row.every_ms === own.every_ms
+  return row.kind === own.kind && (isUnnamed !== true || hasSameTiming)
 }
 
 interface ScheduleMove extends Move {

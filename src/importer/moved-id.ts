@@ -10,8 +10,10 @@ import type { OldJob } from './source.ts'
  * Jobs that are due at the same time start in the order of their ids. If the old queue numbers its
  * jobs, that number therefore takes the first 30 bits of the hash.
  */
-export function movedId(schema: string, { from, id, createdAt, sequence }: OldJob): string {
+export function movedId(schema: string, old: OldJob): string {
+  const { from, id, createdAt, sequence } = old
   const hash = createHash('sha256').update(JSON.stringify([schema, from, id]))
+  if (old.isIdAmbiguous === true) hash.update(JSON.stringify([old.jobName, old.payload]))
   const digits = Array.from(hash.digest().subarray(0, 16), (byte) => BASE32_DIGITS[byte % 32]).join(
     '',
   )

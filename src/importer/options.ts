@@ -2,6 +2,7 @@ import { checkName } from '../core/names.ts'
 import { InvalidOptionError } from '../errors.ts'
 import { readOption } from '../jobs/define/stamped-options.ts'
 import { readTiming } from '../schedules/time/timing.ts'
+import type { RedisServer } from './bullmq/redis/connection.ts'
 import type { CronItem } from './graphile-worker/crontab.ts'
 import type { Rules } from './plan.ts'
 import type { TargetOptions } from './target.ts'
@@ -14,6 +15,10 @@ export interface ImportOptions
   readonly crontab: readonly CronItem[]
   /** For BullMQ's schedulers without a time zone. */
   readonly timezone: string | undefined
+  /** Set if BullMQ has its jobs in Redis. */
+  readonly redis: RedisServer | undefined
+  /** Called just before something moves. Its signal ends the import after the current batch. */
+  readonly createSignal?: (() => AbortSignal) | undefined
 }
 
 /** Throws `InvalidOptionError` or `InvalidNameError`. Needs no database. */

@@ -12,6 +12,7 @@ import type { Naming, NewKind } from './kinds.ts'
 import { placeWork } from './limits.ts'
 import type { Loss } from './limits.ts'
 import { movedId } from './moved-id.ts'
+import { TOO_LARGE } from './source.ts'
 import type { OldJob, OldWork, SourceOptions } from './source.ts'
 
 // Decides what becomes of an old job, without the database. A dry run and an import both use it.
@@ -116,7 +117,7 @@ export function isSelected({ from }: OldWork, { only }: SourceOptions): boolean 
 
 /** For an error thrown by a check, or by a function among the options of a kind. */
 export function stayOnError(error: unknown): Stay {
-  if (error instanceof PayloadTooLargeError) return stay('the input is larger than --max-payload')
+  if (error instanceof PayloadTooLargeError) return stay(TOO_LARGE)
   return stay(error instanceof Error ? error.message : String(error))
 }
 

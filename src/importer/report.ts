@@ -1,10 +1,14 @@
-import type { PlannedJob } from './move-jobs.ts'
+import type { Plan } from './plan.ts'
+import type { OldJob } from './source.ts'
 import { queueOf } from '../core/stored-queue.ts'
 
 /** What an import did, or what it would do. */
 export interface ImportReport {
   readonly source: string
+  /** For Redis, the prefix of the keys. */
   readonly fromSchema: string
+  /** The URL, without user and password. */
+  readonly redis?: string
   readonly dryRun: boolean
   readonly moved: number
   readonly left: number
@@ -40,7 +44,7 @@ export type ScheduleReport = Outcome & {
 }
 
 export interface Tally {
-  add(job: PlannedJob): void
+  add(job: { readonly old: Pick<OldJob, 'from' | 'id'>; readonly plan: Plan }): void
   groups(): readonly JobsReport[]
 }
 

@@ -1,24 +1,32 @@
 import type { StampedOptions } from '../jobs/define/stamped-options.ts'
 import type { CatchUp } from '../schedules/record.ts'
 import type { OldTables } from './old-tables.ts'
+import type { Target } from './target.ts'
 
 /**
- * The tables of another job queue. A source reads, locks and deletes there, and describes what it
- * finds in Millrace's terms. It writes nothing to Millrace's tables.
+ * The tables or keys of another job queue. A source reads, locks and deletes there, and describes what it
+ * finds in Millrace's terms. It writes no jobs and no schedules to Millrace.
  */
 export interface Source {
   /** What the user should know, whatever moves. */
   readonly warnings: readonly string[]
+  /** For a source outside the database: a transaction whose rollback also undoes the removals there. */
+  readonly transaction?: Target['transaction']
+  /** `listJobs` is not one snapshot. */
+  readonly mayMissJobs?: boolean
   /** The ids of all jobs that have not ended. The jobs of a serial key are one batch, in their order. */
   listJobs(tables: OldTables): Promise<readonly Batch[]>
   /** Locks the jobs that wait, and skips those that another session has locked. */
   lockJobs(tables: OldTables, batch: Batch): Promise<readonly { readonly id: string }[]>
   /** The jobs that have still not ended, in the order of the batch. */
   readJobs(tables: OldTables, batch: Batch): Promise<readonly OldJob[]>
-  removeJobs(tables: OldTables, batch: Batch): Promise<unknown>
+  removeJobs(tables: OldTables, batch: Batch): Promise<Changed>
   /** With `locks`, the schedules that can move do not fire until the transaction ends. */
   readSchedules(tables: OldTables, locks: boolean): Promise<readonly OldSchedule[]>
 }
+
+/** The jobs that were not removed, because they have changed since they were read. None, if they were locked. */
+export type Changed = readonly { readonly id: string }[]
 
 export interface SourceOptions {
   /** Names of old queues or tasks. Empty: all. */
@@ -40,7 +48,7 @@ export const BATCH_SIZE = 200
  * A restriction that the old queue applies to a job and Millrace would not, or not with the job's kind. Such a job stays, unless
  * the user ignores it.
  */
-export type Feature = 'order' | 'pause' | 'limits' | 'ends' | 'flags' | 'dead-letters'
+export type Feature = 'order' | 'pause' | 'limits' | 'ends' | 'flags' | 'dead-letters' | 'held'
 
 /** What jobs and schedules have in common. */
 export interface OldWork {
@@ -85,6 +93,8 @@ export interface OldQueueLimits {
 
 export interface OldJob extends OldWork {
   readonly id: string
+  /** Another server may have another job with this id, queue and time. */
+  readonly isIdAmbiguous?: boolean
   readonly createdAt: number
   /** Orders jobs that were created in the same millisecond. */
   readonly sequence?: string | undefined
@@ -93,14 +103,18 @@ export interface OldJob extends OldWork {
 
 export interface OldSchedule extends OldWork {
   readonly name: string
+  /** The importer has made up the name, so a schedule with that name may be another one. */
+  readonly isUnnamed?: boolean
   readonly timing: { readonly cron: string; readonly timezone: string } | { readonly every: number }
   readonly catchUp: CatchUp
   /** The first time for which the old queue will run no job: at an instant, or the first one after it. */
   readonly resumes: { readonly at: number } | { readonly after: number }
   /** Stops it in the old queue, in the transaction that has read it. */
-  remove(): Promise<unknown>
+  remove(): Promise<Changed>
 }
 
 export const RUNNING = 'running now'
+export const IN_USE = 'in use by another session. Import again'
+export const TOO_LARGE = 'the input is larger than --max-payload'
 export const IN_FLOW = 'part of a flow, which the old workers must finish'
 export const PAUSED = 'the queue is paused'

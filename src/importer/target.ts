@@ -11,12 +11,14 @@ import { createQueueSettings } from '../queues/queue-settings.ts'
 import { createOldTables } from './old-tables.ts'
 import type { OldTables } from './old-tables.ts'
 
-/** The database that has both the old tables and Millrace's. */
+/** The database that has Millrace's tables, and the old ones if there are any. */
 export interface Target {
   readonly clock: Clock
   readonly isDryRun: boolean
   /** The defaults of queues, as they were at the start. */
   readonly queues: KnownDefaults
+  /** Not for use during a transaction: an embedded database has only one connection. */
+  readonly runner: Runner
   /** In a dry run the transaction is read only. */
   transaction<T>(work: (transaction: ImportTransaction) => Promise<T>): Promise<T>
   /** Counts committed jobs in the statistics. */
@@ -33,6 +35,7 @@ export interface TargetOptions {
   readonly database: string
   readonly schema: string | undefined
   readonly prefix: string | undefined
+  /** For Redis, the prefix of the keys. */
   readonly fromSchema: string
   readonly isDryRun: boolean
 }
@@ -68,6 +71,7 @@ export async function withTarget<T>(
     return await work({
       clock,
       isDryRun,
+      runner: lane,
       queues: { defaultsOf: settings.defaultsOf, fresh: () => undefined },
       transaction: (callback) =>
         session.transaction(async (tx) => {

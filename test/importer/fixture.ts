@@ -22,6 +22,7 @@ const KINDS = `
 import { defineJob, defineOutbox, typed } from 'millrace'
 import { z } from 'zod'
 export const mail = defineJob('mail', { input: z.object({ n: z.number() }), queue: 'post' })
+export const brief = defineJob('brief', { input: typed(), keep: { completed: 0 } })
 export const sweep = defineJob('sweep')
 export const strict = defineJob('strict', { input: z.strictObject({ n: z.number() }) })
 export const ledger = defineOutbox('ledger', { message: typed() })

@@ -19,11 +19,34 @@ test.each([
   ['pg-boss --timezone UTC', 'it is for bullmq'],
   ['pg-boss ./absent.js', 'no such file'],
   ['bullmq --timezone Berlin', 'Europe/Berlin'],
+  ['pg-boss --redis redis://127.0.0.1:1', 'it is for bullmq'],
+  ['bullmq --from-prefix shop', 'Pass --redis too'],
+  ['bullmq --redis redis://127.0.0.1:1 --from-schema shop', 'use --from-prefix'],
+  ['bullmq --redis=', 'expected a URL'],
+  ['bullmq --redis redis://127.0.0.1:1', 'npm install bullmq'],
   ['graphile-worker --crontab ./absent', 'cannot be read'],
 ])('import %s is rejected before it connects', async (args, message) => {
   const url = databaseUrl(await postgresUrl(), 'absent')
   const { code, err } = await millrace(['import', ...args.split(' '), '-d', url])
   expect([code, err]).toEqual([2, expect.stringContaining(message)])
+})
+
+test.each([
+  'bullmq --redis redis://:hunter2@127.0.0.1:1',
+  'bullmq --redis redis://127.0.0.1:1?password=hunter2',
+  'bullmq --redis redis://:hunter2',
+  'bullmq --redis hunter2@127.0.0.1:1',
+  'bullmq --redis redis://ada:1/hunter2@127.0.0.1:1',
+  'bullmq --redis redis://ada:1#hunter2@127.0.0.1:1',
+  'bullmq --redis redis://ada:1?hunter2@127.0.0.1:1',
+  'bullmq --redis-url=redis://:hunter2@127.0.0.1:1',
+  'bullmq redis://:hunter2@127.0.0.1:1 --json',
+  'redis://:hunter2@127.0.0.1:1 --json',
+  'pg-boss --redis redis://:hunter2@127.0.0.1:1',
+])('the error about import %s has no password', async (args) => {
+  const url = databaseUrl(await postgresUrl(), 'absent')
+  const { code, err } = await millrace(['import', ...args.split(' '), '-d', url])
+  expect([code, err]).toEqual([2, expect.not.stringContaining('hunter2')])
 })
 
 test('a module must export kinds, and each name once', () => {

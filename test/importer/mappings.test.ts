@@ -154,7 +154,7 @@ test.each<readonly [string, string, object]>([
   async (line, last, plan) => {
     const plans = parseCrontab(line).map((item) =>
       planSchedule(
-        { ...graphile.scheduleOf(item, today(last), now), remove: () => Promise.resolve() },
+        { ...graphile.scheduleOf(item, today(last), now), remove: () => Promise.resolve([]) },
         rules,
       ),
     )

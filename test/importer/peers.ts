@@ -10,13 +10,14 @@ export interface Peers extends AsyncDisposable {
 }
 
 /**
- * Installs the other queues by the lock file of the bench, into a folder of this test file's own.
+ * Installs the other queues by the lock file of the bench or of `from`, into a folder of this test file's own.
  * To try other releases, install them in a folder and set MILLRACE_TEST_PEERS to it.
  */
-export async function installPeers(): Promise<Peers> {
+export async function installPeers(from = '../../bench/peers'): Promise<Peers> {
+  const read = (name: string) => readFile(new URL(`${from}/${name}`, import.meta.url), 'utf8')
   const own = await moduleFolder({
-    'package.json': await benchFile('package.json'),
-    'package-lock.json': await benchFile('package-lock.json'),
+    'package.json': await read('package.json'),
+    'package-lock.json': await read('package-lock.json'),
   })
   const override = process.env['MILLRACE_TEST_PEERS']
   const folder = override ?? own.path('.')
@@ -25,8 +26,4 @@ export async function installPeers(): Promise<Peers> {
     await promisify(execFile)('npm', args, { cwd: folder })
   }
   return { ...own, folder, load: createRequire(`${folder}/`) }
-}
-
-function benchFile(name: string): Promise<string> {
-  return readFile(new URL(`../../bench/peers/${name}`, import.meta.url), 'utf8')
 }

@@ -6,15 +6,20 @@ import { runCommand } from '../run-command.ts'
 import { collectValues } from '../input/values.ts'
 
 export function addImportCommand(program: Command): void {
-  program
+  const importCommand = program
     .command('import')
-    .description('move the waiting jobs and the schedules of another queue in the same database')
+    .description('move the waiting jobs and the schedules of another queue to Millrace')
     .addArgument(
       new Argument('<source>', 'the old queue').choices(['pg-boss', 'graphile-worker', 'bullmq']),
     )
     .argument('[module]', 'a module that exports your kinds and outboxes: ./jobs.js')
     .option('--dry-run', 'only report what would move and what cannot')
     .option('--from-schema <name>', 'the schema of the old tables (default: that of the source)')
+    .option(
+      '--redis <url>',
+      'bullmq: the Redis that has the queues (default: tables in the database)',
+    )
+    .option('--from-prefix <text>', 'with --redis: the prefix of the old queues (default: bull)')
     .option('--only <name>', 'only this old queue or task; repeat for more', collectValues)
     .option('--kind <old=new>', 'the kind for an old queue or task; repeat for more', collectValues)
     .option(
@@ -24,7 +29,7 @@ export function addImportCommand(program: Command): void {
     )
     .option(
       '--ignore <feature>',
-      'move jobs even if they lose this feature: order, pause, limits, ends, flags, dead-letters',
+      'move jobs even if they lose this feature: order, pause, limits, ends, flags, dead-letters, held',
       collectValues,
     )
     .option('--no-schedules', 'move only jobs')
@@ -39,6 +44,14 @@ export function addImportCommand(program: Command): void {
         return runImport(request, output)
       }),
     )
+  hideRedisUrls(importCommand)
+}
+
+// Commander quotes an unknown option or a wrong argument, which may be a URL with a password.
+function hideRedisUrls(command: Command): void {
+  const fail = command.error.bind(command)
+  command.error = (message, options) =>
+    fail(message.replace(/(rediss?:\/\/).*'/is, "$1***'"), options)
 }
 
 type Arguments = readonly [

@@ -15,6 +15,8 @@ export interface ImportFlags {
   readonly module: string | undefined
   readonly dryRun?: boolean
   readonly fromSchema?: string
+  readonly redis?: string
+  readonly fromPrefix?: string
   readonly only?: readonly string[]
   readonly kind?: readonly string[]
   readonly priority?: readonly string[]
@@ -25,8 +27,9 @@ export interface ImportFlags {
   readonly maxPayload: string
 }
 
-/** Every command loads this file, so it leaves the crontab and the module's exports to the importer. */
-export interface ImportRequest extends Omit<ImportOptions, 'crontab' | 'kinds'> {
+/** Every command loads this file, so it leaves the crontab, the URL of Redis and the module's exports to the importer. */
+export interface ImportRequest extends Omit<ImportOptions, 'crontab' | 'kinds' | 'redis'> {
+  readonly redis: string | undefined
   readonly crontab: string
   readonly module: { readonly path: string; readonly exported: object } | undefined
 }
@@ -40,12 +43,17 @@ export async function importOptions(flags: ImportFlags, config: Config): Promise
   if (timezone !== undefined && source !== 'bullmq') {
     throw new InvalidOptionError('--timezone', timezone, 'it is for bullmq. Leave it out.')
   }
+  checkRedisFlags(flags)
   return {
     source,
+    redis: flags.redis,
     database: requireExistingDatabase(config),
     schema: config.schema,
     prefix: config.prefix,
-    fromSchema: flags.fromSchema ?? DEFAULT_SCHEMAS[source],
+    fromSchema:
+      flags.redis === undefined
+        ? (flags.fromSchema ?? DEFAULT_SCHEMAS[source])
+        : (flags.fromPrefix ?? 'bull'),
     isDryRun: flags.dryRun === true,
     movesSchedules: flags.schedules,
     only: flags.only ?? [],
@@ -62,12 +70,40 @@ export async function importOptions(flags: ImportFlags, config: Config): Promise
   }
 }
 
+// A URL is not shown, because it may have a password.
+function checkRedisFlags({ source, module, redis, fromSchema, fromPrefix }: ImportFlags): void {
+  if (module !== undefined && /^rediss?:/i.test(module))
+    throw new InvalidOptionError('module', '***', 'it is a URL of Redis. Write --redis before it.')
+  if (redis !== undefined && source !== 'bullmq')
+    throw new InvalidOptionError('--redis', '***', 'it is for bullmq. Leave it out.')
+  if (redis !== undefined && fromSchema !== undefined)
+    throw new InvalidOptionError(
+      '--from-schema',
+      fromSchema,
+      "Redis has no schemas. For BullMQ's option prefix, use --from-prefix.",
+    )
+  if (redis === undefined && fromPrefix !== undefined)
+    throw new InvalidOptionError(
+      '--from-prefix',
+      fromPrefix,
+      'it is for BullMQ on Redis. Pass --redis too.',
+    )
+}
+
 const DEFAULT_SCHEMAS = {
   'pg-boss': 'pgboss',
   'graphile-worker': 'graphile_worker',
   bullmq: 'bullmq',
 }
-const FEATURES: readonly Feature[] = ['order', 'pause', 'limits', 'ends', 'flags', 'dead-letters']
+const FEATURES: readonly Feature[] = [
+  'order',
+  'pause',
+  'limits',
+  'ends',
+  'flags',
+  'dead-letters',
+  'held',
+]
 
 function parseFeature(text: string): Feature {
   const feature = FEATURES.find((each) => each === text.trim())

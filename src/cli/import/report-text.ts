@@ -2,11 +2,12 @@ import type { ImportReport, JobsReport, ScheduleReport } from '../../importer/re
 import { printable } from '../output/output.ts'
 
 export function reportText(report: ImportReport): string {
-  const { source, fromSchema, dryRun, moved, left, jobs, schedules, warnings } = report
+  const { source, fromSchema, redis, dryRun, moved, left, jobs, schedules, warnings } = report
   const verb = dryRun ? 'would move' : 'moved'
   const staying = schedules.filter(({ outcome }) => outcome === 'stays').length
+  const origin = redis === undefined ? `schema ${fromSchema}` : `${redis}, prefix ${fromSchema}`
   const paragraphs = [
-    [`${source}, schema ${fromSchema}${dryRun ? '. Dry run: nothing was changed.' : ''}`],
+    [`${source}, ${origin}${dryRun ? '. Dry run: nothing was changed.' : ''}`],
     jobs.flatMap((group) => jobLines(group, verb)),
     schedules.flatMap((schedule) => scheduleLines(schedule, verb)),
     [

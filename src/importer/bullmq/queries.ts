@@ -72,7 +72,7 @@ where (select true from ${ITS_KEY}) is null
 export interface JobRow {
   readonly queue: string
   readonly id: string
-  readonly seq: string
+  readonly seq: string | undefined
   readonly name: string
   readonly state: string
   readonly payload: string

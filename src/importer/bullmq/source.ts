@@ -11,11 +11,7 @@ export async function openBullmq(
   const needed = ['job', 'scheduler', 'meta', 'dedup']
   const names = await tableNames(first, needed)
   if (!needed.every((name) => names.has(name))) {
-    throw missingTablesError(
-      first,
-      'BullMQ',
-      ' For Redis, use the script in docs/guide/from-bullmq.md.',
-    )
+    throw missingTablesError(first, 'BullMQ', ' For Redis, pass --redis redis://host:6379')
   }
   const queues = new Map((await first.query(queries.readQueues)).map((row) => [row.queue, row]))
 

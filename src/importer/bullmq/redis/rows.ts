@@ -1,0 +1,38 @@
+import type { JobRow } from '../queries.ts'
+import type { StoredJob } from './read-scripts.ts'
+
+/** Whether the job moves or stays with its scheduler. */
+export function isNextJob({ next_run, has_started }: StoredJob): boolean {
+  return next_run !== undefined && !has_started
+}
+
+/** The score of a delayed job is its due time, followed by 12 bits that order jobs. */
+export function dueTimeOf({ state, score }: StoredJob): number | null {
+  return state === 'delayed' ? Math.floor(Number(score) / 4_096) : null
+}
+
+/** The row that BullMQ would have for the job in PostgreSQL. */
+export function jobRowOf(queue: string, job: StoredJob): JobRow {
+  const { id, name, state, opts = '{}', is_failing, has_successor } = job
+  const { attempts = 1 }: { attempts?: number } = JSON.parse(opts)
+  return {
+    queue,
+    id,
+    // BullMQ numbers the jobs that have no `jobId`.
+    seq: /^\d+$/.test(id) ? id : undefined,
+    name,
+    state,
+    payload: job.data ?? '',
+    opts,
+    priority: Number(job.priority ?? 0),
+    max_attempts: attempts,
+    attempts_made: Number(job.attempts_made ?? 0),
+    added_at: Number(job.timestamp ?? 0),
+    process_at: dueTimeOf(job),
+    dedup_id: job.dedup_id ?? null,
+    is_scheduled: job.scheduler !== undefined,
+    is_failing,
+    is_in_flow: job.is_in_flow || state === 'waiting-children',
+    has_successor,
+  }
+}
