@@ -296,6 +296,7 @@ export const EXPECTED_STATEMENTS: Readonly<Record<string, string>> = {
   skip_halted: 'text, text, text, text, text, text → text',
   soonest_schedules:
     'text, boolean, integer → text, text, text, text, text, text, text, text, double precision, integer, boolean, integer, double precision, double precision, text, double precision',
+  start_delays: 'text, text → text, double precision',
   stray_leases:
     'text, text → text, integer, text, integer, text, integer, boolean, double precision, double precision, text',
   stream_ends: 'text → double precision, double precision',

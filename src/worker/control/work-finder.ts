@@ -23,9 +23,12 @@ export function createWorkFinder(options: WorkFinderOptions): () => Promise<Find
   const { setup, context, sources } = options
   const { clock } = context.executor
   const fireRemaining = options.maintenance.fireRemaining()
+  // At once, because a worker with a backlog may be stopped before it is ever quiet. Each check repeats it, and reports errors.
+  const firstFire = fireRemaining().catch(() => undefined)
 
   return async () => {
     const startedAt = clock.elapsed()
+    await firstFire
     const schedule = await fireRemaining()
     for (const part of options.parts) await part.sweep()
     // The clock of a test stands still, so no token would come.
