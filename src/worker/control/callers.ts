@@ -7,7 +7,7 @@ import { isThenable } from '../run/run-values.ts'
 /**
  * Finds out whether a run awaits the current code, so that `pause()` does not wait for its own caller. An
  * `AsyncLocalStorage` around every handler would slow down all promises of the process before Node 24. Instead the worker
- * awaits each handler in a function with a unique name, which an async stack trace shows (docs/adr/0037).
+ * awaits each handler in a function with a unique name, which an async stack trace shows (docs/adr/0038).
  */
 export interface Callers {
   /** The same kind, with its handler and middleware marked. */
