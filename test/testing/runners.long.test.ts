@@ -85,7 +85,7 @@ const COMMANDS = {
     '--reporter=json',
     '--testTimeout=60000',
   ],
-  jest: ['--experimental-vm-modules', join(runners, 'node_modules/jest/bin/jest.js'), '--json'],
+  jest: [join(runners, 'node_modules/jest/bin/jest.js'), '--json'],
   node: ['--test', '--test-reporter=tap'],
 }
 
@@ -106,7 +106,10 @@ test.each([
     const name = `${runner}.test.${extension}`
     app.write(name, extension === 'cjs' ? required : text)
     const env = { SERVER: await databaseOfFile() }
-    const out = run('node', ['--liftoff-only', ...COMMANDS[runner], name], { cwd: app.folder, env })
+    // Jest needs this flag for any ES module.
+    const flags = name === 'jest.test.mjs' ? ['--experimental-vm-modules'] : []
+    const args = ['--liftoff-only', ...flags, ...COMMANDS[runner], name]
+    const out = run('node', args, { cwd: app.folder, env })
     expect(out).toMatch(/"numPassedTests":5,|^# pass 5$/m)
   },
 )

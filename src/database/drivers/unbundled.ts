@@ -1,5 +1,6 @@
 import { join } from 'node:path'
 import { argv, cwd, getBuiltinModule } from 'node:process'
+import { isJestWithoutImport, requireWithoutImport } from './jest-sandbox.ts'
 
 /**
  * Imports a module that reads files beside its own code. A bundle would contain only the code, so
@@ -8,6 +9,8 @@ import { argv, cwd, getBuiltinModule } from 'node:process'
  * with the error of the import.
  */
 export async function importUnbundled<Module>(name: string): Promise<Module> {
+  const sandboxed = isJestWithoutImport() ? requireFromPackage<Module>(name, true) : undefined
+  if (sandboxed !== undefined) return sandboxed
   try {
     return await import(/* @vite-ignore */ name)
   } catch (cause) {
@@ -20,14 +23,15 @@ export async function importUnbundled<Module>(name: string): Promise<Module> {
 // With pnpm and Yarn a package can import only its own dependencies. A bundle belongs to the
 // application, which depends on this package, and this package depends on PGlite. So the module is
 // looked up from here.
-function requireFromPackage<Module>(name: string): Module | undefined {
+function requireFromPackage<Module>(name: string, isSandboxed = false): Module | undefined {
   // Not imported, because many bundles begin with an import of the same name, which the bundler
   // does not notice.
   const { createRequire } = getBuiltinModule('node:module')
   for (const base of [argv[1], join(cwd(), 'package.json')]) {
     if (base === undefined) continue
     try {
-      const found: Module = createRequire(createRequire(base).resolve('millrace'))(name)
+      const load = createRequire(createRequire(base).resolve('millrace'))
+      const found: Module = isSandboxed ? requireWithoutImport(load.resolve(name)) : load(name)
       return found
     } catch {
       // Try the next base path. If there is none, the first error is thrown.
