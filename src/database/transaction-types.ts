@@ -18,6 +18,18 @@ interface ByUnsafe {
   savepoint: Call
 }
 
+/** Transactions of Bun's `SQL`. They have every method of the whole client too. */
+interface OfBun extends ByUnsafe {
+  beginDistributed: Call
+}
+
+/** Of nestjs-cls. `tx` is the transaction of the async context, or else the whole database. */
+export interface TransactionHost<T> {
+  readonly tx: T
+  withTransaction: Call
+  isTransactionActive(): boolean
+}
+
 /** Transactions of query builders and ORMs. */
 type OfLibrary =
   | { execute: Call; rollback: Call; setTransaction: Call } // Drizzle
@@ -39,7 +51,7 @@ type WholeOfLibrary =
 type Whole =
   | { readonly totalCount: number } // pg.Pool
   | { readonly waitReady: unknown } // PGlite
-  | { unsafe: Call; end: Call } // postgres.js
+  | { unsafe: Call; end: Call } // postgres.js, Bun
   | { unsafe: Call; release: Call } // its reserved connections, which may be outside a transaction
   | { createQueryRunner: Call } // the DataSource of TypeORM
   | { getQueryInterface: Call } // Sequelize
@@ -75,10 +87,12 @@ export interface OwnTransaction {
  * inside(pool) // does not compile
  * ```
  */
-export type Tx<T> = T extends Whole
-  ? WantsTransaction
-  : T extends ByQuery | ByUnsafe | OfLibrary
-    ? T
-    : T extends WholeOfLibrary
-      ? WantsTransaction
-      : 'mill.in() does not know this transaction: pass one of pg, postgres.js, PGlite, Drizzle, Knex, Kysely, MikroORM, Prisma, Sequelize, Slonik, TypeORM, or { query(text, values) }.'
+export type Tx<T> = T extends OfBun | TransactionHost<unknown>
+  ? T
+  : T extends Whole
+    ? WantsTransaction
+    : T extends ByQuery | ByUnsafe | OfLibrary
+      ? T
+      : T extends WholeOfLibrary
+        ? WantsTransaction
+        : 'mill.in() does not know this transaction: pass one of pg, postgres.js, Bun, PGlite, Drizzle, Knex, Kysely, MikroORM, Prisma, Sequelize, Slonik, TypeORM, or { query(text, values) }.'

@@ -10,7 +10,7 @@ declare const mill: Mill
 type Refused =
   'mill.in() wants a transaction; this is a pool or a whole database. Use mill.enqueue(), or open a transaction and pass that.'
 type Unknown =
-  'mill.in() does not know this transaction: pass one of pg, postgres.js, PGlite, Drizzle, Knex, Kysely, MikroORM, Prisma, Sequelize, Slonik, TypeORM, or { query(text, values) }.'
+  'mill.in() does not know this transaction: pass one of pg, postgres.js, Bun, PGlite, Drizzle, Knex, Kysely, MikroORM, Prisma, Sequelize, Slonik, TypeORM, or { query(text, values) }.'
 
 interface OfMine {
   query(text: string, values: unknown[]): Promise<unknown[]>

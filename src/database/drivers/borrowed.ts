@@ -3,7 +3,9 @@ import type { Query, Queryable, Row } from '../database.ts'
 import type { Namespace } from '../namespace.ts'
 import { bind, statement } from '../statement.ts'
 import type { Statement } from '../statement.ts'
+import { BUN_TRANSACTION_ENDED, isBunSql } from './bun-sql.ts'
 import { libraryOf } from './libraries/libraries.ts'
+import { isTransactionHost } from './libraries/nestjs-cls.ts'
 import { callMethod, nameOf, property } from './property.ts'
 import { driverSenderOf } from './sender.ts'
 import type { Sender } from './sender.ts'
@@ -13,11 +15,11 @@ import { isWholeDatabase } from './whole-database.ts'
 /**
  * The caller's own transaction, which Millrace uses but does not own. What is written through it is
  * committed or rolled back with the caller's own statements. It is recognised by its shape: a pg
- * client after `begin`, a transaction of postgres.js, PGlite, TypeORM or one of `libraries`, or any
- * object with `query(text, values)` that returns `{ rows }` or an array.
+ * client after `begin`, a transaction of postgres.js, Bun, PGlite, TypeORM or one of `libraries`, or
+ * any object with `query(text, values)` that returns `{ rows }` or an array.
  *
- * Statements are not prepared. Only connections of Millrace have the settings that keep good plans,
- * and nothing should remain on the caller's connection.
+ * Statements are not prepared, unless the library prepares all. Only connections of Millrace have
+ * the settings that keep good plans, and nothing should remain on the caller's connection.
  *
  * Throws InvalidOptionError for a pool, a whole database, a pg client outside of a transaction, and
  * anything unknown. Statements reject after the transaction has ended. If the library does not show
@@ -33,6 +35,10 @@ import { isWholeDatabase } from './whole-database.ts'
  * ```
  */
 export function createBorrowedTransaction(tx: unknown, namespace: Namespace): Queryable {
+  if (isTransactionHost(tx)) {
+    if (tx.isTransactionActive()) return createBorrowedTransaction(tx.tx, namespace)
+    throw new InvalidOptionError('tx', nameOf(tx), NOT_TRANSACTIONAL)
+  }
   if (isWholeDatabase(tx)) throw new InvalidOptionError('tx', nameOf(tx), NOT_A_TRANSACTION)
   const sender = senderOf(tx)
   if (sender === undefined) throw new InvalidOptionError('tx', nameOf(tx), unknownShapeMessage(tx))
@@ -81,12 +87,14 @@ const NOT_A_TRANSACTION =
   'mill.in() wants a transaction; this is a pool or a whole database. Use mill.enqueue(), or open a transaction and pass that.'
 const NO_OPEN_TRANSACTION =
   'mill.in() wants a transaction; none is open on this client. Await client.query("begin") first, or use mill.enqueue().'
+const NOT_TRANSACTIONAL =
+  'mill.in() wants a transaction; none is open in this context. Call it inside @Transactional() or withTransaction(), or use mill.enqueue().'
 
 function unknownShapeMessage(tx: unknown): string {
-  const library = libraryOf(tx)
-  return library === undefined
-    ? 'mill.in() does not know this transaction: pass one of pg, postgres.js, PGlite, Drizzle, Knex, Kysely, MikroORM, Prisma, Sequelize, Slonik, TypeORM, or { query(text, values) }.'
-    : `mill.in() found no supported PostgreSQL connection in this transaction of ${library.name}: pass { query(text, values) } that runs the SQL in it.`
+  const name = isBunSql(tx) ? 'Bun' : libraryOf(tx)?.name
+  return name === undefined
+    ? 'mill.in() does not know this transaction: pass one of pg, postgres.js, Bun, PGlite, Drizzle, Knex, Kysely, MikroORM, Prisma, Sequelize, Slonik, TypeORM, or { query(text, values) }.'
+    : `mill.in() found no supported PostgreSQL connection in this transaction of ${name}: pass { query(text, values) } that runs the SQL in it.`
 }
 
 function senderOf(tx: unknown): Sender | undefined {
@@ -138,7 +146,7 @@ const NO_TRANSACTION = '25P01'
 // The first two codes are those of postgres.js 4, the third is Prisma's. Kysely has only a message.
 function isTransactionEnded(error: unknown): boolean {
   return (
-    ['UNSAFE_TRANSACTION', 'TRANSACTION_ROLLED_BACK', 'P2028'].includes(
+    ['UNSAFE_TRANSACTION', 'TRANSACTION_ROLLED_BACK', 'P2028', BUN_TRANSACTION_ENDED].includes(
       String(property(error, 'code')),
     ) ||
     /^Transaction is already (?:committed|rolled back)/.test(String(property(error, 'message')))

@@ -1,4 +1,6 @@
+import { InvalidOptionError } from '../../errors.ts'
 import type { Engine, Query, Row, Value } from '../database.ts'
+import { isBunSql } from './bun-sql.ts'
 import { requireWritable } from './connection-url.ts'
 import { closeOrDestroy, withTimeout } from './deadline.ts'
 import { type Host, SingleUseSocket } from './single-use-socket.ts'
@@ -18,8 +20,12 @@ export interface PostgresJs {
  * statement on a connection without our settings. `single-use-socket.ts` prevents that.
  */
 export function createPostgresJsEngine(sql: PostgresJs): Engine {
+  if (isBunSql(sql)) throw new InvalidOptionError('database', 'SQL', NOT_POSTGRES_JS)
   return createServerEngine('postgres.js', hostsOf(sql.options))
 }
+
+const NOT_POSTGRES_JS =
+  "Millrace opens its own connections, and cannot read the configuration of Bun's SQL client. Pass its URL, or { env: 'DATABASE_URL' }. Its transactions work with mill.in(tx)."
 
 /** The part of a postgres.js `sql`, or of its transactions, that runs a statement. */
 export interface PostgresJsQueryable {

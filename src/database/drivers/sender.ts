@@ -1,4 +1,5 @@
 import type { Query } from '../database.ts'
+import { isBunSql, isOnPostgres, queryBunSql } from './bun-sql.ts'
 import { type PostgresJsQueryable, queryPostgresJs } from './postgres-js.ts'
 import { callMethod, hasMethod } from './property.ts'
 import { stateOf } from './transaction-state.ts'
@@ -12,8 +13,8 @@ export interface Sender {
 }
 
 /**
- * For postgres.js and any object with `query(text, values)`; otherwise undefined. `hasEnded` is
- * what a library on top of the driver knows.
+ * For postgres.js, Bun and any object with `query(text, values)`; otherwise undefined. `hasEnded`
+ * is what a library on top of the driver knows.
  */
 export function driverSenderOf(tx: unknown, hasEnded?: () => boolean): Sender | undefined {
   const send = sendOf(tx)
@@ -23,6 +24,7 @@ export function driverSenderOf(tx: unknown, hasEnded?: () => boolean): Sender | 
 }
 
 function sendOf(tx: unknown): Sender['send'] | undefined {
+  if (isBunSql(tx)) return isOnPostgres(tx) ? (query) => queryBunSql(tx, query) : undefined
   if (isPostgresJs(tx)) return (query) => queryPostgresJs(tx, query, false)
   if (!hasMethod(tx, 'query')) return undefined
   return ({ text, values }) => callMethod(tx, 'query', text, [...values])

@@ -50,9 +50,9 @@ function connectionState(connection: unknown): TransactionState {
 const lastStatus = new WeakMap<object, unknown>()
 
 /**
- * postgres.js 4 rejects statements after the end of a transaction. postgres.js 3 sends them outside
- * of any transaction. But it reserves a connection until the transaction ends. An empty statement,
- * whose response nothing waits for, shows which connection that is.
+ * postgres.js 4 and Bun reject statements after the end of a transaction. postgres.js 3 sends them
+ * outside of any transaction. But it reserves a connection until the transaction ends. An empty
+ * statement, whose response nothing waits for, shows which connection that is.
  */
 function postgresJsState(tx: unknown): TransactionState {
   if (hasMethod(tx, 'begin')) return () => true

@@ -30,7 +30,7 @@ export function translateError(error: unknown, context: ErrorContext): DatabaseE
   return new DatabaseError(
     `${subject(context)} failed: ${messageOf(origin)}. See the cause.`,
     { sqlstate: null, statement: context.statement, retryable: false, outcomeUnknown: false },
-    { cause: error },
+    { cause: withHiddenValues(error) },
   )
 }
 
@@ -49,7 +49,7 @@ export function disconnectedError(error: unknown, context: ErrorContext): Databa
       outcomeUnknown: context.mayHaveApplied,
       unsent: context.isUnsent,
     },
-    { cause: error },
+    { cause: withHiddenValues(error) },
   )
 }
 
@@ -93,7 +93,8 @@ const NO_CONNECTION =
  * Hides properties that may contain the caller's data. The `detail` of a failed CHECK is the whole
  * row with its payload.
  */
-function withHiddenValues(error: object): object {
+function withHiddenValues(error: unknown): unknown {
+  if (!isObject(error)) return error
   for (const key of SENSITIVE_PROPERTIES) {
     const found = Object.getOwnPropertyDescriptor(error, key)
     if (found?.enumerable === true && found.configurable === true) {
@@ -136,8 +137,11 @@ function originOf(error: unknown): object {
 }
 
 function sqlstateOf(error: object): string | null {
-  const code: unknown = Reflect.get(error, 'code')
-  return typeof code === 'string' && SQLSTATE.test(code) ? code : null
+  // Bun has a code of its own in `code`, and the server's in `errno`.
+  const codes: unknown[] = [Reflect.get(error, 'code'), Reflect.get(error, 'errno')]
+  return (
+    codes.find((code): code is string => typeof code === 'string' && SQLSTATE.test(code)) ?? null
+  )
 }
 
 // Classes of codes begin with a digit or are one of these four. EPIPE also has five characters.
@@ -170,11 +174,15 @@ const DISCONNECTS: ReadonlySet<string> = new Set([
   'CONNECTION_CLOSED',
   'CONNECTION_DESTROYED',
   'CONNECTION_ENDED',
+  // of Bun
+  'ERR_POSTGRES_CONNECTION_CLOSED',
+  'ERR_POSTGRES_IDLE_TIMEOUT',
+  'ERR_POSTGRES_LIFETIME_TIMEOUT',
 ])
 
-// node-postgres has no codes for these errors.
+// node-postgres has no codes for these errors. Knex puts the statement before the message.
 const MENTIONS_DISCONNECT =
-  /^(?:Connection terminated|timeout expired$|timeout exceeded when trying to connect|Client (?:has encountered a connection error|was closed) and is not queryable)/
+  /^(?:millrace \w+ - )?(?:Connection terminated|timeout expired$|timeout exceeded when trying to connect|Client (?:has encountered a connection error|was closed) and is not queryable)/
 
 // If a host has several addresses, the error is an AggregateError without a message of its own.
 function messageOf(error: unknown): string {

@@ -1,20 +1,26 @@
 import { libraryOf } from '../../database/drivers/libraries/libraries.ts'
+import { isTransactionHost } from '../../database/drivers/libraries/nestjs-cls.ts'
 import { inPoolTransaction, isPgPool } from '../../database/drivers/pool-transaction.ts'
 import { callMethod, hasMethod, nameOf, property } from '../../database/drivers/property.ts'
+import type { TransactionHost } from '../../database/transaction-types.ts'
 import { InvalidOptionError } from '../../errors.ts'
 
 /**
  * An object of your library that opens transactions, for `run.transaction(db, fn)`: such as a
- * pg pool, a postgres.js `sql`, or the database object of a query builder or ORM.
+ * pg pool, the `sql` of postgres.js or Bun, the database object of a query builder or ORM, or the
+ * `TransactionHost` of nestjs-cls.
  */
 export type TransactionSource =
   | { transaction(...values: never[]): unknown }
   | { begin(...values: never[]): unknown }
   | { $transaction(...values: never[]): unknown }
   | { readonly totalCount: number; connect(...values: never[]): unknown }
+  | TransactionHost<unknown>
 
 /** The type of the transaction that `Db` opens. */
-export type TransactionOf<Db> = Db extends { getTransactionContext: unknown }
+export type TransactionOf<Db> = Db extends TransactionHost<infer T> ? T : OfDatabase<Db>
+
+type OfDatabase<Db> = Db extends { getTransactionContext: unknown }
   ? Db // MikroORM
   : Db extends { bindKnex: unknown }
     ? AfterOptions<Db> // Objection
@@ -57,6 +63,10 @@ export async function openOn(
   db: unknown,
   work: (tx: unknown) => Promise<unknown>,
 ): Promise<unknown> {
+  if (isTransactionHost(db)) {
+    if (db.isTransactionActive()) throw invalidDbError(db, ALREADY_TRANSACTIONAL)
+    return callMethod(db, 'withTransaction', () => work(db.tx))
+  }
   const library = libraryOf(db)
   if (library?.isTransaction(db) ?? isInside(db)) throw invalidDbError(db, ALREADY_IN_TRANSACTION)
   if (library?.open !== undefined) return library.open(db, work)
@@ -76,6 +86,8 @@ const UNKNOWN_SOURCE =
   'pass an object that opens transactions, such as a pg pool, a postgres.js sql, or the database object of your ORM. Without db, the transaction is on a connection of Millrace.'
 const ALREADY_IN_TRANSACTION =
   'this is a transaction already, but the run must be settled by the one that commits. Pass the database itself.'
+const ALREADY_TRANSACTIONAL =
+  'it is in a transaction already, but the run must be settled by the one that commits. Remove @Transactional() or withTransaction() from around run.transaction.'
 
 function invalidDbError(db: unknown, rule: string): InvalidOptionError {
   // Only the name: the options of a pool include its password.

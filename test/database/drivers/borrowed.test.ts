@@ -181,7 +181,7 @@ describe.each(libraries)('$name', ({ transaction, ids, remembersErrors }) => {
 
 describe('anything but a transaction is rejected', () => {
   const whole = /wants a transaction; this is a pool or a whole database/
-  const unknown = /does not know this transaction: pass one of pg, postgres\.js, PGlite/
+  const unknown = /does not know this transaction: pass one of pg, postgres\.js, Bun, PGlite/
 
   test('a pool, a whole database, a reserved connection', async () => {
     const reserved = await sql.reserve()

@@ -1,8 +1,10 @@
 import { execFile } from 'node:child_process'
-import { cpSync, existsSync, readdirSync } from 'node:fs'
+import { cpSync, existsSync, readdirSync, symlinkSync } from 'node:fs'
 import { basename, join } from 'node:path'
 import { fileURLToPath } from 'node:url'
-import { afterAll, beforeAll, expect, test } from 'vitest'
+import { afterAll, beforeAll, describe, expect, test, type TestContext } from 'vitest'
+import { defineJob, open } from '../../../src/index.ts'
+import { snippet } from '../../recipes/snippet.ts'
 import { application, installed } from '../../support/application.ts'
 import { freshDatabase } from '../../support/database.ts'
 import { runSql } from '../../support/sql.ts'
@@ -13,6 +15,7 @@ const source = fileURLToPath(new URL('../../libraries', import.meta.url))
 const app = application('flat', ['@types/node'])
 const folder = join(app.folder, 'libraries')
 const node24 = join(folder, 'node_modules', 'node-24', 'bin', 'node')
+const bun = join(folder, 'node_modules', '@oven', 'bun-linux-x64', 'bin', 'bun')
 
 /** Resolves with the output, or rejects with it. */
 function run(
@@ -29,14 +32,33 @@ function run(
   })
 }
 
+// Prisma would check for updates, and download native engines that these tests do not use.
+const PRISMA_ENV = {
+  CHECKPOINT_DISABLE: '1',
+  PRISMA_SCHEMA_ENGINE_BINARY: process.execPath,
+  PRISMA_QUERY_ENGINE_LIBRARY: join(folder, 'schema.prisma'),
+}
+
+function generatePrismaClient(project: string): Promise<string> {
+  const program = join(project, 'node_modules/prisma/build/index.js')
+  const args = [program, 'generate', '--schema', join(project, 'schema.prisma')]
+  return run(process.execPath, args, PRISMA_ENV)
+}
+
+// The generated loader imports the engine in a way that only edge runtimes support.
+const ENGINE_LOADER = `
+import { readFileSync } from 'node:fs'
+const bytes = readFileSync(new URL('query_engine_bg.wasm', import.meta.url))
+export default { default: new WebAssembly.Module(bytes) }`
+
 beforeAll(async () => {
   cpSync(source, folder, { recursive: true, filter: (path) => basename(path) !== 'node_modules' })
   await run('npm', ['ci', '--ignore-scripts', '--prefer-offline', '--no-audit', '--no-fund'])
-  await run(process.execPath, ['node_modules/prisma/build/index.js', 'generate'], {
-    // Prisma would check for updates, and download an engine that `generate` does not use.
-    CHECKPOINT_DISABLE: '1',
-    PRISMA_SCHEMA_ENGINE_BINARY: process.execPath,
-  })
+  await generatePrismaClient('.')
+  for (const project of ['prisma-5', 'prisma-6']) {
+    await generatePrismaClient(project)
+    app.write(join('libraries', project, 'build', 'wasm-worker-loader.mjs'), ENGINE_LOADER)
+  }
 }, 600_000)
 afterAll(() => app[Symbol.dispose]())
 
@@ -48,15 +70,71 @@ test.for(readdirSync(join(source, 'cases')))(
   'transactions of %s pass every check',
   async (file, { skip }) => {
     const hasNode24 = existsSync(node24)
-    skip(!hasNode24 && Number.parseInt(process.versions.node) < 24, 'this needs Node 24')
+    const isBun = file === 'bun.ts'
+    if (isBun) skip(!existsSync(bun), 'Bun is installed on Linux x64 only')
+    else skip(!hasNode24 && Number.parseInt(process.versions.node) < 24, 'this needs Node 24')
     await using database = await freshDatabase()
     const { url, name } = database
     await runSql(
       url,
       `alter database ${name} set default_transaction_isolation = 'repeatable read'`,
     )
-    const args = ['--liftoff-only', '--test-reporter=spec', join('cases', file)]
-    const output = await run(hasNode24 ? node24 : process.execPath, args, { DATABASE_URL: url })
-    expect(output).toContain('✔ a commit writes the job with the data')
+    const path = join('cases', file)
+    const env = { DATABASE_URL: url }
+    const output = isBun
+      ? await run(bun, [path], env)
+      : await run(hasNode24 ? node24 : process.execPath, ['--liftoff-only', path], env)
+    expect(output).toMatch(/^✔ .+: consume commits data and its offset together$/m)
   },
 )
+
+describe('prisma migrate reset', () => {
+  const recipe = snippet('orm-migrations.md', 'migrate reset')
+    .replace('--stdin', '$& --schema schema.prisma')
+    .split('\n')
+  const [drop = '', , reset = ''] = recipe
+  const project = join(folder, 'prisma-6')
+  beforeAll(() => {
+    symlinkSync(join(app.millrace, 'dist/cli/main.js'), join(project, 'node_modules/.bin/millrace'))
+  })
+
+  test('by itself it leaves the jobs', async (context) => {
+    expect(await jobsAfter([reset], context)).toBe(1)
+  })
+
+  test('the commands of the guide leave empty tables', async (context) => {
+    expect(await jobsAfter(recipe, context)).toBe(0)
+  })
+
+  test('with exported migrations it fails, unless the schema is dropped first', async (context) => {
+    await run('sh', ['-ec', EXPORT_TO_PRISMA])
+    expect(await jobsAfter([drop, reset], context)).toBe(0)
+    await expect(jobsAfter([reset], context)).rejects.toThrow('already exists')
+  })
+})
+
+/** Runs commands on a database with one job, and returns the number of jobs afterwards. */
+async function jobsAfter(commands: readonly string[], { skip }: TestContext): Promise<number> {
+  await using database = await freshDatabase()
+  const before = await open(database.url, { migrate: 'auto', logger: false })
+  await before.enqueue(defineJob('ship'))
+  await before.close()
+  const env = { ...PRISMA_ENV, PRISMA_MIGRATE_SKIP_GENERATE: '1', DATABASE_URL: database.url }
+  await run('sh', ['-ec', ['cd prisma-6', ...commands].join('\n')], env).catch((error: Error) => {
+    skip(error.message.includes('detected that it was invoked by'), 'Prisma refuses AI agents')
+    throw error
+  })
+  expect(await runSql(database.url, 'select * from orders')).toEqual([])
+  await using after = await open(database.url, { logger: false })
+  return (await after.jobs.count()).value
+}
+
+// Prisma wants a folder for each migration.
+const EXPORT_TO_PRISMA = `
+cd prisma-6
+node_modules/.bin/millrace migrate export --to exported
+for file in exported/*.sql; do
+  folder=migrations/2_$(basename "$file" .sql)
+  mkdir "$folder"
+  mv "$file" "$folder/migration.sql"
+done`

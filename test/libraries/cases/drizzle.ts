@@ -3,6 +3,7 @@ import { drizzle as onPg } from 'drizzle-orm/node-postgres'
 import { integer, pgTable } from 'drizzle-orm/pg-core'
 import { drizzle as onPglite } from 'drizzle-orm/pglite'
 import { drizzle as onPostgresJs } from 'drizzle-orm/postgres-js'
+import { drizzle as drizzle1 } from 'drizzle-orm-1/node-postgres'
 import { url } from '../checks/fixture.ts'
 import { checkLibrary } from '../checks/check-library.ts'
 
@@ -17,6 +18,17 @@ await checkLibrary('Drizzle on pg', pg, {
   // @ts-expect-error not a transaction
   whole: (mill) => mill.in(pg),
   close: () => pg.$client.end(),
+})
+
+const one = drizzle1(url)
+await checkLibrary('Drizzle 1 on pg', one, {
+  transact: (work) => one.transaction(work),
+  nest: (tx, work) => tx.transaction(work),
+  insert: (tx, id) => tx.execute(`insert into orders values (${id})`),
+  inside: (mill, tx) => mill.in(tx),
+  // @ts-expect-error not a transaction
+  whole: (mill) => mill.in(one),
+  close: () => one.$client.end(),
 })
 
 const js = onPostgresJs(url)

@@ -1,4 +1,4 @@
-import { test } from 'node:test'
+import { inspect } from 'node:util'
 import type { TransactionOf, TransactionSource } from 'millrace'
 import { createFixture } from './fixture.ts'
 import { enqueueChecks } from './enqueue-checks.ts'
@@ -8,20 +8,24 @@ import type { Subject } from './subject.ts'
 /** With `any` as the type of a transaction, everything would compile. */
 type TypedSubject<Tx> = Subject<Tx> & (0 extends 1 & Tx ? never : unknown)
 
-/** Runs the checks that every library must pass. */
-export function checkLibrary<Db extends TransactionSource>(
+/** Runs the checks that every library must pass. It uses no test runner, because Bun runs it too. */
+export async function checkLibrary<Db extends TransactionSource>(
   name: string,
   db: Db,
   subject: NoInfer<TypedSubject<TransactionOf<Db>>>,
 ): Promise<void> {
-  return test(name, async (context) => {
-    const fixture = await createFixture(subject.embedded)
-    const checks = { ...enqueueChecks(fixture, subject), ...runChecks(fixture, db, subject) }
-    for (const [title, check] of Object.entries(checks)) {
-      await context.test(title, { timeout: 120_000 }, check)
-      await fixture.reset()
+  const fixture = await createFixture(subject.embedded)
+  const checks = { ...enqueueChecks(fixture, subject), ...runChecks(fixture, db, subject) }
+  for (const [title, check] of Object.entries(checks)) {
+    try {
+      await check()
+      process.stdout.write(`✔ ${name}: ${title}\n`)
+    } catch (error) {
+      process.stdout.write(`✖ ${name}: ${title}\n${inspect(error)}\n`)
+      process.exitCode = 1
     }
-    await fixture.close()
-    await subject.close()
-  })
+    await fixture.reset()
+  }
+  await fixture.close()
+  await subject.close()
 }

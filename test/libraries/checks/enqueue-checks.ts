@@ -22,6 +22,26 @@ const KEYED = [
 ] as const
 const hooks = defineOutbox('hooks', { message: input })
 const undo = new Error('the card was refused')
+// Libraries have error classes or messages of their own for these.
+const SERVER_ERRORS = [
+  ['40001', true],
+  ['40P01', true],
+  ['53300', true],
+  ['55P03', true],
+  ['57014', true],
+  ['57P01', true],
+  ['22001', false],
+  ['22P02', false],
+  ['23502', false],
+  ['23503', false],
+  ['23505', false],
+  ['42501', false],
+  ['42601', false],
+  ['42P01', false],
+] as const
+
+/** Bun has the SQLSTATE in `errno`. */
+const codeOf = (error: unknown): unknown => Object(error).errno ?? Object(error).code
 
 export function enqueueChecks<Tx>(
   { mill, counts }: Fixture,
@@ -37,6 +57,18 @@ export function enqueueChecks<Tx>(
   async function orderAndUndo(tx: Tx): Promise<void> {
     await order(tx)
     throw undo
+  }
+  async function errorOfEnqueue(queue: string): Promise<DatabaseError> {
+    let error: unknown
+    const ended = produce((producer) =>
+      producer.enqueue(ship, 'top secret', { queue }).catch((thrown: unknown) => {
+        error = thrown
+        throw thrown
+      }),
+    )
+    await assert.rejects(ended)
+    assert.ok(error instanceof DatabaseError, inspect(error))
+    return error
   }
 
   return {
@@ -78,13 +110,20 @@ export function enqueueChecks<Tx>(
     },
 
     async 'an error has its SQLSTATE and cause, and does not show the input'() {
-      const error = await produce((producer) =>
-        producer.enqueue(ship, 'top secret', { queue: 'refused' }),
-      ).catch((thrown: unknown) => thrown)
-      assert.ok(error instanceof DatabaseError, inspect(error))
+      const error = await errorOfEnqueue('refused')
       assert.equal(error.sqlstate, '23514')
-      assert.equal(Object(error.cause).code, '23514')
+      assert.equal(codeOf(error.cause), '23514')
       assert.doesNotMatch(inspect(error, { depth: 10 }), /top secret/)
+    },
+
+    async 'every kind of error of the server says whether to retry, and hides the row'() {
+      const seen = []
+      for (const [code] of SERVER_ERRORS) {
+        const error = await errorOfEnqueue(`raise-${code}`)
+        assert.doesNotMatch(inspect(error, { depth: 10 }), /top secret/)
+        seen.push([error.sqlstate, error.retryable])
+      }
+      assert.deepEqual(seen, SERVER_ERRORS)
     },
 
     async 'a rejected enqueueMany is undone as a whole'() {

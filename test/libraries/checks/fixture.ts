@@ -33,6 +33,15 @@ export async function createFixture(embedded: PGlite | undefined): Promise<Fixtu
     (await (embedded?.query(text) ?? pool.query(text))).rows
   await sql('create table orders (id int primary key deferrable initially deferred)')
   await sql(`alter table "${SCHEMA}".jobs add check (queue <> 'refused')`)
+  // A job in the queue `raise-<SQLSTATE>` fails as a statement does: with its row in the detail.
+  await sql(`
+    create function "${SCHEMA}".fail() returns trigger language plpgsql as $body$
+    begin
+      raise 'it failed' using errcode = right(new.queue, 5), detail = format('Key (job)=%s', new);
+    end $body$`)
+  await sql(`
+    create trigger fail before insert on "${SCHEMA}".jobs
+    for each row when (new.queue like 'raise-%') execute function "${SCHEMA}".fail()`)
   return {
     mill,
     sql,

@@ -21,12 +21,32 @@ export const prisma: Library = {
 
 /** Prisma drops the driver's error, and keeps the SQLSTATE and the message in its own. */
 function asDriverError(error: unknown): unknown {
-  const details = property(property(property(error, 'meta'), 'driverAdapterError'), 'cause')
-  const code = textProperty(details, 'originalCode')
+  const meta = property(error, 'meta')
+  const details = property(property(meta, 'driverAdapterError'), 'cause')
+  const code = textProperty(details, 'originalCode') ?? textProperty(meta, 'code')
   if (code === undefined) return error
   // It may hold a whole row with its payload, which must stay out of logs.
   Reflect.defineProperty(Object(error), 'meta', { enumerable: false })
-  return Object.assign(new Error(textProperty(details, 'originalMessage'), { cause: error }), {
-    code,
-  })
+  const message = textProperty(details, 'originalMessage') ?? removeDetail(error, code)
+  return Object.assign(new Error(message, { cause: error }), { code })
+}
+
+/**
+ * The Rust engine of Prisma 5 and 6 writes the server's `detail`, which may be a whole row, into the
+ * message. Removes it from the error, and returns the server's message.
+ */
+function removeDetail(error: unknown, code: string): string {
+  const full = textProperty(property(error, 'meta'), 'message')
+  if (full === undefined) return 'no reason given'
+  const message = DETAIL_ONLY[code] ?? full.replace(/^[A-Z]+: |\n(?:DETAIL|HINT): .*/gs, '')
+  for (const name of ['stack', 'message']) {
+    Reflect.set(Object(error), name, textProperty(error, name)?.split(full).join(message))
+  }
+  return message
+}
+
+// For these codes the engine may return the detail instead of the message.
+const DETAIL_ONLY: Readonly<Record<string, string>> = {
+  '23502': 'not null violation',
+  '23505': 'unique violation',
 }

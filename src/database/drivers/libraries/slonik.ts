@@ -1,4 +1,4 @@
-import { callMethod, hasMethod, property } from '../property.ts'
+import { callMethod, hasMethod, nameOf, property } from '../property.ts'
 import type { Library } from './library.ts'
 
 export const slonik: Library = {
@@ -7,12 +7,19 @@ export const slonik: Library = {
   matches: (db) => hasMethod(db, 'maybeOneFirst'),
   isTransaction: (db) => !hasMethod(db, 'end'),
   senderOf: (tx) => ({
-    send: ({ text, values }) =>
-      callMethod(tx, 'query', {
-        type: Symbol.for('SLONIK_TOKEN_QUERY'),
-        sql: text.replaceAll(/\$(\d+)/g, '$$slonik_$1'),
-        values,
-      }),
+    async send({ text, values }) {
+      try {
+        return await callMethod(tx, 'query', {
+          type: Symbol.for('SLONIK_TOKEN_QUERY'),
+          sql: text.replaceAll(/\$(\d+)/g, '$$slonik_$1'),
+          values,
+        })
+      } catch (error) {
+        // Slonik keeps the driver's error as the cause, except for this SQLSTATE.
+        if (nameOf(error) === 'InvalidInputError') Object.assign(Object(error), { code: '22P02' })
+        throw error
+      }
+    },
     // A plain connection shows no state, nor does a transaction of older versions.
     state() {
       const id = property(tx, 'transactionId')
