@@ -1,5 +1,5 @@
-import assert from 'node:assert/strict'
 import { test } from 'node:test'
+import assert from 'node:assert/strict'
 import { Test } from '@nestjs/testing'
 import { findHandlers, MILL, MILLRACE_OPTIONS } from 'millrace/nestjs'
 import { testMill } from 'millrace/testing'
