@@ -26,6 +26,7 @@ async function redrive(runner: Runner, id: string): Promise<number> {
     plans: '[]',
     is_forced: false,
     discards_signals: false,
+    keeps_time: false,
     by: null,
     why: null,
     hint_until: now,

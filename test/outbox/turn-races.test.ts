@@ -187,6 +187,7 @@ test('a dead message that is retried just as it is skipped is not lost', async (
       plans: '[]',
       is_forced: false,
       discards_signals: false,
+      keeps_time: false,
       by: null,
       why: null,
       hint_until: '-infinity',

@@ -10,6 +10,8 @@ export const CLAIMED: ClaimedRow = {
   priority: 5,
   failures: 0,
   due_at: NOON,
+  created_at: NOON,
+  dedup_key: null,
   lease_ms: 60_000,
   lease_ends_at: NOON + 60_000,
   payload: '{"page":1}',

@@ -54,6 +54,7 @@ export function endOfRun(
         history: none,
         saveCarry: none,
         progress: none,
+        logs: { append: none, flush: async () => undefined },
         prepareJob: none,
         transact: none,
         onUnreadable: none,

@@ -77,7 +77,6 @@ export function createRuns(options: RunsOptions): Runs {
   }
 
   function createWaiting(): WaitingRuns<ActiveRun> {
-    const canWait = (run: ActiveRun): boolean => !isLastChance(run.row)
     return createCappedRuns({ clock, slots, canWait, onParked: wakeup.slotFreed, onDropped })
   }
 
@@ -324,4 +323,8 @@ export function createRuns(options: RunsOptions): Runs {
 
 function isReady({ hasReady }: Batches): boolean {
   return hasReady
+}
+
+function canWait(run: ActiveRun): boolean {
+  return !isLastChance(run.row)
 }

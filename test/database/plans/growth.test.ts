@@ -11,7 +11,7 @@ import { recordWorkload } from './growth/workload.ts'
 
 /** The files in `src` whose statements the workload must send. Any other statement that it sends is measured too. */
 const PATHS =
-  /^(jobs\/(enqueue|dedup|workflow|events|retention)|worker\/(?!inspect)|schedules\/fire|outbox\/(send|turn))/
+  /^(jobs\/(enqueue|dedup|workflow|events|retention)|worker\/(?!inspect)|schedules\/fire|outbox\/(send|turn)|journal\/log)/
 
 /**
  * Scans that are intended, with the reason. `statement on table` may read more of that table when it grows.
@@ -35,6 +35,8 @@ const SCANS: Readonly<Record<string, string>> = {
   'scan_children on ready': 'one look-up for each child of the slice',
   'prune_leftovers on steps': 'reads a slice of 10 000 steps',
   'prune_leftovers on signals': 'reads a slice of 10 000 signals',
+  'prune_leftovers on logs': 'reads a slice of 10 000 lines',
+  'prune_leftovers on children': 'reads a slice of 10 000 children',
   'prune_leftovers on jobs': 'one look-up for each job of the slices',
 }
 

@@ -50,7 +50,14 @@ const STEP = {
 const LIVE = ['ready_pkey', 'leases_pkey']
 
 const OPEN = ['children_pkey', 'children_open']
-const REMOVED = [...OPEN, 'steps_pkey', 'signals_pkey', 'children_position', 'finished_pkey']
+const REMOVED = [
+  ...OPEN,
+  'steps_pkey',
+  'signals_pkey',
+  'children_position',
+  'finished_pkey',
+  'logs_pkey',
+]
 
 /** What other statements read because of workflows. */
 export const READ_FOR_WORKFLOWS: Readonly<Record<string, readonly string[]>> = {
@@ -105,6 +112,6 @@ export const WORKFLOW_SAMPLES: readonly PlanSample[] = [
   rare(
     children.cancelChildren,
     { ...shared, parents: ids, states: '{pending,running}', by: null, why: '' },
-    [...LIVE, 'finished_pkey', 'jobs_pkey', 'children_pkey', 'children_open'],
+    [...LIVE, 'finished_pkey', 'jobs_pkey', 'children_pkey', 'children_open', 'outbox_line_pkey'],
   ),
 ]

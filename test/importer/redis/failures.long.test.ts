@@ -137,14 +137,14 @@ describe.runIf(hasRedis)('the command', () => {
   test('a queue of several pages moves in its order', async () => {
     await using fixture = await createRedisFixture(peers, '6')
     const numbers = Array.from({ length: 10_100 }, (_, n) => n)
-    const moves = (n: number) => n % 3 === 0
+    const moving = numbers.filter((n) => n % 3 === 0)
     await fixture.queue.addBulk(
-      numbers.map((n) => ({ name: moves(n) ? 'mail' : 'x', data: { n } })),
+      numbers.map((n) => ({ name: n % 3 === 0 ? 'mail' : 'x', data: { n } })),
     )
     expect(await fixture.run()).toMatchObject({ moved: 3_367, left: 6_733 })
-    expect(await fixture.inputs()).toEqual(numbers.filter(moves).map((n) => ({ n })))
+    expect(await fixture.inputs()).toEqual(moving.map((n) => ({ n })))
     expect((await fixture.redis.lrange('bull:post:wait', 0, -1)).toReversed()).toEqual(
-      numbers.filter((n) => !moves(n)).map((n) => String(n + 1)),
+      numbers.filter((n) => n % 3 !== 0).map((n) => String(n + 1)),
     )
   })
 

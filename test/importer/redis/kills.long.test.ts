@@ -36,7 +36,7 @@ describe.runIf(hasRedis).each(['5', '6'])('BullMQ %s', (release) => {
       for (; isProducing; await pause(100)) await add(5)
     })()
     const withoutRecords = async () => {
-      await mill.jobs.cleanup({ olderThan: 0 })
+      await mill.jobs.cleanup({ finishedBefore: 0 })
       return (await sql('select from millrace.jobs')).length === 0
     }
 

@@ -100,7 +100,7 @@ test('a job that waits for a running job of its key no longer waits once it is r
 
 test.each<readonly [why: string, to: Reschedule]>([
   ['`at` is also set', { at: new Date(NOON), delay: 0 }],
-  ['pass at, delay or priority', {}],
+  ['pass at, delay, priority or queue', {}],
   ['cannot be negative', { delay: -1 }],
   ['the Date is invalid', { at: new Date(Number.NaN) }],
 ])('a reschedule rejects invalid arguments before it changes anything: %s', async (why, to) => {

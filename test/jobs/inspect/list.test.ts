@@ -248,8 +248,14 @@ test('a filter that matches little over many rows finds it, in bounded steps', a
 test('a statement that scans many jobs returns no more records than needed', async () => {
   await using t = await manualSetup()
   await seed(t.sql, { ready: 3_000, leases: 1, finished: 1 })
-  const params = { ...filterParams({ kind: 'greet' }), bound: 2_000, most: 11, bodies: true }
-  const all = { after: '', before: '8' }
+  const params = {
+    ...filterParams({ kind: 'greet' }),
+    bound: 2_000,
+    most: 11,
+    bodies: true,
+    skip: 0,
+  }
+  const all = { after: '', before: '8', ids: null }
   const now = instantText(NOON)
   const query = bind(listAllJobs.newest, { ...params, ...all, now }, createNamespace(t.schema))
   const { rowCount } = await t.sql.query(query.text, [...query.values])

@@ -32,7 +32,8 @@ test('a claimed job is complete, whatever columns the response left out', () => 
   const response = {
     ids: 'A,C,B',
     due: [NOON * 1_000, NOON * 1_000, NOON * 1_000 + 1].join(','),
-    unusual: JSON.stringify([['B', 'call', 'calls', 0, 5_000, 2, 1, '{"page":2}']]),
+    unusual: JSON.stringify([['B', 'call', 'calls', 0, 5_000, 2, 1, '{"page":2}', 'key']]),
+    created: [NOON - 5, NOON - 7].join(','),
     body_ids: 'A,B',
     payloads: ['1', '{"of":"B"}'].join(RECORD_SEPARATOR),
     is_truncated: false,
@@ -41,7 +42,7 @@ test('a claimed job is complete, whatever columns the response left out', () => 
   expect(
     claimedRows(response, { claim: 1, defaults: DEFAULTS, now: NOON }).map(toPlainRow),
   ).toEqual([
-    row({ job_id: 'A', decoded: 1 }),
+    row({ job_id: 'A', decoded: 1, created_at: NOON - 5 }),
     row({ job_id: 'C' }),
     row({
       job_id: 'B',
@@ -51,6 +52,8 @@ test('a claimed job is complete, whatever columns the response left out', () => 
       lease_ms: 5_000,
       lease_ends_at: NOON + 5_000,
       due_at: NOON + 0.001,
+      created_at: NOON - 7,
+      dedup_key: 'key',
       run: 2,
       failures: 1,
       options: null,
@@ -67,6 +70,7 @@ test.each([
   const response = {
     ids: 'A,B',
     due: '0,0',
+    created: '0,0',
     unusual: null,
     body_ids: 'A,B',
     payloads: payloads.join(RECORD_SEPARATOR),
@@ -93,6 +97,7 @@ test('the next claim takes its defaults from the last job, and an empty claim ch
   const nothing = {
     ids: null,
     due: null,
+    created: null,
     unusual: null,
     body_ids: null,
     payloads: null,
@@ -128,11 +133,11 @@ test('the response of a claim leaves out values that equal the defaults, and has
     return [parseArray(response?.unusual), parseArray(response?.stamps)]
   }
   expect(await claim('default', 5)).toEqual([
-    [[again.id, 'visit', 'default', 5, 60_000, 4, 2, null]],
+    [[again.id, 'visit', 'default', 5, 60_000, 4, 2, null, null]],
     [[stamped.id, '{"failures":2}']],
   ])
   expect(await claim('calls', 0)).toEqual([
-    [[called.id, 'call', 'calls', 0, 5_000, 1, 0, null]],
+    [[called.id, 'call', 'calls', 0, 5_000, 1, 0, null, null]],
     [[called.id, '{"leaseMs":5000}']],
   ])
   expect(await claim('default', 5)).toEqual([[], []])
@@ -147,9 +152,9 @@ function parseArray(text: string | null | undefined): unknown[] {
 /** A claimed row reads what it shares with others through getters. */
 function toPlainRow(claimed: ClaimedRow): ClaimedRow {
   const { job_id, run, kind, queue, priority, failures, due_at, lease_ms, lease_ends_at } = claimed
-  const { payload, decoded, options, carry, claim } = claimed
+  const { payload, decoded, options, carry, claim, created_at, dedup_key } = claimed
   const fields = { run, kind, queue, priority, failures, due_at, lease_ms, lease_ends_at }
-  return { job_id, ...fields, payload, decoded, options, carry, claim }
+  return { job_id, ...fields, payload, decoded, options, carry, claim, created_at, dedup_key }
 }
 
 function row(own: Partial<ClaimedRow>): ClaimedRow {
@@ -159,6 +164,8 @@ function row(own: Partial<ClaimedRow>): ClaimedRow {
     run: 1,
     failures: 0,
     due_at: NOON,
+    created_at: NOON,
+    dedup_key: null,
     lease_ends_at: NOON + 60_000,
     payload: null,
     carry: null,

@@ -54,6 +54,8 @@ function row(change: Partial<ClaimedRow> = {}): ClaimedRow {
     priority: 5,
     failures: 0,
     due_at: NOW - 500,
+    created_at: NOW - 500,
+    dedup_key: null,
     lease_ms: 60_000,
     lease_ends_at: NOW + 60_000,
     payload: null,

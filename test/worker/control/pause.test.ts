@@ -117,7 +117,7 @@ const places: Readonly<Record<string, Place>> = {
     worker.handle(task, call, { middleware: [passOn, passOn] }),
   middleware: (worker, call) =>
     worker.handle(task, () => undefined, {
-      middleware: [passOn, (_, next) => next().finally(call)],
+      middleware: [passOn, (_, next) => next().then(async (result) => (await call(), result))],
     }),
   'a batch handler': (worker, call) => worker.handleMany(task, call, { size: 5 }),
   'a step': inHandler((call, run) => run.step('pause', call)),
@@ -193,5 +193,6 @@ test('a delivery may pause its worker, in the testing kit too', { tags: ['slow']
   const worker: Worker<string> = mill.worker().deliver(outbox, () => worker.pause())
   await mill.send(outbox, 1)
   await worker.run({ until: 'idle' })
+  expect(await mill.jobs.count({ state: 'completed' })).toEqual({ value: 1, exact: true })
   await mill.assertNoLeaks()
 })

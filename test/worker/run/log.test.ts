@@ -82,13 +82,18 @@ test('any value is logged, and none fails the run', async () => {
     toString: () => fail(),
   }
   const id = await start(t.mill, ({ log }) => {
-    // @ts-expect-error -- as a JavaScript caller may
     for (const value of ['a\u0000\uD800', 'ä'.repeat(5_000), { n: 1 }, undefined, hostile])
+      // @ts-expect-error -- as a JavaScript caller may
       log(value)
   })
   expect((await t.mill.jobs.wait(id)).state).toBe('completed')
   const [odd, long = '', ...rest] = await textsOf(t.mill, id)
-  expect([odd, ...rest]).toEqual(['a\uFFFD\uFFFD', '{ n: 1 }', 'undefined', 'busy'])
+  expect([odd, ...rest]).toEqual([
+    'a\uFFFD\uFFFD',
+    '{ n: 1 }',
+    'undefined',
+    expect.stringContaining('toString'),
+  ])
   expect(Buffer.byteLength(long)).toBeLessThanOrEqual(2_048)
 })
 

@@ -10,7 +10,7 @@ export interface RedisClient {
   close(): void
 }
 
-export type CreateClient = (url: string, onError: (error: unknown) => void) => RedisClient
+export type CreateClient = (url: string, onError: (error: Error) => void) => RedisClient
 
 // The scripts know how these releases store a job.
 const KNOWN_RELEASE = /^[56]\./
@@ -56,7 +56,7 @@ function locate(name: string, base: string): string | undefined {
 }
 
 interface Connectable {
-  on(event: 'error', listener: (error: unknown) => void): unknown
+  on(event: 'error', listener: (error: Error) => void): unknown
   connect(): Promise<unknown>
 }
 

@@ -50,7 +50,7 @@ export async function connectRedis(
   { url, name, createClient }: RedisServer,
   clock: Clock,
 ): Promise<Redis> {
-  let connectionError: unknown
+  let connectionError: Error | undefined
   const client = createClient(url, (error) => void (connectionError ??= error))
 
   async function request(start: () => Promise<unknown>, timeoutMs: number): Promise<unknown> {

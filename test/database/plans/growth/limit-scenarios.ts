@@ -28,4 +28,17 @@ export const LIMIT_SCENARIOS: Scenarios = {
     await drained()
     await advance(30_000)
   },
+
+  async 'a worker that runs until a held group is all that is left'({ mill, settled }) {
+    await mill.enqueue(limited, 'hold', { group: 'small' })
+    await mill.enqueue(limited, 'a', { group: 'small' })
+    await settled(
+      mill
+        .worker({ concurrency: 1 })
+        .handle(limited, () => {
+          throw new RateLimited('1h')
+        })
+        .run({ until: 'idle' }),
+    )
+  },
 }

@@ -99,7 +99,8 @@ export const WORKER_SCENARIOS: Scenarios = {
     await mill
       .worker({ concurrency: 3 })
       .handle(plain, async (_input, run) => {
-        run.progress(1, 2)
+        run.progress(1, 2, 'half')
+        run.log('started')
         await running.enter(run.id)
       })
       .start()
@@ -113,6 +114,8 @@ export const WORKER_SCENARIOS: Scenarios = {
     for (let second = 0; second < 3; second += 1) await advance(1_000)
     running.open()
     await drained()
+    for (const order of ['oldest', 'newest'] as const)
+      await mill.jobs.log(jobs[2]?.id ?? '', { order }).page()
   },
 
   async 'a stalled worker that loses a lease'({ mill, clock, until, application, drained }) {

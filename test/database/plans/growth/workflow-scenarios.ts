@@ -1,6 +1,6 @@
 import { z } from 'zod'
 import { defineJob, typed } from '../../../../src/index.ts'
-import type { HookInput } from '../../../../src/index.ts'
+import type { HookInput, Mill } from '../../../../src/index.ts'
 import { gate } from '../../../support/gate.ts'
 import type { Scenarios } from './scenario.ts'
 
@@ -21,8 +21,13 @@ const loop = defineJob('loop', {
   whenCancelled: hook,
 })
 
+async function isSuspended(mill: Mill, id: string): Promise<boolean> {
+  const job = await mill.jobs.get(id)
+  return job?.state === 'pending' && job.suspended === true
+}
+
 export const WORKFLOW_SCENARIOS: Scenarios = {
-  async 'received signals, restarts and a hook'({ mill, advance, drained }) {
+  async 'received signals, restarts and a hook'({ mill, advance, until, drained }) {
     const { id } = await mill.enqueue(loop, 1)
     const worker = mill
       .worker()
@@ -33,7 +38,7 @@ export const WORKFLOW_SCENARIOS: Scenarios = {
         return run.restart(event?.data ?? 0)
       })
     await worker.start()
-    await advance(1_000)
+    await until(() => isSuspended(mill, id))
     await mill.signal(loop, { dedupKey: 'loop' }, 'next', 2, { id: 'a' })
     await advance(5_000)
     await mill.jobs.cancel(id)
@@ -43,7 +48,7 @@ export const WORKFLOW_SCENARIOS: Scenarios = {
     await worker.stop()
   },
 
-  async 'steps, signals and children'({ mill, advance, drained }) {
+  async 'steps, signals and children'({ mill, until, drained }) {
     const { id } = await mill.enqueue(flow, 1)
     await mill
       .worker({ concurrency: 5 })
@@ -55,7 +60,7 @@ export const WORKFLOW_SCENARIOS: Scenarios = {
         await run.callMany(plain, [1, 2, 3])
       })
       .start()
-    await advance(1_000)
+    await until(() => isSuspended(mill, id))
     // The key of a workflow that has started is looked up by other statements.
     await mill.enqueue(flow, 1)
     await mill.signal(flow, id, 'approved', 'yes')
@@ -64,7 +69,7 @@ export const WORKFLOW_SCENARIOS: Scenarios = {
     await mill.jobs.waitForStep(id, 'missing', { renamedFrom: 'gone' }).catch(() => null)
   },
 
-  async 'a cancelled and retried parent'({ mill, advance, drained }) {
+  async 'a cancelled and retried parent'({ mill, advance, until, drained }) {
     const { id } = await mill.enqueue(flow, 1)
     await mill
       .worker()
@@ -72,17 +77,17 @@ export const WORKFLOW_SCENARIOS: Scenarios = {
         await run.callMany(plain, [1, 2, 3])
       })
       .start()
-    await advance(1_000)
+    await until(() => isSuspended(mill, id))
     await advance(5_000)
     await mill.jobs.cancel(id)
     await drained()
     await mill.jobs.retry(id)
-    await advance(1_000)
+    await until(() => isSuspended(mill, id))
     await mill.jobs.cancel(id)
     await drained()
   },
 
-  async 'a handler that continues late, and an invalid signal'({ mill, advance, drained }) {
+  async 'a handler that continues late, and an invalid signal'({ mill, advance, until, drained }) {
     using slow = gate()
     const lenient = defineJob('flow', { signals: { approved: typed<number>() } })
     const { id } = await mill.enqueue(flow, 1)
@@ -93,7 +98,7 @@ export const WORKFLOW_SCENARIOS: Scenarios = {
         await Promise.all([run.waitFor('approved'), late])
       })
       .start()
-    await advance(1_000)
+    await until(() => isSuspended(mill, id))
     slow.open()
     await advance(1_000)
     await mill.signal(lenient, id, 'approved', 1)
