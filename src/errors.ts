@@ -257,7 +257,8 @@ export class ClosedError extends MillraceError {
   readonly code = 'CLOSED'
 
   constructor(what = 'this client') {
-    super(`${what} is closed; open() a new one`)
+    const fix = what === 'this worker' ? 'create a new one with mill.worker()' : 'open() a new one'
+    super(`${what} is closed; ${fix}`)
   }
 }
 

@@ -1,5 +1,5 @@
 import { closest, distance } from 'fastest-levenshtein'
-import { InvalidNameError, InvalidOptionError } from '../errors.ts'
+import { InvalidNameError, InvalidOptionError, describeValue } from '../errors.ts'
 import { findEquivalentOption } from './other-queues-options.ts'
 import { byteLength } from './text.ts'
 import { hasGroup, joinQueue } from './stored-queue.ts'
@@ -109,7 +109,11 @@ export type RawOptions = Readonly<Record<string, unknown>>
 
 function checkString(what: string, value: unknown, limit: number): string {
   if (typeof value !== 'string') {
-    throw new InvalidNameError(what, typeNameOf(value), 'expected a string.')
+    throw new InvalidNameError(
+      what,
+      typeNameOf(value),
+      `expected a string, but got ${describeValue(value)}.`,
+    )
   }
   if (value.includes('\u0000')) {
     throw new InvalidNameError(

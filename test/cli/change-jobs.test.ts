@@ -1,3 +1,4 @@
+import { userInfo } from 'node:os'
 import { expect, test } from 'vitest'
 import { defineHandlers, defineJob, open, typed } from 'millrace'
 import type { Mill } from 'millrace'
@@ -134,6 +135,15 @@ test('jobs remove needs a confirmation for a filter, and is audited', async () =
   expect((await run('jobs', 'remove', id)).code).toBe(0)
   expect((await run('jobs', 'remove', id)).code).toBe(1)
   expect((await run('decisions', '--removals')).out).toMatch(/remove-jobs +2 jobs +ada/)
+  const [byId] = (await mill.decisions.list({ what: 'remove-jobs' }).page()).items
+  expect(byId?.by).toBe(userInfo().username)
+
+  await mill.claim({ kinds: [visit] })
+  expect(await run('jobs', 'remove', '--input', '"c"', '--yes')).toMatchObject({
+    code: 1,
+    out: 'removed 0 of 1\n',
+    err: expect.stringContaining('running'),
+  })
 })
 
 test('jobs are moved to another queue, and a cancel is undone', async () => {

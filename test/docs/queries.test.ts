@@ -13,7 +13,11 @@ test('every query of the guide runs', async () => {
   await using t = await setup()
   expect(queries.length).toBeGreaterThan(0)
   for (const [name, query] of queries) {
-    const result = t.sql.query(query.replaceAll('millrace.', `${t.schema}.`))
-    await expect(result, `${name}: ${query}`).resolves.toMatchObject({ rows: [] })
+    const result = await t.sql.query(query.replaceAll('millrace.', `${t.schema}.`))
+    // Several statements return an array.
+    expect(
+      [result].flat().flatMap(({ rows }) => rows),
+      `${name}: ${query}`,
+    ).toEqual([])
   }
 })

@@ -23,7 +23,7 @@ function workerTable(workers: readonly WorkerRecord[]): string {
     ['worker', 'state', 'seen', 'busy', 'queues', 'kinds', 'oldest run since'],
     workers.map((each) => [
       each.id,
-      each.isAlive ? 'alive' : 'gone',
+      stateText(each),
       each.seenAt,
       each.concurrency === 0 ? each.busy : `${each.busy} of ${each.concurrency}`,
       limitsText(each.queues),
@@ -31,6 +31,11 @@ function workerTable(workers: readonly WorkerRecord[]): string {
       each.running[0]?.startedAt,
     ]),
   )
+}
+
+function stateText({ isAlive, isPaused }: WorkerRecord): string {
+  if (!isAlive) return 'gone'
+  return isPaused === true ? 'paused' : 'alive'
 }
 
 function limitsText(limits: readonly WorkerLimit[]): string | null {

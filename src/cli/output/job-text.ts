@@ -119,6 +119,7 @@ function stateDetails(job: JobRecord): readonly Detail[] {
       return [
         ['due', dueText(job)],
         ['expires', job.expiresAt],
+        ['last error', job.lastError?.message],
       ]
     case 'running':
       return [
@@ -127,6 +128,7 @@ function stateDetails(job: JobRecord): readonly Detail[] {
         ['lease ends', job.leaseEndsAt],
         ['progress', progressText(job.progress)],
         ['cancel requested', job.cancelRequestedAt],
+        ['last error', job.lastError?.message],
       ]
     case 'completed':
       return [...endDetails(job), ['result', storedText(job.result)]]

@@ -21,6 +21,8 @@ export interface Claims {
   readonly busy: number
   /** When a worker for such jobs was last seen, if none is alive. */
   readonly lastSeenAt: number | null
+  /** Whether a live worker for the kind is paused. Its queues are not known. */
+  readonly hasPausedWorker: boolean
 }
 
 export interface ClaimersOptions {
@@ -61,6 +63,7 @@ export function createClaimers(options: ClaimersOptions): Claimers {
         busy: sum(capacities.map(({ busy }) => busy)),
         lastSeenAt:
           matching.length === 0 ? null : Math.max(...matching.map(({ seenAt }) => seenAt)),
+        hasPausedWorker: liveWorkers.some((worker) => worker.isPaused && worker.handles(kind)),
       }
     },
   }
@@ -68,6 +71,7 @@ export function createClaimers(options: ClaimersOptions): Claimers {
 
 interface KnownWorker {
   readonly seenAt: number
+  readonly isPaused: boolean
   serves(queue: string): boolean
   handles(kind: string): boolean
   capacityFor(queue: string, kind: string): Capacity
@@ -87,6 +91,7 @@ function readWorker(row: WorkerRow, running: readonly RunningRow[]): KnownWorker
     sum(running.filter(isCounted).map((each) => each.jobs))
   return {
     seenAt: row.seen_at,
+    isPaused: queues.size === 0,
     serves: (queue) => served.has(queue),
     handles: (kind) => kinds.has(kind),
     // The tightest of the three limits.

@@ -29,12 +29,13 @@ export function withoutWorker(facts: Facts): readonly Finding[] {
       seen.length === 0
         ? 'none was seen within a day'
         : `the last was seen ${formatAge(facts.now - Math.max(...seen))} ago`
+    const isPaused = due.some(({ claims }) => claims.hasPausedWorker)
     return {
       code: 'no-worker',
       level: 'error',
       subject: queue,
-      message: `${jobsText(due)} due, the oldest for ${formatAge(facts.now - since)}. No live worker claims ${kinds} from this queue; ${last}.`,
-      cure: `Start a worker that has a handler for ${kinds}: ${facts.command(`work <module> ${flag('--queue', queue)}`)}`,
+      message: `${jobsText(due)} due, the oldest for ${formatAge(facts.now - since)}. No live worker claims ${kinds} from this queue; ${isPaused ? 'one with a handler is paused by worker.pause()' : last}.`,
+      cure: `${isPaused ? 'Call worker.resume(), or start' : 'Start'} a worker that has a handler for ${kinds}: ${facts.command(`work <module> ${flag('--queue', queue)}`)}`,
       since: new Date(since),
     }
   })

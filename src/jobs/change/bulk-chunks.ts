@@ -157,6 +157,7 @@ export function requireRestriction(filter: JobFilter): JobFilter {
   // Checks the caller's own values, before defaults replace a null.
   const { text } = filterParams(filter)
   rejectUndefined(filter, ['id', 'input'])
+  for (const id of [filter.id ?? []].flat()) checkId(id)
   if (text?.trim() === '') {
     throw new InvalidOptionError(
       'text',

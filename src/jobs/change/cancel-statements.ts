@@ -34,15 +34,15 @@ waiting as materialized (
   for update skip locked
 ),
 gone as (
-  delete from millrace.ready
+  delete from millrace.ready r
   where job_id = any (array(select job_id from waiting))
   returning job_id, kind, queue, run, failures, (
     select t.due_at
     from (
       select case reason
-        when 'line' then (select l.due_at from millrace.outbox_line l where l.job_id = ready.job_id limit 1)
+        when 'line' then (select l.due_at from millrace.outbox_line l where l.job_id = r.job_id limit 1)
         when 'suspend' then null
-        else ready.due_at
+        else r.due_at
       end as due_at
     ) t
     where t.due_at > $now::text::timestamptz and t.due_at < 'infinity'

@@ -206,8 +206,8 @@ obsolete as (
   where job_id = any (array(select hook_id from gone where hook_id is not null))
 ),
 lined as (
-  update millrace.outbox_line
-  set is_over = false, due_at = (select g.due_at from gone g where g.job_id = outbox_line.job_id)
+  update millrace.outbox_line l
+  set is_over = false, due_at = (select g.due_at from gone g where g.job_id = l.job_id)
   where job_id = any (array(select job_id from gone))
   returning job_id, kind, key, due_at, halts
 ),

@@ -105,6 +105,8 @@ export type PendingJob<K extends JobKind = JobKind> = JobFacts<K> & {
    */
   readonly dueAt: Date
   readonly expiresAt: Date | null
+  /** The error of its last failure. Absent if it has no failures, or the last one was a crash. */
+  readonly lastError?: RecordedError
 }
 
 /** A job that a worker is running. */
@@ -117,6 +119,8 @@ export type RunningJob<K extends JobKind = JobKind> = JobFacts<K> & {
   readonly cancelRequestedAt: Date | null
   /** What the handler last reported with `run.progress`. Null if it reported nothing. */
   readonly progress: Progress | null
+  /** As for a pending job. */
+  readonly lastError?: RecordedError
 }
 
 /** The fields that a job record has once the job has ended. */

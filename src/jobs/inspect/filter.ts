@@ -44,7 +44,8 @@ export function filterParams(filter: JobFilter): FilterParams {
     text: textOrNull('text', filter.text),
     input: filter.input === undefined ? null : inputPatternText(filter.input),
   }
-  for (const id of toArray(filter.id) ?? []) checkId(id)
+  // As for `get`, a string that is not an id matches nothing.
+  for (const id of toArray<unknown>(filter.id) ?? []) if (typeof id !== 'string') checkId(id)
   const error = filter.error === undefined ? null : errorKeyOption(filter.error)
   return {
     ...ofBody,
@@ -73,6 +74,11 @@ export function warnAboutFilter(filter: JobFilter, warn: Warn): void {
     warn(
       `* is not a wildcard in the filter ${option}. Pass exact names, or leave it out for all.`,
       { [option]: name },
+    )
+  }
+  if (typeof filter.input === 'string' && /^\s*[{[]/.test(filter.input)) {
+    warn(
+      'the filter input is a string, so it matches only inputs that are this string. Pass an object, not its JSON.',
     )
   }
   if (filter.waiting !== undefined && !statesOf(filter).includes('pending')) {
@@ -115,7 +121,7 @@ export function createIdWindow(
   order: Order,
 ): (range: IdRange, bound: number) => string | null {
   if (id === undefined) return () => null
-  const ids = [...new Set(toArray(id))].toSorted()
+  const ids = [...new Set(toArray(id))].filter(isId).toSorted()
   if (order === 'desc') ids.reverse()
   return ({ after, before }, bound) => {
     const start = ids.findIndex((each) => (order === 'asc' ? each > after : each < before))

@@ -57,19 +57,29 @@ interface BodyColumns {
   readonly error: string
 }
 
+// A job that has not ended has the error of its last failure in the journal.
+const ERROR = `case
+    when f.job_id is not null then f.error
+    when coalesce(r.failures, l.failures) > 0 then (
+      select e.error from millrace.journal e where e.job_id = j.id and e.outcome in ('retried', 'stale-recovered')
+      order by e.id desc limit 1
+    )
+  end`
+
 const BODIES: BodyColumns = {
   payload: 'j.payload::text',
   carry: '(select carry::text from millrace.carries c where c.job_id = j.id limit 1)',
   attachment: 'f.attachment::text',
   result: 'f.result::text',
-  error: 'f.error::text',
+  error: `(${ERROR})::text`,
 }
 
 // The name and the message of an error can be shown in a list. Its stack is left out.
-const BRIEF_ERROR = `
-    when f.error is not null then
-      json_build_object('name', f.error -> 'name', 'message', f.error -> 'message', 'code', f.error -> 'code')::text
-  end`
+const BRIEF_ERROR = `(
+    select json_build_object('name', x.error -> 'name', 'message', x.error -> 'message', 'code', x.error -> 'code')::text
+    from (select ${ERROR} as error offset 0) x
+    where x.error is not null
+  )`
 
 const ifRequested = (column: string): string => `case when $bodies::boolean then ${column} end`
 
@@ -78,8 +88,7 @@ const BODIES_IF_REQUESTED: BodyColumns = {
   carry: ifRequested(BODIES.carry),
   attachment: ifRequested(BODIES.attachment),
   result: ifRequested(BODIES.result),
-  error: `case
-    when $bodies::boolean then f.error::text${BRIEF_ERROR}`,
+  error: `case when $bodies::boolean then ${BODIES.error} else ${BRIEF_ERROR} end`,
 }
 
 export const NO_BODIES: BodyColumns = {
@@ -87,7 +96,7 @@ export const NO_BODIES: BodyColumns = {
   carry: 'null::text',
   attachment: 'null::text',
   result: 'null::text',
-  error: `case${BRIEF_ERROR}`,
+  error: BRIEF_ERROR,
 }
 
 // The job has a row in exactly one of the three tables. One statement reads them in one snapshot.

@@ -7,6 +7,7 @@ import { checkListOptions } from './inspect.ts'
 import type { Cursor, Listing, ListOptions } from './list-options.ts'
 import { cursorOf, listing } from './listing.ts'
 import { dateOf } from './records.ts'
+import { checkId } from './filter.ts'
 
 /** A line of `run.log`. */
 export interface LogLine {
@@ -23,6 +24,7 @@ export function listLogLines(
   options: ListOptions,
   runner: () => Runner,
 ): Listing<LogLine> {
+  if (typeof id !== 'string') checkId(id)
   checkListOptions(options)
   const [read, start] = options.order === 'newest' ? [readLogNewest, MAX_INT4] : [readLogOldest, 0]
   return listing({ ...options, isKey }, async ({ after, limit }) => {

@@ -31,6 +31,7 @@ export function recordOf<K extends JobKind>(row: JobRow): JobRecord<K> {
         ...(row.reason === 'suspend' && row.is_due !== true ? { suspended: true } : {}),
         dueAt: dateOf(row.due_at),
         expiresAt: dateOrNull(row.expires_at),
+        ...lastErrorOf(row),
       }
     case 'running':
       return {
@@ -41,6 +42,7 @@ export function recordOf<K extends JobKind>(row: JobRow): JobRecord<K> {
         leaseEndsAt: dateOf(row.lease_ends_at),
         cancelRequestedAt: dateOrNull(row.cancel_requested_at),
         progress: progressOf(row),
+        ...lastErrorOf(row),
       }
     case 'completed':
       return {
@@ -133,6 +135,11 @@ function factsOf<K extends JobKind>(row: JobRow): JobFacts<K> {
 function progressOf(row: JobRow): Progress | null {
   const { progress_done: done, progress_total: total, progress_message: message } = row
   return done === null ? null : { done, total, ...(message !== null && { message }) }
+}
+
+function lastErrorOf(row: JobRow): { readonly lastError?: RecordedError } {
+  const lastError = errorOf(row.error)
+  return lastError === null ? {} : { lastError }
 }
 
 function wasDue(milliseconds: number | null): { readonly wasDueAt?: Date } {

@@ -163,11 +163,13 @@ class HandlerRun implements Run, Stamped, Abandonable, BatchMember {
 
   get progress(): Run['progress'] {
     return (done: number, total?: number, message?: unknown) => {
+      // 0 / 0 for an empty batch must not fail the job.
+      if (!isFiniteCount(done)) return
       this.#internals.services.progress(
         { id: this.id, run: this.number },
         {
-          done: checkCount('done', done),
-          total: total === undefined ? null : checkCount('total', total),
+          done,
+          total: total !== undefined && isFiniteCount(total) ? total : null,
           // As a callback of `forEach` it gets an array here.
           ...(typeof message === 'string' && { message: noteText(message, MAX_PROGRESS_BYTES) }),
         },
@@ -318,9 +320,9 @@ function checkLimit(limit: unknown): number {
   throw new InvalidOptionError('limit', limit, `pass an integer up to ${MAX_HISTORY_LIMIT}.`)
 }
 
-function checkCount(option: string, value: unknown): number {
-  if (typeof value === 'number' && Number.isFinite(value)) return value
-  throw new InvalidOptionError(option, value, 'pass a finite number.')
+function isFiniteCount(value: unknown): boolean {
+  if (typeof value === 'number') return Number.isFinite(value)
+  throw new InvalidOptionError('progress', value, 'pass numbers: run.progress(done, total).')
 }
 
 /** Casts a result to the return type that its method declares. */

@@ -97,7 +97,7 @@ export interface Run<K extends JobKind = JobKind> extends WorkflowRun<K> {
   log(text: string): void
   /**
    * Reports progress. `jobs.get` shows it while the job runs. Written at most once a second. The message is
-   * truncated to 1 kB.
+   * truncated to 1 kB. `NaN` and `Infinity` are ignored.
    */
   progress(done: number, total: number | undefined, message: string | undefined): void
   progress(done: number, total?: number): void

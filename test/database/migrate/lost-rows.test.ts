@@ -74,10 +74,10 @@ test("open() names the lost row, and migrate: 'auto' restores it", async () => {
 test('a migration that was skipped is applied, not only recorded', async () => {
   await using database = await freshDatabase()
   await using session = await sessionOn(database.url)
-  await migrateUp(session, namespace, { migrations: released.filter(({ id }) => id !== 17) })
+  await migrateUp(session, namespace, { migrations: released.filter(({ id }) => id !== 19) })
 
   expect(await migrateUp(session, namespace, { late: true })).toEqual({
-    applied: ['0017-decisions.sql'],
+    applied: ['0019-deaths-in-order.sql'],
   })
 })
 

@@ -19,6 +19,7 @@ import { columnsOf } from './columns-of.ts'
 import type { Described } from './columns-of.ts'
 
 const JOBS = {
+  start_delays: { queue: 'text', wait_ms: 'float8' },
   ids: 'text',
   due: 'text',
   unusual: 'text',

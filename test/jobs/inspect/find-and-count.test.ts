@@ -94,7 +94,8 @@ describe('among 2 100 jobs', () => {
     expect(await t.mill.jobs.count({ id })).toEqual({ value: 2_100, exact: true })
     expect(await idsOf(t, { id: [] })).toEqual([])
     expect(await idsOf(t, { id, parent: ids[0] })).toEqual([])
-    expect(() => t.mill.jobs.list({ id: ['7'] })).toThrow('pass the id that enqueue() returned')
+    expect(await idsOf(t, { id: ['7', '"},', ...ids.slice(0, 1)] })).toEqual(ids.slice(0, 1))
+    await expect(t.mill.jobs.cancel({ id: ['7'] })).rejects.toThrow('pass the id that enqueue()')
   })
 
   test.each([0, 1, 1_999, 2_000, 2_050, 2_098, 2_100, 100_000])(
@@ -174,4 +175,23 @@ describe('among 2 100 jobs', () => {
     // @ts-expect-error -- as a JavaScript caller may
     await expect(jobs.stats({ queues: ['mail'] })).rejects.toThrow(/Did you mean/i)
   })
+})
+
+test('a job that has not ended has the error of its last failure', async () => {
+  await using t = await setup()
+  const flaky = defineJob('flaky')
+  const { id } = await t.mill.enqueue(flaky)
+  expect(await t.mill.jobs.get(id)).not.toHaveProperty('lastError')
+  for (const message of ['first', 'second']) {
+    const [run] = await t.mill.claim({ kinds: [flaky] })
+    await run?.fail(new Error(message))
+    await t.mill.jobs.reschedule(id, { delay: 0 })
+  }
+  const lastError = { message: 'second' }
+  expect(await t.mill.jobs.get(id)).toMatchObject({ state: 'pending', lastError })
+  await t.mill.claim({ kinds: [flaky] })
+  for (const bodies of [true, false] as const) {
+    const { items } = await t.mill.jobs.list({}, { bodies }).page()
+    expect(items).toMatchObject([{ state: 'running', lastError }])
+  }
 })

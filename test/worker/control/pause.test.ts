@@ -196,3 +196,16 @@ test('a delivery may pause its worker, in the testing kit too', { tags: ['slow']
   expect(await mill.jobs.count({ state: 'completed' })).toEqual({ value: 1, exact: true })
   await mill.assertNoLeaks()
 })
+
+test('the finding about a missing worker says that one is paused', { tags: ['slow'] }, async () => {
+  await using t = await manualSetup()
+  const worker = t.mill.worker().handle(task, () => undefined)
+  await worker.pause()
+  await worker.start()
+  await t.mill.enqueue(task, 1)
+  await until(async () => (await t.mill.workers.list()).some(({ isPaused }) => isPaused))
+  await t.sql.query(`update ready set due_at = due_at - interval '1 hour'`)
+  expect(await t.mill.health.attention()).toContainEqual(
+    expect.objectContaining({ code: 'no-worker', cure: expect.stringContaining('resume()') }),
+  )
+})

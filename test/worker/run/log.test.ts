@@ -180,3 +180,12 @@ describe('the writer', () => {
     expect(Math.max(...sent.map((lines) => lines.length))).toBe(2)
   })
 })
+
+test('progress that is not finite does not fail the run', async () => {
+  await using t = await setup()
+  const id = await start(t.mill, (run) => {
+    run.progress(Number.NaN, 100)
+    run.progress(1, Infinity)
+  })
+  expect(await t.mill.jobs.wait(id)).toMatchObject({ state: 'completed', failures: 0 })
+})

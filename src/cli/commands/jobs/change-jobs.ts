@@ -32,6 +32,8 @@ export interface JobChange {
   /** The start of the output, before the numbers: `rescheduled`. */
   readonly label: string
   readonly apply: (mill: Mill, selection: Ids | JobFilter, options: StepOptions) => Promise<Changed>
+  /** Printed if a job matched and was not changed. The command then exits with 1. */
+  readonly whenIncomplete?: string
   /** Does a dry run and prints its details. False: the user declined. */
   readonly confirm?: (mill: Mill, selection: Ids | JobFilter, output: Output) => Promise<boolean>
 }
@@ -50,6 +52,10 @@ export function runChange(
     if ((await change.confirm?.(mill, selection, output)) === false) return EXIT_NEGATIVE
     const changed = await change.apply(mill, selection, options)
     printChanged(output, changed, isDryRun ? null : change.label)
+    if (change.whenIncomplete !== undefined && !isDryRun && changed.applied < changed.matched) {
+      output.info(change.whenIncomplete)
+      return EXIT_NEGATIVE
+    }
     return exitCodeFor(changed, { isDryRun, hasIds: ids.length > 0 })
   })
 }
@@ -82,7 +88,9 @@ function selectJobs(ids: readonly string[], flags: ChangeFlags): Ids | JobFilter
   const filter = filterFromFlags(flags)
   const isFiltered = Object.keys(filter).length > 0
   if (ids.length > 0 && isFiltered) {
-    throw new InvalidOptionError('ids', ids, 'pass either ids, or options like --kind, not both.')
+    const hint = flags.queue === undefined ? '' : ' To move jobs, use jobs reschedule --to-queue.'
+    const rule = `pass either ids, or options like --kind, not both.${hint}`
+    throw new InvalidOptionError('ids', ids, rule)
   }
   if (ids.length === 0 && !isFiltered) {
     throw new InvalidOptionError(

@@ -2,10 +2,14 @@ import type { Command } from 'commander'
 import { confirm } from '../../input/confirm.ts'
 import { addChangeOptions, runChange } from './change-jobs.ts'
 import type { ChangeFlags } from './change-jobs.ts'
+import { decisionFromFlags } from '../../input/decision-options.ts'
 
 interface RemoveFlags extends ChangeFlags {
   readonly yes?: boolean
 }
+
+const INCOMPLETE =
+  'The others are running, or are hooks or workflows with a hook that has not ended. List them with jobs list and the same selection, and repeat this command when they have ended.'
 
 export function addRemoveCommand(group: Command): void {
   addChangeOptions(group.command('remove'))
@@ -16,9 +20,10 @@ export function addRemoveCommand(group: Command): void {
     .action((ids: readonly string[], flags: RemoveFlags, command: Command) =>
       runChange(
         command,
-        { ids, flags },
+        { ids, flags: { ...flags, ...decisionFromFlags(flags) } },
         {
           label: 'removed',
+          whenIncomplete: INCOMPLETE,
           apply: (mill, which, options) => mill.jobs.remove(which, options),
           async confirm(mill, which, output) {
             if (ids.length > 0 || flags.yes === true || flags.dryRun === true) return true
@@ -28,9 +33,9 @@ export function addRemoveCommand(group: Command): void {
               matched === 0 ||
               confirm(output, {
                 question: `Remove ${jobs}?`,
-                flag: 'filter',
-                value: jobs,
-                done: 'removed',
+                flag: '--yes',
+                value: undefined,
+                done: `removed (${jobs} matched)`,
               })
             )
           },
