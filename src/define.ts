@@ -17,6 +17,8 @@ export type {
   NameOf,
   ParsedOf,
   ResultOf,
+  StoredInputOf,
+  StoredResultOf,
   CancelledJob,
   CompletedJob,
   DeadJob,
@@ -53,7 +55,7 @@ export type { Backoff, BackoffType } from './core/backoff.ts'
 export type { Duration, Unit } from './core/time/duration.ts'
 export type { Json, JsonSafe, MustBeJson } from './core/json.ts'
 export type { RecordedError } from './core/recorded-error.ts'
-export type { JsonOf, Stored } from './core/json-of.ts'
+export type { JsonOf } from './core/json-of.ts'
 export type {
   JsonOfSchema,
   Schema,
@@ -61,6 +63,7 @@ export type {
   SchemaIssue,
   SchemaOut,
   SchemaResult,
+  SchemaStored,
 } from './core/schema.ts'
 export type { DeclaredSignals, Signals } from './jobs/define/signals.ts'
 export type { HookInput } from './jobs/define/hooks.ts'

@@ -20,6 +20,8 @@ export type {
   NameOf,
   ParsedOf,
   ResultOf,
+  StoredInputOf,
+  StoredResultOf,
   CancelledJob,
   CompletedJob,
   DeadJob,
@@ -38,7 +40,7 @@ export type {
   StampedOptions,
 } from './jobs/define/stamped-options.ts'
 export { jsonOf, typed } from './core/schema.ts'
-export type { JsonOf, Stored } from './core/json-of.ts'
+export type { JsonOf } from './core/json-of.ts'
 export type {
   JsonOfSchema,
   Schema,
@@ -46,6 +48,7 @@ export type {
   SchemaIssue,
   SchemaOut,
   SchemaResult,
+  SchemaStored,
 } from './core/schema.ts'
 export { JsonText } from './core/json-text.ts'
 export type { Json, JsonSafe, MustBeJson } from './core/json.ts'

@@ -1,5 +1,3 @@
-import type { Json, JsonSafe } from './json.ts'
-
 /**
  * The type of `JSON.parse(JSON.stringify(value))` for a value of type `T`. A `bigint`, `Map` or `Set` stays in the type, so
  * that a definition with one does not compile: the first cannot be written, and the others would lose their content.
@@ -14,14 +12,6 @@ export type JsonOf<T> = unknown extends T
     : T extends { toJSON(...key: never[]): infer Returned }
       ? Written<Returned>
       : Written<T>
-
-/** How a value of type `T` is read back. That is `T` itself, unless `jsonOf` has declared it. */
-export type Stored<T> = [T] extends [Json] ? T : [T] extends [JsonSafe<T>] ? T : Converted<T>
-
-// In generic code the compiler reduces this to `any`. So there `Stored<T>` can be assigned to `T`, as in programs that
-// return `job.result` as a `ResultOf<K>`.
-// oxlint-disable-next-line typescript/no-explicit-any -- `Stored` never passes `unknown`, so no value has this type
-type Converted<T> = T extends unknown ? (unknown extends T ? any : JsonOf<T>) : never
 
 type Unchanged =
   | string

@@ -41,10 +41,13 @@ export type MustBeJson<T, Where extends string> = [T] extends [Json]
   : [T] extends [JsonSafe<T>]
     ? unknown
     : {
-        readonly [
-          Problem in `${Where} must survive JSON: use jsonOf<T>() for a Date or a class, and a string or an array in place of bigint, Map, Set or bytes`
-        ]: never
+        readonly [Problem in `${Where} must survive JSON: ${JsonAdvice<Where>}`]: never
       }
+
+// A carry and the result of a step have no schema.
+type JsonAdvice<Where> = Where extends 'carry' | 'what a step returns'
+  ? 'use a string (ISO instant, decimal, base64) in place of Date, bigint, Map, Set or bytes'
+  : 'use jsonOf<T>() for a Date or a class, and a string or an array in place of bigint, Map, Set or bytes'
 
 /**
  * A value that JSON cannot store. The caller knows what the value is for, and wraps this error in its
@@ -68,9 +71,9 @@ export class UnencodableError extends Error {
 
 /**
  * Returns the JSON text of `value`, which parses back to the same value. `undefined` becomes `null`:
- * it means "no input". Throws `UnencodableError`.
+ * it means "no input". Throws `UnencodableError`. If the value has a schema, the error for a `Date` suggests `jsonOf`.
  */
-export function encodeJson(value: unknown): string {
+export function encodeJson(value: unknown, hasSchema = false): string {
   if (value === undefined) return 'null'
   let problem: Problem | undefined
   try {
@@ -81,7 +84,9 @@ export function encodeJson(value: unknown): string {
     throw new UnencodableError([], UNREADABLE, { cause: error })
   }
   if (value instanceof JsonText) return checkedText(value)
-  throw new UnencodableError(problem.segments.toReversed(), problem.reason)
+  const advice =
+    hasSchema && problem.hasToJson === true ? ', or declare the type with jsonOf<T>()' : ''
+  throw new UnencodableError(problem.segments.toReversed(), problem.reason + advice)
 }
 
 /**
@@ -165,6 +170,7 @@ type NotJson =
 interface Problem {
   readonly segments: (string | number)[]
   readonly reason: string
+  readonly hasToJson?: boolean
 }
 
 // PostgreSQL's parser fails near 6 000 levels with its default stack. Real payloads have fewer than
@@ -222,7 +228,7 @@ function problemInItems(items: readonly unknown[], parent: Ancestors): Problem |
 }
 
 function problemInProperties(value: object, parent: Ancestors): Problem | undefined {
-  if (!isPlain(value)) return problem(reasonFor(value))
+  if (!isPlain(value)) return { ...problem(reasonFor(value)), hasToJson: hasToJson(value) }
   for (const key of Object.keys(value)) {
     const property = value[key]
     const found = property === undefined ? undefined : problemIn(property, parent)
@@ -249,15 +255,14 @@ function hasToJson(value: object): boolean {
 
 function reasonFor(value: object): string {
   const tag = tagOf(value)
-  if (tag === 'Date')
-    return 'a Date would come back as a string. Pass date.toISOString(), or declare the type with jsonOf<T>()'
+  if (tag === 'Date') return 'a Date would come back as a string. Pass date.toISOString()'
   if (tag === 'Map') return 'a Map would be stored empty. Pass Object.fromEntries(map)'
   if (tag === 'Set') return 'a Set would be stored empty. Pass [...set]'
   if (ArrayBuffer.isView(value) || tag.endsWith('ArrayBuffer')) {
     return 'JSON has no bytes. Pass them as a base64 string'
   }
   return hasToJson(value)
-    ? 'an object with a toJSON() would come back as something else. Pass what toJSON() returns, or declare the type with jsonOf<T>()'
+    ? 'an object with a toJSON() would come back as something else. Pass what toJSON() returns'
     : `the object (${tag}) would not come back as it is. Pass a plain object or a string`
 }
 

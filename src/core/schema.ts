@@ -1,5 +1,6 @@
 import { InvalidInputError } from '../errors.ts'
 import { decodeJson, encodeJson, stringifyJson } from './json.ts'
+import type { MustBeJson } from './json.ts'
 import type { JsonOf } from './json-of.ts'
 
 /**
@@ -33,13 +34,25 @@ export type SchemaOut<S extends Schema> = NonNullable<S['~standard']['types']>['
 
 /** What `jsonOf<T>()` returns. */
 export interface JsonOfSchema<T> extends Schema<T, JsonOf<T>> {
-  readonly '~stringifies': true
+  readonly '~stringifies': unknown
 }
 
+/**
+ * In generic code the compiler cannot know whether a schema is a `jsonOf`. With this type in that branch of a condition, it
+ * still lets such code treat what was stored as what was passed. No value gets this type.
+ */
+// oxlint-disable-next-line typescript/no-explicit-any -- only `any` can be assigned to a type parameter
+export type Undecided = any
+
 /** The type of what is stored for a schema: its input, or with `jsonOf` the JSON of that. */
-export type SchemaStored<S extends Schema> = S extends { readonly '~stringifies': true }
-  ? SchemaOut<S>
+export type SchemaStored<S extends Schema> = S extends { readonly '~stringifies': Undecided }
+  ? SchemaOut<S> & S['~stringifies']
   : SchemaIn<S>
+
+/** Like `MustBeJson`, for what is stored for a schema. */
+export type MustStoreJson<S extends Schema, Where extends string> =
+  | MustBeJson<SchemaIn<S>, Where>
+  | (S extends { readonly '~stringifies': unknown } ? MustBeJson<SchemaOut<S>, Where> : never)
 
 /**
  * A schema that only carries a type. It checks nothing at run time. For a type with a `Date`, use `jsonOf`.
@@ -87,7 +100,8 @@ export function isJsonOf(schema: Schema | null | undefined): boolean {
 
 /** The JSON text to store for a value of the schema. Throws `UnencodableError`. */
 export function encodeFor(schema: Schema | null | undefined, value: unknown): string {
-  return isJsonOf(schema) ? stringifyJson(value) : encodeJson(value)
+  if (schema === null || schema === undefined) return encodeJson(value)
+  return isJsonOf(schema) ? stringifyJson(value) : encodeJson(value, true)
 }
 
 /** Whether the value is a schema. Some libraries make them functions. */

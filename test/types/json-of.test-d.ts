@@ -2,7 +2,15 @@
 // line that compiles
 import { expectTypeOf, test } from 'vitest'
 import { defineJob, jsonOf, typed } from '../../src/define.ts'
-import type { HookInput, InputOf, JobKind, JsonOf, ParsedOf, Stored } from '../../src/define.ts'
+import type {
+  HookInput,
+  InputOf,
+  JobKind,
+  JsonOf,
+  ParsedOf,
+  StoredInputOf,
+} from '../../src/define.ts'
+import type { MustBeJson, Schema, SchemaIn } from '../../src/define.ts'
 import type { Mill } from '../../src/mill.ts'
 
 declare const mill: Mill
@@ -92,9 +100,20 @@ test('what JSON.stringify cannot write, or writes empty, does not compile', () =
   defineJob('a', { input: typed<{ at: Date }>() })
 })
 
-test('Stored changes only what JSON changes, and generic code can treat it as the input', () => {
-  expectTypeOf<Stored<{ n: readonly number[] }>>().toEqualTypeOf<{ n: readonly number[] }>()
-  expectTypeOf<Stored<unknown>>().toBeUnknown()
-  expectTypeOf<Stored<Date | undefined>>().toEqualTypeOf<string | undefined>()
-  expectTypeOf(<K extends JobKind>(input: Stored<InputOf<K>>): InputOf<K> => input).toBeFunction()
+test('StoredInputOf differs from InputOf only with jsonOf, and generic code can treat it as the input', () => {
+  const plain = defineJob('plain', { input: typed<{ n: readonly number[] }>() })
+  expectTypeOf<StoredInputOf<typeof plain>>().toEqualTypeOf<InputOf<typeof plain>>()
+  expectTypeOf<StoredInputOf<JobKind>>().toBeUnknown()
+  expectTypeOf<StoredInputOf<typeof remind>>().toEqualTypeOf<{ at: string }>()
+  expectTypeOf(<K extends JobKind>(input: StoredInputOf<K>): InputOf<K> => input).toBeFunction()
+})
+
+test('a generic function can still pass its schema on', () => {
+  function define<S extends Schema>(
+    input: S & MustBeJson<SchemaIn<S>, 'input'>,
+    join: (a: SchemaIn<S>, b: SchemaIn<S>) => SchemaIn<S>,
+  ): JobKind {
+    return defineJob<'a', S>('a', { input, merge: (a, b) => ({ input: join(a.input, b.input) }) })
+  }
+  expectTypeOf(define).toBeFunction()
 })

@@ -1,8 +1,14 @@
 import type { MustBeJson } from '../../core/json.ts'
-import type { Stored } from '../../core/json-of.ts'
 import { checkName } from '../../core/names.ts'
 import type { RecordedError } from '../../core/recorded-error.ts'
-import type { Schema, SchemaIn, SchemaOut, SchemaStored } from '../../core/schema.ts'
+import type {
+  MustStoreJson,
+  Schema,
+  SchemaIn,
+  SchemaOut,
+  SchemaStored,
+  Undecided,
+} from '../../core/schema.ts'
 import type { DeadReason, Progress } from '../job.ts'
 import type { Dedup } from './dedup-options.ts'
 import { definition, definitionFrom } from './definition.ts'
@@ -22,6 +28,7 @@ export interface KindTypes {
   carry: unknown
   result: unknown
   signals?: unknown
+  stored?: unknown
 }
 
 /**
@@ -57,6 +64,20 @@ export type CarryOf<K extends JobKind> = TypesOf<K>['carry']
 
 /** What the handler returns. */
 export type ResultOf<K extends JobKind> = TypesOf<K>['result']
+
+/** The input in a record: as it was passed, or with `jsonOf` its JSON. */
+export type StoredInputOf<K extends JobKind> = TypesOf<K>['stored'] extends
+  | { input: Undecided }
+  | undefined
+  ? NonNullable<TypesOf<K>['stored']>['input']
+  : InputOf<K>
+
+/** The result in a record: as it was returned, or with `jsonOf` its JSON. */
+export type StoredResultOf<K extends JobKind> = TypesOf<K>['stored'] extends
+  | { result: Undecided }
+  | undefined
+  ? NonNullable<TypesOf<K>['stored']>['result']
+  : ResultOf<K>
 
 // Records are in this file because a kind and its records need each other's types.
 
@@ -187,7 +208,7 @@ export interface JobOptions<
    * The type of the input: a Standard Schema (zod, valibot, arktype), which also validates each input,
    * or `typed<T>()` or `jsonOf<T>()`, which do not. Without it the kind takes no input.
    */
-  input?: (S & MustBeJson<SchemaStored<S>, 'input'>) | undefined
+  input?: (S & MustStoreJson<S, 'input'>) | undefined
   /**
    * The type of what the handler returns. Without it no result is stored. The schema does not validate results: by then
    * the handler has done its work, and an error could not undo it.
@@ -227,7 +248,7 @@ export interface JobOptions<
 }
 
 type MustAccept<Hook extends JobKind, Input, Reason> =
-  HookInput<Input extends undefined ? null : Input, Reason> extends Stored<InputOf<Hook>>
+  HookInput<Input extends undefined ? null : Input, Reason> extends StoredInputOf<Hook>
     ? unknown
     : 'the input of this hook must accept a HookInput with the input of the job'
 
@@ -269,6 +290,7 @@ export function defineJob<
   carry: Carry
   result: SchemaIn<R>
   signals?: Sigs
+  stored?: { input: SchemaStored<S>; result: SchemaStored<R> }
 }> {
   type Types = {
     name: Name
@@ -277,6 +299,7 @@ export function defineJob<
     carry: Carry
     result: SchemaIn<R>
     signals?: Sigs
+    stored?: { input: SchemaStored<S>; result: SchemaStored<R> }
   }
   checkName('kind', name)
   const kind: JobKind<Types> & Defined = {

@@ -1,14 +1,13 @@
 import { checkDuration } from '../../core/time/duration.ts'
 import type { Duration } from '../../core/time/duration.ts'
 import { checkInstant } from '../../core/time/instant.ts'
-import type { Stored } from '../../core/json-of.ts'
 import type { RawOptions } from '../../core/names.ts'
 import { checkOptions, checkStoredQueue } from '../../core/names.ts'
 import type { OneOf } from '../../core/one-of.ts'
 import { InvalidOptionError } from '../../errors.ts'
 import type { EnqueueDedup } from './dedup-options.ts'
 import type { Definition } from './definition.ts'
-import type { InputOf, JobKind } from './kind.ts'
+import type { InputOf, JobKind, StoredInputOf } from './kind.ts'
 import type { StampedOptions, Settings } from './stamped-options.ts'
 import { definitionOf } from './definition.ts'
 import { withHook } from './hooks.ts'
@@ -39,8 +38,8 @@ export type EnqueueOptions = StampedOptions & {
 /** Arguments after the kind: input and options. A kind without input needs none. An input that was read back can be passed again. */
 export type InputArgs<K extends JobKind, Options> =
   undefined extends InputOf<K>
-    ? [input?: InputOf<K> | Stored<InputOf<K>>, options?: Options]
-    : [input: InputOf<K> | Stored<InputOf<K>>, options?: Options]
+    ? [input?: InputOf<K> | StoredInputOf<K>, options?: Options]
+    : [input: InputOf<K> | StoredInputOf<K>, options?: Options]
 
 /** Everything that is stored with a job besides its id and payload. Times are in milliseconds since the epoch. */
 export interface Stamp {
