@@ -18,7 +18,6 @@ export type {
   ParsedOf,
   ResultOf,
   StoredInputOf,
-  StoredResultOf,
   CancelledJob,
   CompletedJob,
   DeadJob,

@@ -21,7 +21,6 @@ export type {
   ParsedOf,
   ResultOf,
   StoredInputOf,
-  StoredResultOf,
   CancelledJob,
   CompletedJob,
   DeadJob,

@@ -65,19 +65,12 @@ export type CarryOf<K extends JobKind> = TypesOf<K>['carry']
 /** What the handler returns. */
 export type ResultOf<K extends JobKind> = TypesOf<K>['result']
 
-/** The input in a record: as it was passed, or with `jsonOf` its JSON. */
+/** The input as it is stored: as it was passed, or with `jsonOf` its JSON. */
 export type StoredInputOf<K extends JobKind> = TypesOf<K>['stored'] extends
   | { input: Undecided }
   | undefined
   ? NonNullable<TypesOf<K>['stored']>['input']
   : InputOf<K>
-
-/** The result in a record: as it was returned, or with `jsonOf` its JSON. */
-export type StoredResultOf<K extends JobKind> = TypesOf<K>['stored'] extends
-  | { result: Undecided }
-  | undefined
-  ? NonNullable<TypesOf<K>['stored']>['result']
-  : ResultOf<K>
 
 // Records are in this file because a kind and its records need each other's types.
 
@@ -296,7 +289,7 @@ export function defineJob<
   carry: Carry
   result: SchemaIn<R>
   signals?: Sigs
-  stored?: { input: SchemaStored<S>; result: SchemaStored<R> }
+  stored?: { input: SchemaStored<S> }
 }> {
   type Types = {
     name: Name
@@ -305,7 +298,7 @@ export function defineJob<
     carry: Carry
     result: SchemaIn<R>
     signals?: Sigs
-    stored?: { input: SchemaStored<S>; result: SchemaStored<R> }
+    stored?: { input: SchemaStored<S> }
   }
   checkName('kind', name)
   const kind: JobKind<Types> & Defined = {
