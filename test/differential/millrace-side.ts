@@ -1,4 +1,4 @@
-import { defineHandlers, open } from 'millrace'
+import { open } from 'millrace'
 import type { Handler, JobKind, Mill, Worker, WorkerOptions } from 'millrace'
 import { testMill } from 'millrace/testing'
 import type { TestMill } from 'millrace/testing'
@@ -6,6 +6,7 @@ import { freshDatabase } from '../support/database.ts'
 import { DEFAULT_TEMPLATE } from '../support/migrated-template.ts'
 import type { Observer } from './observer.ts'
 import { MONDAY } from './values.ts'
+import type { Untyped } from './values.ts'
 
 export interface MillraceSide {
   readonly url: string
@@ -24,9 +25,9 @@ export async function openMillrace({ defer }: Observer): Promise<MillraceSide> {
   return {
     url,
     mill,
-    async work(kind, handler, options) {
+    async work(kind: JobKind, handler: Untyped, options) {
       const worker = mill.worker({ concurrency: 1, ...options })
-      worker.use(defineHandlers().handle(kind, handler))
+      worker.handle(kind, handler)
       await worker.start()
       return worker
     },

@@ -28,7 +28,7 @@ export function createObserver(): Observer & AsyncDisposable {
   const log = (event: unknown): void => void events.push(event)
 
   async function logged(count: number): Promise<unknown[]> {
-    await until(() => events.length >= count, { ms: 15_000 }).catch(() => {
+    await until(() => events.length >= count).catch(() => {
       throw new Error(`expected ${count} events, got ${JSON.stringify(events)}`)
     })
     await pause(QUIET_MS)

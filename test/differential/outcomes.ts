@@ -29,7 +29,7 @@ export async function retryDelays(mill: TestMill, kind: JobKind): Promise<number
 export async function untilDeleted(mill: TestMill, id: string): Promise<void> {
   await using worker = mill.worker().handle(defineJob('other'), () => {})
   await worker.start()
-  await until(async () => (await mill.jobs.get(id)) === null, { ms: 15_000 })
+  await until(async () => (await mill.jobs.get(id)) === null)
 }
 
 /** The inputs of the pending jobs, and in how many hours each is due. */

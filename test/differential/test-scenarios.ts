@@ -10,7 +10,8 @@ export function testScenarios<Peer>(
   openPeer: (observer: Observer) => Promise<Peer>,
 ): void {
   for (const scenario of scenarios) {
-    test.concurrent(`${scenario.title}`, async ({ expect }) => {
+    // oxlint-disable-next-line vitest/valid-title -- it is a string
+    test.concurrent(scenario.title, async ({ expect }) => {
       const [peer, millrace] = await Promise.all([
         observe(openPeer, scenario.peer),
         observe(openMillrace, scenario.millrace),

@@ -9,6 +9,7 @@ import { bullmqScenarios } from './scenarios.ts'
 import { openBullmq } from './side.ts'
 
 const hasRedis = spawnSync('redis-server', ['--version']).status === 0
+const INSTALL_TIMEOUT_MS = 600_000
 
 describe.runIf(hasRedis)('on Redis', () => {
   let peers: Peers
@@ -17,7 +18,7 @@ describe.runIf(hasRedis)('on Redis', () => {
     peers = await installPeers()
     redis = await startRedis()
     return () => Promise.all([redis.close(), peers[Symbol.asyncDispose]()])
-  })
+  }, INSTALL_TIMEOUT_MS)
 
   testScenarios(bullmqScenarios, (observer) => {
     const connection = new (peers.load('ioredis').Redis)(redis.url, { maxRetriesPerRequest: null })

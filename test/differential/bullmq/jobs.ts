@@ -9,6 +9,11 @@ import type { BullmqSide } from './side.ts'
 const job = defineJob('job', { input })
 const other = defineJob('other', { input })
 const succeeding = defineHandlers().handle(job, () => {})
+const PROGRESS = { done: 40, total: 100, message: 'resizing' }
+
+function progressOf(record: Untyped): unknown {
+  return record.progress
+}
 
 export const jobs: readonly Scenario<BullmqSide>[] = [
   {
@@ -54,7 +59,7 @@ export const jobs: readonly Scenario<BullmqSide>[] = [
     title: 'a caller can wait for what the handler returns',
     rows: ['`returnvalue`, `waitUntilFinished`'],
     async peer({ queue, create, work }) {
-      const events = create('QueueEvents', queue.name)
+      const events = create('QueueEvents', [queue.name], { lastEventId: '0-0' })
       await events.waitUntilReady()
       const added = await queue.add('job', {})
       work(() => ({ pages: 3 }))
@@ -199,7 +204,7 @@ export const jobs: readonly Scenario<BullmqSide>[] = [
     rows: ['`updateProgress`'],
     async peer({ queue, work, hold, logged, release, untilState }) {
       const { id } = await queue.add('job', {})
-      work(async (job) => job.updateProgress(40).then(() => hold('run')))
+      work(async (job) => job.updateProgress(PROGRESS).then(() => hold('run')))
       await logged(1)
       const during = (await queue.getJob(id)).progress
       release()
@@ -208,13 +213,19 @@ export const jobs: readonly Scenario<BullmqSide>[] = [
     },
     async millrace({ mill, work, hold, release }) {
       const { id } = await mill.enqueue(job, { name: 'a' })
-      await work(job, (_, run) => (run.progress(40), hold('run')))
-      const progress = (record: Untyped) => record.progress?.done
-      const during = await until(async () => progress(await mill.jobs.get(id)))
+      await work(
+        job,
+        (_, run) => (run.progress(PROGRESS.done, PROGRESS.total, PROGRESS.message), hold('run')),
+      )
+      const during = await until(async () => progressOf(await mill.jobs.get(id)))
       release()
-      return [during, progress(await mill.jobs.wait(id))]
+      return [during, progressOf(await mill.jobs.wait(id))]
     },
-    differs: { stated: 'only while the job runs', peer: [40, 40], millrace: [40, undefined] },
+    differs: {
+      stated: 'only while the job runs',
+      peer: [PROGRESS, PROGRESS],
+      millrace: [PROGRESS, undefined],
+    },
   },
   {
     title: 'a parent runs after its children, and can read their results',

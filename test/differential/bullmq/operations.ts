@@ -84,6 +84,8 @@ export const operations: readonly Scenario<BullmqSide>[] = [
       const during = await lines()
       release()
       await mill.jobs.wait(id)
+      // A run waits only briefly for its lines, so on a slow machine they may follow its end.
+      await until(async () => (await lines()).length > 2)
       return [during, await lines()]
     },
     same: [

@@ -3,6 +3,7 @@ import { failures } from './failures.ts'
 import { jobs } from './jobs.ts'
 import { limits } from './limits.ts'
 import { operations } from './operations.ts'
+import { records } from './records.ts'
 import { schedulers } from './schedulers.ts'
 import { keys } from './keys.ts'
 import type { BullmqSide } from './side.ts'
@@ -14,4 +15,5 @@ export const bullmqScenarios: readonly Scenario<BullmqSide>[] = [
   ...limits,
   ...schedulers,
   ...operations,
+  ...records,
 ]

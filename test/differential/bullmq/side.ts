@@ -7,7 +7,7 @@ export interface BullmqSide {
   readonly bullmq: Untyped
   readonly queue: Untyped
   /** Creates a `FlowProducer`, `QueueEvents` or the like with the connection. */
-  create(type: string, ...args: unknown[]): Untyped
+  create(type: string, args?: readonly unknown[], options?: object): Untyped
   /** Starts a worker of the queue. Without a handler it takes jobs only by `getNextJob`. */
   work(handle: ((job: Untyped) => unknown) | null, options?: object): Untyped
   /** Waits until the job has that state; `unknown` if it is deleted. */
@@ -19,7 +19,7 @@ export async function openBullmq(
   connection: Untyped,
   { defer }: Observer,
 ): Promise<BullmqSide> {
-  function create(type: string, args: readonly unknown[], options: object = {}): Untyped {
+  function create(type: string, args: readonly unknown[] = [], options: object = {}): Untyped {
     const instance = new bullmq[type](...args, { connection, ...options })
     instance.on('error', () => {})
     defer(() => instance.close())
@@ -29,11 +29,11 @@ export async function openBullmq(
   return {
     bullmq,
     queue,
-    create: (type, ...args) => create(type, args),
+    create,
     work: (handle, options) =>
       create('Worker', [queue.name, handle && (async (job: Untyped) => handle(job))], options),
     async untilState(id, state) {
-      await until(async () => (await queue.getJobState(id)) === state, { ms: 15_000 })
+      await until(async () => (await queue.getJobState(id)) === state)
     },
   }
 }

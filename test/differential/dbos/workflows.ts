@@ -311,12 +311,16 @@ export const workflows: readonly Scenario<DbosSide>[] = [
       const kind = defineJob('job', {
         input,
         result: typed<string>(),
-        dedup: { key: 'id', scope: 'record' },
       })
       await work(kind, ({ name }) => (log(name), name))
       const results = []
       for (const name of ['a', 'b'])
-        results.push(await resultOf(mill, await mill.enqueue(kind, { name })))
+        results.push(
+          await resultOf(
+            mill,
+            await mill.enqueue(kind, { name }, { dedup: { key: 'id', scope: 'record' } }),
+          ),
+        )
       return [results, await logged(1)]
     },
     same: [['a', 'a'], ['a']],

@@ -2,7 +2,7 @@ import { defineHandlers, defineJob, typed } from 'millrace'
 import type { EnqueueOptions, JobKind } from 'millrace'
 import type { MillraceSide } from '../millrace-side.ts'
 import type { Observer } from '../observer.ts'
-import { pending } from '../outcomes.ts'
+import { failing, pending } from '../outcomes.ts'
 import type { Scenario } from '../scenario.ts'
 import { inHours, input } from '../values.ts'
 import type { GraphileSide } from './side.ts'
@@ -228,5 +228,30 @@ export const keys: readonly Scenario<GraphileSide>[] = [
       return pending(mill)
     },
     same: [[[1, 2], 2]],
+  },
+  {
+    title: 'jobKey gives a job that waits for a retry the new payload, time and all attempts',
+    rows: ['`jobKey`'],
+    async peer({ utils, runOnce, log, logged }) {
+      await utils.addJob('job', { name: 'old' }, { jobKey: 'key' })
+      await runOnce(async (_, { query }) => {
+        await query('update graphile_worker._private_jobs set run_at = $1', [inHours(1)])
+        throw new Error('broken')
+      })
+      await utils.addJob('job', { name: 'new' }, { jobKey: 'key' })
+      await runOnce(({ name }, { job }) => log([name, job.attempts]))
+      return logged(1)
+    },
+    async millrace({ frozen, log, logged }) {
+      const mill = await frozen()
+      await mill.enqueue(job, { name: 'old' }, { dedup: REPLACE })
+      await mill.drain(failing(job))
+      await mill.enqueue(job, { name: 'new' }, { dedup: REPLACE })
+      await mill.drain(
+        defineHandlers().handle(job, ({ name }, run) => log([name, run.failures + 1])),
+      )
+      return logged(1)
+    },
+    same: [['new', 1]],
   },
 ]

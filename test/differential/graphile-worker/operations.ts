@@ -1,6 +1,5 @@
 import { defineJob, jsonOf } from 'millrace'
 import { runSql } from '../../support/sql.ts'
-import { until } from '../../support/until.ts'
 import { pending } from '../outcomes.ts'
 import type { Scenario } from '../scenario.ts'
 import { inHours, input, MONDAY } from '../values.ts'
@@ -81,17 +80,14 @@ export const operations: readonly Scenario<GraphileSide>[] = [
       await runOnce(() => log('fired'), { crontab: '0 * * * * job ?fill=1h' })
       return logged(0)
     },
-    async millrace({ mill, log, logged }) {
-      const { nextFireAt } = await mill.schedule('job', {
-        every: 100,
-        kind: job,
-        input: { name: 'a' },
-      })
-      await until(() => Date.now() > Number(nextFireAt) + 500)
+    async millrace({ mill, frozen, log, logged }) {
+      const earlier = await frozen(inHours(-1.5))
+      await earlier.schedule('job', { every: '1h', kind: job, input: { name: 'a' } })
       await mill
         .worker()
         .handle(job, () => log('fired'))
         .run({ until: 'idle' })
+      // The next time may come during the scenario.
       return (await logged(1)).slice(0, 1)
     },
     differs: { stated: 'also fires due schedules', peer: [], millrace: ['fired'] },
@@ -125,5 +121,22 @@ export const operations: readonly Scenario<GraphileSide>[] = [
       return [await pending(mill), (await mill.jobs.get(id))?.priority]
     },
     same: [[[{ name: 'a' }, 2]], 6],
+  },
+  {
+    title: 'completeJobs deletes waiting jobs by their ids',
+    rows: ['`completeJobs`'],
+    async peer({ utils, stored }) {
+      const { id } = await utils.addJob('job', { name: 'a' })
+      await utils.addJob('job', { name: 'b' })
+      await utils.completeJobs([id])
+      return stored()
+    },
+    async millrace({ mill }) {
+      const { id } = await mill.enqueue(job, { name: 'a' })
+      await mill.enqueue(job, { name: 'b' })
+      await mill.jobs.remove([id])
+      return pending(mill)
+    },
+    same: [[{ name: 'b' }, 0]],
   },
 ]

@@ -107,7 +107,7 @@ export const failures: readonly Scenario<PgBossSide>[] = [
       const boss = await start({ expireInSeconds: 1, retryLimit: 1 })
       await boss.send('job', { name: 'a' })
       await work(boss, async (_, { signal, retryCount }) => {
-        if (retryCount === 0) await once(signal, 'abort')
+        if (retryCount === 0 && !signal.aborted) await once(signal, 'abort')
         log(retryCount === 0 ? 'aborted' : 'retried')
       })
       return logged(2)
@@ -115,7 +115,7 @@ export const failures: readonly Scenario<PgBossSide>[] = [
     async millrace({ mill, work, log, logged }) {
       await mill.enqueue(job, { name: 'a' }, { timeout: '1s', retry: { failures: 2 } })
       await work(job, async (_, { signal, failures }) => {
-        if (failures === 0) await once(signal, 'abort')
+        if (failures === 0 && !signal.aborted) await once(signal, 'abort')
         log(failures === 0 ? 'aborted' : 'retried')
       })
       return logged(2)

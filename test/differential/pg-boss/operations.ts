@@ -203,4 +203,28 @@ export const operations: readonly Scenario<PgBossSide>[] = [
     millrace: millPauseDuringRun,
     same: ['a', 'released', 'paused', 'resumed', 'b'],
   },
+  {
+    title: 'jobs are found by their id or their key',
+    rows: ['`findJobs` with `id` or `key`'],
+    async peer({ start }) {
+      const boss = await start()
+      const id = await boss.send('job', { name: 'a' })
+      await boss.send('job', { name: 'b' }, { singletonKey: 'key' })
+      const found = [
+        ...(await boss.findJobs('job', { id })),
+        ...(await boss.findJobs('job', { key: 'key' })),
+      ]
+      return found.map(({ data }) => data)
+    },
+    async millrace({ mill }) {
+      const { id } = await mill.enqueue(job, { name: 'a' })
+      await mill.enqueue(job, { name: 'b' }, { dedup: 'key' })
+      const pages = [
+        await mill.jobs.list({ id }).page(),
+        await mill.jobs.list({ kind: job, dedupKey: 'key' }).page(),
+      ]
+      return pages.flatMap(({ items }) => items.map(({ input }) => input))
+    },
+    same: named('a', 'b'),
+  },
 ]

@@ -64,6 +64,7 @@ function nameOf(data: Untyped): unknown {
   return data.name
 }
 
+const keeping = defineJob('job', { input, merge: 'keep' })
 const short = defineJob('job', { input, dedup: 'key', merge: 'keep' })
 const exclusive = defineJob('job', { input, dedup: { key: 'key', scope: 'live' }, merge: 'keep' })
 const stately = defineJob('job', {
@@ -282,5 +283,41 @@ export const policies: readonly Scenario<PgBossSide>[] = [
       return (await logged(5)).at(-1)
     },
     differs: { stated: 'Groups take turns', peer: 'bolt', millrace: 'acme' },
+  },
+  {
+    title: 'each call names its singletonKey, and only jobs of the same key are dropped',
+    rows: ['`singletonKey` of `send`'],
+    async peer({ start }) {
+      const boss = await start({ policy: 'exclusive' })
+      for (const name of ['a1', 'a2', 'b1'])
+        await boss.send('job', { name }, { singletonKey: name.charAt(0) })
+      return drain(boss)
+    },
+    async millrace({ frozen }) {
+      const mill = await frozen()
+      for (const name of ['a1', 'a2', 'b1'])
+        await mill.enqueue(keeping, { name }, { dedup: { key: name.charAt(0), scope: 'live' } })
+      return (await drained(mill, keeping)).map(String).toSorted()
+    },
+    same: ['a1', 'b1'],
+  },
+  {
+    title: 'a singletonKey drops no job without a policy, whereas a dedup key always does',
+    rows: ['`singletonKey` of `send`'],
+    async peer({ start }) {
+      const boss = await start()
+      for (const data of named('a', 'b')) await boss.send('job', data, KEY)
+      return drain(boss)
+    },
+    async millrace({ frozen }) {
+      const mill = await frozen()
+      for (const data of named('a', 'b')) await mill.enqueue(keeping, data, { dedup: 'key' })
+      return drained(mill, keeping)
+    },
+    differs: {
+      stated: 'leave it out if the queue has no policy',
+      peer: ['a', 'b'],
+      millrace: ['a'],
+    },
   },
 ]
