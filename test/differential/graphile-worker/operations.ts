@@ -80,15 +80,15 @@ export const operations: readonly Scenario<GraphileSide>[] = [
       await runOnce(() => log('fired'), { crontab: '0 * * * * job ?fill=1h' })
       return logged(0)
     },
-    async millrace({ mill, frozen, log, logged }) {
-      const earlier = await frozen(inHours(-1.5))
-      await earlier.schedule('job', { every: '1h', kind: job, input: { name: 'a' } })
+    async millrace({ frozen, log, logged }) {
+      const mill = await frozen()
+      await mill.schedule('job', { every: '1h', kind: job, input: { name: 'a' } })
+      mill.advance('2h')
       await mill
         .worker()
         .handle(job, () => log('fired'))
         .run({ until: 'idle' })
-      // The next time may come during the scenario.
-      return (await logged(1)).slice(0, 1)
+      return logged(1)
     },
     differs: { stated: 'also fires due schedules', peer: [], millrace: ['fired'] },
   },
