@@ -108,12 +108,13 @@ test('StoredInputOf differs from InputOf only with jsonOf, and generic code can 
   expectTypeOf(<K extends JobKind>(input: StoredInputOf<K>): InputOf<K> => input).toBeFunction()
 })
 
+function define<S extends Schema>(
+  input: S & MustBeJson<SchemaIn<S>, 'input'>,
+  join: (a: SchemaIn<S>, b: SchemaIn<S>) => SchemaIn<S>,
+): JobKind {
+  return defineJob<'a', S>('a', { input, merge: (a, b) => ({ input: join(a.input, b.input) }) })
+}
+
 test('a generic function can still pass its schema on', () => {
-  function define<S extends Schema>(
-    input: S & MustBeJson<SchemaIn<S>, 'input'>,
-    join: (a: SchemaIn<S>, b: SchemaIn<S>) => SchemaIn<S>,
-  ): JobKind {
-    return defineJob<'a', S>('a', { input, merge: (a, b) => ({ input: join(a.input, b.input) }) })
-  }
   expectTypeOf(define).toBeFunction()
 })
