@@ -20,6 +20,7 @@ export type {
   NameOf,
   ParsedOf,
   ResultOf,
+  StoredInputOf,
   CancelledJob,
   CompletedJob,
   DeadJob,
@@ -38,7 +39,7 @@ export type {
   StampedOptions,
 } from './jobs/define/stamped-options.ts'
 export { jsonOf, typed } from './core/schema.ts'
-export type { JsonOf, Stored } from './core/json-of.ts'
+export type { JsonOf } from './core/json-of.ts'
 export type {
   JsonOfSchema,
   Schema,
@@ -46,6 +47,7 @@ export type {
   SchemaIssue,
   SchemaOut,
   SchemaResult,
+  SchemaStored,
 } from './core/schema.ts'
 export { JsonText } from './core/json-text.ts'
 export type { Json, JsonSafe, MustBeJson } from './core/json.ts'
