@@ -18,6 +18,7 @@ export type {
   ParsedOf,
   ResultOf,
   StoredInputOf,
+  StoredResultOf,
   CancelledJob,
   CompletedJob,
   DeadJob,

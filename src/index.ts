@@ -21,6 +21,7 @@ export type {
   ParsedOf,
   ResultOf,
   StoredInputOf,
+  StoredResultOf,
   CancelledJob,
   CompletedJob,
   DeadJob,

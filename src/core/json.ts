@@ -44,9 +44,10 @@ export type MustBeJson<T, Where extends string> = [T] extends [Json]
         readonly [Problem in `${Where} must survive JSON: ${JsonAdvice<Where>}`]: never
       }
 
-type JsonAdvice<Where> = Where extends 'input'
-  ? 'use jsonOf<T>() for a Date or a class, and a string or an array in place of bigint, Map, Set or bytes'
-  : 'use a string (ISO instant, decimal, base64) in place of Date, bigint, Map, Set or bytes'
+// A carry and the result of a step have no schema.
+type JsonAdvice<Where> = Where extends 'carry' | 'what a step returns'
+  ? 'use a string (ISO instant, decimal, base64) in place of Date, bigint, Map, Set or bytes'
+  : 'use jsonOf<T>() for a Date or a class, and a string or an array in place of bigint, Map, Set or bytes'
 
 /**
  * A value that JSON cannot store. The caller knows what the value is for, and wraps this error in its

@@ -1,9 +1,8 @@
 import { shareWithAllCopies } from '../core/copies.ts'
-import type { MustBeJson } from '../core/json.ts'
 import type { OutboxDefinition } from '../core/contracts/message-producer.ts'
 import { checkName, checkOptions } from '../core/names.ts'
 import { isSchema } from '../core/schema.ts'
-import type { Schema, SchemaIn, SchemaOut } from '../core/schema.ts'
+import type { MustStoreJson, Schema, SchemaIn, SchemaOut, SchemaStored } from '../core/schema.ts'
 import { InvalidOptionError } from '../errors.ts'
 import { defineJob } from '../jobs/define/kind.ts'
 import type { JobKind } from '../jobs/define/kind.ts'
@@ -22,8 +21,8 @@ export interface OutboxOptions<S extends Schema> extends Pick<
   StampedOptions,
   'queue' | 'retry' | 'lease' | 'timeout' | 'keep'
 > {
-  /** The schema of a message: any Standard Schema, or `typed<T>()`. */
-  message: S & MustBeJson<SchemaIn<S>, 'message'>
+  /** The schema of a message: any Standard Schema, `typed<T>()` or `jsonOf<T>()`. */
+  message: S & MustStoreJson<S, 'message'>
   /**
    * Gets the parsed message and returns its key. Messages with the same key are delivered one after
    * another, in the order of their commits. If it returns undefined, or is omitted, the message
@@ -80,8 +79,18 @@ const DERIVABLE_OPTIONS = ['group', 'cost'] as const
 export function defineOutbox<const Name extends string, S extends Schema>(
   name: Name,
   options: OutboxOptions<S>,
-): OutboxDefinition<{ name: Name; input: SchemaIn<S>; message: SchemaOut<S> }> {
-  type Types = { name: Name; input: SchemaIn<S>; message: SchemaOut<S> }
+): OutboxDefinition<{
+  name: Name
+  input: SchemaIn<S>
+  message: SchemaOut<S>
+  stored?: { input: SchemaStored<S> }
+}> {
+  type Types = {
+    name: Name
+    input: SchemaIn<S>
+    message: SchemaOut<S>
+    stored?: { input: SchemaStored<S> }
+  }
   checkName('outbox', name)
   const outbox: OutboxDefinition<Types> & Defined = { name, [source]: sourceFrom(name, options) }
   // Hides it from `Object.keys` and logs: only Millrace reads it.

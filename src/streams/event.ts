@@ -1,9 +1,13 @@
-import type { PublishOptions, StreamDefinition } from '../core/contracts/event-producer.ts'
+import type {
+  PublishOptions,
+  StreamDefinition,
+  StreamSource,
+} from '../core/contracts/event-producer.ts'
 import { isId, createId } from '../core/id.ts'
-import { decodeJson, encodeJson, UnencodableError } from '../core/json.ts'
+import { decodeJson, UnencodableError } from '../core/json.ts'
 import { plainValue } from '../core/json-text.ts'
 import { checkKey, checkOptions } from '../core/names.ts'
-import { validate } from '../core/schema.ts'
+import { encodeFor, validate } from '../core/schema.ts'
 import { byteLength } from '../core/text.ts'
 import { InvalidInputError, InvalidOptionError, PayloadTooLargeError } from '../errors.ts'
 import type { EventRow } from './publish/publish-statements.ts'
@@ -44,10 +48,11 @@ export function prepareEvent(
   event: { readonly data: unknown } & PublishOptions,
   { now, maxPayload }: EventContext,
 ): EventRow | Promise<EventRow> {
-  const { name, data: schema } = sourceOf(stream)
+  const source = sourceOf(stream)
+  const { name, data: schema } = source
   const { key, id = createId(now) } = event
   if (!isId(id)) throw new InvalidOptionError('id', id, ULID_RULE)
-  const data = encodeData(name, event.data, maxPayload)
+  const data = encodeData(source, event.data, maxPayload)
   const row = {
     stream: name,
     id,
@@ -91,22 +96,22 @@ export function readEvent(
 const ULID_RULE =
   'an id is a ULID in canonical form, 26 characters in upper case. Leave it out to have one generated.'
 
-function encodeData(stream: string, data: unknown, maxBytes: number): string {
-  const text = jsonOf(stream, data)
+function encodeData(stream: StreamSource, data: unknown, maxBytes: number): string {
+  const text = encodeOrThrow(stream, data)
   // A UTF-16 unit has at most three bytes, so short strings need not be counted.
   const bytes = text.length * 3 <= maxBytes ? text.length : byteLength(text)
   if (bytes > maxBytes) {
-    throw new PayloadTooLargeError(`the data of an event of "${stream}"`, bytes, maxBytes)
+    throw new PayloadTooLargeError(`the data of an event of "${stream.name}"`, bytes, maxBytes)
   }
   return text
 }
 
-function jsonOf(stream: string, data: unknown): string {
+function encodeOrThrow(stream: StreamSource, data: unknown): string {
   try {
-    return encodeJson(data)
+    return encodeFor(stream.data, data)
   } catch (error) {
     if (!(error instanceof UnencodableError)) throw error
     const issue = { message: error.reason, path: error.segments }
-    throw new InvalidInputError(stream, [issue], { cause: error })
+    throw new InvalidInputError(stream.name, [issue], { cause: error })
   }
 }

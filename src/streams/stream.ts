@@ -1,14 +1,13 @@
 import type { StreamDefinition, StreamSource } from '../core/contracts/event-producer.ts'
-import type { MustBeJson } from '../core/json.ts'
 import { checkName, checkOptions } from '../core/names.ts'
 import { isSchema } from '../core/schema.ts'
-import type { Schema, SchemaIn, SchemaOut } from '../core/schema.ts'
+import type { MustStoreJson, Schema, SchemaIn, SchemaOut } from '../core/schema.ts'
 import { InvalidOptionError } from '../errors.ts'
 
 /** Options of `defineStream`. */
 export interface StreamOptions<S extends Schema> {
-  /** The schema of each event's data: any Standard Schema, or `typed<T>()`. */
-  data: S & MustBeJson<SchemaIn<S>, 'data'>
+  /** The schema of each event's data: any Standard Schema, `typed<T>()` or `jsonOf<T>()`. */
+  data: S & MustStoreJson<S, 'data'>
 }
 
 /**

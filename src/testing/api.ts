@@ -11,8 +11,9 @@ import type {
   OutboxDefinition,
   PendingJob,
   StreamDefinition,
+  StoredInputOf,
 } from '../index.ts'
-import type { MessageIn } from '../core/contracts/message-producer.ts'
+import type { StoredMessageOf } from '../core/contracts/message-producer.ts'
 import type { Leak, LeakType, RunReport } from './reports.ts'
 
 export interface TestMillOptions extends Pick<OpenOptions, 'maxPayload' | 'tracing' | 'events'> {
@@ -78,18 +79,24 @@ export interface TestMill extends Mill {
     options?: DrainOptions,
   ): Promise<RunReport[]>
   /** The inputs of the pending jobs of a kind, oldest first. */
-  enqueued<K extends JobKind>(kind: K): Promise<InputOf<K>[]>
+  enqueued<K extends JobKind>(kind: K): Promise<StoredInputOf<K>[]>
   /** The messages of an outbox that wait for their delivery, oldest first. */
-  sent<O extends OutboxDefinition>(outbox: O): Promise<MessageIn<O>[]>
+  sent<O extends OutboxDefinition>(outbox: O): Promise<StoredMessageOf<O>[]>
   /** The data of all events of a stream, oldest first. */
   published<S extends StreamDefinition>(stream: S): Promise<DataOf<S>[]>
   /**
    * Returns the oldest pending job whose input has these properties. Throws `AssertionError` if
    * there is none.
    */
-  assertEnqueued<K extends JobKind>(kind: K, input?: PartOf<InputOf<K>>): Promise<PendingJob<K>>
+  assertEnqueued<K extends JobKind>(
+    kind: K,
+    input?: PartOf<InputOf<K>> | PartOf<StoredInputOf<K>>,
+  ): Promise<PendingJob<K>>
   /** Throws `AssertionError` if the input of a pending job has these properties. */
-  assertNotEnqueued<K extends JobKind>(kind: K, input?: PartOf<InputOf<K>>): Promise<void>
+  assertNotEnqueued<K extends JobKind>(
+    kind: K,
+    input?: PartOf<InputOf<K>> | PartOf<StoredInputOf<K>>,
+  ): Promise<void>
   /** What the test has left behind: unfinished and dead jobs, workers, locks and consumers. */
   leaks(options?: LeakOptions): Promise<Leak[]>
   /** Throws `AssertionError` if `leaks()` finds any. */

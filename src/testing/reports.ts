@@ -1,4 +1,4 @@
-import type { CarryOf, JobKind, Progress, RecordedError, ResultOf } from '../index.ts'
+import type { CarryOf, JobKind, Progress, RecordedError, StoredResultOf } from '../index.ts'
 
 /** One run, as the database has recorded it. */
 export interface RunReport {
@@ -34,7 +34,7 @@ export interface RunReport {
 export interface HandlerReport<K extends JobKind = JobKind> {
   readonly outcome: 'completed' | 'retried' | 'paused' | 'dead' | 'released'
   /** Null unless the job completed and its kind declares a result. */
-  readonly result: ResultOf<K> | null
+  readonly result: StoredResultOf<K> | null
   readonly error: RecordedError | null
   /** When the job would run again after a failure or a pause. */
   readonly dueAt: Date | null

@@ -1,7 +1,7 @@
 // oxlint-disable vitest/expect-expect -- the compiler asserts: it rejects a @ts-expect-error over a
 // line that compiles
 import { expectTypeOf, test } from 'vitest'
-import { defineJob, jsonOf, typed } from '../../src/define.ts'
+import { defineJob, defineOutbox, defineStream, jsonOf, typed } from '../../src/define.ts'
 import type {
   HookInput,
   InputOf,
@@ -11,9 +11,12 @@ import type {
   StoredInputOf,
 } from '../../src/define.ts'
 import type { MustBeJson, Schema, SchemaIn } from '../../src/define.ts'
+import type { DataOf, MessageOf, ResultOf } from '../../src/define.ts'
+import type { TestMill } from '../../src/testing/index.ts'
 import type { Mill } from '../../src/mill.ts'
 
 declare const mill: Mill
+declare const kit: TestMill
 
 declare class User {
   name: string
@@ -117,4 +120,35 @@ function define<S extends Schema>(
 
 test('a generic function can still pass its schema on', () => {
   expectTypeOf(define).toBeFunction()
+})
+
+test('records, results, signals, messages and events are typed as they are read back', async () => {
+  const dated = jsonOf<{ at: Date }>()
+  type Read = { at: string }
+  const kind = defineJob('a', { input: dated, result: dated, signals: { paid: dated } })
+  mill.worker().handle(kind, async (input, run) => {
+    expectTypeOf(await run.call(kind, input)).toEqualTypeOf<Read>()
+    expectTypeOf(await run.waitFor('paid')).toEqualTypeOf<Read>()
+    return run.number > 1 ? run.restart(input) : { at: new Date() }
+  })
+  void mill.jobs.signal(kind, 'id', 'paid', { at: new Date() })
+  const job = await mill.jobs.get(kind, 'id')
+  if (job?.state === 'completed') expectTypeOf([job.input, job.result]).toEqualTypeOf<Read[]>()
+  expectTypeOf(await kit.enqueued(kind)).toEqualTypeOf<Read[]>()
+  void kit.assertEnqueued(kind, { at: '2030' })
+  const outbox = defineOutbox('a', { message: dated })
+  expectTypeOf<MessageOf<typeof outbox>>().toEqualTypeOf<Read>()
+  expectTypeOf(await kit.sent(outbox)).toEqualTypeOf<Read[]>()
+  const stream = defineStream('a', { data: dated })
+  expectTypeOf<DataOf<typeof stream>>().toEqualTypeOf<Read>()
+})
+
+async function read<K extends JobKind>(kind: K): Promise<[InputOf<K>[], ResultOf<K> | null]> {
+  const job = await mill.jobs.get(kind, 'id')
+  if (job === null) return [await kit.enqueued(kind), null]
+  return [[job.input], job.state === 'completed' ? job.result : null]
+}
+
+test('generic code can still name what it reads InputOf and ResultOf', () => {
+  expectTypeOf(read).toBeFunction()
 })

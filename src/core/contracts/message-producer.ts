@@ -1,3 +1,4 @@
+import type { Undecided } from '../schema.ts'
 import type { Duration } from '../time/duration.ts'
 
 /**
@@ -8,6 +9,7 @@ export interface MessageTypes {
   name: string
   input: unknown
   message: unknown
+  stored?: unknown
 }
 
 /** An outbox: its name and the type of its messages. Created by `defineOutbox`. */
@@ -20,6 +22,13 @@ type TypesOf<O extends OutboxDefinition> = NonNullable<O['~outbox']>
 
 /** What you pass to `send`. */
 export type MessageIn<O extends OutboxDefinition> = TypesOf<O>['input']
+
+/** A message as it is stored: as it was passed, or with `jsonOf` its JSON. */
+export type StoredMessageOf<O extends OutboxDefinition> = TypesOf<O>['stored'] extends
+  | { input: Undecided }
+  | undefined
+  ? NonNullable<TypesOf<O>['stored']>['input']
+  : MessageIn<O>
 
 /** What is delivered: the output of the schema. */
 export type MessageOf<O extends OutboxDefinition> = TypesOf<O>['message']

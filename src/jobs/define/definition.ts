@@ -29,6 +29,8 @@ export interface Definition {
   readonly input: Schema | null
   /** Whether what a handler returns is stored. */
   readonly keepsResult: boolean
+  /** The schema of the result. Missing if a copy of an earlier release defined the kind. */
+  readonly result?: Schema | null
   /** The carry of a first run. Null: the kind has no carry. */
   readonly carry: CarrySource | null
   /** Null: jobs have a key only if the call passes one. */
@@ -110,7 +112,8 @@ export function definitionFrom(name: string, options: object): Definition {
   return Object.freeze({
     name,
     input: readSchema('input', raw),
-    keepsResult: readSchema('result', raw) !== null,
+    keepsResult: raw['result'] !== undefined,
+    result: readSchema('result', raw),
     carry: readCarry(raw),
     dedup,
     merge: readMerge(raw['merge'], dedup),

@@ -65,12 +65,19 @@ export type CarryOf<K extends JobKind> = TypesOf<K>['carry']
 /** What the handler returns. */
 export type ResultOf<K extends JobKind> = TypesOf<K>['result']
 
-/** The input as it is stored: as it was passed, or with `jsonOf` its JSON. */
+/** The input in a record: as it was passed, or with `jsonOf` its JSON. */
 export type StoredInputOf<K extends JobKind> = TypesOf<K>['stored'] extends
   | { input: Undecided }
   | undefined
   ? NonNullable<TypesOf<K>['stored']>['input']
   : InputOf<K>
+
+/** The result in a record: as it was returned, or with `jsonOf` its JSON. */
+export type StoredResultOf<K extends JobKind> = TypesOf<K>['stored'] extends
+  | { result: Undecided }
+  | undefined
+  ? NonNullable<TypesOf<K>['stored']>['result']
+  : ResultOf<K>
 
 // Records are in this file because a kind and its records need each other's types.
 
@@ -84,8 +91,8 @@ export interface JobFacts<K extends JobKind = JobKind> {
   /** From 0 (first) to 9 (last). */
   readonly priority: number
   readonly dedupKey: string | null
-  /** As passed to `enqueue`. The handler gets what the schema returns for it. */
-  readonly input: InputOf<K>
+  /** As passed to `enqueue`, or with `jsonOf` its JSON. The handler gets what the schema returns for it. */
+  readonly input: StoredInputOf<K>
   /**
    * What earlier runs saved for the next one. Null while it is the kind's default, or if the kind has no carry.
    */
@@ -152,7 +159,7 @@ export interface Ended {
 }
 
 export type CompletedJob<K extends JobKind = JobKind> = JobFacts<K> &
-  Ended & { readonly state: 'completed'; readonly result: ResultOf<K> }
+  Ended & { readonly state: 'completed'; readonly result: StoredResultOf<K> }
 
 export type DeadJob<K extends JobKind = JobKind> = JobFacts<K> &
   Ended & {
@@ -216,7 +223,7 @@ export interface JobOptions<
    * The type of what the handler returns. Without it no result is stored. The schema does not validate results: by then
    * the handler has done its work, and an error could not undo it.
    */
-  result?: (R & MustBeJson<SchemaIn<R>, 'result'>) | undefined
+  result?: (R & MustStoreJson<R, 'result'>) | undefined
   /**
    * What `run.carry` is in the first run: a value, or a function of the input. Later runs get what
    * the last one left. Each run gets a copy.
@@ -293,7 +300,7 @@ export function defineJob<
   carry: Carry
   result: SchemaIn<R>
   signals?: Sigs
-  stored?: { input: SchemaStored<S> }
+  stored?: { input: SchemaStored<S>; result: SchemaStored<R> }
 }> {
   type Types = {
     name: Name
@@ -302,7 +309,7 @@ export function defineJob<
     carry: Carry
     result: SchemaIn<R>
     signals?: Sigs
-    stored?: { input: SchemaStored<S> }
+    stored?: { input: SchemaStored<S>; result: SchemaStored<R> }
   }
   checkName('kind', name)
   const kind: JobKind<Types> & Defined = {

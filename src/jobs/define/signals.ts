@@ -1,7 +1,6 @@
-import type { MustBeJson } from '../../core/json.ts'
 import { checkName } from '../../core/names.ts'
 import { isSchema } from '../../core/schema.ts'
-import type { Schema, SchemaIn } from '../../core/schema.ts'
+import type { MustStoreJson, Schema } from '../../core/schema.ts'
 import { InvalidNameError, InvalidOptionError } from '../../errors.ts'
 
 /** The signals of a kind: for each name the schema of its data. */
@@ -11,7 +10,7 @@ export type Signals = Readonly<Record<string, Schema>>
 export type DeclaredSignals<Sigs extends Signals> = {
   readonly [N in keyof Sigs]: N extends `${string}:${string}`
     ? 'a signal name has no colon'
-    : Sigs[N] & MustBeJson<SchemaIn<Sigs[N]>, 'the data of a signal'>
+    : Sigs[N] & MustStoreJson<Sigs[N], 'the data of a signal'>
 }
 
 /** Checks the option `signals`. Throws `InvalidOptionError` or `InvalidNameError`. */

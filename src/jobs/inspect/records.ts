@@ -3,13 +3,13 @@ import { decodeJson } from '../../core/json.ts'
 import type { RecordedError } from '../../core/recorded-error.ts'
 import type {
   CarryOf,
-  InputOf,
   JobKind,
-  ResultOf,
   Ended,
   JobFacts,
   JobRecord,
   PendingJob,
+  StoredInputOf,
+  StoredResultOf,
 } from '../define/kind.ts'
 import { decodePolicy } from '../define/policy.ts'
 import { traceIdOf } from '../define/trace-context.ts'
@@ -49,7 +49,7 @@ export function recordOf<K extends JobKind>(row: JobRow): JobRecord<K> {
         ...facts,
         ...endOf(row),
         state: 'completed',
-        result: documentOf<ResultOf<K>>(row.result),
+        result: documentOf<StoredResultOf<K>>(row.result),
       }
     case 'dead':
       return {
@@ -119,7 +119,7 @@ function factsOf<K extends JobKind>(row: JobRow): JobFacts<K> {
     ...queueFields(row.queue),
     priority: row.priority,
     dedupKey: row.dedup_key,
-    input: documentOf<InputOf<K>>(row.payload),
+    input: documentOf<StoredInputOf<K>>(row.payload),
     carry: row.carry === null ? null : documentOf<CarryOf<K>>(row.carry),
     run: row.run,
     failures: row.failures,

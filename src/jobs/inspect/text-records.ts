@@ -2,7 +2,7 @@ import { JsonText } from '../../core/json-text.ts'
 import type { JournalRow } from '../../journal/statements.ts'
 import { entryOf, recordOf } from './records.ts'
 import type { JobRow } from './inspect-statements.ts'
-import type { JobRecord, CarryOf, InputOf, JobKind, ResultOf } from '../define/kind.ts'
+import type { JobRecord, CarryOf, JobKind, StoredInputOf, StoredResultOf } from '../define/kind.ts'
 import type { JournalEntry } from '../job.ts'
 
 /**
@@ -29,13 +29,13 @@ export function textRecordOf<K extends JobKind>(row: JobRow): JobRecord<K> {
   const bare = { ...row, payload: null, carry: null, attachment: null, result: null }
   const record = recordOf<K>(bare)
   const facts = {
-    input: textOf<InputOf<K>>(row.payload),
+    input: textOf<StoredInputOf<K>>(row.payload),
     carry: row.carry === null ? null : textOf<CarryOf<K>>(row.carry),
   }
   if (record.state === 'pending' || record.state === 'running') return { ...record, ...facts }
   const ended = { ...facts, attachment: attachmentOf(row) }
   return record.state === 'completed'
-    ? { ...record, ...ended, result: textOf<ResultOf<K>>(row.result) }
+    ? { ...record, ...ended, result: textOf<StoredResultOf<K>>(row.result) }
     : { ...record, ...ended }
 }
 

@@ -88,7 +88,8 @@ export function createSendSignal(options: SendSignalOptions): SendSignal {
   return async (kind, which, ...[name, data, callOptions = {}]) => {
     const schema = signalSchema(definitionOf(kind), name)
     const label = signalLabel(kind.name, String(name))
-    const value = data === undefined ? null : encodeInput({ name: label }, data, maxPayload)
+    const value =
+      data === undefined ? null : encodeInput({ name: label, input: schema }, data, maxPayload)
     const key = keyOf(String(name), callOptions)
     const chunks = chunksOf(kind.name, which)
     const parsed = validate(schema, label, plainValue(data))

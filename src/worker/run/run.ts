@@ -8,7 +8,7 @@ import { recordError } from '../../core/recorded-error.ts'
 import { storableText } from '../../core/text.ts'
 import { InvalidOptionError } from '../../errors.ts'
 import type { JournalEntry } from '../../jobs/job.ts'
-import type { CarryOf, InputOf, JobKind, NameOf } from '../../jobs/define/kind.ts'
+import type { CarryOf, InputOf, JobKind, NameOf, StoredInputOf } from '../../jobs/define/kind.ts'
 import type { EnqueueOptions, InputArgs } from '../../jobs/define/options.ts'
 import type { DueTime } from '../settle/outcome.ts'
 import type { Transaction } from '../transaction/run-transaction.ts'
@@ -120,7 +120,9 @@ export interface Run<K extends JobKind = JobKind> extends WorkflowRun<K> {
    * return run.restart({ ...input, month: input.month + 1 })
    */
   restart<I extends InputOf<K> = InputOf<K>>(
-    ...input: NoInfer<undefined extends I ? [input?: I] : [input: I]>
+    ...input: NoInfer<
+      undefined extends I ? [input?: I | StoredInputOf<K>] : [input: I | StoredInputOf<K>]
+    >
   ): Paused
   /**
    * Enqueues a job atomically with this run's outcome. The job exists only if the handler returns or

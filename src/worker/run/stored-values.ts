@@ -1,5 +1,7 @@
 import { decodeJson, encodeJson, UnencodableError } from '../../core/json.ts'
 import { recordError } from '../../core/recorded-error.ts'
+import { encodeFor } from '../../core/schema.ts'
+import type { Schema } from '../../core/schema.ts'
 import { byteLength, storableText } from '../../core/text.ts'
 import { MAX_NOTE_BYTES } from './run.ts'
 import type { Remarks } from '../settle/outcome.ts'
@@ -24,6 +26,7 @@ export interface StoredValues {
 interface ResultSettings {
   readonly name: string
   readonly keepsResult: boolean
+  readonly result?: Schema | null
 }
 
 /** A run that can get a note. */
@@ -45,10 +48,10 @@ export function createStoredValues(warn: Warnings['of']): StoredValues {
   )
 
   return {
-    result({ name, keepsResult }, value, run) {
+    result({ name, keepsResult, result: schema }, value, run) {
       if (!keepsResult) return undefined
       try {
-        return checkLength(encodeJson(value))
+        return checkLength(encodeFor(schema, value))
       } catch (problem) {
         warnForKind(name, problem)
         const text = stringifyLossy(value, problem)

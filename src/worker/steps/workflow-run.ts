@@ -1,7 +1,7 @@
 import type { Duration } from '../../core/time/duration.ts'
 import type { MustBeJson } from '../../core/json.ts'
 import type { OneOf } from '../../core/one-of.ts'
-import type { InputOf, JobKind, ResultOf } from '../../jobs/define/kind.ts'
+import type { InputOf, JobKind, StoredResultOf } from '../../jobs/define/kind.ts'
 import type { InputArgs } from '../../jobs/define/options.ts'
 import type { StampedOptions } from '../../jobs/define/stamped-options.ts'
 import type { AttemptOptions } from '../../jobs/define/step-options.ts'
@@ -81,7 +81,7 @@ export interface WorkflowRun<K extends JobKind = JobKind> {
    * @example
    * const { pdf } = await run.call(invoice, { order })
    */
-  call<J extends JobKind>(kind: J, ...args: InputArgs<J, CallOptions>): Promise<ResultOf<J>>
+  call<J extends JobKind>(kind: J, ...args: InputArgs<J, CallOptions>): Promise<StoredResultOf<J>>
   /**
    * Starts a child job for each input, up to a million, and returns when all have ended. Until all are
    * started, each run reads the inputs again, so keep their order.

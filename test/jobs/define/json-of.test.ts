@@ -1,13 +1,24 @@
 import { expect, test } from 'vitest'
-import { defineHandlers, defineJob, InvalidInputError, jsonOf, JsonText, typed } from 'millrace'
+import {
+  defineHandlers,
+  defineJob,
+  defineOutbox,
+  defineStream,
+  InvalidInputError,
+  jsonOf,
+  JsonText,
+  typed,
+} from 'millrace'
+import type { JobKind } from 'millrace'
 import { runHandler, testMill } from 'millrace/testing'
+import { notices } from '../../support/notices.ts'
 import { prepareJob } from '../../../src/jobs/enqueue/new-job.ts'
 import { databaseOfFile } from '../../support/file-database.ts'
 
 const at = new Date('2030-01-31T12:00:00Z')
 const ISO = at.toISOString()
 const anything = defineJob('anything', { input: jsonOf<unknown>() })
-const prepare = async (input: unknown, kind = anything) =>
+const prepare = async (input: unknown, kind: JobKind = anything) =>
   prepareJob(kind, input, { options: {}, now: 0, maxPayload: 100_000 })
 
 class Money {
@@ -125,3 +136,35 @@ test('schedules, children, follow-ups and restarts take a Date', { tags: ['slow'
   await runHandler(handlers, child, at)
   expect(seen).toEqual([ISO, ISO, ISO, ISO])
 })
+
+test(
+  'results, signals, messages and events take a Date, without a warning',
+  { tags: ['slow'] },
+  async () => {
+    await using mill = await testMill({ database: await databaseOfFile() })
+    using warnings = notices(mill.schema)
+    const dated = jsonOf<{ at: Date }>()
+    const child = defineJob('child', { result: dated })
+    const parent = defineJob('parent', { result: typed<string[]>(), signals: { paid: dated } })
+    const handlers = defineHandlers()
+      .handle(child, () => ({ at }))
+      .handle(parent, async (_input, run) => [
+        (await run.call(child)).at,
+        (await run.waitFor('paid')).at,
+      ])
+    const { id } = await mill.enqueue(parent)
+    await mill.jobs.signal(parent, id, 'paid', { at })
+    await mill.drain(handlers)
+    expect(await mill.jobs.get(id)).toMatchObject({ result: [ISO, ISO] })
+    expect((await runHandler(handlers, child)).result).toEqual({ at: ISO })
+
+    const outbox = defineOutbox('hooks', { message: dated, key: (message) => message.at })
+    await mill.send(outbox, { at })
+    expect(await mill.sent(outbox)).toEqual([{ at: ISO }])
+    const stream = defineStream('payments', { data: dated })
+    await mill.publish(stream, { at })
+    await mill.publishMany(stream, [{ data: { at } }])
+    expect(await mill.published(stream)).toEqual([{ at: ISO }, { at: ISO }])
+    expect(warnings.messages).toEqual([])
+  },
+)
