@@ -4,8 +4,8 @@ import type { DecisionOptions } from '../../index.ts'
 
 /** The options of commands that record who made a change, and why: see `millrace decisions`. */
 export interface DecisionFlags {
-  readonly by?: string
-  readonly why?: string
+  readonly by?: string | undefined
+  readonly why?: string | undefined
 }
 
 export function addDecisionOptions(command: Command): Command {

@@ -190,8 +190,6 @@ test('a job that has not ended has the error of its last failure', async () => {
   const lastError = { message: 'second' }
   expect(await t.mill.jobs.get(id)).toMatchObject({ state: 'pending', lastError })
   await t.mill.claim({ kinds: [flaky] })
-  for (const bodies of [true, false] as const) {
-    const { items } = await t.mill.jobs.list({}, { bodies }).page()
-    expect(items).toMatchObject([{ state: 'running', lastError }])
-  }
+  for (const listing of [t.mill.jobs.list(), t.mill.jobs.list({}, { bodies: false })])
+    expect((await listing.page()).items).toMatchObject([{ state: 'running', lastError }])
 })

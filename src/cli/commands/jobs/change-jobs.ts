@@ -14,8 +14,8 @@ import { runWithMill } from '../../run-command.ts'
  * run, and the output.
  */
 export interface ChangeFlags extends FilterFlags {
-  readonly by?: string
-  readonly why?: string
+  readonly by?: string | undefined
+  readonly why?: string | undefined
   readonly dryRun?: boolean
 }
 
