@@ -1,8 +1,14 @@
 import type { MustBeJson } from '../../core/json.ts'
-import type { Stored } from '../../core/json-of.ts'
 import { checkName } from '../../core/names.ts'
 import type { RecordedError } from '../../core/recorded-error.ts'
-import type { Schema, SchemaIn, SchemaOut, SchemaStored } from '../../core/schema.ts'
+import type {
+  MustStoreJson,
+  Schema,
+  SchemaIn,
+  SchemaOut,
+  SchemaStored,
+  Undecided,
+} from '../../core/schema.ts'
 import type { DeadReason, Progress } from '../job.ts'
 import type { Dedup } from './dedup-options.ts'
 import { definition, definitionFrom } from './definition.ts'
@@ -22,6 +28,7 @@ export interface KindTypes {
   carry: unknown
   result: unknown
   signals?: unknown
+  stored?: unknown
 }
 
 /**
@@ -58,6 +65,20 @@ export type CarryOf<K extends JobKind> = TypesOf<K>['carry']
 /** What the handler returns. */
 export type ResultOf<K extends JobKind> = TypesOf<K>['result']
 
+/** The input in a record: as it was passed, or with `jsonOf` its JSON. */
+export type StoredInputOf<K extends JobKind> = TypesOf<K>['stored'] extends
+  | { input: Undecided }
+  | undefined
+  ? NonNullable<TypesOf<K>['stored']>['input']
+  : InputOf<K>
+
+/** The result in a record: as it was returned, or with `jsonOf` its JSON. */
+export type StoredResultOf<K extends JobKind> = TypesOf<K>['stored'] extends
+  | { result: Undecided }
+  | undefined
+  ? NonNullable<TypesOf<K>['stored']>['result']
+  : ResultOf<K>
+
 // Records are in this file because a kind and its records need each other's types.
 
 /** The fields that a job record has in every state. */
@@ -70,8 +91,8 @@ export interface JobFacts<K extends JobKind = JobKind> {
   /** From 0 (first) to 9 (last). */
   readonly priority: number
   readonly dedupKey: string | null
-  /** As passed to `enqueue`. The handler gets what the schema returns for it. */
-  readonly input: InputOf<K>
+  /** As passed to `enqueue`, or with `jsonOf` its JSON. The handler gets what the schema returns for it. */
+  readonly input: StoredInputOf<K>
   /**
    * What earlier runs saved for the next one. Null while it is the kind's default, or if the kind has no carry.
    */
@@ -105,6 +126,8 @@ export type PendingJob<K extends JobKind = JobKind> = JobFacts<K> & {
    */
   readonly dueAt: Date
   readonly expiresAt: Date | null
+  /** The error of its last failure. Absent if it has no failures, or the last one was a crash. */
+  readonly lastError?: RecordedError
 }
 
 /** A job that a worker is running. */
@@ -117,6 +140,8 @@ export type RunningJob<K extends JobKind = JobKind> = JobFacts<K> & {
   readonly cancelRequestedAt: Date | null
   /** What the handler last reported with `run.progress`. Null if it reported nothing. */
   readonly progress: Progress | null
+  /** As for a pending job. */
+  readonly lastError?: RecordedError
 }
 
 /** The fields that a job record has once the job has ended. */
@@ -134,7 +159,7 @@ export interface Ended {
 }
 
 export type CompletedJob<K extends JobKind = JobKind> = JobFacts<K> &
-  Ended & { readonly state: 'completed'; readonly result: ResultOf<K> }
+  Ended & { readonly state: 'completed'; readonly result: StoredResultOf<K> }
 
 export type DeadJob<K extends JobKind = JobKind> = JobFacts<K> &
   Ended & {
@@ -193,12 +218,12 @@ export interface JobOptions<
    * The type of the input: a Standard Schema (zod, valibot, arktype), which also validates each input,
    * or `typed<T>()` or `jsonOf<T>()`, which do not. Without it the kind takes no input.
    */
-  input?: (S & MustBeJson<SchemaStored<S>, 'input'>) | undefined
+  input?: (S & MustStoreJson<S, 'input'>) | undefined
   /**
    * The type of what the handler returns. Without it no result is stored. The schema does not validate results: by then
    * the handler has done its work, and an error could not undo it.
    */
-  result?: (R & MustBeJson<SchemaIn<R>, 'result'>) | undefined
+  result?: (R & MustStoreJson<R, 'result'>) | undefined
   /**
    * What `run.carry` is in the first run: a value, or a function of the input. Later runs get what
    * the last one left. Each run gets a copy.
@@ -233,7 +258,7 @@ export interface JobOptions<
 }
 
 type MustAccept<Hook extends JobKind, Input, Reason> =
-  HookInput<Input extends undefined ? null : Input, Reason> extends Stored<InputOf<Hook>>
+  HookInput<Input extends undefined ? null : Input, Reason> extends StoredInputOf<Hook>
     ? unknown
     : 'the input of this hook must accept a HookInput with the input of the job'
 
@@ -275,6 +300,7 @@ export function defineJob<
   carry: Carry
   result: SchemaIn<R>
   signals?: Sigs
+  stored?: { input: SchemaStored<S>; result: SchemaStored<R> }
 }> {
   type Types = {
     name: Name
@@ -283,6 +309,7 @@ export function defineJob<
     carry: Carry
     result: SchemaIn<R>
     signals?: Sigs
+    stored?: { input: SchemaStored<S>; result: SchemaStored<R> }
   }
   checkName('kind', name)
   const kind: JobKind<Types> & Defined = {

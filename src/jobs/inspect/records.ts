@@ -3,13 +3,13 @@ import { decodeJson } from '../../core/json.ts'
 import type { RecordedError } from '../../core/recorded-error.ts'
 import type {
   CarryOf,
-  InputOf,
   JobKind,
-  ResultOf,
   Ended,
   JobFacts,
   JobRecord,
   PendingJob,
+  StoredInputOf,
+  StoredResultOf,
 } from '../define/kind.ts'
 import { decodePolicy } from '../define/policy.ts'
 import { traceIdOf } from '../define/trace-context.ts'
@@ -31,6 +31,7 @@ export function recordOf<K extends JobKind>(row: JobRow): JobRecord<K> {
         ...(row.reason === 'suspend' && row.is_due !== true ? { suspended: true } : {}),
         dueAt: dateOf(row.due_at),
         expiresAt: dateOrNull(row.expires_at),
+        ...lastErrorOf(row),
       }
     case 'running':
       return {
@@ -41,13 +42,14 @@ export function recordOf<K extends JobKind>(row: JobRow): JobRecord<K> {
         leaseEndsAt: dateOf(row.lease_ends_at),
         cancelRequestedAt: dateOrNull(row.cancel_requested_at),
         progress: progressOf(row),
+        ...lastErrorOf(row),
       }
     case 'completed':
       return {
         ...facts,
         ...endOf(row),
         state: 'completed',
-        result: documentOf<ResultOf<K>>(row.result),
+        result: documentOf<StoredResultOf<K>>(row.result),
       }
     case 'dead':
       return {
@@ -117,7 +119,7 @@ function factsOf<K extends JobKind>(row: JobRow): JobFacts<K> {
     ...queueFields(row.queue),
     priority: row.priority,
     dedupKey: row.dedup_key,
-    input: documentOf<InputOf<K>>(row.payload),
+    input: documentOf<StoredInputOf<K>>(row.payload),
     carry: row.carry === null ? null : documentOf<CarryOf<K>>(row.carry),
     run: row.run,
     failures: row.failures,
@@ -133,6 +135,11 @@ function factsOf<K extends JobKind>(row: JobRow): JobFacts<K> {
 function progressOf(row: JobRow): Progress | null {
   const { progress_done: done, progress_total: total, progress_message: message } = row
   return done === null ? null : { done, total, ...(message !== null && { message }) }
+}
+
+function lastErrorOf(row: JobRow): { readonly lastError?: RecordedError } {
+  const lastError = errorOf(row.error)
+  return lastError === null ? {} : { lastError }
 }
 
 function wasDue(milliseconds: number | null): { readonly wasDueAt?: Date } {
