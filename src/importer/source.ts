@@ -114,7 +114,7 @@ export interface OldSchedule extends OldWork {
 }
 
 export const RUNNING = 'running now'
-export const IN_USE = 'locked or changed meanwhile. Import again'
+export const IN_USE = 'in use, or changed meanwhile. Import again'
 export const TOO_LARGE = 'the input is larger than --max-payload'
 export const IN_FLOW = 'part of a flow, which the old workers must finish'
 export const PAUSED = 'the queue is paused'

@@ -80,10 +80,10 @@ test('a job that an old worker is just taking stays', async () => {
   await add('(id) values (1), (2)')
   const worker = new Client(fixture.url)
   await worker.connect()
+  await using _ = { [Symbol.asyncDispose]: () => worker.end() }
   await worker.query('begin; update graphile_worker.jobs set locked_at = now() where id = 1')
   expect(reasons(await run())).toContain('mail 1 in use')
   await worker.query('commit')
-  await worker.end()
   expect(reasons(await run())).toBe('mail 1 locked by an old worker')
   expect(await payloads()).toHaveLength(1)
 })

@@ -15,11 +15,11 @@ import {
   includeRunningJobs,
   readClaimedJobs,
 } from '../../../src/worker/claim/limits/limit-statements.ts'
+import { startDelays } from '../../../src/worker/control/due-jobs.ts'
 import { columnsOf } from './columns-of.ts'
 import type { Described } from './columns-of.ts'
 
 const JOBS = {
-  start_delays: { queue: 'text', wait_ms: 'float8' },
   ids: 'text',
   due: 'text',
   unusual: 'text',
@@ -32,6 +32,7 @@ const JOBS = {
 export const limitColumns: readonly Described[] = [
   columnsOf(claimLimitedJobs, { ...JOBS, is_whole: 'bool', states: 'text' }),
   columnsOf(readClaimedJobs, JOBS),
+  columnsOf(startDelays, { queue: 'text', wait_ms: 'float8' }),
   columnsOf(includeRunningJobs, { is_done: 'bool' }),
   columnsOf(declareLimits, { queue: 'text' }),
   columnsOf(overrideLimits, { queue: 'text' }),

@@ -184,7 +184,7 @@ test('a job that has not ended has the error of its last failure', async () => {
   expect(await t.mill.jobs.get(id)).not.toHaveProperty('lastError')
   for (const message of ['first', 'second']) {
     const [run] = await t.mill.claim({ kinds: [flaky] })
-    await run?.fail(new Error(message))
+    await run?.retry({ error: new Error(message) })
     await t.mill.jobs.reschedule(id, { delay: 0 })
   }
   const lastError = { message: 'second' }

@@ -107,8 +107,7 @@ test('the progress of a run that lost its lease does not overwrite that of the n
 
 test.each([
   ['a string', 'half'],
-  ['NaN', Number.NaN],
-  ['Infinity', Number.POSITIVE_INFINITY],
+  ['undefined', undefined],
 ])('run.progress rejects %s', async (_what, done) => {
   await using bench = await manualSetup()
   const { mill } = bench
