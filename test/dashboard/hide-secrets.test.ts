@@ -68,8 +68,75 @@ test.each<readonly [text: string, shown: string]>([
   expect(hideInText(text)).toBe(shown)
 })
 
+test.each([
+  ...'privateKey PRIVATE_KEY secretAccessKey pass smtpPass DB_PASS passphrase passWord pwd'.split(
+    ' ',
+  ),
+  ...'jwt idJWT cvv CVC2 pin otp ssn auth credentials accesstoken cardNumber maxTokens'.split(' '),
+  ...'discardedPassword tokenizedCard'.split(' '),
+])('hides the string in the property %s', (name) => {
+  expect(hideSecrets({ [name]: 'x' })).toEqual({ [name]: 'hidden' })
+})
+
+test.each([
+  { maxTokens: 1024, prompt_tokens: 7, tokenCount: 3, tokenizer: 'bpe' },
+  { discardDraft: true, wildcard: '*', cardinality: 2, secretary: 'Ada' },
+  { author: 'Ada', passenger: 'Ada', compass: 'N', boardingPass: '12A', shipping: 'air' },
+  { key: 'orders/7.pdf', publicKey: 'k', passCount: 2, signature: 'Yours, Ada' },
+  { plan: 'Basic monthly', subject: 'Your basic information', level: 'basic training' },
+])('leaves ordinary values: %j', (value) => {
+  expect(hideSecrets(value)).toEqual(value)
+})
+
+test('a number is hidden unless its name says that it counts tokens', () => {
+  const hidden = { token: 'hidden', cvv: 'hidden', secretTokens: 'hidden' }
+  expect(hideSecrets({ token: 123_456, cvv: 123, secretTokens: 1 })).toEqual(hidden)
+})
+
+const JWT = 'eyJhbGciOiJIUzI1NiJ9.eyJzdWIiOiIxIn0.c2ln'
+
+test.each<readonly [text: string, shown: string]>([
+  ['x-api-key: madeup\naccept: text/html', 'x-api-key: hidden\naccept: text/html'],
+  ['Authorization: Token madeup got 401', 'Authorization: Token hidden got 401'],
+  ['authorization: madeup123', 'authorization: hidden'],
+  ['Authorization: Digest username="a", response="b"\nx', 'Authorization: Digest hidden\nx'],
+  ['Cookie: sid=madeup; theme=dark\nHost: a', 'Cookie: hidden\nHost: a'],
+  ['Set-Cookie: sid=madeup; HttpOnly', 'Set-Cookie: hidden'],
+  ['sent Basic YWRhOnB3 twice', 'sent Basic hidden twice'],
+  ['password: hunter22, user: ada', 'password: hidden, user: ada'],
+  ['host=db password=pw user=ada', 'host=db password=hidden user=ada'],
+  ['url="https://a.example/?token=t&n=1"', 'url="https://a.example/?token=hidden&n=1"'],
+  [String.raw`"{\"pass\":\"pw\"}"`, String.raw`"{\"pass\":\"hidden\"}"`],
+  [
+    'https://b.example/f?X-Amz-Credential=c&X-Amz-Expires=60&X-Amz-Signature=s',
+    'https://b.example/f?X-Amz-Credential=hidden&X-Amz-Expires=60&X-Amz-Signature=hidden',
+  ],
+  ['https://b.example/f?sv=1&sig=a%2Bb', 'https://b.example/f?sv=1&sig=hidden'],
+  [`rejected ${JWT}`, 'rejected hidden'],
+  ['key -----BEGIN RSA PRIVATE KEY-----\nAA\n-----END RSA PRIVATE KEY----- bad', 'key hidden bad'],
+  ['key -----BEGIN PRIVATE KEY-----\nAA', 'key hidden'],
+])('hides credentials in %j', (text, shown) => {
+  expect(hideInText(text)).toBe(shown)
+})
+
+test.each([
+  'max_tokens=1024 exceeds the limit',
+  'missing authorization: the user is not an admin',
+  'cookie: not accepted',
+  'TokenExpiredError: jwt expired',
+  'duplicate key=7',
+  'POST http://auth:8080/login failed',
+  'The Basic plan has ended',
+  '    at refreshToken (/app/src/token.ts:120:15)',
+])('leaves the text %j', (text) => {
+  expect(hideInText(text)).toBe(text)
+})
+
 test('long strings are processed quickly', () => {
   const texts = ['token'.repeat(50_000), '//a:'.repeat(50_000), `Bearer${' '.repeat(200_000)}`]
+  texts.push(
+    ...['token:', 'cookie:a', 'eyJ', 'a', '?', 'token: '].map((each) => each.repeat(50_000)),
+  )
   const startedAt = performance.now()
   for (const text of texts) {
     hideInText(text)

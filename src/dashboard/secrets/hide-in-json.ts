@@ -27,7 +27,7 @@ export function hideInJson(text: string): string {
       const redacted = hideInString(token)
       if (redacted !== token) replace(at, end, redacted)
       at = end
-    } else if (isSecretName(nameOf(text.slice(at, end)))) {
+    } else if (isSecretName(nameOf(text.slice(at, end)), /\d/.test(text[value] ?? ''))) {
       at = endOfValue(text, value)
       replace(value, at, `"${HIDDEN}"`)
     } else at = value
@@ -37,7 +37,7 @@ export function hideInJson(text: string): string {
 
 /** Names can have escapes: `"p\u0061ssword"` is a password. */
 function nameOf(token: string): string {
-  const name: unknown = token.includes('\\') ? JSON.parse(token) : token
+  const name: unknown = token.includes('\\') ? JSON.parse(token) : token.slice(1, -1)
   return String(name)
 }
 

@@ -1,25 +1,76 @@
-import { HIDDEN, SECRET_WORD } from './secret-names.ts'
+import { HIDDEN, isSecretName } from './secret-names.ts'
 
 // `Authorization: Bearer eyJ…`, also alone.
-const SCHEME = /\b(Bearer|Basic)(\s+)[\w.~+/=-]{6,}/gi
+const BEARER = /\b(Bearer\s+)[\w.~+/=-]{6,}/gi
+const BASIC = /\b(Basic\s+)([A-Za-z\d+/]{4,}={0,2})/gi
 // `postgres://ada:pw@host`. The user name may be empty, as in Redis URLs.
 const USER_INFO = /(\/\/[^\s/:@"']*:)[^\s/@"']+(?=@)/g
-// `password=pw`, `?api_key=…&`, `"token":"…"`, `token: '…'`. A word after a colon without quotes is left
-// alone, because it is usually prose: "invalid token: it has expired".
-const ASSIGNED = new RegExp(`((?:${SECRET_WORD})[\\w-]{0,40}=)[^\\s&"'\`;,)]+`, 'gi')
-const QUOTED = new RegExp(
-  `((?:${SECRET_WORD})[\\w-]{0,40}\\\\?["']?\\s*[:=]\\s*\\\\?)(?:"[^"\\\\]*|'[^'\\\\]*)`,
-  'gi',
-)
+// In a URL these names are secrets too.
+const SIGNED_URL = /([?&](?:amp;)?(?:[\w-]{0,20}signature|sig|hmac|key)=)[^\s&"'`#]+/gi
+const JWT = /(?<![\w-])eyJ[\w-]{8,}\.[\w-]{8,}\.[\w-]*/g
+// A truncated message has no last line.
+const PRIVATE_KEY = /-----BEGIN [A-Z ]{0,20}PRIVATE KEY-----[^]*?(?:-----END [A-Z ]{0,40}-----|$)/g
+
+// `password=`, `"token":`, `x-api-key:`. The quotes may be escaped.
+const NAME = /(?<![\w-])([\w-]+)\\?["']?\s{0,40}([:=])[ \t]{0,40}/g
+const NUMBER = /\d{1,15}(?![\w.-])/y
+const QUOTED = /(\s{0,40}\\?["'])(?:(?<=")[^"\\]*|[^'\\]*)/y
+const PARAMETER = /()[^\s&"'`;,)]+/y
+// Text after a colon is usually prose: "invalid token: it has expired". So it must look like the value of a header.
+const WITH_SCHEME = /((?:Bearer|Basic|Token|Bot|Key|ApiKey|Negotiate|NTLM|SSWS) )[^\s"'`]+/iy
+const WITH_PARAMETERS = /((?:Digest|OAuth|AWS4-HMAC-SHA256) )[^\r\n]+/iy
+const COOKIES = /()[\w.-]{1,100}=[^\r\n]+/y
+// But not the port of `http://auth:8080/login`.
+const WITH_DIGIT = /()(?!\d{2,5}\/)(?=[^\s"'`,;)]{0,100}\d)[^\s"'`,;)]{6,}/y
+const WORD = /()[^\s"'`,;)]+/y
 
 /**
- * Hides secrets in free text, such as an error message: what follows `Bearer`, the password in a URL, and
- * what is assigned to a name like `password`.
+ * Hides secrets in free text, such as an error message: what is assigned to a name like `password`, credentials
+ * in headers and URLs, JWTs and private keys.
  */
 export function hideInText(text: string): string {
-  return text
-    .replaceAll(QUOTED, (match, before: string) => `${before}${match[before.length]}${HIDDEN}`)
-    .replaceAll(ASSIGNED, `$1${HIDDEN}`)
-    .replaceAll(SCHEME, `$1$2${HIDDEN}`)
+  return hideNamedValues(text.replaceAll(PRIVATE_KEY, HIDDEN))
+    .replaceAll(BEARER, `$1${HIDDEN}`)
+    .replaceAll(BASIC, (match, scheme: string, value: string) =>
+      isLogin(value) ? `${scheme}${HIDDEN}` : match,
+    )
     .replaceAll(USER_INFO, `$1${HIDDEN}`)
+    .replaceAll(SIGNED_URL, `$1${HIDDEN}`)
+    .replaceAll(JWT, HIDDEN)
+}
+
+function hideNamedValues(text: string): string {
+  let result = ''
+  let copied = 0
+  for (const { 0: match, 1: name = '', 2: separator, index } of text.matchAll(NAME)) {
+    const start = index + match.length
+    if (index < copied || !isSecretName(name, matchAt(NUMBER, text, start) !== null)) continue
+    for (const pattern of separator === '=' ? [QUOTED, PARAMETER] : headerPatterns(name)) {
+      const value = matchAt(pattern, text, start)
+      if (value === null) continue
+      result += `${text.slice(copied, start)}${value[1]}${HIDDEN}`
+      copied = start + value[0].length
+      break
+    }
+  }
+  return result + text.slice(copied)
+}
+
+/** The first group of each pattern is text that stays. */
+function headerPatterns(name: string): readonly RegExp[] {
+  if (/authorization$/i.test(name)) return [QUOTED, WITH_SCHEME, WITH_PARAMETERS, WITH_DIGIT]
+  if (/cookie$/i.test(name)) return [QUOTED, COOKIES]
+  // These names are not words of a sentence.
+  return [QUOTED, /^x-|api-?key$/i.test(name) ? WORD : WITH_DIGIT]
+}
+
+function matchAt(pattern: RegExp, text: string, index: number): RegExpExecArray | null {
+  pattern.lastIndex = index
+  return pattern.exec(text)
+}
+
+/** Tells `Basic YWRhOnB3` from "Basic monthly". */
+function isLogin(base64: string): boolean {
+  const decoded = Buffer.from(base64, 'base64').toString()
+  return decoded.includes(':') && !/[\p{Cc}\uFFFD]/u.test(decoded)
 }

@@ -2,9 +2,9 @@ import { hideInJson } from './hide-in-json.ts'
 import { hideInText } from './hide-in-text.ts'
 
 /**
- * The default `redact` option. Replaces the values of properties whose names contain `password`,
- * `passwd`, `secret`, `token`, `authorization`, `cookie`, `apikey`, `api_key`, `iban` or `card` with the
- * string `hidden`, at any depth. In strings it replaces passwords in URLs and what follows `Bearer`.
+ * The default `redact` option. Replaces the values of properties with names like `password`, `token` or
+ * `privateKey` with the string `hidden`, at any depth. In strings it replaces such assignments, credentials in
+ * headers and URLs, JWTs and private keys.
  *
  * @example
  * redact: (value, about) => (about.kind === 'import-patient' ? 'hidden' : hideSecrets(value))
