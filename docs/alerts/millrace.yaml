@@ -1,14 +1,15 @@
 # Alerts for Millrace. docs/guide/metrics-and-alerts.md says what to do about each.
+# They keep the labels of the target, so each database is judged by itself.
 groups:
   - name: millrace
     rules:
       - alert: MillraceNoWorker
         expr: |
           millrace_jobs{state="due"} > 0
-            unless on (queue, kind) millrace_claiming_workers > 0
-            unless on (queue) millrace_queue_paused == 1
+            unless ignoring (state) millrace_claiming_workers > 0
+            unless ignoring (kind, state) millrace_queue_paused == 1
             # An autoscaler may stop all workers while holds and paused groups let no job start.
-            unless on (queue) millrace_wanted_slots == 0
+            unless ignoring (kind, state) millrace_wanted_slots == 0
         for: 3m
         labels: { severity: page }
         annotations:
@@ -17,42 +18,46 @@ groups:
       - alert: MillraceWaitsTooLong
         expr: |
           millrace_oldest_due_seconds > 300
-            unless on (queue) millrace_queue_paused == 1
+            unless ignoring (kind) millrace_queue_paused == 1
             # A backlog behind a limit is intended. MillraceBacklogGrows finds a limit that is too low.
-            unless on (queue) millrace_queue_limited == 1
+            unless ignoring (kind) millrace_queue_limited == 1
         for: 5m
         labels: { severity: page }
         annotations:
           summary: 'A job of {{ $labels.kind }} in {{ $labels.queue }} has waited for {{ $value | humanizeDuration }}'
       - alert: MillraceBacklogGrows
         expr: |
-          sum by (queue) (rate(millrace_jobs_enqueued_total[15m]))
-            > 1.1 * sum by (queue) (rate(millrace_runs_total{outcome="completed"}[15m]))
-          and sum by (queue) (millrace_jobs{state="due"}) > 1000
+          sum without (kind) (rate(millrace_jobs_enqueued_total[15m]))
+            > 1.1 * sum without (kind, outcome) (rate(millrace_runs_total{outcome="completed"}[15m]))
+          and sum without (kind, state) (millrace_jobs{state="due"}) > 1000
         for: 15m
         labels: { severity: ticket }
         annotations:
           summary: 'More jobs are enqueued in {{ $labels.queue }} than its workers complete'
       - alert: MillraceRunsFail
         expr: |
-          sum by (queue, kind) (rate(millrace_runs_total{outcome="failed"}[10m]))
+          sum without (outcome) (rate(millrace_runs_total{outcome="failed"}[10m]))
             / (
               # Only the histogram counts runs that ended at a wait.
-              sum by (queue, kind) (rate(millrace_run_seconds_count[10m])) > sum by (queue, kind) (rate(millrace_runs_total[10m]))
-                or sum by (queue, kind) (rate(millrace_runs_total[10m]))
+              sum without (outcome) (rate(millrace_run_seconds_count[10m])) > sum without (outcome) (rate(millrace_runs_total[10m]))
+                or sum without (outcome) (rate(millrace_runs_total[10m]))
             ) > 0.2
-          and sum by (queue, kind) (increase(millrace_runs_total{outcome="failed"}[10m])) > 10
+          and sum without (outcome) (increase(millrace_runs_total{outcome="failed"}[10m])) > 10
         for: 5m
         labels: { severity: page }
         annotations:
           summary: '{{ $value | humanizePercentage }} of the runs of {{ $labels.kind }} fail'
       - alert: MillraceJobsDied
-        expr: sum by (queue, kind) (increase(millrace_jobs_dead_total[10m])) > 0
+        expr: |
+          increase(millrace_jobs_dead_total[10m]) > 0
+            # The series of a new kind may begin above 0. It then has fewer samples than others of its target.
+            or max_over_time(millrace_jobs_dead_total[10m]) > 0
+              and count_over_time(millrace_jobs_dead_total[10m]) < ignoring (queue, kind) group_left count_over_time(millrace_workers[10m])
         labels: { severity: ticket }
         annotations:
           summary: 'Jobs of {{ $labels.kind }} have died'
       - alert: MillraceWorkersLost
-        expr: sum(increase(millrace_runs_lost_total[10m])) > 5
+        expr: sum without (queue, kind) (increase(millrace_runs_lost_total[10m])) > 5
         labels: { severity: ticket }
         annotations:
           summary: 'Workers were killed, or lost their connection, while they ran jobs'
@@ -75,13 +80,15 @@ groups:
         annotations:
           summary: '{{ $labels.consumer }} falls behind {{ $labels.stream }}'
       - alert: MillracePauseForgotten
-        expr: millrace_queue_paused == 1 and on (queue) sum by (queue) (millrace_jobs{state="due"}) > 0
+        expr: millrace_queue_paused == 1 and sum without (kind, state) (millrace_jobs{state="due"}) > 0
         for: 1h
         labels: { severity: ticket }
         annotations:
           summary: 'The queue {{ $labels.queue }} is paused, and jobs wait in it'
       - alert: MillraceNotScraped
-        expr: absent(millrace_workers)
+        expr: |
+          group by (job) (last_over_time(millrace_workers[1d])) unless on (job) millrace_workers
+            or on () absent(millrace_workers)
         for: 5m
         labels: { severity: page }
         annotations:

@@ -172,3 +172,69 @@ tests:
         exp_alerts:
           - exp_labels: { severity: ticket, queue: mail }
             exp_annotations: { summary: 'The queue mail is paused, and jobs wait in it' }
+  - name: one database does not silence or raise the alerts of another
+    interval: 1m
+    input_series:
+      - { series: 'millrace_jobs{job="prod",queue="q",kind="a",state="due"}', values: '5x20' }
+      - { series: 'millrace_oldest_due_seconds{job="prod",queue="q",kind="a"}', values: '600x20' }
+      - {
+          series: 'millrace_runs_total{job="prod",queue="q",kind="a",outcome="failed"}',
+          values: '0+5x20',
+        }
+      - {
+          series: 'millrace_runs_total{job="test",queue="q",kind="a",outcome="completed"}',
+          values: '0+500x20',
+        }
+      - { series: 'millrace_claiming_workers{job="test",queue="q",kind="a"}', values: '1x20' }
+      - { series: 'millrace_queue_paused{job="test",queue="q"}', values: '1x90' }
+      - { series: 'millrace_queue_limited{job="test",queue="q"}', values: '1x20' }
+      - { series: 'millrace_wanted_slots{job="test",queue="q"}', values: '0x20' }
+      - { series: 'millrace_workers{job="prod"}', values: '0x20' }
+      - { series: 'millrace_workers{job="test",instance="old"}', values: '1x10' }
+      - { series: 'millrace_workers{job="test",instance="new"}', values: '_x10 1x80' }
+    alert_rule_test:
+      - alertname: MillraceNoWorker
+        eval_time: 15m
+        exp_alerts:
+          - exp_labels: { severity: page, job: prod, queue: q, kind: a, state: due }
+            exp_annotations:
+              { summary: 'No worker claims a from q', description: '5 jobs are due.' }
+      - alertname: MillraceWaitsTooLong
+        eval_time: 15m
+        exp_alerts:
+          - exp_labels: { severity: page, job: prod, queue: q, kind: a }
+            exp_annotations: { summary: 'A job of a in q has waited for 10m 0s' }
+      - alertname: MillraceRunsFail
+        eval_time: 15m
+        exp_alerts:
+          - exp_labels: { severity: page, job: prod, queue: q, kind: a }
+            exp_annotations: { summary: '100% of the runs of a fail' }
+      - alertname: MillraceNotScraped
+        eval_time: 40m
+        exp_alerts:
+          - exp_labels: { severity: page, job: prod }
+            exp_annotations: { summary: 'Prometheus gets no metrics of Millrace' }
+  - name: the first job of a kind dies, and a new exporter reports old deaths
+    interval: 1m
+    input_series:
+      - { series: 'millrace_workers{instance="a"}', values: '1x40' }
+      - {
+          series: 'millrace_jobs_dead_total{instance="a",queue="q",kind="new"}',
+          values: '_x12 1x28',
+        }
+      - {
+          series: 'millrace_jobs_dead_total{instance="a",queue="q",kind="well"}',
+          values: '_x12 0x28',
+        }
+      - { series: 'millrace_workers{instance="b"}', values: '_x12 1x28' }
+      - {
+          series: 'millrace_jobs_dead_total{instance="b",queue="q",kind="old"}',
+          values: '_x12 7x28',
+        }
+    alert_rule_test:
+      - alertname: MillraceJobsDied
+        eval_time: 15m
+        exp_alerts:
+          - exp_labels: { severity: ticket, instance: a, queue: q, kind: new }
+            exp_annotations: { summary: 'Jobs of new have died' }
+      - { alertname: MillraceJobsDied, eval_time: 25m, exp_alerts: [] }

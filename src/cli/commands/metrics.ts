@@ -9,6 +9,7 @@ import type { Output } from '../output/output.ts'
 import { runReadOnly } from '../run-command.ts'
 import { portOption, hostOption } from '../input/values.ts'
 import { warnIfIgnored } from '../input/option-warnings.ts'
+import { printable } from '../output/output.ts'
 
 export function addMetricsCommand(program: Command): void {
   program
@@ -34,7 +35,8 @@ interface MetricsFlags {
 async function print(mill: Mill, output: Output): Promise<ExitCode> {
   const { metrics } = await import('../../metrics/index.ts')
   const text = await metrics(mill).text()
-  output.document({ text }, () => text.trimEnd())
+  // In a label, the backslash of an escape must be escaped itself.
+  output.document({ text }, () => printable(text.trimEnd(), '\\\\'))
   return EXIT_OK
 }
 

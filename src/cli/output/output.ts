@@ -136,9 +136,9 @@ function cellText(value: Cell): string {
 
 // Escapes control characters in untrusted text, such as notes and messages, so that it cannot
 // control the terminal.
-export function printable(text: string): string {
+export function printable(text: string, backslash = '\\'): string {
   return text.replaceAll(UNPRINTABLE, (character) => {
-    return `\\u${(character.codePointAt(0) ?? 0).toString(16).padStart(4, '0')}`
+    return `${backslash}u${(character.codePointAt(0) ?? 0).toString(16).padStart(4, '0')}`
   })
 }
 
