@@ -67,7 +67,7 @@ export type LogParams = {
   readonly id: string
   readonly run: number
   readonly line: number
-  readonly most: number
+  readonly max_rows: number
 }
 
 const readLog = (name: string, order: 'asc' | 'desc'): Statement<LogParams, LogRow> =>
@@ -78,7 +78,7 @@ select (extract(epoch from l.at) * 1000)::float8 as at, l.run, l.line, l.message
 from millrace.logs l
 where l.job_id = $id::text and (l.run, l.line) ${order === 'asc' ? '>' : '<'} ($run::int, $line::int)
 order by l.run ${order}, l.line ${order}
-limit $most::int`,
+limit $max_rows::int`,
   )
 
 export const readLogOldest: Statement<LogParams, LogRow> = readLog('read_log_oldest', 'asc')

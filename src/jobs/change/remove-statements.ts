@@ -20,7 +20,7 @@ export interface RemovedRow {
   readonly dedup_key: string | null
   /** The key of a message. */
   readonly message_key: string | null
-  /** Its hook, if that has completed. */
+  /** Its completed hook, if that was locked and so is still there. */
   readonly hook_id: string | null
   readonly has_open_child: boolean
   readonly decision: string
@@ -42,7 +42,8 @@ where f.job_id = any ($ids::text::text[]) and ${needsSteps('f')} is true`,
 
 // Deletes pending and ended jobs. No row goes into `finished`, so no hook is fired. Locked rows are skipped, and the
 // caller tries them again; so is a child whose end is not reported, or its parent would take it for cancelled. A locked
-// throttle belongs to a new job. The audit record is written in the same commit.
+// throttle belongs to a new job. The audit record is written in the same commit. So is the deletion of a completed
+// hook: it has a copy of the input, and after a crash nothing would lead to it.
 export const removeJobs: Statement<RemoveParams, RemovedRow> = statement(
   'remove_jobs',
   `
@@ -54,11 +55,18 @@ with waiting as materialized (
   for update skip locked
 ),
 ended as materialized (
-  select f.job_id
+  select f.job_id, f.hook_id
   from millrace.finished f
   where f.job_id = any ($ids::text::text[])
     and (f.state = any ($states::text::text[]) and not ${needsSteps('f')}) is true
     and (select c.outcome is null from millrace.children c where c.child_id = f.job_id) is not true
+  order by f.job_id
+  for update skip locked
+),
+hooks as materialized (
+  select f.job_id
+  from millrace.finished f
+  where f.job_id = any (array(select hook_id from ended where hook_id is not null)) and (f.state = 'completed') is true
   order by f.job_id
   for update skip locked
 ),
@@ -69,7 +77,7 @@ gone_pending as (
 ),
 gone_ended as (
   delete from millrace.finished
-  where job_id = any (array(select job_id from ended))
+  where job_id = any (array(select job_id from ended union all select job_id from hooks))
   returning job_id, kind, hook_id
 ),
 gone as materialized (
@@ -111,7 +119,8 @@ counted as (
 )
 select
   g.job_id, g.kind, g.dedup_key, m.key as message_key,
-  (select h.job_id from millrace.finished h where h.job_id = g.hook_id and (h.state = 'completed') is true) as hook_id,
+  (select h.job_id from millrace.finished h where h.job_id = g.hook_id and (h.state = 'completed') is true
+    and h.job_id not in (select job_id from hooks)) as hook_id,
   ${hasOpenChild('g.job_id')} as has_open_child,
   coalesce($decision::text, (select id::text from decided)) as decision
 from gone g

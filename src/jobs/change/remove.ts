@@ -84,7 +84,8 @@ export function remove(
       rows.flatMap(({ hook_id }) => hook_id ?? []),
       '{completed}',
     )
-    return rows.map(({ job_id }) => job_id)
+    const removed = new Set(rows.map(({ job_id }) => job_id))
+    return ids.filter((id) => removed.has(id))
   }
 
   async function releaseWaiters(rows: readonly RemovedRow[]): Promise<void> {

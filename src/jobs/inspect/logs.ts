@@ -30,7 +30,7 @@ export function listLogLines(
   return listing({ ...options, isKey }, async ({ after, limit }) => {
     if (!isId(id)) return { items: [], last: null }
     const [run = start, line = start] = after?.split(' ').map(Number) ?? []
-    const rows = await runner().run(read, { id, run, line, most: limit + 1 })
+    const rows = await runner().run(read, { id, run, line, max_rows: limit + 1 })
     const page = rows.slice(0, limit)
     const last = rows.length > limit ? page.at(-1) : undefined
     return {

@@ -22,11 +22,13 @@ const pendingIn = (condition: string): string => `
       ) s
       where ${waitingMatches} and ${SOURCE_MATCHES}`
 
-// Counts the jobs of some queues in one snapshot, up to $most. Completed jobs have no index by queue.
-export const countQueueJobs: Statement<FilterParams & { readonly most: number }, { jobs: number }> =
-  statement(
-    'count_queue_jobs',
-    `
+// Counts the jobs of some queues in one snapshot, up to $max_rows. Completed jobs have no index by queue.
+export const countQueueJobs: Statement<
+  FilterParams & { readonly max_rows: number },
+  { jobs: number }
+> = statement(
+  'count_queue_jobs',
+  `
 select count(*)::float8 as jobs
 from (
   select 1
@@ -47,6 +49,6 @@ from (
   select 1
   from (select queue, kind, null::timestamptz as finished_at from millrace.leases where ${hasState('running')}) s
   where ${SOURCE_MATCHES}
-  limit $most::float8::int8
+  limit $max_rows::float8::int8
 ) counted`,
-  )
+)

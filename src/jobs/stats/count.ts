@@ -41,8 +41,8 @@ export async function countJobs(
   signal?.throwIfAborted()
   let found = 0
   if (isIndexed(filter)) {
-    const most = Math.min(upTo + 1, Number.MAX_SAFE_INTEGER)
-    const [row] = await runner().run(countQueueJobs, { ...params, most })
+    const maxRows = Math.min(upTo + 1, Number.MAX_SAFE_INTEGER)
+    const [row] = await runner().run(countQueueJobs, { ...params, max_rows: maxRows })
     found = row?.jobs ?? 0
   } else {
     // In the order of ids, so a job that changes its state meanwhile is counted once.

@@ -322,6 +322,28 @@ describe('hooks', () => {
     expect((await t.mill.jobs.count()).value).toBe(0)
   })
 
+  test('a completed hook is deleted in the commit of its job, so a crash leaves no copy of the input', async () => {
+    await using t = await setup()
+    await t.mill
+      .worker()
+      .handle(order, () => fail())
+      .handle(refund, () => undefined)
+      .start()
+    const { id, hook = '' } = await t.mill.jobs.wait((await t.mill.enqueue(order, 'leaves@')).id)
+    await t.mill.jobs.wait(hook)
+    const params = {
+      ids: `{${id}}`,
+      states: '{dead}',
+      decision: null,
+      by: null,
+      why: null,
+      now: new Date().toISOString(),
+    }
+    const { text, values } = bind(removeJobs, params, createNamespace(t.schema))
+    await t.sql.query(text, [...values])
+    expect(await tablesWith(t.sql, 'leaves@')).toEqual([])
+  })
+
   test('a workflow stays until its hook has ended, and then takes the hook and its copy of the input along', async () => {
     await using t = await setup()
     await t.mill

@@ -44,7 +44,7 @@ export function runChange(
   { ids, flags }: { readonly ids: readonly string[]; readonly flags: ChangeFlags },
   change: JobChange,
 ): Promise<void> {
-  const selection = selectJobs(ids, flags)
+  const selection = selectJobs(ids, flags, command.name())
   const isDryRun = flags.dryRun === true
   return runWithMill(command, async (mill, { output }) => {
     const { by, why } = flags
@@ -84,11 +84,12 @@ function exitCodeFor(
   return hasIds && (isDryRun ? matched : applied) === 0 ? EXIT_NEGATIVE : EXIT_OK
 }
 
-function selectJobs(ids: readonly string[], flags: ChangeFlags): Ids | JobFilter {
+function selectJobs(ids: readonly string[], flags: ChangeFlags, command: string): Ids | JobFilter {
   const filter = filterFromFlags(flags)
   const isFiltered = Object.keys(filter).length > 0
   if (ids.length > 0 && isFiltered) {
-    const hint = flags.queue === undefined ? '' : ' To move jobs, use jobs reschedule --to-queue.'
+    const isMove = command === 'reschedule' && flags.queue !== undefined
+    const hint = isMove ? ' To move them, pass --to-queue.' : ''
     const rule = `pass either ids, or options like --kind, not both.${hint}`
     throw new InvalidOptionError('ids', ids, rule)
   }
