@@ -40,7 +40,7 @@ function due(queue: string, kind: string, waited: number, more: Partial<DueRow> 
 }
 
 function worker(overrides: Partial<WorkerRow> = {}): WorkerRow {
-  const seen = { worker: 'app-1', seen_at: NOW - 10 * SECOND, concurrency: 10 }
+  const seen = { worker: 'app-1', seen_at: NOW - 10 * SECOND, is_stopped: false, concurrency: 10 }
   return { ...seen, queues: '{"mail":null}', kinds: '{"letter":null}', ...overrides }
 }
 

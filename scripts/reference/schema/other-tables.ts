@@ -56,6 +56,19 @@ export const OTHER_TABLES: RelationDescriptions = {
         'When its event loop was last blocked, for how long, and which jobs were running. Null: never.',
     },
   },
+  stopped_workers: {
+    about:
+      'Workers that stopped cleanly, with their last report. A worker that stops deletes the rows that are older than a day, and keeps 1 000 with the same queues and kinds.',
+    columns: {
+      worker: 'Host, process id and a random part.',
+      started_at: 'When the worker started.',
+      stopped_at: 'When it stopped.',
+      concurrency: 'As in `workers`.',
+      queues: 'As in `workers`.',
+      kinds: 'As in `workers`.',
+      stall: 'As in `workers`.',
+    },
+  },
   rollups: {
     about:
       'Counts for `stats`, `rates` and `totals`. Each client adds rows every ten seconds; a process that is killed loses the counts of its last ten. After a minute or two a worker moves them to the three tables of sums.',

@@ -33,8 +33,8 @@ function workerTable(workers: readonly WorkerRecord[]): string {
   )
 }
 
-function stateText({ isAlive, isPaused }: WorkerRecord): string {
-  if (!isAlive) return 'gone'
+function stateText({ isAlive, isPaused, isStopped }: WorkerRecord): string {
+  if (!isAlive) return isStopped === true ? 'stopped' : 'gone'
   return isPaused === true ? 'paused' : 'alive'
 }
 

@@ -74,6 +74,8 @@ export interface WorkerResponse {
   readonly startedAt: Time
   readonly seenAt: Time
   readonly isAlive: boolean
+  /** Only if it has stopped cleanly, at `seenAt`. */
+  readonly isStopped?: true
   readonly concurrency: number
   readonly queues: readonly LimitResponse[]
   readonly kinds: readonly LimitResponse[]

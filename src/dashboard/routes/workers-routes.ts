@@ -27,6 +27,7 @@ function toWorkerResponse(worker: WorkerRecord, visibility: Visibility): WorkerR
     startedAt: startedAt.toISOString(),
     seenAt: seenAt.toISOString(),
     isAlive,
+    ...(worker.isStopped && { isStopped: true }),
     concurrency,
     busy,
     queues,

@@ -278,4 +278,9 @@ export const EXPECTED_CATALOGUE: Readonly<Record<number, Readonly<Record<string,
     'index finished_queue':
       "index on finished using btree (split_part(queue, ''::text, 1), state) INCLUDE (queue, kind, finished_at) WHERE ((state <> 'completed'::text) AND (queue <> ''::text))",
   },
+  41: {
+    'index stopped_workers_pkey': 'primary key on stopped_workers using btree (worker)',
+    'table stopped_workers':
+      'worker text collate "C" not null; started_at timestamp with time zone not null; stopped_at timestamp with time zone not null; concurrency integer not null; queues json not null; kinds json not null; stall json',
+  },
 }

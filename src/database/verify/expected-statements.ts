@@ -76,7 +76,7 @@ export const EXPECTED_STATEMENTS: Readonly<Record<string, string>> = {
   force_cancel_jobs: 'text, text, text, text, text → text, text, text, integer, text',
   forced_cancels: 'text, text → text, integer, text, text',
   forget_messages: 'text, integer → integer, text',
-  forget_worker: 'text → text',
+  forget_worker: 'text, text, text → text',
   free_refused: 'text, text, text, text, text → integer',
   get_job:
     'text, text → text, text, text, integer, text, text, text, text, double precision, text, double precision, text, text, integer, integer, text, double precision, boolean, double precision, text, double precision, double precision, double precision, double precision, double precision, text, double precision, double precision, double precision, text, text, text, text, text, text, text',
@@ -156,7 +156,7 @@ export const EXPECTED_STATEMENTS: Readonly<Record<string, string>> = {
     'text, integer, integer, integer → integer, text, text, text, integer, integer, double precision, double precision, double precision, text, text, text, integer, integer, boolean',
   list_streams: '→ text, double precision, double precision, integer',
   list_workers:
-    'text, text, text → text, double precision, double precision, boolean, integer, integer, text, text, text, text, text, text, integer, text, text, text, text, double precision, text, double precision, text, text, integer, integer, text, double precision, boolean, double precision, text, double precision, double precision, double precision, double precision, double precision, text, double precision, double precision, double precision, text, text, text, text, text, text, text',
+    'text, text, text → text, double precision, double precision, boolean, boolean, integer, integer, text, text, text, text, text, text, integer, text, text, text, text, double precision, text, double precision, text, text, integer, integer, text, double precision, boolean, double precision, text, double precision, double precision, double precision, double precision, double precision, text, double precision, double precision, double precision, text, text, text, text, text, text, text',
   live_catalogue: 'text, json, text → text, text, text, boolean',
   lock_environments: 'text → text',
   lock_indexes: 'bigint → boolean',
@@ -261,7 +261,7 @@ export const EXPECTED_STATEMENTS: Readonly<Record<string, string>> = {
   renew_leases: 'text, text, text → text, integer, double precision',
   renew_locks: 'text, text → text, text, double precision',
   reopen_children: 'text, text, integer, integer, integer, integer → text, integer, text',
-  reported_workers: 'text, integer → text, double precision, integer, text, text',
+  reported_workers: 'text, integer → text, double precision, boolean, integer, text, text',
   reschedule_jobs:
     'text, text, text, text, double precision, integer, text, text, text, text → text, text, boolean',
   restart_job: 'text, text, integer, text, text → text',

@@ -43,7 +43,8 @@ export function createClaimers(options: ClaimersOptions): Claimers {
   // have just completed.
   const manualClaims = running.filter(({ worker }) => !runningOf.has(worker))
 
-  const liveWorkers = known.filter(({ seenAt }) => seenAt > aliveAfter)
+  const isAlive = ({ seenAt, isStopped }: KnownWorker): boolean => seenAt > aliveAfter && !isStopped
+  const liveWorkers = known.filter(isAlive)
 
   return {
     alive: liveWorkers.length,
@@ -51,7 +52,7 @@ export function createClaimers(options: ClaimersOptions): Claimers {
     handlesKind: (kind) => liveWorkers.some((worker) => worker.handles(kind)),
     of(queue, kind) {
       const matching = known.filter((worker) => worker.serves(queue) && worker.handles(kind))
-      const alive = matching.filter(({ seenAt }) => seenAt > aliveAfter)
+      const alive = matching.filter(isAlive)
       const isMatch = (each: { readonly queue: string; readonly kind: string }): boolean =>
         each.queue === queue && each.kind === kind
       const isManual = manualClaims.some(isMatch) || (alive.length === 0 && completed.some(isMatch))
@@ -71,6 +72,7 @@ export function createClaimers(options: ClaimersOptions): Claimers {
 
 interface KnownWorker {
   readonly seenAt: number
+  readonly isStopped: boolean
   readonly isPaused: boolean
   serves(queue: string): boolean
   handles(kind: string): boolean
@@ -91,6 +93,7 @@ function readWorker(row: WorkerRow, running: readonly RunningRow[]): KnownWorker
     sum(running.filter(isCounted).map((each) => each.jobs))
   return {
     seenAt: row.seen_at,
+    isStopped: row.is_stopped,
     isPaused: queues.size === 0,
     serves: (queue) => served.has(queue),
     handles: (kind) => kinds.has(kind),

@@ -8,11 +8,13 @@ import {
   STOPPED_GROUPS,
   firstJobsOfGroups,
 } from '../../jobs/inspect/group-statements.ts'
+import { KNOWN_WORKERS } from '../../jobs/inspect/known-workers.ts'
 
 /** What a worker reported last. */
 export interface WorkerRow {
   readonly worker: string
   readonly seen_at: number
+  readonly is_stopped: boolean
   /** Counted in jobs: a batch takes one slot, and adds room for its other jobs. */
   readonly concurrency: number
   /** JSON objects of limits by name. */
@@ -24,15 +26,15 @@ export const reportedWorkers: Statement<{ most: number }, WorkerRow> = statement
   'reported_workers',
   `
 select
-  w.worker, (extract(epoch from w.seen_at) * 1000)::float8 as seen_at,
+  w.worker, (extract(epoch from w.seen_at) * 1000)::float8 as seen_at, w.is_stopped,
   case when s.slots < w.concurrency then w.concurrency - s.slots + coalesce(l.jobs, 0) else w.concurrency end::int4 as concurrency,
   w.queues::text as queues, w.kinds::text as kinds
-from millrace.workers w
+from ${KNOWN_WORKERS} w
 left join (
   select worker, count(*) as jobs from millrace.leases where lease_ends_at > $now::text::timestamptz group by worker
 ) l on l.worker = w.worker
 cross join lateral (select ${usedSlots('w', 'l.jobs')} as slots) s
-order by w.seen_at desc
+order by w.is_stopped, w.seen_at desc
 limit $most::int`,
 )
 

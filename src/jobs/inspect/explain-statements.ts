@@ -3,6 +3,7 @@ import type { Statement } from '../../database/statement.ts'
 import type { StoredQueue } from '../../core/stored-queue.ts'
 import { sqlQueueOf } from '../../core/stored-queue.ts'
 import { untilToken } from './capacity-statements.ts'
+import { KNOWN_WORKERS } from './known-workers.ts'
 
 /** A job and everything that may keep workers from taking it. What does not apply to its state is null or 0. */
 export interface ExplainRow {
@@ -110,11 +111,11 @@ with job as materialized (
 ),
 able as materialized (
   select
-    w.worker, w.seen_at, w.kinds, w.concurrency, w.busy, w.concurrency as cap,
+    w.worker, w.seen_at, w.is_stopped, w.kinds, w.concurrency, w.busy, w.concurrency as cap,
     q.cap as queue_cap,
     (w.kinds ->> job.kind)::int4 as kind_cap
   from job
-  join millrace.workers w on (w.kinds -> job.kind) is not null
+  join ${KNOWN_WORKERS} w on (w.kinds -> job.kind) is not null
   cross join lateral (
     select (served.cap #>> '{}')::int4 as cap
     from json_each(w.queues) with ordinality served (name, cap, place)
@@ -138,7 +139,7 @@ alive as materialized (
   select a.*, ${usedSlots('a', 'u.running')} as running, coalesce(u.of_queue, 0) as of_queue, coalesce(u.of_kind, 0) as of_kind
   from able a
   left join used u on u.worker = a.worker
-  where a.seen_at > $alive_after::text::timestamptz
+  where a.seen_at > $alive_after::text::timestamptz and not a.is_stopped
 ),
 limited as (
   select
@@ -258,7 +259,7 @@ select
   job.state = 'pending' and slots.alive = 0 and exists (
     select from millrace.leases l
     where ${sqlQueueOf('l.queue')} = job.queue_name and l.kind = job.kind and l.lease_ends_at > $now::text::timestamptz
-      and l.worker not in (select worker from millrace.workers)
+      and l.worker not in (select w.worker from ${KNOWN_WORKERS} w)
   ) as has_manual_claim,
   slots.free::float8 as free,
   slots.full_running::float8 as full_running,

@@ -2,6 +2,7 @@ import { statement } from '../../database/statement.ts'
 import type { Statement } from '../../database/statement.ts'
 import { LIVE_COLUMNS } from '../../jobs/inspect/inspect-statements.ts'
 import type { JobRow } from '../../jobs/inspect/inspect-statements.ts'
+import { KNOWN_WORKERS } from '../../jobs/inspect/known-workers.ts'
 
 /** A worker with one of its jobs. A worker without jobs has one row, in which the job's id is null. */
 export interface WorkerRow extends Omit<JobRow, 'id'> {
@@ -10,6 +11,7 @@ export interface WorkerRow extends Omit<JobRow, 'id'> {
   readonly began_at: number
   readonly seen_at: number
   readonly is_alive: boolean
+  readonly is_stopped: boolean
   readonly concurrency: number
   readonly busy: number
   /** JSON objects of limits by name. */
@@ -27,15 +29,15 @@ export type WorkersParams = {
 
 // One snapshot of reports and leases. It reads 1 000 workers and 100 000 leases at most, and the
 // records of 1 000 jobs: first the oldest of each worker. A lease without a report belongs to a
-// client that claims manually, or to a worker that stopped before its handler returned.
+// client that claims manually, or to a worker of an older release that stopped before its handler returned.
 export const listWorkers: Statement<WorkersParams, WorkerRow> = statement(
   'list_workers',
   `
 with seen as materialized (
   select *
-  from millrace.workers
+  from ${KNOWN_WORKERS} w
   where seen_at > $seen_after::text::timestamptz
-  order by seen_at desc
+  order by seen_at > $alive_after::text::timestamptz and not is_stopped desc, seen_at desc
   limit 1000
 ),
 held as materialized (
@@ -65,8 +67,9 @@ known as (
     (extract(epoch from coalesce(s.seen_at, b.last_at)) * 1000)::float8 as seen_at,
     case
       when s.worker is null then b.ends_at > $now::text::timestamptz
-      else s.seen_at > $alive_after::text::timestamptz
+      else s.seen_at > $alive_after::text::timestamptz and not s.is_stopped
     end as is_alive,
+    s.is_stopped is true as is_stopped,
     coalesce(s.concurrency, 0) as concurrency,
     coalesce(b.jobs, 0)::int4 as busy,
     coalesce(s.queues::text, '{}') as queues,
@@ -75,7 +78,7 @@ known as (
   from seen s
   full join busy b on b.worker = s.worker
 )
-select k.holder, k.began_at, k.seen_at, k.is_alive, k.concurrency, k.busy, k.queues, k.kinds, k.stall, m.*
+select k.holder, k.began_at, k.seen_at, k.is_alive, k.is_stopped, k.concurrency, k.busy, k.queues, k.kinds, k.stall, m.*
 from known k
 left join (
   select ${LIVE_COLUMNS}

@@ -15,7 +15,7 @@ import type { JobAtWork } from '../run/active-run.ts'
 export interface Workers {
   /**
    * Lists the workers that reported within a day, each with the jobs that it runs: live workers by
-   * name, then those that are gone, the last seen first. It takes a few milliseconds.
+   * name, then those that stopped or were lost, the last seen first. It takes a few milliseconds.
    *
    * A client that claims manually (`mill.claim`) does not report. It is listed while it has jobs,
    * with `concurrency` 0 and without queues and kinds.
@@ -36,8 +36,10 @@ export interface WorkerRecord {
   readonly startedAt: Date
   /** When it last reported. It does so once a minute. */
   readonly seenAt: Date
-  /** False if it has not reported for two minutes. Its jobs then go to other workers when their leases end. */
+  /** False if it has stopped, or has not reported for two minutes. Its jobs then go to other workers when their leases end. */
   readonly isAlive: boolean
+  /** Only if it has stopped cleanly. `seenAt` is then the time of its stop. */
+  readonly isStopped?: true
   /** Only while it is paused by `worker.pause()`. It has no `queues` then. */
   readonly isPaused?: true
   /** How many jobs it runs at once. */
@@ -109,7 +111,8 @@ function recordOf(rows: readonly WorkerRow[]): readonly WorkerRecord[] {
       startedAt: dateFrom(first.began_at),
       seenAt: dateFrom(first.seen_at),
       isAlive: first.is_alive,
-      ...(first.queues === '{}' && first.kinds !== '{}' && { isPaused: true }),
+      ...(first.is_stopped && { isStopped: true }),
+      ...(first.queues === '{}' && first.kinds !== '{}' && !first.is_stopped && { isPaused: true }),
       concurrency: first.concurrency,
       busy: first.busy,
       queues: limitsOf(first.queues),

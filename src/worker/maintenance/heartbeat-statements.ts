@@ -41,13 +41,43 @@ set seen_at = excluded.seen_at, concurrency = excluded.concurrency, busy = exclu
 returning w.worker`,
 )
 
-export const forgetWorker: Statement<{ worker: string }, { worker: string }> = statement(
-  'forget_worker',
-  `
-delete from millrace.workers
-where worker = $worker::text
-returning worker`,
+// A function that starts a worker for each request would otherwise leave rows without a bound.
+const MAX_STOPPED_REPLICAS = 1_000
+
+// Moves the row to `stopped_workers`. Idempotent.
+export const forgetWorker: Statement<{ worker: string; gone_before: string }, { worker: string }> =
+  statement(
+    'forget_worker',
+    `
+with own as (
+  delete from millrace.workers w
+  where w.worker = $worker::text
+  returning w.*
+),
+surplus as materialized (
+  select s.worker
+  from millrace.stopped_workers s
+  join own o on o.queues::text = s.queues::text and o.kinds::text = s.kinds::text
+  order by s.stopped_at desc
+  offset ${MAX_STOPPED_REPLICAS - 1}
+),
+old as materialized (
+  select s.ctid as tid
+  from millrace.stopped_workers s
+  where (s.stopped_at < $gone_before::text::timestamptz or s.worker in (select worker from surplus))
+    and s.worker <> $worker::text
+  for update of s skip locked
+),
+removed as (
+  delete from millrace.stopped_workers
+  where ctid = any (array(select tid from old))
 )
+insert into millrace.stopped_workers as s (worker, started_at, stopped_at, concurrency, queues, kinds, stall)
+select o.worker, o.started_at, $now::text::timestamptz, o.concurrency, o.queues, o.kinds, o.stall
+from own o
+on conflict (worker) do update set stopped_at = excluded.stopped_at
+returning s.worker`,
+  )
 
 /** The prefix of the note that `note_stall` writes. */
 export const STALL_NOTE = 'the event loop of its worker was blocked'

@@ -11,15 +11,15 @@ import { releasedMigrations } from '../../database/migration-files.ts'
 import type { StallReports } from './stall-reports.ts'
 
 /**
- * Reports that the worker is alive, once a minute, and deletes its row when it stops. People and
- * `jobs.explain` read these rows; who owns a job never depends on them. The row of a worker that died stays
- * for a day.
+ * Reports that the worker is alive, once a minute, and that it has stopped. People and
+ * `jobs.explain` read these rows; who owns a job never depends on them. A worker that died or stopped stays
+ * visible for a day.
  */
 export interface Heartbeat {
   run(): Promise<void>
   /** Reports at once. Resolves when that was tried, or when the worker stops. */
   report(): Promise<void>
-  /** Deletes the row. `run` resolves afterwards. */
+  /** Moves the row to `stopped_workers`. `run` resolves afterwards. */
   stop(): void
 }
 
@@ -62,11 +62,13 @@ export function createHeartbeat(options: HeartbeatOptions): Heartbeat {
   })
   stallReports.onChange = loop.wake
   const startedAt = instantText(clock.now())
+  const goneBefore = (): string =>
+    instantText(clock.now() - Math.ceil(options.aheadMs()) - WORKER_ROW_TTL_MS)
 
   async function run(): Promise<void> {
     await loop.run()
     for (const resolve of requests) resolve()
-    await lane.run(forgetWorker, { worker }).catch(options.onFailure)
+    await lane.run(forgetWorker, { worker, gone_before: goneBefore() }).catch(options.onFailure)
   }
 
   async function report(): Promise<unknown> {
@@ -87,7 +89,7 @@ export function createHeartbeat(options: HeartbeatOptions): Heartbeat {
       connections: options.connections ?? null,
       schema_version: (await releasedMigrations()).length,
       stall: latest === null ? null : JSON.stringify(latest),
-      gone_before: instantText(clock.now() - Math.ceil(options.aheadMs()) - WORKER_ROW_TTL_MS),
+      gone_before: goneBefore(),
     })
   }
 

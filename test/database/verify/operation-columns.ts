@@ -28,6 +28,7 @@ const WORKER = {
   began_at: 'float8',
   seen_at: 'float8',
   is_alive: 'bool',
+  is_stopped: 'bool',
   concurrency: 'int4',
   busy: 'int4',
   queues: 'text',
@@ -89,6 +90,7 @@ import * as server from '../../../src/health/doctor/server-statements.ts'
 import * as tables from '../../../src/health/doctor/table-statements.ts'
 
 const REPORTED_WORKER = {
+  is_stopped: 'bool',
   worker: 'text',
   seen_at: 'float8',
   concurrency: 'int4',

@@ -34,7 +34,7 @@ test('it runs what is due and what that enqueues, and leaves all other jobs', as
   })
   await worker.run(IDLE)
   expect(await countRows(t.sql, t.schema)).toMatchObject({ ready: 5, leases: 0, finished: 4 })
-  expect(await t.mill.workers.list()).toEqual([])
+  expect(await t.mill.workers.list()).toMatchObject([{ isAlive: false, isStopped: true }])
 })
 
 test('it runs a job that became due meanwhile, without a notification', async () => {

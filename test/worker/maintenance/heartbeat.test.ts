@@ -2,6 +2,7 @@ import { expect, test } from 'vitest'
 import { defineJob } from '../../../src/index.ts'
 import { gate } from '../../support/gate.ts'
 import { manualSetup, setup } from '../../support/mill.ts'
+import type { ManualSetup } from '../../support/mill.ts'
 import { watchStatements } from '../../support/statements.ts'
 import { until } from '../../support/until.ts'
 
@@ -91,3 +92,50 @@ test(
     expect(statements.count('read_queues')).toBeLessThanOrEqual(3)
   },
 )
+
+test('a worker that has stopped is visible for a day, and counts as alive nowhere', async () => {
+  await using t = await manualSetup()
+  const { mill, clock } = t
+  const worker = await startAndStop(t)
+  const stoppedAt = new Date(clock.now())
+  const { id } = await mill.enqueue(visit)
+
+  expect(await mill.workers.list()).toMatchObject([
+    { id: worker, isAlive: false, isStopped: true, seenAt: stoppedAt, kinds: [{ name: 'visit' }] },
+  ])
+  expect((await mill.jobs.stats()).workers).toEqual({ alive: 0, slots: 0, busy: 0 })
+  expect((await mill.jobs.explain(id)).reasons).toMatchObject([
+    { code: 'no-worker', lastSeenAt: stoppedAt },
+  ])
+  clock.advance(60_000)
+  expect(await mill.health.attention()).toMatchObject([
+    { code: 'no-worker', message: expect.stringContaining('the last was seen 1 min ago') },
+  ])
+  clock.advance(86_400_000)
+  expect(await mill.workers.list()).toEqual([])
+})
+
+test('a stop deletes stopped workers after a day, and keeps 1 000 of its replicas', async () => {
+  await using t = await manualSetup()
+  await startAndStop(t)
+  await t.sql.query(`
+    insert into stopped_workers (worker, started_at, stopped_at, concurrency, queues, kinds)
+    select 'replica-' || n, started_at, stopped_at, 1, queues, kinds from stopped_workers, generate_series(1, 1100) n
+    union all
+    select age::text, started_at, stopped_at - age, 1, '{}', '{}'
+    from stopped_workers, unnest(array[interval '23 hours', interval '25 hours']) age`)
+  await startAndStop(t)
+
+  const { rows } = await t.sql.query(
+    `select count(*)::int, array_agg(worker) filter (where kinds::text = '{}') as others from stopped_workers`,
+  )
+  expect(rows).toEqual([{ count: 1_001, others: ['23:00:00'] }])
+})
+
+async function startAndStop({ mill, sql }: ManualSetup): Promise<string> {
+  const worker = mill.worker().handle(visit, () => undefined)
+  await worker.start()
+  await until(async () => (await sql.query('select from workers')).rowCount)
+  await worker.stop()
+  return worker.id
+}

@@ -27,7 +27,8 @@ export function WorkersPage({ route }: PageProps): VNode {
   const { data } = query
   const workers = data?.workers ?? []
   const alive = workers.filter(({ isAlive }) => isAlive)
-  const lost = workers.filter(({ isAlive }) => !isAlive)
+  const lost = workers.filter(({ isAlive, isStopped }) => !isAlive && !isStopped)
+  const stopped = workers.filter(({ isStopped }) => isStopped)
   const rows = (of: readonly WorkerResponse[]): readonly VNode[] =>
     of.map((worker) => (
       <WorkerRow
@@ -57,6 +58,14 @@ export function WorkersPage({ route }: PageProps): VNode {
           <h2>Lost within the last day</h2>
           <Table label="Lost workers" class="workers" columns={COLUMNS}>
             {rows(lost)}
+          </Table>
+        </section>
+      )}
+      {stopped.length === 0 ? null : (
+        <section>
+          <h2>Stopped within the last day</h2>
+          <Table label="Stopped workers" class="workers" columns={COLUMNS}>
+            {rows(stopped)}
           </Table>
         </section>
       )}

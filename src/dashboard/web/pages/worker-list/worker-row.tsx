@@ -30,7 +30,7 @@ export function WorkerRow({ worker, isOpen, toggle }: WorkerRowProps): VNode {
           <button type="button" class="opens" aria-expanded={isOpen} data-row="" onClick={toggle}>
             <Name>{worker.worker}</Name>
           </button>
-          {isAlive ? null : (
+          {isAlive || worker.isStopped ? null : (
             <span class="tag dead">
               <Glyph name="warn" tone="dead" /> lost
             </span>
